@@ -24,7 +24,7 @@ TIMEOUT_MS = 200
 # The promise is one second in an optimized build. Work that grows faster than these arguments takes far longer.
 CPU_SECONDS_MAX = 5
 SHARDS = 24
-# One linear pass is not interrupted, and the unoptimized build needs 1.7 s for the collation keys of each megabyte.
+# A quick linear pass is not interrupted, and the unoptimized build makes it slow.
 TEXT_BYTES = size(quick=300_000, full=1_500_000)
 ITEMS = 40_000
 # The call has not reached the function: a syntax error, or no function with such arguments.

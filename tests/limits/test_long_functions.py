@@ -36,10 +36,12 @@ POSTGRESQL = [
     "SELECT length(array_fill(1e131071, '{5000}')::text)",
     "SELECT count(*) FROM generate_series(1, 250) n WHERE md5(repeat('a', 30000000) || n) = ''",
     "SELECT sum(length(factorial(32000 + n)::text)) FROM generate_series(1, 170) n",
+    """SELECT repeat('Éa 1', 4000000) < 'a' COLLATE "und-x-icu" AS less""",
     "CREATE TABLE made AS " + ENDLESS,
     f"CREATE TABLE defaulted (n int DEFAULT {ENDLESS.removeprefix('SELECT')})",
 ]
 MYSQL = [
+    "SELECT greatest(repeat('Éa 1', 4000000), 'a')",
     "SELECT length(regexp_replace(repeat('a', 300000), 'a*b|a', 'x'))",
     "SELECT json_contains(concat('[', repeat('1,', 50000), '2]'), concat('[', repeat('2,', 50000), '2]'))",
     "SELECT repeat('a', 1000000) LIKE concat('%', repeat('a_', 5000), 'b')",
@@ -74,6 +76,11 @@ def test_a_function_that_ignores_errors_gives_no_result_after_a_timeout(db: au.C
         session.sql("SET max_execution_time = 50")
         with pytest.raises(ex.SqlError, match="statement timeout"):
             session.sql("SELECT json_valid(?)", ["[" + "1e100000," * 5000 + "1]"])
+
+
+def test_a_long_text_compares_by_the_rules_of_a_short_one(db: au.Cluster) -> None:
+    with db.sql_session(dialect="mysql") as session:
+        assert list(session.sql("SELECT ? = 'e 1-ßя'", ["E" + "\x01" * 300_000 + " 1-ssЯ"])) == [(1,)]
 
 
 def test_ctrl_c_stops_a_function(db: au.Cluster) -> None:

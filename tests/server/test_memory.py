@@ -14,7 +14,7 @@ import pymysql
 import pytest
 
 from tests.cli.serving import PROGRAM, Served, ask, connect, serving
-from tests.support import eventually, size
+from tests.support import QUICK, eventually, size
 
 MIB = 1 << 20
 BUDGET = 128 * MIB
@@ -167,7 +167,7 @@ READS_OF_WIDE_ROWS = {
 }
 
 
-@pytest.mark.parametrize("kind", size(quick=["sort"], full=list(READS_OF_WIDE_ROWS)))
+@pytest.mark.parametrize("kind", ["sort"] if QUICK else READS_OF_WIDE_ROWS)
 def test_many_scans_divide_the_memory_for_their_batches(tmp_path: Path, kind: str) -> None:
     def read(_: int) -> list:
         with server.guest() as connection:

@@ -2,9 +2,16 @@
 
 use std::sync::LazyLock;
 
-use aurora_datum::{Body, Context, Datum, Function, Result, interrupt};
+use aurora_datum::{Body, Context, Datum, Error, Function, Result, interrupt};
 use aurora_scan::collation;
+use icu_collator::CollationKeySink;
 use rustc_hash::FxHashMap;
+
+use crate::catalog::collator;
+
+/// The collator works through so many bytes between two checks for an interrupt.
+const LONG_BYTES: usize = 256 << 10;
+const ROOT_AT_PRIMARY_STRENGTH: &str = "und-u-ks-level1";
 
 static FUNCTIONS: LazyLock<Vec<Function>> = LazyLock::new(|| {
     let mut functions = Vec::new();
@@ -50,9 +57,40 @@ fn text(value: &Datum) -> &str {
     }
 }
 
-#[expect(clippy::unnecessary_wraps, reason = "it is the body of a function")]
+/// Collects an ICU sort key, and lets a timeout stop the collator.
+pub(crate) struct WatchedKey(pub Vec<u8>);
+
+impl CollationKeySink for WatchedKey {
+    type Error = Error;
+    type State = ();
+    type Output = Vec<u8>;
+
+    fn write(&mut self, _: &mut (), bytes: &[u8]) -> Result<()> {
+        let before = self.0.len();
+        self.0.extend_from_slice(bytes);
+        match before / LONG_BYTES == self.0.len() / LONG_BYTES {
+            true => Ok(()),
+            false => interrupt::spend(LONG_BYTES),
+        }
+    }
+
+    fn finish(&mut self, _: ()) -> Result<Vec<u8>> {
+        Ok(std::mem::take(&mut self.0))
+    }
+}
+
+/// As [`collation::key`], but a timeout can stop it.
+fn key_of(value: &Datum) -> Result<Vec<u8>> {
+    match text(value) {
+        short if short.len() < LONG_BYTES => Ok(collation::key(short)),
+        long => {
+            collator(ROOT_AT_PRIMARY_STRENGTH)?.write_sort_key_to(long, &mut WatchedKey(Vec::new()))
+        }
+    }
+}
+
 fn key(_: &Context, a: &[Datum]) -> Result<Datum> {
-    Ok(Datum::Bytes(collation::key(text(&a[0])).into()))
+    Ok(Datum::Bytes(key_of(&a[0])?.into()))
 }
 
 fn spelled_as(_: &Context, a: &[Datum]) -> Result<Datum> {
@@ -80,13 +118,13 @@ fn spelled_as(_: &Context, a: &[Datum]) -> Result<Datum> {
         .map(Datum::text)
 }
 
-#[expect(clippy::unnecessary_wraps, reason = "it is the body of a function")]
 fn extreme(_: &Context, a: &[Datum]) -> Result<Datum> {
-    let (texts, key) = (a[1..].iter(), |value: &&Datum| collation::key(text(value)));
+    let keys = a[1..].iter().map(key_of).collect::<Result<Vec<_>>>()?;
+    let texts = keys.iter().zip(&a[1..]);
     let best = if a[0] == Datum::Bool(true) {
-        texts.max_by_key(key)
+        texts.max_by_key(|(key, _)| *key)
     } else {
-        texts.min_by_key(key)
+        texts.min_by_key(|(key, _)| *key)
     };
-    Ok(best.cloned().unwrap_or_default())
+    Ok(best.map(|(_, text)| text.clone()).unwrap_or_default())
 }

@@ -73,6 +73,7 @@ pub(crate) fn with_backslash(pattern: &str, escape: &str) -> Result<String> {
     let escape = escape_character(escape)?;
     let (mut out, mut is_escaped) = (String::new(), false);
     for c in pattern.chars() {
+        spend(1)?;
         let escapes = !is_escaped && Some(c) == escape;
         if escapes || !is_escaped && c == '\\' {
             out.push('\\');
@@ -92,6 +93,7 @@ pub(crate) fn similar_to_regex(pattern: &str, escape: &str) -> Result<String> {
     let mut separators = ["){1,1}?(", "){1,1}(?:"].into_iter();
     let (mut chars, mut in_brackets) = (pattern.chars(), false);
     while let Some(c) = chars.next() {
+        spend(1)?;
         match c {
             _ if Some(c) == escape => match chars.next() {
                 Some('"') if !in_brackets => out.push_str(separators.next().ok_or_else(|| {

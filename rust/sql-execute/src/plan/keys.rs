@@ -6,6 +6,7 @@ use aurora_datum::{Array, Body, Context, Datum, Function, Record, Result, Type, 
 
 use super::{Expr, ExprKind};
 use crate::catalog::{TextCollation, collator};
+use crate::collation::WatchedKey;
 
 const HASH: &str = "hash";
 /// These precede a language tag. With the second, texts that ICU does not tell apart have one key.
@@ -133,8 +134,8 @@ fn key_of(value: &Datum, rule: &Datum) -> Result<Datum> {
 fn collated(text: &str, tag: &str, breaks_ties: bool) -> Result<Vec<u8>> {
     interrupt::spend(text.len() * COLLATION_COST)?;
     aurora_memory::reserve(text.len() * COLLATION_COST)?;
-    let mut key = Vec::with_capacity(2 * text.len() + 8);
-    let Ok(()) = collator(tag)?.write_sort_key_to(text, &mut key);
+    let mut sink = WatchedKey(Vec::with_capacity(2 * text.len() + 8));
+    let mut key = collator(tag)?.write_sort_key_to(text, &mut sink)?;
     if breaks_ties {
         // ICU's keys have no zero byte.
         key.push(0);
