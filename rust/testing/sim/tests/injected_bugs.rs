@@ -560,7 +560,7 @@ const KNOWN: [Known; 126] = [
         InjectedBug::In(Bug::FetchOverNewer),
         Kind::Database(Workload::Large),
         7,
-        "the engine of i# reads: page # is corrupt at",
+        "[5] record # of page # follows #, but the page's newest change is",
     ),
     known(
         InjectedBug::In(Bug::PageNotMarked),
