@@ -142,6 +142,8 @@ pub(crate) struct BatchMaker {
     pub(crate) at: Lsn,
     output: Schema,
     share: Share,
+    /// Asked once, because each new helper thread would read the quota of its container from files.
+    cores: usize,
     builders: Mutex<Vec<(BatchSize, BatchBuilder)>>,
 }
 
@@ -159,6 +161,7 @@ impl BatchMaker {
                 .map_or(schema, |job| job.plan().output())
                 .clone(),
             share: Share::join(),
+            cores: cores(),
             reader: PageReader::new(schema, job),
             table,
             low,
@@ -177,7 +180,7 @@ impl BatchMaker {
 
     /// The limits of its next batch.
     pub(crate) fn size(&self) -> BatchSize {
-        let batches = self.threads(cores()) * BATCHES_PER_THREAD;
+        let batches = self.threads(self.cores) * BATCHES_PER_THREAD;
         BatchSize::within(&self.output, self.share.bytes() / batches)
     }
 
