@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 from aurora_engine import _engine
-from aurora_engine._query.load_sources import plain_stream
+from aurora_engine._query.load_sources import stored_stream
 from aurora_engine._query.notebook import scan_html, sql_html, table_html
 from aurora_engine._query.numpy import to_numpy
-from aurora_engine._query.pandas import named_row, to_pandas
+from aurora_engine._query.pandas import apparent_class, empty_manager, named_row, to_pandas
 from aurora_engine._query.partitions import Partitions
 from aurora_engine._query.sql_hints import add_hint
-from aurora_engine._query.sql_results import format_table, to_arrow
+from aurora_engine._query.sql_results import format_table, to_arrow, to_polars
 from aurora_engine._schema.constraints import Check, ForeignKey
 from aurora_engine._schema.defaults import makers
 from aurora_engine._schema.native import address_text, decoders, encoder
@@ -32,7 +32,7 @@ _engine.register_hooks(
         "part_class": part_class,
         "stored_type": stored_type,
         "default_makers": makers,
-        "plain_stream": plain_stream,
+        "plain_stream": stored_stream,
         "progress_bar": late_bar,
         "restoration": restoration,
         "operation_future": operation_future,
@@ -47,12 +47,15 @@ _engine.register_hooks(
         "scan_html": scan_html,
         "sql_table": format_table,
         "sql_html": sql_html,
+        "sql_apparent_class": apparent_class,
+        "sql_empty_manager": empty_manager,
         "sql_named_row": named_row,
         "add_sql_hint": add_hint,
         "native_encoder": encoder,
         "native_decoders": decoders,
         "address_text": address_text,
         "sql_to_arrow": to_arrow,
+        "sql_to_polars": to_polars,
         "partitions": Partitions,
         "load_deep_json": load_deep_json,
     }

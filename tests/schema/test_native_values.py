@@ -181,3 +181,30 @@ def test_a_load_checks_the_text_of_native_columns(db, jobs, tmp_path, column, te
 def test_addresses_are_not_ordered_by_their_text():
     with pytest.raises(InvalidValue, match="use SQL"):
         col("host").is_between(IPv4Address("9.0.0.0"), IPv4Address("10.0.0.0"))
+
+
+@pytest.mark.parametrize("frame", [pd.DataFrame, pl.DataFrame, dict])
+def test_a_frame_may_hold_enums_and_addresses(db, jobs, frame):
+    data = frame({"id": [2, 3], "tags": [["a"], []], "state": [State.DONE] * 2, "host": [None, JOB.host]})
+    db.load(jobs, data)
+    assert db.get(jobs, 3) == Job(3, [], state=State.DONE, host=JOB.host)
+    db.load("loaded", data, key="id")
+    db.create_table("created", data, key="id")
+    assert db.sql("TABLE loaded").types[2:] == db.sql("TABLE created").types[2:] == ["text", "inet"]
+
+
+@pytest.mark.parametrize("frame", [pd.DataFrame, pl.DataFrame, pa.table])
+def test_many_rows_are_written_from_lists_and_durations(db, jobs, frame):
+    db.upsert_many(jobs, frame({"id": [1], "tags": [JOB.tags], "wait": [JOB.wait]}))
+    assert db.get(jobs, 1) == Job(1, JOB.tags, wait=JOB.wait)
+
+
+def test_text_files_have_lists_as_json_or_python_writes_them(db, jobs, tmp_path):
+    frame = pd.DataFrame({"id": [2], "tags": [JOB.tags], "counts": [JOB.counts]})
+    frame.to_csv(tmp_path / "a.csv", index=False)
+    frame.assign(id=3).to_json(tmp_path / "a.jsonl", orient="records", lines=True)
+    db.load(jobs, [tmp_path / "a.csv", tmp_path / "a.jsonl"])
+    assert db.get_many(jobs, [2, 3]) == [Job(key, JOB.tags, JOB.counts) for key in (2, 3)]
+    (tmp_path / "numpy.csv").write_text("id,tags\n4,['a' 'b']\n")
+    with pytest.raises(au.AuroraError, match="line 2"):
+        db.load(jobs, tmp_path / "numpy.csv")

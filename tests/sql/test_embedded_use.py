@@ -30,6 +30,18 @@ def test_a_result_becomes_a_frame(db):
     assert (list(twice.columns), twice.iloc[0].tolist()) == (["n", "n"], [1, 7])
 
 
+def test_a_frame_without_rows_has_the_column_names(db):
+    result = db.sql("SELECT * FROM pets WHERE age < 0")
+    assert pd.DataFrame(result).to_dict("list") == {"id": [], "age": []}
+    assert list(pd.DataFrame(result, columns=["a", "b"]).columns) == ["a", "b"]
+    assert pd.DataFrame.from_records(iter(result)).empty
+    assert result.__class__ is type(result)
+
+
+def test_polars_gets_text_for_numbers_that_it_cannot_hold(db):
+    assert db.sql("SELECT 1e40 AS n, ARRAY[1e40]").to_polars().row(0) == (str(10**40), f"{{{10**40}}}")
+
+
 def test_the_row_that_names_the_columns_is_a_tuple_to_all_others(db):
     (row,) = db.sql("SELECT 3 AS age, 4 AS id")
     assert type(row) is tuple
@@ -67,6 +79,9 @@ def test_several_statements_in_one_call_commit_together(db):
         ("SELECT * FROM pets WHERE id = ?", [1], "parameters as %s"),
         ("INSERT INTO pets VALUES (?, ?)", [3, 4], "parameters as %s"),
         ("SELECT * FROM pets WHERE id = :id", {"id": 1}, "parameters as %s"),
+        ("SELECT CASE WHEN true THEN ? END", [1], "parameters as %s"),
+        ("SELECT name FROM sqlite_master", None, "information_schema"),
+        ("SELECT last_insert_rowid()", None, "RETURNING"),
         ("CREATE TABLE t (id INTEGER PRIMARY KEY AUTOINCREMENT)", None, "AS IDENTITY"),
         ("INSERT OR REPLACE INTO pets VALUES (1, 2)", None, "DO UPDATE"),
         ("INSERT OR IGNORE INTO pets VALUES (1, 2)", None, "DO NOTHING"),

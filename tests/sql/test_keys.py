@@ -131,11 +131,9 @@ def test_python_does_not_mistake_a_key_for_a_hidden_row_id(db):
     db.sql("INSERT INTO t VALUES (50), (1)")
     table = db.table("t", rows="dict")
     with db.transaction() as tx:
-        for call in (tx.get, tx.delete):
-            with pytest.raises(ex.SchemaError, match="not stored by its primary key"):
-                call(table, 1)
+        assert (tx.get(table, 1), tx.get(table, 2), tx.delete(table, 2)) == ({"n": "1"}, None, False)
     with pytest.raises(ex.DuplicateKey):
-        db.upsert_many(table, [{"n": "1.0"}])
+        db.insert_many(table, [{"n": "1.0"}])
 
 
 def test_they_hold_for_the_dialect_of_mysql(db):

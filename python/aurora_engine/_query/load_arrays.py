@@ -6,6 +6,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from aurora_engine._files.libraries import library, library_of
+from aurora_engine._query.load_objects import plain_values
 from aurora_engine._query.load_times import check_times
 from aurora_engine._util.text import plural
 from aurora_engine.exceptions import StreamFailed
@@ -27,7 +28,7 @@ def arrow_table(data: Any) -> Any:
     arrow, columns = library("pyarrow"), {}
     for name in data if isinstance(data, Mapping) else data.dtype.names:
         try:
-            columns[name] = _array(arrow, data[name])
+            columns[name] = _array(arrow, plain_values(data[name]))
         except (arrow.ArrowException, ValueError, TypeError, OverflowError) as error:
             message = f'column "{name}": the array could not be read: {error}; nothing was loaded'
             raise StreamFailed(message, column=name) from error

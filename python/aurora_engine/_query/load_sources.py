@@ -17,6 +17,7 @@ from aurora_engine._files.options import FileOptions
 from aurora_engine._files.paths import File, StrPath, find_files
 from aurora_engine._files.reader import Reader
 from aurora_engine._query.load_arrays import arrow_table, is_arrays
+from aurora_engine._query.load_objects import plain_frame
 from aurora_engine._query.load_times import check_times
 from aurora_engine._schema.native import Convert
 from aurora_engine._schema.rows import AnyRow, ArrowRows, RowInput
@@ -102,7 +103,7 @@ def arrow_schema_of(data: Any) -> Any:
     Raises:
         SchemaError: A column has an extension type whose stored values would mislead.
     """
-    if is_arrays(data) or library_of(data) == "pandas":
+    if is_arrays(data) or library_of(data) == "pandas" or (library_of(data) == "polars" and hasattr(data, "height")):
         data = in_arrow(data)
     schema = data if hasattr(data, "__arrow_c_schema__") else getattr(data, "schema", None)
     if library_of(schema) == "pyarrow" and hasattr(schema, "names"):
@@ -116,9 +117,11 @@ def _without_nesting(data: Any, encoders: Mapping[str, Convert]) -> Iterable[Any
     if library_of(data) == "polars" and hasattr(data, "height"):
         return [flat_polars(data, encoders)]
     schema = arrow_schema_of(data) if library_of(data) == "pyarrow" else None
-    if schema is None or not any(arrow.startswith(("Nested", "Duration")) for _, _, arrow in arrow_columns(schema)):
-        return [data]
-    return _flat_batches(library("pyarrow"), data, encoders)
+    return _flat_batches(library("pyarrow"), data, encoders) if _has_nesting(schema) else [data]
+
+
+def _has_nesting(schema: Any) -> bool:
+    return schema is not None and any(arrow.startswith(("Nested", "Duration")) for _, _, arrow in arrow_columns(schema))
 
 
 def _flat_batches(arrow: Any, data: Any, encoders: Mapping[str, Convert]) -> Iterable[Any]:
@@ -129,16 +132,25 @@ def _flat_batches(arrow: Any, data: Any, encoders: Mapping[str, Convert]) -> Ite
         raise StreamFailed(f"the Arrow stream failed: {error}; nothing was loaded") from error
 
 
+def stored_stream(data: Any, columns: Sequence[str], encoders: Mapping[str, Convert] | None = None) -> Any:
+    """Returns Arrow data as one stream, with its native values as their columns store them."""
+    data, encoders = plain_stream(data, columns), encoders or {}
+    if library_of(data) == "polars" and hasattr(data, "height"):
+        return flat_polars(data, encoders)
+    schema = getattr(data, "schema", None) if library_of(data) == "pyarrow" else None
+    return flat_arrow(library("pyarrow").table(data), encoders) if _has_nesting(schema) else data
+
+
 def plain_stream(data: Any, columns: Sequence[str] | None) -> Any:
     """Converts a data frame for Arrow."""
     if library_of(data) == "polars" and hasattr(data, "height"):
-        return typed_nulls(data)
+        return typed_nulls(plain_frame(data))
     if library_of(data) != "pandas" or not hasattr(data, "columns"):
         return data
     arrow = library("pyarrow")
     levels = _index_levels(data, columns)
     try:
-        data = data.reset_index(levels) if levels else data
+        data = plain_frame(data.reset_index(levels) if levels else data)
         table = arrow.Table.from_pandas(data, preserve_index=False)
     except (arrow.ArrowException, ValueError, OverflowError) as error:
         said = "; ".join(map(str, error.args))

@@ -32,9 +32,33 @@ class _NamedRow(tuple[Any, ...]):
 def named_row(row: tuple[Any, ...], result: Any) -> tuple[Any, ...]:
     """Gives the first row of a SQL result the attribute from which ``pd.DataFrame(result)`` takes the column names."""
     # Other readers must get a plain tuple: YAML's safe dumper, for one, refuses a subclass.
-    reader = sys._getframe().f_back  # noqa: SLF001 - a documented function
-    if reader is None or reader.f_globals.get("__name__") != "pandas.core.frame":
+    if _calling_method() is None:
         return row
     named = _NamedRow(row)
     named._fields = result.columns
     return named
+
+
+def apparent_class(result: Any) -> Any:
+    """Implements ``SqlResult.__class__``: to ``pd.DataFrame(result)``, a result without rows is an empty frame.
+
+    It has no first row to carry the names, and pandas asks no other iterable for its columns.
+    """
+    if _calling_method() == "__init__" and next(iter(result), None) is None:
+        frame = sys.modules["pandas"].DataFrame
+        if hasattr(frame(), "_mgr"):
+            return frame
+    return type(result)
+
+
+def empty_manager(result: Any) -> Any:
+    """Implements ``SqlResult._mgr``, which is all that pandas reads of a frame that it copies."""
+    if _calling_method() is None:
+        raise AttributeError("_mgr")
+    return sys.modules["pandas"].DataFrame(columns=result.columns)._mgr  # noqa: SLF001
+
+
+def _calling_method() -> str | None:
+    """The method of ``pd.DataFrame`` that has caused the call of a hook, if one has."""
+    reader = sys._getframe(1).f_back  # noqa: SLF001 - a documented function
+    return reader.f_code.co_name if reader and reader.f_globals.get("__name__") == "pandas.core.frame" else None

@@ -59,13 +59,31 @@ def to_arrow(result: SqlResult) -> Any:
     return pa.Table.from_arrays(arrays, names=result.columns)
 
 
+def to_polars(result: SqlResult) -> Any:
+    """Returns a result as a Polars frame. Numbers of more than 38 digits are text, because Polars panics on them."""
+    import polars as pl  # noqa: PLC0415 - optional dependencies
+    import pyarrow as pa  # noqa: PLC0415
+
+    table = to_arrow(result)
+    for index, field in enumerate(table.schema):
+        kind = field.type
+        while pa.types.is_list(kind):
+            kind = kind.value_type
+        if pa.types.is_decimal256(kind):
+            table = table.set_column(index, field.name, _text_column(pa, result, index))
+    return pl.DataFrame(table)
+
+
+def _text_column(pa: Any, result: SqlResult, index: int) -> Any:
+    return pa.array(result._column(index, as_text=True), pa.string())  # noqa: SLF001 - made for this
+
+
 def _arrow_column(pa: Any, result: SqlResult, index: int, kind: str, digits: tuple[int | None, int | None]) -> Any:
     element = kind.removesuffix("[]")
     arrow_type = _arrow_types(pa).get(element)
-    as_text = arrow_type is None and element != "numeric"
-    values = result._column(index, as_text)  # noqa: SLF001 - made for this
-    if as_text:
-        return pa.array(values, pa.string())
+    if arrow_type is None and element != "numeric":
+        return _text_column(pa, result, index)
+    values = result._column(index, as_text=False)  # noqa: SLF001 - made for this
     if element == "uuid":
         values = _uuid_bytes(values)
     if element == "numeric":
@@ -77,7 +95,7 @@ def _arrow_column(pa: Any, result: SqlResult, index: int, kind: str, digits: tup
         return pa.array(values, arrow_type if arrow_type is None or element == kind else pa.list_(arrow_type))
     except (pa.ArrowException, TypeError):
         # Arrow has no NaN or very long decimals, and one list type cannot hold arrays of varying dimensions.
-        return pa.array(result._column(index, as_text=True), pa.string())  # noqa: SLF001
+        return _text_column(pa, result, index)
 
 
 def _uuid_bytes(value: Any) -> Any:

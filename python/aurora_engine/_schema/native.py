@@ -6,6 +6,7 @@ Every handle can write native values to such a column. Only a handle whose class
 
 from __future__ import annotations
 
+import ast
 import contextlib
 import datetime as dt
 import enum
@@ -19,6 +20,7 @@ from typing import Any
 from weakref import WeakKeyDictionary
 
 from aurora_engine._engine import sql_text_of, sql_value_of
+from aurora_engine._files.json_text import json_text
 from aurora_engine._schema.types import ADDRESSES, Stored, declared_type, unwrap, zoned
 from aurora_engine._util.arguments import describe
 from aurora_engine.exceptions import AuroraError, InvalidValue, TypeMismatch, ValueOutOfRange
@@ -59,6 +61,8 @@ class Encoder:
 
     def check(self, stored: str | int) -> Any:
         """Validates a value that a file or a frame has in the stored form, and returns its usual spelling."""
+        if isinstance(stored, str) and stored.startswith("[") and str(self._sql_type).endswith("[]"):
+            stored = _array_literal(stored, is_json=str(self._sql_type).startswith("json"))
         return encode(self._column, Any, self._sql_type, stored) if self._sql_type else self(stored)
 
 
@@ -98,6 +102,29 @@ def encode(column: str, annotation: Any, sql_type: str | None, value: Any) -> An
 def address_text(address: Any) -> str | None:
     """Returns the text that is stored for an object of ``ipaddress``."""
     return sql_text_of(str(address), ADDRESSES.get(type(address), "inet"))
+
+
+def _array_literal(text: str, *, is_json: bool) -> str:
+    """Rewrites a list as JSON or Python writes it, such as ``[1, 2]``, as SQL does. Other text stays as it is."""
+
+    def literal(value: Any) -> str:
+        if isinstance(value, list):
+            return "{" + ",".join(map(literal, value)) + "}"
+        item = json_text(value) if isinstance(value, dict) else str(value)
+        return "NULL" if value is None else '"' + item.replace("\\", "\\\\").replace('"', '\\"') + '"'
+
+    readers: list[Convert] = [functools.partial(json.loads, parse_float=Decimal), _python_list]
+    for read in readers:
+        with contextlib.suppress(ValueError, TypeError, SyntaxError, RecursionError, MemoryError):
+            return literal([json_text(item) for item in read(text)] if is_json else read(text))
+    return text
+
+
+def _python_list(text: str) -> Any:
+    # NumPy writes ['a' 'b'], which Python would read as one string.
+    if repr(value := ast.literal_eval(text)) != text:
+        raise ValueError
+    return value
 
 
 def _is_native(annotation: Any, column: str) -> bool:

@@ -282,9 +282,11 @@ class TableChanges(Scoped):
             timing=timing,
         )
         had = any(own.name == rule.name for own in handle.indexes)
+        # A foreign key searches the stored values, and an index on names may hold their sort keys.
+        declared = index_arguments(index(rule.name, *map(_engine.col, rule.columns)))
         title = f"foreign key {rule.name}"
         with row_progress(title, shown=show_progress) as report:
-            _engine.create_index(self._scope, handle, index_arguments(index(rule.name, *rule.columns)), True, report)
+            _engine.create_index(self._scope, handle, declared, True, report)
         try:
             with row_progress(title, shown=show_progress) as report:
                 _engine.add_reference(self._scope, handle, rule, report)

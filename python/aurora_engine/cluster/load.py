@@ -5,12 +5,14 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from concurrent.futures import CancelledError
 from contextlib import suppress
+from ipaddress import IPv4Interface, IPv6Interface
 from typing import Any, Literal, Unpack
 
 from aurora_engine import _engine
 from aurora_engine._files.inference import Inference, Inferred
 from aurora_engine._files.libraries import library
 from aurora_engine._files.options import FileOptions, check_options
+from aurora_engine._query.load_objects import address_columns
 from aurora_engine._query.load_sources import LoadSource, arrow_schema_of, files_of, in_arrow, source_of
 from aurora_engine._schema import defaults
 from aurora_engine._schema.keys import Key, key_parts
@@ -145,6 +147,7 @@ def _infer(  # noqa: PLR0917
     """Returns the schema of a new table, and a source that still has all the rows."""
     if key is None:
         raise UnknownTable(f'table "{name}" does not exist; pass key= to create it from the source', table=name)
+    types = {**dict.fromkeys(address_columns(source), IPv4Interface | IPv6Interface), **types}
     inference = Inference(name, key_parts(key, f'table "{name}"'), types)
     if files := files_of(source, options):
         with row_progress(f"infer {name}", shown=shown) as report:

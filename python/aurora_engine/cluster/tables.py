@@ -8,6 +8,7 @@ from typing import Any, Literal, Protocol, TypeAlias, TypeVar, cast, overload
 
 from aurora_engine import _engine
 from aurora_engine._files.inference import Inferred, durations_in
+from aurora_engine._query.load_objects import address_columns
 from aurora_engine._query.load_sources import arrow_schema_of
 from aurora_engine._query.sql_results import SqlParameters
 from aurora_engine._schema import defaults, native
@@ -403,7 +404,8 @@ def _describe(name: str, row: Any, key: Key | None) -> tuple[_engine.Schema, typ
         raise SchemaError(f'table "{name}": expected {expected}, got {got}', expected=expected, got=got)
     if key is None:
         raise SchemaError(f'table "{name}": an Arrow schema has no primary key; pass key=')
-    return _engine.Schema.from_arrow(arrow, parts), None, durations_in(_engine.arrow_columns(arrow))
+    sql_types = durations_in(_engine.arrow_columns(arrow)) | dict.fromkeys(address_columns(row), "inet")
+    return _engine.Schema.from_arrow(arrow, parts), None, sql_types
 
 
 def _row_kind(rows: Any) -> type[Any] | None:

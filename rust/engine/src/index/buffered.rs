@@ -160,6 +160,15 @@ impl<V: Volume> Engine<V> {
         Ok(())
     }
 
+    /// At READ COMMITTED, waits for whoever is writing a value of a unique index, and keeps others from writing it.
+    pub fn lock_unique_value(&self, txn: &mut Txn, index: &Index, value: &[u8]) -> Attempt<()> {
+        if txn.isolation == Isolation::ReadCommitted {
+            self.lock(txn, &index.tree, value, LockWaiting::Wait)?;
+            self.renew(txn);
+        }
+        Ok(())
+    }
+
     /// Puts the entries into the buffer; there is room for them.
     pub(crate) fn put_entries(&self, txn: &mut Txn, entries: EntryWrites) -> Attempt<()> {
         txn.writes.unbuffered += entries.unbuffered;

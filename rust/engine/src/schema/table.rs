@@ -274,7 +274,7 @@ impl Table {
     }
 
     /// The error of a SQL call in the check, the index or the generated column called `member`.
-    pub(crate) fn call_error(&self, member: &str, source: &EvalError) -> EngineError {
+    pub fn call_error(&self, member: &str, source: &EvalError) -> EngineError {
         let state = if let EvalError::Sql { state, .. } = source {
             *state
         } else {

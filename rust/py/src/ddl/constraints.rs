@@ -22,7 +22,9 @@ pub fn create_index(
 ) -> PyResult<PyIndex> {
     let (py, table) = (table.py(), scope.handle(table)?);
     let of = &table.get().table;
-    let spec = index.spec(py, &of.name, &of.schema)?;
+    let sql_type = |name: &str| table.get().sql_type(of.schema.column_index(name)?);
+    let existing = exist_ok.then(|| PyTable::head(&table)).transpose()?;
+    let spec = index.spec(py, (&of.name, &of.schema), sql_type, existing.as_deref())?;
     let index = match scope.editor(py) {
         Some(editor) if exist_ok => editor.ensure_index(&of.name, &spec),
         Some(editor) => editor

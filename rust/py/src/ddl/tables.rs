@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use aurora_datum::Type;
 use aurora_engine::{Alter, SchemaChange, Table, TableSpec, check_new_name};
-use aurora_session::Error;
+use aurora_session::{Error, TableHandle};
 use aurora_sql::{FullName, declared_type};
 use pyo3::prelude::*;
 use pyo3::types::{PyString, PyType};
@@ -60,7 +60,11 @@ pub fn create_table(
         true => keyless(&scope, name, schema, extras.auto())?,
         false => TableSpec::new((*schema.get().stored).clone()),
     };
-    let spec = extras.spec(py, name, bare)?;
+    let existing = match exist_ok && extras.may_have_sort_keys() {
+        true => TableHandle::named(&scope.db.session, Gil(py), name, None).or_raise(py)?,
+        false => None,
+    };
+    let spec = extras.spec(py, name, bare, existing.as_ref().map(|of| &*of.table))?;
     scope.check_writable(py)?;
     check_free(py, &scope, name)?;
     if let (Some(core), Some(full_name)) = (&scope.txn, &full_name) {

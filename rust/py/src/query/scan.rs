@@ -54,7 +54,7 @@ impl Scan {
                 "nulls_last(), which only range() takes",
             ));
         }
-        let (table, order, range) = args.resolve(core, of, None)?;
+        let (table, order, range) = args.resolve(core, of, None, false)?;
         keep_a_while();
         let start_bar = move |table: &str| {
             let title = format!("scan {table}");

@@ -170,6 +170,23 @@ impl SqlResult {
         }
     }
 
+    /// See `apparent_class` in the package.
+    #[getter(__class__)]
+    fn apparent_class<'py>(slf: &Bound<'py, Self>) -> PyResult<Bound<'py, PyAny>> {
+        hooks(slf.py())?
+            .sql_apparent_class
+            .bind(slf.py())
+            .call1((slf,))
+    }
+
+    #[getter]
+    fn _mgr<'py>(slf: &Bound<'py, Self>) -> PyResult<Bound<'py, PyAny>> {
+        hooks(slf.py())?
+            .sql_empty_manager
+            .bind(slf.py())
+            .call1((slf,))
+    }
+
     /// An iterator whose rows are all plain tuples.
     fn _plain_rows(slf: Py<Self>) -> SqlRows {
         SqlRows {
@@ -225,9 +242,7 @@ impl SqlResult {
     /// The result as a Polars data frame.
     fn to_polars<'py>(slf: &Bound<'py, Self>) -> PyResult<Bound<'py, PyAny>> {
         slf.borrow().check_unique_names(slf.py())?;
-        slf.py()
-            .import("polars")?
-            .call_method1("DataFrame", (SqlResult::to_arrow(slf)?,))
+        hooks(slf.py())?.sql_to_polars.bind(slf.py()).call1((slf,))
     }
 
     /// The result as a pandas data frame.

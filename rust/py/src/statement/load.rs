@@ -380,7 +380,11 @@ pub fn stream(
         ));
     }
     let names: Vec<&str> = (table.columns().iter().map(|column| &*column.name)).collect();
-    let data = hooks(py)?.plain_stream.bind(py).call1((data, names))?;
+    let encoders = table.encoders.by_name(py, table.columns())?;
+    let data = hooks(py)?
+        .plain_stream
+        .bind(py)
+        .call1((data, names, encoders))?;
     data.extract::<PyRecordBatchReader>()?.into_reader()
 }
 

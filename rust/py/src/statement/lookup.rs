@@ -38,8 +38,11 @@ impl Get {
             (By::Index(index.get().lookup(key)?), part, table)
         } else {
             let table = at_read_point(of)?;
-            let key = key_of(&table, key)?;
-            (By::Key(key), table.get().part(columns)?, table)
+            let by = match PyIndex::primary(&table) {
+                Some(index) => By::Index(index.lookup(key)?),
+                None => By::Key(key_of(&table, key)?),
+            };
+            (by, table.get().part(columns)?, table)
         };
         Ok(Get {
             table: table.unbind(),

@@ -33,7 +33,8 @@ impl WriteMany {
     ) -> PyResult<WriteMany> {
         let (py, this) = (objects.py(), table.get());
         let engine = this.db.cluster(py)?.engine();
-        let mut rows = aurora_session::WriteMany::new(&engine, this.table.clone(), upsert);
+        let mut rows = aurora_session::WriteMany::new(&engine, this.table.clone(), upsert)
+            .by_index(this.primary_index().filter(|_| upsert));
         if objects.hasattr(intern!(py, "__arrow_c_stream__"))? {
             take_stream(&mut rows, this, objects)?;
         } else {
@@ -97,7 +98,8 @@ fn take_stream(
                     .column_by_name(&table.columns()[*index].name)
                     .is_none()
         };
-        let added = table.known_columns()..table.columns().len();
+        let added = (0..table.columns().len())
+            .filter(|index| table.place_of(*index) >= Some(table.known_columns()));
         let kept: Vec<u16> = added.filter(is_kept).map(|index| index as u16).collect();
         if left_out.is_nothing() && kept.is_empty() && write.takes_encoded() {
             for (index, row) in rows.iter().enumerate() {

@@ -2,20 +2,21 @@
 //!
 //! Row objects are made straight from the page.
 
-use aurora_engine::{RowView, Stop, Txn};
+use aurora_engine::{EngineError, RowView, Stop, Txn};
 use aurora_page::{DataType, KeyBuf, Lsn, OverflowRef, ValueRef};
-use aurora_session::{Engine, LongValues, Statement};
+use aurora_session::{Engine, IndexLookup, LongValues, RowKey, Statement};
 use pyo3::IntoPyObjectExt;
 use pyo3::prelude::*;
 use pyo3::types::{PyBytes, PyDict, PyList, PyString, PyTuple};
 use smallvec::SmallVec;
 
-use crate::convert::from_py::to_value;
+use crate::convert::errors::raise_engine;
 use crate::convert::row_shape::RowShape;
 use crate::convert::to_py::{json_to_py, to_py};
 use crate::exceptions::in_table;
 use crate::session::{Halt, Tried};
 use crate::table::handle::{Part, PyTable};
+use crate::table::index::PyIndex;
 use crate::table::input::{kept_columns, row_values};
 
 /// A statement whose result is a Python object.
@@ -41,6 +42,25 @@ pub trait Operation: Send + 'static {
 pub fn key_of(table: &Bound<'_, PyTable>, key: &Bound<'_, PyAny>) -> PyResult<KeyBuf> {
     let key = table.get().key(key);
     key.map_err(|error| of_table(table, error, None))
+}
+
+/// The key of a row that is to be changed.
+fn row_key(table: &Bound<'_, PyTable>, key: &Bound<'_, PyAny>) -> PyResult<RowKey> {
+    let Some(index) = PyIndex::primary(table) else {
+        return key_of(table, key).map(RowKey::from);
+    };
+    let lookup = index
+        .lookup(key)
+        .map_err(|error| of_table(table, error, None))?;
+    let shown: Vec<String> = parts_of(key).iter().map(ToString::to_string).collect();
+    Ok(RowKey::indexed(lookup, format!("({})", shown.join(", "))))
+}
+
+fn parts_of<'py>(key: &Bound<'py, PyAny>) -> Vec<Bound<'py, PyAny>> {
+    match key.cast::<PyTuple>() {
+        Ok(values) => values.iter().collect(),
+        Err(_) => vec![key.clone()],
+    }
 }
 
 fn of_table(table: &Bound<'_, PyTable>, error: PyErr, key: Option<&str>) -> PyErr {
@@ -70,7 +90,13 @@ pub fn found<'py>(
 pub struct GetMany {
     table: Py<PyTable>,
     part: Part,
-    get: aurora_session::GetMany<Py<PyAny>>,
+    keys: Keys,
+}
+
+enum Keys {
+    Stored(aurora_session::GetMany<Py<PyAny>>),
+    /// With the rows that earlier attempts have found.
+    Indexed(Vec<IndexLookup>, Vec<Py<PyAny>>, LongValues),
 }
 
 impl GetMany {
@@ -80,12 +106,20 @@ impl GetMany {
         columns: Option<&Bound<'_, PyAny>>,
     ) -> PyResult<GetMany> {
         let part = table.get().part(columns)?;
-        let keys = table.get().keys(keys);
+        let this = table.get();
+        let keys = match PyIndex::primary(table) {
+            Some(index) => this
+                .keys(keys, |key| index.lookup(key))
+                .map(|lookups| Keys::Indexed(lookups, Vec::new(), LongValues::default())),
+            None => this
+                .keys(keys, |key| this.key(key))
+                .map(|keys| Keys::Stored(aurora_session::GetMany::new(this.table.clone(), keys))),
+        };
         let keys = keys.map_err(|error| of_table(table, error, None))?;
         Ok(GetMany {
             part,
             table: table.clone().unbind(),
-            get: aurora_session::GetMany::new(table.get().table.clone(), keys),
+            keys,
         })
     }
 }
@@ -98,9 +132,19 @@ impl Operation for GetMany {
         txn: &mut Txn,
     ) -> Tried<Bound<'py, PyAny>> {
         let (table, part) = (self.table.get(), self.part.as_deref());
-        let rows = self.get.attempt_with(engine, txn, |row, long| {
-            found(py, engine, txn, table, part, row, long).map(Bound::unbind)
-        })?;
+        let rows = match &mut self.keys {
+            Keys::Stored(get) => get.attempt_with(engine, txn, |row, long| {
+                found(py, engine, txn, table, part, row, long).map(Bound::unbind)
+            })?,
+            Keys::Indexed(lookups, rows, long) => {
+                while let Some(lookup) = lookups.get(rows.len()) {
+                    let row = lookup.get(engine, txn, &table.table)?;
+                    rows.push(found(py, engine, txn, table, part, row, long)?.unbind());
+                    long.clear();
+                }
+                std::mem::take(rows)
+            }
+        };
         Ok(PyList::new(py, rows)?.into_any())
     }
 }
@@ -171,7 +215,8 @@ pub type Delete = Write<aurora_session::Delete>;
 impl Upsert {
     pub fn new(table: &Bound<'_, PyTable>, row: &Bound<'_, PyAny>) -> PyResult<Upsert> {
         let this = table.get();
-        let upsert = aurora_session::Upsert::new(this.table.clone(), row_values(this, row)?);
+        let upsert = aurora_session::Upsert::new(this.table.clone(), row_values(this, row)?)
+            .by_index(this.primary_index());
         Ok(Write::of(table, upsert.keeping(kept_columns(this, row)?)))
     }
 }
@@ -182,9 +227,24 @@ impl Update {
         key: &Bound<'_, PyAny>,
         changes: Option<&Bound<'_, PyDict>>,
     ) -> PyResult<Update> {
-        let (this, key) = (table.get(), key_of(table, key)?);
-        let at_key = |error| of_table(table, error, Some(&this.table.show_key(&key)));
+        let (this, key) = (table.get(), row_key(table, key)?);
+        let at_key = |error| of_table(table, error, Some(&key.show(&this.table)));
         let changes = this.changes(table.py(), changes).map_err(at_key)?;
+        if let Some(index) = this.primary_index() {
+            let computed = changes.expressions.iter().map(|(column, _)| *column);
+            let changed = changes
+                .values
+                .iter()
+                .map(|(column, _)| *column)
+                .chain(computed);
+            if let Some(column) = changed.map(usize::from).find(|column| index.reads(*column)) {
+                let error = EngineError::KeyColumn {
+                    table: this.table.name.clone(),
+                    column: this.columns()[column].name.clone(),
+                };
+                return Err(raise_engine(table.py(), &error));
+            }
+        }
         let update = aurora_session::Update::new(this.table.clone(), key, changes);
         Ok(Write::of(table, update))
     }
@@ -196,20 +256,15 @@ impl UpdateKey {
         key: &Bound<'_, PyAny>,
         to: &Bound<'_, PyAny>,
     ) -> PyResult<UpdateKey> {
-        let (this, key) = (table.get(), key_of(table, key)?);
+        let (this, key) = (table.get(), row_key(table, key)?);
         // This gives the errors of any other key, so that `to` has the key's shape afterwards.
-        key_of(table, to)?;
-        let given: Vec<_> = match to.cast::<PyTuple>() {
-            Ok(values) => values.iter().collect(),
-            Err(_) => vec![to.clone()],
+        row_key(table, to)?;
+        let columns: Vec<u16> = match this.primary_index() {
+            Some(index) => index.parts().filter_map(|(of, _)| of.column()).collect(),
+            None => this.table.schema.key().iter().map(|of| of.column).collect(),
         };
-        let parts = this.table.schema.key().iter().zip(&given);
-        let to = parts.map(|(part, value)| {
-            to_value(
-                &this.table.schema.columns()[usize::from(part.column)],
-                value,
-            )
-        });
+        let parts = columns.into_iter().zip(parts_of(to));
+        let to = parts.map(|(column, value)| Ok((column, this.key_value(column.into(), &value)?)));
         let update =
             aurora_session::UpdateKey::new(this.table.clone(), key, to.collect::<PyResult<_>>()?);
         Ok(Write::of(table, update))
@@ -218,7 +273,7 @@ impl UpdateKey {
 
 impl Delete {
     pub fn new(table: &Bound<'_, PyTable>, key: &Bound<'_, PyAny>) -> PyResult<Delete> {
-        let delete = aurora_session::Delete::new(table.get().table.clone(), key_of(table, key)?);
+        let delete = aurora_session::Delete::new(table.get().table.clone(), row_key(table, key)?);
         Ok(Write::of(table, delete))
     }
 }

@@ -46,23 +46,41 @@ impl<'a, 'py> RangeArgs<'a, 'py> {
     }
 
     /// The table handle, the order and the encoded range for reading a table or an index.
+    ///
+    /// Unless `is_ordered`, a whole table is read as it is stored, even if its primary key is an index.
     pub fn resolve(
         &self,
         core: &Core,
         of: &Bound<'py, PyAny>,
         limit: Option<&Bound<'_, PyAny>>,
+        is_ordered: bool,
     ) -> PyResult<(Bound<'py, PyTable>, Order, RangeSpec)> {
         let py = of.py();
         let encode = |table: &PyTable, bound: &dyn Fn(&Bound<'_, PyAny>) -> PyResult<KeyBuf>| {
             let spec = self.encode_by(py, limit, bound);
             spec.map_err(|error| in_table(py, error, &table.table.name, None))
         };
+        let has_bounds = self.lo.is_some() || self.hi.is_some();
         if let Ok(index) = of.cast::<PyIndex>() {
             let (index, handle) = (index.get(), index.get().handle(py));
+            if has_bounds && !index.is_ordered() {
+                return Err(invalid_option(
+                    py,
+                    "range",
+                    "a prefix for a hash index",
+                    "lo or hi",
+                ));
+            }
             let spec = encode(handle.get(), &|object| index.bound(object))?;
             return Ok((core.table(&handle)?, index.order(), spec));
         }
         let table = core.table(of)?;
+        if (is_ordered || has_bounds || self.prefix.is_some() || self.reverse)
+            && let Some(index) = PyIndex::primary(&table)
+        {
+            let spec = encode(table.get(), &|object| index.bound(object))?;
+            return Ok((table, index.order(), spec));
+        }
         let spec = encode(table.get(), &|object| table.get().bound(object))?;
         Ok((table, Order::Key, spec))
     }
@@ -184,7 +202,7 @@ impl RowIterator {
         columns: Option<&Bound<'_, PyAny>>,
         condition: Option<&Bound<'_, PyAny>>,
     ) -> PyResult<RowIterator> {
-        let (handle, order, range) = args.resolve(core, of, limit)?;
+        let (handle, order, range) = args.resolve(core, of, limit, true)?;
         let table = handle.get();
         let part = table.part(columns)?;
         let filter = condition.map(|given| filter_of(table, given));

@@ -3,7 +3,7 @@
 use std::ops::Deref;
 use std::sync::{Arc, Weak};
 
-use aurora_engine::Table;
+use aurora_engine::{Index, Table};
 use aurora_page::{Column, DataType, KEY_BYTES_MAX, KeyBuf, Schema, Value};
 use aurora_session::{Changes, Defaults, Error, Scan, TableHandle, Transaction};
 use parking_lot::Mutex;
@@ -400,7 +400,6 @@ impl PyTable {
 
     /// The encoded key of a value, or of a tuple of values for a key of several columns.
     pub fn key(&self, object: &Bound<'_, PyAny>) -> PyResult<KeyBuf> {
-        self.check_keyed(object.py())?;
         let parts = self.schema_ref().key();
         if let [part] = parts {
             let column = self.schema_ref().key_column(*part);
@@ -420,7 +419,6 @@ impl PyTable {
 
     /// The encoded bound of a range: the values of the key's first columns.
     pub fn bound(&self, object: &Bound<'_, PyAny>) -> PyResult<KeyBuf> {
-        self.check_keyed(object.py())?;
         match object.cast::<PyTuple>() {
             Ok(values) if (1..=self.schema_ref().key().len()).contains(&values.len()) => {
                 self.prefix_of(values)
@@ -430,16 +428,32 @@ impl PyTable {
         }
     }
 
-    /// Refuses a key if the declared primary key is an index, because its value would be taken for a hidden row ID.
-    fn check_keyed(&self, py: Python<'_>) -> PyResult<()> {
-        if self.hidden.is_none() || aurora_sql::primary_index(&self.table).is_none() {
-            return Ok(());
+    /// The index that is the primary key, unless this handle finds rows by their stored key.
+    #[inline]
+    pub fn primary_index(&self) -> Option<Arc<Index>> {
+        self.hidden?;
+        aurora_sql::primary_index(&self.table).cloned()
+    }
+
+    /// The SQL type of a column that stores its values as text.
+    pub fn sql_type(&self, position: usize) -> Option<&str> {
+        let declared = &self.table.declaration(position)?.sql_type;
+        let is_text = self.columns()[position].data_type == DataType::Text;
+        (is_text && !declared.is_empty()).then_some(declared.as_str())
+    }
+
+    /// The stored value of a key's column. A plain `numeric` takes numbers as well as their text.
+    pub fn key_value(&self, position: usize, object: &Bound<'_, PyAny>) -> PyResult<Value> {
+        let value = self
+            .encoders
+            .value(position, &self.columns()[position], object);
+        let is_numeric = self
+            .sql_type(position)
+            .is_some_and(|of| of.starts_with("numeric"));
+        if value.is_err() && is_numeric && object.hasattr("__float__")? {
+            return Ok(Value::Text(object.str()?.to_string()));
         }
-        let message = format!(
-            "table {:?} is not stored by its primary key; find its rows with SQL or a query",
-            self.table.name
-        );
-        Err(Raise::new(py, "SchemaError", message).err())
+        value
     }
 
     fn prefix_of(&self, values: &Bound<'_, PyTuple>) -> PyResult<KeyBuf> {
@@ -480,13 +494,17 @@ impl PyTable {
     }
 
     /// The encoded keys of an iterable of keys.
-    pub fn keys(&self, objects: &Bound<'_, PyAny>) -> PyResult<Vec<KeyBuf>> {
+    pub fn keys<K>(
+        &self,
+        objects: &Bound<'_, PyAny>,
+        encode: impl Fn(&Bound<'_, PyAny>) -> PyResult<K>,
+    ) -> PyResult<Vec<K>> {
         let iterator = match bounded("keys", objects)?.try_iter() {
             // A text is an iterable of its characters, and nobody's list of keys.
             Ok(iterator) if !objects.is_instance_of::<PyString>() => iterator,
             _ => return Err(self.wrong_type("an iterable of keys", objects)),
         };
-        iterator.map(|object| self.key(&object?)).collect()
+        iterator.map(|object| encode(&object?)).collect()
     }
 
     /// The changes that keyword arguments ask for: values, and expressions to be evaluated on the row.
@@ -547,7 +565,7 @@ fn no_columns(got: &Bound<'_, PyAny>) -> PyErr {
 }
 
 /// `values` as the first parts of a key of `schema`.
-pub fn encode_prefix(schema: &Schema, values: &Bound<'_, PyTuple>) -> PyResult<KeyBuf> {
+fn encode_prefix(schema: &Schema, values: &Bound<'_, PyTuple>) -> PyResult<KeyBuf> {
     let mut key = KeyBuf::new();
     for (part, value) in schema.key().iter().zip(values.iter_borrowed()) {
         push_key_part(&mut key, schema.key_column(*part), part.descending, &value)?;

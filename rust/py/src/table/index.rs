@@ -2,19 +2,22 @@
 
 use std::sync::Arc;
 
-use aurora_engine::{Index, Table};
-use aurora_page::{KEY_BYTES_MAX, KeyBuf};
+use aurora_engine::{Index, IndexSource, Table};
+use aurora_page::{KEY_BYTES_MAX, KeyBuf, Value, encode_part};
 use aurora_runtime::plural;
-use aurora_session::{IndexLookup, Order, index_named};
+use aurora_session::{IndexLookup, Order, index_named, indexed_form};
 use pyo3::prelude::*;
 use pyo3::types::PyTuple;
 
+use crate::convert::errors::raise_engine;
+use crate::convert::from_py::push_key_part;
 use crate::convert::scalars::is_null;
 use crate::exceptions::{Raise, describe};
 use crate::expr::expression::Expr;
 use crate::session::{Gil, OrRaise};
 use crate::table::arguments::type_mismatch;
-use crate::table::handle::{PyTable, encode_prefix};
+use crate::table::definition::newest;
+use crate::table::handle::PyTable;
 use crate::table::spec::{TIMINGS, name_of};
 
 /// An index of a table.
@@ -105,6 +108,17 @@ impl PyIndex {
         }
     }
 
+    /// See [`PyTable::primary_index`].
+    #[inline]
+    pub fn primary(table: &Bound<'_, PyTable>) -> Option<PyIndex> {
+        Some(PyIndex::new(table, table.get().primary_index()?))
+    }
+
+    /// Whether its entries have the order of their values.
+    pub fn is_ordered(&self) -> bool {
+        !aurora_sql::is_hashed(&self.index)
+    }
+
     /// The handle of its table.
     pub fn handle<'py>(&self, py: Python<'py>) -> Bound<'py, PyTable> {
         self.table.bind(py).clone()
@@ -117,9 +131,48 @@ impl PyIndex {
 
     /// The name of each column, and whether it descends.
     fn parts(&self) -> impl Iterator<Item = (&str, bool)> {
-        let columns = self.index.tree.schema.columns().iter();
-        let parts = columns.zip(self.index.parts());
-        parts.map(|(column, (_, descending))| (column.name.as_str(), descending))
+        let parts = self.index.parts().enumerate();
+        parts.map(|(part, (_, descending))| (self.name_of(part), descending))
+    }
+
+    fn name_of(&self, part: usize) -> &str {
+        let (id, columns) = (self.keyed_column(part), self.table.get().columns());
+        let keyed = columns.iter().find(|column| Some(column.id) == id);
+        &keyed
+            .unwrap_or(&self.index.tree.schema.columns()[part])
+            .name
+    }
+
+    /// The id of the column whose sort keys a part holds, if it holds such keys.
+    fn keyed_column(&self, part: usize) -> Option<u16> {
+        match self.index.parts().nth(part)?.0 {
+            IndexSource::Expr(key) => key.expr().keyed_column(),
+            IndexSource::Column(_) => None,
+        }
+    }
+
+    /// The sort key of an object, if the part holds such keys.
+    fn sort_key(&self, part: usize, object: &Bound<'_, PyAny>) -> PyResult<Option<Value>> {
+        let Some(id) = self.keyed_column(part).filter(|_| !is_null(object)) else {
+            return Ok(None);
+        };
+        let position_in = |table: &PyTable| table.columns().iter().position(|of| of.id == id);
+        let mut handle = self.handle(object.py());
+        if position_in(handle.get()).is_none() {
+            // The column is newer than the handle.
+            handle = newest(&self.table.get().db, &handle)?;
+        }
+        let table = handle.get();
+        let position =
+            position_in(table).ok_or_else(|| table.no_column(object.py(), self.name_of(part)))?;
+        let key = indexed_form(
+            &table.table,
+            &self.index,
+            part,
+            table.key_value(position, object)?,
+        );
+        key.map(Some)
+            .map_err(|error| raise_engine(object.py(), &error))
     }
 
     /// The encoded bound of a range: the values of the first columns of its entries, which end with the primary key.
@@ -172,7 +225,20 @@ impl PyIndex {
     }
 
     fn encode(&self, values: &Bound<'_, PyTuple>) -> PyResult<KeyBuf> {
-        let key = encode_prefix(&self.index.tree.schema, values)?;
+        let (schema, mut key) = (&self.index.tree.schema, KeyBuf::new());
+        for (at, (part, object)) in schema.key().iter().zip(values.iter_borrowed()).enumerate() {
+            let (column, descending) = (schema.key_column(*part), part.descending);
+            match self.sort_key(at, &object)? {
+                Some(value) => encode_part(
+                    &mut key,
+                    column.data_type,
+                    value.as_ref(),
+                    column.nullable,
+                    descending,
+                ),
+                None => push_key_part(&mut key, column, descending, &object)?,
+            }
+        }
         if key.len() <= KEY_BYTES_MAX {
             return Ok(key);
         }
@@ -189,8 +255,7 @@ impl PyIndex {
     }
 
     fn wrong(&self, object: &Bound<'_, PyAny>, how: &str, count: usize) -> PyErr {
-        let columns = self.index.tree.schema.columns().iter().take(count);
-        let names: Vec<&str> = columns.map(|column| column.name.as_str()).collect();
+        let names: Vec<&str> = (0..count).map(|part| self.name_of(part)).collect();
         let expected = format!("{how} {} ({})", plural(count, "value"), names.join(", "));
         let subject = format!("index {:?}", self.name());
         let error = type_mismatch(object.py(), &subject, &expected, &describe(object));

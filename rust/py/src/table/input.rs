@@ -35,7 +35,10 @@ pub fn kept_columns(table: &PyTable, row: &Bound<'_, PyAny>) -> PyResult<Vec<u16
         || row.is_instance_of::<PyTuple>()
         || row.is_instance_of::<PyDict>();
     // Without a primary key, no row replaces another.
-    if table.hidden.is_some() || table.shape.is_whole() && (is_plain || !table.shape.is_typed()) {
+    let is_keyless = table.hidden.is_some() && table.primary_index().is_none();
+    let is_whole =
+        table.known_columns() + usize::from(table.hidden.is_some()) == table.columns().len();
+    if is_keyless || is_whole && (is_plain || !table.shape.is_typed()) {
         return Ok(Vec::new());
     }
     let first = match class.hasattr(intern!(py, "__columns__"))? {
@@ -48,11 +51,14 @@ pub fn kept_columns(table: &PyTable, row: &Bound<'_, PyAny>) -> PyResult<Vec<u16
     };
     let names = names.as_ref().or(row.cast::<PyMapping>().ok().map(|_| row));
     let mut kept = Vec::new();
-    for index in first..table.columns().len() {
+    for index in 0..table.columns().len() {
+        let Some(place) = table.place_of(index).filter(|place| *place >= first) else {
+            continue;
+        };
         let is_given = match names {
             Some(names) => names.contains(table.column_name(py, index))?,
             // Reading the values reports an object that is not a row.
-            None => row.len().is_ok_and(|given| index < given),
+            None => row.len().is_ok_and(|given| place < given),
         };
         kept.extend((!is_given).then_some(index as u16));
     }

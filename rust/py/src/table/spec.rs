@@ -1,7 +1,8 @@
 //! Converts the definitions of indexes and constraints between Python and the engine.
 
 use aurora_engine::{
-    CheckSpec, Declaration, IndexSpec, ReferenceAction, ReferenceSpec, TableSpec, Timing,
+    CheckSpec, Declaration, IndexOn, IndexSpec, ReferenceAction, ReferenceSpec, Table, TableSpec,
+    Timing,
 };
 use aurora_page::Schema;
 use aurora_scan::expr::Expr as Tree;
@@ -79,7 +80,36 @@ pub struct IndexArgs(
 );
 
 impl IndexArgs {
-    pub fn spec(&self, py: Python<'_>, table: &str, schema: &Schema) -> PyResult<IndexSpec> {
+    /// A named column is ordered as its SQL type is, which `sql_type` gives by the column's name.
+    pub fn spec<'t>(
+        &self,
+        py: Python<'_>,
+        (table, schema): (&str, &Schema),
+        sql_type: impl Fn(&str) -> Option<&'t str>,
+        existing: Option<&Table>,
+    ) -> PyResult<IndexSpec> {
+        let mut spec = self.by_stored_values(py, table, schema)?;
+        // `exist_ok` must still find an index that an earlier release built on the text.
+        if existing.is_some_and(|of| of.indexes.iter().any(|index| index.is_as(of, &spec))) {
+            return Ok(spec);
+        }
+        for ((column, _), (on, _)) in self.1.iter().zip(&mut spec.parts) {
+            if let IndexColumn::Name(name) = column
+                && let Some(key) =
+                    sql_type(name).and_then(|declared| aurora_sql::sort_key_of(name, declared))
+            {
+                *on = IndexOn::Expr(key);
+            }
+        }
+        Ok(spec)
+    }
+
+    fn by_stored_values(
+        &self,
+        py: Python<'_>,
+        table: &str,
+        schema: &Schema,
+    ) -> PyResult<IndexSpec> {
         let IndexArgs(name, columns, unique, filter, timing) = self;
         let part = |(column, descending): &(IndexColumn, bool)| match column {
             IndexColumn::Name(name) => (Tree::column(name.clone()), *descending),
@@ -188,8 +218,19 @@ impl Extras {
         self.auto.as_deref()
     }
 
+    /// Whether an index may be on a column that stores a SQL type as text.
+    pub fn may_have_sort_keys(&self) -> bool {
+        !self.indexes.is_empty() && !self.sql_types.is_empty()
+    }
+
     /// The complete table definition. `bare` has the columns and the key.
-    pub fn spec(self, py: Python<'_>, table: &str, mut bare: TableSpec) -> PyResult<TableSpec> {
+    pub fn spec(
+        self,
+        py: Python<'_>,
+        table: &str,
+        mut bare: TableSpec,
+        existing: Option<&Table>,
+    ) -> PyResult<TableSpec> {
         let declare = |(name, sql_type)| {
             (
                 name,
@@ -200,10 +241,14 @@ impl Extras {
             )
         };
         bare.declarations
-            .splice(..0, self.sql_types.into_iter().map(declare));
+            .splice(..0, self.sql_types.iter().cloned().map(declare));
         let schema = &bare.schema.clone();
         let place = |column: &String| column_position(table, schema, column).or_raise(py);
-        let index = |index: &IndexArgs| index.spec(py, table, schema);
+        let sql_type = |name: &str| {
+            let found = self.sql_types.iter().find(|(column, _)| column == name);
+            found.map(|(_, sql_type)| sql_type.as_str())
+        };
+        let index = |index: &IndexArgs| index.spec(py, (table, schema), sql_type, existing);
         let check = |(name, condition): &(String, Py<Expr>)| CheckSpec {
             name: name.clone(),
             condition: (*condition.get().tree).clone(),

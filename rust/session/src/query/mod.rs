@@ -14,7 +14,6 @@ pub(crate) mod cursor;
 mod explain;
 pub(crate) mod join;
 pub(crate) mod key_range;
-pub(crate) mod lookup;
 pub(crate) mod plan;
 mod preview;
 pub(crate) mod scan;

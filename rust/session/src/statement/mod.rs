@@ -1,7 +1,9 @@
 //! Statements: reads and writes of rows. Each owns its arguments and is tried until it finishes.
 
 pub(crate) mod long_values;
+pub(crate) mod lookup;
 pub(crate) mod read;
+pub(crate) mod row_key;
 pub(crate) mod write;
 pub(crate) mod write_many;
 

@@ -2,14 +2,15 @@
 
 use std::sync::Arc;
 
-use aurora_engine::{Attempt, LockWaiting, RowView, Table, Txn};
-use aurora_page::{KeyBuf, Lsn, Value};
+use aurora_engine::{Attempt, Index, LockWaiting, RowView, Table, Txn};
+use aurora_page::{Lsn, Value};
 use aurora_scan::expr::BoundExpr;
 
 use crate::database::Database;
 use crate::error::Error;
 use crate::statement::Statement;
 use crate::statement::long_values::LongValues;
+use crate::statement::row_key::{RowIds, RowKey};
 use crate::step::{Engine, Halt, Tried};
 
 /// Replaces a null in the auto-increment column with the next number, and returns that number.
@@ -95,6 +96,7 @@ pub struct Upsert {
     table: Arc<Table>,
     row: Vec<Value>,
     kept: Vec<u16>,
+    row_ids: Option<Box<RowIds>>,
     long: LongValues,
 }
 
@@ -105,8 +107,15 @@ impl Upsert {
             table,
             row,
             kept: Vec::new(),
+            row_ids: None,
             long: LongValues::default(),
         }
+    }
+
+    /// Finds the rows to replace in this index, if the table's primary key is one.
+    pub fn by_index(self, primary: Option<Arc<Index>>) -> Upsert {
+        let row_ids = primary.map(RowIds::new);
+        Upsert { row_ids, ..self }
     }
 
     /// Leaves these columns of an existing row unchanged.
@@ -119,7 +128,10 @@ impl Statement for Upsert {
     type Output = ();
 
     fn attempt(&mut self, db: &Database, engine: &Engine, txn: &mut Txn) -> Tried<()> {
-        auto_increment(db, engine, &self.table, &mut self.row)?;
+        let number = auto_increment(db, engine, &self.table, &mut self.row)?;
+        if let Some(row_ids) = &mut self.row_ids {
+            row_ids.assign(engine, txn, &self.table, &mut self.row, number.is_some())?;
+        }
         let row = (&mut self.row[..], &self.kept[..]);
         keep_stored(engine, txn, &self.table, row, &mut self.long)?;
         Ok(engine.upsert(txn, &self.table, self.row.clone())?)
@@ -138,17 +150,17 @@ pub struct Changes {
 /// Changes columns of a row. Fails with [`Error::RowNotFound`] if the row does not exist.
 pub struct Update {
     table: Arc<Table>,
-    key: KeyBuf,
+    key: RowKey,
     changes: Changes,
     long: LongValues,
 }
 
 impl Update {
     /// An update of the row with this key.
-    pub fn new(table: Arc<Table>, key: KeyBuf, changes: Changes) -> Update {
+    pub fn new(table: Arc<Table>, key: impl Into<RowKey>, changes: Changes) -> Update {
         Update {
             table,
-            key,
+            key: key.into(),
             changes,
             long: LongValues::default(),
         }
@@ -177,7 +189,7 @@ impl Update {
             };
             return Err(Halt::Failed(Error::Assignment {
                 table: table.name.clone(),
-                key: table.show_key(&self.key),
+                key: self.key.show(table),
                 column: column.clone(),
                 expression: expr.expr().to_string(),
                 source,
@@ -194,13 +206,16 @@ impl Statement for Update {
         let mut values = self.changes.values.clone();
         if !self.changes.expressions.is_empty() {
             // The lock keeps the row unchanged from this read until the commit.
-            let row = engine.get_for_update(txn, &self.table, &self.key, LockWaiting::Wait)?;
+            let row = match self.key.stored(engine, txn, &self.table)? {
+                Some(key) => engine.get_for_update(txn, &self.table, key, LockWaiting::Wait)?,
+                None => None,
+            };
             let row = row.ok_or_else(|| not_found(&self.table, &self.key))?;
             self.evaluate(engine, txn.snapshot(), &row, &mut values)?;
         }
-        match engine.update(txn, &self.table, &self.key, values)? {
-            true => Ok(()),
-            false => Err(not_found(&self.table, &self.key)),
+        match self.key.stored(engine, txn, &self.table)? {
+            Some(key) if engine.update(txn, &self.table, key, values)? => Ok(()),
+            _ => Err(not_found(&self.table, &self.key)),
         }
     }
 }
@@ -208,20 +223,14 @@ impl Statement for Update {
 /// Gives a row another primary key.
 pub struct UpdateKey {
     table: Arc<Table>,
-    key: KeyBuf,
+    key: RowKey,
     to: Vec<(u16, Value)>,
 }
 
 impl UpdateKey {
-    /// `to` has one value for each column of the key.
-    pub fn new(table: Arc<Table>, key: KeyBuf, to: Vec<Value>) -> UpdateKey {
-        let to = table
-            .schema
-            .key()
-            .iter()
-            .map(|part| part.column)
-            .zip(to)
-            .collect();
+    /// `to` has the position and the new value of each column of the key.
+    pub fn new(table: Arc<Table>, key: impl Into<RowKey>, to: Vec<(u16, Value)>) -> UpdateKey {
+        let key = key.into();
         UpdateKey { table, key, to }
     }
 }
@@ -234,29 +243,30 @@ impl Statement for UpdateKey {
     }
 
     fn attempt(&mut self, _: &Database, engine: &Engine, txn: &mut Txn) -> Tried<()> {
-        match engine.update_row(txn, &self.table, &self.key, self.to.clone())? {
-            true => Ok(()),
-            false => Err(not_found(&self.table, &self.key)),
+        match self.key.stored(engine, txn, &self.table)? {
+            Some(key) if engine.update_row(txn, &self.table, key, self.to.clone())? => Ok(()),
+            _ => Err(not_found(&self.table, &self.key)),
         }
     }
 }
 
-fn not_found(table: &Table, key: &[u8]) -> Halt {
+fn not_found(table: &Table, key: &RowKey) -> Halt {
     Halt::Failed(Error::RowNotFound {
         table: table.name.clone(),
-        key: table.show_key(key),
+        key: key.show(table),
     })
 }
 
 /// Deletes a row. The result says whether it existed.
 pub struct Delete {
     table: Arc<Table>,
-    key: KeyBuf,
+    key: RowKey,
 }
 
 impl Delete {
     /// A delete of the row with this key.
-    pub fn new(table: Arc<Table>, key: KeyBuf) -> Delete {
+    pub fn new(table: Arc<Table>, key: impl Into<RowKey>) -> Delete {
+        let key = key.into();
         Delete { table, key }
     }
 }
@@ -269,6 +279,9 @@ impl Statement for Delete {
     }
 
     fn attempt(&mut self, _: &Database, engine: &Engine, txn: &mut Txn) -> Tried<bool> {
-        Ok(engine.delete(txn, &self.table, &self.key)?)
+        match self.key.stored(engine, txn, &self.table)? {
+            Some(key) => Ok(engine.delete(txn, &self.table, key)?),
+            None => Ok(false),
+        }
     }
 }

@@ -3,12 +3,13 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-use aurora_engine::{EngineError, NewRows, Stop, Table, Txn};
+use aurora_engine::{EngineError, Index, NewRows, Stop, Table, Txn};
 use aurora_page::Value;
 
 use crate::database::Database;
 use crate::statement::Statement;
 use crate::statement::long_values::LongValues;
+use crate::statement::row_key::RowIds;
 use crate::statement::write::{auto_increment, keep_stored};
 use crate::step::{Engine, Tried};
 
@@ -22,6 +23,7 @@ pub struct WriteMany {
     incomplete_bytes: usize,
     long: LongValues,
     upsert: bool,
+    row_ids: Option<Box<RowIds>>,
     /// Set by the first attempt.
     count: Option<usize>,
 }
@@ -36,8 +38,15 @@ impl WriteMany {
             long: LongValues::default(),
             incomplete_bytes: 0,
             upsert,
+            row_ids: None,
             count: None,
         }
+    }
+
+    /// Finds the rows to replace in this index, if the table's primary key is one.
+    pub fn by_index(self, primary: Option<Arc<Index>>) -> WriteMany {
+        let row_ids = primary.map(RowIds::new);
+        WriteMany { row_ids, ..self }
     }
 
     /// Adds a row. Null in an auto-increment column asks for the next number.
@@ -65,7 +74,9 @@ impl WriteMany {
 
     /// Whether the next row may be added through [`WriteMany::encoded`].
     pub fn takes_encoded(&self) -> bool {
-        self.table.filled_columns().next().is_none() && self.incomplete.is_empty()
+        self.table.filled_columns().next().is_none()
+            && self.incomplete.is_empty()
+            && self.row_ids.is_none()
     }
 
     /// Whether its rows replace those with the same keys.
@@ -91,7 +102,10 @@ impl Statement for WriteMany {
                 let source = Box::new(error);
                 Stop::Failed(EngineError::LoadRow { row, source })
             };
-            auto_increment(db, engine, &self.table, values)?;
+            let number = auto_increment(db, engine, &self.table, values)?;
+            if let Some(row_ids) = &mut self.row_ids {
+                row_ids.assign(engine, txn, &self.table, values, number.is_some())?;
+            }
             if !kept.is_empty() {
                 self.table.key_of(values).map_err(at_row)?;
                 keep_stored(engine, txn, &self.table, (values, kept), &mut self.long)?;
