@@ -235,9 +235,8 @@ fn overflow_values_are_fetched_and_end_batches() {
         fetched.push(reference.first.0);
         Ok(vec![b'a' + reference.first.0 as u8; reference.len as usize])
     };
-    let mut builder = BatchBuilder::new(&schema, None, 100)
-        .unwrap()
-        .with_var_bytes_max(1500);
+    let mut builder = BatchBuilder::new(&schema, None, 100).unwrap();
+    builder.set_limits(100, 1500);
     let (mut sizes, mut rank, mut texts) = (Vec::new(), 0, Vec::new());
     while rank < leaf.len() {
         rank += builder

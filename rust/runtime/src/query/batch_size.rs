@@ -25,7 +25,7 @@ impl BatchSize {
 
     /// The limits that keep a batch with these columns within about so many bytes.
     pub fn within(schema: &Schema, bytes: usize) -> BatchSize {
-        // A power of two changes seldom, so builders can be used again.
+        // A power of two changes seldom, so the allocator can use the buffers of earlier batches again.
         let half = (1_usize << bytes.max(BatchSize::BYTES_MIN).ilog2()) / 2;
         let columns = schema.columns();
         let varying = columns

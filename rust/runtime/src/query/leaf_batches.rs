@@ -144,7 +144,7 @@ pub(crate) struct BatchMaker {
     share: Share,
     /// Asked once, because each new helper thread would read the quota of its container from files.
     cores: usize,
-    builders: Mutex<Vec<(BatchSize, BatchBuilder)>>,
+    builders: Mutex<Vec<BatchBuilder>>,
 }
 
 impl BatchMaker {
@@ -192,13 +192,8 @@ impl BatchMaker {
         gone: &dyn Fn() -> bool,
     ) -> Result<Made, OrderedError> {
         let (size, known) = (self.size(), self.builders.lock().pop());
-        let mut builder = match known {
-            Some((made_for, builder)) if made_for == size => builder,
-            _ => self
-                .reader
-                .builder(size.rows)?
-                .with_var_bytes_max(size.var_bytes),
-        };
+        let mut builder = known.map_or_else(|| self.reader.builder(size.rows), Ok)?;
+        builder.set_limits(size.rows, size.var_bytes);
         let (mut extent, mut counters, mut bytes_scanned) = (None, Counters::default(), 0);
         let long = |reference| match gone() {
             true => Err(Error::Interrupted),
@@ -241,7 +236,7 @@ impl BatchMaker {
             true => Vec::new(),
             false => vec![builder.finish()?],
         };
-        self.builders.lock().push((size, builder));
+        self.builders.lock().push(builder);
         let left = part.leaves.len() + usize::from(part.open.is_some());
         let leaves = part.len - left.min(part.len);
         part.len = left;

@@ -10,7 +10,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
-use std::sync::mpsc::{RecvTimeoutError, channel};
 use std::time::Instant;
 
 use aurora_engine::Table;
@@ -27,11 +26,12 @@ use crate::query::Query;
 use crate::query::fold::{Failed, Folder};
 use crate::query::head::Head;
 use crate::query::long_reads::LongReads;
-use crate::query::on_servers::{Caller, Gather, LOOK_EVERY};
+use crate::query::on_servers::{Caller, Gather};
 use crate::query::spill::{Scanned, Spill, spill_share};
 use crate::query::stats::{NodeReport, PqRequest, ScanReport};
 use crate::scan_cache::extent::{CachedExtent, ScanPoint, UsedPages};
 use crate::util::cores::cores;
+use crate::util::helpers::with_helpers;
 
 /// Most threads of one scan.
 const THREADS_MAX: usize = 16;
@@ -115,25 +115,11 @@ impl Scan<'_> {
     fn run(&self, threads: usize, interrupt: &dyn Fn() -> bool) -> Vec<Worker> {
         let workers = Mutex::new(Vec::with_capacity(threads));
         let hand_in = |worker| workers.lock().push(worker);
-        // The scope waits for their work. Joining them would wait until the system has taken them apart, too.
-        std::thread::scope(|scope| {
-            let (running, ended) = channel::<()>();
-            for _ in 1..threads {
-                // Where there are too many threads, the others do its parts.
-                let thread = std::thread::Builder::new().name("aurora-query".into());
-                let running = running.clone();
-                let _ = thread.spawn_scoped(scope, move || {
-                    hand_in(self.work(&|| false, &|_, _| ()));
-                    drop(running);
-                });
-            }
-            drop(running);
-            // The calling thread works too; it alone can be interrupted.
-            hand_in(self.work(interrupt, self.tell));
-            while ended.recv_timeout(LOOK_EVERY) == Err(RecvTimeoutError::Timeout) {
-                if !self.stop.load(Ordering::Acquire) && interrupt() {
-                    self.fail(Error::Interrupted.into());
-                }
+        let help = || hand_in(self.work(&|| false, &|_, _| ()));
+        let own = || hand_in(self.work(interrupt, self.tell));
+        with_helpers("aurora-query", threads - 1, help, own, || {
+            if !self.stop.load(Ordering::Acquire) && interrupt() {
+                self.fail(Error::Interrupted.into());
             }
         });
         workers.into_inner()

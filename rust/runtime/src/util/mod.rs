@@ -4,6 +4,7 @@ pub(crate) mod clock;
 pub(crate) mod cores;
 pub(crate) mod cpu_yield;
 pub(crate) mod deadline;
+pub(crate) mod helpers;
 pub(crate) mod interrupt;
 pub(crate) mod pipeline;
 pub(crate) mod random;

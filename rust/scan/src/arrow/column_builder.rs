@@ -89,6 +89,14 @@ impl ColumnBuilder {
         }
     }
 
+    /// Keeps the room that it makes for a batch within new limits.
+    pub(crate) fn expect_at_most(&mut self, rows: usize, var_bytes: usize) {
+        self.expected = Expected {
+            rows: rows.min(EXPECTED_ROWS_MAX),
+            var_bytes: self.expected.var_bytes.min(var_bytes),
+        };
+    }
+
     /// Makes room for a batch when its first rows come.
     #[inline(always)]
     fn start(&mut self) {

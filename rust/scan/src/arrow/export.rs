@@ -136,10 +136,13 @@ impl BatchBuilder {
         Ok(builder)
     }
 
-    /// Lowers the bytes that a column of varying length may have in one batch.
-    pub fn with_var_bytes_max(mut self, var_bytes_max: usize) -> BatchBuilder {
+    /// Sets the most rows of the next batches, and the most bytes in each of their columns of varying length.
+    pub fn set_limits(&mut self, rows_max: usize, var_bytes_max: usize) {
+        self.rows_max = rows_max.max(1);
         self.var_bytes_max = var_bytes_max.clamp(1, VAR_BYTES_MAX);
-        self
+        for column in &mut self.columns {
+            column.expect_at_most(rows_max, self.var_bytes_max);
+        }
     }
 
     /// The schema of the batches.

@@ -34,8 +34,8 @@ pub(super) struct BatchReader {
     txn: Arc<Transaction>,
     source: BlockSource,
     builder: BatchBuilder,
-    /// The columns and the limits of `builder`.
-    shape: (Schema, BatchSize),
+    /// The columns of `builder`.
+    output: Schema,
     /// Its part of the memory budget, while this instance makes the batches.
     share: Option<Share>,
     /// The filter and projection, if there are any.
@@ -60,14 +60,12 @@ impl BatchReader {
         (job, limit): (Option<Arc<Job>>, Option<usize>),
         progress: ScanProgress,
     ) -> Result<BatchReader> {
-        let share = Share::join();
-        let size = size_within(&output, &share);
         Ok(BatchReader {
             txn,
             source,
-            builder: new_builder(&output, size)?,
-            shape: (output, size),
-            share: pushed.is_none().then_some(share),
+            builder: BatchBuilder::new(&output, None, 1).map_err(Error::internal)?,
+            output,
+            share: pushed.is_none().then(Share::join),
             job,
             left: limit.unwrap_or(usize::MAX),
             part: None,
@@ -147,10 +145,9 @@ impl BatchReader {
         waiter: impl Waiter,
         interrupt: &dyn Fn() -> bool,
     ) -> Result<Option<RecordBatch>> {
-        let (output, size) = &mut self.shape;
-        let allowed = self.share.as_ref().map(|share| size_within(output, share));
-        if let Some(allowed) = allowed.filter(|allowed| allowed != size) {
-            (self.builder, *size) = (new_builder(output, allowed)?, allowed);
+        if let Some(share) = &self.share {
+            let size = BatchSize::within(&self.output, share.bytes() / BATCHES_AT_ONCE);
+            self.builder.set_limits(size.rows, size.var_bytes);
         }
         // A row that does not fit leaves the rest of its block in `part`.
         let mut is_cut = false;
@@ -282,15 +279,6 @@ impl BatchReader {
             None
         })
     }
-}
-
-fn size_within(output: &Schema, share: &Share) -> BatchSize {
-    BatchSize::within(output, share.bytes() / BATCHES_AT_ONCE)
-}
-
-fn new_builder(output: &Schema, size: BatchSize) -> Result<BatchBuilder> {
-    let builder = BatchBuilder::new(output, None, size.rows).map_err(Error::internal)?;
-    Ok(builder.with_var_bytes_max(size.var_bytes))
 }
 
 /// The cluster. A stream in a fork reports it as closed.

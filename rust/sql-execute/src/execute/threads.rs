@@ -3,13 +3,12 @@
 //! The threads end before the call returns. So a statement that waits to be fetched has none, and a fork inherits none.
 
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
-use std::sync::mpsc::{RecvTimeoutError, channel};
 use std::sync::{LazyLock, OnceLock};
-use std::time::Duration;
 
 use aurora_datum::{Error, Result, interrupt};
 use aurora_memory::{Statement, can_be_refused, held};
 use aurora_runtime::Error::Interrupted;
+use aurora_runtime::with_helpers;
 use aurora_session::Waiter;
 use parking_lot::Mutex;
 
@@ -17,8 +16,6 @@ use super::env::Run;
 use super::host::Timed;
 
 const THREADS_MAX: usize = 16;
-/// How often the caller checks for an interrupt while it waits for the helpers.
-const POLL_INTERVAL: Duration = Duration::from_millis(5);
 
 /// The most threads that work on a statement at a time.
 pub(super) fn threads() -> usize {
@@ -79,33 +76,18 @@ pub(super) fn in_parallel<T: Send>(
     let (deadline, lock_timeout) = (waiter.deadline, waiter.lock_timeout);
     let (held_before, held_by_helpers) = (held(), &AtomicUsize::new(0));
     let can_be_refused = can_be_refused();
-    std::thread::scope(|scope| {
-        let (running, ended) = channel::<()>();
-        for _ in 1..count {
-            let (running, take_tasks, host) = (running.clone(), &take_tasks, Helper(&has_failed));
-            let help = move || {
-                let _part = can_be_refused.then(|| Statement::holding(held_before));
-                run.settings.apply_memory_limit();
-                take_tasks(Timed {
-                    host: &host,
-                    deadline,
-                    lock_timeout,
-                });
-                held_by_helpers.fetch_add(held().saturating_sub(held_before), Ordering::Relaxed);
-                drop(running);
-            };
-            // If the system refuses a thread, the others do its share.
-            let _ = std::thread::Builder::new()
-                .name("aurora-sql".into())
-                .spawn_scoped(scope, help);
-        }
-        drop(running);
-        take_tasks(waiter);
-        // Only this thread hears of Ctrl-C.
-        while ended.recv_timeout(POLL_INTERVAL) == Err(RecvTimeoutError::Timeout) {
-            note(waiter.check());
-        }
-    });
+    let help = || {
+        let _part = can_be_refused.then(|| Statement::holding(held_before));
+        run.settings.apply_memory_limit();
+        take_tasks(Timed {
+            host: &Helper(&has_failed),
+            deadline,
+            lock_timeout,
+        });
+        held_by_helpers.fetch_add(held().saturating_sub(held_before), Ordering::Relaxed);
+    };
+    let (own, poll) = (|| take_tasks(waiter), || note(waiter.check()));
+    with_helpers("aurora-sql", count - 1, help, own, poll);
     Statement::adopt(held_by_helpers.load(Ordering::Relaxed));
     failure.into_inner().map_or(Ok(()), Err)
 }

@@ -7,7 +7,7 @@ use aurora_datum::{Datum, Type, Volatility};
 use crate::catalog::AccessPaths;
 use crate::optimize::Optimizer;
 use crate::optimize::conditions::{can_fail, substitute};
-use crate::optimize::prune::has_unique_key;
+use crate::optimize::prune::{fixed_by, has_unique_key};
 use crate::optimize::unnest::searchable_in;
 use crate::plan::{
     Action, Comparison, Expr, ExprKind, Plan, Quantifier, Slot, SlotSet, Statement, SubqueryKind,
@@ -65,18 +65,6 @@ fn has_searches(condition: &Expr, inputs: &[Plan], outer: &SlotSet) -> bool {
     }
 }
 
-/// Collects the columns that a condition compares with a value from outside `own`.
-fn add_fixed<'e>(condition: &'e Expr, own: &SlotSet, fixed: &mut Vec<&'e Expr>) {
-    match &condition.kind {
-        ExprKind::And(parts) => parts
-            .iter()
-            .for_each(|part| recurse(|| add_fixed(part, own, fixed))),
-        ExprKind::Compare(Comparison::Eq, a, b) if b.slots().is_disjoint(own) => fixed.push(a),
-        ExprKind::Compare(Comparison::Eq, a, b) if a.slots().is_disjoint(own) => fixed.push(b),
-        _ => {}
-    }
-}
-
 fn has_one_row_at_most(mut plan: &Plan) -> bool {
     let mut fixed = Vec::new();
     loop {
@@ -90,17 +78,11 @@ fn has_one_row_at_most(mut plan: &Plan) -> bool {
                 input
             }
             Plan::Filter { input, conditions } if matches!(**input, Plan::Scan(_)) => {
-                let own = input.slots();
-                conditions
-                    .iter()
-                    .for_each(|it| add_fixed(it, &own, &mut fixed));
+                fixed = fixed_by(conditions, &input.slots());
                 input
             }
             Plan::Scan(scan) => {
-                let own = plan.slots();
-                scan.conditions
-                    .iter()
-                    .for_each(|it| add_fixed(it, &own, &mut fixed));
+                fixed.extend(fixed_by(&scan.conditions, &plan.slots()));
                 return has_unique_key(scan, &fixed);
             }
             Plan::Aggregate(of) => return of.keys.is_empty() && of.sets.len() == 1,

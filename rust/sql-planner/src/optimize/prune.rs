@@ -72,18 +72,19 @@ fn passed_slots(plan: &Plan) -> Vec<Slot> {
     }
 }
 
-/// The expressions of a join's right side that its equalities, and those among `conditions`, tie to one value.
-fn fixed_by<'p>(join: &'p Join, conditions: &'p [Expr]) -> Vec<&'p Expr> {
-    let own = join.right.slots();
-    let mut fixed: Vec<&Expr> = join.keys.iter().map(|(_, right)| right).collect();
+/// The expressions that the equalities among some conditions tie to a value from outside `own`.
+pub(super) fn fixed_by<'p>(conditions: &'p [Expr], own: &SlotSet) -> Vec<&'p Expr> {
+    let mut fixed = Vec::new();
     for condition in conditions {
-        if let ExprKind::Compare(Comparison::Eq, a, b) = &condition.kind {
-            let sides = [(&**a, &**b), (&**b, &**a)].into_iter();
-            fixed.extend(
-                sides
-                    .filter(|(_, other)| other.slots().is_disjoint(&own))
-                    .map(|(column, _)| column),
-            );
+        match &condition.kind {
+            ExprKind::And(parts) => fixed.extend(recurse(|| fixed_by(parts, own))),
+            ExprKind::Compare(Comparison::Eq, a, b) if b.slots().is_disjoint(own) => {
+                fixed.push(&**a)
+            }
+            ExprKind::Compare(Comparison::Eq, a, b) if a.slots().is_disjoint(own) => {
+                fixed.push(&**b)
+            }
+            _ => {}
         }
     }
     fixed
@@ -91,6 +92,11 @@ fn fixed_by<'p>(join: &'p Join, conditions: &'p [Expr]) -> Vec<&'p Expr> {
 
 /// Whether a join finds at most one right row for each left row, because its equalities fix a unique key or a group.
 fn has_one_match(join: &Join) -> bool {
+    let fixed_with = |conditions| {
+        let mut fixed = fixed_by(conditions, &join.right.slots());
+        fixed.extend(join.keys.iter().map(|(_, right)| right));
+        fixed
+    };
     let mut right = &join.right;
     while let Plan::Compute { input, .. } = right {
         right = input;
@@ -100,8 +106,8 @@ fn has_one_match(join: &Join) -> bool {
         Plan::Aggregate(aggregate) if aggregate.sets.len() == 1 => {
             // A lookup has the join's equalities in the scan below the groups.
             let fixed = match &aggregate.input {
-                Plan::Scan(scan) => fixed_by(join, &scan.conditions),
-                _ => fixed_by(join, &[]),
+                Plan::Scan(scan) => fixed_with(&scan.conditions),
+                _ => fixed_with(&[]),
             };
             let is_fixed = |(slot, key): &(Slot, Expr)| {
                 (fixed.iter()).any(|fixed| fixed.as_slot() == Some(*slot) || *fixed == key)
@@ -110,7 +116,7 @@ fn has_one_match(join: &Join) -> bool {
         }
         _ => return false,
     };
-    has_unique_key(scan, &fixed_by(join, &scan.conditions))
+    has_unique_key(scan, &fixed_with(&scan.conditions))
 }
 
 /// Whether the columns among these expressions include a unique key of the table.

@@ -1,0 +1,36 @@
+//! Threads that help the calling one with a piece of work, and end before it returns.
+
+use std::sync::mpsc::{RecvTimeoutError, channel};
+use std::time::Duration;
+
+const POLL_INTERVAL: Duration = Duration::from_millis(5);
+
+/// Runs `help` on up to `count` new threads, and `own` on this one. The system may refuse a thread, so they must take
+/// their tasks from a common list.
+///
+/// Only the calling thread hears of an interrupt. So it calls `poll` regularly while it waits for the helpers.
+pub fn with_helpers(
+    name: &str,
+    count: usize,
+    help: impl Fn() + Sync,
+    own: impl FnOnce(),
+    poll: impl Fn(),
+) {
+    // The scope waits for their work. Joining them would also wait until the system has torn them down.
+    std::thread::scope(|scope| {
+        let (running, ended) = channel::<()>();
+        for _ in 0..count {
+            let (running, help) = (running.clone(), &help);
+            let thread = std::thread::Builder::new().name(name.into());
+            let _ = thread.spawn_scoped(scope, move || {
+                help();
+                drop(running);
+            });
+        }
+        drop(running);
+        own();
+        while ended.recv_timeout(POLL_INTERVAL) == Err(RecvTimeoutError::Timeout) {
+            poll();
+        }
+    });
+}
