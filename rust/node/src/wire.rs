@@ -17,7 +17,7 @@ use crate::message::{Caller, Reply, ToNode};
 use crate::space::DiskUsage;
 
 /// The version of the frames. Peers must have the same one.
-pub const VERSION: u32 = 8;
+pub const VERSION: u32 = 9;
 
 /// The first frame. Its encoding is the same in every version.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -103,6 +103,8 @@ pub enum Request {
     },
     /// The present manifest, for a node that was replaced: it may hold commits that a recovery has missed.
     Review(#[serde(with = "codec::shared")] Arc<Manifest>),
+    /// Nobody waits any more for the [`Request::Call`] of this connection with this number. A part of a query then stops.
+    Cancel(u64),
 }
 
 /// What a writer tells its nodes with each heartbeat.

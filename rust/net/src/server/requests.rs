@@ -11,7 +11,7 @@ use parking_lot::MutexGuard;
 use crate::connection::{Connection, Frame, Input};
 use crate::server::review::{is_premature, review};
 use crate::server::state::{Served, Slot, State};
-use crate::server::work::Work;
+use crate::server::work::{OpenCalls, Work};
 
 /// Serves a connection until it ends.
 pub(super) fn serve(
@@ -20,7 +20,11 @@ pub(super) fn serve(
     mut input: Input,
     instance: Option<u64>,
 ) -> io::Result<()> {
-    let session = Session { state, connection };
+    let session = Session {
+        state,
+        connection,
+        calls: OpenCalls::default(),
+    };
     let named = instance.map(|id| (id, connection.clone()));
     state.instances.lock().extend(named);
     let ended = session.run(&mut input);
@@ -32,6 +36,7 @@ pub(super) fn serve(
 struct Session<'s> {
     state: &'s State,
     connection: &'s Arc<Connection>,
+    calls: OpenCalls,
 }
 
 impl Session<'_> {
@@ -82,7 +87,12 @@ impl Session<'_> {
                     to,
                     id,
                     request: work,
+                    is_canceled: self.calls.add(id),
                 });
+                return false;
+            }
+            (Request::Cancel(id), _) => {
+                self.calls.cancel(|open| open == id);
                 return false;
             }
             (Request::Configure(manifest), Slot::Served(served))

@@ -3,8 +3,8 @@
 use std::collections::VecDeque;
 use std::io;
 use std::panic::{AssertUnwindSafe, catch_unwind};
-use std::sync::Arc;
-use std::sync::atomic::Ordering;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Weak};
 
 use aurora_node::wire::{Called, Identity, Response};
 use aurora_node::{Caller, HostError, Node, Seed, SuspectedLoss, Testimony};
@@ -36,12 +36,43 @@ pub(super) struct Work {
     pub(super) to: Identity,
     pub(super) id: u64,
     pub(super) request: Vec<u8>,
+    pub(super) is_canceled: Arc<AtomicBool>,
 }
 
 impl Work {
     fn answer(&self, called: Called) {
         let response = Response::Called(self.id, called);
         self.connection.send_all(&Frame::new(&response));
+    }
+}
+
+/// The unfinished calls of one connection, by number. Dropping it cancels them.
+#[derive(Default)]
+pub(super) struct OpenCalls(Mutex<Vec<(u64, Weak<AtomicBool>)>>);
+
+impl OpenCalls {
+    /// Returns the flag that a cancellation sets. The call is open until that is dropped.
+    pub(super) fn add(&self, id: u64) -> Arc<AtomicBool> {
+        let (mut calls, flag) = (self.0.lock(), Arc::default());
+        calls.retain(|(_, flag)| flag.strong_count() > 0);
+        calls.push((id, Arc::downgrade(&flag)));
+        flag
+    }
+
+    pub(super) fn cancel(&self, is_meant: impl Fn(u64) -> bool) {
+        for (id, flag) in &*self.0.lock() {
+            if is_meant(*id)
+                && let Some(flag) = flag.upgrade()
+            {
+                flag.store(true, Ordering::Relaxed);
+            }
+        }
+    }
+}
+
+impl Drop for OpenCalls {
+    fn drop(&mut self) {
+        self.cancel(|_| true);
     }
 }
 
@@ -81,6 +112,7 @@ pub(super) fn run(state: &State) {
         let node = LocalNode {
             state,
             identity: work.to,
+            is_canceled: &work.is_canceled,
         };
         // One bad plan must not end a node: it would be sent to the other five next.
         let done = catch_unwind(AssertUnwindSafe(|| state.worker.run(&node, &work.request)));
@@ -92,6 +124,7 @@ pub(super) fn run(state: &State) {
 pub struct LocalNode<'s> {
     state: &'s State,
     identity: Identity,
+    is_canceled: &'s AtomicBool,
 }
 
 /// The page store of a node, under one epoch.
@@ -105,6 +138,11 @@ pub struct NodeView {
 }
 
 impl LocalNode<'_> {
+    /// Whether the answer is no longer wanted: the caller has canceled or left, or the server is stopping.
+    pub fn is_canceled(&self) -> bool {
+        self.is_canceled.load(Ordering::Relaxed) || self.state.is_stopped()
+    }
+
     fn with<T>(&self, work: impl FnOnce(&Served) -> Option<T>) -> Option<T> {
         match &*self.state.slot.read() {
             Slot::Served(served) if served.identity == self.identity => work(served),

@@ -369,7 +369,7 @@ impl Run<'_> {
             extents: task.extents.clone(),
         });
         let attempt = (number, task.extents.len(), node, Instant::now());
-        (self.exchange).send(&self.routes[&node], work.encode()?, attempt);
+        (self.exchange).send_query(&self.routes[&node], work.encode()?, attempt);
         Ok(())
     }
 

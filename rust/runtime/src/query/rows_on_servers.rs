@@ -169,7 +169,7 @@ impl ServerRows {
                     NextCopy::At(at) => {
                         let route = routes.remove(at);
                         sent = Instant::now();
-                        exchange.send(route, work.clone(), (route, sent));
+                        exchange.send_query(route, work.clone(), (route, sent));
                         awaited.push(route);
                     }
                     NextCopy::Wait => {}

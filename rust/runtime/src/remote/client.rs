@@ -167,11 +167,21 @@ pub(crate) struct Exchange<'c, T> {
     calls: &'c Calls,
     sender: Sender<(u64, Called)>,
     answers: Receiver<(u64, Called)>,
-    tags: FxHashMap<u64, T>,
+    /// The unanswered calls, each with its server if it is canceled when the exchange ends.
+    tags: FxHashMap<u64, (T, Option<Arc<Endpoint>>)>,
 }
 
 impl<T> Exchange<'_, T> {
     pub(crate) fn send(&mut self, route: &Route, work: Vec<u8>, tag: T) {
+        self.call(route, work, (tag, None));
+    }
+
+    /// Sends a part of a query. The server stops it if the exchange is dropped before the answer.
+    pub(crate) fn send_query(&mut self, route: &Route, work: Vec<u8>, tag: T) {
+        self.call(route, work, (tag, Some(route.endpoint.clone())));
+    }
+
+    fn call(&mut self, route: &Route, work: Vec<u8>, tag: (T, Option<Arc<Endpoint>>)) {
         let (to, id) = (
             route.identity,
             self.calls.last.fetch_add(1, Ordering::Relaxed),
@@ -184,13 +194,19 @@ impl<T> Exchange<'_, T> {
     /// The next answer, or `None` after `limit`.
     pub(crate) fn next(&mut self, limit: Duration) -> Option<(T, Called)> {
         let (id, called) = self.answers.recv_timeout(limit).ok()?;
-        Some((self.tags.remove(&id)?, called))
+        Some((self.tags.remove(&id)?.0, called))
     }
 }
 
 impl<T> Drop for Exchange<'_, T> {
     fn drop(&mut self) {
-        let mut exchanges = self.calls.exchanges.lock();
-        self.tags.keys().for_each(|id| _ = exchanges.remove(id));
+        for (id, (_, server)) in &self.tags {
+            self.calls.exchanges.lock().remove(id);
+            if let Some(server) = server {
+                server
+                    .link(Lane::Bulk)
+                    .send(&Frame::new(&Request::Cancel(*id)));
+            }
+        }
     }
 }

@@ -15,6 +15,7 @@ use crate::query::fold::{Failed, Folder};
 use crate::remote::work::{Extent, Fold, Folded};
 use crate::scan_cache::ScanCache;
 use crate::scan_cache::extent::{Changes, ScanPoint, UsedPages};
+use crate::util::interrupt::Interrupt;
 
 /// A result is sent when it has about this size, and the instance asks for the rest.
 const RESULT_BYTES: usize = 4 << 20;
@@ -53,10 +54,15 @@ impl Scanner {
     }
 
     /// `None` if the node's copy is not complete for the read point [21], or the plan is not valid.
-    pub(super) fn fold(&self, view: &NodeView, task: &Fold) -> Option<Result<Folded, String>> {
+    pub(super) fn fold(
+        &self,
+        view: &NodeView,
+        task: &Fold,
+        canceled: Interrupt<'_>,
+    ) -> Option<Result<Folded, String>> {
         let has = |extent: &Extent| view.complete.contains(&view.store.group_of(extent.first));
         let (job, number) = self.begin(task).filter(|_| task.extents.iter().all(has))?;
-        let folded = self.fold_extents(view, task, (&job, number));
+        let folded = self.fold_extents(view, task, (&job, number), canceled);
         Some(folded.map_err(|error| error.to_string()))
     }
 
@@ -78,18 +84,22 @@ impl Scanner {
         view: &NodeView,
         task: &Fold,
         (job, scan): (&Arc<Job>, u64),
+        canceled: Interrupt<'_>,
     ) -> Result<Folded, Failed> {
         let (cache, table, at) = (&self.cache, task.table, task.at);
         let folder = Folder {
             cache,
             job,
             table,
-            interrupt: &|| false,
+            interrupt: canceled,
         };
         let mut partial = Partial::new(job.clone());
         let (mut extents, mut pages, mut pages_read, mut bytes_scanned) = (0, 0, 0, 0);
         let mut loose = Vec::new();
         for extent in &task.extents {
+            if canceled() {
+                return Err(Error::Interrupted.into());
+            }
             let Extent {
                 number,
                 first,
@@ -129,7 +139,10 @@ impl Scanner {
             };
             let leaves = cached.loose_leaves(table).bits;
             loose.extend((leaves != 0).then_some((number, first, leaves)));
-            let mut long = |reference| read_long(view, reference, at);
+            let mut long = |reference| match canceled() {
+                true => Err(Error::Interrupted.to_string()),
+                false => read_long(view, reference, at),
+            };
             bytes_scanned += folder.fold((number, &cached), &mut partial, &mut long)?;
             (extents, pages) = (extents + 1, pages + u64::from(bits.count_ones()));
             if partial.is_over(RESULT_BYTES) {

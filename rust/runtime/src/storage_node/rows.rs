@@ -24,13 +24,22 @@ use crate::util::interrupt::Interrupt;
 const RESULT_BYTES_MAX: usize = 16 << 20;
 
 /// `None` if the node's copy is not complete for the read point [21], or the plan is not valid.
-pub(super) fn rows(view: &NodeView, task: &Rows) -> Option<Result<RowsMade, String>> {
+pub(super) fn rows(
+    view: &NodeView,
+    task: &Rows,
+    canceled: Interrupt<'_>,
+) -> Option<Result<RowsMade, String>> {
     let has = |(page, _): &(PageId, _)| view.complete.contains(&view.store.group_of(*page));
     let job = Job::decode(&task.job.0).filter(|it| !it.plan().is_grouped())?;
-    (task.leaves.iter().all(has)).then(|| make(view, task, Arc::new(job)))
+    (task.leaves.iter().all(has)).then(|| make(view, task, Arc::new(job), canceled))
 }
 
-fn make(view: &NodeView, task: &Rows, job: Arc<Job>) -> Result<RowsMade, String> {
+fn make(
+    view: &NodeView,
+    task: &Rows,
+    job: Arc<Job>,
+    canceled: Interrupt<'_>,
+) -> Result<RowsMade, String> {
     let [low, high] = (task.bounds.each_ref()).map(|key| key.as_deref().map(KeyBuf::from_slice));
     let table = (task.table, job.plan().input());
     let maker = BatchMaker::new(table, Some(job.clone()), (low, high), task.at);
@@ -43,7 +52,7 @@ fn make(view: &NodeView, task: &Rows, job: Arc<Job>) -> Result<RowsMade, String>
     let mut rest = Some(Part::new(task.leaves.iter().map(place).collect()));
     let mut all = RowsMade::default();
     while let Some(part) = rest {
-        let made = text(maker.make(&source, part, &|| false))?;
+        let made = text(maker.make(&source, part, canceled))?;
         all.batches.extend(made.batches.iter().map(WireBatch::of));
         all.counters.add(&made.counters);
         (all.bytes_scanned, rest) = (all.bytes_scanned + made.bytes_scanned, made.rest);

@@ -42,12 +42,13 @@ impl Worker for NodeWorker {
     }
 
     fn run(&self, node: &LocalNode<'_>, request: &[u8]) -> Option<Vec<u8>> {
+        let canceled = &|| node.is_canceled();
         match wire::decode(request).ok()? {
             Work::Fold(fold) => {
                 let view = self.view(node, &fold.state)?;
-                encode(self.scanner.fold(&view, &fold))
+                encode(self.scanner.fold(&view, &fold, canceled))
             }
-            Work::Rows(task) => encode(rows(&self.view(node, &task.state)?, &task)),
+            Work::Rows(task) => encode(rows(&self.view(node, &task.state)?, &task, canceled)),
             Work::Records {
                 state,
                 range,
