@@ -53,6 +53,7 @@ pub use arrow::schema::{ArrowSchemaError, from_arrow_field, from_arrow_schema, t
 pub use arrow::wire::WireBatch;
 pub use cpu::prefetch::prefetch_value;
 pub use error::{ReadLong, ScanError};
+pub use eval::long_results::check_room_with;
 pub use eval::row::long_value;
 pub use eval::semi_join::{KeySet, KeySetBuilder, SemiJoin, join_key};
 pub use execute::fold::{Counters, Job, Partial, RowOrder, sort_rows};

@@ -6,7 +6,7 @@ use std::cell::Cell;
 
 use aurora_memory::{Claim, held};
 use aurora_page::OverflowRef;
-use aurora_scan::ScanError;
+use aurora_scan::{ScanError, check_room_with};
 
 use crate::error::Error;
 use crate::query::fold::Failed;
@@ -21,8 +21,9 @@ pub struct LongReads<'a> {
 }
 
 impl<'a> LongReads<'a> {
-    /// None has been read yet.
+    /// None has been read yet. The long strings that the query computes must find room in the budget too.
     pub fn new(interrupt: &'a dyn Fn() -> bool) -> LongReads<'a> {
+        check_room_with(|kept| find_room(kept, 0, &|| false));
         LongReads {
             interrupt,
             held_before: Cell::new(held()),
@@ -53,16 +54,11 @@ impl<'a> LongReads<'a> {
     }
 
     fn admit(&self, bytes: usize) -> Result<(), Failed> {
-        // A filter drops each value at once. Groups keep them, and then make two copies.
         let kept = held().saturating_sub(self.held_before.get());
-        let room = Claim::new(kept, 2 * kept + bytes, self.interrupt);
-        match room {
-            _ if (self.interrupt)() => Err(Error::Interrupted.into()),
-            Ok(_) => Ok(()),
-            Err(shortage) => Err(Failed::Scan(ScanError::Memory {
-                limit: shortage.limit,
-                got: shortage.needed,
-            })),
+        let room = find_room(kept, bytes, self.interrupt);
+        match (self.interrupt)() {
+            true => Err(Error::Interrupted.into()),
+            false => Ok(room?),
         }
     }
 
@@ -73,4 +69,14 @@ impl<'a> LongReads<'a> {
     pub fn finish(&self) -> Result<Result<(), ScanError>, Error> {
         Failed::split(self.failed.take().map_or(Ok(()), Err))
     }
+}
+
+/// Waits until the budget has room for more `bytes`, beside the long values that a thread has `kept`.
+fn find_room(kept: usize, bytes: usize, interrupt: &dyn Fn() -> bool) -> Result<(), ScanError> {
+    // A filter drops each value at once. Groups keep them, and then make two copies.
+    let room = Claim::new(kept, 2 * kept + bytes, interrupt);
+    room.map(drop).map_err(|shortage| ScanError::Memory {
+        limit: shortage.limit,
+        got: shortage.needed,
+    })
 }

@@ -4,6 +4,7 @@ use aurora_page::{DATE_DAYS, DataType, TIMESTAMP_US};
 
 use crate::cpu::kernels;
 use crate::error::{ReadLong, ScanError};
+use crate::eval::long_results::LongResults;
 use crate::eval::row::on_row;
 use crate::expr::{Arithmetic, Comparison, Datum, Every, Kind, Node, Typed, pow10};
 use crate::infinity::{is_infinite_date, is_infinite_timestamp};
@@ -319,16 +320,25 @@ impl<'a, 'p> Rows<'a, 'p> {
     fn slow(&self, typed: &Typed, long: ReadLong<'_>) -> Result<Vector, ScanError> {
         let results = self.run_kernels([typed]);
         let mut data = Vec::with_capacity(self.positions.len());
+        let (mut long_results, mut kept_bytes) = (LongResults::default(), 0);
         for at in self.positions {
             let known = results.at(usize::from(*at));
-            data.push(on_row(
+            let datum = on_row(
                 typed,
                 self.page,
                 self.places,
                 usize::from(*at),
                 &mut *long,
                 |typed, row| typed.evaluate_with(row, &known).map(Datum::into_owned),
-            )?);
+            )?;
+            let bytes = match &datum {
+                Datum::Text(text) => text.len(),
+                Datum::Bytes(bytes) => bytes.len(),
+                _ => 0,
+            };
+            kept_bytes += bytes;
+            long_results.add(bytes, kept_bytes)?;
+            data.push(datum);
         }
         Ok(Vector::of(typed.kind, data))
     }

@@ -18,6 +18,7 @@ use crate::cpu::kernels;
 use crate::error::{ReadLong, ScanError};
 use crate::eval::arrow_kernels::KernelResults;
 use crate::eval::conditions::{Test, tests};
+use crate::eval::long_results::LongResults;
 use crate::eval::row::{datum_of, on_values};
 use crate::eval::semi_join::number_of;
 use crate::eval::vector::{Rows, Values, Vector, compare_constant};
@@ -618,10 +619,13 @@ impl Partial {
         let keys = job.plan.keys.iter().map(BoundExpr::root);
         let results = Rows::new(page, places, &wanted).run_kernels(keys);
         in_key_order(page, &mut wanted);
+        let mut long_results = LongResults::default();
         for at in &wanted {
             let row = |column: usize| page.value(usize::from(*at), places[column]);
             let row = job.project_with(&row, &results.at(usize::from(*at)), &mut *long)?;
+            let longest = row.iter().map(value_bytes).max().unwrap_or(0);
             self.keep(job, row);
+            long_results.add(longest, self.row_bytes)?;
         }
         Ok(())
     }
