@@ -6,7 +6,7 @@
 use std::cell::Cell;
 use std::collections::VecDeque;
 use std::fs::{File, Permissions};
-use std::io::{self, ErrorKind, IoSlice, Read};
+use std::io::{self, BufWriter, ErrorKind, IoSlice, Read, Write};
 use std::net::Shutdown;
 use std::os::fd::AsRawFd;
 use std::os::unix::fs::PermissionsExt;
@@ -37,6 +37,8 @@ const GREETING: [u8; 8] = *b"AURS\x0b\0\0\0";
 /// Above the largest transaction, with its index entries.
 const FRAME_BYTES_MAX: usize = 1 << 30;
 const READ_BYTES: usize = 16 << 10;
+/// The parts of a message that are shorter than this are sent together.
+const WRITE_BYTES: usize = 32 << 10;
 /// A read buffer that has grown beyond this is freed when it is empty.
 const READ_BYTES_KEPT: usize = 1 << 20;
 /// How long a read or write blocks before its caller can look at something else.
@@ -219,6 +221,31 @@ impl Socket {
         }
     }
 
+    /// Sends a message without building its frame, so that its large buffers go to the socket from where they are.
+    pub fn send_in_place(
+        &self,
+        message: &impl Serialize,
+        gives_up: &dyn Fn() -> bool,
+    ) -> io::Result<()> {
+        let length: usize =
+            postcard::serialize_with_flavor(message, Size::default()).map_err(malformed)?;
+        check_length(length)?;
+        let mut out = BufWriter::with_capacity(
+            WRITE_BYTES,
+            Sending {
+                socket: self,
+                gives_up,
+            },
+        );
+        out.write_all(&(length as u32).to_le_bytes())?;
+        let sent = postcard::to_io(message, &mut out)
+            .map_err(io::Error::other)
+            .and_then(Write::flush);
+        // After a failure, dropping the writer would send its buffer again.
+        drop(out.into_parts());
+        sent
+    }
+
     /// Whether the peer has closed its end.
     pub fn is_hung_up(&self) -> bool {
         !self.poll(PollFlags::RDHUP, Duration::ZERO).is_empty()
@@ -240,6 +267,24 @@ impl Socket {
     }
 }
 
+/// [`Socket::send_all`] as a writer.
+struct Sending<'s> {
+    socket: &'s Socket,
+    gives_up: &'s dyn Fn() -> bool,
+}
+
+impl Write for Sending<'_> {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        self.socket
+            .send_all(bytes, self.gives_up)
+            .map(|()| bytes.len())
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
+}
+
 /// Reads frames. Its buffer grows only with bytes that have come, whatever length a frame claims.
 #[derive(Default)]
 pub(super) struct Inbox {
@@ -247,6 +292,8 @@ pub(super) struct Inbox {
     start: usize,
     end: usize,
     is_greeted: bool,
+    /// Whether more large frames will follow, for which it keeps its buffer.
+    pub expects_large: bool,
 }
 
 impl Inbox {
@@ -256,7 +303,7 @@ impl Inbox {
             self.buffer.copy_within(self.start..self.end, 0);
             (self.start, self.end) = (0, self.end - self.start);
         }
-        if self.end == 0 && self.buffer.len() > READ_BYTES_KEPT {
+        if self.end == 0 && self.buffer.len() > READ_BYTES_KEPT && !self.expects_large {
             self.buffer = Vec::new();
         }
         if self.end == self.buffer.len() {

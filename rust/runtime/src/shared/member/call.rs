@@ -38,7 +38,7 @@ pub enum Heard<T> {
 /// A connection for calls.
 pub(super) struct Channel {
     socket: Socket,
-    inbox: Inbox,
+    pub inbox: Inbox,
     /// The link whose owner it leads to.
     generation: u64,
 }

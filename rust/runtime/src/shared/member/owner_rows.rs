@@ -139,6 +139,7 @@ fn ask<T: DeserializeOwned>(
     call: ScanCall,
     interrupt: Interrupt<'_>,
 ) -> Result<Result<T, ScanFault>, Failure> {
+    channel.inbox.expects_large = matches!(call, ScanCall::Rows(_));
     let frame = frame_of(&Call::Scan(call)).map_err(|it| Failure::GaveUp(Error::corrupt(it)))?;
     core.send_frame(channel, &frame, interrupt)?;
     core.hear_scan(channel, interrupt, &|_| ())

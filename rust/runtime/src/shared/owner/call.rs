@@ -268,11 +268,16 @@ impl Server {
 
     /// A member that takes nothing for a lease is dropped.
     pub(super) fn send(&self, socket: &Socket, reply: &impl Serialize) -> io::Result<()> {
+        socket.send_all(&frame_of(reply)?, &self.gives_up_sending())
+    }
+
+    /// Tells a sender when a member has taken nothing for too long.
+    pub(super) fn gives_up_sending(&self) -> impl Fn() -> bool {
         let waits = Cell::new(0);
-        socket.send_all(&frame_of(reply)?, &|| {
+        move || {
             waits.set(waits.get() + 1);
             POLL * waits.get() > self.settings.lease() || self.stage() == Stage::Stopped
-        })
+        }
     }
 
     fn peek_number(&self, table: ObjectId) -> Result<i64, Error> {

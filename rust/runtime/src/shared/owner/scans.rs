@@ -96,7 +96,7 @@ impl Server {
             return Err(io::ErrorKind::ConnectionAborted.into());
         }
         let done = done.unwrap_or(Err(ScanFault::Declined));
-        self.send(socket, &ScanReply::Done(done))
+        socket.send_in_place(&ScanReply::Done(done), &self.gives_up_sending())
     }
 
     fn fold(
