@@ -240,7 +240,9 @@ impl Connection<'_> {
         // A client expects no answer before its next message, except to a COPY.
         if self.session.status() == TransactionStatus::Idle
             && !statement.runs_alone
-            && (statement.is_copy || self.peer.peek()? != b'S')
+            && (statement.is_copy
+                || statement.writes_on_demand && execute.max_rows > 0
+                || self.peer.peek()? != b'S')
         {
             self.session.begin_implicit()?;
         }

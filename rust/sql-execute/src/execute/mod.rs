@@ -13,7 +13,7 @@
 //! | `spill`, `sorter` | rows in temporary files, and a sort that uses them |
 //! | `key_ranges`, `scan_method`, `scan`, `intersection`, `tally` | reads of tables, and their counts |
 //! | `push_down`, `push_groups`, `key_filter`, `batches`, `pushed` | reads through parallel query |
-//! | `sources`, `streaming`, `distinct`, `join`, `aggregate`, `sort`, `window`, `frame`, `set`, `lock` | the other operators |
+//! | `sources`, `streaming`, `distinct`, `join`, `aggregate`, `sort`, `window`, `frame`, `set`, `lock`, `read_ahead` | the other operators |
 //! | `change`, `write`, `read_locks` | INSERT, UPDATE, DELETE and MERGE |
 //! | `display`, `work`, `explain` | expressions as text, the work of operators, and EXPLAIN |
 
@@ -39,6 +39,7 @@ mod operator;
 mod push_down;
 mod push_groups;
 mod pushed;
+mod read_ahead;
 mod read_locks;
 mod rows;
 mod scan;
@@ -75,7 +76,7 @@ use crate::catalog::Needs;
 use crate::plan::{Action, Expr, Plan, Query, Slot, Statement};
 use crate::recurse;
 use crate::settings::Settings;
-use env::{Caches, Env, Run};
+use env::{Caches, CatalogCaches, Env, Run};
 use large_values::reserve_for;
 use operator::Node;
 use rows::{Rows, bytes_of};
@@ -116,6 +117,8 @@ struct State<'p> {
 }
 
 enum Output<'p> {
+    /// A query that has not begun, because no row was asked for yet.
+    Deferred(&'p Query),
     Streamed(Node<'p>, &'p [Slot]),
     /// All rows, and how many were fetched.
     Stored(Rows<'p>, usize),
@@ -127,6 +130,15 @@ impl Execution {
     ///
     /// The caller has called `begin_statement`, and undoes the changes of a statement that fails.
     pub fn start(inputs: Inputs, host: &dyn Host) -> Result<Execution> {
+        Execution::begin(inputs, false, host)
+    }
+
+    /// Starts a query that locks no rows, and computes nothing of it before a fetch. Its transaction must stay open.
+    pub fn on_demand(inputs: Inputs, host: &dyn Host) -> Result<Execution> {
+        Execution::begin(inputs, true, host)
+    }
+
+    fn begin(inputs: Inputs, is_deferred: bool, host: &dyn Host) -> Result<Execution> {
         let run = Arc::new(Run::new(inputs));
         // SAFETY: the `Run` never moves or changes owner while `_run` holds it, which is longer than `state` lives.
         // No method of `Execution` returns anything that borrows from it.
@@ -135,7 +147,7 @@ impl Execution {
             state: State::new(borrowed),
             _run: run,
         };
-        execution.state.start(host)?;
+        execution.state.start(is_deferred, host)?;
         Ok(execution)
     }
 
@@ -154,6 +166,25 @@ impl Execution {
             self.state.caches.release();
         }
         fetched
+    }
+
+    /// Reads all that a query still needs from the tables. Its outermost expressions are left to the fetches.
+    pub fn read_ahead(&mut self, host: &dyn Host) -> Result<()> {
+        self.state.enter(host, |env, output| {
+            output.open(env)?;
+            let run = env.run;
+            match (output, &run.statement.action) {
+                (Output::Streamed(root, _), Action::Query(query)) => {
+                    root.read_ahead(env, &query.plan, u64::MAX)
+                }
+                _ => Ok(()),
+            }
+        })
+    }
+
+    /// Makes its functions look up their sequences and other objects again, which another statement may change.
+    pub fn forget_objects(&mut self) {
+        self.state.caches.catalog = CatalogCaches::default();
     }
 
     /// Whether a fetch has found the end of the rows, or has failed.
@@ -257,7 +288,7 @@ impl<'p> State<'p> {
         }
     }
 
-    fn start(&mut self, host: &dyn Host) -> Result<()> {
+    fn start(&mut self, is_deferred: bool, host: &dyn Host) -> Result<()> {
         let run = self.run;
         self.changed_rows = self.enter(host, |env, output| {
             env.prune_counters()?;
@@ -271,6 +302,10 @@ impl<'p> State<'p> {
                 return Ok(count);
             }
             let query = match &run.statement.action {
+                Action::Query(query) if is_deferred => {
+                    *output = Output::Deferred(query);
+                    return Ok(0);
+                }
                 Action::Query(query) => query,
                 Action::Change(change) => {
                     let changed = change::run(env, change);
@@ -315,12 +350,22 @@ impl<'p> State<'p> {
 }
 
 impl<'p> Output<'p> {
+    fn open(&mut self, env: &mut Env<'_, 'p>) -> Result<()> {
+        if let Output::Deferred(query) = *self {
+            let mut root = Node::new(env.run, &query.plan);
+            root.open(env)?;
+            *self = Output::Streamed(root, &query.slots);
+        }
+        Ok(())
+    }
+
     fn fetch(
         &mut self,
         env: &mut Env<'_, 'p>,
         rows_max: usize,
         out: &mut Vec<Datum>,
     ) -> Result<usize> {
+        self.open(env)?;
         let bytes_max = FETCH_BYTES_MAX.min(aurora_memory::limit() / 1024);
         let (mut count, mut bytes) = (0, 0);
         while count < rows_max && bytes < bytes_max {
@@ -354,7 +399,7 @@ impl<'p> Output<'p> {
                 out.extend_from_slice(rows.row(*fetched));
                 *fetched += 1;
             }
-            Output::Stored(..) | Output::Ended => return Ok(false),
+            Output::Deferred(_) | Output::Stored(..) | Output::Ended => return Ok(false),
         }
         Ok(true)
     }

@@ -9,6 +9,7 @@ use super::env::{Env, Run, address};
 use super::join::{HashJoin, NestedLoop};
 use super::key_filter::KeyFilter;
 use super::lock::LockRows;
+use super::read_ahead::ReadAhead;
 use super::rows::{Rows, restore};
 use super::scan::TableScan;
 use super::set::{Append, MergeAppend, Recursion, SetOperation};
@@ -40,6 +41,11 @@ pub(super) trait Operator<'p>: Send {
     /// A copy for another thread, if it was just opened and only streams the batches of a scan. The copy reads the morsels
     /// that its `source` is fed, and `next` is false after each.
     fn fork(&self) -> Option<Box<dyn Operator<'p> + 'p>> {
+        None
+    }
+
+    /// Its input, if it passes on that one's rows as they come, and the most rows that it needs of it to give `rows_max`.
+    fn streamed_input(&mut self, _rows_max: u64) -> Option<(&mut Node<'p>, u64)> {
         None
     }
 
@@ -128,6 +134,25 @@ impl<'p> Node<'p> {
         let source = recurse(|| self.operator.source())?;
         self.is_open = true;
         Some(source)
+    }
+
+    /// Reads all that its next `rows_max` rows need from the tables. The filters and computed columns at the top of its
+    /// plan read no table, so they still run only when a row is asked for.
+    pub fn read_ahead(
+        &mut self,
+        env: &mut Env<'_, 'p>,
+        plan: &'p Plan,
+        rows_max: u64,
+    ) -> Result<()> {
+        if let Some((input, rows_max)) = self.operator.streamed_input(rows_max)
+            && let Some(below) = plan.inputs().into_iter().next()
+            && !plan.exprs().into_iter().any(Expr::has_subquery)
+        {
+            return recurse(|| input.read_ahead(env, below, rows_max));
+        }
+        self.operator = Box::new(ReadAhead::of(env, self, plan, rows_max)?);
+        self.is_open = true;
+        Ok(())
     }
 
     /// Runs it from the start, and keeps some slots of each row.

@@ -241,7 +241,9 @@ impl Session {
             return Ok(self.block.is_none());
         };
         let (txn, settings) = (block.txn.clone(), block.after_commit.clone());
-        self.detach_cursors(host)?;
+        self.portals
+            .outcomes()
+            .try_for_each(|outcome| outcome.hold(host))?;
         if txn.is_some() {
             self.settings.apply_memory_limit();
             self.expose_temporary();

@@ -18,6 +18,8 @@ pub(super) struct Cursor {
     skipped: usize,
     /// Whether it keeps all rows, and so can move backwards.
     scrolls: bool,
+    /// The size of the rows that it has fetched one by one, and kept for that.
+    kept_bytes: usize,
     pub options: CursorOptions,
     /// Set for a cursor that DECLARE has made.
     pub current: Option<Arc<CurrentRows>>,
@@ -30,6 +32,7 @@ impl Cursor {
             position: 0,
             skipped: 0,
             scrolls: false,
+            kept_bytes: 0,
             options: CursorOptions::default(),
             current: None,
         }
@@ -41,7 +44,7 @@ impl Cursor {
         host: &dyn Host,
     ) -> Result<Cursor> {
         let scrolls = options.scrolls == Some(true);
-        if scrolls {
+        if scrolls && !outcome.is_on_demand {
             outcome.fetch_all(host)?;
         }
         let cursor = Cursor {
@@ -66,7 +69,12 @@ impl Cursor {
     #[inline]
     pub fn advance(&mut self, host: &dyn Host) -> Result<bool> {
         if self.position == self.outcome.fetched() {
-            self.outcome.advance(host)?;
+            if self.scrolls {
+                self.kept_bytes += self.outcome.extend(host)?;
+                self.outcome.check_size(self.kept_bytes)?;
+            } else {
+                self.outcome.advance(host)?;
+            }
         }
         self.position = self.position.min(self.outcome.fetched()) + 1;
         if let Some(locked) = self.outcome.locked.as_ref().filter(|_| !self.scrolls) {
@@ -118,6 +126,7 @@ impl Cursor {
             Direction::Absolute(to @ 0..) => to - (self.position - self.skipped) as i64,
             Direction::Absolute(from_end) => {
                 self.check_scrolls()?;
+                self.outcome.fetch_all(host)?;
                 self.position = self.outcome.fetched() + 1;
                 from_end
             }

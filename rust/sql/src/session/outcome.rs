@@ -26,6 +26,16 @@ enum Rest {
     Failed(Option<Error>),
 }
 
+/// What the unread rows need from a transaction block.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Reliance {
+    None,
+    /// It must stay open, for functions such as `nextval`.
+    Transaction,
+    /// They also come from its tables, which its next statement could change.
+    Tables,
+}
+
 /// The result of a statement.
 ///
 /// It holds a window of the rows. [`Outcome::fetch_all`] extends the window to the last row, and [`Outcome::advance`]
@@ -40,8 +50,9 @@ pub struct Outcome {
     rest: Rest,
     changed_rows: u64,
     memory_bytes: usize,
-    /// Whether the unread rows come from a transaction block, whose next statement could change them.
-    pub(super) reads_block: bool,
+    pub(super) reliance: Reliance,
+    /// Whether it fetches no row before that is needed.
+    pub(super) is_on_demand: bool,
     /// Set for a cursor with FOR UPDATE.
     pub(super) locked: Option<Box<LockedRows>>,
     /// Whether it is a FETCH from a BINARY cursor.
@@ -59,7 +70,8 @@ impl Outcome {
             rest: Rest::None,
             changed_rows: 0,
             memory_bytes: usize::MAX,
-            reads_block: false,
+            reliance: Reliance::None,
+            is_on_demand: false,
             locked: None,
             is_binary: false,
         }
@@ -120,6 +132,22 @@ impl Outcome {
             }
         }
         Ok(outcome)
+    }
+
+    /// The outcome of a query that has computed nothing yet.
+    pub(super) fn on_demand(
+        statement: Arc<Statement>,
+        execution: Execution,
+        context: Context,
+        memory_bytes: usize,
+    ) -> Outcome {
+        Outcome {
+            context,
+            memory_bytes,
+            rest: Rest::Unread(Box::new(execution)),
+            is_on_demand: true,
+            ..Outcome::new(Source::Plan(statement))
+        }
     }
 
     /// The columns; `None` if the statement is of a kind that returns no rows.
@@ -209,15 +237,33 @@ impl Outcome {
         Ok(())
     }
 
+    /// Fetches the next rows, and keeps the earlier ones. Returns the bytes that it has added.
+    pub(super) fn extend(&mut self, host: &dyn Host) -> Result<usize> {
+        let known = self.values.len();
+        self.fetch(host)?;
+        Ok(bytes_of(&self.values[known..]))
+    }
+
     /// Fetches and keeps all remaining rows.
     pub fn fetch_all(&mut self, host: &dyn Host) -> Result<()> {
-        let (mut counted, mut bytes) = (0, 0);
-        while !self.is_complete() {
-            let added = &self.values[counted..];
-            bytes += bytes_of(added);
-            counted = self.values.len();
-            self.check_size(bytes)?;
-            self.fetch(host)?;
+        self.fetch_while(host, |outcome, bytes| {
+            outcome.check_size(bytes).map(|()| true)
+        })
+    }
+
+    /// Fetches and keeps rows for as long as `has_room` accepts their size.
+    fn fetch_while(
+        &mut self,
+        host: &dyn Host,
+        has_room: impl Fn(&Outcome, usize) -> Result<bool>,
+    ) -> Result<()> {
+        if self.is_complete() {
+            return Ok(());
+        }
+        self.is_on_demand = false;
+        let mut bytes = bytes_of(&self.values);
+        while !self.is_complete() && has_room(self, bytes)? {
+            bytes += self.extend(host)?;
         }
         Ok(())
     }
@@ -233,21 +279,48 @@ impl Outcome {
 
     /// Whether it still has to read from a transaction block.
     pub(super) fn needs_block(&self) -> bool {
-        self.reads_block && matches!(self.rest, Rest::Unread(_))
+        self.reliance == Reliance::Tables && matches!(self.rest, Rest::Unread(_))
     }
 
-    /// Fetches all that it needs from the block. An error waits for whoever reads that far, unless it is an interrupt.
+    /// Reads all that it needs from the block's tables.
     pub(super) fn detach(&mut self, host: &dyn Host) -> Result<()> {
-        if self.needs_block()
-            && let Err(error) = self.fetch_all(host)
-        {
-            if error.state() == SqlState::QUERY_CANCELED {
-                return Err(error);
+        let read = match &mut self.rest {
+            Rest::Unread(execution) if self.is_on_demand => {
+                execution.forget_objects();
+                if self.reliance != Reliance::Tables {
+                    return Ok(());
+                }
+                self.reliance = Reliance::Transaction;
+                execution.read_ahead(host)
             }
-            self.values
-                .truncate((self.end_row - self.first_row) * self.columns().map_or(0, <[_]>::len));
-            self.rest = Rest::Failed(Some(error));
+            Rest::Unread(_) if self.reliance == Reliance::Tables => self.fetch_all(host),
+            _ => Ok(()),
+        };
+        read.or_else(|error| self.fail_later(error))
+    }
+
+    /// Prepares it to outlive its transaction. As in PostgreSQL, the volatile functions of the remaining rows run now.
+    pub(super) fn hold(&mut self, host: &dyn Host) -> Result<()> {
+        let read = match self.rest {
+            Rest::Unread(_) if self.reliance != Reliance::None => self.fetch_all(host),
+            // With a snapshot of its own, it can stream the rows that do not fit.
+            Rest::Unread(_) if self.is_on_demand => self.fetch_while(host, |outcome, bytes| {
+                Ok(bytes <= outcome.memory_bytes && !aurora_memory::is_crowded_by(bytes))
+            }),
+            _ => Ok(()),
+        };
+        read.or_else(|error| self.fail_later(error))
+    }
+
+    /// Keeps an error for whoever reads that far. An interrupt is returned at once.
+    fn fail_later(&mut self, error: Error) -> Result<()> {
+        self.values
+            .truncate((self.end_row - self.first_row) * self.columns().map_or(0, <[_]>::len));
+        if error.state() == SqlState::QUERY_CANCELED {
+            self.rest = Rest::Failed(None);
+            return Err(error);
         }
+        self.rest = Rest::Failed(Some(error));
         Ok(())
     }
 
@@ -271,7 +344,8 @@ impl Outcome {
                 return Err(error.take().unwrap_or_else(reported));
             }
         };
-        let fetched = execution.fetch(host, BATCH_ROWS, &mut self.values);
+        let rows_max = if self.is_on_demand { 1 } else { BATCH_ROWS };
+        let fetched = execution.fetch(host, rows_max, &mut self.values);
         match fetched {
             Ok(_) if !execution.has_ended() => {}
             Ok(_) => self.rest = Rest::None,

@@ -65,6 +65,13 @@ impl Portals {
             .any(|cursor| cursor.outcome.needs_block())
     }
 
+    /// The results of those that have started.
+    pub fn outcomes(&mut self) -> impl Iterator<Item = &mut Outcome> {
+        self.by_name
+            .values_mut()
+            .filter_map(|portal| Some(&mut portal.cursor.as_mut()?.outcome))
+    }
+
     fn make_room(&mut self, name: &str) -> Result<u64> {
         if name.is_empty() {
             self.by_name.remove(name);
@@ -311,12 +318,9 @@ impl Session {
     /// Fetches the remaining rows of the cursors that read from the transaction block, before that goes on.
     #[inline]
     pub(super) fn detach_cursors(&mut self, host: &dyn Host) -> Result<()> {
-        let mut cursors = self
-            .portals
-            .by_name
-            .values_mut()
-            .filter_map(|portal| portal.cursor.as_mut());
-        cursors.try_for_each(|cursor| cursor.outcome.detach(host))
+        self.portals
+            .outcomes()
+            .try_for_each(|outcome| outcome.detach(host))
     }
 
     /// Runs a statement about a cursor or a prepared statement.
@@ -392,7 +396,10 @@ impl Session {
                 "a cursor needs a query, not a data change",
             );
         }
-        let outcome = self.dispatch(query)?;
+        let mut outcome = self.dispatch(query)?;
+        if !self.is_in_block() {
+            outcome.hold(query.host)?;
+        }
         let statement = Arc::new(PreparedStatement {
             text: query.text.to_owned(),
             columns: outcome.columns().map(<[_]>::to_vec),

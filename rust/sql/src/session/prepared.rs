@@ -1,7 +1,7 @@
 //! A plan with what it assumes about its tables.
 
-use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
+use std::sync::{Arc, OnceLock};
 use std::time::Instant;
 
 use aurora_datum::{Context, Result, Type};
@@ -35,6 +35,7 @@ pub(super) struct Prepared {
     valid_at: AtomicU64,
     assumptions: Assumptions,
     estimated_us: AtomicI64,
+    runs_on_demand: OnceLock<bool>,
 }
 
 impl Prepared {
@@ -97,6 +98,7 @@ impl Prepared {
             valid_at: AtomicU64::new(u64::MAX),
             assumptions,
             estimated_us: AtomicI64::new(cluster.now_us()),
+            runs_on_demand: OnceLock::new(),
         })
     }
 
@@ -111,6 +113,27 @@ impl Prepared {
     /// Whether running it changes or locks rows.
     pub fn writes(&self) -> bool {
         self.statement.writes && self.explain.as_ref().is_none_or(|of| of.0.options.analyze)
+    }
+
+    /// Whether a cursor computes only the rows that are fetched, because a volatile function would reveal any others.
+    /// A statement that changes or locks rows runs to its end in any case.
+    pub fn runs_on_demand(&self) -> bool {
+        *self.runs_on_demand.get_or_init(|| {
+            let Action::Query(query) = &self.statement.action else {
+                return false;
+            };
+            let plans = || {
+                self.statement
+                    .shared
+                    .iter()
+                    .chain([query])
+                    .map(|of| &of.plan)
+            };
+            self.explain.is_none()
+                && self.statement.changes.is_empty()
+                && plans().any(Plan::is_volatile)
+                && !plans().any(|plan| plan.has_operator(&|part| matches!(part, Plan::Lock { .. })))
+        })
     }
 
     /// Whether every table name still stands for the same definition in a transaction.

@@ -10,7 +10,7 @@ use aurora_session::{Options, Transaction};
 use super::database::{SqlDatabase, read_only};
 use super::locked_rows::{self, LockedRows};
 use super::notifications::{notify, take_requests, with_own_outbox};
-use super::outcome::Outcome;
+use super::outcome::{Outcome, Reliance};
 use super::planning::{Command, Data};
 use super::prepared::Prepared;
 use super::request::{Reading, Request};
@@ -254,7 +254,9 @@ impl SqlDatabase {
             }
             return Ok(outcome);
         }
-        let outcome = self.run_whole(request, &prepared, &txn, settings, context);
+        let outcome = self
+            .run_whole(request, &prepared, &txn, settings, context)
+            .and_then(|mut outcome| outcome.fetch_all(request.host).map(|()| outcome));
         // A failed attempt must leave none of its notifications to the next.
         let (requests, outcome) = (take_requests(settings), outcome?);
         self.commit_with(&requests, &txn, settings, request.host)?;
@@ -278,9 +280,10 @@ impl SqlDatabase {
         }
         let run = || {
             let mut outcome = self.start(request, prepared, txn, settings, context)?;
-            match request.reading == Reading::Whenever || prepared.writes() {
+            match request.reading == Reading::Whenever || prepared.writes() && !outcome.is_on_demand
+            {
                 true => outcome.fetch_all(request.host)?,
-                false => outcome.reads_block = true,
+                false => outcome.reliance = Reliance::Tables,
             }
             Ok(outcome)
         };
@@ -340,6 +343,15 @@ impl SqlDatabase {
         if let Some((explained, column)) = prepared.explain.as_deref() {
             let rows = execute::explain(inputs, explained, host)?;
             return Ok(super::explain::outcome(column.clone(), rows));
+        }
+        if is_cursor && prepared.runs_on_demand() {
+            let execution = Execution::on_demand(inputs, host)?;
+            return Ok(Outcome::on_demand(
+                statement.clone(),
+                execution,
+                context,
+                settings.memory_bytes,
+            ));
         }
         let execution = Execution::start(inputs, host)?;
         let outcome = Outcome::start(

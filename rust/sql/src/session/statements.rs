@@ -43,6 +43,8 @@ pub struct PreparedStatement {
     pub is_copy: bool,
     /// Whether it cannot be part of a transaction block.
     pub runs_alone: bool,
+    /// Whether it is a query with a function such as `nextval`, which needs a transaction block to give only some of its rows.
+    pub writes_on_demand: bool,
     pub(super) is_change: bool,
     pub(super) is_execute: bool,
     /// A client may declare more parameters than the text has.
@@ -317,6 +319,7 @@ impl Session {
                 )?;
                 (statement.parameters, statement.columns) =
                     (prepared.statement.parameters.clone(), prepared.columns());
+                statement.writes_on_demand = prepared.writes() && prepared.runs_on_demand();
                 statement.is_change = matches!(prepared.statement.action, Action::Change(_))
                     || !prepared.statement.changes.is_empty();
             }
