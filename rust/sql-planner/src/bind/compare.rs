@@ -1,5 +1,7 @@
 //! Comparisons of values and of rows, null tests, BETWEEN, IN, ANY and ALL.
 
+use std::cell::Cell;
+
 use aurora_datum::{Error, Result, SqlState, Type, common_type, comparison_type};
 use sqlparser::ast;
 
@@ -11,6 +13,11 @@ use crate::bind::{Binder, mysql, unsupported, wrong_width};
 use crate::error::fail;
 use crate::plan::{Comparison, Expr, ExprKind, Quantifier};
 use crate::syntax::queries::after_prefix;
+
+/// The most operations in the copies of a volatile value. Each nested BETWEEN doubles them.
+const COPIED_PARTS_MAX: usize = 10_000;
+/// Each field of a row with a volatile one adds levels to its comparison.
+const VOLATILE_FIELDS_MAX: usize = 32;
 
 pub(super) fn comparison_of(symbol: &str) -> Option<Comparison> {
     use Comparison::{Eq, Ge, Gt, Le, Lt, Ne};
@@ -56,6 +63,23 @@ fn field_pairs(left: &Expr, right: &Expr) -> Result<Option<Vec<(Expr, Expr)>>> {
 }
 
 impl Binder<'_> {
+    /// As [`Binder::sharing`], for a form that PostgreSQL expands by copying a value, so that a volatile one runs for each use.
+    fn repeating(
+        &mut self,
+        value: Expr,
+        uses: usize,
+        build: impl FnOnce(&mut Self, &Expr) -> Result<Expr>,
+    ) -> Result<Expr> {
+        if self.is_mysql() || !value.is_volatile() {
+            return self.sharing(value, build);
+        }
+        let parts = Cell::new(0);
+        if value.contains(&|_| parts.replace(parts.get() + uses) > COPIED_PARTS_MAX) {
+            return unsupported("repeating so large a volatile expression in BETWEEN or IN");
+        }
+        build(self, &value)
+    }
+
     /// Casts a value for a comparison. Integers of all widths compare as they are.
     fn comparand(&mut self, value: Expr, ty: Type) -> Result<Expr> {
         self.note_comparison(ty);
@@ -122,6 +146,13 @@ impl Binder<'_> {
                 Expr::any(fields)
             });
         }
+        if pairs.len() > 1
+            && pairs
+                .iter()
+                .any(|(left, right)| left.is_volatile() || right.is_volatile())
+        {
+            return self.order_volatile_rows(comparison, pairs);
+        }
         // The first pair that is not equal decides.
         let Some((last_left, last_right)) = pairs.pop() else {
             return unsupported("comparing rows of zero length");
@@ -157,6 +188,29 @@ impl Binder<'_> {
             );
         }
         Ok(Expr::all(conditions))
+    }
+
+    /// Computes each field once, and only if the earlier ones are equal.
+    fn order_volatile_rows(
+        &mut self,
+        comparison: Comparison,
+        mut pairs: Vec<(Expr, Expr)>,
+    ) -> Result<Expr> {
+        if pairs.len() > VOLATILE_FIELDS_MAX {
+            return unsupported("ordering such wide rows with a volatile field");
+        }
+        let (left, right) = pairs.remove(0);
+        let rest = self.compare_rows(comparison, pairs)?;
+        self.sharing(left, |binder, left| {
+            binder.sharing(right, |binder, right| {
+                let is_equal = binder.compare(Comparison::Eq, left.clone(), right.clone())?;
+                let decided = binder.compare(comparison, left.clone(), right.clone())?;
+                Ok(Expr::new(
+                    ExprKind::Case(vec![is_equal, rest, decided]),
+                    Type::Bool,
+                ))
+            })
+        })
     }
 
     pub(super) fn same(&mut self, left: Expr, right: Expr) -> Result<Expr> {
@@ -225,7 +279,7 @@ impl Binder<'_> {
             true => mysql::between_operand(value, [&low, &high])?,
             false => value,
         };
-        self.sharing(value, |binder, value| {
+        self.repeating(value, 2, |binder, value| {
             let within = |binder: &mut Self, low: Expr, high: Expr| -> Result<Expr> {
                 let above = binder.compare(Comparison::Ge, value.clone(), low)?;
                 Ok(Expr::all(vec![
@@ -236,8 +290,8 @@ impl Binder<'_> {
             if symmetric.is_none() {
                 return within(binder, low, high);
             }
-            binder.sharing(low, |binder, low| {
-                binder.sharing(high, |binder, high| {
+            binder.repeating(low, 2, |binder, low| {
+                binder.repeating(high, 2, |binder, high| {
                     let rising = within(binder, low.clone(), high.clone())?;
                     Ok(Expr::any(vec![
                         rising,
@@ -250,6 +304,26 @@ impl Binder<'_> {
 
     pub(super) fn in_list(&mut self, value: &ast::Expr, list: &[ast::Expr]) -> Result<Expr> {
         let (value, items) = (self.expr(value)?, self.exprs(list)?);
+        if self.is_mysql() || !value.is_volatile() {
+            return self.among(value, items);
+        }
+        // PostgreSQL makes one test of the items that read no column, and then one of each other item.
+        let is_fixed = |item: &Expr| item.slots().is_empty();
+        let has_array = items.iter().filter(|item| is_fixed(item)).count() > 1;
+        let (fixed, others): (Vec<_>, Vec<_>) = items
+            .into_iter()
+            .partition(|item| has_array && is_fixed(item));
+        self.repeating(value, others.len(), |binder, value| {
+            let lists = has_array
+                .then_some(fixed)
+                .into_iter()
+                .chain(others.into_iter().map(|item| vec![item]));
+            let tests = lists.map(|list| binder.among(value.clone(), list));
+            Ok(Expr::any(tests.collect::<Result<_>>()?))
+        })
+    }
+
+    fn among(&mut self, value: Expr, items: Vec<Expr>) -> Result<Expr> {
         let types: Vec<Type> = [&value]
             .into_iter()
             .chain(&items)
@@ -266,7 +340,7 @@ impl Binder<'_> {
             let array = folded(ExprKind::Array(items), array_of(ty)?);
             return self.compare_array(Comparison::Eq, Quantifier::Any, value, array);
         }
-        self.sharing(value, |binder, value| {
+        self.repeating(value, items.len(), |binder, value| {
             let tests = items
                 .into_iter()
                 .map(|item| binder.compare(Comparison::Eq, value.clone(), item));

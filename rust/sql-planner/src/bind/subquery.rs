@@ -89,14 +89,19 @@ impl Binder<'_> {
         query: &ast::Query,
     ) -> Result<Expr> {
         let (value, rows) = (self.expr(value)?, self.subquery_rows(query)?);
-        self.sharing(value, |binder, value| {
+        let build = |binder: &mut Self, value: &Expr| {
             let test = binder.test_of(value.clone(), symbol, &rows)?;
             Ok(subquery(
                 SubqueryKind::Test(quantifier, test),
                 rows.into_query(),
                 Type::Bool,
             ))
-        })
+        };
+        // PostgreSQL computes the value for each row of the subquery, unless it hashes those.
+        match !self.is_mysql() && value.is_volatile() && !value.has_subquery() {
+            true => build(self, &value),
+            false => self.sharing(value, build),
+        }
     }
 
     /// `(a, b) = (SELECT ...)`: the subquery computes the comparison.

@@ -5,6 +5,7 @@ use aurora_engine::Timing;
 
 use crate::catalog::AccessPaths;
 use crate::optimize::access::entry_columns;
+use crate::optimize::conditions::can_fail;
 use crate::optimize::paths::key_columns;
 use crate::optimize::{Optimizer, take};
 use crate::plan::{
@@ -216,9 +217,19 @@ impl Optimizer<'_> {
         self.keep_rows(plan);
         match plan {
             // A volatile function may be called only for its effect.
-            Plan::Compute { columns, .. } => {
-                columns.retain(|(slot, value)| needed.contains(slot) || value.is_volatile())
+            Plan::Compute { input, columns }
+                if columns.iter().any(|(_, value)| value.is_volatile()) =>
+            {
+                // A column that reads the outer row makes a lateral subquery run again for each.
+                let own = input.slots();
+                let is_outer = |value: &Expr| {
+                    !can_fail(value) && !value.has_subquery() && !value.slots().is_subset(&own)
+                };
+                columns.retain(|(slot, value)| {
+                    needed.contains(slot) || value.is_volatile() || is_outer(value)
+                });
             }
+            Plan::Compute { columns, .. } => columns.retain(|(slot, _)| needed.contains(slot)),
             Plan::Aggregate(aggregate) => aggregate.calls.retain(|call| {
                 needed.contains(&call.slot) || call.arguments.iter().any(Expr::is_volatile)
             }),
