@@ -85,6 +85,28 @@ impl<V: Volume> Engine<V> {
         self.take_number(table, count.min(RANGE), now_us)
     }
 
+    /// Takes from one to `wanted` consecutive numbers; none if the counter has ended. It reserves no more than it takes.
+    pub fn next_numbers(
+        &self,
+        table: &Table,
+        wanted: i64,
+        now_us: i64,
+    ) -> Attempt<std::ops::Range<i64>> {
+        let Some(first) = self.take_number(table, wanted, now_us)? else {
+            return Ok(0..0);
+        };
+        let mut end = first + 1;
+        if table.earlier_counters.is_empty()
+            && let Some(range) = self.sequences.lock().get_mut(&table.id)
+            && range.next == end
+            && range.reserved <= self.volume.vdl()
+        {
+            end = first.saturating_add(wanted).min(range.end).max(end);
+            range.next = end;
+        }
+        Ok(first..end)
+    }
+
     fn take_number(&self, table: &Table, count: i64, now_us: i64) -> Attempt<Option<i64>> {
         let id = table.id;
         loop {

@@ -15,6 +15,8 @@ use crate::syntax::tables::Persistence;
 /// Numbers that separate two regions. A counter skips fewer than these in a crash.
 const GAP: i128 = 1 << 16;
 const INCREMENT_MAX: u64 = 1 << 40;
+/// A larger CACHE would need many reservations, each of which is a commit.
+const CACHED_MAX: i64 = 1_000_000;
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Sequence {
@@ -141,6 +143,14 @@ impl Sequence {
         ((last - first) / self.step() / 100_000)
             .try_into()
             .unwrap_or(i64::MAX)
+    }
+
+    /// How many further values a session takes for its cache with this one. They never pass the bound.
+    pub fn cached_after(&self, value: i64) -> i64 {
+        let ((first, last), value) = (self.ends(), i128::from(value) * self.sign());
+        let left =
+            ((last - value) / self.step()).min(self.usable() - 1 - (value - first) / self.step());
+        left.min((self.cache.min(CACHED_MAX) - 1).into()) as i64
     }
 
     fn step(&self) -> i128 {

@@ -18,6 +18,8 @@ mod exports;
 mod mysql;
 mod outbox;
 
+use std::collections::VecDeque;
+use std::ops::Range;
 use std::sync::{Arc, OnceLock, Weak};
 
 use aurora_datum::{Context, Datum, Result, SeededRandom, SqlState, Type};
@@ -121,12 +123,34 @@ pub struct ListedCursor {
     pub created_us: i64,
 }
 
-/// The values that `currval` and `lastval` return.
+/// The values that `currval` and `lastval` return, and those that `nextval` has taken ahead.
 #[derive(Debug, Default)]
 pub struct LastValues {
     /// By the stable id of the table that has the counter.
     pub by_counter: FxHashMap<u64, i64>,
     pub last_counter: Option<u64>,
+    /// By the same id, for the sequences with a CACHE.
+    pub cached: FxHashMap<u64, CachedNumbers>,
+}
+
+/// Numbers of a counter that only one session gives out.
+#[derive(Debug)]
+pub struct CachedNumbers {
+    /// The engine's branch and the id of the counter's table. A backtrack changes the first, and ALTER SEQUENCE the second.
+    pub source: (u64, u64),
+    pub runs: VecDeque<Range<i64>>,
+}
+
+impl CachedNumbers {
+    /// The next number, unless all are used.
+    pub fn take(&mut self) -> Option<i64> {
+        loop {
+            if let Some(number) = self.runs.front_mut()?.next() {
+                return Some(number);
+            }
+            self.runs.pop_front();
+        }
+    }
 }
 
 /// For each table that a cursor locks: its stored name, and the `ctid` of the cursor's current row or null.

@@ -55,7 +55,7 @@ pub(super) const RELATIONS: &[Declaration] = &[
             of.oid, a.name, a.ty.oid(), d.statistics_target(of, number), a.ty.length(), number, i32::from(a.ty.element().is_some()), -1,
             a.modifier.code(), is_by_value(a.ty), alignment(a.ty), d.tuned_column(of, number, tuning::STORAGE).unwrap_or(storage(a.ty)),
             d.tuned_column(of, number, tuning::COMPRESSION).unwrap_or(""), a.not_null,
-            a.default.is_some(), false, a.identity, a.generated_in.map_or("", |_| "s"), false, true, 0, a.collation_oid(), (), parameter_array(d.tuned_column(of, number, tuning::OPTIONS)), (), (),
+            a.default.is_some(), a.missing.is_some(), a.identity, a.generated_in.map_or("", |_| "s"), false, true, 0, a.collation_oid(), (), parameter_array(d.tuned_column(of, number, tuning::OPTIONS)), (), a.missing,
         ]).collect()),
     relation(PG_ATTRDEF, "pg_attrdef", "oid:oid adrelid:oid adnum:int2 adbin:text",
         |d| d.all_attributes().filter_map(|(of, number, a)| Some(row![a.default_oid, of.oid, number, d.default_text(a)?])).collect()),

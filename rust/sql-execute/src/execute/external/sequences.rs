@@ -1,5 +1,6 @@
 //! The functions on sequences. No rollback takes their effects back.
 
+use std::collections::VecDeque;
 use std::sync::Arc;
 
 use aurora_datum::{Datum, Error, Result, SqlState};
@@ -9,6 +10,7 @@ use aurora_session::Transaction;
 use super::call::{Scalar, Set, flag, integer, oid, text};
 use super::reflection::relation_oid;
 use crate::catalog::{Catalog, EngineCatalog, Objects, Sequence, no_relation};
+use crate::client::CachedNumbers;
 use crate::error::{OrSql, fail};
 use crate::execute::env::Env;
 use crate::syntax::Privileges;
@@ -173,21 +175,62 @@ fn find(
 fn restart(env: &Env<'_, '_>, table: &Table, next: i64, is_called: bool) -> Result<()> {
     let (db, is_called) = (env.run.transaction()?.database(), Some(is_called));
     let state = CounterState { next, is_called };
+    if let Some(session) = &env.run.settings.session {
+        session
+            .last_values
+            .lock()
+            .cached
+            .remove(&table.stable_id().0);
+    }
     let mut counters = table.earlier_counters.iter().chain([&table.id]);
     counters.try_for_each(|id| env.waiter.finish(db.set_counter(env.waiter, *id, state)))
 }
 
+/// The next number of a counter. With a CACHE, a session takes that many at a time.
+fn next_number(env: &Env<'_, '_>, sequence: Sequence, table: &Table) -> Result<Option<i64>> {
+    let cluster = env.run.transaction()?.database().cluster().or_sql()?;
+    let now_us = cluster.now_us();
+    let take =
+        || env.step(|engine, _| engine.next_number(table, sequence.reserved_at_once(), now_us));
+    let Some(session) = env
+        .run
+        .settings
+        .session
+        .as_ref()
+        .filter(|_| sequence.cache > 1)
+    else {
+        return take();
+    };
+    let (id, source) = (table.stable_id().0, (cluster.engine().branch(), table.id.0));
+    if let Some(cached) = session.last_values.lock().cached.get_mut(&id)
+        && cached.source == source
+        && let Some(number) = cached.take()
+    {
+        return Ok(Some(number));
+    }
+    let (number, mut runs) = (take()?, VecDeque::new());
+    let value = number.and_then(|number| sequence.value_of(number));
+    let mut wanted = value.map_or(0, |value| sequence.cached_after(value));
+    while wanted > 0 {
+        env.check_interrupt()?;
+        let run = env.step(|engine, _| engine.next_numbers(table, wanted, now_us))?;
+        if run.is_empty() {
+            break;
+        }
+        wanted -= run.end - run.start;
+        runs.push_back(run);
+    }
+    session
+        .last_values
+        .lock()
+        .cached
+        .insert(id, CachedNumbers { source, runs });
+    Ok(number)
+}
+
 fn next_value(env: &mut Env<'_, '_>, a: &[Datum]) -> Result<Datum> {
     let (sequence, table) = find(env, &a[0], Privileges::USAGE | Privileges::UPDATE)?;
-    let now_us = env
-        .run
-        .transaction()?
-        .database()
-        .cluster()
-        .or_sql()?
-        .now_us();
-    let number =
-        env.step(|engine, _| engine.next_number(&table, sequence.reserved_at_once(), now_us))?;
+    let number = next_number(env, sequence, &table)?;
     let Some(value) = number.and_then(|number| sequence.value_of(number)) else {
         // Further calls must not count on into another region.
         restart(env, &table, number.unwrap_or(i64::MAX), true)?;

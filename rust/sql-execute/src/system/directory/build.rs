@@ -6,7 +6,7 @@
 use std::borrow::Cow;
 use std::sync::Arc;
 
-use aurora_datum::{Context, Datum, Modifier, Type, format_type};
+use aurora_datum::{Array, Context, Datum, Modifier, Type, format_type};
 use aurora_engine::{Subject, Table};
 
 use super::entries::{Attribute, BuiltIn, Counter, Relation, RelationKind};
@@ -63,6 +63,14 @@ fn literal(value: &Datum, column: &SqlColumn) -> String {
             format_type(column.ty, Modifier::None)
         ),
     }
+}
+
+/// See [`Attribute::missing`].
+fn missing_value(table: &Table, position: usize, column: &SqlColumn) -> Option<Datum> {
+    let initial = Some(table.schema.initial(position)).filter(|value| !value.is_null())?;
+    let value = column.to_datum(initial.as_ref()).ok()?;
+    let text = value.to_text(&Context::default()).unwrap_or_default();
+    Some(Array::new(vec![Datum::text(text)]).into())
 }
 
 /// A default without the zeros that its column's scale has added. The note may be that of an earlier default.
@@ -280,6 +288,7 @@ impl Builder<'_> {
         };
         Some(Attribute {
             not_null: !column.nullable,
+            missing: missing_value(table, position, &column),
             generated_in: column.generation.is_some().then(|| self.oid("table", "")),
             collation: column.collation,
             default_oid: if default.is_some() {

@@ -3,7 +3,7 @@
 use std::borrow::Cow;
 use std::sync::Arc;
 
-use aurora_datum::{Function, Modifier, Type};
+use aurora_datum::{Datum, Function, Modifier, Type};
 use aurora_engine::{ReferenceDef, Table, Timing};
 
 use crate::catalog::{
@@ -114,6 +114,8 @@ pub struct Attribute {
     pub sequence: Option<u32>,
     /// The OID of its row in `pg_attrdef`.
     pub default_oid: u32,
+    /// For a column that was added in place: an array with the text of its value in the older rows.
+    pub missing: Option<Datum>,
     pub comment: Option<String>,
 }
 
@@ -131,6 +133,7 @@ impl Attribute {
             identity: "",
             sequence: None,
             default_oid: 0,
+            missing: None,
             comment: None,
         }
     }
