@@ -1,13 +1,13 @@
-//! Reads the second index of an index intersection.
+//! Reads the entries of an index without their rows: for an index intersection, or to count them.
 
 use aurora_datum::Result;
-use aurora_engine::{Isolation, RowSet};
+use aurora_engine::{Block, Isolation, RowSet};
 
 use super::env::Env;
 use super::key_ranges::intervals;
 use super::rows::Reservation;
 use crate::error::is_data_exception;
-use crate::plan::{Intersection, Scan};
+use crate::plan::{Intersection, Scan, Search};
 
 /// The memory of a row in the set. It takes twice as much while the set grows.
 const ROW_BYTES: usize = 16;
@@ -26,13 +26,38 @@ pub(super) fn rows_of<'p>(
     if env.run.settings.modes.isolation == Isolation::Serializable {
         return Ok(None);
     }
+    let (mut rows, mut bytes) = (RowSet::new(env.snapshot()?), 0);
+    let is_whole = each_block(env, scan, &second.search, |env, block, entries| {
+        bytes = entries * ROW_BYTES;
+        if entries > second.entries_max || env.run.memory.is_crowded_by(2 * bytes) {
+            return Ok(false);
+        }
+        env.step(|_, _| rows.add(table, index, block))
+            .map(|()| true)
+    })?;
+    is_whole
+        .then(|| reserved.grow(bytes).map(|()| rows))
+        .transpose()
+}
+
+/// Visits the entries in the ranges of an index, with their count so far, until `visit` returns false. Returns whether it
+/// has seen them all.
+pub(super) fn each_block<'p>(
+    env: &mut Env<'_, 'p>,
+    scan: &Scan,
+    search: &'p Search,
+    mut visit: impl FnMut(&Env<'_, 'p>, &Block, usize) -> Result<bool>,
+) -> Result<bool> {
+    let (table, Some(index)) = (scan.table.table(), &search.index) else {
+        return Ok(false);
+    };
     let compute = &mut |expr| env.tick().and_then(|()| env.value(expr));
-    let found = match intervals(&scan.table, &second.search, compute) {
+    let found = match intervals(&scan.table, search, compute) {
         // It is raised again if a row reaches that condition.
-        Err(error) if is_data_exception(&error) => return Ok(None),
+        Err(error) if is_data_exception(&error) => return Ok(false),
         found => found?,
     };
-    let (mut rows, mut entries) = (RowSet::new(env.snapshot()?), 0);
+    let mut entries = 0;
     for interval in found {
         env.tick()?;
         let cursor = env.step(
@@ -42,17 +67,15 @@ pub(super) fn rows_of<'p>(
             },
         )?;
         let Some(mut cursor) = cursor else {
-            return Ok(None);
+            return Ok(false);
         };
         while let Some(block) = env.step(|engine, _| cursor.next_block(engine))? {
             entries += block.len();
-            if entries > second.entries_max || env.run.memory.is_crowded_by(2 * entries * ROW_BYTES)
-            {
-                return Ok(None);
+            if !visit(env, &block, entries)? {
+                return Ok(false);
             }
-            env.step(|_, _| rows.add(table, index, &block))?;
             env.check_interrupt()?;
         }
     }
-    reserved.grow(entries * ROW_BYTES).map(|()| Some(rows))
+    Ok(true)
 }

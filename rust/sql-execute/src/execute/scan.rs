@@ -23,7 +23,7 @@ use crate::plan::{Expr, Reordered, Scan, SlotSet};
 
 pub(super) struct TableScan<'p> {
     scan: &'p Scan,
-    /// Whether parallel query reads it; decided at the first run.
+    /// Whether parallel query reads it; decided at the first run, unless the size of each range decides.
     is_pushed: Option<bool>,
     pushed: Option<Box<PushedRows<'p>>>,
     reader: ForkSafe<Reader>,
@@ -181,8 +181,8 @@ impl<'p> Operator<'p> for TableScan<'p> {
 
     fn open_filtered(&mut self, env: &mut Env<'_, 'p>, filters: &[KeyFilter]) -> Result<()> {
         let is_pushed = match self.is_pushed {
-            Some(is_pushed) => is_pushed,
-            None => *self.is_pushed.insert(starts_pushed(env, self.scan)?),
+            Some(is_pushed) if self.scan.access.entries_max.is_none() => is_pushed,
+            _ => *self.is_pushed.insert(starts_pushed(env, self.scan)?),
         };
         self.pushed = None;
         if is_shut(env, &self.gates)? {

@@ -5,6 +5,7 @@ use aurora_engine::RangeSpec;
 use aurora_runtime::PqMode;
 
 use super::env::Env;
+use super::intersection::each_block;
 use super::key_ranges::intervals;
 use crate::plan::Scan;
 
@@ -28,6 +29,15 @@ pub(super) fn starts_pushed<'p>(env: &mut Env<'_, 'p>, scan: &'p Scan) -> Result
 /// Why a scan does not run as a parallel query, if it does not.
 pub(super) fn obstacle<'p>(env: &mut Env<'_, 'p>, scan: &'p Scan) -> Result<Option<&'static str>> {
     let access = &scan.access;
+    if let (Some(entries_max), [search]) = (access.entries_max, &access.searches[..]) {
+        let is_narrow = each_block(
+            env,
+            scan,
+            search,
+            |_, _, entries| Ok(entries <= entries_max),
+        )?;
+        return Ok(is_narrow.then_some(USES_KEY));
+    }
     let range = access.key_range();
     let Some(range) = range.filter(|_| !access.is_key_lookup(&scan.table)) else {
         return Ok(Some(USES_KEY));

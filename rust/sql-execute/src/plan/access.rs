@@ -26,6 +26,8 @@ pub struct Access {
     /// If the index has all columns that the scan reads, the position of each in its entries.
     pub entry_columns: Option<Vec<usize>>,
     pub intersection: Option<Box<Intersection>>,
+    /// Set for a range of an index whose size only the run can tell. With more entries, the whole table is read in batches.
+    pub entries_max: Option<usize>,
 }
 
 /// Ranges of a second index that also cover the rows that pass. A row outside of them need not be looked up.
@@ -160,6 +162,7 @@ impl Access {
             reordered: Vec::new(),
             entry_columns: None,
             intersection: None,
+            entries_max: None,
         }
     }
 

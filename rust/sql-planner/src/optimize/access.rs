@@ -252,6 +252,16 @@ impl Optimizer<'_> {
         let Some((_, estimate, position, in_batches)) = best else {
             return self.whole_scan(scan);
         };
+        if in_batches
+            && candidates[position].rows >= table_rows
+            && let Some(range) = candidates.iter().find(|of| has_late_bound(&of.access))
+        {
+            scan.access = Access {
+                entries_max: Some((batch_cost(table_rows) / INDEX_ROW_COST) as usize),
+                ..range.access.clone()
+            };
+            return Ok(estimate);
+        }
         let share = self.share_read(goal, &estimate);
         let second = self.intersection(
             scan,
@@ -613,6 +623,21 @@ impl Optimizer<'_> {
             .filter(|position| !is_filtered(position));
         entry_columns(&scan.table, index, read).is_some()
     }
+}
+
+/// Whether it searches a complete index up to a value that the statement computes, as that of a subquery.
+fn has_late_bound(access: &Access) -> bool {
+    let [
+        Search {
+            index: Some(index),
+            ranges,
+        },
+    ] = &access.searches[..]
+    else {
+        return false;
+    };
+    let is_late = |bound: &Restriction| matches!(bound, Restriction::Compare(_, value) if !value.slots().is_empty());
+    index.filter().is_none() && ranges.iter().flat_map(|range| &range.bounds).any(is_late)
 }
 
 fn batch_cost(rows: f64) -> f64 {

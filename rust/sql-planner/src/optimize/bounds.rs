@@ -26,6 +26,10 @@ static FUNCTIONS: LazyLock<Vec<Function>> = LazyLock::new(|| {
             "local_time_bound(timestamptz, bool) timestamp stable",
             Body::Scalar(local_time_bound),
         ),
+        (
+            "extreme_item(any, bool) text",
+            Body::Scalar(|_, a| Ok(extreme_item(a))),
+        ),
         ("decimal_bound(float8, bool) numeric", Body::Scalar(widened)),
         (
             "utf8_start(any) text",
@@ -78,6 +82,15 @@ pub(super) fn decimal_bound(float: &Expr, is_greatest: bool) -> Expr {
         vec![float.clone(), Expr::boolean(is_greatest)],
         Type::Numeric,
     )
+}
+
+/// The least or the greatest element of an array. It is null if all are.
+pub(super) fn array_bound(array: &Expr, is_greatest: bool) -> Option<Expr> {
+    Some(call(
+        "extreme_item",
+        vec![array.clone(), Expr::boolean(is_greatest)],
+        array.ty.element()?,
+    ))
 }
 
 /// The label that has a collation key, or the labels for an array of keys. `None` if two labels share a key.
@@ -229,6 +242,19 @@ fn widened(context: &Context, arguments: &[Datum]) -> Result<Datum> {
         value - margin
     };
     cast(context, Datum::Float8(bound), Type::Float8, Type::Numeric)
+}
+
+fn extreme_item(arguments: &[Datum]) -> Datum {
+    let [Datum::Array(array), Datum::Bool(is_greatest)] = arguments else {
+        return Datum::Null;
+    };
+    let items = array.items().iter().filter(|item| !item.is_null());
+    let found = if *is_greatest {
+        items.max()
+    } else {
+        items.min()
+    };
+    found.cloned().unwrap_or(Datum::Null)
 }
 
 fn utf8_start(value: &Datum) -> Datum {

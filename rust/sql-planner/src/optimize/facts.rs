@@ -7,7 +7,9 @@ use aurora_scan::expr::{ColumnName, Expr as Stored};
 use crate::bind::stored_form;
 use crate::catalog::SqlTable;
 use crate::collation::spelling_function;
-use crate::optimize::bounds::{network_bounds, start_of_like, start_of_regex, time_bound};
+use crate::optimize::bounds::{
+    array_bound, network_bounds, start_of_like, start_of_regex, time_bound,
+};
 use crate::optimize::implied::{implied, native_column};
 use crate::plan::{Comparison, Expr, ExprKind, Plan, Quantifier, Restriction, Scan};
 use crate::recurse;
@@ -168,6 +170,16 @@ impl Reader<'_> {
                 if self.is_known(array) =>
             {
                 self.push(value, Restriction::Any((**array).clone()));
+            }
+            ExprKind::CompareArray(comparison, Quantifier::Any, value, array)
+                if self.is_known(array) =>
+            {
+                let is_greatest = matches!(comparison, Comparison::Lt | Comparison::Le);
+                if *comparison != Comparison::Ne
+                    && let Some(bound) = array_bound(array, is_greatest)
+                {
+                    self.compare(*comparison, value, &bound);
+                }
             }
             ExprKind::Call(function, arguments) => self.call(function, arguments),
             _ => {}

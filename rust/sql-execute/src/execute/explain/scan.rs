@@ -55,6 +55,12 @@ impl<'p> Tree<'_, '_, 'p> {
             ("Index Cond", self.conditions(conditions(true))),
             ("Filter", self.conditions(conditions(false))),
         ];
+        if let Some(entries) = access.entries_max {
+            details.push((
+                "Reads Whole Table",
+                format!("if the range has more than {entries} entries"),
+            ));
+        }
         let second = access.intersection.as_ref();
         if let Some(index) = second.and_then(|second| second.search.index.as_ref()) {
             details.push(("Intersected With", index.name().to_owned()));
