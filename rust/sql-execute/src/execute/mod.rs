@@ -168,6 +168,24 @@ impl Execution {
         fetched
     }
 
+    /// Reads the remaining rows, and returns their number.
+    pub fn each_row(
+        &mut self,
+        host: &dyn Host,
+        mut visit: impl FnMut(&[Datum]) -> Result<()>,
+    ) -> Result<u64> {
+        const BATCH_ROWS: usize = 1024;
+        let (mut values, mut count) = (Vec::new(), 0);
+        while !self.has_ended() {
+            values.clear();
+            let fetched = self.fetch(host, BATCH_ROWS, &mut values)?;
+            let width = values.len() / fetched.max(1);
+            (0..fetched).try_for_each(|row| visit(&values[row * width..][..width]))?;
+            count += fetched as u64;
+        }
+        Ok(count)
+    }
+
     /// Reads all that a query still needs from the tables. Its outermost expressions are left to the fetches.
     pub fn read_ahead(&mut self, host: &dyn Host) -> Result<()> {
         self.state.enter(host, |env, output| {
@@ -199,8 +217,14 @@ impl Execution {
 }
 
 /// The rows that EXPLAIN gives. The statement runs only if its work is counted.
-pub fn explain(inputs: Inputs, explained: &Explained, host: &dyn Host) -> Result<Vec<String>> {
-    const ROWS: usize = 1000;
+///
+/// `take` gets each row of its result.
+pub fn explain(
+    inputs: Inputs,
+    explained: &Explained,
+    host: &dyn Host,
+    take: &mut dyn FnMut(&[Datum]) -> Result<()>,
+) -> Result<Vec<String>> {
     if !inputs.analyze {
         let run = Run::new(inputs);
         return State::new(&run).enter(host, |env, _| {
@@ -210,9 +234,7 @@ pub fn explain(inputs: Inputs, explained: &Explained, host: &dyn Host) -> Result
     }
     let meter = Meter::start(true);
     let mut execution = Execution::start(inputs, host)?;
-    while !execution.has_ended() {
-        execution.fetch(host, ROWS, &mut Vec::new())?;
-    }
+    execution.each_row(host, take)?;
     let ran = Some((meter.stop(), execution.changed_rows()));
     let state = &mut execution.state;
     state.enter(host, |env, _| explain::statement(env, explained, ran))

@@ -1,6 +1,8 @@
 //! CREATE TABLE AS. The number of rows is not limited by a transaction's size.
 
+use std::cell::Cell;
 use std::sync::Arc;
+use std::time::Instant;
 
 use aurora_datum::{Datum, Result, SqlState, Type};
 use aurora_engine::{Annotations, TableSpec};
@@ -13,27 +15,28 @@ use super::names::check_new_column;
 use crate::bind::{bind, bind_query};
 use crate::catalog::{SqlColumn, internal_name};
 use crate::error::{OrSql, fail};
-use crate::execute::{Execution, Inputs};
-use crate::optimize::{SampleCache, Statistics, Values, optimize};
+use crate::execute::{Execution, Explain, Explained, Inputs, explain};
+use crate::optimize::{Record, SampleCache, Statistics, Values, optimize};
 use crate::plan::Statement;
 use crate::syntax::refuse;
-use crate::syntax::tables::TableSource;
+use crate::syntax::tables::{CreateTable, TableSource};
 
-const BATCH_ROWS: usize = 1024;
-
-/// The parameters of a statement's query.
+/// The parameters of a statement's query, and whether it is explained.
 #[derive(Clone, Copy)]
 pub struct Arguments<'a> {
     /// Their types, as far as the caller has declared them.
     pub types: &'a [Type],
     /// Gives their values, in the types that the query has determined.
     pub values: &'a dyn Fn(&[Type]) -> Result<Vec<Datum>>,
+    /// The options of an EXPLAIN, and the place for its rows.
+    pub explain: Option<(Explain, &'a Cell<Vec<String>>)>,
 }
 
 impl Arguments<'static> {
     pub const NONE: Self = Arguments {
         types: &[],
         values: &|_| Ok(Vec::new()),
+        explain: None,
     };
 }
 
@@ -81,22 +84,72 @@ impl Ddl<'_> {
             )
             .or_sql()?;
         let mut tag = "CREATE TABLE AS".to_owned();
-        if source.has_data {
-            self.optimize_for(&mut statement, &parameters)?;
-            let count = self.each_row(self.start_with(statement, parameters)?, |row| {
-                let values = columns
-                    .iter()
-                    .zip(row)
-                    .map(|(column, datum)| column.to_value(datum));
-                // The row id comes last, and is null until it is numbered.
-                table
-                    .push(values.chain([Ok(Value::Null)]).collect::<Result<_>>()?)
-                    .or_sql()
-            })?;
+        let mut store = |row: &[Datum]| {
+            let values = columns
+                .iter()
+                .zip(row)
+                .map(|(column, datum)| column.to_value(datum));
+            // The row id comes last, and is null until it is numbered.
+            table
+                .push(values.chain([Ok(Value::Null)]).collect::<Result<_>>()?)
+                .or_sql()
+        };
+        if let Some((mut options, rows)) = arguments.explain {
+            options.analyze &= source.has_data;
+            rows.set(self.explain_query(statement, parameters, options, &mut store)?);
+        } else if source.has_data {
+            self.optimize_for(&mut statement, &parameters, None)?;
+            let inputs = self.inputs(Arc::new(statement), parameters);
+            let count = Execution::start(inputs, self.waiter.0)?.each_row(self.waiter.0, store)?;
             tag = format!("SELECT {count}");
         }
         table.finish().or_sql()?;
         self.enforce_types(name).map(|()| tag)
+    }
+
+    /// Runs EXPLAIN without ANALYZE, which creates and locks nothing.
+    pub fn explain_table(
+        &self,
+        create: &CreateTable,
+        arguments: Arguments<'_>,
+        options: Explain,
+    ) -> Result<Vec<String>> {
+        let Some(source) = &create.source else {
+            return Ok(Vec::new());
+        };
+        self.begin(false)?;
+        let statement =
+            self.binding(|names| bind(self.text, &source.query, names, arguments.types))?;
+        let parameters = (arguments.values)(&statement.parameters)?;
+        self.explain_query(statement, parameters, options, &mut |_| Ok(()))
+    }
+
+    fn explain_query(
+        &self,
+        statement: Statement,
+        parameters: Vec<Datum>,
+        options: Explain,
+        take: &mut dyn FnMut(&[Datum]) -> Result<()>,
+    ) -> Result<Vec<String>> {
+        // The estimates are kept by address, so the plan must be in its final place.
+        let (mut statement, mut record, began) =
+            (Arc::new(statement), Record::default(), Instant::now());
+        self.optimize_for(
+            Arc::make_mut(&mut statement),
+            &parameters,
+            Some(&mut record),
+        )?;
+        let explained = Explained {
+            options,
+            estimates: record.estimates,
+            planning: began.elapsed(),
+        };
+        let inputs = Inputs {
+            analyze: options.analyze,
+            is_timed: options.timing,
+            ..self.inputs(statement, parameters)
+        };
+        explain(inputs, &explained, self.waiter.0, take)
     }
 
     /// Binds a query whose result's enums cannot change until the transaction ends.
@@ -133,10 +186,15 @@ impl Ddl<'_> {
     }
 
     pub(super) fn optimize(&self, statement: &mut Statement) -> Result<()> {
-        self.optimize_for(statement, &[])
+        self.optimize_for(statement, &[], None)
     }
 
-    fn optimize_for(&self, statement: &mut Statement, parameters: &[Datum]) -> Result<()> {
+    fn optimize_for(
+        &self,
+        statement: &mut Statement,
+        parameters: &[Datum],
+        record: Option<&mut Record>,
+    ) -> Result<()> {
         let statistics = Statistics {
             db: self.txn.database(),
             waiter: self.waiter,
@@ -151,49 +209,34 @@ impl Ddl<'_> {
             statistics,
             values,
             self.path().access_paths,
-            None,
+            record,
         )
         .map(drop)
     }
 
-    /// Starts a query, which checks its privileges. Returns it with the number of its columns.
-    pub(super) fn start_query(&self, statement: Statement) -> Result<(Execution, usize)> {
-        self.start_with(statement, Vec::new())
+    /// Starts a query, which checks its privileges.
+    pub(super) fn start_query(&self, statement: Statement) -> Result<Execution> {
+        Execution::start(self.inputs(Arc::new(statement), Vec::new()), self.waiter.0)
     }
 
-    fn start_with(
-        &self,
-        statement: Statement,
-        parameters: Vec<Datum>,
-    ) -> Result<(Execution, usize)> {
-        let width = statement.columns.as_ref().map_or(0, Vec::len);
-        let inputs = Inputs {
-            statement: Arc::new(statement),
+    fn inputs(&self, statement: Arc<Statement>, parameters: Vec<Datum>) -> Inputs {
+        Inputs {
+            statement,
             txn: Some(self.txn.clone()),
             parameters,
             context: self.context.clone(),
             settings: self.settings.clone(),
             analyze: false,
             is_timed: false,
-        };
-        Ok((Execution::start(inputs, self.waiter.0)?, width))
+        }
     }
 
     /// Reads the rows of a query, and returns their number.
     pub(super) fn each_row(
         &self,
-        (mut execution, width): (Execution, usize),
-        mut visit: impl FnMut(&[Datum]) -> Result<()>,
+        mut execution: Execution,
+        visit: impl FnMut(&[Datum]) -> Result<()>,
     ) -> Result<u64> {
-        let (mut data, mut count) = (Vec::new(), 0);
-        loop {
-            data.clear();
-            let fetched = execution.fetch(self.waiter.0, BATCH_ROWS, &mut data)?;
-            (0..fetched).try_for_each(|row| visit(&data[row * width..][..width]))?;
-            count += fetched as u64;
-            if execution.has_ended() {
-                return Ok(count);
-            }
-        }
+        execution.each_row(self.waiter.0, visit)
     }
 }

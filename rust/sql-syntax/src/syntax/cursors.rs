@@ -94,21 +94,7 @@ impl Reader<'_> {
 
     /// Takes `EXPLAIN` and its options if `EXECUTE` follows, and returns their text.
     fn explain_of_execute(&mut self) -> Option<String> {
-        let mut ahead = Reader {
-            text: self.text,
-            rest: self.rest,
-        };
-        ahead.take("explain").then_some(())?;
-        if ahead.take_token(&Token::LParen) {
-            let end = ahead
-                .rest
-                .iter()
-                .position(|next| next.token == Token::RParen)?;
-            ahead.rest = &ahead.rest[end + 1..];
-        } else {
-            ahead.take("analyze");
-            ahead.take("verbose");
-        }
+        let ahead = self.after_explain()?;
         let execute = ahead.rest.first().filter(|next| is_word(next, "execute"))?;
         let width = position(self.text, execute.span)? - 1;
         self.rest = ahead.rest;
@@ -148,6 +134,20 @@ impl Reader<'_> {
     }
 
     fn declare(&mut self) -> Result<Named> {
+        let (name, options) = self.cursor_head()?;
+        Ok(Named::Declare {
+            name,
+            query: self.cursor_query()?,
+            options,
+        })
+    }
+
+    pub(super) fn cursor_query(&mut self) -> Result<String> {
+        self.inner_statement(&["select", "values", "table", "with"])
+    }
+
+    /// Takes all between `DECLARE` and the query.
+    pub(super) fn cursor_head(&mut self) -> Result<(String, CursorOptions)> {
         let (name, mut options) = (self.name()?, CursorOptions::default());
         while !self.take("cursor") {
             if self.take("binary") {
@@ -167,12 +167,7 @@ impl Reader<'_> {
         if !self.take("for") {
             return Err(self.unexpected());
         }
-        let query = self.inner_statement(&["select", "values", "table", "with"])?;
-        Ok(Named::Declare {
-            name,
-            query,
-            options,
-        })
+        Ok((name, options))
     }
 
     fn fetch(&mut self, is_move: bool) -> Result<Named> {

@@ -6,6 +6,7 @@ mod copy;
 mod cursors;
 mod databases;
 mod dialect;
+mod explain;
 mod extensions;
 mod faults;
 mod from_items;
@@ -134,6 +135,9 @@ fn parse_statement(text: &str) -> Result<Parsed> {
     }
     if let Some(control) = control::parse(text, &tokens)? {
         return Ok(Parsed::Control(control));
+    }
+    if let Some(parsed) = explain::parse(text, &tokens)? {
+        return Ok(parsed);
     }
     if let Some(statement) = tables::parse(text, &tokens)? {
         return Ok(Parsed::Table(Box::new(statement)));

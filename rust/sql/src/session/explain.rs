@@ -7,6 +7,7 @@ use super::outcome::Outcome;
 use crate::error::fail;
 use crate::execute::{Explain, ExplainFormat};
 use crate::plan::OutputColumn;
+use crate::syntax::tables::{CreateTable, TableStatement};
 use crate::syntax::{Dialect, refuse};
 
 /// The statement that is explained and the options, or `None` for any other statement.
@@ -105,6 +106,18 @@ pub(super) fn explained(
     explain.timing = timing.unwrap_or(explain.analyze);
     explain.summary = summary.unwrap_or(explain.analyze);
     Ok(Some((&**statement, explain)))
+}
+
+/// The options, if it is an EXPLAIN of CREATE TABLE AS or SELECT INTO.
+pub(super) fn options_of(tree: &TableStatement) -> Result<Option<Explain>> {
+    let TableStatement::Create(CreateTable {
+        explain: Some(explain),
+        ..
+    }) = tree
+    else {
+        return Ok(None);
+    };
+    Ok(explained(explain, Dialect::Postgres)?.map(|(_, options)| options))
 }
 
 /// The only column of the result.

@@ -341,7 +341,7 @@ impl SqlDatabase {
             is_timed: options.timing,
         };
         if let Some((explained, column)) = prepared.explain.as_deref() {
-            let rows = execute::explain(inputs, explained, host)?;
+            let rows = execute::explain(inputs, explained, host, &mut |_| Ok(()))?;
             return Ok(super::explain::outcome(column.clone(), rows));
         }
         if is_cursor && prepared.runs_on_demand() {

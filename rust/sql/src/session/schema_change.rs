@@ -1,5 +1,6 @@
 //! Runs the statements that have no plan: schema changes, COPY and the like.
 
+use std::cell::Cell;
 use std::sync::Arc;
 use std::time::Instant;
 
@@ -9,6 +10,7 @@ use aurora_session::Transaction;
 use sqlparser::ast;
 
 use super::database::{SqlDatabase, read_only};
+use super::explain;
 use super::notifications::take_requests;
 use super::outcome::Outcome;
 use super::request::{Request, Tree, command_name};
@@ -111,6 +113,10 @@ pub(super) fn change_schema(
         SchemaChange::Fault(_) => return Err(read_only("ALTER SYSTEM")),
         SchemaChange::Tree(tree) if tree.with(schema::only_reads) => {}
         SchemaChange::Tree(tree) => return Err(read_only(&tree.with(command_name))),
+        SchemaChange::Table(tree)
+            if tree
+                .with(explain::options_of)?
+                .is_some_and(|of| !of.analyze) => {}
         SchemaChange::Table(tree) => return Err(read_only(tree.with(TableStatement::tag))),
         SchemaChange::Object(statement) => return Err(read_only(&statement.tag())),
         SchemaChange::MySql(statement) => return Err(read_only(statement.tag())),
@@ -140,11 +146,10 @@ pub(super) fn change_schema(
         SchemaChange::Fault(_) => ddl.permit_fault(),
         SchemaChange::Tree(tree) => tree.with(|tree| ddl.run(tree)),
         SchemaChange::Table(tree) => {
-            let arguments = Arguments {
-                types: &Vec::from_iter(request.types()),
-                values: &|types| request.values(types, context),
-            };
-            tree.with(|tree| ddl.run_table(tree, arguments))
+            let outcome = tree.with(|tree| change_table(&ddl, request, tree));
+            return interrupt::confirm()
+                .and(outcome)
+                .map_err(|error| timed.explain(error));
         }
         SchemaChange::Object(statement) => with_large_stack(|| ddl.run_object(statement)),
         SchemaChange::MySql(statement) => with_large_stack(|| ddl.run_mysql(statement)),
@@ -158,6 +163,27 @@ pub(super) fn change_schema(
         return analysis_report(tables, settings);
     }
     Ok(Outcome::command(tag))
+}
+
+/// Runs a statement on a table, or explains it.
+fn change_table(ddl: &Ddl<'_>, request: Request<'_>, tree: &TableStatement) -> Result<Outcome> {
+    let (options, rows) = (explain::options_of(tree)?, Cell::default());
+    let arguments = Arguments {
+        types: &Vec::from_iter(request.types()),
+        values: &|types| request.values(types, ddl.context),
+        explain: options.map(|options| (options, &rows)),
+    };
+    let (TableStatement::Create(create), Some(options)) = (tree, options) else {
+        return ddl.run_table(tree, arguments).map(Outcome::command);
+    };
+    let rows = match options.analyze {
+        true => ddl.run_table(tree, arguments).map(|_| rows.take())?,
+        false => ddl.explain_table(create, arguments, options)?,
+    };
+    Ok(explain::outcome(
+        explain::column(options, request.dialect),
+        rows,
+    ))
 }
 
 /// The rows with which MySQL answers ANALYZE TABLE.

@@ -9,6 +9,7 @@ use rustc_hash::FxHashMap;
 use sqlparser::ast;
 
 use super::connection::Session;
+use super::explain;
 use super::outcome::Outcome;
 use super::planning::Command;
 use super::request::{Parameter, Request};
@@ -356,9 +357,12 @@ impl Session {
                         .columns;
                 }
             }
-            Command::SchemaChange(SchemaChange::Table(tree)) if !request.parameters.is_empty() => {
+            Command::SchemaChange(SchemaChange::Table(tree)) => {
+                let options = tree.with(explain::options_of)?;
+                statement.columns = options.map(|of| vec![explain::column(of, request.dialect)]);
                 statement.parameters = tree.with(|tree| {
                     tree.query()
+                        .filter(|_| !request.parameters.is_empty())
                         .map_or(Ok(Vec::new()), |query| self.parameters_of(request, query))
                 })?;
             }

@@ -131,7 +131,7 @@ impl Ddl<'_> {
             .binding(|names| bind(&text, &tree, names, &[]))
             .map_err(Error::without_position)?;
         self.optimize(&mut insert)?;
-        let (mut execution, _) = self.start_query(insert)?;
+        let mut execution = self.start_query(insert)?;
         execution.fetch(self.waiter.0, usize::MAX, &mut Vec::new())?;
         Ok(execution.changed_rows())
     }

@@ -42,6 +42,8 @@ pub struct CreateTable {
     pub on_commit: Option<OnCommit>,
     /// Set for CREATE TABLE AS and SELECT INTO.
     pub source: Option<TableSource>,
+    /// Set if one of those is explained: an EXPLAIN with the same options, whose own query means nothing.
+    pub explain: Option<Box<ast::Statement>>,
 }
 
 #[derive(Debug)]
