@@ -15,7 +15,7 @@ use crate::types::user::UserType;
 use crate::types::{Category, Type};
 use crate::value::array::Array;
 use crate::value::text::vector_items;
-use crate::value::{Datum, Record};
+use crate::value::{Datum, Record, letter};
 
 /// Converts a value of type `from` to type `to`. Null stays null.
 pub fn cast(context: &Context, value: Datum, from: Type, to: Type) -> Result<Datum> {
@@ -36,6 +36,14 @@ pub fn cast(context: &Context, value: Datum, from: Type, to: Type) -> Result<Dat
         (Datum::Null, _) | (Datum::Text(_), Type::Text | Type::Varchar) => return Ok(value),
         (Datum::Text(text) | Datum::Char(text), Type::Char) => Some(Datum::Char(text.clone())),
         (_, Type::Text | Type::Varchar) => Some(Datum::text(value.cast_to_text(context)?)),
+        (Datum::Int(code), Type::Letter) if from == Type::Int4 => {
+            let code = i8::try_from(*code)
+                .map_err(|_| SqlState::NUMERIC_VALUE_OUT_OF_RANGE.error("\"char\" out of range"))?;
+            Some(letter::of_byte(code.cast_unsigned()))
+        }
+        (Datum::Text(text), Type::Int4) if from == Type::Letter => {
+            Some(Datum::Int(letter::byte_of(text).cast_signed().into()))
+        }
         (_, Type::Name | Type::Letter) => {
             Some(Datum::parse(context, &value.cast_to_text(context)?, to)?)
         }

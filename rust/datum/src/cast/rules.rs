@@ -59,8 +59,7 @@ pub fn coercion(from: Type, to: Type) -> Option<Coercion> {
         (Type::Text | Type::Varchar | Type::Char | Type::Name, Type::Letter) => {
             Coercion::Assignment
         }
-        // PostgreSQL converts these by the character's code, and not through text.
-        (Type::Int4, Type::Letter) | (Type::Letter, Type::Int4) => return None,
+        (Type::Int4, Type::Letter) | (Type::Letter, Type::Int4) => Coercion::Explicit,
         (Type::Jsonb, _) if is_number(to) => Coercion::Explicit,
         _ if from.is_string() && to.is_string() => Coercion::Implicit,
         _ if to.category() == Category::String => Coercion::Assignment,

@@ -94,6 +94,19 @@ impl Numeric {
         )
     }
 
+    /// `self + a * b` without rounding. Its scale can be twice the type's limit, so it is only an intermediate result.
+    pub(crate) fn add_product(&self, a: &Numeric, b: &Numeric) -> Result<Numeric> {
+        let scale = a.scale() + b.scale();
+        if i64::from(scale.max(self.scale())) <= SCALE_MAX
+            || [self, a, b].iter().any(|of| !of.is_finite())
+        {
+            return self.add(&a.multiply(b)?);
+        }
+        let (own, product, scale) =
+            self.aligned(&Numeric::unchecked(a.unscaled() * b.unscaled(), scale));
+        Ok(Numeric::unchecked(own + product, scale as u16))
+    }
+
     /// The position and the value of the first digit in base 10,000. PostgreSQL computes in that
     /// base, and the scales of its results depend on it.
     pub(super) fn first_group(&self) -> (i64, u64) {

@@ -8,6 +8,9 @@
 //! empty loops, and makes the time polynomial. Unlike a backtracking library, the search can be interrupted, and finds the
 //! longest or the shortest match.
 
+use std::ops::Range;
+use std::rc::Rc;
+
 use regex_automata::nfa::thompson::{self, NFA, State};
 use regex_automata::util::primitives::StateID;
 use regex_automata::util::syntax;
@@ -23,10 +26,11 @@ use crate::json::descend;
 pub(super) const PLACEHOLDER: &str = "(x)";
 
 /// What a group of the compiled pattern stands for. The user's groups are counted from 0.
+#[derive(Clone)]
 pub(super) enum Role {
     Group(usize),
     Reference(usize),
-    Look(Look, Program),
+    Look(Look, Rc<Program>),
 }
 
 #[derive(Clone, Copy)]
@@ -42,6 +46,8 @@ pub(super) enum Goal {
     Longest,
     Shortest,
     EndingAt(usize),
+    /// None, but the search lists the ends up to this position.
+    EndsUpTo(usize),
 }
 
 pub(super) struct Program {
@@ -107,14 +113,7 @@ impl Program {
         starts: impl Iterator<Item = usize>,
         goal: Goal,
     ) -> Result<Option<Match>> {
-        let mut search = Search {
-            program: self,
-            text,
-            slots: vec![None; 2 * self.group_count],
-            pending: Vec::new(),
-            tried: FxHashSet::default(),
-            furthest: 0,
-        };
+        let mut search = self.search(text);
         for start in starts.filter(|start| text.is_char_boundary(*start)) {
             // What failed from an earlier start fails again, but is kept only while it is likely to be met.
             if start > search.furthest || !self.referred_slots.is_empty() {
@@ -125,6 +124,26 @@ impl Program {
             }
         }
         Ok(None)
+    }
+
+    /// The ends of all matches from the start of a range that stay within it, in ascending order.
+    pub fn ends(&self, text: &str, range: Range<usize>) -> Result<Vec<usize>> {
+        let mut search = self.search(text);
+        search.run(range.start, Goal::EndsUpTo(range.end))?;
+        search.ends.sort_unstable();
+        Ok(search.ends)
+    }
+
+    fn search<'a>(&'a self, text: &'a str) -> Search<'a> {
+        Search {
+            program: self,
+            text,
+            slots: vec![None; 2 * self.group_count],
+            pending: Vec::new(),
+            tried: FxHashSet::default(),
+            furthest: 0,
+            ends: Vec::new(),
+        }
     }
 
     fn holds(&self, look: Look, text: &str, at: usize) -> Result<bool> {
@@ -151,6 +170,7 @@ struct Search<'a> {
     tried: FxHashSet<(StateID, usize, Slots)>,
     /// The highest position in `tried`.
     furthest: usize,
+    ends: Vec<usize>,
 }
 
 fn after_byte(state: &State, byte: u8) -> Option<StateID> {
@@ -168,6 +188,7 @@ impl Search<'_> {
         // The ends that would be better than that of the best match so far.
         let mut wanted = match goal {
             Goal::EndingAt(end) => end..end + 1,
+            Goal::EndsUpTo(end) => start..end + 1,
             _ => start..self.text.len() + 1,
         };
         let mut best = None;
@@ -190,6 +211,7 @@ impl Search<'_> {
                     match goal {
                         Goal::Longest => wanted.start = at + 1,
                         Goal::Shortest => wanted.end = at,
+                        Goal::EndsUpTo(_) => self.ends.push(at),
                         Goal::Any | Goal::EndingAt(_) => break,
                     }
                 }

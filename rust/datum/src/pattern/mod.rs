@@ -2,7 +2,9 @@
 
 mod backtrack;
 mod complexity;
+mod dissect;
 pub(crate) mod like;
+mod outline;
 pub(crate) mod regex;
 pub(crate) mod search;
 mod translate;

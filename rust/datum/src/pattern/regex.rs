@@ -8,10 +8,11 @@ use regex_automata::util::syntax;
 use regex_automata::{Anchored, Input, MatchKind};
 
 use super::backtrack::{Goal, Program};
+use super::dissect::Dissector;
 pub(crate) use super::search::Match;
-use super::search::Searcher;
+use super::search::{COMPILED_BYTES_MAX, Searcher};
 pub(crate) use super::translate::Options;
-use super::translate::{COMPILED_BYTES_MAX, invalid, translate};
+use super::translate::{invalid, translate};
 use crate::error::{Result, SqlState};
 
 const CACHED_MAX: usize = 32;
@@ -29,6 +30,7 @@ pub(crate) struct Regex {
     /// Whether it prefers the shortest match to the longest.
     is_lazy: bool,
     matcher: Matcher,
+    dissector: Option<Dissector>,
 }
 
 enum Matcher {
@@ -69,6 +71,7 @@ impl Regex {
             source: source.into(),
             options,
             is_lazy: translated.is_lazy,
+            dissector: translated.dissector,
             matcher: match translated.program {
                 Some(program) => Matcher::Backtracking(program),
                 None => Matcher::Automata(Box::new(Automata {
@@ -110,10 +113,16 @@ impl Regex {
         } else {
             Goal::Longest
         };
-        match &self.matcher {
-            Matcher::Automata(automata) => automata.find(text, start, self.is_lazy),
-            Matcher::Backtracking(program) => program.find(text, start..=text.len(), goal),
+        let mut found = match &self.matcher {
+            Matcher::Automata(automata) => {
+                automata.find(text, start, self.is_lazy, self.dissector.is_none())?
+            }
+            Matcher::Backtracking(program) => program.find(text, start..=text.len(), goal)?,
+        };
+        if let (Some(found), Some(dissector)) = (&mut found, &self.dissector) {
+            found.groups = dissector.groups(text, found.whole.clone())?;
         }
+        Ok(found)
     }
 
     /// The matches from the byte `start` on. After an empty one, the search moves by a character.
@@ -143,7 +152,13 @@ impl Regex {
 }
 
 impl Automata {
-    fn find(&self, text: &str, start: usize, is_lazy: bool) -> Result<Option<Match>> {
+    fn find(
+        &self,
+        text: &str,
+        start: usize,
+        is_lazy: bool,
+        with_groups: bool,
+    ) -> Result<Option<Match>> {
         let Some(first) = self.leftmost.find(&Input::new(text).range(start..))? else {
             return Ok(None);
         };
@@ -158,7 +173,7 @@ impl Automata {
             .earliest(is_lazy);
         let whole = first.start..exhaustive.end(&input)?.unwrap_or(first.end);
         let mut groups = Vec::new();
-        if self.leftmost.group_count() > 1 {
+        if with_groups && self.leftmost.group_count() > 1 {
             let regex = if whole == first {
                 &self.leftmost
             } else {

@@ -8,7 +8,7 @@ use std::cell::{OnceCell, RefCell};
 use std::ops::Range;
 use std::rc::Rc;
 
-use regex_automata::hybrid::dfa::{Cache, DFA};
+use regex_automata::hybrid::dfa::{self, Cache, DFA};
 use regex_automata::nfa::thompson::{self, NFA, State, WhichCaptures};
 use regex_automata::util::primitives::{PatternID, StateID};
 use regex_automata::util::syntax;
@@ -18,6 +18,10 @@ use super::complexity::is_quick_to_compile;
 use crate::error::{Error, Result, SqlState, check_size};
 use crate::interrupt::spend;
 
+pub(super) const COMPILED_BYTES_MAX: usize = 10 << 20;
+/// The cache of the DFA for one part of a pattern, and the least that such a DFA counts as.
+const PART_CACHE_BYTES: usize = 256 << 10;
+const PART_BYTES_MIN: usize = 4 << 10;
 /// The most steps of a search by the library. A step is one byte in one state, and takes up to about 10 ns.
 const STEPS_AT_ONCE: usize = 1 << 24;
 /// No state of an NFA takes less memory.
@@ -193,20 +197,13 @@ impl Searcher {
         let config = thompson::Config::new()
             .reverse(is_backward)
             .which_captures(captures);
-        let nfa = with_stack(|| {
-            let mut compiler = thompson::Compiler::new();
-            let compiler = compiler.configure(config).syntax(self.syntax);
-            compiler.build(&self.pattern).map_err(too_complex)
-        })?;
-        spend(16 * nfa.memory_usage())?;
-        let config = DFA::config()
-            .match_kind(kind)
-            .unicode_word_boundary(true)
-            .skip_cache_capacity_check(true);
-        let dfa = DFA::builder().configure(config).build_from_nfa(nfa);
-        let dfa = dfa.map_err(too_complex)?;
-        let cache = RefCell::new(None);
-        Ok(cell.get_or_init(|| Automaton { dfa, cache }))
+        let automaton = Automaton::new(
+            &self.pattern,
+            self.syntax,
+            config,
+            DFA::config().match_kind(kind),
+        )?;
+        Ok(cell.get_or_init(|| automaton))
     }
 
     /// Follows all paths through the NFA at once, in the order of their priority, and tracks the first groups.
@@ -274,10 +271,10 @@ fn span(slots: &Slots, group: usize) -> Option<Range<usize>> {
     Some(slots[2 * group]?..slots[2 * group + 1]?)
 }
 
-struct Automaton {
+pub(super) struct Automaton {
     dfa: DFA,
     /// A search takes it, because a signal handler may start another while it is interrupted.
-    cache: RefCell<Option<Cache>>,
+    cache: RefCell<Option<Box<Cache>>>,
 }
 
 enum Run {
@@ -288,6 +285,42 @@ enum Run {
 }
 
 impl Automaton {
+    fn new(
+        pattern: &str,
+        syntax: syntax::Config,
+        nfa_config: thompson::Config,
+        config: dfa::Config,
+    ) -> Result<Automaton> {
+        let nfa = with_stack(|| {
+            let mut compiler = thompson::Compiler::new();
+            let compiler = compiler.configure(nfa_config).syntax(syntax);
+            compiler.build(pattern).map_err(too_complex)
+        })?;
+        spend(16 * nfa.memory_usage())?;
+        let config = config
+            .unicode_word_boundary(true)
+            .skip_cache_capacity_check(true);
+        let dfa = DFA::builder().configure(config).build_from_nfa(nfa);
+        Ok(Automaton {
+            dfa: dfa.map_err(too_complex)?,
+            cache: RefCell::new(None),
+        })
+    }
+
+    /// An automaton for [`Automaton::each_end`]. Takes its size from `bytes_left`.
+    pub fn of_part(pattern: &str, bytes_left: &mut usize) -> Result<Automaton> {
+        spend(256 * pattern.len())?;
+        let nfa_config = thompson::Config::new()
+            .which_captures(WhichCaptures::None)
+            .nfa_size_limit(Some(*bytes_left));
+        let config = DFA::config()
+            .match_kind(MatchKind::All)
+            .cache_capacity(PART_CACHE_BYTES);
+        let automaton = Automaton::new(pattern, syntax::Config::new(), nfa_config, config)?;
+        *bytes_left = bytes_left.saturating_sub(automaton.nfa().memory_usage().max(PART_BYTES_MIN));
+        Ok(automaton)
+    }
+
     fn nfa(&self) -> &NFA {
         self.dfa.get_nfa()
     }
@@ -297,27 +330,44 @@ impl Automaton {
     }
 
     fn run(&self, input: &Input<'_>) -> Result<Run> {
-        let mut cache = (self.cache.take()).unwrap_or_else(|| self.dfa.create_cache());
-        let run = self.run_with(&mut cache, input);
-        self.cache.replace(Some(cache));
-        Ok(match run? {
-            Run::Ended(Some(at)) if !input.is_char_boundary(at) => Run::GaveUp,
-            run => run,
-        })
+        let mut found = None;
+        let has_ended = self.each_end(input, |at| {
+            found = Some(at);
+            !input.get_earliest()
+        })?;
+        Ok(
+            match has_ended && found.is_none_or(|at| input.is_char_boundary(at)) {
+                true => Run::Ended(found),
+                false => Run::GaveUp,
+            },
+        )
     }
 
-    fn run_with(&self, cache: &mut Cache, input: &Input<'_>) -> Result<Run> {
+    /// Visits each position at which the DFA is in a match, until `visit` returns false. Returns false if it gave up.
+    pub fn each_end(&self, input: &Input<'_>, visit: impl FnMut(usize) -> bool) -> Result<bool> {
+        let mut cache = (self.cache.take()).unwrap_or_else(|| Box::new(self.dfa.create_cache()));
+        let has_ended = self.run_with(&mut cache, input, visit);
+        self.cache.replace(Some(cache));
+        has_ended
+    }
+
+    fn run_with(
+        &self,
+        cache: &mut Cache,
+        input: &Input<'_>,
+        mut visit: impl FnMut(usize) -> bool,
+    ) -> Result<bool> {
         let (dfa, text, is_backward) = (&self.dfa, input.haystack(), self.nfa().is_reverse());
         let started = match is_backward {
             true => dfa.start_state_reverse(cache, input),
             false => dfa.start_state_forward(cache, input),
         };
         let Ok(mut state) = started else {
-            return Ok(Run::GaveUp);
+            return Ok(false);
         };
         // A byte that leads to a new state of the DFA may visit every state of the NFA.
         let bytes_at_once = (STEPS_AT_ONCE / 16 / self.states()).max(1);
-        let (mut found, mut bytes_left) = (None, bytes_at_once);
+        let mut bytes_left = bytes_at_once;
         // A match shows one byte late, so the byte beyond the range is read too.
         for count in 0..=input.get_span().len() {
             bytes_left -= 1;
@@ -335,16 +385,12 @@ impl Automaton {
             };
             state = match next {
                 Ok(next) if !next.is_tagged() => next,
-                Ok(next) if next.is_match() && !input.get_earliest() => {
-                    found = Some(at);
-                    next
-                }
-                Ok(next) if next.is_match() => return Ok(Run::Ended(Some(at))),
-                Ok(next) if next.is_dead() => break,
-                _ => return Ok(Run::GaveUp),
+                Ok(next) if next.is_match() && visit(at) => next,
+                Ok(next) if next.is_match() || next.is_dead() => break,
+                _ => return Ok(false),
             };
         }
         spend((bytes_at_once - bytes_left + 1) * self.states())?;
-        Ok(Run::Ended(found))
+        Ok(true)
     }
 }

@@ -1,12 +1,15 @@
 //! Translates PostgreSQL's regular expressions into the syntax of `regex-automata`.
 
 use std::fmt::Write;
+use std::rc::Rc;
 
 use super::backtrack::{Look, PLACEHOLDER, Program, Role};
+use super::dissect::Dissector;
+use super::outline::{Counts, Mark, Outline, Part, Preference};
+use super::search::COMPILED_BYTES_MAX;
 use crate::error::{Error, Result, SqlState};
 use crate::scanner::Scanner;
 
-pub(super) const COMPILED_BYTES_MAX: usize = 10 << 20;
 const NESTING_MAX: usize = 250;
 
 /// The options that flags or a leading `(?flags)` set.
@@ -53,6 +56,8 @@ pub(super) struct Translated {
     pub is_lazy: bool,
     /// Present if the pattern has back-references or look-around.
     pub program: Option<Program>,
+    /// Present if the groups that a search finds may not be those of PostgreSQL.
+    pub dissector: Option<Dissector>,
 }
 
 pub(super) fn translate(pattern: &str, mut options: Options) -> Result<Translated> {
@@ -92,7 +97,8 @@ pub(super) fn translate(pattern: &str, mut options: Options) -> Result<Translate
         roles: Vec::new(),
         group_count: 0,
         bytes_left: COMPILED_BYTES_MAX,
-        preference: None,
+        outline: Outline::default(),
+        is_chain: true,
         can_repeat: false,
     };
     while let Some(c) = translator.scanner.take() {
@@ -102,6 +108,22 @@ pub(super) fn translate(pattern: &str, mut options: Options) -> Result<Translate
         return Err(invalid("parentheses () not balanced"));
     }
     let is_regular = translator.roles.len() == translator.group_count;
+    let has_references = translator
+        .roles
+        .iter()
+        .any(|role| matches!(role, Role::Reference(_)));
+    let end = translator.mark();
+    let root = translator.outline.finish(end);
+    let is_lazy = root.is_lazy();
+    let dissector =
+        (translator.group_count > 0 && !translator.is_chain && !has_references).then(|| {
+            Dissector::new(
+                root,
+                translator.out.clone(),
+                translator.roles.clone(),
+                translator.group_count,
+            )
+        });
     let compile = || {
         Program::new(
             &translator.out,
@@ -113,14 +135,9 @@ pub(super) fn translate(pattern: &str, mut options: Options) -> Result<Translate
     Ok(Translated {
         program: (!is_regular).then(compile).transpose()?,
         pattern: translator.out,
-        is_lazy: translator.preference == Some(Preference::Shortest),
+        is_lazy,
+        dissector,
     })
-}
-
-#[derive(Clone, Copy, PartialEq)]
-enum Preference {
-    Longest,
-    Shortest,
 }
 
 struct Translator<'a> {
@@ -129,24 +146,25 @@ struct Translator<'a> {
     out: String,
     /// The start of `out`, which sets the options.
     flags: String,
-    /// The open groups, each with the preference of what came before it.
-    groups: Vec<(Open, Option<Preference>)>,
+    /// The open groups, each with its start and with what came before it.
+    groups: Vec<(Open, Mark, Outline)>,
     /// One for each capturing group in `out`.
     roles: Vec<Role>,
     /// The user's capturing groups so far.
     group_count: usize,
     /// The memory that further automata may take.
     bytes_left: usize,
-    /// The first quantifier of a group decides its preference, unless the group has alternatives.
-    preference: Option<Preference>,
+    outline: Outline,
+    /// Whether only single characters repeat, nothing has alternatives, and no group mixes preferences. Then the best
+    /// choice for each quantifier in turn is also the best for each group.
+    is_chain: bool,
     can_repeat: bool,
 }
 
 enum Open {
     Plain,
     Capturing(usize),
-    /// With the lengths that `out` and `roles` had before it.
-    Look(Look, usize, usize),
+    Look(Look),
 }
 
 /// What a backslash introduces.
@@ -158,12 +176,19 @@ enum Escape {
 }
 
 impl Translator<'_> {
+    fn mark(&self) -> Mark {
+        Mark {
+            bytes: self.out.len(),
+            roles: self.roles.len(),
+        }
+    }
+
     fn literal(&mut self, c: char) {
         _ = write!(self.out, "\\x{{{:x}}}", c as u32);
     }
 
     fn step(&mut self, c: char) -> Result<()> {
-        let mut can_repeat = true;
+        let (start, mut can_repeat) = (self.mark(), true);
         match c {
             _ if self.options.literal => self.literal(c),
             _ if self.options.expanded && (c == '#' || c.is_whitespace()) => {
@@ -177,10 +202,13 @@ impl Translator<'_> {
             }
             '(' => return self.open(),
             ')' => return self.close(),
-            '|' | '^' | '$' => {
-                if c == '|' {
-                    self.preference = Some(Preference::Longest);
-                }
+            '|' => {
+                self.outline.end_branch(start);
+                self.out.push(c);
+                (self.is_chain, self.can_repeat) = (false, false);
+                return Ok(());
+            }
+            '^' | '$' => {
                 self.out.push(c);
                 can_repeat = false;
             }
@@ -201,6 +229,7 @@ impl Translator<'_> {
             },
             _ => self.literal(c),
         }
+        self.outline.push(Part::plain(start..self.mark()));
         self.can_repeat = can_repeat;
         Ok(())
     }
@@ -213,7 +242,7 @@ impl Translator<'_> {
     fn is_in_look(&self) -> bool {
         self.groups
             .iter()
-            .any(|(open, _)| matches!(open, Open::Look(..)))
+            .any(|(open, ..)| matches!(open, Open::Look(..)))
     }
 
     fn open(&mut self) -> Result<()> {
@@ -223,12 +252,13 @@ impl Translator<'_> {
         let look = ["?=", "?!", "?<=", "?<!"]
             .into_iter()
             .find(|prefix| self.scanner.eat(prefix));
+        let start = self.mark();
         let open = if let Some(prefix) = look {
             let look = Look {
                 is_behind: prefix.contains('<'),
                 is_negated: prefix.contains('!'),
             };
-            Open::Look(look, self.out.len(), self.roles.len())
+            Open::Look(look)
         } else if self.scanner.eat("?:") || self.is_in_look() {
             self.out.push_str("(?:");
             Open::Plain
@@ -238,33 +268,41 @@ impl Translator<'_> {
             self.group_count += 1;
             Open::Capturing(self.group_count)
         };
-        self.groups.push((open, self.preference.take()));
+        self.groups
+            .push((open, start, std::mem::take(&mut self.outline)));
         self.can_repeat = false;
         Ok(())
     }
 
     fn close(&mut self) -> Result<()> {
-        let (open, before) = self
+        let (open, start, before) = self
             .groups
             .pop()
             .ok_or_else(|| invalid("parentheses () not balanced"))?;
-        let inside = std::mem::replace(&mut self.preference, before);
-        if let Open::Look(look, out_length, role_count) = open {
-            let pattern = self.flags.clone() + &self.out.split_off(out_length);
-            let roles = self.roles.split_off(role_count);
+        let inside = std::mem::replace(&mut self.outline, before).finish(self.mark());
+        if let Open::Look(look) = open {
+            let pattern = self.flags.clone() + &self.out.split_off(start.bytes);
+            let roles = self.roles.split_off(start.roles);
             let program = Program::new(
                 &pattern,
                 roles,
                 self.options.ignore_case,
                 &mut self.bytes_left,
             )?;
-            self.construct(Role::Look(look, program));
+            self.construct(Role::Look(look, Rc::new(program)));
+            self.outline.push(Part::plain(start..self.mark()));
             self.can_repeat = false;
             return Ok(());
         }
         self.out.push(')');
-        self.quantifier_after_atom()?;
-        self.preference = self.preference.or(inside);
+        let group = match open {
+            Open::Capturing(number) => Some(number - 1),
+            _ => None,
+        };
+        self.is_chain &= !inside.is_mixed;
+        self.outline
+            .push(inside.enclosed(start..self.mark(), group));
+        self.can_repeat = true;
         Ok(())
     }
 
@@ -274,7 +312,7 @@ impl Translator<'_> {
         let number = digits.parse().unwrap_or(usize::MAX);
         if !digits.starts_with('0') && (digits.len() == 1 || number <= self.group_count) {
             let is_open =
-                |(open, _): &(Open, _)| matches!(open, Open::Capturing(own) if *own == number);
+                |(open, ..): &(Open, _, _)| matches!(open, Open::Capturing(own) if *own == number);
             if number > self.group_count || self.is_in_look() || self.groups.iter().any(is_open) {
                 return Err(invalid("invalid backreference number"));
             }
@@ -290,27 +328,24 @@ impl Translator<'_> {
         Ok(Escape::Char(code.into()))
     }
 
-    /// Reads the quantifier of a group now, since its preference overrides that of the contents.
-    fn quantifier_after_atom(&mut self) -> Result<()> {
-        self.can_repeat = true;
-        match self.scanner.rest.as_bytes() {
-            [c @ (b'*' | b'+' | b'?'), ..] | [c @ b'{', b'0'..=b'9', ..] => {
-                self.scanner.take();
-                self.quantifier(char::from(*c))
-            }
-            _ => Ok(()),
-        }
-    }
-
     fn quantifier(&mut self, c: char) -> Result<()> {
         if !std::mem::take(&mut self.can_repeat) {
             return Err(invalid("quantifier operand invalid"));
         }
+        self.is_chain &= !self.out.ends_with(')');
         self.out.push(c);
         let mut is_exact = false;
+        let mut bounds = Counts {
+            min: usize::from(c == '+'),
+            max: (c == '?').then_some(1),
+        };
         if c == '{' {
             let counts = self.scanner.take_while(|c| matches!(c, '0'..='9' | ','));
             let (min, max) = counts.split_once(',').unwrap_or((counts, counts));
+            bounds = Counts {
+                min: min.parse().unwrap_or(0),
+                max: max.parse().ok(),
+            };
             let max = if max.is_empty() { "255" } else { max };
             let is_valid =
                 matches!((min.parse::<u8>(), max.parse::<u8>()), (Ok(min), Ok(max)) if min <= max);
@@ -324,13 +359,17 @@ impl Translator<'_> {
         if is_lazy {
             self.out.push('?');
         }
-        if !is_exact {
-            self.preference.get_or_insert(if is_lazy {
-                Preference::Shortest
-            } else {
-                Preference::Longest
-            });
-        }
+        let preference = (!is_exact).then_some(if is_lazy {
+            Preference::Shortest
+        } else {
+            Preference::Longest
+        });
+        let end = self.mark();
+        self.outline.atom = self
+            .outline
+            .atom
+            .take()
+            .map(|atom| atom.repeated(bounds, preference, end));
         Ok(())
     }
 

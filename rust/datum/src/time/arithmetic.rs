@@ -145,6 +145,9 @@ pub(crate) fn bin(stride: Interval, instant: i64, origin: i64) -> Result<i64> {
         return Err(Error::unsupported("a stride with months or years"));
     }
     let length = join(stride.days.into(), stride.micros);
+    if i64::try_from(length).is_err() {
+        return Err(out_of_range("interval"));
+    }
     if length <= 0 {
         return Err(SqlState::DATETIME_FIELD_OVERFLOW.error("stride must be greater than zero"));
     }

@@ -340,6 +340,12 @@ impl Fields {
     fn read_letters(&mut self, context: &Context, scanner: &mut Scanner) -> Parsed<()> {
         let start = *scanner;
         let word = scanner.letters();
+        // To PostgreSQL these are units, so `m2` is not a POSIX time zone.
+        if matches!(word, "y" | "m" | "d" | "h" | "mm" | "s")
+            && scanner.sees(|c| c.is_ascii_digit())
+        {
+            return Err(Fault::Syntax);
+        }
         let is_keyword =
             matches!(word, "t" | "j" | "am" | "pm") || name_index(&MONTHS, word).is_some();
         if scanner.sees(|c| matches!(c, '-' | '/' | '.'))

@@ -68,6 +68,16 @@ fn number(text: &str) -> Parsed<(i64, f64)> {
     Ok((whole, if negative { -fraction } else { fraction }))
 }
 
+/// As [`number`] for ISO 8601, where PostgreSQL reads a float. So it has a float's precision, and may have an exponent.
+fn iso_number(text: &str) -> Parsed<(i64, f64)> {
+    let value: f64 = text.parse().map_err(|_| Fault::Syntax)?;
+    match value.abs() <= 1e15 {
+        true => Ok((value as i64, value.fract())),
+        false if value.is_finite() => Err(Fault::Range),
+        false => Err(Fault::Syntax),
+    }
+}
+
 /// Splits the text into words, and numbers with their signs and inner punctuation.
 fn tokens(text: &str) -> Parsed<Vec<String>> {
     let (mut scanner, mut tokens) = (Scanner::new(text), Vec::new());
@@ -266,14 +276,11 @@ impl Sum {
             return fields
                 .iter()
                 .zip(units)
-                .try_for_each(|(field, (_, unit))| self.add(number(field)?, unit));
+                .try_for_each(|(field, (_, unit))| self.add(iso_number(field)?, unit));
         }
         let mut scanner = Scanner::new(text);
         while !scanner.is_done() {
-            let value = match scanner.take_while(|c| !c.is_ascii_uppercase()) {
-                "." | "-." => return Err(Fault::Syntax),
-                digits => number(digits)?,
-            };
+            let value = iso_number(scanner.take_while(|c| !c.is_ascii_uppercase()))?;
             let unit = match scanner.take() {
                 Some('W') if separator == '-' => Unit::Week,
                 letter => {

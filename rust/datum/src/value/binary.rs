@@ -177,7 +177,7 @@ impl Datum {
             Type::User(of) => super::composite::receive(context, &mut input, of)?,
             Type::Array(element) => input.array(context, *element)?,
             Type::Bytea => return Ok(Datum::Bytes(bytes.into())),
-            Type::Letter if bytes == [0] => return Ok(Datum::text("")),
+            Type::Letter if bytes.len() == 1 => return Ok(super::letter::of_byte(bytes[0])),
             Type::Jsonb if input.take()? != [JSONB_VERSION] => return Err(invalid(ty)),
             _ => return Datum::parse(context, &context.styles.encoding.decode(input.0)?, ty),
         };
@@ -256,7 +256,7 @@ impl Datum {
             }
             Datum::Uuid(value) => out.extend(value),
             Datum::Custom(value) => value.send(context, out)?,
-            Datum::Text(text) if ty == Type::Letter => out.push(text.bytes().next().unwrap_or(0)),
+            Datum::Text(text) if ty == Type::Letter => out.push(super::letter::byte_of(text)),
             Datum::Text(text) if ty.is_vector() => {
                 let numbers = text
                     .split_whitespace()

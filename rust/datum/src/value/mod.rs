@@ -6,6 +6,7 @@ pub(crate) mod binary;
 pub(crate) mod bytes;
 pub(crate) mod composite;
 pub(crate) mod custom;
+pub(crate) mod letter;
 pub(crate) mod modifier;
 mod order;
 mod sort_key;

@@ -1,6 +1,6 @@
 //! The input and output functions of the types.
 
-use super::{Datum, array_text, bytes};
+use super::{Datum, array_text, bytes, letter};
 use crate::error::{Error, Result, SqlState};
 use crate::float;
 use crate::interrupt::{paced, spend, unwatched};
@@ -17,7 +17,7 @@ impl Datum {
         let invalid = || Error::invalid_input(ty, text);
         Ok(match ty {
             Type::Unknown | Type::Text | Type::Varchar | Type::Name => Datum::text(text),
-            Type::Letter => Datum::text(&text[..text.chars().next().map_or(0, char::len_utf8)]),
+            Type::Letter => letter::of_byte(letter::byte_of(text)),
             Type::Enum(of) => match of.labels.iter().find(|label| label.text == text) {
                 Some(label) => Datum::Label(label.clone()),
                 None => {

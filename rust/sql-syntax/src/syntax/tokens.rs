@@ -87,6 +87,14 @@ pub(super) fn of_statement(text: &str) -> Result<Vec<TokenWithSpan>> {
             Token::Number(_, has_suffix) if *has_suffix || touches_word() => {
                 "a letter follows a number; separate them with a space"
             }
+            // The tokenizer takes `0x1f` for `x'1f'`, which is one character longer.
+            Token::HexStringLiteral(digits)
+                if token.span.end.line == token.span.start.line
+                    && token.span.end.column - token.span.start.column
+                        == digits.chars().count() as u64 + 2 =>
+            {
+                "a number cannot be hexadecimal; write x'1f'::int"
+            }
             Token::DoubleEq => {
                 let error = Error::new(
                     SqlState::UNDEFINED_FUNCTION,

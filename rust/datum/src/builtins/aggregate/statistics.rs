@@ -109,7 +109,7 @@ impl Accumulator for Exact {
         };
         self.count += 1;
         self.sum = self.sum.add(value)?;
-        self.squares = self.squares.add(&value.multiply(value)?)?;
+        self.squares = self.squares.add_product(value, value)?;
         Ok(())
     }
 
@@ -118,9 +118,9 @@ impl Accumulator for Exact {
             return Ok(Datum::Null);
         }
         let count = Numeric::integer(self.count);
-        let spread = count
-            .multiply(&self.squares)?
-            .subtract(&self.sum.multiply(&self.sum)?)?;
+        let spread = Numeric::ZERO
+            .add_product(&count, &self.squares)?
+            .add_product(&self.sum, &self.sum.negated())?;
         if spread <= Numeric::ZERO {
             return Ok(Datum::Numeric(Numeric::ZERO));
         }

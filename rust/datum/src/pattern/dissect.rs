@@ -1,0 +1,300 @@
+//! Divides a match among its groups, as PostgreSQL does.
+//!
+//! The library takes the first alternative that leads to a match. PostgreSQL gives each part, from left to right, the
+//! longest or shortest text that lets the rest match. For `(a|ab)(.*)` on `abc`, the first group is `a` in the library
+//! and `ab` here. Each part gets an automaton of its own, which tells where the part can end.
+
+use std::cell::{Cell, OnceCell, RefCell};
+use std::ops::{Range, RangeInclusive};
+use std::rc::Rc;
+
+use regex_automata::{Anchored, Input};
+use rustc_hash::{FxHashMap, FxHashSet};
+
+use super::backtrack::{Program, Role};
+use super::outline::{Counts, Mark, Part, Shape};
+use super::search::{Automaton, COMPILED_BYTES_MAX, Groups};
+use crate::error::{Result, check_size};
+use crate::interrupt::spend;
+use crate::json::descend;
+
+/// The text of a part.
+type Source = (Range<Mark>, Option<Counts>);
+
+pub(super) struct Dissector {
+    root: Part,
+    /// The translated pattern. Its options come before the root.
+    pattern: String,
+    roles: Vec<Role>,
+    group_count: usize,
+    compiled: RefCell<FxHashMap<Source, Rc<Compiled>>>,
+    /// The memory that further automata may take.
+    bytes_left: Cell<usize>,
+}
+
+struct Compiled {
+    /// `None` if the part has look-around.
+    automaton: Option<Automaton>,
+    /// For what a DFA cannot do.
+    program: OnceCell<Program>,
+}
+
+/// The text that one part of a sequence, or one round of a repetition, has for now.
+struct Piece {
+    range: Range<usize>,
+    /// Its remaining ends, the best last. They are listed only once the first has failed.
+    others: Option<Vec<usize>>,
+}
+
+impl Dissector {
+    pub fn new(root: Part, pattern: String, roles: Vec<Role>, group_count: usize) -> Dissector {
+        Dissector {
+            root,
+            pattern,
+            roles,
+            group_count,
+            compiled: RefCell::default(),
+            bytes_left: Cell::new(4 * COMPILED_BYTES_MAX),
+        }
+    }
+
+    pub fn groups(&self, text: &str, whole: Range<usize>) -> Result<Groups> {
+        let mut groups = vec![None; self.group_count];
+        self.assign(&self.root, text, whole, &mut groups)?;
+        Ok(groups)
+    }
+
+    /// Sets the groups within a part, which is known to match the range.
+    fn assign(
+        &self,
+        part: &Part,
+        text: &str,
+        range: Range<usize>,
+        groups: &mut Groups,
+    ) -> Result<()> {
+        let Range { start, end } = range;
+        let fits = |part: &Part| {
+            self.best_end(part, text, start, end..=end)
+                .map(|end| end.is_some())
+        };
+        descend(|| {
+            match &part.shape {
+                Shape::Plain => {}
+                Shape::Group(group, inner) => {
+                    groups[*group] = Some(start..end);
+                    self.assign(inner, text, range, groups)?;
+                }
+                Shape::Choice(branches) => {
+                    for branch in branches {
+                        if fits(branch)? {
+                            return self.assign(branch, text, range, groups);
+                        }
+                    }
+                }
+                Shape::Sequence(parts) => {
+                    let pieces = self.split(parts, Some(parts.len()), text, range)?;
+                    for (inner, piece) in parts.iter().zip(pieces) {
+                        self.assign(inner, text, piece.range, groups)?;
+                    }
+                }
+                Shape::Repetition(inner, _) if start == end => {
+                    if !inner.is_lazy() && fits(inner)? {
+                        self.assign(inner, text, range, groups)?;
+                    }
+                }
+                Shape::Repetition(inner, max) => {
+                    let last = self
+                        .split(std::slice::from_ref(inner), *max, text, range)?
+                        .pop();
+                    if let Some(last) = last {
+                        self.assign(inner, text, last.range, groups)?;
+                    }
+                }
+            }
+            Ok(())
+        })
+    }
+
+    /// Cuts a range into one piece for each part. A single part is repeated instead, in up to `max` pieces that are not empty.
+    fn split(
+        &self,
+        parts: &[Part],
+        max: Option<usize>,
+        text: &str,
+        range: Range<usize>,
+    ) -> Result<Vec<Piece>> {
+        let repeats = parts.len() == 1;
+        let part_at = |index: usize| &parts[if repeats { 0 } else { index }];
+        let allowed = |index: usize, start: usize| match max == Some(index + 1) {
+            true => range.end..=range.end,
+            false => start + usize::from(repeats)..=range.end,
+        };
+        // Without a limit, the number of earlier rounds does not matter.
+        let state = |index: usize, start: usize| (max.map(|_| index), start);
+        let (mut pieces, mut failed, mut listed) = (Vec::<Piece>::new(), FxHashSet::default(), 0);
+        loop {
+            spend(16)?;
+            check_size(
+                size_of_val(&pieces[..]) + size_of::<usize>() * (listed + 4 * failed.len()),
+            )?;
+            let (index, start) = (
+                pieces.len(),
+                pieces.last().map_or(range.start, |last| last.range.end),
+            );
+            if start == range.end && (repeats || index == parts.len()) {
+                return Ok(pieces);
+            }
+            if !failed.contains(&state(index, start))
+                && let Some(end) =
+                    self.best_end(part_at(index), text, start, allowed(index, start))?
+            {
+                pieces.push(Piece {
+                    range: start..end,
+                    others: None,
+                });
+                continue;
+            }
+            // The latest piece that has another end takes it.
+            loop {
+                let Some(piece) = pieces.pop() else {
+                    return Ok(pieces);
+                };
+                let (index, start) = (pieces.len(), piece.range.start);
+                let mut others = match piece.others {
+                    Some(others) => others,
+                    None => self
+                        .other_ends(part_at(index), text, start, allowed(index, start))
+                        .inspect(|ends| listed += ends.len())?,
+                };
+                if let Some(end) = others.pop() {
+                    listed -= 1;
+                    pieces.push(Piece {
+                        range: start..end,
+                        others: Some(others),
+                    });
+                    break;
+                }
+                failed.insert(state(index, start));
+            }
+        }
+    }
+
+    fn best_end(
+        &self,
+        part: &Part,
+        text: &str,
+        start: usize,
+        allowed: RangeInclusive<usize>,
+    ) -> Result<Option<usize>> {
+        let mut best = None;
+        self.each_end(part, text, start, allowed, |end| {
+            best = Some(end);
+            !part.is_lazy()
+        })?;
+        Ok(best)
+    }
+
+    /// The ends other than the best, from the worst to the second best.
+    fn other_ends(
+        &self,
+        part: &Part,
+        text: &str,
+        start: usize,
+        allowed: RangeInclusive<usize>,
+    ) -> Result<Vec<usize>> {
+        check_size(size_of::<usize>() * (allowed.end() - start))?;
+        let mut ends = Vec::new();
+        self.each_end(part, text, start, allowed, |end| {
+            ends.push(end);
+            true
+        })?;
+        if part.is_lazy() {
+            ends.reverse();
+        }
+        ends.pop();
+        Ok(ends)
+    }
+
+    /// Visits the ends of a part's matches in ascending order, until `visit` returns false.
+    fn each_end(
+        &self,
+        part: &Part,
+        text: &str,
+        start: usize,
+        allowed: RangeInclusive<usize>,
+        mut visit: impl FnMut(usize) -> bool,
+    ) -> Result<()> {
+        let (mut least, limit) = allowed.into_inner();
+        let mut visit_new = |end: usize| {
+            if end < least {
+                return true;
+            }
+            least = end + 1;
+            visit(end)
+        };
+        let compiled = self.compiled(part)?;
+        let input = Input::new(text).range(start..limit).anchored(Anchored::Yes);
+        if let Some(automaton) = &compiled.automaton
+            && automaton.each_end(&input, &mut visit_new)?
+        {
+            return Ok(());
+        }
+        let program = match compiled.program.get() {
+            Some(program) => program,
+            None => {
+                let roles = self.roles_of(part).iter().map(|role| match role {
+                    Role::Look(..) => role.clone(),
+                    _ => Role::Group(0),
+                });
+                let program = self.compile(part, |pattern, left| {
+                    Program::new(pattern, roles.collect(), false, left)
+                })?;
+                compiled.program.get_or_init(|| program)
+            }
+        };
+        _ = program.ends(text, start..limit)?.into_iter().all(visit_new);
+        Ok(())
+    }
+
+    fn roles_of(&self, part: &Part) -> &[Role] {
+        &self.roles[part.span.start.roles..part.span.end.roles]
+    }
+
+    fn compiled(&self, part: &Part) -> Result<Rc<Compiled>> {
+        let source = (part.span.clone(), part.counts);
+        if let Some(known) = self.compiled.borrow().get(&source) {
+            return Ok(known.clone());
+        }
+        let is_regular = self
+            .roles_of(part)
+            .iter()
+            .all(|role| matches!(role, Role::Group(_)));
+        let compiled = Rc::new(Compiled {
+            automaton: is_regular
+                .then(|| self.compile(part, Automaton::of_part))
+                .transpose()?,
+            program: OnceCell::new(),
+        });
+        self.compiled.borrow_mut().insert(source, compiled.clone());
+        Ok(compiled)
+    }
+
+    fn compile<T>(
+        &self,
+        part: &Part,
+        build: impl FnOnce(&str, &mut usize) -> Result<T>,
+    ) -> Result<T> {
+        let options = &self.pattern[..self.root.span.start.bytes];
+        let body = &self.pattern[part.span.start.bytes..part.span.end.bytes];
+        let pattern = match part.counts {
+            None => format!("{options}{body}"),
+            Some(Counts { min, max: None }) => format!("{options}{body}{{{min},}}"),
+            Some(Counts {
+                min,
+                max: Some(max),
+            }) => format!("{options}{body}{{{min},{max}}}"),
+        };
+        let mut bytes_left = self.bytes_left.get();
+        build(&pattern, &mut bytes_left).inspect(|_| self.bytes_left.set(bytes_left))
+    }
+}
