@@ -476,9 +476,12 @@ impl Alteration<'_> {
         let definition = &table.table().definition;
         if has_key(table.table()) && table.key_name == name {
             self.drop_keys_to_primary_key(cascade)?;
-            return self.rewrite(|rewrite| {
-                rewrite.set_key(&[], None);
-                Ok(())
+            let ddl = self.ddl;
+            return ddl.dropping_key(table.table(), name, cascade, || {
+                self.rewrite(|rewrite| {
+                    rewrite.set_key(&[], None);
+                    Ok(())
+                })
             });
         }
         let mut rules = definition

@@ -13,7 +13,7 @@ use crate::catalog::{
 use crate::error::{OrSql, fail};
 use crate::schema::Ddl;
 use crate::schema::alter::Alteration;
-use crate::syntax::{ObjectKind, relation_oids};
+use crate::syntax::{Mentions, ObjectKind, relation_oids};
 use crate::system::{Directory, Relation, RelationKind};
 
 /// Something that can be dropped. A table has its name in the engine.
@@ -515,6 +515,41 @@ impl Ddl<'_> {
         all.sort();
         all.dedup();
         Ok(all)
+    }
+
+    /// Drops a primary key with `drop_key`. A view relies on the key if its GROUP BY is valid before, and not afterwards.
+    pub(in crate::schema) fn dropping_key(
+        &self,
+        table: &Table,
+        key: &str,
+        cascade: bool,
+        drop_key: impl FnOnce() -> Result<()>,
+    ) -> Result<()> {
+        let directory = self.directory()?;
+        let oid = directory.table(&table.name).map_or(0, |(of, _)| of.oid);
+        let mut views = views_that(&directory.around(oid), |used| {
+            used.target == Used::Table(table.stable_id().0)
+        });
+        let groups_validly = |item: &Item| {
+            matches!(item, Item::Object(oid) if directory.objects.get(*oid).is_some_and(|of| {
+                of.as_view().is_some_and(|view| Mentions::of(&view.query).has_word("group")) && self.can_bind_view(of)
+            }))
+        };
+        views.retain(groups_validly);
+        drop_key()?;
+        views.retain(|view| !groups_validly(view));
+        match views.first() {
+            None => Ok(()),
+            Some(_) if cascade => self.drop_items(&views, true),
+            Some(view) => {
+                let what = format!("constraint {key} on table {}", short_name(&table.name));
+                let message = format!(
+                    "cannot drop {what}, because {} depends on it",
+                    view.describe(&directory)
+                );
+                Err(still_needed(&what, message).with_hint("use CASCADE to drop that too"))
+            }
+        }
     }
 
     /// Refuses a new type for a column that a view reads.
