@@ -25,6 +25,7 @@ pub(crate) fn serve<O: Default + AsMut<Vec<u8>>, S>(
     report: impl FnOnce(&mut O, &Error),
 ) {
     let (server, activity) = (place.server.clone(), place.activity.clone());
+    activity.waits.attach();
     let socket = Socket::new(stream, activity.clone());
     let peer = Peer::new(socket, activity, server.config.max_message_bytes);
     let ended = catch_unwind(AssertUnwindSafe(|| {

@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 
 use aurora_datum::{Error, Result, SqlState};
 use aurora_memory::Overhead;
+use aurora_session::{Awaited, Waiting};
 use aurora_sql::{Activity, Host, Signal};
 
 use crate::incoming::Incoming;
@@ -57,6 +58,7 @@ impl<O: Default + AsMut<Vec<u8>>> Peer<O> {
     }
 
     pub fn flush(&self) -> Result<()> {
+        let _waiting = Waiting::on(Awaited::ClientWrite);
         let mut out = self.out();
         let sent = self.socket.borrow_mut().write(out.as_mut());
         out.as_mut().clear();

@@ -14,6 +14,7 @@ use crate::error::{Error, Result};
 use crate::fork::{ForkSafe, generation, watch_forks};
 use crate::parallel_query::ParallelQuery;
 use crate::step::{Engine, Halt, Wait, Waiter};
+use crate::waiting::{Awaited, Waiting};
 
 /// A durable commit.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -213,6 +214,15 @@ impl Database {
         lock_timeout: Option<Duration>,
     ) -> Result<()> {
         let cluster = self.cluster()?;
+        let _waiting = Waiting::on(match &wait {
+            Wait::Lock(_) => Awaited::Lock,
+            Wait::Failure(_) => Awaited::Commit,
+            Wait::Storage {
+                stop: Stop::NeedPage { .. },
+                ..
+            } => Awaited::Page,
+            Wait::Storage { .. } => Awaited::Writer,
+        });
         waiter.block(|interrupt| match wait {
             Wait::Lock(wait) => cluster.wait_lock(&wait, lock_timeout, interrupt),
             Wait::Failure(held) => cluster.settle(

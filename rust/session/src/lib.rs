@@ -40,6 +40,7 @@
 //! | `error` | the crate's error type |
 //! | `fork` | fork detection |
 //! | `backend` | a cluster in this process, or a member of a shared one |
+//! | `waiting` | what a thread waits for, as monitoring shows it |
 //! | `step` | the outcomes of a step, and how a caller blocks |
 //! | `parallel_query` | a cluster's parallel query settings and counters |
 //! | `database` | the open cluster; steps outside of transactions |
@@ -74,6 +75,7 @@ mod step;
 mod table;
 mod tokens;
 mod transaction;
+mod waiting;
 
 pub use backend::Backend;
 pub use call::OwnerCall;
@@ -111,3 +113,4 @@ pub use table::handle::TableHandle;
 pub use transaction::commit::Submitted;
 pub use transaction::execute::Call;
 pub use transaction::{Options, Phase, Transaction};
+pub use waiting::{Awaited, WaitSlot, Waiting};

@@ -87,6 +87,8 @@ pub(crate) struct Deferred {
     pub acting: Option<Box<Acting>>,
     /// The rows that actions have found since `losses` was last empty.
     pub acted: u64,
+    /// See [`Txn::take_action_counts`].
+    pub action_counts: FxHashMap<(u64, bool), u64>,
     /// Foreign keys and deferrable unique indexes are checked at the end of the present statement.
     pub until_statement_ends: bool,
     pub choices: Choices,

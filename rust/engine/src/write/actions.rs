@@ -48,6 +48,21 @@ impl Txn {
         Ok(atomic)
     }
 
+    /// Reports the rows that actions have changed since the last call: a table's stable id, whether they were deleted, and their number.
+    pub fn take_action_counts(&mut self, mut report: impl FnMut(u64, bool, u64)) {
+        for ((table, is_delete), rows) in std::mem::take(&mut self.deferred.action_counts) {
+            report(table, is_delete, rows);
+        }
+    }
+
+    fn count_action(&mut self, table: &Table, is_delete: bool) {
+        *self
+            .deferred
+            .action_counts
+            .entry((table.stable_id().0, is_delete))
+            .or_default() += 1;
+    }
+
     fn open_atomic(&mut self) -> Result<Atomic, EngineError> {
         let (before, pending) = (self.savepoint(None)?, self.deferred.pending.lock().len());
         Ok(Atomic {
@@ -264,7 +279,9 @@ impl<V: Volume> Engine<V> {
         };
         let changes: Vec<(u16, Value)> = match (loss.action().0, &loss.new) {
             (ReferenceAction::Cascade, None) => {
-                return self.delete_parent(txn, child, key, &row).map(drop);
+                return self
+                    .delete_parent(txn, child, key, &row)
+                    .map(|_| txn.count_action(child, true));
             }
             (ReferenceAction::Cascade, Some(new)) => columns.zip(new.iter().cloned()).collect(),
             (ReferenceAction::SetDefault, _) => columns
@@ -274,7 +291,8 @@ impl<V: Volume> Engine<V> {
         };
         let changes = self.with_generated(txn, child, key, changes)?;
         check_values_of(child, &changes)?;
-        self.update_parent(txn, child, key, changes).map(drop)
+        self.update_parent(txn, child, key, changes)
+            .map(|_| txn.count_action(child, false))
     }
 
     fn delete_parent(

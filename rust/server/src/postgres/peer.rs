@@ -1,6 +1,7 @@
 //! Where a statement's rows go, and where COPY reads.
 
 use aurora_datum::{Context, Datum, Error, Result, SqlState};
+use aurora_session::{Awaited, Waiting};
 use aurora_sql::{Client, OutputColumn};
 use bytes::BytesMut;
 
@@ -53,6 +54,7 @@ impl Client for Peer {
     }
 
     fn receive(&self, check: &dyn Fn() -> Result<()>) -> Result<Option<Vec<u8>>> {
+        let _waiting = Waiting::on(Awaited::ClientRead);
         loop {
             check()?;
             if self

@@ -10,6 +10,7 @@ use crate::error::{Error, Result};
 use crate::step::{Engine, Progress, Tried, Wait, Waiter};
 use crate::transaction::memory::has_large_commit;
 use crate::transaction::{State, Transaction};
+use crate::waiting::{Awaited, Waiting};
 
 /// A commit that may not be durable yet.
 #[must_use = "a commit is acknowledged only once it is durable"]
@@ -176,6 +177,7 @@ impl Transaction {
             Stage::Numbered { commit, .. } => cluster.wait_told(durable_at(commit), interrupt),
             Stage::Forwarded(commit) => commit.wait(interrupt),
         };
+        let _waiting = Waiting::on(Awaited::Commit);
         let outcome = match submitted.is_durable(cluster) {
             true => Ok(()),
             false => waiter.block(|interrupt| match wait(interrupt) {

@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use aurora_engine::TxnId;
 use aurora_runtime::wall_us;
+use aurora_session::WaitSlot;
 use parking_lot::Mutex;
 use rustc_hash::FxHashMap;
 
@@ -41,9 +42,27 @@ pub struct Progress {
     pub changed_us: i64,
     /// Set from a call of `aurora_failover` until the client gets its answer.
     pub is_failing_over: bool,
-    pub is_sleeping: bool,
+    pub task: Weak<Task>,
     /// Its session's number among the [`Claims`].
     pub claimant: Option<u64>,
+}
+
+/// Long work that a view of progress shows until this is dropped.
+pub struct Task {
+    /// The statement's first words.
+    pub command: &'static str,
+    /// The stored name of its table.
+    pub table: Option<String>,
+    pub rows: AtomicU64,
+}
+
+impl Task {
+    /// Only the statement's own thread calls it.
+    #[inline]
+    pub fn count_row(&self) {
+        self.rows
+            .store(self.rows.load(Ordering::Relaxed) + 1, Ordering::Relaxed);
+    }
 }
 
 /// How a client is connected.
@@ -68,6 +87,8 @@ pub struct Activity {
     pub peer: SocketAddr,
     pub connected_us: i64,
     pub progress: Mutex<Progress>,
+    /// What its thread waits for.
+    pub waits: Arc<WaitSlot>,
     /// Set at the login.
     pub transport: OnceLock<Transport>,
     /// The id of its last transaction that may take locks.
@@ -84,6 +105,7 @@ impl Activity {
             peer,
             connected_us: wall_us(),
             progress: Mutex::default(),
+            waits: Arc::default(),
             transport: OnceLock::new(),
             transaction: AtomicU64::new(0),
             signal: AtomicU8::new(0),
@@ -129,6 +151,11 @@ impl Activity {
     /// Records that a transaction begins which may take locks.
     pub fn begin_writing(&self, id: u64) {
         self.transaction.store(id, Ordering::Release);
+    }
+
+    /// Its last transaction that may take locks.
+    pub fn transaction(&self) -> TxnId {
+        TxnId(self.transaction.load(Ordering::Acquire))
     }
 
     /// Records that a statement begins.
@@ -199,7 +226,7 @@ impl Activities {
     pub fn transactions(&self) -> FxHashMap<TxnId, i32> {
         let (mut all, mut claimants) = (FxHashMap::default(), FxHashMap::default());
         for of in self.list() {
-            all.insert(TxnId(of.transaction.load(Ordering::Acquire)), of.id);
+            all.insert(of.transaction(), of.id);
             claimants.insert(of.progress.lock().claimant, of.id);
         }
         for (txn, session) in self.claims.transactions() {

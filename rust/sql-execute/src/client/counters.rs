@@ -2,7 +2,7 @@
 //!
 //! Each thread adds to one of several shards, so that statements do not contend. A reader sums the shards.
 
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::Duration;
 
 use aurora_engine::Table;
@@ -54,8 +54,22 @@ pub enum Event {
     Insert,
     Update,
     Delete,
+    Analyze,
+    Vacuum,
+    /// The rows that had been changed at the last ANALYZE, and inserted at the last VACUUM.
+    ChangesAnalyzed,
+    InsertsVacuumed,
+    /// In microseconds since 1970.
+    VacuumTime,
+    ResetTime,
+    Session,
+    Deadlock,
     Commit,
     Rollback,
+}
+
+impl Event {
+    pub const CHANGES: [Event; 3] = [Event::Insert, Event::Update, Event::Delete];
 }
 
 type Entries = FxHashMap<Counted, [u64; Event::Rollback as usize + 1]>;
@@ -63,7 +77,22 @@ type Entries = FxHashMap<Counted, [u64; Event::Rollback as usize + 1]>;
 /// It has a cache line of its own.
 #[derive(Debug, Default)]
 #[repr(align(64))]
-struct Shard(Mutex<Entries>);
+struct Shard {
+    entries: Mutex<Entries>,
+    /// Set while its mutex seems to have been inherited locked, so that a reader waits for it only once.
+    is_stuck: AtomicBool,
+}
+
+impl Shard {
+    fn lock(&self) -> Option<MutexGuard<'_, Entries>> {
+        let entries = match self.is_stuck.load(Ordering::Relaxed) {
+            true => self.entries.try_lock(),
+            false => self.entries.try_lock_for(Duration::from_secs(1)),
+        };
+        self.is_stuck.store(entries.is_none(), Ordering::Relaxed);
+        entries
+    }
+}
 
 #[derive(Debug, Default)]
 pub struct Counters {
@@ -79,7 +108,7 @@ impl Counters {
         thread_local!(static HOME: usize = THREADS.fetch_add(1, Ordering::Relaxed) % SHARDS);
         // A fork may inherit a mutex locked, so a statement never waits for one.
         let shards = self.shards.iter().cycle().skip(HOME.with(|home| *home));
-        let Some(mut entries) = shards.take(4 * SHARDS).find_map(|of| of.0.try_lock()) else {
+        let Some(mut entries) = shards.take(4 * SHARDS).find_map(|of| of.entries.try_lock()) else {
             return;
         };
         let counts = entries.entry(of).or_insert_with(|| {
@@ -91,20 +120,37 @@ impl Counters {
         }
     }
 
-    fn each_shard(&self) -> impl Iterator<Item = MutexGuard<'_, Entries>> {
-        (self.shards.iter()).filter_map(|shard| shard.0.try_lock_for(Duration::from_secs(1)))
+    /// Replaces a count. The first shard holds it, so `add` must not be used for the same event.
+    pub fn set(&self, of: Counted, event: Event, value: u64) {
+        if let Some(mut entries) = self.shards[0].lock() {
+            entries.entry(of).or_default()[event as usize] = value;
+        }
     }
 
-    pub fn totals(&self) -> Totals {
-        let mut totals = Entries::default();
-        for entries in self.each_shard() {
-            for (of, counts) in &*entries {
-                for (total, count) in totals.entry(*of).or_default().iter_mut().zip(counts) {
-                    *total += count;
-                }
-            }
-        }
-        Totals(totals)
+    fn sum(&self, of: Counted, events: &[Event]) -> u64 {
+        let shards = self
+            .each_shard()
+            .filter_map(|entries| entries.get(&of).copied());
+        shards
+            .flat_map(|counts| events.iter().map(move |event| counts[*event as usize]))
+            .sum()
+    }
+
+    pub fn note_analyze(&self, table: &Table) {
+        let of = Counted::table(table);
+        self.add(of, &[(Event::Analyze, 1)]);
+        self.set(of, Event::ChangesAnalyzed, self.sum(of, &Event::CHANGES));
+    }
+
+    pub fn note_vacuum(&self, table: &Table, now_us: i64) {
+        let of = Counted::table(table);
+        self.add(of, &[(Event::Vacuum, 1)]);
+        self.set(of, Event::InsertsVacuumed, self.sum(of, &[Event::Insert]));
+        self.set(of, Event::VacuumTime, now_us.cast_unsigned());
+    }
+
+    fn each_shard(&self) -> impl Iterator<Item = MutexGuard<'_, Entries>> {
+        self.shards.iter().filter_map(Shard::lock)
     }
 
     /// Resets the counts of all other objects.
@@ -127,13 +173,12 @@ impl Counters {
     }
 }
 
-/// The sums of all shards.
-#[derive(Default)]
-pub struct Totals(Entries);
+/// Reads the sums of all shards. Without counters they are 0.
+pub struct Totals<'c>(pub Option<&'c Counters>);
 
-impl Totals {
+impl Totals<'_> {
     pub fn get(&self, of: Counted, event: Event) -> u64 {
-        self.0.get(&of).map_or(0, |counts| counts[event as usize])
+        self.0.map_or(0, |counters| counters.sum(of, &[event]))
     }
 
     /// The sum over a table's indexes.

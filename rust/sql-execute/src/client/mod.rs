@@ -27,7 +27,7 @@ use aurora_session::Backend;
 use parking_lot::Mutex;
 use rustc_hash::FxHashMap;
 
-pub use activity::{Activities, Activity, Encryption, Signal, Transport, without_passwords};
+pub use activity::{Activities, Activity, Encryption, Signal, Task, Transport, without_passwords};
 pub use advisory::{AdvisoryLocks, lock_key, lock_name};
 pub use claims::Claims;
 pub use counters::{Counted, Counters, Event, Totals};

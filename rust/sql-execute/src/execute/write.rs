@@ -9,7 +9,7 @@ use aurora_session::{Engine, LongValues};
 
 use super::env::Env;
 use crate::catalog::{Authority, Guarded, SqlTable};
-use crate::client::Event;
+use crate::client::{Counted, Event};
 use crate::syntax::Privileges;
 use crate::system::{check_violation, not_null_violation};
 
@@ -225,7 +225,21 @@ fn delete_all(env: &Env<'_, '_>, table: &SqlTable, keys: &mut Vec<KeyBuf>) -> Re
 
 /// Runs the actions of foreign keys, and checks the constraints that waited for the statement's end.
 pub(super) fn check_constraints(env: &Env<'_, '_>) -> Result<()> {
-    while !env.step(|engine, txn| engine.advance_constraints(txn))? {
+    let count = |table, is_delete, rows| {
+        if let Some(counters) = env.run.settings.counters() {
+            let event = if is_delete {
+                Event::Delete
+            } else {
+                Event::Update
+            };
+            counters.add(Counted::Table(table), &[(event, rows)]);
+        }
+    };
+    while !env.step(|engine, txn| {
+        engine
+            .advance_constraints(txn)
+            .inspect(|_| txn.take_action_counts(count))
+    })? {
         env.check_interrupt()?;
     }
     Ok(())

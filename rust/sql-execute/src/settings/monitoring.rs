@@ -5,7 +5,7 @@ use std::sync::Arc;
 use aurora_engine::Table;
 
 use super::Settings;
-use crate::client::{Activity, Counted, Counters, Event};
+use crate::client::{Activity, Counted, Counters, Event, Task};
 
 impl Settings {
     /// The session's connection, if it has a client on the network.
@@ -32,13 +32,29 @@ impl Settings {
         }
     }
 
+    /// Shows long work in the views of progress.
+    pub fn begin_task(&self, command: &'static str, table: Option<&str>) -> Arc<Task> {
+        let task = Arc::new(Task {
+            command,
+            table: table.map(str::to_owned),
+            rows: 0.into(),
+        });
+        if let Some(activity) = self.activity() {
+            activity.progress.lock().task = Arc::downgrade(&task);
+        }
+        task
+    }
+
     pub fn count_transaction(&self, is_committed: bool) {
+        self.count_in_database(if is_committed {
+            Event::Commit
+        } else {
+            Event::Rollback
+        });
+    }
+
+    pub fn count_in_database(&self, event: Event) {
         if let Some(counters) = self.counters() {
-            let event = if is_committed {
-                Event::Commit
-            } else {
-                Event::Rollback
-            };
             counters.add(Counted::database(&self.path.database), &[(event, 1)]);
         }
     }

@@ -1,9 +1,10 @@
 //! `pg_stat_activity`: the clients of this instance.
 
 use aurora_datum::Datum;
+use aurora_session::Awaited;
 
 use super::directory::{Directory, FIRST_VIEW};
-use super::monitoring::Locks;
+use super::monitoring::{Locks, may_watch};
 use super::rows::{Declaration, Rows, empty, row};
 use crate::client::{Activity, without_passwords};
 
@@ -22,26 +23,38 @@ pub fn activity_rows(d: &Directory, waits: &Locks) -> Rows {
     all.iter().map(|of| row_of(d, of, waits)).collect()
 }
 
+/// The type and the name of a wait event. Only the lock table knows those of a lock.
+fn event_of(awaited: Awaited) -> Option<(&'static str, &'static str)> {
+    Some(match awaited {
+        Awaited::Lock => return None,
+        Awaited::Page => ("IO", "DataFileRead"),
+        Awaited::Commit => ("IO", "XactSync"),
+        Awaited::Writer => ("IO", "WALWrite"),
+        Awaited::Sleep => ("Timeout", "PgSleep"),
+        Awaited::ClientRead => ("Client", "ClientRead"),
+        Awaited::ClientWrite => ("Client", "ClientWrite"),
+    })
+}
+
 #[rustfmt::skip]
 fn row_of(d: &Directory, activity: &Activity, waits: &Locks) -> Vec<Datum> {
     let of = activity.progress.lock().clone();
-    let reader = d.settings.identity.current().oid;
-    // In the past, a role may have been a superuser that is none now.
-    let is_superuser = d.settings.read_at.is_empty() && d.objects.role(reader).is_some_and(|role| role.is_superuser);
-    let is_visible = is_superuser || reader == of.user_oid;
+    let is_visible = may_watch(d, of.user_oid);
     let time = |us: Option<i64>| us.filter(|_| is_visible).map(Datum::TimestampTz);
     let peer = is_visible.then_some(activity.peer);
     let (wait_type, wait) = match of.state {
         _ if !is_visible => None,
-        "active" if of.is_sleeping => Some(("Timeout", Datum::text("PgSleep"))),
-        "active" => waits.wait_event(d, activity.id).map(|event| ("Lock", event)),
+        "active" => match waits.wait_event(d, activity.id) {
+            Some(event) => Some(("Lock", event)),
+            None => activity.waits.awaited().and_then(event_of).map(|(kind, event)| (kind, Datum::text(event))),
+        },
         _ => Some(("Client", Datum::text("ClientRead"))),
     }.unzip();
     row![
         d.database_oid(&of.database), of.database, activity.id, (), of.user_oid, of.user, of.application_name,
         peer.map(|peer| peer.ip().to_canonical().to_string()), (), peer.map(|peer| i32::from(peer.port())),
         time(Some(activity.connected_us)), time(of.transaction_us), time(of.query_us), time(Some(of.changed_us)),
-        wait_type, wait, is_visible.then_some(of.state), (), (), (),
+        wait_type, wait, is_visible.then_some(of.state), waits.xid(activity.transaction()), (), (),
         if is_visible { without_passwords(&of.query) } else { "<insufficient privilege>".to_owned() }, "client backend",
     ]
 }

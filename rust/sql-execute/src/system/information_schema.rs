@@ -44,7 +44,7 @@ pub(super) const RELATIONS: &[Declaration] = &[
              collation_catalog collation_schema collation_name domain_catalog domain_schema \
              domain_name udt_catalog udt_schema udt_name is_identity identity_generation identity_start \
              identity_increment is_generated generation_expression is_updatable character_octet_length dtd_identifier \
-             is_self_referencing identity_maximum identity_minimum identity_cycle"),
+             is_self_referencing identity_maximum identity_minimum identity_cycle interval_type"),
     relation(FIRST + 3, "views",
         "table_catalog:name table_schema:name table_name:name view_definition:varchar check_option:varchar \
          is_updatable:varchar is_insertable_into:varchar is_trigger_updatable:varchar is_trigger_deletable:varchar \
@@ -65,8 +65,8 @@ pub(super) const RELATIONS: &[Declaration] = &[
          nulls_distinct:varchar",
         |d| constraints(d).map(|(name, table, of)| named(&name, named(&table.name, row![
             kind_words(&of.kind), yes(of.timing != Timing::Immediate), yes(of.timing == Timing::Deferred), yes(true),
-            matches!(of.kind, ConstraintKind::Unique).then_some("YES"),
-        ]))).collect()),
+            matches!(of.kind, ConstraintKind::Unique).then(|| yes(!has_equal_nulls(d, of))),
+        ]))).chain(not_nulls(d).map(|(name, table, _)| named(&name, named(&table.name, row!["CHECK", "NO", "NO", "YES", ()])))).collect()),
     relation(FIRST + 6, "key_column_usage",
         "constraint_catalog:name constraint_schema:name constraint_name:name table_catalog:name table_schema:name \
          table_name:name column_name:name ordinal_position:int4 position_in_unique_constraint:int4",
@@ -88,7 +88,8 @@ pub(super) const RELATIONS: &[Declaration] = &[
         |d| constraints(d).filter_map(|(name, _, of)| match &of.kind {
             ConstraintKind::Check(text) => Some(named(&name, row![format!("(({}))", d.member_text(of.table, text))])),
             _ => None,
-        }).chain(d.domain_checks().map(|(of, check)| named(&of.name.sibling(&check.name), row![format!("(({}))", d.domain_text(&check.condition))]))).collect()),
+        }).chain(d.domain_checks().map(|(of, check)| named(&of.name.sibling(&check.name), row![format!("(({}))", d.domain_text(&check.condition))])))
+            .chain(not_nulls(d).map(|(name, _, column)| named(&name, row![format!("{} IS NOT NULL", column.name)]))).collect()),
 ];
 
 type Row = Vec<aurora_datum::Datum>;
@@ -156,7 +157,7 @@ pub(super) fn standard_type_name(ty: Type) -> String {
 }
 
 /// The most characters or bits of a value, its most bytes, and its digits of a second.
-pub(super) fn lengths(ty: Type, modifier: Modifier) -> (Option<u32>, Option<u32>, Option<i32>) {
+pub fn lengths(ty: Type, modifier: Modifier) -> (Option<u32>, Option<u32>, Option<i32>) {
     let (length, fraction) = match (ty, modifier) {
         (Type::Varchar | Type::Char, Modifier::Length(length)) => (Some(length), None),
         (Type::Array(_), _) => (None, None),
@@ -172,6 +173,17 @@ pub(super) fn lengths(ty: Type, modifier: Modifier) -> (Option<u32>, Option<u32>
     let octets = matches!(ty, Type::Text | Type::Varchar | Type::Char)
         .then(|| length.map_or(1 << 30, |length| 4 * length));
     (length, octets, fraction)
+}
+
+/// The fields of an interval, such as `DAY TO SECOND(3)`.
+pub fn interval_type(ty: Type, modifier: Modifier) -> Option<String> {
+    let (Type::Interval, Modifier::Fields(fields, digits)) = (ty, modifier) else {
+        return None;
+    };
+    let precision = digits
+        .map(|digits| format!("({digits})"))
+        .unwrap_or_default();
+    Some(fields.name().to_ascii_uppercase() + &precision)
 }
 
 fn column(d: &Directory, of: &Relation, number: usize, attribute: &Attribute) -> Row {
@@ -245,6 +257,7 @@ fn column(d: &Directory, of: &Relation, number: usize, attribute: &Attribute) ->
             sequence.map(|of| of.max.to_string()),
             sequence.map(|of| of.min.to_string()),
             yes(sequence.is_some_and(|of| of.cycles)),
+            interval_type(ty, *modifier),
         ],
     )
 }
@@ -255,6 +268,31 @@ fn constraints(d: &Directory) -> impl Iterator<Item = (FullName, &Relation, &Con
         d.relation(of.table)
             .map(|table| (table.name.sibling(&of.name), table, of))
     })
+}
+
+/// The standard counts NOT NULL as a check. Its name has the OIDs of the schema and the table, and the column's number.
+fn not_nulls(d: &Directory) -> impl Iterator<Item = (FullName, &Relation, &Attribute)> {
+    let columns = d
+        .all_attributes()
+        .filter(|(of, _, column)| is_stored(of) && column.not_null);
+    columns.map(|(of, number, column)| {
+        let name = format!("{}_{}_{number}_not_null", d.schema_oid(&of.name), of.oid);
+        (of.name.sibling(&name), of, column)
+    })
+}
+
+/// The OID of the table in such a name.
+pub(super) fn table_of_not_null(name: &str) -> Option<u32> {
+    name.strip_suffix("_not_null")?
+        .split('_')
+        .nth(1)?
+        .parse()
+        .ok()
+}
+
+fn has_equal_nulls(d: &Directory, of: &Constraint) -> bool {
+    d.relation(of.index)
+        .is_some_and(|of| matches!(&of.kind, RelationKind::Index(index) if index.nulls_equal))
 }
 
 fn kind_words(kind: &ConstraintKind) -> &'static str {

@@ -56,7 +56,7 @@ pub use definitions::{constraint_definition, index_body, index_definition};
 pub use directory::{
     Attribute, Counter, Directory, Family, IndexEntry, Inventory, Relation, RelationKind,
 };
-pub use information_schema::digits;
+pub use information_schema::{digits, interval_type, lengths};
 pub use kept::Kept;
 pub use lookup::{KeyKind, Sought, key_kind, relation_number, rows_per_table};
 pub use monitoring::{Locks, table_usage};

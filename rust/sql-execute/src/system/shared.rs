@@ -11,6 +11,8 @@ use super::rows::{Cell, Declaration, Rows, relation, row};
 use super::select;
 use crate::catalog::{ADMIN, EVERYONE};
 
+const PG_DEFAULT_ACL: u32 = 826;
+
 #[rustfmt::skip]
 pub(super) const RELATIONS: &[Declaration] = &[
     relation(FIRST_VIEW + 180, "pg_shadow",
@@ -45,10 +47,15 @@ fn dependents(d: &Directory) -> Rows {
         .chain(d.types().map(|ty| (PG_TYPE, ty.oid())))
         .chain(d.relations().map(|of| (PG_CLASS, of.oid)));
     let (mut rows, own) = (Rows::new(), d.database_oid(d.database()));
-    for (class, oid) in all {
-        let Some(rights) = d.guarded(oid).map(|of| of.rights()) else {
-            continue;
-        };
+    let guarded = all.filter_map(|(class, oid)| Some((class, oid, d.guarded(oid)?.rights())));
+    let holders = d
+        .objects
+        .non_relations()
+        .filter(|of| of.name.database == d.database());
+    let defaults = holders.flat_map(|of| &of.config.default_privileges);
+    for (class, oid, rights) in
+        guarded.chain(defaults.map(|of| (PG_DEFAULT_ACL, of.oid, of.rights.clone())))
+    {
         let grants = rights.grants.iter().flatten();
         let roles: BTreeSet<u32> = grants
             .flat_map(|of| [of.grantee, of.grantor])

@@ -65,6 +65,11 @@ impl Ddl<'_> {
             let collation = result.shape.collation.collation();
             collation.map_or(Ok(()), |of| self.use_collation(of))?;
             let (ty, modifier) = result.shape.declared(result.ty, result.modifier);
+            if let Some(oid) = ty.defined_oid()
+                && let Some(defined) = self.objects()?.get(oid)
+            {
+                self.share_type(defined)?;
+            }
             columns.push(SqlColumn {
                 collation,
                 ..SqlColumn::new(name, ty, modifier)?
@@ -83,7 +88,7 @@ impl Ddl<'_> {
                 },
             )
             .or_sql()?;
-        let mut tag = "CREATE TABLE AS".to_owned();
+        let (mut tag, mut count) = ("CREATE TABLE AS".to_owned(), 0);
         let mut store = |row: &[Datum]| {
             let values = columns
                 .iter()
@@ -100,10 +105,15 @@ impl Ddl<'_> {
         } else if source.has_data {
             self.optimize_for(&mut statement, &parameters, None)?;
             let inputs = self.inputs(Arc::new(statement), parameters);
-            let count = Execution::start(inputs, self.waiter.0)?.each_row(self.waiter.0, store)?;
+            count = Execution::start(inputs, self.waiter.0)?.each_row(self.waiter.0, store)?;
             tag = format!("SELECT {count}");
         }
         table.finish().or_sql()?;
+        self.settings.count(
+            self.table(name)?.table(),
+            crate::client::Event::Insert,
+            count,
+        );
         self.enforce_types(name).map(|()| tag)
     }
 

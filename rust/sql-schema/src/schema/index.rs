@@ -54,6 +54,12 @@ impl Ddl<'_> {
         } else {
             self.lock_owned(&on)?
         };
+        let command = if *concurrently {
+            "CREATE INDEX CONCURRENTLY"
+        } else {
+            "CREATE INDEX"
+        };
+        let _task = self.settings.begin_task(command, Some(&on));
         let target = Target::of(&table, &[]);
         let filter = predicate
             .as_ref()

@@ -149,6 +149,12 @@ fn named_type(parts: &[String], is_recorded: bool, defined: Defined<'_>) -> Resu
         _ if is_recorded => None,
         [name] => Some(name),
         [schema, name] if schema == "pg_catalog" => Some(name),
+        // Tools cast to these when they imitate its views, whose columns have the base types here.
+        [schema, name] if schema == "information_schema" => match name.as_str() {
+            "sql_identifier" => return Ok(Type::Name),
+            "character_data" => return Ok(Type::Varchar),
+            _ => None,
+        },
         _ => None,
     };
     // In quotes, "char" is not `character`.

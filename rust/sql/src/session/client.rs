@@ -7,7 +7,7 @@ use aurora_datum::{Encoding, Result};
 use aurora_runtime::Connection;
 
 use super::connection::{Session, TransactionStatus};
-use crate::client::{Activity, Notice};
+use crate::client::{Activity, Event, Notice};
 use crate::error::OrSql;
 use crate::execute::Host;
 
@@ -57,6 +57,7 @@ impl Session {
             .activities
             .iter()
             .for_each(|all| all.add(activity));
+        self.settings.count_in_database(Event::Session);
         self.check_connection_limits(host)
     }
 

@@ -1,12 +1,13 @@
 //! Completes the error of a statement or a commit for the session's client.
 
-use aurora_datum::Error;
+use aurora_datum::{Error, SqlState};
 use aurora_engine::EngineError;
 use aurora_runtime::Error as ClusterError;
 
 use super::connection::Session;
 use crate::catalog::mysql::{PRIMARY, member_name};
 use crate::catalog::{Catalog, EngineCatalog};
+use crate::client::Event;
 use crate::error::cluster_cause;
 use crate::execute::{Host, Via};
 use crate::system::{Directory, in_postgres_words};
@@ -15,6 +16,9 @@ impl Session {
     /// Words a violation as the session's dialect does, and hides the values that the session may not read.
     #[cold]
     pub(super) fn report(&self, error: Error, host: &dyn Host) -> Error {
+        if error.state() == SqlState::DEADLOCK_DETECTED {
+            self.settings.count_in_database(Event::Deadlock);
+        }
         let error = self.redact(error, host);
         if self.settings.is_mysql() {
             return self.duplicate_entry(&error, host).unwrap_or(error);

@@ -10,7 +10,7 @@ use crate::catalog::{Catalog, FullName, missing};
 use crate::error::fail;
 use crate::execute::env::Env;
 use crate::syntax::{ObjectKind, RESERVED};
-use crate::system::{Directory, Relation, RelationKind};
+use crate::system::{Directory, Relation, RelationKind, select};
 
 #[rustfmt::skip]
 pub(super) const FUNCTIONS: &[(&str, Scalar)] = &[
@@ -26,6 +26,7 @@ pub(super) const FUNCTIONS: &[(&str, Scalar)] = &[
     ("pg_indexes_size(regclass) int8 volatile", |env, a| relation_size(env, &a[0], |_, indexes| indexes)),
     ("pg_total_relation_size(regclass) int8 volatile", |env, a| relation_size(env, &a[0], |own, indexes| own + indexes)),
     ("pg_database_size(T) int8 volatile for name oid", database_size),
+    ("pg_tablespace_size(T) int8 volatile for name oid", tablespace_size),
     ("pg_size_pretty(T) text stable for int8 numeric", |_, a| size_text(&a[0])),
     ("acldefault(\"char\", oid) text[] stable", default_privileges),
     ("pg_relation_is_publishable(regclass) bool stable", |env, a| {
@@ -133,9 +134,30 @@ fn database_size(env: &mut Env<'_, '_>, a: &[Datum]) -> Result<Datum> {
             _ => Ok(Datum::Null),
         };
     };
+    size_of_databases(env, &|name| name == database.name.database)
+}
+
+/// Everything is in the default tablespace.
+fn tablespace_size(env: &mut Env<'_, '_>, a: &[Datum]) -> Result<Datum> {
+    let all = select(&*env.directory()?, "pg_tablespace", ["oid", "spcname"]);
+    match (
+        all.iter()
+            .find(|of| oid(&of[0]) == oid(&a[0]) || text(&of[1]) == text(&a[0])),
+        &a[0],
+    ) {
+        (Some([_, name]), _) => size_of_databases(env, &|_| text(name) == "pg_default"),
+        (None, Datum::Text(name)) => fail(
+            SqlState::UNDEFINED_OBJECT,
+            format!("tablespace \"{name}\" does not exist"),
+        ),
+        (None, _) => Ok(Datum::Null),
+    }
+}
+
+fn size_of_databases(env: &Env<'_, '_>, is_wanted: &dyn Fn(&str) -> bool) -> Result<Datum> {
     let mut bytes = 0;
     for table in env.catalog()?.tables()? {
-        if FullName::of_stored(&table.name).database == database.name.database {
+        if is_wanted(&FullName::of_stored(&table.name).database) {
             let size = size_of_table(env, &table)?;
             bytes += size.bytes + index_bytes(&size);
         }

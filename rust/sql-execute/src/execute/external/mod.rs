@@ -8,6 +8,7 @@
 //! | `object_names`, `addresses` | `regclass` and its relatives, and the objects that `pg_depend` names |
 //! | `properties` | the properties of relations, indexes and types |
 //! | `monitoring` | locks, counters, replicas and addresses |
+//! | `statistics` | single counts of tables and databases |
 //! | `relations` | the rows of the catalog's relations |
 //! | `introspection` | sizes, default privileges, and the objects that cannot exist here |
 //! | `privileges`, `access` | what a role may do |
@@ -33,6 +34,7 @@ mod reflection;
 mod relations;
 mod sequences;
 mod session;
+mod statistics;
 
 use std::sync::LazyLock;
 
@@ -45,7 +47,7 @@ use super::env::{Env, internal};
 use crate::system::FIRST_RELATION;
 use call::{Scalar, Set};
 
-const SCALARS: [&[(&str, Scalar)]; 14] = [
+const SCALARS: [&[(&str, Scalar)]; 15] = [
     session::FUNCTIONS,
     privileges::FUNCTIONS,
     reflection::FUNCTIONS,
@@ -58,6 +60,7 @@ const SCALARS: [&[(&str, Scalar)]; 14] = [
     object_names::FUNCTIONS,
     addresses::FUNCTIONS,
     properties::FUNCTIONS,
+    statistics::FUNCTIONS,
     access::FUNCTIONS,
     monitoring::FUNCTIONS,
 ];

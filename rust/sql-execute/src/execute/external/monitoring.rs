@@ -6,16 +6,17 @@ use std::sync::Arc;
 use aurora_datum::custom::{INET, LogPosition};
 use aurora_datum::{Array, Context, Datum, Error, Result, SqlState, Type};
 use aurora_engine::{Isolation, Table};
+use aurora_runtime::Target;
 use aurora_session::admin;
 use rustc_hash::FxHashSet;
 
 use super::call::{Scalar, integer, oid};
 use super::cluster::ask;
 use crate::catalog::Catalog;
-use crate::client::{Activity, Counted, is_standby, lock_key};
+use crate::client::{Activity, Counted, Event, is_standby, lock_key};
 use crate::error::OrSql;
 use crate::execute::env::Env;
-use crate::system::{self, Directory, Locks, RelationKind, Rows};
+use crate::system::{self, Directory, Locks, Rows};
 
 /// The unit of `relpages`, which tools multiply by PostgreSQL's block size.
 const BLOCK_BYTES: u64 = 8192;
@@ -32,12 +33,6 @@ pub(super) const FUNCTIONS: &[(&str, Scalar)] = &[
     ("pg_stat_clear_snapshot pg_stat_force_next_flush() text volatile", |_, _| Ok(Datum::text(""))),
     ("pg_stat_reset() text volatile", |env, _| reset(env, None)),
     ("pg_stat_reset_single_table_counters(oid) text volatile", |env, a| reset(env, Some(oid(&a[0])))),
-    ("pg_stat_get_live_tuples(oid) int8 stable", |env, a| {
-        let directory = env.directory()?;
-        let Some(RelationKind::Table(table)) = directory.relation(oid(&a[0])).map(|of| &of.kind) else { return Ok(Datum::Int(0)) };
-        Ok(Datum::Int(live_rows(env, table)?.unwrap_or(0).cast_signed()))
-    }),
-    ("pg_stat_get_dead_tuples(oid) int8 stable", |_, _| Ok(Datum::Int(0))),
     ("inet_client_addr() inet stable", |env, _| Ok(of_connection(env, |of| Some(inet(of.peer))))),
     ("inet_client_port() int4 stable", |env, _| Ok(of_connection(env, |of| Some(Datum::Int(of.peer.port().into()))))),
     ("inet_server_addr() inet stable", |env, _| Ok(of_connection(env, |of| Some(inet(of.transport.get()?.server))))),
@@ -47,6 +42,11 @@ pub(super) const FUNCTIONS: &[(&str, Scalar)] = &[
     ("pg_current_wal_lsn pg_current_wal_insert_lsn pg_current_wal_flush_lsn() pg_lsn volatile", |env, _| match is_replica(env)? {
         true => Err(Error::new(SqlState("55000"), "recovery is in progress").with_hint("call pg_last_wal_replay_lsn() on a replica")),
         false => newest_lsn(env),
+    }),
+    ("pg_last_xact_replay_timestamp() timestamptz volatile", |env, _| if is_replica(env)? { newest_commit_time(env) } else { Ok(Datum::Null) }),
+    ("pg_is_wal_replay_paused() bool volatile", |env, _| match is_replica(env)? {
+        true => Ok(Datum::Bool(false)),
+        false => Err(Error::new(SqlState("55000"), "recovery is not in progress").with_hint("call it on a replica")),
     }),
     ("pg_last_wal_replay_lsn pg_last_wal_receive_lsn() pg_lsn volatile", |env, _| if is_replica(env)? { newest_lsn(env) } else { Ok(Datum::Null) }),
 ];
@@ -73,40 +73,45 @@ fn newest_lsn(env: &Env<'_, '_>) -> Result<Datum> {
     Ok(Datum::custom(LogPosition(lsn.0)))
 }
 
-/// The holders of the locks with these names, and all waiters.
-fn locks_on(env: &Env<'_, '_>, tables: Vec<String>) -> Result<Locks> {
+fn newest_commit_time(env: &Env<'_, '_>) -> Result<Datum> {
+    let lsn = env.step(|engine, _| Ok(engine.readable()))?;
+    let (_, time_us) = ask(
+        env,
+        admin::Find {
+            target: Target::Lsn(lsn),
+        },
+    )?;
+    Ok(Datum::TimestampTz(time_us))
+}
+
+/// The holders of the locks on tables and of this instance's advisory locks, and all waiters.
+fn read_locks(env: &Env<'_, '_>) -> Result<Locks> {
     // A replica's sessions take no locks, and it must answer while there is no writer.
     if is_replica(env)? {
         return Ok(Locks::default());
     }
     let activities = env.run.settings.activities.as_ref();
+    let mut tables = activities.map(|all| all.claims.names()).unwrap_or_default();
+    tables.retain(|name| lock_key(name).is_some());
+    tables.extend(
+        env.catalog()?
+            .tables()?
+            .iter()
+            .map(|table| table.name.clone()),
+    );
     Ok(Locks {
         entries: ask(env, admin::LockEntries { tables })?,
         connections: activities.map(|all| all.transactions()).unwrap_or_default(),
     })
 }
 
-/// The waits for locks. A statement asks once, so that its rows agree with each other.
+/// The locks and their waits. A statement asks once, so that its rows agree with each other.
 pub(super) fn waits(env: &mut Env<'_, '_>) -> Result<Arc<Locks>> {
     if let Some(waits) = &env.caches.catalog.waits {
         return Ok(waits.clone());
     }
-    let waits = Arc::new(locks_on(env, Vec::new())?);
+    let waits = Arc::new(read_locks(env)?);
     Ok(env.caches.catalog.waits.insert(waits).clone())
-}
-
-pub(super) fn lock_rows(env: &Env<'_, '_>, directory: &Directory) -> Result<Rows> {
-    let tables = env.catalog()?.tables()?;
-    let mut names: Vec<String> = tables.iter().map(|table| table.name.clone()).collect();
-    if let Some(all) = &env.run.settings.activities {
-        names.extend(
-            all.claims
-                .names()
-                .into_iter()
-                .filter(|name| lock_key(name).is_some()),
-        );
-    }
-    Ok(locks_on(env, names)?.rows(directory))
 }
 
 /// `None` if the tree cannot be read at the newest state, as when this transaction has created it.
@@ -160,6 +165,21 @@ pub(super) fn replica_rows(env: &Env<'_, '_>) -> Result<Rows> {
     Ok(rows)
 }
 
+/// The row of `pg_stat_wal_receiver`, which only a replica has.
+pub(super) fn receiver_rows(env: &Env<'_, '_>) -> Result<Rows> {
+    let cluster = env.run.transaction()?.database().cluster().or_sql()?;
+    if cluster.member().is_none() || !is_standby(cluster) {
+        return Ok(Rows::new());
+    }
+    let lsn = newest_lsn(env)?;
+    Ok(vec![vec![
+        Datum::text("streaming"),
+        lsn.clone(),
+        lsn.clone(),
+        lsn,
+    ]])
+}
+
 fn with_indexes(table: &Table) -> impl Iterator<Item = Counted> {
     Counted::indexes(table).chain([Counted::table(table)])
 }
@@ -180,6 +200,11 @@ fn reset(env: &mut Env<'_, '_>, relation: Option<u32>) -> Result<Datum> {
     }
     if let Some(counters) = env.run.settings.counters() {
         counters.retain(&|of| !gone.contains(of));
+        counters.set(
+            Counted::database(directory.database()),
+            Event::ResetTime,
+            env.run.context.statement_us.cast_unsigned(),
+        );
     }
     Ok(Datum::text(""))
 }

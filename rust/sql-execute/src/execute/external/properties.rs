@@ -2,11 +2,11 @@
 
 use aurora_datum::{Datum, Modifier, Result, Type};
 
-use super::call::{Scalar, integer, oid, text};
+use super::call::{Scalar, integer, oid, optional, text};
 use super::object_names::convert;
 use super::reflection::type_text;
 use crate::execute::env::Env;
-use crate::system::{BTREE, Relation, RelationKind, digits};
+use crate::system::{BTREE, Relation, RelationKind, digits, interval_type, lengths};
 
 /// The bits for UPDATE, INSERT and DELETE.
 const ALL_CHANGES: i64 = 0b11100;
@@ -50,14 +50,37 @@ pub(super) const FUNCTIONS: &[(&str, Scalar)] = &[
         }
         Ok(Datum::text(names.join(", ")))
     }),
-    ("_pg_char_max_length(oid, int4) int4 stable", |_, a| Ok(of_type(a, |_, modifier| match modifier {
-        Modifier::Length(length) => Some(length.cast_signed()),
-        _ => None,
-    }))),
+    ("_pg_truetypid(record, record) oid stable", |_, a| Ok(without_domain(a, "atttypid", "typbasetype"))),
+    ("_pg_truetypmod(record, record) int4 stable", |_, a| Ok(without_domain(a, "atttypmod", "typtypmod"))),
+    ("_pg_char_max_length(oid, int4) int4 stable", |_, a| Ok(of_type(a, |ty, modifier| lengths(ty, modifier).0.map(u32::cast_signed)))),
+    ("_pg_char_octet_length(oid, int4) int4 stable", |_, a| Ok(of_type(a, |ty, modifier| lengths(ty, modifier).1.map(u32::cast_signed)))),
+    ("_pg_datetime_precision(oid, int4) int4 stable", |_, a| Ok(of_type(a, |ty, modifier| lengths(ty, modifier).2))),
+    ("_pg_interval_type(oid, int4) text stable",
+        |_, a| Ok(optional(Type::with_oid(oid(&a[0])).and_then(|ty| interval_type(ty, Modifier::from_code(ty, integer(&a[1]))))))),
     ("_pg_numeric_precision(oid, int4) int4 stable", |_, a| Ok(of_type(a, |ty, modifier| digits(ty, modifier)[0]))),
     ("_pg_numeric_precision_radix(oid, int4) int4 stable", |_, a| Ok(of_type(a, |ty, modifier| digits(ty, modifier)[1]))),
     ("_pg_numeric_scale(oid, int4) int4 stable", |_, a| Ok(of_type(a, |ty, modifier| digits(ty, modifier)[2]))),
 ];
+
+/// The arguments are rows of `pg_attribute` and `pg_type`. Gives a column of the first, or for a domain one of the second.
+fn without_domain(a: &[Datum], own: &str, base: &str) -> Datum {
+    let field = |row: &Datum, name: &str| match row {
+        Datum::Record(row) => row
+            .names
+            .iter()
+            .zip(&row.values)
+            .find(|of| of.0 == name)
+            .map(|of| of.1.clone()),
+        _ => None,
+    };
+    let found = match field(&a[1], "typtype").is_some_and(|kind| text(&kind) == "d") {
+        true => field(&a[1], base),
+        false => field(&a[0], own),
+    };
+    found
+        .filter(|value| matches!(value, Datum::Int(_)))
+        .unwrap_or_default()
+}
 
 fn is_updatable(of: &Relation, column: usize) -> bool {
     matches!(of.kind, RelationKind::Table(_))

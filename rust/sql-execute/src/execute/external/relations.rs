@@ -108,10 +108,11 @@ fn computed(env: &mut Env<'_, '_>, number: usize, directory: &Directory) -> Resu
             }
             "pg_sequences" => sequences::add_last_values(env, directory, rows)?,
             "pg_class" => monitoring::add_pages(env, directory, rows)?,
-            "pg_locks" => *rows = monitoring::lock_rows(env, directory)?,
+            "pg_locks" => *rows = monitoring::waits(env)?.rows(directory),
             "pg_stat_activity" => {
                 *rows = system::activity_rows(directory, &*monitoring::waits(env)?)
             }
+            "pg_stat_wal_receiver" => *rows = monitoring::receiver_rows(env)?,
             "pg_stat_replication" => *rows = monitoring::replica_rows(env)?,
             "pg_stat_all_tables" | "pg_stat_user_tables" => {
                 let env = &*env;

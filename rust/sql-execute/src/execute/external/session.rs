@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 use aurora_datum::{Datum, Result, SqlState};
 use aurora_engine::LockMode::{self, Exclusive, Share};
 use aurora_engine::LockWaiting::{self, NoWait, Wait};
-use aurora_session::{Engine, Waiter};
+use aurora_session::{Awaited, Engine, Waiter, Waiting};
 
 use super::call::{Scalar, Set, flag, integer, text};
 use crate::client::{
@@ -27,6 +27,7 @@ pub(super) const FUNCTIONS: &[(&str, Scalar)] = &[
     ("pg_backend_pid() int4 stable", connection_id),
     ("pg_cancel_backend(int4) bool volatile", |env, a| signal(env, &a[0], Signal::Cancel)),
     ("pg_terminate_backend(int4) bool volatile", |env, a| signal(env, &a[0], Signal::Terminate)),
+    ("pg_terminate_backend(int4, int8) bool volatile", terminate_and_wait),
     ("pg_notify(text, text) text volatile nulls", notify),
     // The queue drops what is old, so it never fills up.
     ("pg_notification_queue_usage() float8 volatile", |_, _| Ok(Datum::Float8(0.0))),
@@ -177,6 +178,35 @@ fn signal(env: &Env<'_, '_>, id: &Datum, signal: Signal) -> Result<Datum> {
     Ok(Datum::Bool(true))
 }
 
+/// Ends a connection, and waits some milliseconds for it to be gone.
+fn terminate_and_wait(env: &mut Env<'_, '_>, a: &[Datum]) -> Result<Datum> {
+    let Ok(limit) = u64::try_from(integer(&a[1])).map(Duration::from_millis) else {
+        return fail(
+            SqlState::NUMERIC_VALUE_OUT_OF_RANGE,
+            "\"timeout\" must not be negative",
+        );
+    };
+    let (sent, start) = (signal(env, &a[0], Signal::Terminate)?, Instant::now());
+    let (settings, id) = (env.run.settings.clone(), integer(&a[0]));
+    while !limit.is_zero()
+        && settings
+            .connections()
+            .iter()
+            .any(|of| i64::from(of.id) == id)
+    {
+        if start.elapsed() > limit {
+            settings.notify(
+                "WARNING",
+                WARNING,
+                format!("connection {id} did not end within {limit:?}"),
+            );
+            return Ok(Datum::Bool(false));
+        }
+        sleep(env, &[Datum::Float8(0.01)])?;
+    }
+    Ok(sent)
+}
+
 pub(super) fn sleep(env: &mut Env<'_, '_>, a: &[Datum]) -> Result<Datum> {
     const STEP: Duration = Duration::from_millis(20);
     let seconds = if let Datum::Float8(seconds) = a[0] {
@@ -188,12 +218,7 @@ pub(super) fn sleep(env: &mut Env<'_, '_>, a: &[Datum]) -> Result<Datum> {
         Instant::now(),
         Duration::try_from_secs_f64(seconds).unwrap_or(Duration::MAX),
     );
-    let show = |is_sleeping| {
-        if let Some(activity) = env.run.settings.activity() {
-            activity.progress.lock().is_sleeping = is_sleeping;
-        }
-    };
-    show(true);
+    let _waiting = Waiting::on(Awaited::Sleep);
     let slept = env.waiter.block(|interrupt| {
         while let Some(left) = length.checked_sub(start.elapsed()) {
             if interrupt() {
@@ -203,7 +228,6 @@ pub(super) fn sleep(env: &mut Env<'_, '_>, a: &[Datum]) -> Result<Datum> {
         }
         Ok(Datum::text(""))
     });
-    show(false);
     env.waiter.finish(slept)
 }
 

@@ -1,4 +1,4 @@
-//! The relations about PostgreSQL's own files, memory, replication and progress reports.
+//! The relations about PostgreSQL's own files, memory, replication and maintenance.
 
 use crate::system::directory::FIRST_VIEW;
 use crate::system::rows::{Declaration, empty};
@@ -29,23 +29,12 @@ pub(super) const RELATIONS: &[Declaration] = &[
          two_phase:bool"),
     empty(FIRST + 8, "pg_shmem_allocations",
         "name:text off:int8 size:int8 allocated_size:int8"),
-    empty(FIRST + 9, "pg_stat_progress_analyze",
-        "pid:int4 datid:oid datname:name relid:oid phase:text sample_blks_total:int8 sample_blks_scanned:int8 \
-         ext_stats_total:int8 ext_stats_computed:int8 child_tables_total:int8 child_tables_done:int8 \
-         current_child_table_relid:oid"),
     empty(FIRST + 10, "pg_stat_progress_basebackup",
         "pid:int4 phase:text backup_total:int8 backup_streamed:int8 tablespaces_total:int8 tablespaces_streamed:int8"),
     empty(FIRST + 11, "pg_stat_progress_cluster",
         "pid:int4 datid:oid datname:name relid:oid command:text phase:text cluster_index_relid:oid \
          heap_tuples_scanned:int8 heap_tuples_written:int8 heap_blks_total:int8 heap_blks_scanned:int8 \
          index_rebuild_count:int8"),
-    empty(FIRST + 12, "pg_stat_progress_copy",
-        "pid:int4 datid:oid datname:name relid:oid command:text type:text bytes_processed:int8 bytes_total:int8 \
-         tuples_processed:int8 tuples_excluded:int8"),
-    empty(FIRST + 13, "pg_stat_progress_create_index",
-        "pid:int4 datid:oid datname:name relid:oid index_relid:oid command:text phase:text lockers_total:int8 \
-         lockers_done:int8 current_locker_pid:int8 blocks_total:int8 blocks_done:int8 tuples_total:int8 \
-         tuples_done:int8 partitions_total:int8 partitions_done:int8"),
     empty(FIRST + 14, "pg_stat_progress_vacuum",
         "pid:int4 datid:oid datname:name relid:oid phase:text heap_blks_total:int8 heap_blks_scanned:int8 \
          heap_blks_vacuumed:int8 index_vacuum_count:int8 max_dead_tuples:int8 num_dead_tuples:int8"),
@@ -62,10 +51,6 @@ pub(super) const RELATIONS: &[Declaration] = &[
         "subid:oid subname:name apply_error_count:int8 sync_error_count:int8 stats_reset:timestamptz"),
     empty(FIRST + 19, "pg_stat_user_functions",
         "funcid:oid schemaname:name funcname:name calls:int8 total_time:float8 self_time:float8"),
-    empty(FIRST + 20, "pg_stat_wal_receiver",
-        "pid:int4 status:text receive_start_lsn:pg_lsn receive_start_tli:int4 written_lsn:pg_lsn flushed_lsn:pg_lsn \
-         received_tli:int4 last_msg_send_time:timestamptz last_msg_receipt_time:timestamptz latest_end_lsn:pg_lsn \
-         latest_end_time:timestamptz slot_name:text sender_host:text sender_port:int4 conninfo:text"),
     empty(FIRST + 21, "pg_stat_xact_user_functions",
         "funcid:oid schemaname:name funcname:name calls:int8 total_time:float8 self_time:float8"),
     empty(FIRST + 22, "pg_stats_ext",

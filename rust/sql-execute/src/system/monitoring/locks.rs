@@ -21,7 +21,7 @@ pub(super) const RELATIONS: &[Declaration] = &[
          objid:oid objsubid:int2 virtualtransaction:text pid:int4 mode:text granted:bool fastpath:bool \
          waitstart:timestamptz",
         |_| Vec::new())
-        .filling("locktype database relation transactionid classid objid objsubid mode virtualtransaction pid granted fastpath").live(),
+        .filling("locktype database relation transactionid classid objid objsubid mode virtualtransaction pid granted fastpath waitstart").live(),
 ];
 
 /// The locks of the cluster at one time.
@@ -50,11 +50,30 @@ impl Locks {
             .map(|entry| target(d, entry).swap_remove(0))
     }
 
+    /// The id of a transaction that has or wants a lock.
+    pub(in crate::system) fn xid(&self, txn: TxnId) -> Option<Xid> {
+        let has_lock = |of: &LockEntry| of.txn == txn || of.blockers.first() == Some(&txn);
+        self.entries.iter().any(has_lock).then(|| xid_of(txn))
+    }
+
     /// The rows of `pg_locks`.
     pub fn rows(&self, d: &Directory) -> Rows {
+        let connections = d.settings.connections();
+        let starts: FxHashMap<_, _> = connections
+            .iter()
+            .filter_map(|of| Some((of.id, of.waits.lock_wait_us()?)))
+            .collect();
         let owner = |txn: TxnId, is_granted: bool| {
             let name = format!("{}/{}", txn.follower(), txn.0 as u32);
-            row![name, self.connections.get(&txn), is_granted, false]
+            let pid = self.connections.get(&txn);
+            let start = pid.filter(|_| !is_granted).and_then(|pid| starts.get(pid));
+            row![
+                name,
+                pid,
+                is_granted,
+                false,
+                start.copied().map(Datum::TimestampTz)
+            ]
         };
         let (mut rows, mut writers) = (Rows::new(), FxHashSet::default());
         for entry in &self.entries {
@@ -100,8 +119,11 @@ fn target(d: &Directory, entry: &LockEntry) -> Vec<Datum> {
     row!["relation", database, table.map(|of| of.head().oid), (), (), (), (), mode]
 }
 
-fn transaction(txn: TxnId, mode: &str) -> Vec<Datum> {
+fn xid_of(txn: TxnId) -> Xid {
     // Each process counts its transactions from 1.
-    let id = Datum::custom(Xid(txn.0 as u32 ^ txn.follower().reverse_bits()));
-    row!["transactionid", (), (), id, (), (), (), mode]
+    Xid(txn.0 as u32 ^ txn.follower().reverse_bits())
+}
+
+fn transaction(txn: TxnId, mode: &str) -> Vec<Datum> {
+    row!["transactionid", (), (), xid_of(txn), (), (), (), mode]
 }

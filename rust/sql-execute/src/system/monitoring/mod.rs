@@ -5,20 +5,24 @@
 //! | `empty` | the views about parts of PostgreSQL that do not exist here |
 //! | `locks` | who holds a lock, and who waits for whom |
 //! | `sessions` | connections, prepared statements and replicas |
+//! | `progress` | the long statements that connections are running |
 //! | `tables` | the use of tables, indexes and databases, and the results of ANALYZE |
 
 mod empty;
 mod locks;
+mod progress;
 mod sessions;
 mod tables;
 
 pub use locks::Locks;
+pub(super) use sessions::may_watch;
 pub use tables::table_usage;
 
 use super::rows::Declaration;
 
-pub(super) const RELATIONS: [&[Declaration]; 4] = [
+pub(super) const RELATIONS: [&[Declaration]; 5] = [
     locks::RELATIONS,
+    progress::RELATIONS,
     sessions::RELATIONS,
     tables::RELATIONS,
     empty::RELATIONS,

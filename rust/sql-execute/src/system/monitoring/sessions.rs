@@ -26,13 +26,18 @@ pub(super) const RELATIONS: &[Declaration] = &[
         |d| d.settings.session.iter().flat_map(|session| session.declared.lock().clone()).filter_map(|of| of.upgrade()).map(|of| row![
             of.name, of.text, of.options.is_held, of.options.is_binary, of.options.scrolls == Some(true), Datum::TimestampTz(of.created_us),
         ]).collect()).live(),
-    // The executor has the rows.
+    // The executor has the rows of these two.
     relation(FIRST + 3, "pg_stat_replication",
         "pid:int4 usesysid:oid usename:name application_name:text client_addr:inet client_hostname:text \
          client_port:int4 backend_start:timestamptz backend_xmin:xid state:text sent_lsn:pg_lsn write_lsn:pg_lsn \
          flush_lsn:pg_lsn replay_lsn:pg_lsn write_lag:interval flush_lag:interval replay_lag:interval \
          sync_priority:int4 sync_state:text reply_time:timestamptz",
         |_| Vec::new()).filling("application_name state replay_lsn replay_lag sync_state").live(),
+    relation(FIRST_VIEW + 220, "pg_stat_wal_receiver",
+        "pid:int4 status:text receive_start_lsn:pg_lsn receive_start_tli:int4 written_lsn:pg_lsn flushed_lsn:pg_lsn \
+         received_tli:int4 last_msg_send_time:timestamptz last_msg_receipt_time:timestamptz latest_end_lsn:pg_lsn \
+         latest_end_time:timestamptz slot_name:text sender_host:text sender_port:int4 conninfo:text",
+        |_| Vec::new()).filling("status written_lsn flushed_lsn latest_end_lsn").live(),
     // Clients expect exactly one row in each of these. An instance has no archiver and no checkpoints, and writes no pages.
     relation(FIRST + 4, "pg_stat_archiver",
         "archived_count:int8 last_archived_wal:text last_archived_time:timestamptz failed_count:int8 \
@@ -52,6 +57,13 @@ pub(super) const RELATIONS: &[Declaration] = &[
          wal_distance:int4 block_distance:int4 io_depth:int4",
         |_| vec![row![(), 0, 0, 0, 0, 0, 0, 0, 0, 0]]),
 ];
+
+/// Whether the session may see what the connections of a role do.
+pub(in crate::system) fn may_watch(d: &Directory, user: u32) -> bool {
+    let reader = d.settings.identity.current().oid;
+    // In the past, a role may have had privileges that it lacks now.
+    reader == user || d.settings.read_at.is_empty() && d.objects.has_privileges_of(reader, user)
+}
 
 fn prepared_statements(d: &Directory) -> Rows {
     let Some(session) = &d.settings.session else {

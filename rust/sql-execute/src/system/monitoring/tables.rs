@@ -5,7 +5,7 @@
 use aurora_datum::{Datum, Result};
 use aurora_engine::Table;
 
-use crate::client::{Counted, Counters, Event, Totals};
+use crate::client::{Counted, Event, Totals};
 use crate::syntax::Privileges;
 use crate::system::directory::{Directory, FIRST_VIEW, Relation, RelationKind};
 use crate::system::rows::{Declaration, Rows, empty, relation, row};
@@ -57,11 +57,12 @@ pub(super) const RELATIONS: &[Declaration] = &[
          idle_in_transaction_time:float8 sessions:int8 sessions_abandoned:int8 sessions_fatal:int8 sessions_killed:int8 \
          stats_reset:timestamptz",
         database_usage)
-        .filling("datid datname numbackends xact_commit xact_rollback tup_returned tup_fetched tup_inserted tup_updated tup_deleted").live(),
+        .filling("datid datname numbackends xact_commit xact_rollback tup_returned tup_fetched tup_inserted tup_updated tup_deleted \
+            conflicts deadlocks sessions stats_reset").live(),
     relation(FIRST + 19, "pg_stat_database_conflicts",
         "datid:oid datname:name confl_tablespace:int8 confl_lock:int8 confl_snapshot:int8 confl_bufferpin:int8 \
          confl_deadlock:int8",
-        |d| d.objects.databases().map(|of| row![of.oid, of.name.database]).collect()).filling("datid datname"),
+        |d| d.objects.databases().map(|of| row![of.oid, of.name.database, 0, 0, 0, 0, 0]).collect()),
     relation(FIRST + 20, "pg_stats",
         "schemaname:name tablename:name attname:name inherited:bool null_frac:float4 avg_width:int4 n_distinct:float4 \
          most_common_vals:text[] most_common_freqs:float4[] histogram_bounds:text[] correlation:float4 \
@@ -98,11 +99,13 @@ impl Directory {
     }
 }
 
-fn totals(d: &Directory) -> Totals {
-    d.settings
-        .counters()
-        .map(Counters::totals)
-        .unwrap_or_default()
+fn totals(d: &Directory) -> Totals<'_> {
+    Totals(d.settings.counters())
+}
+
+/// A time among the counts, where 0 stands for never.
+fn time(us: u64) -> Option<Datum> {
+    (us > 0).then(|| Datum::TimestampTz(us.cast_signed()))
 }
 
 fn tables(d: &Directory) -> impl Iterator<Item = (&Relation, &Table)> {
@@ -122,7 +125,7 @@ fn sequence_names(d: &Directory) -> Rows {
     d.counters().map(|(of, _)| names(of)).collect()
 }
 
-/// The rows of `pg_stat_user_tables`. There are no dead rows, and no vacuum.
+/// The rows of `pg_stat_user_tables`. There are no dead rows, and nothing runs automatically.
 #[rustfmt::skip]
 pub fn table_usage(d: &Directory, live_rows: &dyn Fn(&Table) -> Result<Option<u64>>) -> Result<Rows> {
     let (totals, mut rows) = (totals(d), Rows::new());
@@ -130,9 +133,12 @@ pub fn table_usage(d: &Directory, live_rows: &dyn Fn(&Table) -> Result<Option<u6
         let own = |event| totals.get(Counted::table(table), event);
         let by_index = |event| of.is_indexed().then(|| totals.of_indexes(table, event));
         let analyzed = table.definition.statistics.as_ref().map(|of| Datum::TimestampTz(of.time_us));
+        let changes: u64 = Event::CHANGES.into_iter().map(own).sum();
         rows.push([names(of), row![
             own(Event::Scan), own(Event::Read), by_index(Event::Scan), by_index(Event::Read), own(Event::Insert), own(Event::Update),
-            own(Event::Delete), 0, live_rows(table)?, 0, (), own(Event::Insert), (), (), analyzed, (), 0, 0, (), 0,
+            own(Event::Delete), 0, live_rows(table)?, 0, changes.saturating_sub(own(Event::ChangesAnalyzed)),
+            own(Event::Insert).saturating_sub(own(Event::InsertsVacuumed)), time(own(Event::VacuumTime)), (), analyzed, (),
+            own(Event::Vacuum), 0, own(Event::Analyze), 0,
         ]].concat());
     }
     Ok(rows)
@@ -179,7 +185,7 @@ fn database_usage(d: &Directory) -> Rows {
         let own = |event| totals.get(Counted::database(name), event);
         row![
             database.oid, name, connected, own(Event::Commit), own(Event::Rollback), sum(Event::Read) + fetched, fetched,
-            sum(Event::Insert), sum(Event::Update), sum(Event::Delete),
+            sum(Event::Insert), sum(Event::Update), sum(Event::Delete), 0, own(Event::Deadlock), own(Event::Session), time(own(Event::ResetTime)),
         ]
     });
     rows.collect()

@@ -60,13 +60,8 @@ pub(super) const RELATIONS: &[Declaration] = &[
     empty(FIRST + 17, "sql_features",
         "feature_id:varchar feature_name:varchar sub_feature_id:varchar sub_feature_name:varchar is_supported:varchar \
          is_verified_by:varchar comments:varchar"),
-    empty(FIRST + 18, "sql_implementation_info",
-        "implementation_info_id:varchar implementation_info_name:varchar integer_value:int4 character_value:varchar \
-         comments:varchar"),
     empty(FIRST + 19, "sql_parts",
         "feature_id:varchar feature_name:varchar is_supported:varchar is_verified_by:varchar comments:varchar"),
-    empty(FIRST + 20, "sql_sizing",
-        "sizing_id:int4 sizing_name:varchar supported_value:int4 comments:varchar"),
     empty(FIRST + 21, "transforms",
         "udt_catalog:name udt_schema:name udt_name:name specific_catalog:name specific_schema:name specific_name:name \
          group_name:name transform_type:varchar"),

@@ -3,11 +3,13 @@
 //! | module | contents |
 //! |---|---|
 //! | `empty` | the views without rows |
+//! | `limits` | the choices and limits of the implementation |
 //! | `privileges` | roles and grants |
 //! | `routines` | functions and their parameters |
 //! | `usage` | which object uses which, character sets and collations |
 
 mod empty;
+mod limits;
 mod privileges;
 mod routines;
 mod usage;
@@ -16,9 +18,10 @@ pub use routines::routine_rows;
 
 use super::rows::Declaration;
 
-pub(super) const RELATIONS: [&[Declaration]; 4] = [
+pub(super) const RELATIONS: [&[Declaration]; 5] = [
     privileges::RELATIONS,
     routines::RELATIONS,
     usage::RELATIONS,
+    limits::RELATIONS,
     empty::RELATIONS,
 ];

@@ -30,8 +30,8 @@ pub(super) const RELATIONS: &[Declaration] = &[
     relation(FIRST + 4, "role_table_grants", ON_TABLES, |d| on_tables(d, false)).live(),
     relation(FIRST + 5, "column_privileges", ON_COLUMNS, |d| on_columns(d, true)).live(),
     relation(FIRST + 6, "role_column_grants", ON_COLUMNS, |d| on_columns(d, false)).live(),
-    relation(FIRST + 7, "usage_privileges", ON_OBJECTS, |d| on_sequences(d, true)).live(),
-    relation(FIRST + 8, "role_usage_grants", ON_OBJECTS, |d| on_sequences(d, false)).live(),
+    relation(FIRST + 7, "usage_privileges", ON_OBJECTS, |d| on_objects(d, true)).live(),
+    relation(FIRST + 8, "role_usage_grants", ON_OBJECTS, |d| on_objects(d, false)).live(),
     relation(FIRST + 9, "udt_privileges", ON_TYPES, |d| on_row_types(d, true)).live(),
     relation(FIRST + 10, "role_udt_grants", ON_TYPES, |d| on_row_types(d, false)).live(),
 ];
@@ -143,8 +143,21 @@ fn on_columns(d: &Directory, with_public: bool) -> Rows {
     rows
 }
 
-fn on_sequences(d: &Directory, with_public: bool) -> Rows {
+/// The grants of USAGE on a type.
+fn on_type(d: &Directory, oid: u32, with_public: bool) -> Vec<Granted> {
+    d.guarded(oid).map_or_else(Vec::new, |of| {
+        granted(d, (of.kind(), of.rights()), Privileges::USAGE, with_public)
+    })
+}
+
+fn on_objects(d: &Directory, with_public: bool) -> Rows {
     let mut rows = Rows::new();
+    for ty in d.types().filter(|ty| ty.as_domain().is_some()) {
+        let name = d.type_name(ty);
+        for one in on_type(d, ty.oid(), with_public) {
+            rows.push(one.row(d, row![name.schema, name.name, "DOMAIN"]));
+        }
+    }
     for (of, _) in d.counters() {
         for one in granted(d, d.rights(of), Privileges::USAGE, with_public) {
             rows.push(one.row(d, row![of.name.schema, of.name.name, "SEQUENCE"]));
@@ -155,6 +168,12 @@ fn on_sequences(d: &Directory, with_public: bool) -> Rows {
 
 fn on_row_types(d: &Directory, with_public: bool) -> Rows {
     let mut rows = Rows::new();
+    for of in d.relations().filter(|of| of.letter() == "c") {
+        for mut one in on_type(d, of.oid, with_public) {
+            one.privilege.insert_str(0, "TYPE ");
+            rows.push(one.row(d, row![of.name.schema, of.name.name]));
+        }
+    }
     for of in d.relations().filter(|of| has_rows(of)) {
         for one in open_to_all(d, d.owner(of.oid), "TYPE USAGE", with_public) {
             rows.push(one.row(d, row![of.name.schema, of.name.name]));

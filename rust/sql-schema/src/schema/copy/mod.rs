@@ -85,7 +85,7 @@ impl Ddl<'_> {
         let options = Options::new(clauses.options, *to, self.context.styles.encoding)?;
         let end = End::of(target, self.client)?;
         match source {
-            CopySource::Query(query) => self.copy_to(query, end, &options),
+            CopySource::Query(query) => self.copy_to(query, None, end, &options),
             CopySource::Table {
                 table_name: name,
                 columns,
@@ -102,7 +102,7 @@ impl Ddl<'_> {
                             text: &text,
                             ..*self
                         }
-                        .copy_to(&query, end, &options),
+                        .copy_to(&query, Some(table.name()), end, &options),
                         _ => unreachable!("the text is a query"),
                     },
                     _ => unreachable!("the text is a query"),
@@ -156,7 +156,13 @@ impl Ddl<'_> {
         }
     }
 
-    fn copy_to(&self, query: &ast::Query, end: End<'_>, options: &Options) -> Result<u64> {
+    fn copy_to(
+        &self,
+        query: &ast::Query,
+        table: Option<&str>,
+        end: End<'_>,
+        options: &Options,
+    ) -> Result<u64> {
         let statement = self.plan_query(query)?;
         let columns = statement.columns.clone().unwrap_or_default();
         let names: Vec<String> = columns.iter().map(|column| column.name.clone()).collect();
@@ -173,7 +179,9 @@ impl Ddl<'_> {
             )?;
             output.write(&mut record)?;
         }
+        let task = self.settings.begin_task("COPY TO", table);
         let count = self.each_row(rows, |row| {
+            task.count_row();
             if options.is_binary {
                 binary::write(row, &columns, self.context, &mut record)?;
             } else {
@@ -222,6 +230,7 @@ impl Ddl<'_> {
             Lines::default(),
             0,
         );
+        let task = self.settings.begin_task("COPY FROM", Some(table.name()));
         rows.blame_rows();
         rows.set_bulk_numbers(self.settings.bulk_numbers);
         let read = self.evaluating(maker.slots, |evaluate| {
@@ -243,6 +252,7 @@ impl Ddl<'_> {
                 if maker.wants(&record, evaluate)? {
                     let row = maker.row(&record, evaluate)?;
                     lines.add_row(records.line());
+                    task.count_row();
                     rows.push(row).or_sql()?;
                 }
             }

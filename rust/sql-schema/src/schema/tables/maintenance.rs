@@ -19,8 +19,17 @@ use crate::system::{Directory, Relation, RelationKind};
 impl Ddl<'_> {
     pub(in crate::schema) fn maintain(&self, work: &MaintenanceWork) -> Result<()> {
         match work {
-            MaintenanceWork::Tables { tables, analyzes } => {
+            MaintenanceWork::Tables {
+                tables,
+                analyzes,
+                vacuums,
+            } => {
                 let tables = self.maintained_tables(tables)?;
+                if let Some(counters) = self.settings.counters().filter(|_| *vacuums) {
+                    tables
+                        .iter()
+                        .for_each(|table| counters.note_vacuum(table, self.context.statement_us));
+                }
                 self.analyze_tables(if *analyzes { &tables } else { &[] })
             }
             MaintenanceWork::Reindex(kind, name) => self.reindex(*kind, name),
@@ -66,8 +75,14 @@ impl Ddl<'_> {
 
     /// Only committed rows and definitions are analyzed.
     pub(in crate::schema) fn analyze_tables(&self, tables: &[Arc<Table>]) -> Result<()> {
-        let mut committed = tables.iter().filter(|table| !table.is_draft());
-        committed.try_for_each(|table| self.db().analyze(self.waiter, &table.name).or_sql())
+        for table in tables.iter().filter(|table| !table.is_draft()) {
+            let _task = self.settings.begin_task("ANALYZE", Some(&table.name));
+            self.db().analyze(self.waiter, &table.name).or_sql()?;
+            if let Some(counters) = self.settings.counters() {
+                counters.note_analyze(table);
+            }
+        }
+        Ok(())
     }
 
     fn reindex(&self, kind: ObjectKind, name: &[String]) -> Result<()> {

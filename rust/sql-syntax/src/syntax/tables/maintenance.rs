@@ -23,6 +23,7 @@ pub enum MaintenanceWork {
     Tables {
         tables: Vec<(Path, Vec<String>)>,
         analyzes: bool,
+        vacuums: bool,
     },
     Reindex(ObjectKind, Path),
     /// The table, and the index if one is named.
@@ -37,10 +38,10 @@ impl Reader<'_> {
             let options =
                 self.maintenance_options(VACUUM_OPTIONS, "full freeze verbose analyze analyse")?;
             let analyzes = options.contains(&"analyze") || options.contains(&"analyse");
-            ("VACUUM", (true, self.maintained_tables(analyzes)?))
+            ("VACUUM", (true, self.maintained_tables(analyzes, true)?))
         } else if self.take("analyze") || self.take("analyse") {
             self.maintenance_options("verbose skip_locked", "verbose")?;
-            ("ANALYZE", (false, self.maintained_tables(true)?))
+            ("ANALYZE", (false, self.maintained_tables(true, false)?))
         } else if self.take("reindex") {
             ("REINDEX", self.reindex()?)
         } else if self.take("cluster") {
@@ -102,7 +103,7 @@ impl Reader<'_> {
         Ok(options.into_iter().flatten().collect())
     }
 
-    fn maintained_tables(&mut self, analyzes: bool) -> Result<MaintenanceWork> {
+    fn maintained_tables(&mut self, analyzes: bool, vacuums: bool) -> Result<MaintenanceWork> {
         let mut tables = Vec::new();
         while !self.rest.is_empty() && (tables.is_empty() || self.take_token(&Token::Comma)) {
             let name = self.path()?;
@@ -118,7 +119,11 @@ impl Reader<'_> {
             }
             tables.push((name, columns.unwrap_or_default()));
         }
-        Ok(MaintenanceWork::Tables { tables, analyzes })
+        Ok(MaintenanceWork::Tables {
+            tables,
+            analyzes,
+            vacuums,
+        })
     }
 
     /// Also returns whether the statement runs alone.

@@ -1,0 +1,83 @@
+//! Shows other threads what a thread waits for. A server gives each connection's thread a slot.
+
+use std::cell::OnceCell;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicI64, AtomicU8, Ordering};
+
+thread_local!(static SLOT: OnceCell<Arc<WaitSlot>> = const { OnceCell::new() });
+
+/// What a thread can wait for.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Awaited {
+    /// A lock of another transaction.
+    Lock = 1,
+    /// A page from storage.
+    Page,
+    /// The durability of a commit.
+    Commit,
+    /// The writer: space in the log or the volume, serial values, or the end of a large commit or a failover.
+    Writer,
+    /// The end of a pause.
+    Sleep,
+    /// Data from the client.
+    ClientRead,
+    /// A client that reads slowly.
+    ClientWrite,
+}
+
+/// The present wait of one thread.
+#[derive(Debug, Default)]
+pub struct WaitSlot {
+    awaited: AtomicU8,
+    lock_wait_us: AtomicI64,
+}
+
+impl WaitSlot {
+    /// Makes this the slot of the calling thread, for the rest of its life.
+    pub fn attach(self: &Arc<Self>) {
+        SLOT.with(|slot| _ = slot.set(self.clone()));
+    }
+
+    /// What the thread waits for.
+    pub fn awaited(&self) -> Option<Awaited> {
+        use Awaited::{ClientRead, ClientWrite, Commit, Lock, Page, Sleep, Writer};
+        let code = self.awaited.load(Ordering::Acquire);
+        [Lock, Page, Commit, Writer, Sleep, ClientRead, ClientWrite]
+            .into_iter()
+            .find(|known| *known as u8 == code)
+    }
+
+    /// When its present wait for a lock began, in microseconds since 1970.
+    pub fn lock_wait_us(&self) -> Option<i64> {
+        (self.awaited() == Some(Awaited::Lock)).then(|| self.lock_wait_us.load(Ordering::Relaxed))
+    }
+}
+
+/// Shows a wait in the thread's slot until it is dropped.
+#[must_use = "the wait ends when this is dropped"]
+#[derive(Debug)]
+pub struct Waiting(());
+
+impl Waiting {
+    /// Begins a wait.
+    pub fn on(awaited: Awaited) -> Waiting {
+        with_slot(|slot| {
+            if awaited == Awaited::Lock {
+                slot.lock_wait_us
+                    .store(aurora_runtime::wall_us(), Ordering::Relaxed);
+            }
+            slot.awaited.store(awaited as u8, Ordering::Release);
+        });
+        Waiting(())
+    }
+}
+
+impl Drop for Waiting {
+    fn drop(&mut self) {
+        with_slot(|slot| slot.awaited.store(0, Ordering::Release));
+    }
+}
+
+fn with_slot(change: impl FnOnce(&Arc<WaitSlot>)) {
+    _ = SLOT.try_with(|slot| slot.get().map(change));
+}
