@@ -29,7 +29,8 @@ class Application:
     environment: dict[str, str] = field(default_factory=dict)
     # The parts of a test suite. `use` runs once for each `$PART`, and prints a line for each test that passes.
     parts: list[str] = field(default_factory=list)
-    # The missing features that make it fail. Such a failure does not fail the run.
+    # The tests that do not fail the run, and the missing features that make them fail.
+    known_failures: list[str] = field(default_factory=list)
     lacks: str = ""
 
     @property

@@ -9,6 +9,7 @@ from pathlib import Path
 
 from tests.apps.application import Application
 from tests.apps.install import CACHE
+from tests.apps.run import LONG_MIGRATION_S
 
 PAGE = Path(__file__).parents[2] / "docs/reference/compatibility.md"
 
@@ -27,7 +28,9 @@ succeed and a small real use prints the same on both. A test suite counts the te
 _TIMES = """
 ## Migration time
 
-One run on {cores} cores ({machine}), with durable commits on both servers. The times include the application's startup.
+Measured on {cores} cores ({machine}), with durable commits on both servers.
+The times include the application's startup.
+Each is the median of three runs on new servers, or one run if PostgreSQL takes more than {long_s} s.
 
 | Application | PostgreSQL | aurora-engine | Ratio |
 |---|---|---|---|"""
@@ -38,13 +41,19 @@ class Result:
     # The numbers of tests. An application without a test suite counts as one.
     passed: int
     total: int
-    postgres_s: float
-    aurora_s: float
+    # The times of the migrations, or 0 if they were not timed.
+    postgres_s: float = 0
+    aurora_s: float = 0
 
     def save(self, app: Application, part: str) -> None:
         path = _path(app, part)
         path.parent.mkdir(exist_ok=True)
         path.write_text(json.dumps(asdict(self)))
+
+
+def forget(app: Application, part: str) -> None:
+    """Removes the last result, so that the page does not show it if the next run gives none."""
+    _path(app, part).unlink(missing_ok=True)
 
 
 def _path(app: Application, part: str) -> Path:
@@ -65,12 +74,13 @@ def verdict(app: Application, results: list[Result]) -> str:
     return f"{text}. Missing: {app.lacks}" if passed < total and app.lacks else text
 
 
-def write_page(apps: Iterable[Application], *, with_times: bool) -> None:
-    lines, times = [_INTRODUCTION], [_TIMES.format(cores=os.cpu_count(), machine=platform.machine())]
+def write_page(apps: Iterable[Application]) -> None:
+    lines = [_INTRODUCTION]
+    times = [_TIMES.format(cores=os.cpu_count(), machine=platform.machine(), long_s=LONG_MIGRATION_S)]
     for app in apps:
         results = _saved(app)
         lines.append(f"| {app.title} | {app.version} | {app.summary} | {verdict(app, results)} |")
-        if app.migrate and results and results[0].passed:
+        if results and results[0].postgres_s:
             theirs, ours = results[0].postgres_s, results[0].aurora_s
             times.append(f"| {app.title} | {theirs:.1f} s | {ours:.1f} s | {ours / theirs:.1f} |")
-    PAGE.write_text("\n".join(lines + times if with_times else lines) + "\n")
+    PAGE.write_text("\n".join(lines + times if len(times) > 1 else lines) + "\n")

@@ -5,12 +5,13 @@ import json
 import os
 import shutil
 import signal
+import statistics
 import subprocess
 import sys
 import tempfile
 import time
 from collections.abc import Iterator
-from dataclasses import asdict, dataclass
+from dataclasses import asdict, dataclass, replace
 from pathlib import Path
 from urllib.parse import urlsplit
 
@@ -22,6 +23,7 @@ from tests.sql import postgres
 from tests.support import PATIENCE_S, eventually
 
 SCRIPT_TIMEOUT_S = 1800
+LONG_MIGRATION_S = 3
 # Both servers get these names, so that an application prints the same on both.
 USER, DATABASE = "admin", "app"
 
@@ -36,14 +38,12 @@ class Outcome:
     log: str
 
 
-def on_postgres(app: Application, part: str, installed: dict[str, str], *, use_cache: bool) -> Outcome:
+def on_postgres(app: Application, part: str, installed: dict[str, str]) -> Outcome:
     saved = CACHE / "reference" / f"{app.name}-{part}-{app.fingerprint()}.json"
-    if use_cache and saved.exists():
+    if saved.exists():
         return Outcome(**json.loads(saved.read_text()))
-    # Commits are durable on both servers, so that the times compare.
-    with postgres.running_server(fsync="on", max_connections="100", shared_buffers="128MB") as server:
-        server.create_superuser(USER)
-        outcome = _run_scripts(app, server.url("postgres", USER), installed | {"PART": part})
+    with _serving_postgres() as url:
+        outcome = _run_scripts(app, url, installed | {"PART": part})
     if outcome.succeeded:
         saved.parent.mkdir(exist_ok=True)
         saved.write_text(json.dumps(asdict(outcome)))
@@ -53,6 +53,29 @@ def on_postgres(app: Application, part: str, installed: dict[str, str], *, use_c
 def on_aurora(app: Application, part: str, installed: dict[str, str]) -> Outcome:
     with _serving() as url:
         return _run_scripts(app, url, installed | {"PART": part})
+
+
+def migration_times(app: Application, installed: dict[str, str]) -> tuple[float, float]:
+    """Returns PostgreSQL's time and ours. A short migration is repeated, because one pause would decide its ratio."""
+    theirs, ours = [], []
+    for _ in range(3):
+        for serving, times in ((_serving_postgres, theirs), (_serving, ours)):
+            with serving() as url:
+                outcome = _run_scripts(replace(app, use=""), url, installed)
+            if not outcome.succeeded:
+                raise RuntimeError(f"the migration failed:\n{outcome.log}")
+            times.append(outcome.migration_s)
+        if theirs[0] > LONG_MIGRATION_S:
+            break
+    return statistics.median(theirs), statistics.median(ours)
+
+
+@contextlib.contextmanager
+def _serving_postgres() -> Iterator[str]:
+    # Commits are durable on both servers, so that the times compare.
+    with postgres.running_server(fsync="on", max_connections="100", shared_buffers="128MB") as server:
+        server.create_superuser(USER)
+        yield server.url("postgres", USER)
 
 
 @contextlib.contextmanager

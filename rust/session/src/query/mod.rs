@@ -4,7 +4,7 @@
 //! or this instance run it. Groups and sorted rows are computed by `collect`; other results are
 //! streamed by `stream`. Both are read through an [`answer::Answer`].
 //!
-//! `cursor` and `lookup` read stored rows one at a time, without a plan.
+//! `cursor` reads stored rows one at a time, without a plan.
 
 pub(crate) mod answer;
 mod blocks;
