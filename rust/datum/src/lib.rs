@@ -95,7 +95,9 @@ pub use time::{Context, Warnings};
 pub use types::custom::CustomType;
 pub use types::enums::{EnumType, Label};
 pub use types::interval_fields::IntervalFields;
-pub use types::user::{CompositeField, Definition, Domain, DomainCheck, DomainExpr, UserType};
+pub use types::user::{
+    CompositeField, Definition, Domain, DomainCheck, DomainExpr, UserRange, UserType,
+};
 pub use types::{Modifier, Type, format_type};
 pub use value::array::Array;
 pub use value::custom::{Custom, CustomValue};

@@ -2,7 +2,7 @@
 
 use crate::builtins::{is_unsupported, overloads};
 use crate::cast::rules::{common_type, is_implicit};
-use crate::custom::RangeFamily;
+use crate::custom::RANGES;
 use crate::error::{Error, Result, SqlState};
 use crate::function::{Declared, Function};
 use crate::types::{Category, Type};
@@ -109,12 +109,13 @@ fn exact(candidates: &[&'static Function], arguments: &[Type]) -> Option<&'stati
 struct Binding {
     /// Missing if all its arguments are of unknown type.
     element: Option<Type>,
+    range: Option<Type>,
     compatible: Type,
 }
 
 /// Checks that the arguments fit the function with implicit casts.
 fn bind(function: &Function, arguments: &[Type]) -> Option<Binding> {
-    let (mut element, mut compatible) = (None, Vec::new());
+    let (mut element, mut range, mut compatible) = (None, None, Vec::new());
     for (declared, ty) in pairs(function, arguments).filter(|pair| pair.1 != Type::Unknown) {
         let mut is_element = |ty| (*element.get_or_insert(ty) == ty).then_some(());
         match declared {
@@ -124,22 +125,19 @@ fn bind(function: &Function, arguments: &[Type]) -> Option<Binding> {
             Declared::Enum if !matches!(ty, Type::Enum(_)) => return None,
             Declared::Element | Declared::NonArray | Declared::Enum => is_element(ty)?,
             Declared::Array => is_element(ty.vector_as_array().element()?)?,
-            Declared::Range => is_element(
-                RangeFamily::of(ty)
-                    .filter(|of| of.range.ty() == ty)?
-                    .element,
-            )?,
-            Declared::Multirange => is_element(
-                RangeFamily::of(ty)
-                    .filter(|of| of.multirange.ty() == ty)?
-                    .element,
-            )?,
+            Declared::Range | Declared::Multirange => {
+                let own = ty.range_type()?;
+                let fits = ty.is_multirange() == (declared == Declared::Multirange)
+                    && *range.get_or_insert(own) == own;
+                is_element(own.bound_type().filter(|_| fits)?)?;
+            }
             Declared::Compatible => compatible.push(ty),
             Declared::CompatibleArray => compatible.push(ty.vector_as_array().element()?),
         }
     }
     Some(Binding {
         element,
+        range,
         compatible: common_type(&compatible, "argument").ok()?,
     })
 }
@@ -236,12 +234,8 @@ fn instantiate(function: &'static Function, arguments: &[Type]) -> Result<Resolv
                 .error(format!("could not find array type for data type {ty}"))
         })
     };
-    let ranges = || {
-        binding
-            .element
-            .and_then(|ty| RangeFamily::of(ty).filter(|of| of.element == ty))
-            .ok_or_else(undetermined)
-    };
+    let built_in = || RANGES.iter().find(|of| Some(of.element) == binding.element);
+    let range = || binding.range.or_else(|| Some(built_in()?.range.ty()));
     let concrete = |declared, argument| match declared {
         Declared::Exact(ty) => Ok(ty),
         Declared::Any => Ok(if argument == Type::Unknown {
@@ -253,8 +247,10 @@ fn instantiate(function: &'static Function, arguments: &[Type]) -> Result<Resolv
             binding.element.ok_or_else(undetermined)
         }
         Declared::Array => array_of(binding.element.ok_or_else(undetermined)?),
-        Declared::Range => Ok(ranges()?.range.ty()),
-        Declared::Multirange => Ok(ranges()?.multirange.ty()),
+        Declared::Range => range().ok_or_else(undetermined),
+        Declared::Multirange => range()
+            .and_then(Type::multirange_type)
+            .ok_or_else(undetermined),
         Declared::Compatible => Ok(binding.compatible),
         Declared::CompatibleArray => array_of(binding.compatible),
     };

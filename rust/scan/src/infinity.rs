@@ -3,6 +3,39 @@
 //! They compare, and convert between the two types. Their cyclic parts, such as the month, are null. Their year and any
 //! arithmetic on them are errors.
 
+use arrow_array::Array;
+use arrow_array::cast::AsArray;
+use arrow_array::types::{Date32Type, Date64Type, TimestampMicrosecondType};
+use aurora_page::{TIME_US_END, ValueRef};
+
+/// Whether a value is an infinite date or timestamp.
+#[inline]
+pub fn is_infinite(value: ValueRef<'_>) -> bool {
+    match value {
+        ValueRef::Date(days) => is_infinite_date(days),
+        ValueRef::Timestamp(us) => is_infinite_timestamp(us),
+        _ => false,
+    }
+}
+
+/// Whether an array has a value that would be stored as infinite.
+pub fn has_infinity(array: &dyn Array) -> bool {
+    if let Some(dates) = array.as_primitive_opt::<Date32Type>() {
+        dates.iter().flatten().any(is_infinite_date)
+    } else if let Some(dates) = array.as_primitive_opt::<Date64Type>() {
+        let days = |ms: i64| i32::try_from(ms / (TIME_US_END / 1000)).ok();
+        dates
+            .iter()
+            .flatten()
+            .filter_map(days)
+            .any(is_infinite_date)
+    } else if let Some(times) = array.as_primitive_opt::<TimestampMicrosecondType>() {
+        times.iter().flatten().any(is_infinite_timestamp)
+    } else {
+        (array.as_any_dictionary_opt()).is_some_and(|of| has_infinity(&**of.values()))
+    }
+}
+
 /// Whether a date is infinite.
 pub fn is_infinite_date(days: i32) -> bool {
     matches!(days, i32::MIN | i32::MAX)

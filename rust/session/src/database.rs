@@ -42,6 +42,8 @@ struct Inner {
     backends: Backends,
     opened_by: u32,
     closed: AtomicBool,
+    /// Set once the volume is known to have the feature level for infinite dates.
+    takes_infinity: AtomicBool,
     parallel_query: ParallelQuery,
     attached: OnceLock<Box<dyn Any + Send + Sync>>,
 }
@@ -77,6 +79,7 @@ impl Database {
             backends: Backends::new(backend),
             opened_by: std::process::id(),
             closed: AtomicBool::new(false),
+            takes_infinity: AtomicBool::new(false),
             parallel_query: ParallelQuery::default(),
             attached: OnceLock::new(),
         });
@@ -90,6 +93,19 @@ impl Database {
     pub fn attached<T: Any + Default + Send + Sync>(&self) -> Option<&T> {
         let attached = self.inner.attached.get_or_init(|| Box::new(T::default()));
         attached.downcast_ref()
+    }
+
+    /// Raises the feature level for an infinite date or timestamp, which earlier releases would misread.
+    pub fn allow_infinity(&self, waiter: impl Waiter) -> Result<()> {
+        if !self.takes_infinity() {
+            self.allow_format_10(waiter)?;
+            self.inner.takes_infinity.store(true, Ordering::Release);
+        }
+        Ok(())
+    }
+
+    pub(crate) fn takes_infinity(&self) -> bool {
+        self.inner.takes_infinity.load(Ordering::Acquire)
     }
 
     /// The same cluster, for work that a fork must not continue.

@@ -218,6 +218,7 @@ fn serve(served: &Served<'_>, request: &[u8]) -> Result<Vec<u8>, Error> {
     };
     service
         .or_else(|| load::service(&name))
+        .or_else(|| crate::transaction::number::service(&name))
         .or_else(|| changes::settings::service(&name))
         .ok_or_else(unknown)?(served, request)
 }

@@ -10,6 +10,7 @@ mod degrees;
 mod extensions;
 mod floats;
 mod formatting;
+mod hashes;
 mod integers;
 pub(crate) mod json_access;
 pub(crate) mod json_build;
@@ -19,6 +20,7 @@ mod numerics;
 mod patterns;
 mod random;
 mod series;
+mod stored_form;
 pub(crate) mod strings;
 #[cfg(test)]
 mod tests;
@@ -49,6 +51,7 @@ static FUNCTIONS: LazyLock<Vec<Function>> = LazyLock::new(|| {
         extensions::uuid_ossp::FUNCTIONS,
         floats::FUNCTIONS,
         formatting::FUNCTIONS,
+        hashes::FUNCTIONS,
         integers::FUNCTIONS,
         json_access::FUNCTIONS,
         json_build::FUNCTIONS,
@@ -57,6 +60,7 @@ static FUNCTIONS: LazyLock<Vec<Function>> = LazyLock::new(|| {
         patterns::FUNCTIONS,
         random::FUNCTIONS,
         series::FUNCTIONS,
+        stored_form::FUNCTIONS,
         strings::FUNCTIONS,
         user_types::FUNCTIONS,
         unicode::FUNCTIONS,
@@ -84,8 +88,11 @@ pub fn overloads(name: &str) -> &'static [Function] {
 
 /// Whether PostgreSQL has a function or an operator of this name, which is missing here.
 pub(crate) fn is_unsupported(name: &str) -> bool {
-    const NAMES: &str = "@@ armor dearmor decrypt decrypt_iv encrypt encrypt_iv to_ascii";
-    const PREFIXES: &str = "json_to_ jsonb_to_ pgp_ to_ts ts_";
+    const NAMES: &str = "*< *<= *> *>= @@ armor cash_words dearmor decrypt decrypt_iv encrypt encrypt_iv \
+        current_query has_parameter_privilege makeaclitem \
+        pg_current_snapshot pg_get_object_address pg_identify_object_as_address pg_last_committed_xact \
+        pg_visible_in_snapshot to_ascii";
+    const PREFIXES: &str = "json_to_ jsonb_to_ lo_ pg_snapshot_ pg_xact_ pgp_ to_ts ts_ txid_";
     NAMES.split(' ').any(|known| known == name)
         || PREFIXES.split(' ').any(|prefix| name.starts_with(prefix))
 }

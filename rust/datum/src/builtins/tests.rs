@@ -43,7 +43,7 @@ fn inputs(ty: Type) -> &'static str {
             "int4range" | "int8range" | "numrange" => "empty|(,)|[1,3]|[-2147483648,0)",
             "daterange" | "tsrange" | "tstzrange" => "empty|(,)|[2024-02-29,infinity]",
             "int4multirange" => "{}|{(,0),[2,3),[5,)}",
-            "xid" => "0|4294967295",
+            "xid" | "xid8" => "0|4294967295",
             _ => inputs(Type::Text),
         },
         Type::Array(Type::Text) => "{}|{é,1}|{NULL}|{-2147483648}|{{a,b},{c,d}}",

@@ -47,6 +47,7 @@ fn violation(domain: &str, check: Option<&str>) -> Error {
 fn populate(context: &Context, json: Datum, base: &Datum, ty: Type) -> Result<Datum> {
     match (json.non_null().map(kind), ty) {
         (None, _) => Ok(base.clone()),
+        _ if ty.is_user_range() => from_text(context, json, ty),
         (Some(Kind::Object), Type::User(of)) => Datum::composite(of, |at, own| {
             let base = match base {
                 Datum::Record(record) => record.values.get(at),
@@ -83,7 +84,7 @@ fn from_text(context: &Context, json: Datum, ty: Type) -> Result<Datum> {
 }
 
 /// A constant that tells a function the type of its result, which values alone do not.
-#[derive(Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct TypeArgument(pub Type);
 
 impl CustomValue for TypeArgument {

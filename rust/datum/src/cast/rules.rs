@@ -39,7 +39,7 @@ pub fn coercion(from: Type, to: Type) -> Option<Coercion> {
         _ if from == to => Coercion::Implicit,
         (Type::Unknown, _) | (Type::Time, Type::Interval) => Coercion::Implicit,
         (_, Type::Unknown) => return None,
-        (Type::Record, Type::User(_)) | (Type::User(_), Type::Record) => Coercion::Implicit,
+        (Type::Record, ty) | (ty, Type::Record) if ty.fields().is_some() => Coercion::Implicit,
         (Type::Array(from), Type::Array(to)) => return coercion(*from, *to),
         (_, Type::Array(_)) if from.is_vector() => return coercion(from.vector_as_array(), to),
         (Type::Timestamp | Type::TimestampTz | Type::Interval, Type::Time)
@@ -81,8 +81,15 @@ pub fn cast_is_immutable(from: Type, to: Type) -> bool {
     {
         return from == to || from.as_custom().is_some() && Cast::between(from, to).is_some();
     }
+    let is_fixed = |ty| cast_is_immutable(ty, Type::Text) && cast_is_immutable(Type::Text, ty);
+    if from.is_user_range() != to.is_user_range() {
+        return from.bound_type().or(to.bound_type()).is_some_and(is_fixed);
+    }
+    // The name of an object can change.
+    if from.is_object_name() && to.category() == Category::String {
+        return false;
+    }
     if let Some(fields) = to.fields().or(from.fields()) {
-        let is_fixed = |ty| cast_is_immutable(ty, Type::Text) && cast_is_immutable(Type::Text, ty);
         return fields.iter().all(|field| is_fixed(field.ty.base()));
     }
     let reads_time =
@@ -126,7 +133,7 @@ pub fn comparison_type(left: Type, right: Type) -> Option<Type> {
         (Type::Unknown | Type::Varchar, Type::Unknown | Type::Varchar) => Type::Text,
         (ty, Type::Unknown) | (Type::Unknown, ty) => ty,
         _ if left == right => left,
-        (ty @ Type::User(_), Type::Record) | (Type::Record, ty @ Type::User(_)) => ty,
+        (ty, Type::Record) | (Type::Record, ty) if ty.fields().is_some() => ty,
         (Type::Array(_), _) => return None,
         (Type::Custom(of), other) | (other, Type::Custom(of))
             if of.compared_with.contains(&other) =>

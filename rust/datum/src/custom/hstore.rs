@@ -8,8 +8,9 @@ use rustc_hash::FxHashSet;
 use crate::builtins::json_access::keys;
 use crate::builtins::json_build::alternating;
 use crate::builtins::strings::replaced;
+use crate::builtins::user_types::TypeArgument;
 use crate::cast::rules::Coercion::Explicit;
-use crate::error::{Result, SqlState, check_size};
+use crate::error::{Error, Result, SqlState, check_size};
 use crate::function::{Declaration, rows, scalar, set};
 use crate::interrupt::spend;
 use crate::json::jsonb::key_order;
@@ -59,6 +60,24 @@ const FUNCTIONS: &[Declaration] = &[
         from_arrays(a)
     }),
     scalar("hstore(record) hstore", |c, a| from_record(c, &a[0])),
+    // The binder turns a call on a row into one of `_json_populate`, which also gets the row's type.
+    scalar(
+        "#= populate_record(anyelement, hstore) anyelement stable nulls",
+        |_, _| Err(no_row()),
+    ),
+    scalar(
+        "_json_populate(hstore, any, any) record stable nulls",
+        populate,
+    ),
+    // An assignment to a subscript.
+    scalar("_hstore_set(hstore, text, text) hstore nulls", |_, a| {
+        if a[1].is_null() {
+            return Err(SqlState::NULL_VALUE_NOT_ALLOWED
+                .error("hstore subscript in assignment must not be null"));
+        }
+        let old = a[0].non_null().map_or(&[][..], |old| &map(old).0);
+        from_pairs([&map(&from_alternating(&a[1..])?).0[..], old].concat())
+    }),
     scalar("-> fetchval(hstore, text) text", |_, a| {
         Ok(map(&a[0]).value(&a[1]))
     }),
@@ -191,6 +210,27 @@ fn from_record(context: &Context, value: &Datum) -> Result<Datum> {
             .map(pair)
             .collect::<Result<_>>()?,
     )
+}
+
+fn no_row() -> Error {
+    SqlState::DATATYPE_MISMATCH.error("first argument must be a rowtype")
+}
+
+/// Lays a map over a row.
+fn populate(context: &Context, a: &[Datum]) -> Result<Datum> {
+    let Some(TypeArgument(Type::User(of))) = a[2].downcast() else {
+        return Err(no_row());
+    };
+    if a[0].is_null() {
+        return Ok(a[1].clone());
+    }
+    Datum::composite(of, |at, field| {
+        match (map(&a[0]).pair(&field.name), &a[1]) {
+            (Some((_, Some(text))), _) => Datum::parse(context, text, field.ty.base()),
+            (None, Datum::Record(row)) => Ok(row.values[at].clone()),
+            _ => Ok(Datum::Null),
+        }
+    })
 }
 
 fn filtered(value: &Datum, keeps: impl Fn(&Pair) -> bool) -> Result<Datum> {

@@ -3,6 +3,7 @@
 use crate::builtins::aggregate::basic::{greatest, least};
 use crate::error::{Error, Result};
 use crate::function::{aggregate, scalar};
+use crate::numeric::Numeric;
 use crate::time::Context;
 use crate::types::Type;
 use crate::types::custom::CustomType;
@@ -17,6 +18,9 @@ pub(super) static PG_LSN: CustomType = CustomType {
     receive: |_, input, _| Ok(Datum::custom(LogPosition(u64::from_be_bytes(input.take()?)))),
     functions: &[
         scalar("- pg_wal_lsn_diff(pg_lsn, pg_lsn) numeric", |c, a| Datum::parse(c, &(number(&a[0]) - number(&a[1])).to_string(), Type::Numeric)),
+        scalar("+(pg_lsn, numeric) pg_lsn", |_, a| moved(&a[0], a[1].numeric())),
+        scalar("+(numeric, pg_lsn) pg_lsn", |_, a| moved(&a[1], a[0].numeric())),
+        scalar("-(pg_lsn, numeric) pg_lsn", |_, a| moved(&a[0], &a[1].numeric().negated())),
         aggregate("min(pg_lsn) pg_lsn", least),
         aggregate("max(pg_lsn) pg_lsn", greatest),
     ],
@@ -29,6 +33,16 @@ pub struct LogPosition(pub u64);
 
 fn number(value: &Datum) -> i128 {
     value.get::<LogPosition>().0.into()
+}
+
+fn moved(position: &Datum, by: &Numeric) -> Result<Datum> {
+    if !by.is_finite() {
+        return Err(Error::unsupported(format!("adding {by} to pg_lsn")));
+    }
+    let sum = Numeric::new(number(position), 0).add(by)?.round(0)?;
+    (sum.unscaled_at(0).and_then(|sum| sum.try_into().ok()))
+        .map(|sum| Datum::custom(LogPosition(sum)))
+        .ok_or_else(|| Error::invalid_parameter("pg_lsn out of range"))
 }
 
 fn parse(_: &Context, text: &str, ty: Type) -> Result<Datum> {

@@ -14,6 +14,7 @@ mod network;
 mod range;
 mod system;
 mod timetz;
+mod xid8;
 
 pub use bits::{BIT, VARBIT};
 pub use lsn::LogPosition;
@@ -21,6 +22,7 @@ pub use network::{CIDR, INET};
 pub use range::{RANGES, RangeFamily};
 pub use system::{TID, Tid, XID, Xid};
 pub use timetz::TIMETZ;
+pub use xid8::FullXid;
 
 use crate::types::Type;
 
@@ -51,4 +53,5 @@ pub(crate) static TYPES: &[Type] = &[
     TIMETZ.ty(),
     VARBIT.ty(),
     XID.ty(),
+    xid8::XID8.ty(),
 ];

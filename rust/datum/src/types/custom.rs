@@ -7,7 +7,7 @@ use std::hash::{Hash, Hasher};
 
 use super::{Category, Type};
 use crate::cast::rules::Coercion;
-use crate::custom::TYPES;
+use crate::custom::{RANGES, TYPES};
 use crate::error::Result;
 use crate::function::Declaration;
 use crate::time::Context;
@@ -104,6 +104,11 @@ impl Type {
         }
     }
 
+    /// The table that reads the values of a range type of `CREATE TYPE`. All range types share those operations.
+    pub(crate) fn range_table() -> &'static CustomType {
+        RANGES[0].range
+    }
+
     /// The types that extensions bring.
     pub fn of_extensions() -> impl Iterator<Item = Type> {
         CustomType::all()
@@ -161,6 +166,9 @@ impl Cast {
     pub fn between(from: Type, to: Type) -> Option<&'static Cast> {
         let declared_by = |ty| match ty {
             Type::Custom(of) => of.casts.iter().find(|of| of.from == from && of.to == to),
+            Type::User(_) if ty == from && to.is_multirange() && to.range_type() == Some(from) => {
+                Type::range_table().casts.first()
+            }
             _ => None,
         };
         declared_by(from).or_else(|| declared_by(to))

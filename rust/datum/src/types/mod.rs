@@ -94,7 +94,7 @@ pub enum Type {
     Enum(&'static EnumType),
     /// A built-in type that has a table of operations.
     Custom(&'static CustomType),
-    /// A domain or a composite type.
+    /// A domain, a composite type or a range type of `CREATE TYPE`.
     User(&'static UserType),
     /// An anonymous row.
     Record,
@@ -252,6 +252,7 @@ impl Type {
     }
 
     /// The element type of an array type. Any other type gives itself.
+    #[inline]
     pub fn scalar(self) -> Type {
         self.element().unwrap_or(self)
     }
@@ -347,6 +348,7 @@ impl Type {
     }
 
     /// Whether this is `regclass` or a type like it. Only the catalog can make its values.
+    #[inline]
     pub fn is_object_name(self) -> bool {
         matches!(self, object_names!())
     }
@@ -370,6 +372,7 @@ impl Type {
     }
 
     /// The element type, if this is an array type.
+    #[inline]
     pub fn element(self) -> Option<Type> {
         match self {
             Type::Array(element) => Some(*element),
@@ -415,6 +418,7 @@ impl Type {
             Type::Date | Type::Time | Type::Timestamp | Type::TimestampTz => Category::Datetime,
             Type::Interval => Category::Timespan,
             Type::Custom(of) => of.category,
+            Type::User(_) if self.is_user_range() => Category::Range,
             Type::User(_) | Type::Record | Type::Array(Type::Record) => Category::Pseudo,
             Type::Array(_) | Type::Int2Vector | Type::OidVector => Category::Array,
             Type::Bytea | Type::Uuid | Type::Json | Type::Jsonb | Type::Enum(_) => Category::Other,
@@ -425,7 +429,7 @@ impl Type {
     pub fn category_letter(self) -> &'static str {
         match (self, self.category()) {
             (Type::User(_), _) if self.base() != self => self.base().category_letter(),
-            (Type::User(_), _) => "C",
+            (Type::User(_), Category::Pseudo) => "C",
             (Type::Enum(_), _) => "E",
             (Type::Letter, _) => "Z",
             (_, Category::Unknown) => "X",

@@ -1,4 +1,4 @@
-//! Domains and composite types.
+//! Domains, composite types and the range types of users.
 //!
 //! A domain is only ever *declared*: for a column, a field or a cast. Its values have its [`Type::base`], so no operator or
 //! function needs to know it, and the binder adds its constraints wherever a value enters it.
@@ -10,7 +10,7 @@ use rustc_hash::FxHashMap;
 
 use super::{Modifier, Type};
 
-/// One version of a domain or a composite type. Equal versions are the same object.
+/// One version of a type that a user has defined, other than an enum. Equal versions are the same object.
 #[derive(Debug)]
 pub struct UserType {
     /// Its object identifier.
@@ -33,8 +33,25 @@ pub enum Definition {
     Domain(Domain),
     /// `CREATE TYPE ... AS (...)`
     Composite(Vec<CompositeField>),
-    /// The columns that a table or a view has now. Nothing stores such a type.
+    /// The columns that a table or a view has now.
     Row(Vec<CompositeField>),
+    /// `CREATE TYPE ... AS RANGE`
+    Range(UserRange),
+    /// The multirange type that comes with this range type.
+    Multirange(Type),
+}
+
+/// A range type. Its bounds stay as they are written, also among integers.
+#[derive(Clone, Debug, PartialEq)]
+pub struct UserRange {
+    /// The type of its bounds, which is built in.
+    pub element: Type,
+    /// The object identifier of its multirange type.
+    pub multirange_oid: u32,
+    /// The name of that, without a schema.
+    pub multirange_name: String,
+    /// Its `subtype_diff`, which only the catalog reads.
+    pub difference: Option<String>,
 }
 
 /// A type with constraints and a default.
@@ -112,11 +129,11 @@ impl CompositeField {
 }
 
 impl Definition {
-    /// The fields, unless it is a domain.
+    /// The fields, if it is a composite type.
     pub fn fields(&self) -> Option<&[CompositeField]> {
         match self {
             Definition::Composite(fields) | Definition::Row(fields) => Some(fields),
-            Definition::Domain(_) => None,
+            Definition::Domain(_) | Definition::Range(_) | Definition::Multirange(_) => None,
         }
     }
 
@@ -126,6 +143,8 @@ impl Definition {
             Definition::Composite(fields) | Definition::Row(fields) => {
                 fields.iter_mut().map(|field| &mut field.ty).collect()
             }
+            Definition::Range(range) => vec![&mut range.element],
+            Definition::Multirange(range) => vec![range],
             Definition::Domain(Domain {
                 base,
                 default,
@@ -246,6 +265,11 @@ impl Type {
             Type::User(of) => of.definition.fields(),
             _ => None,
         }
+    }
+
+    /// Whether it is a range type of `CREATE TYPE`, or its multirange type.
+    pub fn is_user_range(self) -> bool {
+        matches!(self, Type::User(of) if matches!(of.definition, Definition::Range(_) | Definition::Multirange(_)))
     }
 
     /// Whether it is the row type of a relation, or an array of that.

@@ -185,6 +185,11 @@ pub(crate) fn write_item(out: &mut String, text: &str, is_element: bool) -> Resu
         out.push_str(text);
         return Ok(());
     }
+    write_quoted(out, text, is_element)
+}
+
+/// As [`write_item`], but always in quotes.
+pub(crate) fn write_quoted(out: &mut String, text: &str, is_element: bool) -> Result<()> {
     out.push('"');
     for piece in Pieces(text) {
         for c in piece?.chars() {

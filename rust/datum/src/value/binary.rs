@@ -118,7 +118,8 @@ impl<'a> Input<'a> {
             (self.count()?, self.i32()?, self.i32()?.cast_unsigned());
         check_dimension_count(dimensions)?;
         // Only the OIDs of built-in types are the same in every cluster.
-        if oid != element.oid() && oid < FIRST_USER_OID {
+        let is_alias = element == Type::Oid && Type::with_oid(oid).is_some_and(Type::is_object_name);
+if oid != element.oid() && oid < FIRST_USER_OID && !is_alias {
             return Err(SqlState::DATATYPE_MISMATCH.error(format!(
                 "the elements of a binary array have the type with OID {oid}, but {element} is expected"
             )));
@@ -174,6 +175,9 @@ impl Datum {
             }),
             Type::Uuid => Datum::Uuid(input.take()?),
             Type::Custom(of) => (of.receive)(context, &mut input, ty)?,
+            Type::User(_) if ty.is_user_range() => {
+                (Type::range_table().receive)(context, &mut input, ty)?
+            }
             Type::User(of) => super::composite::receive(context, &mut input, of)?,
             Type::Array(element) => input.array(context, *element)?,
             Type::Bytea => return Ok(Datum::Bytes(bytes.into())),

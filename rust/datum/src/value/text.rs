@@ -58,10 +58,22 @@ impl Datum {
             Type::Jsonb => Datum::Jsonb(reader::parse(text)?),
             Type::Custom(of) => (of.parse)(context, text, ty)?,
             Type::User(_) if ty.base() != ty => Datum::parse(context, text, ty.base())?,
+            Type::User(_) if ty.is_user_range() => (Type::range_table().parse)(context, text, ty)?,
             Type::User(of) => super::composite::parse(context, text, of)?,
             Type::Record => return Err(Error::unsupported("input of anonymous composite types")),
             Type::Array(element) => array_text::parse_array(context, text, *element)?,
         })
+    }
+
+    /// An OID or an array of OIDs as a value of a type like `regclass`. Any names that it has are replaced.
+    pub fn with_object_names(&self, name_of: &dyn Fn(u32) -> String) -> Result<Datum> {
+        let oid = match self {
+            Datum::Int(oid) => *oid,
+            Datum::Label(label) => label.number,
+            Datum::Array(array) => return array.map(&|item| item.with_object_names(name_of)),
+            _ => return Ok(Datum::Null),
+        };
+        Ok(Datum::label(oid, name_of(oid as u32)))
     }
 
     /// The text that a client is sent, unless the value is null.

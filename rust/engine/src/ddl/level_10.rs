@@ -1,4 +1,4 @@
-//! Which definitions need feature level 10.
+//! Which definitions and values need feature level 10.
 //!
 //! The engine sees SQL calls and its own new fields. It cannot judge what SQL stores as text. So a transaction that
 //! stores such a thing marks the tables that it changes, and a region replica raises its own level when it meets the mark.
@@ -17,6 +17,11 @@ impl Txn {
     /// Marks the tables that it changes from now on.
     pub fn require_level_10(&mut self) {
         self.needs_level_10 = true;
+    }
+
+    /// Whether it has written an infinite date or timestamp. The level must be raised before it commits.
+    pub fn has_infinity(&self) -> bool {
+        self.writes.has_infinity
     }
 
     pub(crate) fn mark_level(&self, annotations: &mut Annotations) {

@@ -52,6 +52,7 @@ impl<V: Volume> Engine<V> {
                     None => before.is_none(),
                     Some(earlier) => matches!(earlier, Write::Put { new: true, .. }),
                 };
+                txn.writes.note_infinity(values.iter());
                 let row = buffered_row(table, &key, values, self.geometry.page_bytes)?;
                 (key, Write::Put { row, new })
             }

@@ -9,7 +9,8 @@
 
 use std::sync::Arc;
 
-use aurora_page::{DataType, Value, ValueRef};
+use aurora_page::{DECIMAL_PRECISION_MAX, DataType, Value, ValueRef};
+use aurora_scan::decimal::{format_decimal, parse_decimal};
 use aurora_scan::expr::{BoundExpr, EvalError, Expr};
 use serde::{Deserialize, Serialize};
 
@@ -49,7 +50,8 @@ pub struct ReferenceSpec {
     pub parent_index: Option<String>,
     /// When it is checked.
     pub timing: Timing,
-    /// Where the parent's index has keys in place of values: the place in `columns`, and the expression for the same keys.
+    /// Where the parent has keys in place of values, or values of another type: the place in `columns`, and the
+    /// expression that gives the same.
     pub keys: Vec<(usize, Expr)>,
 }
 
@@ -85,6 +87,8 @@ pub struct Reference {
     pub(crate) index: usize,
     /// See [`ReferenceSpec::keys`]. Its index stores them.
     pub(crate) keys: Vec<(usize, Expr)>,
+    /// The types of its columns.
+    pub(crate) types: Vec<DataType>,
     /// Whether a row must have nulls in all of its columns or in none.
     pub is_full: bool,
     /// Positions of the columns that its action sets after a delete. If it is empty, all are set.
@@ -255,6 +259,29 @@ pub fn can_refer(own: DataType, referred: DataType) -> bool {
     }
 }
 
+/// SQL stores a `numeric` without a precision as text.
+fn holds_numbers(stored: DataType) -> bool {
+    matches!(stored, DataType::Decimal { .. } | DataType::Text) || stored.int_range().is_some()
+}
+
+/// A parent's value as a column that refers to it stores it. `None` for a number that would lose digits.
+pub(crate) fn as_referring(value: &Value, referred: DataType, own: DataType) -> Option<Value> {
+    let digits = match (value, referred) {
+        _ if can_refer(own, referred) => return Some(value.clone()),
+        (Value::Decimal(unscaled), DataType::Decimal { scale, .. }) => {
+            format_decimal(*unscaled, scale)
+        }
+        (Value::Text(digits), _) => digits.clone(),
+        _ => return Some(value.clone()),
+    };
+    let unscaled = |scale| parse_decimal(&digits, DECIMAL_PRECISION_MAX, scale).ok();
+    match own {
+        DataType::Text => Some(Value::Text(digits)),
+        DataType::Decimal { scale, .. } => unscaled(scale).map(Value::Decimal),
+        _ => unscaled(0)?.try_into().ok().map(Value::Int),
+    }
+}
+
 impl Table {
     /// The positions of the columns that a foreign key refers to: those of a unique index, or else of the primary key.
     pub fn referred_columns(&self, index: Option<&str>) -> Option<Vec<u16>> {
@@ -306,7 +333,13 @@ impl Reference {
         let mut shown = values.to_vec();
         for (place, _) in &self.keys {
             if let Some(own) = value(self.columns[*place].into()) {
-                shown[*place] = own;
+                shown[*place] = match (own, self.types[*place]) {
+                    // The parent's column may have another scale.
+                    (Value::Decimal(unscaled), DataType::Decimal { scale, .. }) => {
+                        Value::Text(format_decimal(unscaled, scale))
+                    }
+                    (own, _) => own,
+                };
             }
         }
         shown
@@ -327,7 +360,7 @@ impl Reference {
         def: &ReferenceDef,
     ) -> Result<Reference, EngineError> {
         let columns = def.columns.iter();
-        let columns = columns
+        let columns: Vec<u16> = columns
             .map(|id| column_of(table, *id, "a column of a foreign key"))
             .collect::<Result<_, _>>()?;
         let index = indexes.iter().position(|index| index.name() == def.name);
@@ -347,6 +380,11 @@ impl Reference {
             .map(|id| column_of(table, id, "a column of a foreign key's action"));
         Ok(Reference {
             keys: keys.collect(),
+            types: Vec::from_iter(
+                columns
+                    .iter()
+                    .map(|at| table.schema.columns()[usize::from(*at)].data_type),
+            ),
             def: def.clone(),
             columns,
             index,
@@ -398,8 +436,13 @@ impl Reference {
                 return wrong("a column of the table".into(), column.to_string());
             };
             let target = &parent.schema.columns()[usize::from(part)];
-            let is_keyed = spec.keys.iter().any(|(own, _)| *own == place);
-            if is_keyed != index.is_some_and(|index| index.def.parts[place].expr.is_some()) {
+            let key = spec.keys.iter().find(|(own, _)| *own == place);
+            let is_converted = (key.and_then(|(_, key)| key.as_key())).is_some_and(|(call, _)| {
+                call.result != DataType::Bytes && can_refer(call.result, target.data_type)
+            });
+            if (key.is_some() && !is_converted)
+                != index.is_some_and(|index| index.def.parts[place].expr.is_some())
+            {
                 let expected = format!(
                     "column {:?} to compare like column {:?} of table {:?}",
                     column.name, target.name, parent.name
@@ -409,7 +452,9 @@ impl Reference {
                     "another comparison; declare the foreign key in SQL".into(),
                 );
             }
-            let needs_values = !is_keyed || spec.on_update == ReferenceAction::Cascade;
+            let are_numbers = holds_numbers(column.data_type) && holds_numbers(target.data_type);
+            let needs_values =
+                key.is_none() || spec.on_update == ReferenceAction::Cascade && !are_numbers;
             if needs_values && !can_refer(column.data_type, target.data_type) {
                 let expected = format!(
                     "column {:?} to have type {}, like column {:?} of table {:?}",

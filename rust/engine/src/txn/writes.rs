@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use aurora_page::{KeyBuf, Lsn, ObjectId, Value};
+use aurora_scan::infinity::is_infinite;
 use rustc_hash::FxHashMap;
 
 use crate::error::EngineError;
@@ -141,6 +142,8 @@ pub(crate) struct Writes {
     pub unreconciled: Option<BTreeSet<(ObjectId, KeyBuf)>>,
     /// Grows with every change.
     pub(super) edits: u64,
+    /// Whether a change has had an infinite date or timestamp.
+    pub has_infinity: bool,
 }
 
 impl Row {
@@ -207,6 +210,12 @@ pub(crate) fn check_limits(bytes: u64, count: u64, limits: (u64, u64)) -> Result
 }
 
 impl Writes {
+    /// Call it with the values of each change.
+    #[inline]
+    pub fn note_infinity<'v>(&mut self, mut values: impl Iterator<Item = &'v Value>) {
+        self.has_infinity |= values.any(|value| is_infinite(value.as_ref()));
+    }
+
     pub fn is_empty(&self) -> bool {
         self.rows.is_empty()
     }

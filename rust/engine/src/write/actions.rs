@@ -15,6 +15,7 @@ use crate::engine::Engine;
 use crate::error::{Attempt, EngineError, Stop};
 use crate::index::maintain::long_value;
 use crate::locks::LockWaiting;
+use crate::schema::constraints::as_referring;
 use crate::schema::definition::ReferenceAction;
 use crate::schema::table::Table;
 use crate::storage::row::RowView;
@@ -283,7 +284,7 @@ impl<V: Volume> Engine<V> {
                     .delete_parent(txn, child, key, &row)
                     .map(|_| txn.count_action(child, true));
             }
-            (ReferenceAction::Cascade, Some(new)) => columns.zip(new.iter().cloned()).collect(),
+            (ReferenceAction::Cascade, Some(new)) => columns.zip(loss.cascaded(new)?).collect(),
             (ReferenceAction::SetDefault, _) => columns
                 .map(|column| (column, child.default_of(column.into())))
                 .collect(),
@@ -388,6 +389,21 @@ impl<V: Volume> Engine<V> {
 }
 
 impl Loss {
+    /// The parent's new values in the types of the columns that refer to them.
+    fn cascaded(&self, new: &[Value]) -> Result<Vec<Value>, EngineError> {
+        let (parent, reference) = (&self.parent, self.link.reference());
+        if reference.keys.is_empty() {
+            return Ok(new.to_vec());
+        }
+        let referred = parent.referred_columns(reference.def.parent_index.as_deref());
+        let referred = (referred.iter().flatten())
+            .map(|at| parent.schema.columns()[usize::from(*at)].data_type);
+        (new.iter().zip(referred).zip(&reference.types))
+            .map(|((value, referred), own)| as_referring(value, referred, *own))
+            .collect::<Option<_>>()
+            .ok_or_else(|| self.link.violation(parent, new, Cause::Child))
+    }
+
     fn only_checks(&self) -> bool {
         matches!(
             self.action().0,

@@ -16,6 +16,7 @@ use aurora_page::{
     read_row,
 };
 use aurora_proto::Volume;
+use aurora_scan::infinity::is_infinite;
 use smallvec::SmallVec;
 
 use crate::engine::Engine;
@@ -46,6 +47,8 @@ pub struct NewRows {
     page_bytes: usize,
     /// The greatest number in the auto-increment column.
     number: Option<i64>,
+    /// Whether a row has an infinite date or timestamp. The caller of [`NewRows::push_encoded`] must set it.
+    pub has_infinity: bool,
     progress: Progress,
 }
 
@@ -140,6 +143,7 @@ impl NewRows {
     fn push_complete(&mut self, values: &[ValueRef<'_>]) -> Result<(), EngineError> {
         let table = &self.table;
         super::check_whole_row(table, values.iter().copied())?;
+        self.has_infinity |= values.iter().copied().any(is_infinite);
         let bytes: usize = values
             .iter()
             .filter_map(|value| var_bytes(*value))
@@ -248,6 +252,7 @@ impl<V: Volume> Engine<V> {
             limits: (self.config.tx_bytes_max, self.config.tx_records_max),
             page_bytes: self.geometry.page_bytes,
             number: None,
+            has_infinity: false,
             progress: Progress::default(),
         }
     }
@@ -443,6 +448,7 @@ impl<V: Volume> Engine<V> {
         new: &[bool],
     ) -> Attempt<()> {
         let limits = (self.config.tx_bytes_max, self.config.tx_records_max);
+        txn.writes.has_infinity |= rows.has_infinity;
         // What fits beside what is there, even if every row were a change more, needs no way back.
         if !table.is_followed() && txn.writes.room_for(rows.bytes, rows.len(), limits) {
             let unique = rows.progress.twice.is_none();

@@ -262,6 +262,7 @@ impl<V: Volume> Engine<V> {
         values: Vec<Value>,
         new: bool,
     ) -> Attempt<()> {
+        txn.writes.note_infinity(values.iter());
         let row = buffered_row(table, &key, values, self.geometry.page_bytes)?;
         self.buffer(txn, table, key, Write::Put { row, new })
     }
@@ -276,6 +277,8 @@ impl<V: Volume> Engine<V> {
         earlier: Vec<(u16, Value)>,
         changes: Vec<(u16, Value)>,
     ) -> Attempt<()> {
+        txn.writes
+            .note_infinity(changes.iter().map(|(_, value)| value));
         let mut all = earlier;
         for (column, value) in changes {
             match all.iter_mut().find(|(earlier, _)| *earlier == column) {

@@ -7,6 +7,7 @@ use arrow_schema::ArrowError;
 use aurora_engine::{EngineError, Table};
 use aurora_page::{KeyBuf, Value};
 use aurora_runtime::{Error, LoadOptions, LoadPhase, OnConflict};
+use aurora_scan::infinity::has_infinity;
 use aurora_scan::{BatchRows, FromArrowError};
 use aurora_session::Load;
 use parking_lot::Mutex;
@@ -22,6 +23,7 @@ use crate::interpreter::attach::attached;
 use crate::interpreter::exit::detach;
 use crate::interpreter::hooks::hooks;
 use crate::interpreter::signals::signalled;
+use crate::session::{Gil, OrRaise};
 use crate::table::arguments::wrong_type;
 use crate::table::arrow_rows::LeftOut;
 use crate::table::handle::PyTable;
@@ -112,12 +114,16 @@ pub fn load(
             table,
             replaces,
             load: cluster.load(&table.table, options, &interrupt)?,
+            has_infinity: false,
             report: &report,
             reported: Instant::now(),
             interrupt: &interrupt,
         };
         while let Some(part) = attached(|py| Part::next(py, table, &parts))? {
             job.take(part)?;
+        }
+        if job.has_infinity {
+            attached(|py| db.allow_infinity(Gil(py)).or_raise(py)).map_err(Failure::Python)?;
         }
         job.tell_now()?;
         let told = Mutex::new(Instant::now());
@@ -197,6 +203,7 @@ struct Job<'a> {
     /// Whether its rows replace those with the same keys.
     replaces: bool,
     load: Load<'a>,
+    has_infinity: bool,
     report: &'a Py<PyAny>,
     reported: Instant,
     interrupt: &'a dyn Fn() -> bool,
@@ -216,6 +223,7 @@ impl Job<'_> {
             let left_out = LeftOut::of(self.table, &batch);
             let schema = left_out.schema();
             let rows = BatchRows::new(&schema, &batch, self.load.rows())?;
+            self.has_infinity |= batch.columns().iter().any(|of| has_infinity(&**of));
             if !left_out.is_nothing() {
                 self.take_completed(&rows, &left_out)?;
                 continue;

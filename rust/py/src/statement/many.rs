@@ -1,5 +1,6 @@
 //! `insert_many` and `upsert_many`: many rows by one call, from an iterable of rows or an Arrow stream.
 
+use aurora_scan::infinity::has_infinity;
 use aurora_scan::{BatchRows, FromArrowError};
 use pyo3::intern;
 use pyo3::prelude::*;
@@ -102,6 +103,7 @@ fn take_stream(
             .filter(|index| table.place_of(*index) >= Some(table.known_columns()));
         let kept: Vec<u16> = added.filter(is_kept).map(|index| index as u16).collect();
         if left_out.is_nothing() && kept.is_empty() && write.takes_encoded() {
+            write.encoded().has_infinity |= batch.columns().iter().any(|of| has_infinity(&**of));
             for (index, row) in rows.iter().enumerate() {
                 let row = row.map_err(unfit)?;
                 write

@@ -10,6 +10,7 @@ use aurora_engine::{
     TableSpec, Timing, Txn,
 };
 use aurora_page::Value;
+use aurora_scan::infinity::is_infinite;
 
 use crate::database::Database;
 use crate::ddl::editor::SchemaEditor;
@@ -235,6 +236,9 @@ impl<'t, W: Waiter> TableBuilder<'t, W> {
 
     fn load(&mut self) -> Result<()> {
         let (SchemaEditor { txn, waiter }, scratch) = (self.editor, &self.fill.scratch);
+        if (self.rows.iter().flatten()).any(|value| is_infinite(value.as_ref())) {
+            txn.database().allow_infinity(waiter)?;
+        }
         let checked = txn.database().step(waiter, |engine| {
             self.encoded.clear();
             for row in &self.rows {

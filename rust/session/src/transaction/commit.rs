@@ -81,6 +81,9 @@ impl Transaction {
             if matches!(*state, State::New) {
                 state.open(&self.db)?;
             }
+            if self.lacks_feature_level(&state) {
+                (self.db.allow_infinity(waiter)).inspect_err(|_| *state = State::Ended)?;
+            }
             if has_large_commit(&state) {
                 self.claim_commit_memory(waiter, &mut state)?;
             }
@@ -108,6 +111,7 @@ impl Transaction {
             return Ok(Progress::Blocked);
         };
         if has_large_commit(&state)
+            || self.lacks_feature_level(&state)
             || matches!(&*state, State::Open(txn) if txn.has_pending_checks())
         {
             return Ok(Progress::Blocked);
@@ -128,6 +132,11 @@ impl Transaction {
         };
         *state = State::Ended;
         outcome
+    }
+
+    #[inline]
+    fn lacks_feature_level(&self, state: &State) -> bool {
+        matches!(state, State::Open(txn) if txn.has_infinity()) && !self.db.takes_infinity()
     }
 
     /// A member must check deferred constraints before it sends its commit. A violation ends the transaction.

@@ -8,6 +8,7 @@
 pub(crate) mod commit;
 pub(crate) mod execute;
 mod memory;
+pub(crate) mod number;
 mod savepoint;
 
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -85,6 +86,7 @@ pub struct Transaction {
     /// Set by its first repeatable read.
     keeps_snapshot: AtomicBool,
     id: OnceLock<u64>,
+    number: OnceLock<i64>,
     first_snapshot: OnceLock<Lsn>,
     parallel_query: Mutex<Option<PqMode>>,
     /// The memory for a large commit, until that is acknowledged.
@@ -110,6 +112,7 @@ impl Transaction {
             changes_schema: AtomicBool::new(false),
             keeps_snapshot: AtomicBool::new(false),
             id: OnceLock::new(),
+            number: OnceLock::new(),
             first_snapshot: OnceLock::new(),
             parallel_query: Mutex::new(None),
             commit_memory: Mutex::new(None),

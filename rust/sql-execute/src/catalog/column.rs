@@ -198,6 +198,12 @@ impl SqlColumn {
         }
     }
 
+    /// Whether it has a type like `regclass`, or an array of one. It stores OIDs, and its reader must look up their names.
+    #[inline]
+    pub fn names_objects(&self) -> bool {
+        self.ty.scalar().is_object_name()
+    }
+
     /// Whether stored values are equal when SQL's are. A key or an index can then find them.
     pub fn is_searchable(&self) -> bool {
         self.is_native() || matches!(self.ty, Type::Enum(_))
@@ -246,6 +252,10 @@ impl SqlColumn {
                 Ok(Datum::Char(padded.into()))
             }
             (Type::Json, _) => Ok(Datum::Json(text.into())),
+            (ty, _) if self.names_objects() => {
+                let oids = Datum::parse(&Context::default(), text, ty.with_scalar(Type::Oid))?;
+                oids.with_object_names(&|oid| oid.to_string())
+            }
             // An argument of a SQL call has no name.
             (ty, _) if self.name.is_empty() => Datum::parse(&Context::default(), text, ty),
             (ty, _) => Datum::parse(&Context::default(), text, ty).map_err(|error| {
@@ -259,6 +269,12 @@ impl SqlColumn {
     pub fn to_value(&self, datum: &Datum) -> Result<Value> {
         if datum.is_null() {
             return Ok(Value::Null);
+        }
+        if self.names_objects() {
+            let oids = datum.with_object_names(&|oid| oid.to_string())?;
+            return Ok(Value::Text(
+                oids.to_text(&Context::default()).unwrap_or_default(),
+            ));
         }
         if !self.is_native() {
             let text = datum.to_text(&Context::default()).unwrap_or_default();

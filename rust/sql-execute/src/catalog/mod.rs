@@ -56,7 +56,7 @@ pub use objects::{
 pub use rights::{EVERYONE, Grant, Rights};
 pub use role::{Membership, Role};
 pub use sequence::Sequence;
-pub use storage::{declared_type, row_type_as_column, type_declaration};
+pub use storage::{declared_type, type_declaration};
 pub use temporary::{PG_TEMP, TemporarySchema};
 pub use user_types::{DOMAIN_CHECK_PREFIX, is_domain_check};
 

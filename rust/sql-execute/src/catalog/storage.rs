@@ -10,10 +10,15 @@ use super::user_types::StoredType;
 /// The engine's type for a SQL type. What the engine has no type for is stored in PostgreSQL's text form.
 pub(super) fn stored_type(ty: Type, modifier: Modifier) -> Result<DataType> {
     Ok(match ty {
-        _ if ty.element().unwrap_or(ty).is_object_name() || ty.is_vector() => {
-            return Err(Error::unsupported(format!("a column of type {ty}")));
+        // The OIDs of functions and operators change between releases.
+        _ if matches!(
+            ty.scalar(),
+            Type::RegProc | Type::RegProcedure | Type::RegOper | Type::RegOperator
+        ) || ty.is_vector() =>
+        {
+            return Err(Error::unsupported(format!("a column of type {ty}")).with_hint("use text"));
         }
-        _ if ty.is_row_type() => return Err(row_type_as_column()),
+
         Type::Bool => DataType::Bool,
         Type::Int2 => DataType::Int16,
         Type::Int4 => DataType::Int32,
@@ -34,12 +39,6 @@ pub(super) fn stored_type(ty: Type, modifier: Modifier) -> Result<DataType> {
         }
         _ => DataType::Text,
     })
-}
-
-/// Columns would have to follow each change of the other table.
-pub fn row_type_as_column() -> Error {
-    Error::unsupported("the row type of a table as the type of a column")
-        .with_hint("use CREATE TYPE")
 }
 
 fn decimal_type(modifier: Modifier) -> Option<DataType> {

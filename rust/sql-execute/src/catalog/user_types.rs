@@ -1,7 +1,8 @@
 //! Domains and composite types as JSON. Each holds a copy of the types that it is built from, so it can be read by itself.
 
 use aurora_datum::{
-    CompositeField, Definition, Domain, DomainCheck, DomainExpr, Modifier, Type, UserType,
+    CompositeField, Definition, Domain, DomainCheck, DomainExpr, Modifier, Type, UserRange,
+    UserType,
 };
 use serde::de::Error as _;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
@@ -38,6 +39,13 @@ pub(super) enum StoredDefinition {
     },
     Composite(Vec<StoredField>),
     Row(Vec<StoredField>),
+    Range {
+        element: StoredType,
+        multirange_oid: u32,
+        multirange_name: String,
+        difference: Option<String>,
+    },
+    Multirange(StoredType),
 }
 
 #[derive(Serialize, Deserialize)]
@@ -127,6 +135,15 @@ impl StoredDefinition {
                 StoredDefinition::Composite(fields.iter().map(field).collect())
             }
             Definition::Row(fields) => StoredDefinition::Row(fields.iter().map(field).collect()),
+            Definition::Range(range) => StoredDefinition::Range {
+                element: StoredType::of(range.element, Modifier::None),
+                multirange_oid: range.multirange_oid,
+                multirange_name: range.multirange_name.clone(),
+                difference: range.difference.clone(),
+            },
+            Definition::Multirange(range) => {
+                StoredDefinition::Multirange(StoredType::of(*range, Modifier::None))
+            }
             Definition::Domain(domain) => StoredDefinition::Domain {
                 base: StoredType::of(domain.base, domain.modifier),
                 not_null: domain.not_null,
@@ -156,6 +173,18 @@ impl StoredDefinition {
             StoredDefinition::Composite(fields) => {
                 Definition::Composite(fields.into_iter().map(field).collect::<Option<_>>()?)
             }
+            StoredDefinition::Range {
+                element,
+                multirange_oid,
+                multirange_name,
+                difference,
+            } => Definition::Range(UserRange {
+                element: element.read()?.0,
+                multirange_oid,
+                multirange_name,
+                difference,
+            }),
+            StoredDefinition::Multirange(range) => Definition::Multirange(range.read()?.0),
             StoredDefinition::Row(fields) => {
                 Definition::Row(fields.into_iter().map(field).collect::<Option<_>>()?)
             }

@@ -2,7 +2,7 @@
 
 use std::cell::Cell;
 use std::ops::Deref;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::Instant;
 
 use aurora_datum::{Datum, Error, Result, SqlState, Type, Warnings};
@@ -116,6 +116,8 @@ pub(super) struct Caches<'p> {
 pub(super) struct CatalogCaches {
     pub objects: Option<Arc<Objects>>,
     pub directory: Option<Arc<Directory>>,
+    /// The same for the readers of columns like `regclass`, which cannot borrow it mutably.
+    pub names: OnceLock<Box<Directory>>,
     pub waits: Option<Arc<Locks>>,
     /// The latest name that was cast to each type like `regproc`, and the result. A filter repeats its cast for each row.
     pub conversions: FxHashMap<Type, (Datum, Datum)>,
@@ -248,6 +250,9 @@ impl<'a, 'p> Env<'a, 'p> {
     ) -> Result<Datum> {
         match row.value(position) {
             Ok(ValueRef::Overflow(_)) | Err(_) => self.read_slowly(column, position, (row, at)),
+            Ok(value @ ValueRef::Text(_)) if column.names_objects() => {
+                self.named(&column.to_datum(value)?, column.ty)
+            }
             Ok(value) => column.to_datum(value),
         }
     }
@@ -274,7 +279,10 @@ impl<'a, 'p> Env<'a, 'p> {
             }
             value => Ok(value.to_owned()),
         })?;
-        let datum = column.to_datum(value.as_ref());
+        let mut datum = column.to_datum(value.as_ref());
+        if column.names_objects() {
+            datum = self.named(&datum?, column.ty);
+        }
         drop((long, value));
         self.check_interrupt().and(datum)
     }

@@ -65,7 +65,7 @@ use aurora_datum::{Context, Datum, Result, interrupt};
 use aurora_session::{Thread, Transaction};
 
 pub use explain::{Explain, ExplainFormat, Explained};
-pub use external::{resolve_external, target_of};
+pub use external::{resolve_external, target_of, with_present_names};
 pub use host::{Host, Timed, Via};
 pub use key_ranges::intervals;
 pub use scan_method::SMALL_TABLE_ROWS;

@@ -7,6 +7,7 @@ use aurora_runtime::PqMode;
 use super::env::Env;
 use super::intersection::each_block;
 use super::key_ranges::intervals;
+use crate::catalog::SqlColumn;
 use crate::plan::Scan;
 
 /// Up to this size, a table is read faster by rows.
@@ -45,6 +46,9 @@ pub(super) fn obstacle<'p>(env: &mut Env<'_, 'p>, scan: &'p Scan) -> Result<Opti
     let is_restricted = range.depth() > 0;
     if access.ordered {
         return Ok(Some("the rows are needed in key order"));
+    }
+    if scan.table.columns.iter().any(SqlColumn::names_objects) {
+        return Ok(Some("a column needs names from the catalog"));
     }
     if scan.reads_first.is_some() {
         return Ok(Some("few rows are read"));

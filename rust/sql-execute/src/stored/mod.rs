@@ -9,7 +9,7 @@ mod routine;
 use std::convert::Infallible;
 use std::sync::Arc;
 
-use aurora_datum::{Datum, Modifier, Type};
+use aurora_datum::{Datum, Modifier, Type, Volatility};
 use aurora_scan::expr::{DEPTH_MAX, Expr as Stored, SqlCall};
 
 pub use routine::install_sql_calls;
@@ -46,6 +46,18 @@ fn representation(column: &SqlColumn) -> (Type, Modifier) {
         Type::Char | Type::Numeric => (column.ty, column.modifier),
         ty => (unrestricted(ty), Modifier::None),
     }
+}
+
+/// Whether an operation may depend on the name in a value like `regclass`. The engine knows only its OID.
+fn may_show_object_name(expr: &Expr) -> bool {
+    let mut has_name = false;
+    expr.each_operand(&mut |operand| has_name |= operand.ty.scalar().is_object_name());
+    has_name
+        && match expr.kind {
+            ExprKind::Call(..) => expr.own_volatility() != Volatility::Immutable,
+            ExprKind::Cast(_) => expr.ty.scalar().category_letter() != "N",
+            _ => matches!(expr.kind, ExprKind::Record(..)),
+        }
 }
 
 impl Translator<'_> {
@@ -105,6 +117,11 @@ impl Translator<'_> {
         self.call(&rule.key(value), (Type::Bytea, Modifier::None), true)
     }
 
+    /// A column's values as another type stores them, for a foreign key to a column of that type.
+    pub fn converted_key(&mut self, value: &Expr, modifier: Modifier) -> Option<Stored> {
+        self.call(value, (unrestricted(value.ty), modifier), true)
+    }
+
     /// One call that gives the stored values of a column.
     pub fn value_for(&mut self, expr: &Expr, column: &SqlColumn) -> Option<Stored> {
         self.call(expr, representation(column), false)
@@ -148,6 +165,9 @@ impl Translator<'_> {
             && let Some(value) = (self.constant)(expr)
         {
             expr.kind = ExprKind::Constant(value);
+        }
+        if may_show_object_name(expr) {
+            return None;
         }
         match &mut expr.kind {
             _ if depth > DEPTH_MAX => return None,

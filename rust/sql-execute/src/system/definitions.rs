@@ -6,8 +6,10 @@ use aurora_engine::{ReferenceAction, Timing};
 use super::directory::{
     Attribute, ConstraintKind, Directory, IndexEntry, IndexPart, Relation, RelationKind,
 };
-use crate::catalog::{FullName, PG_CATALOG};
-use crate::syntax::{called_function, parenthesized, type_of, with_relations, with_types};
+use crate::catalog::{FullName, ObjectBody, PG_CATALOG};
+use crate::syntax::{
+    called_function, parenthesized, type_of, with_function_names, with_relations, with_types,
+};
 
 type FindType<'a> = dyn Fn(&[String], Option<&str>) -> Option<Type> + 'a;
 
@@ -63,9 +65,25 @@ impl Directory {
     /// A stored text whose types have their usual names, as the search finds them. `defined` finds an enum by the name
     /// that is written, or by the literal that is cast to it.
     pub(super) fn with_type_names(&self, stored: &str, defined: &FindType<'_>) -> String {
+        let stored = &self.with_constructor_names(stored, &|parts| defined(parts, None));
         with_types(stored, &|data_type, literal| {
             let (ty, modifier) = type_of(data_type, &|parts| Ok(defined(parts, literal))).ok()?;
             Some(self.type_text(ty, modifier))
+        })
+    }
+
+    /// The same for the calls that construct a range or a multirange, which have the name of its type.
+    pub(super) fn with_constructor_names(
+        &self,
+        stored: &str,
+        defined: &dyn Fn(&[String]) -> Option<Type>,
+    ) -> String {
+        if !stored.contains('(') {
+            return stored.to_owned();
+        }
+        with_function_names(stored, &|parts| {
+            let ty = defined(parts).filter(|ty| ty.is_user_range())?;
+            Some(self.type_text(ty, Modifier::None))
         })
     }
 
@@ -104,7 +122,7 @@ impl Directory {
             let found = enums.clone().find(is_named);
             let other = || {
                 self.own_objects()
-                    .filter(|of| of.as_domain().is_some() || self.relation(of.oid).is_some())
+                    .filter(|of| matches!(of.body, ObjectBody::Type(_)))
                     .find(|of| {
                         parts
                             .iter()

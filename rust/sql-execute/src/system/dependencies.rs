@@ -97,6 +97,9 @@ impl Dependencies<'_> {
 
     /// The fields of a composite type are those of its relation.
     fn add_type(&mut self, own: Address, ty: Type) {
+        if let Some(range) = ty.as_user_range() {
+            self.add((PG_TYPE, range.multirange_oid, 0), own, INTERNAL);
+        }
         let Some(domain) = ty.as_domain() else { return };
         if Type::built_in().all(|built_in| built_in != domain.base.scalar()) {
             self.add(own, (PG_TYPE, domain.base.oid(), 0), NORMAL);

@@ -117,6 +117,7 @@ pub(super) static HANDLERS: LazyLock<Vec<Handler>> = LazyLock::new(|| {
             add(oid, &format!("{}_canonical", range.1), &[range], range, "i");
         }
     }
+    add(219, "float8mi", &[(701, "double precision"); 2], (701, "double precision"), "i");
     add(2597, "domain_in", &[CSTRING, OID, INTEGER], (2276, "\"any\""), "s");
     add(2598, "domain_recv", &[INTERNAL, OID, INTEGER], (2276, "\"any\""), "s");
     add(3816, "array_typanalyze", &[INTERNAL], (16, "boolean"), "s");
@@ -159,6 +160,8 @@ pub(super) fn conversions(ty: Type) -> [Datum; 4] {
             let [_, output, _, send] = conversions(ty.base());
             return [handler("domain_in"), output, handler("domain_recv"), send];
         }
+        Type::User(_) if ty.is_multirange() => "multirange_",
+        Type::User(_) if ty.is_user_range() => "range_",
         Type::User(_) => "record_",
         Type::Custom(of) => of.handlers.0,
         _ => CONVERSIONS

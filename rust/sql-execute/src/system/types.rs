@@ -3,7 +3,6 @@
 use std::sync::LazyLock;
 
 use aurora_datum::Type;
-use aurora_datum::custom::RangeFamily;
 
 use super::directory::Directory;
 use super::handlers::{conversions, handler, modifier_handlers, subscript_handler};
@@ -25,6 +24,13 @@ pub(super) fn alignment(ty: Type) -> &'static str {
     let ty = ty.base();
     match (ty, ty.element().unwrap_or(ty).length()) {
         (Type::Custom(of), _) => of.alignment,
+        _ if ty
+            .scalar()
+            .bound_type()
+            .is_some_and(|bound| alignment(bound) != "d") =>
+        {
+            "i"
+        }
         (Type::Array(Type::Custom(of)), _) if of.alignment == "d" => "d",
         (Type::Array(Type::Custom(_)), _) => "i",
         (_, 8)
@@ -112,8 +118,8 @@ pub(super) fn types(d: &Directory) -> Rows {
     let entry = |ty: Type| {
         let kind = match (ty, ty.category_letter()) {
             (Type::Enum(_), _) => "e",
-            (Type::User(_), _) => if ty.as_domain().is_some() { "d" } else { "c" },
-            (_, "R") => if RangeFamily::of(ty).is_some_and(|of| of.range.ty() == ty) { "r" } else { "m" },
+            (Type::User(_), _) if !ty.is_user_range() => if ty.as_domain().is_some() { "d" } else { "c" },
+            (_, "R") => if ty.is_multirange() { "m" } else { "r" },
             (_, "P" | "X") => "p",
             _ => "b",
         };

@@ -7,7 +7,7 @@ use super::directory::{Directory, FIRST_VIEW, RelationKind};
 use super::handlers::handler;
 use super::information_schema::{digits, lengths, standard_type_name};
 use super::rows::{Declaration, Rows, relation, row};
-use super::types::operator_class;
+use super::types::{collation, operator_class};
 use crate::catalog::{FullName, Object};
 use crate::syntax::parenthesized;
 
@@ -17,10 +17,13 @@ const FIRST: u32 = FIRST_VIEW + 1200;
 pub(super) const RELATIONS: &[Declaration] = &[
     relation(3541, "pg_range",
         "rngtypid:oid rngsubtype:oid rngmultitypid:oid rngcollation:oid rngsubopc:oid rngcanonical:regproc rngsubdiff:regproc",
-        |_| RANGES.iter().map(|of| row![
+        |d| RANGES.iter().map(|of| row![
             of.range.ty().oid(), of.element.oid(), of.multirange.ty().oid(), 0, operator_class(None, of.element),
             handler(&format!("{}_canonical", of.range.ty())), handler(&format!("{}_subdiff", of.range.ty())),
-        ]).collect()),
+        ]).chain(d.own_objects().filter_map(|of| Some((of.oid, of.as_type()?.as_user_range()?))).map(|(oid, of)| row![
+            oid, of.element.oid(), of.multirange_oid, collation(of.element), operator_class(None, of.element),
+            handler(""), handler(of.difference.as_deref().unwrap_or_default()),
+        ])).collect()),
 ];
 
 /// Those of `information_schema`.

@@ -47,6 +47,7 @@ impl Directory {
                 crate::syntax::type_in_view(data_type, &is_recorded, &defined).ok()?;
             Some(self.type_text(ty, modifier))
         });
+        let text = self.with_constructor_names(&text, &|written| defined(written).ok()?);
         // The row type of a relation has its name.
         let text = crate::syntax::with_types(&text, &|data_type, _| {
             let relation = std::cell::Cell::new(None);
@@ -225,7 +226,8 @@ fn own_name(expr: &ast::Expr) -> Option<String> {
         ast::Expr::Identifier(name) => Some(name_of(name)),
         ast::Expr::CompoundIdentifier(path) => path.last().map(name_of),
         ast::Expr::Function(function) => match marked(function) {
-            Some(inner) => own_name(inner),
+            // It may be shown as a CASE.
+            Some(inner) => own_name(inner).filter(|name| name != "nullif"),
             None => name_parts(&function.name).ok()?.pop(),
         },
         _ => None,

@@ -40,6 +40,9 @@ pub(super) fn depends_on_session(text: &str, ty: Type) -> bool {
     match ty.element().unwrap_or(ty) {
         Type::TimestampTz => true,
         Type::Custom(of) => !of.has_immutable_text,
+        ty if ty.is_user_range() => ty
+            .bound_type()
+            .is_some_and(|bound| depends_on_session(text, bound)),
         ty @ Type::User(_) => ty
             .fields()
             .unwrap_or_default()

@@ -2,7 +2,7 @@
 //!
 //! The executor compares text by code point. So where a collation has another order, the binder compares its keys.
 
-use aurora_datum::{Datum, Error, Function, Result, SqlState, Type, resolve_function};
+use aurora_datum::{Datum, Error, Function, Result, SqlState, Type, quoted, resolve_function};
 use sqlparser::ast;
 
 use crate::bind::coerce::folded;
@@ -30,6 +30,23 @@ pub(super) fn checked(derivation: Derivation) -> Result<Derivation> {
         ),
         other => Ok(other),
     }
+}
+
+/// `COLLATION FOR (value)`
+pub(super) fn collation_name(value: &Expr) -> Result<Expr> {
+    let name = match (value.derivation(), value.ty) {
+        (_, ty) if !TextCollation::applies_to(ty) && ty.scalar().category_letter() != "S" => {
+            return fail(
+                SqlState::DATATYPE_MISMATCH,
+                format!("collations are not supported by type {ty}"),
+            );
+        }
+        (Derivation::Explicit(of) | Derivation::Implicit(of), _) => &*of.name,
+        (Derivation::Conflict, _) | (_, Type::Unknown) => return Ok(Expr::null(Type::Text)),
+        (_, Type::Name) => "C",
+        _ => "default",
+    };
+    Ok(Expr::constant(Datum::text(quoted(name)), Type::Text))
 }
 
 /// What a value is compared by.

@@ -11,7 +11,7 @@ use crate::bind::{Binder, syntax_error, unsupported};
 use crate::error::fail;
 use crate::plan::{Comparison, Derivation, Expr, ExprKind, Quantifier, Shape};
 use crate::recurse;
-use crate::syntax::overloads::{marked, symbol_of};
+use crate::syntax::overloads::{marked, symbol_of, written_fields};
 use crate::syntax::{name_of, name_parts, refuse};
 
 pub(super) fn negated_if(negate: bool, condition: Expr) -> Expr {
@@ -130,9 +130,9 @@ impl Binder<'_> {
                 left,
                 op: Binary::Overlaps,
                 right,
-            } => match (&**left, &**right) {
-                (Tree::Tuple(left), Tree::Tuple(right)) if left.len() == 2 && right.len() == 2 => {
-                    self.call_on("overlaps", left.iter().chain(right))
+            } => match (written_fields(left), written_fields(right)) {
+                (Some(left), Some(right)) if left.len() == 2 && right.len() == 2 => {
+                    self.call_on("overlaps", left.into_iter().chain(right))
                 }
                 _ => syntax_error("write (start, end) OVERLAPS (start, end)"),
             },
@@ -325,6 +325,7 @@ impl Binder<'_> {
 
     fn binary(&mut self, left: &ast::Expr, symbol: &str, right: &ast::Expr) -> Result<Expr> {
         if let (Some(_), ast::Expr::BinaryOp { op, .. }) = (comparison_of(symbol), left)
+            && !matches!(op, Binary::PGCustomBinaryOperator(_))
             && comparison_of(&symbol_of(op)).is_some()
         {
             return syntax_error(format!(
@@ -347,6 +348,11 @@ impl Binder<'_> {
     }
 
     pub(super) fn operator(&mut self, symbol: &str, operands: Vec<Expr>) -> Result<Expr> {
+        if symbol == "#="
+            && let Some(row) = self.populated_value(symbol, &operands)?
+        {
+            return Ok(row);
+        }
         let types: Vec<Type> = operands.iter().map(|operand| operand.ty).collect();
         let resolved = resolve_operator(symbol, &types)?;
         let operands = self.arguments(&resolved, operands)?;

@@ -305,10 +305,11 @@ impl Binder<'_> {
                 with_ordinality,
                 lateral: _,
             } => {
-                let mut name = self.function_name(name)?;
+                let (written, mut name) = (name, self.function_name(name)?);
                 let arguments = self.in_clause(Clause::Plain("functions in FROM"), |binder| {
                     binder.call_arguments(&mut name, args)
                 })?;
+                self.note_function_source(written, &name, &arguments);
                 if let Some(source) =
                     self.json_records(&name, &arguments, *with_ordinality, alias.as_ref())?
                 {

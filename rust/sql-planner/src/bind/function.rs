@@ -10,6 +10,7 @@ use sqlparser::ast::{
 };
 
 use crate::bind::coerce::modified;
+use crate::bind::collate::collation_name;
 use crate::bind::compare::check_comparable;
 use crate::bind::expr::{negated_if, record};
 use crate::bind::literal::{array_of, integer_constant, text_constant};
@@ -18,6 +19,7 @@ use crate::bind::{Binder, syntax_error, unsupported};
 use crate::error::fail;
 use crate::execute::resolve_external;
 use crate::plan::{Comparison, Derivation, Expr, ExprKind, SetCall};
+use crate::syntax::overloads::prefix_symbol;
 use crate::syntax::{name_of, name_parts, refuse};
 
 /// A call as it was written.
@@ -71,6 +73,9 @@ impl Binder<'_> {
             ),
             (null_treatment.is_some(), "IGNORE NULLS or RESPECT NULLS"),
         ])?;
+        if let Some(range) = self.range_constructor(function)? {
+            return Ok(range);
+        }
         let name = self.function_name(name)?;
         let mut call = Call {
             name,
@@ -270,6 +275,29 @@ impl Binder<'_> {
                 )?
             }
             ("enum_range", [_, _]) => return self.enum_range(arguments),
+            ("pg_collation_for", [value]) => collation_name(value)?,
+            ("pg_column_size", [value]) if value.ty.length() > 0 => {
+                let bytes = integer_constant(value.ty.length().into());
+                let cases = vec![
+                    value.clone().tested_for_null(),
+                    Expr::null(Type::Int4),
+                    bytes,
+                ];
+                Expr::new(ExprKind::Case(cases), Type::Int4)
+            }
+            ("unaccent", [dictionary, text]) if dictionary.ty == Type::RegDictionary => {
+                let dictionary = self.cast(dictionary.clone(), Type::Text)?;
+                self.call(name, vec![dictionary, text.clone()])?
+            }
+            // Dumps of releases before 13 spell SIMILAR TO with it.
+            ("similar_escape", [pattern, escape]) => {
+                let escape = self.expect(escape.clone(), Type::Text, name)?;
+                let escape = Expr::new(
+                    ExprKind::Coalesce(vec![escape, text_constant("\\")]),
+                    Type::Text,
+                );
+                self.call("similar_to_escape", vec![pattern.clone(), escape])?
+            }
             ("row", _) => record(arguments.to_vec()),
             ("grouping", [_, ..]) => self.grouping(arguments)?,
             ("pg_typeof", [value]) => {
@@ -468,7 +496,7 @@ impl Binder<'_> {
             }
             Tree::Prefixed { prefix, value } => {
                 let operand = self.expr(value)?;
-                self.operator(&prefix.value, vec![operand])
+                self.operator(prefix_symbol(prefix), vec![operand])
             }
             Tree::Ceil { expr, field } if *field == PLAIN => self.call_on("ceil", [&**expr]),
             Tree::Floor { expr, field } if *field == PLAIN => self.call_on("floor", [&**expr]),

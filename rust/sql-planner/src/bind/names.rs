@@ -77,7 +77,7 @@ impl<'a> Binder<'a> {
     }
 
     /// What a name meant when the view that is being expanded was created.
-    fn recorded(&self, parts: &[String], is_type: bool) -> Option<Use> {
+    pub(super) fn recorded(&self, parts: &[String], is_type: bool) -> Option<Use> {
         let uses = &self.views.last()?.as_view()?.uses;
         uses.iter()
             .filter(|used| !matches!(used.target, Used::Collation(_)))

@@ -1,13 +1,15 @@
 //! Finds the overloads of extensions in a text that will be stored. `syntax::overloads` says why.
 
-use aurora_datum::{Extension, Result, Type};
+use aurora_datum::{Extension, Result, Type, comparison_type, quoted};
+use rustc_hash::FxHashMap;
 use sqlparser::ast;
 
 use crate::bind::expr::without_parentheses;
+use crate::bind::function::resolve;
 use crate::bind::{Binder, Namespace, on_row};
 use crate::catalog::SqlColumn;
 use crate::plan::Expr;
-use crate::syntax::overloads::{Overload, with_marks, without_marks};
+use crate::syntax::overloads::{BUILT_IN, Overload, compared_pairs, with_marks, without_marks};
 use crate::syntax::{name_parts, parse_expr, parse_query, query_text};
 
 #[derive(Default)]
@@ -15,12 +17,25 @@ pub(super) struct Overloads {
     /// The extension that the node being bound has used, apart from its operands.
     used: Option<&'static str>,
     found: Vec<Overload>,
+    /// The types of the nodes that have been bound, by their addresses.
+    types: FxHashMap<usize, Type>,
+}
+
+impl Overloads {
+    fn compares_without_extension(&self, left: &ast::Expr, right: &ast::Expr) -> bool {
+        let [left, right] =
+            [left, right].map(|tree| self.types.get(&std::ptr::from_ref(tree).addr()));
+        (left
+            .zip(right)
+            .and_then(|(left, right)| comparison_type(*left, *right)))
+        .is_some_and(|ty| ty.extension().is_none() || ty.element().is_some())
+    }
 }
 
 /// Whether a call would find a built-in function if the search path lacked the extension.
 fn is_overloaded(call: &ast::Function) -> bool {
     matches!(name_parts(&call.name).as_deref(), Ok([name])
-        if Extension::with_function(name).is_some() && Extension::needed_for(name).is_none())
+        if name == "nullif" || Extension::with_function(name).is_some() && Extension::needed_for(name).is_none())
 }
 
 impl Binder<'_> {
@@ -51,6 +66,30 @@ impl Binder<'_> {
         }
     }
 
+    /// Notes a function in FROM that is an overload of an extension.
+    pub(super) fn note_function_source(
+        &mut self,
+        written: &ast::ObjectName,
+        name: &str,
+        arguments: &[Expr],
+    ) {
+        if let (Some(overloads), Some(names), [only]) =
+            (&mut self.overloads, self.names, &written.0[..])
+            && self.views.is_empty()
+            && Extension::needed_for(name).is_none()
+            && let Some(extension) = resolve(name, arguments)
+                .ok()
+                .and_then(|of| of.function.extension)
+            && let Some(installed) = names.objects.extension(&names.path.database, extension)
+            && let Some(word) = only.as_ident()
+        {
+            let schema = quoted(&installed.name.schema);
+            overloads
+                .found
+                .extend(Overload::of_function(self.text, word, extension, schema));
+        }
+    }
+
     /// What the FROM clause of a subquery has used says nothing about the operator before it.
     pub(super) fn forget_overload(&mut self) {
         if let Some(overloads) = &mut self.overloads {
@@ -61,6 +100,11 @@ impl Binder<'_> {
     pub(super) fn value_noting_overloads(&mut self, tree: &ast::Expr) -> Result<Expr> {
         let outer = self.overloads.as_mut().and_then(|of| of.used.take());
         let value = self.value(tree);
+        if let (Some(overloads), Ok(value)) = (&mut self.overloads, &value) {
+            overloads
+                .types
+                .insert(std::ptr::from_ref(tree).addr(), value.ty);
+        }
         if let Some(overloads) = &mut self.overloads
             && let Some(extension) = std::mem::replace(&mut overloads.used, outer)
             && self.views.is_empty()
@@ -76,6 +120,13 @@ impl Binder<'_> {
             overloads
                 .found
                 .extend(Overload::of(self.text, tree, extension));
+            for (left, right) in compared_pairs(tree) {
+                if overloads.compares_without_extension(left, right) {
+                    overloads
+                        .found
+                        .extend(Overload::of(self.text, right, BUILT_IN));
+                }
+            }
         }
         value
     }

@@ -3,7 +3,7 @@
 //! No row stores them. `ctid` is computed from the primary key, so a search for a `ctid` becomes a search for that key.
 
 use aurora_datum::custom::{TID, XID, Xid};
-use aurora_datum::{Datum, Implied, Result, SqlState, Type};
+use aurora_datum::{Datum, Error, Implied, Result, SqlState, Type};
 use sqlparser::ast;
 
 use crate::bind::literal::{array_of, text_constant};
@@ -88,7 +88,9 @@ impl Relation {
                 return unsupported("xmax outside of the RETURNING clause of an INSERT");
             }
             ("xmin" | "cmin" | "cmax", _) => {
-                return unsupported(format_args!("the system column {name}"));
+                let hint =
+                    "rows store no transaction IDs; for optimistic locking, add a version column";
+                return Err(Error::unsupported(format!("the system column {name}")).with_hint(hint));
             }
             _ => return Ok(None),
         }))

@@ -72,7 +72,7 @@ impl Ddl<'_> {
                     &self.new_name(new_column_name)?,
                 ),
                 (Action::AlterColumn { op: AlterColumnOperation::SetDefault { .. } | AlterColumnOperation::DropDefault, .. }, Found::Object(view)) if view.as_view().is_some() => Err(Error::unsupported("a default on the column of a view")),
-_ => alteration()?.act(action, clauses),
+_ => alteration()?.with_row_type(|table| table.act(action, clauses)),
             },
             TableAction::Object(action) => {
                 self.alter_object(ObjectKind::Table, &alter.name, false, action)

@@ -9,7 +9,7 @@ use super::alter::Alteration;
 use super::columns::identity_start;
 use super::create::check_width;
 use super::defaults::converted;
-use super::foreign_keys::{check_column, check_default};
+use super::foreign_keys::{check_column, check_default, is_stored_alike};
 use super::keys::generation_of;
 use super::names::check_new_column;
 use crate::bind::{bind_assigned, bind_default};
@@ -343,7 +343,11 @@ impl Alteration<'_> {
                     .iter()
                     .any(|index| index.computes_from(position))
         };
-        let rekeys = !keeps_meaning && self.changes_keys(position, &new);
+        let is_indexed = stored.is_key(position as u16)
+            || stored.indexes.iter().any(|index| index.reads(position));
+        let rekeys = !keeps_meaning
+            && (self.changes_keys(position, &new)
+                || is_indexed && self.check_links(position, &new)?);
         if rekeys || !keeps_meaning && is_computed(stored) {
             return self.recomputing(position, rekeys, |this| match is_computed(this.table.table()) {
                 // A new primary key can move the hidden column.
@@ -357,8 +361,7 @@ false => this.retype(visible_column(&this.table.columns, &old.name).unwrap_or(po
                 }
             });
         }
-        let is_indexed = stored.is_key(position as u16)
-            || stored.indexes.iter().any(|index| index.reads(position));
+
         let keeps_values = match old.stored == new.stored {
             true => holds_as_stored(old, &new),
             false => widens(old.stored, new.stored) && !is_indexed,
@@ -372,9 +375,7 @@ false => this.retype(visible_column(&this.table.columns, &old.name).unwrap_or(po
                 _ => Ok(()),
             };
         }
-        if is_indexed {
-            self.check_links(position, &new)?;
-        }
+
         self.rewrite(|rewrite| {
             rewrite.replace(position, new, Some(values));
             Ok(())
@@ -407,8 +408,9 @@ false => this.retype(visible_column(&this.table.columns, &old.name).unwrap_or(po
     }
 
     /// Refuses a new type for a column if a foreign key from or to it could not compare its values any more.
-    fn check_links(&self, position: usize, new: &SqlColumn) -> Result<()> {
-        let table = self.table.table();
+    /// Returns whether such a key converts its values, with the old type or with the new one.
+    fn check_links(&self, position: usize, new: &SqlColumn) -> Result<bool> {
+        let (table, mut converts) = (self.table.table(), false);
         for name in table.definition.referenced.iter().chain([&table.name]) {
             let child = self.ddl.lock(name)?;
             for key in child
@@ -432,10 +434,18 @@ false => this.retype(visible_column(&this.table.columns, &old.name).unwrap_or(po
                         }
                     });
                     check_column(own, referred, [key.def.on_delete, key.def.on_update])?;
+                    let old = &self.table.columns[position];
+                    converts |=
+                        [(own, referred), (referred, own)]
+                            .into_iter()
+                            .any(|(changed, other)| {
+                                std::ptr::eq(changed, new)
+                                    && !(is_stored_alike(old, other) && is_stored_alike(new, other))
+                            });
                 }
             }
         }
-        Ok(())
+        Ok(converts)
     }
 }
 

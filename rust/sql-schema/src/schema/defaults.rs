@@ -5,11 +5,12 @@ use std::sync::Arc;
 use aurora_datum::{Body, Context, Datum, Error, Modifier, Result, SqlState, Styles, Type};
 use aurora_engine::Table;
 use aurora_page::Value;
+use aurora_scan::infinity::is_infinite;
 use aurora_session::{Database, Transaction};
 use sqlparser::ast;
 
 use super::Ddl;
-use crate::bind::{bind_assigned, bind_default, bind_new_default};
+use crate::bind::{bind_assigned, bind_default, bind_new_default, marked_on_row};
 use crate::catalog::{ColumnDefault, FullName, SqlColumn, column_subject, note, visible_column};
 use crate::error::OrSql;
 use crate::execute::{Host, Via, evaluate_constant, evaluating};
@@ -117,7 +118,10 @@ impl Ddl<'_> {
                 Datum::Null => return Ok(ColumnDefault::None),
                 // Another type may keep more of its digits, so it stays as it was written.
                 value if self.is_rounded(expr, &value, column).unwrap_or(false) => {}
-                value => return Ok(ColumnDefault::Value(value)),
+                value => {
+                    self.allow_default(column, &value)?;
+                    return Ok(ColumnDefault::Value(value));
+                }
             }
         }
         let text = expr.to_string();
@@ -130,7 +134,17 @@ impl Ddl<'_> {
             is_ambiguous,
             "a literal that depends on DateStyle or IntervalStyle in a computed default",
         )])?;
+        let marked = self.binding(|names| marked_on_row(names, expr, "", &[]))?;
+        let text = marked.map_or(text, |marked| marked.to_string());
         self.with_oids(&text).map(ColumnDefault::Expression)
+    }
+
+    /// Raises the feature level for a value that the table's definition will hold, if it is infinite.
+    fn allow_default(&self, column: &SqlColumn, value: &Datum) -> Result<()> {
+        match column.to_value(value) {
+            Ok(stored) if is_infinite(stored.as_ref()) => self.allow_format_10(),
+            _ => Ok(()),
+        }
     }
 
     /// Records the digits of a `numeric(p, s)` column's default, because migration tools compare them with their own.
@@ -198,6 +212,7 @@ impl Ddl<'_> {
                 self.evaluating(slots, |evaluate| evaluate(&bound, &[]))?
             }
         };
+        self.allow_default(column, &value)?;
         column.to_value(&value).map(Some)
     }
 }

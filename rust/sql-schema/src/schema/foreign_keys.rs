@@ -1,6 +1,8 @@
 //! Declares foreign keys, and drops those that depend on something else.
 
-use aurora_datum::{Result, SqlState, comparison_type};
+use aurora_datum::{
+    Coercion, Modifier, Result, SqlState, Type, cast_is_immutable, coercion, comparison_type,
+};
 use aurora_engine::{
     IndexOn, IndexSpec, ReferenceAction, ReferenceDef, ReferenceSpec, SchemaChange, Subject, Table,
     Timing, can_refer,
@@ -9,7 +11,7 @@ use sqlparser::ast::{self, ReferentialAction};
 
 use super::Ddl;
 use super::constraints::{Constraint, Target};
-use super::keys::{needs_key, reference_key};
+use super::keys::{converted_key, needs_key, reference_key};
 use super::names::{Names, index_specs};
 use super::objects::still_needed;
 use crate::catalog::{ColumnDefault, SqlColumn, has_key, note, primary_key};
@@ -117,6 +119,11 @@ impl Ddl<'_> {
                 && let Some(form) = KeyForm::of(part)
             {
                 keys.push((place, reference_key(self, table, *own, &form)?));
+            } else if !is_stored_alike(&table.columns[*own], &parent_columns[*referred]) {
+                keys.push((
+                    place,
+                    converted_key(self, table, *own, &parent_columns[*referred])?,
+                ));
             }
         }
         let spec = ReferenceSpec {
@@ -177,6 +184,11 @@ fn action(declared: Option<ReferentialAction>) -> ReferenceAction {
     }
 }
 
+/// Whether equal values of two columns are stored in the same form.
+pub(super) fn is_stored_alike(own: &SqlColumn, referred: &SqlColumn) -> bool {
+    own.is_searchable() == referred.is_searchable() && can_refer(own.stored, referred.stored)
+}
+
 /// Refuses a column that cannot refer to another. `actions` are those on delete and on update.
 pub(super) fn check_column(
     own: &SqlColumn,
@@ -184,7 +196,9 @@ pub(super) fn check_column(
     actions: [ReferenceAction; 2],
 ) -> Result<()> {
     let (name, ty, wanted) = (&own.name, own.type_name(), referred.type_name());
-    if comparison_type(own.ty, referred.ty).is_none() {
+    let is_implicit = coercion(own.ty, referred.ty) == Some(Coercion::Implicit);
+    let would_round = referred.ty.is_integer() && own.ty == Type::Numeric;
+    if comparison_type(own.ty, referred.ty).is_none() || would_round {
         return fail(
             SqlState::DATATYPE_MISMATCH,
             format!("column \"{name}\" of type {ty} cannot reference a column of type {wanted}"),
@@ -203,10 +217,13 @@ pub(super) fn check_column(
             "invalid action for foreign key constraint containing generated column",
         );
     }
-    // Keys compare values of any two types, but a cascade copies the stored value.
-    let is_stored_alike =
-        own.is_searchable() == referred.is_searchable() && can_refer(own.stored, referred.stored);
-    if !is_stored_alike && (cascades || !needs_key(referred)) {
+    let compares = needs_key(referred)
+        || is_implicit && cast_is_immutable(own.ty, referred.ty) && referred.ty != Type::Char;
+    // The engine carries out a cascade, and converts only exact numbers.
+    let copies = referred.ty == Type::Numeric
+        && is_implicit
+        && (own.is_native() || own.modifier == Modifier::None);
+    if !is_stored_alike(own, referred) && (!compares || cascades && !copies) {
         let message = format!(
             "a foreign key from type {ty} to type {wanted} is not supported; give column \"{name}\" type {wanted}"
         );

@@ -317,10 +317,7 @@ impl<'a> Ddl<'a> {
             data_type,
             &|parts| match self.objects()?.find_type(self.path(), parts)? {
                 Some(object) => Ok(self.share_type(object)?.as_type()),
-                None if self.directory()?.find(parts)?.is_some() => {
-                    Err(crate::catalog::row_type_as_column())
-                }
-                None => Ok(None),
+                None => self.find_row_type(parts),
             },
         )
     }

@@ -12,6 +12,7 @@ use super::keys::refresh_types;
 use crate::bind::bind_default;
 use crate::catalog::{ColumnDefault, SqlColumn, SqlTable, has_key};
 use crate::error::{OrSql, fail};
+use crate::execute::with_present_names;
 use crate::plan::Expr;
 use crate::syntax::parse_expr;
 
@@ -240,6 +241,8 @@ pub(super) fn copy_rows(
         .fold(table.columns.len(), usize::max);
     let is_read = |position: &usize| computed().any(|(expr, _)| expr.slots().contains(position));
     let read: Vec<usize> = (0..table.columns.len()).filter(is_read).collect();
+    let needs_names = read.iter().any(|at| table.columns[*at].names_objects());
+    let directory = needs_names.then(|| ddl.directory()).transpose()?;
     // An expression may draw from a sequence.
     let is_repeatable =
         computed().next().is_none() && !sources.iter().any(|of| matches!(of, Source::Listed(_)));
@@ -254,7 +257,11 @@ pub(super) fn copy_rows(
         let mut convert = |mut old: Vec<Value>| -> Result<Vec<Value>> {
             count += 1;
             for position in &read {
-                data[*position] = table.columns[*position].to_datum(old[*position].as_ref())?;
+                let column = &table.columns[*position];
+                data[*position] = column.to_datum(old[*position].as_ref())?;
+                if let Some(directory) = directory.as_ref().filter(|_| column.names_objects()) {
+                    data[*position] = with_present_names(directory, &data[*position], column.ty)?;
+                }
             }
             let mut row = Vec::with_capacity(columns.len());
             for (source, column) in sources.iter().zip(columns) {

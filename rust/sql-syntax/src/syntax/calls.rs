@@ -14,25 +14,52 @@ pub(super) fn prefixed(
     parser: &mut Parser<'_>,
     operator_precedence: u8,
 ) -> Option<Result<Expr, ParserError>> {
-    let (prefix, precedence) = match (
+    let (prefix, count, precedence) = match (
         &parser.get_current_token().token,
         &parser.peek_token_ref().token,
     ) {
         (Token::LParen | Token::Comma, Token::Word(word)) if word.keyword == Keyword::VARIADIC => {
-            ("VARIADIC", 0)
+            ("VARIADIC".to_owned(), 1, 0)
         }
         (_, Token::CustomBinaryOperator(symbol)) if symbol == "%%" || symbol == "%#" => {
-            (symbol.as_str(), operator_precedence)
+            (symbol.clone(), 1, operator_precedence)
+        }
+        (_, Token::Word(word)) if word.keyword == Keyword::OPERATOR => {
+            let (text, count) = spelled_operator(parser)?;
+            (text, count, operator_precedence)
         }
         _ => return None,
     };
     let prefix = Ident::new(prefix);
-    parser.advance_token();
+    (0..count).for_each(|_| parser.advance_token());
     let value = crate::recurse(|| parser.parse_subexpr(precedence));
     Some(value.map(|value| Expr::Prefixed {
         prefix,
         value: Box::new(value),
     }))
+}
+
+/// The text of `OPERATOR(schema.symbol)`, if that comes next, and the number of its tokens.
+fn spelled_operator(parser: &Parser<'_>) -> Option<(String, usize)> {
+    let is_symbol = |token: &Token| {
+        token
+            .to_string()
+            .chars()
+            .all(|c| "+-*/<>=~!@#%^&|`?".contains(c))
+    };
+    match [1, 2, 3, 4, 5].map(|at| &parser.peek_nth_token_ref(at).token) {
+        [
+            Token::LParen,
+            Token::Word(schema),
+            Token::Period,
+            symbol,
+            Token::RParen,
+        ] if is_symbol(symbol) => Some((format!("OPERATOR({schema}.{symbol})"), 6)),
+        [Token::LParen, symbol, Token::RParen, ..] if is_symbol(symbol) => {
+            Some((format!("OPERATOR({symbol})"), 4))
+        }
+        _ => None,
+    }
 }
 
 /// Gives calls with keywords the spelling that the parser reads.

@@ -97,6 +97,12 @@ impl Dialect for Postgres {
             | Token::ExclamationMarkDoubleTildeAsterisk => {
                 Some(Ok(BASE.prec_value(Precedence::PgOther)))
             }
+            Token::Word(word) if word.keyword == Keyword::OPERATOR => {
+                Some(Ok(match parser.peek_nth_token_ref(1).token {
+                    Token::LParen => BASE.prec_value(Precedence::PgOther),
+                    _ => self.prec_unknown(),
+                }))
+            }
             // These are operators of other dialects, and names here.
             Token::Word(word)
                 if matches!(

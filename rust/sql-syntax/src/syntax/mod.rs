@@ -62,7 +62,7 @@ pub use stored::{
     with_column_names, with_literals, with_relations, with_types, with_usual_case,
 };
 pub use types::{type_in_view, type_of};
-pub use user_types::{ALL_FIELDS, DomainAction, FieldAction};
+pub use user_types::{ALL_FIELDS, DomainAction, FieldAction, RangeOptions};
 
 use dialect::Postgres;
 

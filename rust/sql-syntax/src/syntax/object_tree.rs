@@ -9,7 +9,7 @@ use super::databases::DatabaseOptions;
 use super::keys::CollationSource;
 use super::roles::{RoleName, RoleStatement};
 use super::tables::{Maintenance, Persistence, Tuning};
-use super::user_types::{DomainAction, FieldAction};
+use super::user_types::{DomainAction, FieldAction, RangeOptions};
 
 /// The parts of a name that may be qualified.
 pub type Path = Vec<String>;
@@ -97,6 +97,7 @@ pub enum Creation {
     Sequence(SequenceOptions),
     Enum(Vec<String>),
     Composite(Vec<FieldAction>),
+    Range(Box<RangeOptions>),
     Domain(Box<(DataType, Vec<DomainAction>)>),
 }
 
@@ -183,7 +184,7 @@ impl Creation {
             Creation::Collation(_) => ObjectKind::Collation,
             Creation::Sequence(_) => ObjectKind::Sequence,
             Creation::Domain(_) => ObjectKind::Domain,
-            Creation::Composite(_) | Creation::Enum(_) => ObjectKind::Type,
+            Creation::Composite(_) | Creation::Range(_) | Creation::Enum(_) => ObjectKind::Type,
         }
     }
 }

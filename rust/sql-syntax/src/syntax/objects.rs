@@ -81,10 +81,9 @@ impl Reader<'_> {
                 ..self.sequence_options()?
             }),
             Type if self.take("as enum") => Creation::Enum(self.labels()?),
-            Type if !begins_with(self.rest, "as range") && self.take("as") => {
-                Creation::Composite(self.fields()?)
-            }
-            Type => return Err(Error::unsupported("a new base type or range type")),
+            Type if self.take("as range") => Creation::Range(Box::new(self.range_options()?)),
+            Type if self.take("as") => Creation::Composite(self.fields()?),
+            Type => return Err(Error::unsupported("a new base type")),
             ObjectKind::Domain => Creation::Domain(Box::new(self.domain()?)),
             Database => Creation::Database(self.database_options()?),
             _ => {

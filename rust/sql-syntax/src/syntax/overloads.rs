@@ -3,6 +3,9 @@
 //! Only the binder knows that `email = 'a'` compares as `citext`. The catalog must know it too, because PostgreSQL restores a
 //! dump with an empty search path, where a bare `=` compares as `text`. So that part is stored as
 //! `_aurora_of_citext(email = 'a')`. The binder reads a mark as parentheses, and the catalog never shows one.
+//!
+//! A row comparison, a BETWEEN or a CASE has several comparisons. The right operand of each one that is built in gets the
+//! mark of [`BUILT_IN`].
 
 use sqlparser::ast::{self, Expr as Tree, Spanned};
 use sqlparser::tokenizer::Token;
@@ -13,6 +16,8 @@ use super::{parse_expr, position, query_text, with_large_stack};
 use crate::recurse;
 
 const MARK: &str = "_aurora_of_";
+/// Stands in the place of an extension for a comparison that needs none.
+pub const BUILT_IN: &str = "pg_catalog";
 /// IN and BETWEEN repeat their operand, so nested ones would grow exponentially.
 const REPEATED_BYTES_MAX: usize = 16 << 20;
 
@@ -22,6 +27,8 @@ pub struct Overload {
     start: usize,
     end: usize,
     extension: &'static str,
+    /// Set for the name of a function in FROM, where no mark can stand. The name gets this quoted schema instead.
+    schema: Option<String>,
 }
 
 /// Finds a node in the printed text from which it was parsed. Its span may leave out its first and last tokens.
@@ -43,6 +50,21 @@ impl Overload {
             start,
             end,
             extension,
+            schema: None,
+        })
+    }
+
+    /// That of a function in FROM.
+    pub fn of_function(
+        text: &str,
+        name: &ast::Ident,
+        extension: &'static str,
+        schema: String,
+    ) -> Option<Overload> {
+        let found = Overload::of(text, &Tree::Identifier(name.clone()), extension)?;
+        Some(Overload {
+            schema: Some(schema),
+            ..found
         })
     }
 
@@ -56,6 +78,7 @@ impl Overload {
             let moved = Vec::from_iter(within.map(|of| Overload {
                 start: of.start - from + to,
                 end: of.end - from + to,
+                schema: of.schema.clone(),
                 ..*of
             }));
             found.extend(moved);
@@ -65,12 +88,22 @@ impl Overload {
 
 /// A text with a mark around each overload.
 pub fn with_marks(text: &str, mut overloads: Vec<Overload>) -> String {
-    overloads.sort_by_key(|of| (of.start, std::cmp::Reverse(of.end)));
+    overloads.sort_by_key(|of| {
+        (
+            of.start,
+            std::cmp::Reverse(of.end),
+            of.extension != BUILT_IN,
+        )
+    });
     overloads.dedup();
-    let ends = overloads.iter().map(|of| (of.end, ")".to_owned()));
-    let starts = overloads
+    let ends = overloads
         .iter()
-        .map(|of| (of.start, format!("{MARK}{}(", of.extension)));
+        .filter(|of| of.schema.is_none())
+        .map(|of| (of.end, ")".to_owned()));
+    let starts = overloads.iter().map(|of| match &of.schema {
+        Some(schema) => (of.start, format!("{schema}.")),
+        None => (of.start, format!("{MARK}{}(", of.extension)),
+    });
     let mut insertions = Vec::from_iter(ends.chain(starts));
     insertions.sort_by_key(|(at, _)| *at);
     let (mut out, mut done) = (String::new(), 0);
@@ -145,12 +178,108 @@ fn operand(tree: &Tree) -> String {
     }
 }
 
-fn is_row(tree: &Tree) -> bool {
+/// The arguments of a node, if it is a plain call of the function with this name.
+pub fn arguments_of<'t>(tree: &'t Tree, function: &str) -> Option<Vec<&'t Tree>> {
+    let Tree::Function(ast::Function {
+        name,
+        args: ast::FunctionArguments::List(list),
+        ..
+    }) = tree
+    else {
+        return None;
+    };
+    let plain = list.args.iter().map(|argument| match argument {
+        ast::FunctionArg::Unnamed(ast::FunctionArgExpr::Expr(tree)) => Some(tree),
+        _ => None,
+    });
+    name.to_string()
+        .eq_ignore_ascii_case(function)
+        .then(|| plain.collect())?
+}
+
+/// The fields of a row constructor.
+pub fn written_fields(tree: &Tree) -> Option<Vec<&Tree>> {
     match tree {
-        Tree::Nested(inner) => is_row(inner),
-        Tree::Function(call) => call.name.to_string().eq_ignore_ascii_case("row"),
-        _ => matches!(tree, Tree::Tuple(_)),
+        Tree::Nested(inner) => written_fields(inner),
+        Tree::Tuple(fields) => Some(fields.iter().collect()),
+        _ => arguments_of(tree, "row"),
     }
+}
+
+/// The pairs of values that a comparison consists of: the fields of two row constructors, or else its operands.
+fn pairs<'t>(left: &'t Tree, right: &'t Tree) -> Vec<(&'t Tree, &'t Tree)> {
+    match (written_fields(left), written_fields(right)) {
+        (Some(left), Some(right)) if left.len() == right.len() => (left.into_iter().zip(right))
+            .flat_map(|(left, right)| recurse(|| pairs(left, right)))
+            .collect(),
+        _ => vec![(left, right)],
+    }
+}
+
+fn lower_bound(low: &Tree) -> &Tree {
+    (after_prefix(low, "symmetric").or(after_prefix(low, "asymmetric"))).unwrap_or(low)
+}
+
+/// The pairs of values that a node compares, if they can differ in their operators.
+pub fn compared_pairs(tree: &Tree) -> Vec<(&Tree, &Tree)> {
+    let is_row = |tree| written_fields(tree).is_some();
+    let (left, others): (&Tree, Vec<&Tree>) = match tree {
+        Tree::BinaryOp { left, right, .. }
+        | Tree::IsDistinctFrom(left, right)
+        | Tree::IsNotDistinctFrom(left, right)
+            if is_row(left) && is_row(right) =>
+        {
+            (left, vec![right])
+        }
+        Tree::In {
+            expr,
+            target: ast::InTarget::List(items),
+            ..
+        } if is_row(expr) => (expr, items.iter().collect()),
+        Tree::Between {
+            expr, low, high, ..
+        } => (expr, vec![lower_bound(low), high]),
+        Tree::Case {
+            operand: Some(value),
+            conditions,
+            ..
+        } => (value, conditions.iter().map(|of| &of.condition).collect()),
+        _ => return Vec::new(),
+    };
+    others
+        .into_iter()
+        .flat_map(|right| pairs(left, right))
+        .collect()
+}
+
+/// An operation in parentheses, with the schema of its operator. Rows are compared field by field.
+fn operation(left: &Tree, (schema, symbol): (&str, &str), right: &Tree) -> Option<String> {
+    let test = |(left, right): (&Tree, &Tree), symbol: &str| {
+        let is_built_in = arguments_of(right, &format!("{MARK}{BUILT_IN}")).is_some();
+        let schema = if is_built_in { BUILT_IN } else { schema };
+        format!(
+            "({} OPERATOR({schema}.{symbol}) {})",
+            operand(left),
+            operand(right)
+        )
+    };
+    let mut pairs = pairs(left, right);
+    let last = test(pairs.pop()?, symbol);
+    Some(pairs.into_iter().rfold(last, |rest, pair| match symbol {
+        "=" => format!("({} AND {rest})", test(pair, symbol)),
+        "<>" => format!("({} OR {rest})", test(pair, symbol)),
+        _ => format!(
+            "(CASE WHEN {} THEN {rest} ELSE {} END)",
+            test(pair, "="),
+            test(pair, symbol)
+        ),
+    }))
+}
+
+/// The symbol of a prefix operator, without `OPERATOR(schema. )`.
+pub fn prefix_symbol(prefix: &ast::Ident) -> &str {
+    let inner = prefix.value.trim_end_matches(')');
+    inner.rsplit(['(', '.']).next().unwrap_or(inner)
 }
 
 /// The symbol of an operator, without its schema.
@@ -178,12 +307,17 @@ fn qualified(tree: &Tree, schema: &str, room: &mut usize) -> Option<String> {
         false => format!("({test})"),
     };
     let mut repeated = |left: &Tree, symbol: &str, right: &Tree| {
-        let test = infix(left, symbol, &operand(right));
+        let test = operation(left, (schema, symbol), right)?;
         *room = room.checked_sub(test.len())?;
         Some(test)
     };
     Some(match tree {
-        Tree::BinaryOp { left, op, right } => infix(left, &symbol_of(op), &operand(right)),
+        Tree::BinaryOp { left, op, right } => operation(left, (schema, &symbol_of(op)), right)?,
+        Tree::Prefixed { prefix, value } => format!(
+            "(OPERATOR({schema}.{}) {})",
+            prefix_symbol(prefix),
+            operand(value)
+        ),
         Tree::AnyOp {
             left,
             compare_op,
@@ -221,7 +355,7 @@ fn qualified(tree: &Tree, schema: &str, room: &mut usize) -> Option<String> {
             high,
         } => {
             let symmetric = after_prefix(low, "symmetric");
-            let low = symmetric.or(after_prefix(low, "asymmetric")).unwrap_or(low);
+            let low = lower_bound(low);
             let mut within = |low: &Tree, high: &Tree| {
                 Some(repeated(expr, ">=", low)? + " AND " + repeated(expr, "<=", high)?.as_str())
             };
@@ -231,12 +365,16 @@ fn qualified(tree: &Tree, schema: &str, room: &mut usize) -> Option<String> {
             };
             negated_if(*negated, test)
         }
-        Tree::IsDistinctFrom(left, right) | Tree::IsNotDistinctFrom(left, right)
-            if !is_row(left) =>
-        {
-            let (equal, left, right) = (repeated(left, "=", right)?, operand(left), operand(right));
-            let same = format!("COALESCE({equal}, {left} IS NULL AND {right} IS NULL)");
-            negated_if(matches!(tree, Tree::IsDistinctFrom(..)), same)
+        Tree::IsDistinctFrom(left, right) | Tree::IsNotDistinctFrom(left, right) => {
+            let mut same = Vec::new();
+            for (left, right) in pairs(left, right) {
+                let (equal, left, right) =
+                    (repeated(left, "=", right)?, operand(left), operand(right));
+                same.push(format!(
+                    "COALESCE({equal}, {left} IS NULL AND {right} IS NULL)"
+                ));
+            }
+            negated_if(matches!(tree, Tree::IsDistinctFrom(..)), same.join(" AND "))
         }
         Tree::Case {
             operand: Some(value),
@@ -299,7 +437,14 @@ fn qualified(tree: &Tree, schema: &str, room: &mut usize) -> Option<String> {
                 &format!("similar_to_escape({})", arguments.join(", ")),
             )
         }
-        Tree::Function(_) => format!("{schema}.{}", query_text(tree)),
+        Tree::Function(_) => match arguments_of(tree, "nullif").as_deref() {
+            Some([value, other]) => format!(
+                "CASE WHEN {} THEN NULL ELSE {} END",
+                repeated(value, "=", other)?,
+                query_text(value)
+            ),
+            _ => format!("{schema}.{}", query_text(tree)),
+        },
         _ => return None,
     })
 }

@@ -248,6 +248,11 @@ pub(super) fn respelled(mut tokens: Vec<TokenWithSpan>) -> Vec<TokenWithSpan> {
             Some((1, vec![word("SELECT"), Token::Mul, word("FROM")]))
         } else if let Some(operator) = quantified_operator(rest) {
             Some((6, vec![operator.clone()]))
+        } else if is_word(&rest[0], "collation")
+            && begins_with(&rest[1..], "for")
+            && rest.get(2).is_some_and(|next| next.token == Token::LParen)
+        {
+            Some((2, vec![word("pg_collation_for")]))
         } else if let Some(cast) = rounded_interval(rest) {
             Some((5, cast))
         } else if !is_word(&rest[0], "for") {

@@ -1,4 +1,4 @@
-//! The statements on domains and composite types.
+//! The statements on domains, composite types and range types.
 
 use aurora_datum::{Error, Result, SqlState};
 use sqlparser::ast::{self, DataType};
@@ -37,6 +37,16 @@ pub enum FieldAction {
     Drop { name: String, is_optional: bool },
     Retype(String, DataType),
     Rename(String, String),
+}
+
+/// The list in CREATE TYPE ... AS RANGE. Each name may have a schema.
+#[derive(Debug, Default)]
+pub struct RangeOptions {
+    pub subtype: Option<DataType>,
+    pub operator_class: Option<Vec<String>>,
+    pub collation: Option<Vec<String>>,
+    pub difference: Option<Vec<String>>,
+    pub multirange: Option<Vec<String>>,
 }
 
 /// The words that end the type or the default of a domain or a field.
@@ -137,6 +147,40 @@ impl Reader<'_> {
             ));
         }
         Ok(fields)
+    }
+
+    pub(super) fn range_options(&mut self) -> Result<RangeOptions> {
+        let mut options = RangeOptions::default();
+        self.expect(&Token::LParen)?;
+        loop {
+            let name = self.name()?;
+            self.expect(&Token::Eq)?;
+            let is_repeated = match name.as_str() {
+                "subtype" => options
+                    .subtype
+                    .replace(self.type_before_clauses()?)
+                    .is_some(),
+                "subtype_opclass" => options.operator_class.replace(self.path()?).is_some(),
+                "collation" => options.collation.replace(self.path()?).is_some(),
+                "subtype_diff" => options.difference.replace(self.path()?).is_some(),
+                "multirange_type_name" => options.multirange.replace(self.path()?).is_some(),
+                "canonical" => {
+                    return Err(Error::unsupported("a canonical function of a range type"));
+                }
+                _ => {
+                    return fail(
+                        SqlState::SYNTAX_ERROR,
+                        format!("type attribute \"{name}\" not recognized"),
+                    );
+                }
+            };
+            if is_repeated {
+                return fail(SqlState::SYNTAX_ERROR, "conflicting or redundant options");
+            }
+            if !self.take_token(&Token::Comma) {
+                return self.expect(&Token::RParen).map(|()| options);
+            }
+        }
     }
 
     pub(super) fn sees_field_action(&self) -> bool {

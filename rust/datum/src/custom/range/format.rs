@@ -8,7 +8,7 @@ use crate::scanner::Scanner;
 use crate::time::Context;
 use crate::types::Type;
 use crate::value::Datum;
-use crate::value::array_text::write_item;
+use crate::value::array_text::{write_item, write_quoted};
 use crate::value::binary::Input;
 use crate::value::composite::read_field;
 
@@ -31,7 +31,11 @@ pub(super) fn text(context: &Context, value: &Ranges) -> Result<String> {
             .zip([',', if has_upper { ']' } else { ')' }])
         {
             if let Some(bound) = bound {
-                write_item(&mut out, &bound.cast_to_text(context)?, false)?;
+                let text = bound.try_text(context)?.unwrap_or_default();
+                match text.contains(['[', ']']) {
+                    true => write_quoted(&mut out, &text, false)?,
+                    false => write_item(&mut out, &text, false)?,
+                }
             }
             out.push(end);
         }
@@ -140,7 +144,7 @@ impl Reader<'_> {
             _ => Ok(bound),
         };
         Span::new(
-            self.kind.element(),
+            self.kind.range.0,
             [typed(lower)?, typed(upper)?],
             [has_lower, has_upper],
         )
@@ -150,7 +154,7 @@ impl Reader<'_> {
 pub(super) fn send(context: &Context, value: &Ranges, out: &mut Vec<u8>) -> Result<()> {
     if value.kind.is_multiple {
         out.extend((value.spans.len() as u32).to_be_bytes());
-        let range = super::RANGES[value.kind.family].range.ty();
+        let range = value.kind.range.0;
         let mut ranges = value
             .spans
             .iter()
@@ -179,12 +183,7 @@ pub(super) fn receive(context: &Context, input: &mut Input<'_>, ty: Type) -> Res
     if kind.is_multiple {
         let mut spans = Spans::default();
         for _ in 0..input.count()? {
-            spans.add(
-                part(input, super::RANGES[kind.family].range.ty())?
-                    .get::<Ranges>()
-                    .spans
-                    .clone(),
-            )?;
+            spans.add(part(input, kind.range.0)?.get::<Ranges>().spans.clone())?;
         }
         return Ok(kind.value(union(spans.all)?));
     }
@@ -197,7 +196,7 @@ pub(super) fn receive(context: &Context, input: &mut Input<'_>, ty: Type) -> Res
         _ => Ok(Datum::Null),
     };
     Ok(kind.value(Span::new(
-        kind.element(),
+        kind.range.0,
         [bound(0)?, bound(1)?],
         INCLUDED.map(|flag| flags & flag != 0),
     )?))

@@ -24,6 +24,9 @@ pub(super) const FUNCTIONS: &[Declaration] = &[
     scalar("datemultirange(daterange?...) datemultirange nulls", |_, a| new_multirange(Type::Date, a)),
     scalar("tsmultirange(tsrange?...) tsmultirange nulls", |_, a| new_multirange(Type::Timestamp, a)),
     scalar("tstzmultirange(tstzrange?...) tstzmultirange nulls", |_, a| new_multirange(Type::TimestampTz, a)),
+    // The constructors of the types of CREATE TYPE. The first argument is an empty range of that type.
+    scalar("_range(anyrange, anyelement, anyelement, text?) anyrange nulls", |_, a| constructed(a, new_range)),
+    scalar("_multirange(anyrange, anyrange?...) anymultirange nulls", |_, a| constructed(a, new_multirange)),
     scalar("@>(anyrange, T) bool for anyrange anymultirange", includes),
     scalar("@>(anymultirange, T) bool for anyrange anymultirange", includes),
     scalar("<@(anyrange, T) bool for anyrange anymultirange", is_within),
@@ -70,7 +73,12 @@ fn kind(value: &Datum) -> Kind {
     value.get::<Ranges>().kind
 }
 
-fn new_range(element: Type, a: &[Datum]) -> Result<Datum> {
+fn constructed(a: &[Datum], new: fn(Type, &[Datum]) -> Result<Datum>) -> Result<Datum> {
+    a[0].non_null()
+        .map_or(Ok(Datum::Null), |empty| new(kind(empty).range.0, &a[1..]))
+}
+
+fn new_range(ty: Type, a: &[Datum]) -> Result<Datum> {
     let includes = match a
         .get(2)
         .map_or(Some(&b"[)"[..]), |flags| flags.non_null().map(Datum::bytes))
@@ -87,17 +95,22 @@ fn new_range(element: Type, a: &[Datum]) -> Result<Datum> {
             );
         }
     };
-    Ok(Kind::of(element).value(Span::new(element, [a[0].clone(), a[1].clone()], includes)?))
+    let kind = Kind::of(ty);
+    Ok(kind.value(Span::new(
+        kind.range.0,
+        [a[0].clone(), a[1].clone()],
+        includes,
+    )?))
 }
 
-fn new_multirange(element: Type, a: &[Datum]) -> Result<Datum> {
+fn new_multirange(ty: Type, a: &[Datum]) -> Result<Datum> {
     match a {
         [Datum::Null] => Ok(Datum::Null),
         _ if a.iter().any(Datum::is_null) => {
             Err(SqlState::NULL_VALUE_NOT_ALLOWED
                 .error("multirange values cannot contain null members"))
         }
-        _ => Ok(Kind::of(element).multiple(true).value(union_of(a)?)),
+        _ => Ok(Kind::of(ty).multiple(true).value(union_of(a)?)),
     }
 }
 

@@ -1,4 +1,4 @@
-//! The built-in range and multirange types.
+//! The range and multirange types.
 //!
 //! A value of either is a sorted list of spans, and a range has at most one. So each operator is written once.
 
@@ -6,10 +6,12 @@ mod format;
 mod functions;
 mod span;
 
+use crate::builtins::user_types::TypeArgument;
 use crate::cast::rules::Coercion::Explicit;
 use crate::error::Result;
 use crate::time::Context;
 use crate::types::custom::{Cast, CustomType};
+use crate::types::user::{Definition, UserRange, UserType};
 use crate::types::{Category, Type};
 use crate::value::Datum;
 use crate::value::custom::CustomValue;
@@ -69,31 +71,81 @@ const fn table(
 }
 
 impl RangeFamily {
-    /// The family that has a type in any of its three roles.
-    pub fn of(ty: Type) -> Option<&'static RangeFamily> {
-        RANGES.iter().find(|family| family.has(ty))
+    /// The family that has a range type or a multirange type.
+    fn of(ty: Type) -> Option<&'static RangeFamily> {
+        RANGES
+            .iter()
+            .find(|family| [family.range.ty(), family.multirange.ty()].contains(&ty))
+    }
+}
+
+impl Type {
+    /// The range type that this is, or whose multirange type this is.
+    pub fn range_type(self) -> Option<Type> {
+        match self {
+            Type::User(UserType {
+                definition: Definition::Multirange(range),
+                ..
+            }) => Some(*range),
+            _ if self.is_user_range() => Some(self),
+            _ => Some(RangeFamily::of(self)?.range.ty()),
+        }
     }
 
-    fn has(&self, ty: Type) -> bool {
-        [self.element, self.range.ty(), self.multirange.ty()].contains(&ty)
+    /// Whether it is a multirange type.
+    pub fn is_multirange(self) -> bool {
+        self.range_type().is_some_and(|range| range != self)
+    }
+
+    /// The multirange type of a range type.
+    pub fn multirange_type(self) -> Option<Type> {
+        match self.as_user_range() {
+            Some(of) => Some(UserType::intern(
+                of.multirange_oid,
+                &of.multirange_name,
+                &Definition::Multirange(self),
+            )),
+            None => Some(RangeFamily::of(self)?.multirange.ty()),
+        }
+    }
+
+    /// The type of the bounds of a range type or a multirange type.
+    pub fn bound_type(self) -> Option<Type> {
+        match self.range_type()?.as_user_range() {
+            Some(of) => Some(of.element),
+            None => Some(RangeFamily::of(self)?.element),
+        }
+    }
+
+    /// Its definition, if it is a range type of `CREATE TYPE`.
+    pub fn as_user_range(self) -> Option<&'static UserRange> {
+        match self {
+            Type::User(UserType {
+                definition: Definition::Range(range),
+                ..
+            }) => Some(range),
+            _ => None,
+        }
     }
 }
 
 /// One of the range and multirange types.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 struct Kind {
-    /// The index in [`RANGES`].
-    family: usize,
+    range: TypeArgument,
     is_multiple: bool,
 }
 
 impl Kind {
-    /// An element type stands for its range type.
+    /// An element type stands for its built-in range type.
     fn of(ty: Type) -> Kind {
-        let family = RANGES.iter().position(|family| family.has(ty)).unwrap_or(0);
+        let built_in = RANGES.iter().find(|family| family.element == ty);
+        let range = built_in
+            .map(|family| family.range.ty())
+            .or_else(|| ty.range_type());
         Kind {
-            family,
-            is_multiple: ty == RANGES[family].multirange.ty(),
+            range: TypeArgument(range.unwrap_or(ty)),
+            is_multiple: ty.is_multirange(),
         }
     }
 
@@ -105,7 +157,7 @@ impl Kind {
     }
 
     fn element(self) -> Type {
-        RANGES[self.family].element
+        self.range.0.bound_type().unwrap_or(Type::Unknown)
     }
 
     fn value(self, spans: impl IntoIterator<Item = Span>) -> Datum {
@@ -125,11 +177,10 @@ struct Ranges {
 
 impl CustomValue for Ranges {
     fn ty(&self) -> Type {
-        let family = &RANGES[self.kind.family];
-        if self.kind.is_multiple {
-            family.multirange.ty()
-        } else {
-            family.range.ty()
+        let range = self.kind.range.0;
+        match self.kind.is_multiple {
+            true => range.multirange_type().unwrap_or(range),
+            false => range,
         }
     }
 

@@ -55,7 +55,7 @@ pub(super) struct Span {
 impl Span {
     /// The span between two values, unless it is empty. Null stands for no bound.
     pub fn new(
-        element: Type,
+        range: Type,
         [lower, upper]: [Datum; 2],
         includes: [bool; 2],
     ) -> Result<Option<Span>> {
@@ -74,6 +74,9 @@ impl Span {
         if lower >= upper {
             return Ok(None);
         }
+        let Some(element) = range.bound_type().filter(|_| !range.is_user_range()) else {
+            return Ok(Some(Span { lower, upper }));
+        };
         Ok(Span::between(
             &lower.canonical(element)?,
             &upper.canonical(element)?,

@@ -14,6 +14,7 @@
 //! | `privileges`, `access` | what a role may do |
 //! | `sequences` | `nextval` and its relatives |
 //! | `session` | settings, advisory locks and signals to connections |
+//! | `transactions` | transaction IDs |
 //! | `cursors` | WHERE CURRENT OF |
 //! | `mysql` | `LAST_INSERT_ID`, `GET_LOCK` and their relatives |
 //! | `cluster` | replicas, snapshots, backtrack and failover |
@@ -35,19 +36,21 @@ mod relations;
 mod sequences;
 mod session;
 mod statistics;
+mod transactions;
 
 use std::sync::LazyLock;
 
 use aurora_datum::{Body, Datum, Function, Resolved, Result, RowIter, Type, resolve_among};
 
 pub use cluster::target_of;
+pub use object_names::with_present_names;
 pub(super) use relations::look_up;
 
 use super::env::{Env, internal};
 use crate::system::FIRST_RELATION;
 use call::{Scalar, Set};
 
-const SCALARS: [&[(&str, Scalar)]; 15] = [
+const SCALARS: [&[(&str, Scalar)]; 16] = [
     session::FUNCTIONS,
     privileges::FUNCTIONS,
     reflection::FUNCTIONS,
@@ -56,6 +59,7 @@ const SCALARS: [&[(&str, Scalar)]; 15] = [
     sequences::FUNCTIONS,
     cluster::FUNCTIONS,
     cursors::FUNCTIONS,
+    transactions::FUNCTIONS,
     mysql::FUNCTIONS,
     object_names::FUNCTIONS,
     addresses::FUNCTIONS,

@@ -80,20 +80,44 @@ fn has_dash(ty: Type) -> bool {
 }
 
 pub(super) fn name_of(env: &mut Env<'_, '_>, oid: u32, ty: Type) -> Result<Option<String>> {
-    let d = env.directory()?;
-    Ok(match ty {
+    Ok(name_in(&*env.directory()?, oid, ty))
+}
+
+/// Gives a value that was read from a column of such a type the present names of its objects.
+pub fn with_present_names(d: &Directory, value: &Datum, ty: Type) -> Result<Datum> {
+    value.with_object_names(&|oid| name_in(d, oid, ty.scalar()).unwrap_or_else(|| oid.to_string()))
+}
+
+impl Env<'_, '_> {
+    /// See [`with_present_names`].
+    #[cold]
+    pub(in crate::execute) fn named(&self, value: &Datum, ty: Type) -> Result<Datum> {
+        let kept = &self.caches.catalog.names;
+        let directory = match kept.get() {
+            Some(directory) => directory,
+            None => {
+                let new = Directory::new(&self.catalog()?, &self.run.settings)?;
+                kept.get_or_init(|| Box::new(new))
+            }
+        };
+        with_present_names(directory, value, ty)
+    }
+}
+
+fn name_in(d: &Directory, oid: u32, ty: Type) -> Option<String> {
+    match ty {
         _ if oid == 0 => has_dash(ty).then(|| "-".to_owned()),
         Type::RegClass => Some(d.relation_text(oid)),
-        Type::RegType => reflection::type_text(&d, oid),
+        Type::RegType => reflection::type_text(d, oid),
         Type::RegNamespace => d.schemas().find(|of| of.0 == oid).map(|of| quoted(of.1)),
         Type::RegRole => d.objects.role(oid).map(|_| quoted(&d.role_name(oid))),
         _ => {
-            let all = candidates(&d, ty);
+            let all = candidates(d, ty);
             all.iter()
                 .find(|of| of.oid == oid)
-                .map(|own| own.text(&d, ty, &all))
+                .map(|own| own.text(d, ty, &all))
         }
-    })
+    }
 }
 
 pub(super) fn oid_of(env: &mut Env<'_, '_>, name: &str, ty: Type) -> Result<u32> {
@@ -130,7 +154,7 @@ struct Candidate<'d> {
     arguments: SmallVec<[u32; 4]>,
 }
 
-/// The objects that a type can name. Text search has none.
+/// The objects that a type can name. Text search has only the dictionary of `unaccent`.
 #[rustfmt::skip]
 fn candidates(d: &Directory, ty: Type) -> Vec<Candidate<'_>> {
     match ty {
@@ -143,6 +167,9 @@ fn candidates(d: &Directory, ty: Type) -> Vec<Candidate<'_>> {
         Type::RegCollation => select(d, "pg_collation", ["oid", "collnamespace", "collname"]).iter().filter_map(|[own, schema, name]| Some(Candidate {
             oid: oid(own), schema: d.schema_name(schema)?, name: text(name).to_owned().into(), arguments: SmallVec::new(),
         })).collect(),
+        Type::RegDictionary => d.extension("unaccent").into_iter().map(|of| Candidate {
+            oid: of.oid, schema: &of.name.schema, name: "unaccent".into(), arguments: SmallVec::new(),
+        }).collect(),
         _ => Vec::new(),
     }
 }

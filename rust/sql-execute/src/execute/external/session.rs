@@ -33,6 +33,8 @@ pub(super) const FUNCTIONS: &[(&str, Scalar)] = &[
     ("pg_notification_queue_usage() float8 volatile", |_, _| Ok(Datum::Float8(0.0))),
     ("pg_export_snapshot() text volatile", export_snapshot),
     ("pg_sleep(float8) text volatile", sleep),
+    ("pg_sleep_for(interval) text volatile", sleep_for),
+    ("pg_sleep_until(timestamptz) text volatile", sleep_until),
     ("pg_advisory_lock(int8) text volatile", |env, a| lock(env, a, (Exclusive, Wait))),
     ("pg_advisory_lock(int4, int4) text volatile", |env, a| lock(env, a, (Exclusive, Wait))),
     ("pg_advisory_lock_shared(int8) text volatile", |env, a| lock(env, a, (Share, Wait))),
@@ -205,6 +207,25 @@ fn terminate_and_wait(env: &mut Env<'_, '_>, a: &[Datum]) -> Result<Datum> {
         sleep(env, &[Datum::Float8(0.01)])?;
     }
     Ok(sent)
+}
+
+fn sleep_for(env: &mut Env<'_, '_>, a: &[Datum]) -> Result<Datum> {
+    let Datum::Interval(length) = a[0] else {
+        return Ok(Datum::Null);
+    };
+    let days = f64::from(length.months) * 30.0 + f64::from(length.days);
+    sleep(
+        env,
+        &[Datum::Float8(days * 86_400.0 + length.micros as f64 / 1e6)],
+    )
+}
+
+fn sleep_until(env: &mut Env<'_, '_>, a: &[Datum]) -> Result<Datum> {
+    let Datum::TimestampTz(end_us) = a[0] else {
+        return Ok(Datum::Null);
+    };
+    let left_us = end_us.saturating_sub(aurora_runtime::wall_us());
+    sleep(env, &[Datum::Float8(left_us as f64 / 1e6)])
 }
 
 pub(super) fn sleep(env: &mut Env<'_, '_>, a: &[Datum]) -> Result<Datum> {

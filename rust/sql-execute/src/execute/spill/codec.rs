@@ -4,8 +4,9 @@
 
 use std::sync::Arc;
 
-use aurora_datum::{Array, Context, Datum, Interval, Numeric, Record, Type};
+use aurora_datum::{Array, Context, Datum, Interval, Modifier, Numeric, Record, Type};
 
+use crate::catalog::{declared_type, type_declaration};
 use crate::recurse;
 
 const NULL: u8 = 0;
@@ -63,7 +64,11 @@ pub(super) fn encode(value: &Datum, out: &mut Vec<u8>) {
         Datum::Jsonb(_) => put_bytes(out, JSONB, text().as_bytes()),
         Datum::Custom(custom) => {
             put_bytes(out, CUSTOM, text().as_bytes());
-            out.extend(custom.ty().oid().to_le_bytes());
+            let ty = custom.ty();
+            out.extend(ty.oid().to_le_bytes());
+            if ty.is_defined() {
+                put_bytes(out, TEXT, type_declaration(ty, Modifier::None).as_bytes());
+            }
         }
         Datum::Label(label) => {
             put_bytes(out, LABEL, label.text.as_bytes());
@@ -133,10 +138,7 @@ pub(super) fn decode(from: &mut &[u8]) -> Option<Datum> {
         UUID => Datum::Uuid(take(from)?),
         JSON => Datum::Json(take_text(from)?.into()),
         JSONB => parse(take_text(from)?, Type::Jsonb)?,
-        CUSTOM => parse(
-            take_text(from)?,
-            Type::with_oid(u32::from_le_bytes(take(from)?))?,
-        )?,
+        CUSTOM => parse(take_text(from)?, take_type(from)?)?,
         LABEL => {
             let text = take_text(from)?.to_owned();
             Datum::label(i64::from_le_bytes(take(from)?), text)
@@ -162,6 +164,14 @@ fn take_bytes<'b>(from: &mut &'b [u8]) -> Option<&'b [u8]> {
 
 fn take_text<'b>(from: &mut &'b [u8]) -> Option<&'b str> {
     str::from_utf8(take_bytes(from)?).ok()
+}
+
+/// The OID of a type that is not built in is followed by its declaration.
+fn take_type(from: &mut &[u8]) -> Option<Type> {
+    Type::with_oid(u32::from_le_bytes(take(from)?)).or_else(|| {
+        take::<1>(from)?;
+        Some(declared_type(take_text(from)?)?.0)
+    })
 }
 
 fn take_array(from: &mut &[u8]) -> Option<Array> {

@@ -10,7 +10,7 @@ use aurora_datum::{Array, Context, Datum, Modifier, Type, format_type};
 use aurora_engine::{Subject, Table};
 
 use super::entries::{Attribute, BuiltIn, Counter, Relation, RelationKind};
-use super::family::{Claim, Family, Moves, Origin};
+use super::family::{ARRAY_TYPE_OFFSET, Claim, Family, Moves, Origin};
 use super::members::named_text;
 use crate::catalog::{
     ColumnDefault, FullName, Object, ObjectBody, Sequence, Serial, SqlColumn, column_subject,
@@ -233,7 +233,10 @@ impl Builder<'_> {
         if let Some(claim) = claims.iter().find(|of| of.kind == kind && of.name == name) {
             return claim.oid;
         }
-        let hashed = hashed_oid(self.table, kind, name);
+        let hashed = match kind {
+            "array" => hashed_oid(self.table, "table", "") + ARRAY_TYPE_OFFSET,
+            _ => hashed_oid(self.table, kind, name),
+        };
         let oid = self.moves.get(&claims.len()).copied().unwrap_or(hashed);
         claims.push(Claim {
             kind,

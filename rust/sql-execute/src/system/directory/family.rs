@@ -12,8 +12,8 @@ use crate::catalog::{
 };
 use crate::syntax::relation_oids;
 
-/// From the OID of a view to that of its array type, as from an enum's to its array type's.
-const ARRAY_TYPE_OFFSET: u32 = 1 << 27;
+/// From the OID of a table or a view to that of its array type, as from an enum's to its array type's.
+pub(super) const ARRAY_TYPE_OFFSET: u32 = 1 << 27;
 
 pub struct Family {
     /// Its place in a list: its [`Origin`], then a table's stable id or an object's OID.

@@ -317,6 +317,11 @@ impl Directory {
 
     /// The present name of a type, or of the elements of an array type.
     pub(super) fn type_name(&self, ty: Type) -> FullName {
+        if ty.is_row_type()
+            && let Some(table) = self.relation(ty.scalar().oid())
+        {
+            return table.name.clone();
+        }
         let stored = ty.defined_oid().and_then(|oid| self.objects.get(oid));
         stored.or_else(|| self.extension_of(ty)).map_or_else(
             || {

@@ -91,6 +91,11 @@ impl<'t> Part<'t> {
             Some(_) if self.is_slice() => column.ty,
             Some(element) => element,
             None if column.ty == Type::Jsonb && !self.is_slice() => Type::Jsonb,
+            None if column.ty.extension() == Some("hstore")
+                && matches!(self.subscripts[..], [Subscript::Index { .. }]) =>
+            {
+                Type::Text
+            }
             None => {
                 return fail(
                     SqlState::DATATYPE_MISMATCH,
@@ -168,6 +173,11 @@ impl Binder<'_> {
             return Ok(value);
         }
         let ty = whole.ty;
+        if let (Type::Custom(_), [Subscript::Index { index }]) = (ty, &part.subscripts[..]) {
+            let key = self.expr_in(Clause::Plain("subscripts"), index)?;
+            let key = self.expect(key, Type::Text, "an hstore subscript")?;
+            return self.call("_hstore_set", vec![whole, key, value]);
+        }
         let mut arguments = vec![whole, value];
         let function = match ty {
             Type::Jsonb => Implied::SetJson,

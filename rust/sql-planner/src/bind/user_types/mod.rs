@@ -3,6 +3,7 @@
 mod composite;
 mod domain;
 mod populate;
+mod range;
 
 pub(super) use composite::{assigned_field, with_field};
 pub(super) use domain::InDomain;

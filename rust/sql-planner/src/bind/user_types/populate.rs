@@ -1,8 +1,8 @@
 //! `json_populate_record` and the functions like it.
 
 use aurora_datum::{
-    Body, Coercion, CompositeField, Datum, Definition, Modifier, Resolved, Result, SqlState, Type,
-    TypeArgument, UserType,
+    Body, Coercion, CompositeField, Datum, Definition, Extension, Modifier, Resolved, Result,
+    SqlState, Type, TypeArgument, UserType,
 };
 
 use crate::bind::coerce::modified;
@@ -45,6 +45,10 @@ impl Binder<'_> {
         let source = name
             .split_once("_populate_")
             .and_then(|(ty, rest)| record_source(&format!("{ty}_to_{rest}")));
+        let source = match name {
+            "populate_record" | "#=" => Extension::type_of("hstore").map(|ty| (ty, "hs_concat")),
+            _ => source,
+        };
         let (Some((ty, function)), [base, document]) = (source, arguments) else {
             return Ok(None);
         };
@@ -58,7 +62,7 @@ impl Binder<'_> {
             );
         }
         let base = match (base.ty, self.named_fields(base)) {
-            (Type::User(_), _) => base.clone(),
+            (Type::User(_), Some(_)) => base.clone(),
             (_, Some(values)) => {
                 let mut fields = Vec::new();
                 for (name, value) in values {
@@ -80,7 +84,12 @@ impl Binder<'_> {
                 );
             }
         };
-        let document = vec![self.cast(document.clone(), ty)?];
+        let mut document = vec![self.cast(document.clone(), ty)?];
+        if ty.extension().is_some() {
+            // A map is its own object. Adding nothing to it gives the call that FROM needs.
+            document.push(self.cast(Expr::constant(Datum::text(""), Type::Unknown), ty)?);
+            self.note_overload(ty.extension());
+        }
         Ok(Some(Populating {
             objects: resolve(function, &document)?,
             document,

@@ -1,6 +1,8 @@
 //! Turns the records of a COPY into rows of its table.
 
-use aurora_datum::{Coercion, Context, Datum, Modifier, Result, Type, apply_modifier, decode_text};
+use aurora_datum::{
+    Coercion, Context, Datum, Error, Modifier, Result, Type, apply_modifier, decode_text,
+};
 use aurora_page::{DataType, Value};
 use sqlparser::ast;
 
@@ -8,7 +10,7 @@ use super::faults;
 use super::format::Record;
 use crate::bind::{DomainRule, bind_default, bind_domain_rules};
 use crate::catalog::{ColumnDefault, SqlColumn, SqlTable};
-use crate::execute::{Evaluate, stored_value};
+use crate::execute::{Evaluate, resolve_external, stored_value};
 use crate::plan::{Expr, ExprKind};
 use crate::schema::Ddl;
 use crate::syntax::{parse_expr, refuse};
@@ -16,6 +18,8 @@ use crate::syntax::{parse_expr, refuse};
 /// Where the values of a column come from.
 enum Source {
     Field(usize),
+    /// A field for a column like `regclass`. It is read as the given column, and the expression looks up slot 0.
+    Name(usize, Box<(SqlColumn, Expr)>),
     Default(Expr),
     Number,
 }
@@ -47,6 +51,10 @@ impl Ddl<'_> {
                     positions.iter().position(|listed| *listed == position),
                     &column.effective_default(),
                 ) {
+                    (Some(field), _) if column.names_objects() => {
+                        slots = slots.max(1);
+                        Source::Name(field, Box::new(name_lookup(column, is_binary)?))
+                    }
                     (Some(field), _) => Source::Field(field),
                     (None, ColumnDefault::Auto { .. }) => Source::Number,
                     (None, ColumnDefault::None) => Source::Default(Expr::null(column.ty)),
@@ -86,7 +94,7 @@ impl Ddl<'_> {
     ) -> Result<(Expr, usize)> {
         let (condition, slots) = self.bind_on_row(tree, table.name(), &table.columns, true)?;
         let is_computed_later = |slot: usize| match sources.get(slot) {
-            None | Some(Source::Field(_)) => false,
+            None | Some(Source::Field(_) | Source::Name(..)) => false,
             Some(Source::Default(expr)) => {
                 expr.is_volatile() || table.columns[slot].generation.is_some()
             }
@@ -110,6 +118,7 @@ impl RowMaker<'_> {
         for (source, column) in self.sources.iter().zip(&self.table.columns) {
             values.push(match source {
                 Source::Field(field) => self.read_field(record.field(*field), column)?,
+                Source::Name(field, of) => self.look_up(record.field(*field), of, evaluate)?,
                 Source::Default(expr) if !expr.is_volatile() => evaluate(expr, &[])?,
                 _ => Datum::Null,
             });
@@ -143,16 +152,30 @@ impl RowMaker<'_> {
                     }
                 }
                 Source::Default(expr) => stored_value(table, position, &evaluate(expr, &[])?)?,
+                Source::Name(field, of) => {
+                    let name = self.look_up(record.field(*field), of, evaluate)?;
+                    stored_value(table, position, &name)?
+                }
                 Source::Number => Value::Null,
             });
         }
         for (position, test) in &self.domains {
-            evaluate(
-                test,
-                &[table.columns[*position].to_datum(row[*position].as_ref())?],
-            )?;
+            let value = match &self.sources[*position] {
+                Source::Name(field, of) => self.look_up(record.field(*field), of, evaluate)?,
+                _ => table.columns[*position].to_datum(row[*position].as_ref())?,
+            };
+            evaluate(test, &[value])?;
         }
         Ok(row)
+    }
+
+    fn look_up<'e>(
+        &self,
+        field: Option<&[u8]>,
+        (written, lookup): &'e (SqlColumn, Expr),
+        evaluate: &mut Evaluate<'_, 'e>,
+    ) -> Result<Datum> {
+        evaluate(lookup, &[self.read_field(field, written)?])
     }
 
     fn read_field(&self, field: Option<&[u8]>, column: &SqlColumn) -> Result<Datum> {
@@ -174,6 +197,23 @@ impl RowMaker<'_> {
     }
 }
 
+/// See [`Source::Name`]. The binary form has OIDs in place of names.
+fn name_lookup(column: &SqlColumn, is_binary: bool) -> Result<(SqlColumn, Expr)> {
+    let ty = column
+        .ty
+        .with_scalar(if is_binary { Type::Oid } else { Type::Text });
+    let lookup = resolve_external(column.ty.name(), &[ty])
+        .ok_or_else(|| Error::unsupported(format!("input of type {}", column.ty)))??;
+    let call = ExprKind::Call(lookup.function, vec![Expr::slot(0, ty)]);
+    Ok((
+        SqlColumn {
+            ty,
+            ..column.clone()
+        },
+        Expr::new(call, column.ty),
+    ))
+}
+
 /// The columns whose domains have constraints, each with an expression that fails if slot 0 violates one.
 fn domain_tests(
     ddl: &Ddl<'_>,
@@ -184,7 +224,7 @@ fn domain_tests(
     let mut tests = Vec::new();
     for (position, column) in table.columns.iter().enumerate() {
         if column.declared().0.is_constrained()
-            && matches!(sources[position], Source::Field(_) | Source::Default(_))
+            && !matches!(sources[position], Source::Number)
             && column.generation.is_none()
         {
             *slots += 1;

@@ -7,4 +7,4 @@ mod parts;
 
 pub(super) use expressions::{refresh_types, replace_types};
 pub(super) use generated::generation_of;
-pub(super) use parts::{needs_key, reference_key};
+pub(super) use parts::{converted_key, needs_key, reference_key};

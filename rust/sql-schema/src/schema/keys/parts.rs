@@ -1,7 +1,8 @@
 //! The parts of indexes and keys. A part has the values themselves if their stored form compares correctly, and else their keys.
 
-use aurora_datum::{Modifier, Result, SqlState, Type, comparison_type};
+use aurora_datum::{Datum, Modifier, Result, SqlState, Type, comparison_type, resolve_function};
 use aurora_engine::IndexOn;
+use aurora_page::DECIMAL_PRECISION_MAX;
 use aurora_scan::expr::Expr as Stored;
 use sqlparser::ast::{self, OrderBySort};
 
@@ -44,6 +45,31 @@ pub(in crate::schema) fn reference_key(
     let value = Expr::new(ExprKind::Cast(Box::new(own)), form.ty);
     ddl.stored_on(table, table.columns.len(), |to| {
         to.column_key(value, &form.rule)
+    })
+}
+
+/// The values by which a column finds those of a parent's column that is stored as another type.
+pub(in crate::schema) fn converted_key(
+    ddl: &Ddl<'_>,
+    table: &Target<'_>,
+    position: usize,
+    referred: &SqlColumn,
+) -> Result<Stored> {
+    let own = Expr::slot(position, table.columns[position].ty);
+    let mut value = Expr::new(ExprKind::Cast(Box::new(own)), referred.ty);
+    let mut modifier = Modifier::None;
+    if let Modifier::Numeric { precision, scale } = referred.modifier {
+        let number = |value: i64| Expr::constant(Datum::Int(value), Type::Int4);
+        let call = resolve_function("_decimal_key", &[Type::Numeric, Type::Int4, Type::Int4])?;
+        let arguments = vec![value, number(precision.into()), number(scale.into())];
+        value = Expr::new(ExprKind::Call(call.function, arguments), Type::Numeric);
+        modifier = Modifier::Numeric {
+            precision: DECIMAL_PRECISION_MAX.into(),
+            scale,
+        };
+    }
+    ddl.stored_on(table, table.columns.len(), |to| {
+        to.converted_key(&value, modifier)
     })
 }
 

@@ -177,6 +177,13 @@ impl Ddl<'_> {
     ) -> Result<()> {
         let stored = |name: &str| copied(&FullName::of_stored(name), route).stored();
         for old in tables {
+            // The copies of objects get new OIDs, which these would not follow.
+            let has_oids = (self.table(&old.name)?.columns.iter())
+                .any(|of| of.names_objects() && of.ty.scalar() != aurora_datum::Type::RegRole);
+            crate::syntax::refuse(&[(
+                has_oids || super::types::is_row_type_used(old),
+                "a template with a column of a row type or of a type like regclass",
+            )])?;
             let new = self.copy_table(old, &stored(&old.name), numbers)?;
             numbers.tables.insert(old.stable_id().0, new.stable_id().0);
         }

@@ -2,10 +2,11 @@
 
 use std::sync::Arc;
 
-use aurora_datum::{DomainExpr, Error, Field, Result, SqlState, Type};
+use aurora_datum::{Definition, DomainExpr, Error, Field, Result, SqlState, Type};
 use aurora_engine::Table;
 
 use super::find::{Found, Wanted};
+use super::types::is_row_type_used;
 use crate::catalog::{
     ColumnDefault, DEFAULT_DATABASE, FullName, Object, ObjectBody, Serial, TemporarySchema, Use,
     Used, declared_type, internal_name, is_unique_constraint, short_name,
@@ -225,6 +226,10 @@ fn dependents(directory: &Directory, item: &Item) -> (Vec<Item>, Vec<Item>) {
     let Some((relation, table)) = directory.table(name) else {
         return Default::default();
     };
+    let typed = match column.is_none() && is_row_type_used(table) {
+        true => declared_with(directory, relation.oid),
+        false => Vec::new(),
+    };
     let directory = &directory.around(relation.oid);
     let serials = relation
         .attributes
@@ -250,6 +255,7 @@ fn dependents(directory: &Directory, item: &Item) -> (Vec<Item>, Vec<Item>) {
                     used.target == Used::Table(table.stable_id().0)
                 }),
                 naming(directory, relation.oid),
+                typed,
             ]
             .concat(),
         ),
@@ -299,13 +305,7 @@ fn of_object(directory: &Directory, object: &Object) -> (Vec<Item>, Vec<Item>) {
         ObjectBody::View(_) | ObjectBody::Sequence(..) => naming(directory, object.oid),
         ObjectBody::Enum(_) | ObjectBody::Type(_) => {
             let is_it = |ty: Type| ty.defined_oid() == Some(object.oid);
-            let columns = tables(directory).flat_map(|(relation, table)| {
-                relation
-                    .attributes
-                    .iter()
-                    .filter(|of| is_it(of.ty))
-                    .map(|of| Item::Column(table.name.clone(), of.name.clone()))
-            });
+
             let has_it = |view: &crate::catalog::View| {
                 view.columns
                     .iter()
@@ -314,18 +314,39 @@ fn of_object(directory: &Directory, object: &Object) -> (Vec<Item>, Vec<Item>) {
             let views = objects(directory)
                 .filter(|of| of.as_view().is_some_and(has_it))
                 .map(|view| Item::Object(view.oid));
-            columns
+            declared_with(directory, object.oid)
+                .into_iter()
                 .chain(views)
-                .chain(types_that(directory, &is_it, &|expr| {
-                    expr.types.iter().any(|(_, ty)| is_it(*ty))
-                }))
                 .chain(views_that(directory, |used| {
                     used.target == Used::Type(object.oid)
                 }))
                 .collect()
         }
     };
-    (Vec::new(), others)
+    let owned = match &object.body {
+        ObjectBody::Type(Definition::Range(range)) => vec![Item::Object(range.multirange_oid)],
+        // It may be dropped with its schema or its owner's objects, and its range type cannot stay without it.
+        ObjectBody::Type(Definition::Multirange(range)) => vec![Item::Object(range.oid())],
+        _ => Vec::new(),
+    };
+    (owned, others)
+}
+
+/// The columns, the fields and the domains that have the type with an OID, or an array of it.
+fn declared_with(directory: &Directory, oid: u32) -> Vec<Item> {
+    let is_it = |ty: Type| ty.defined_oid() == Some(oid);
+    let columns = tables(directory).flat_map(|(relation, table)| {
+        relation
+            .attributes
+            .iter()
+            .filter(|of| is_it(of.ty))
+            .map(|of| Item::Column(table.name.clone(), of.name.clone()))
+    });
+    columns
+        .chain(types_that(directory, &is_it, &|expr| {
+            expr.types.iter().any(|(_, ty)| is_it(*ty))
+        }))
+        .collect()
 }
 
 /// The error for something that cannot be dropped without CASCADE. `reason` names what depends on it.
@@ -411,6 +432,13 @@ impl Ddl<'_> {
         if object.kind() == ObjectKind::Database {
             self.check_unused_database(&object.name.database)?;
         }
+        if let ObjectBody::Type(Definition::Multirange(range)) = &object.body {
+            let message = format!(
+                "cannot drop type {} because type {range} requires it",
+                object.name.name
+            );
+            return fail(SqlState::DEPENDENT_OBJECTS_STILL_EXIST, message);
+        }
         self.check_not_identity(object, SqlState::DEPENDENT_OBJECTS_STILL_EXIST)?;
         Ok(Item::Object(object.oid))
     }
@@ -472,11 +500,13 @@ impl Ddl<'_> {
                     }
                     mut alteration => alteration.drop_constraint(name, true, cascade)?,
                 },
-                Item::Column(table, column) => alteration(table)?.drop_column(
-                    &sqlparser::ast::Ident::with_quote('"', column),
-                    true,
-                    cascade,
-                )?,
+                Item::Column(table, column) => alteration(table)?.with_row_type(|table| {
+                    table.drop_column(
+                        &sqlparser::ast::Ident::with_quote('"', column),
+                        true,
+                        cascade,
+                    )
+                })?,
                 Item::TypePart(oid, name) => self.drop_type_part(*oid, name.clone())?,
                 Item::Table(table) => tables.push(self.lock(table)?.table().clone()),
                 Item::Object(oid) => objects

@@ -60,6 +60,7 @@ impl Ddl<'_> {
                 Creation::Sequence(options) => self.create_sequence(name, *is_optional, options),
                 Creation::Composite(fields) => self.create_composite(name, fields),
                 Creation::Domain(domain) => self.create_domain(name, &domain.0, &domain.1),
+                Creation::Range(options) => self.create_range(name, options),
                 Creation::Enum(labels) => self.create_enum(name, labels),
             },
             ObjectStatement::Alter {

@@ -1,6 +1,6 @@
 //! RENAME TO and SET SCHEMA.
 
-use aurora_datum::{Result, SqlState};
+use aurora_datum::{Result, SqlState, Type};
 use aurora_engine::{Alter, SchemaChange, Table};
 
 use super::find::Found;
@@ -76,6 +76,11 @@ impl Ddl<'_> {
             ..object.clone()
         };
         if let ObjectBody::Enum(_) | ObjectBody::Type(_) = object.body {
+            refuse(&[(
+                object.as_type().is_some_and(Type::is_multirange)
+                    && moved.name.name != object.name.name,
+                "renaming a multirange type",
+            )])?;
             self.claim_type(&moved.name)?;
             if object.as_type().is_some_and(|ty| ty.fields().is_some()) {
                 self.claim_composite(&moved.name)?;
@@ -114,11 +119,13 @@ impl Ddl<'_> {
                 }),
             )?;
         }
+        let before = self.table(&table.name)?;
         self.name_serial(table, None)?;
         self.change(
             &table.name,
             SchemaChange::Alter(Alter::Rename { to: to.stored() }),
-        )
+        )?;
+        self.follow_row_type(&before, &to.stored())
     }
 
     /// Records a new name for the sequence of a table's serial column, or else the one that it has.

@@ -64,6 +64,9 @@ impl Renumbering {
         for part in new.parts_mut() {
             *part = self.ty(*part);
         }
+        if let Definition::Range(range) = &mut new {
+            range.multirange_oid = self.oid(range.multirange_oid);
+        }
         if let Definition::Domain(Domain {
             default: Some(default),
             ..

@@ -6,6 +6,7 @@
 use aurora_datum::{Error, Modifier, Result, SqlState, Type};
 use aurora_engine::{Alter, CheckSpec, NewRule, SchemaChange};
 
+use super::row_types::check_not_within_itself;
 use crate::bind::{DomainRule, bind_domain_rules};
 use crate::catalog::{DOMAIN_CHECK_PREFIX, SqlColumn, is_domain_check, short_name};
 use crate::plan::Expr;
@@ -18,6 +19,7 @@ fn needs_level_10(column: &SqlColumn) -> bool {
         column.declared().0.scalar(),
         Type::Custom(_) | Type::User(_)
     ) || matches!(column.modifier, Modifier::Fields(..))
+        || column.names_objects()
 }
 
 impl Ddl<'_> {
@@ -76,6 +78,9 @@ impl Alteration<'_> {
             return Ok(());
         };
         self.ddl.allow_format_10()?;
+        self.ddl
+            .depend_on_row_type(table.columns[position].declared().0)?;
+        check_not_within_itself(&table, position)?;
         let (column, mut slots, mut others) =
             (&table.columns[position], table.columns.len(), Vec::new());
         let mut rules = self

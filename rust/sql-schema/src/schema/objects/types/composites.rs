@@ -80,7 +80,9 @@ impl Ddl<'_> {
         for action in actions {
             let count = fields.len();
             self.change_fields(&mut fields, action)?;
-            self.check_unread(object, action)?;
+            object.as_type().map_or(Ok(()), |ty| {
+                self.check_unread(ty, matches!(action, FieldAction::Retype(..)))
+            })?;
             self.redefine(
                 object,
                 Definition::Composite(fields.clone()),
@@ -153,22 +155,23 @@ impl Ddl<'_> {
     }
 
     /// Views, checks and index expressions are stored as text, in which a field is known by its name or its place in `ROW`.
-    fn check_unread(&self, object: &Object, action: &FieldAction) -> Result<()> {
+    /// A change that `converts` values is refused while any column has the type.
+    pub(super) fn check_unread(&self, changed: Type, converts: bool) -> Result<()> {
         let refuse = |user: String| {
             Err(Error::unsupported(format!(
                 "this change of type \"{}\" while {user} uses it",
-                object.name.name
+                changed.name()
             ))
             .with_hint("drop that first"))
         };
         let directory = self.directory()?;
-        if let Some(view) = views_with_type(&directory, object.oid).first() {
+        if let Some(view) = views_with_type(&directory, changed.oid()).first() {
             return refuse(format!("view \"{}\"", view.name.name));
         }
         for ty in directory
             .own_objects()
             .filter_map(|other| other.as_type())
-            .filter(|ty| ty.uses(object.oid))
+            .filter(|ty| ty.uses(changed.oid()))
         {
             if ty
                 .as_domain()
@@ -177,13 +180,13 @@ impl Ddl<'_> {
                 return refuse(format!("a check or the default of domain {ty}"));
             }
         }
-        for table in self.lock_all(|table| has_type(table, object.oid))? {
+        for table in self.lock_all(|table| has_type(table, changed.oid()))? {
             let columns = &self.table(&table.name)?.columns;
             let is_computed = |position: usize| {
-                columns[position].ty.uses(object.oid)
+                columns[position].ty.uses(changed.oid())
                     && super::super::enums::is_computed_from(&table, position)
             };
-            if matches!(action, FieldAction::Retype(..)) {
+            if converts {
                 return refuse(format!("a column of table \"{}\"", short_name(&table.name)));
             } else if (0..columns.len()).any(is_computed) {
                 return refuse(format!(

@@ -1,18 +1,23 @@
-//! Domains and composite types.
+//! Domains, composite types and range types.
 //!
 //! Each column and each type has a copy of the types that it uses, enums included. A change of a type replaces all copies.
 
 mod columns;
 mod composites;
 mod domains;
+mod ranges;
+mod row_types;
 
 use aurora_datum::{Definition, Modifier, Result, SqlState, Type, UserType};
 use aurora_engine::Table;
+
+pub(super) use row_types::is_row_type_used;
 
 use crate::catalog::{FullName, Object, ObjectBody, SqlColumn, internal_name, type_declaration};
 use crate::error::{OrSql, fail};
 use crate::schema::Ddl;
 use crate::schema::alter::Alteration;
+use crate::syntax::refuse;
 
 /// Copies multiply with each level of nesting, and a table's definition has 64 KB for each column's type.
 const DEPTH_MAX: usize = 12;
@@ -41,6 +46,12 @@ fn check_definition(ty: Type) -> Result<()> {
             format!("type {ty} cannot be made a member of itself"),
         );
     }
+    // The text of a row is read without the catalog.
+    let mut fields = ty.fields().unwrap_or_default().iter();
+    refuse(&[(
+        fields.any(|field| field.ty.base().scalar().is_object_name()),
+        "a field of a type like regclass",
+    )])?;
     if depth(ty) > DEPTH_MAX || type_declaration(ty, Modifier::None).len() > DECLARATION_BYTES_MAX {
         let message = format!(
             "type {ty} is too large; with the types that it uses, it can have {DEPTH_MAX} levels and {DECLARATION_BYTES_MAX} bytes"
@@ -60,6 +71,7 @@ fn has_type(table: &Table, oid: u32) -> bool {
 impl Ddl<'_> {
     fn create_type(&self, name: FullName, definition: Definition) -> Result<()> {
         self.allow_format_10()?;
+        (definition.parts().into_iter()).try_for_each(|part| self.depend_on_row_type(part))?;
         self.create_object(name.clone(), |oid| {
             check_definition(UserType::intern(oid, &name.name, &definition))?;
             Ok(ObjectBody::Type(definition))
@@ -67,6 +79,7 @@ impl Ddl<'_> {
     }
 
     fn redefine(&self, object: &Object, definition: Definition, rewrites: bool) -> Result<()> {
+        (definition.parts().into_iter()).try_for_each(|part| self.depend_on_row_type(part))?;
         self.store_type(
             &Object {
                 body: ObjectBody::Type(definition),
@@ -83,10 +96,17 @@ impl Ddl<'_> {
             return self.store(object);
         };
         check_definition(new)?;
+        self.lock_objects()?;
+        self.store(object)?;
+        self.spread_version(new, rewrites)
+    }
+
+    /// Gives the types and the columns that use a type its new version.
+    fn spread_version(&self, new: Type, rewrites: bool) -> Result<()> {
         for user in self
             .lock_objects()?
             .non_relations()
-            .filter(|other| other.oid != object.oid)
+            .filter(|other| other.oid != new.oid())
         {
             if let Some(old) = user.as_type().filter(|ty| ty.uses(new.oid()))
                 && let ty @ Type::User(of) = old.with_version(new)
@@ -99,7 +119,6 @@ impl Ddl<'_> {
                 })?;
             }
         }
-        self.store(object)?;
         for table in self.lock_all(|table| has_type(table, new.oid()))? {
             Alteration {
                 ddl: *self,

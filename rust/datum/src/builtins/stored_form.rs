@@ -1,0 +1,51 @@
+//! The functions that depend on how a value is stored.
+
+use crate::error::{Result, SqlState};
+use crate::function::{Declaration, scalar};
+use crate::numeric::Numeric;
+use crate::time::Context;
+use crate::value::Datum::{self, Bool};
+
+#[rustfmt::skip]
+pub(super) const FUNCTIONS: &[Declaration] = &[
+    // The binder answers for the types of a fixed length.
+    scalar("pg_column_size(any) int4 stable", |_, a| size(&a[0])),
+    // Pages are compressed, but single values never are.
+    scalar("pg_column_compression(any) text stable", |_, _| Ok(Datum::Null)),
+    scalar("*=(record, record) bool", |_, a| Ok(Bool(text(&a[0])? == text(&a[1])?))),
+    scalar("*<>(record, record) bool", |_, a| Ok(Bool(text(&a[0])? != text(&a[1])?))),
+    scalar("_decimal_key(numeric, int4, int4) numeric", decimal_key),
+];
+
+fn text(value: &Datum) -> Result<String> {
+    Ok(value.try_text(&Context::default())?.unwrap_or_default())
+}
+
+fn size(value: &Datum) -> Result<Datum> {
+    const HEADER_BYTES: usize = 4;
+    let bytes = match value {
+        Datum::Text(_) | Datum::Bytes(_) => value.bytes().len(),
+        _ => text(value)?.len(),
+    };
+    Ok(Datum::count(HEADER_BYTES + bytes))
+}
+
+/// The number that a foreign key looks for in a column of some precision and scale.
+///
+/// A number that no decimal of that scale equals becomes one that is too long for the column, so it finds no parent.
+fn decimal_key(_: &Context, a: &[Datum]) -> Result<Datum> {
+    const DIGITS_MAX: i64 = 38;
+    const GREATEST: i128 = 10_i128.pow(DIGITS_MAX as u32) - 1;
+    let (number, precision) = (a[0].numeric(), a[1].int());
+    let scale = a[2].int().clamp(0, DIGITS_MAX) as u16;
+    let unscaled = match number.unscaled_at(scale) {
+        Some(unscaled) if (-GREATEST..=GREATEST).contains(&unscaled) => unscaled,
+        _ if precision < DIGITS_MAX => GREATEST,
+        _ => {
+            return Err(SqlState("23503").error(format!(
+                "{number} violates a foreign key to a column of type numeric({precision},{scale})"
+            )));
+        }
+    };
+    Ok(Datum::Numeric(Numeric::new(unscaled, scale)))
+}

@@ -1,0 +1,85 @@
+//! The numbers that SQL shows as transaction IDs.
+//!
+//! A transaction gets one only when it asks. The owner draws all of them from the counter of an empty internal table, so
+//! they ascend across processes, and never repeat after a crash.
+
+use aurora_engine::{Isolation, TableSpec};
+use aurora_page::{Column, DataType, KeyPart, Schema};
+
+use crate::call::{AtOwner, owner_calls};
+use crate::error::Result;
+use crate::step::Waiter;
+use crate::transaction::{Options, Transaction};
+
+const TABLE: &str = "aurora.internal.transactions";
+/// Lower IDs have special meanings in PostgreSQL's catalog.
+const FIRST: i64 = 4;
+
+owner_calls! {
+    Write NextTransactionNumber {} -> i64 = |at| next_number(at)?;
+}
+
+fn next_number(at: AtOwner<'_>) -> Result<i64> {
+    let table = loop {
+        match at
+            .db
+            .step(at, |engine| engine.table(TABLE, engine.published()))?
+        {
+            Some(table) => break table,
+            None => create_counter(at)?,
+        }
+    };
+    let now_us = at.db.cluster()?.now_us();
+    let number = at
+        .db
+        .step(at, |engine| engine.next_number(&table, i64::MAX, now_us))?;
+    Ok(number.unwrap_or(i64::MAX))
+}
+
+fn create_counter(at: AtOwner<'_>) -> Result<()> {
+    let options = Options {
+        isolation: Isolation::ReadCommitted,
+        ..Options::default()
+    };
+    let txn = Transaction::new(at.db.clone(), None, options, None);
+    txn.begin(at)?;
+    if txn.schema(at).lock(TABLE)?.is_some() {
+        return Ok(());
+    }
+    let column = Column {
+        id: 0,
+        name: "number".to_owned(),
+        data_type: DataType::Int64,
+        nullable: false,
+    };
+    let key = KeyPart {
+        column: 0,
+        descending: false,
+    };
+    let schema = Schema::new(1, vec![column], vec![key]).expect("its only column is the key");
+    let spec = TableSpec {
+        auto: Some(0),
+        ..TableSpec::new(schema)
+    };
+    let table = txn.schema(at).new_table(TABLE, spec)?;
+    table.start_numbers(FIRST)?;
+    table.finish()?;
+    txn.commit(at).map(drop)
+}
+
+impl Transaction {
+    /// Its number in the cluster. The first call assigns it.
+    pub fn number(&self, waiter: impl Waiter) -> Result<i64> {
+        if let Some(number) = self.number.get() {
+            return Ok(*number);
+        }
+        self.db.cluster()?.check_writable()?;
+        let next = self.db.call(waiter, NextTransactionNumber {})?;
+        Ok(*self.number.get_or_init(|| next))
+    }
+
+    /// Whether [`Transaction::number`] has assigned one.
+    pub fn has_number(&self) -> bool {
+        self.number.get().is_some()
+    }
+}

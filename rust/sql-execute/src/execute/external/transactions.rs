@@ -1,0 +1,30 @@
+//! The functions that give the ID of the current transaction.
+
+use aurora_datum::custom::FullXid;
+use aurora_datum::{Datum, Result};
+
+use super::call::Scalar;
+use crate::execute::env::Env;
+
+#[rustfmt::skip]
+pub(super) const FUNCTIONS: &[(&str, Scalar)] = &[
+    ("txid_current() int8 stable", |env, _| id(env).map(Datum::Int)),
+    ("pg_current_xact_id() xid8 stable", |env, _| id(env).map(full_xid)),
+    ("txid_current_if_assigned() int8 stable", |env, _| Ok(id_if_assigned(env)?.map_or(Datum::Null, Datum::Int))),
+    ("pg_current_xact_id_if_assigned() xid8 stable", |env, _| Ok(id_if_assigned(env)?.map_or(Datum::Null, full_xid))),
+];
+
+fn full_xid(id: i64) -> Datum {
+    Datum::custom(FullXid(id.cast_unsigned()))
+}
+
+fn id(env: &Env<'_, '_>) -> Result<i64> {
+    env.waiter.finish(env.run.transaction()?.number(env.waiter))
+}
+
+/// In PostgreSQL the first write assigns the ID, so a transaction that has written gets one now.
+fn id_if_assigned(env: &Env<'_, '_>) -> Result<Option<i64>> {
+    let is_assigned = env.run.transaction()?.has_number()
+        || env.step(|_, txn| Ok(txn.edits() > 0 || !txn.commits_nothing(None)))?;
+    is_assigned.then(|| id(env)).transpose()
+}
