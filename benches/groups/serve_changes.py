@@ -98,8 +98,8 @@ def _first_batches(context: Context, rounds: int) -> Iterator[Row]:
         yield paired_row(GROUP, what, "ms", first, ("the next insert", following, Budget("<=", 4)))
 
 
-def _stall(url: str, where: str, rows: int, rounds: int) -> Row:
-    """Copy rows into a table that has some, while a second client commits to another table."""
+def _stalls(url: str, where: str, rows: int, rounds: int) -> Iterator[Row]:
+    """Copy rows into a table that has some, and change tenths of another, while a second client commits elsewhere."""
     with (
         psycopg.connect(url, autocommit=True) as loader,
         psycopg.connect(url, autocommit=True) as other,
@@ -107,21 +107,26 @@ def _stall(url: str, where: str, rows: int, rounds: int) -> Row:
     ):
         loader.execute("create table events (id bigserial primary key, body text); create table beats (n integer)")
         loader.execute("insert into events (body) values ('')")
-        text = (random.Random(1).randbytes(60 * rows).hex("\n", 60) + "\n").encode()
+        text = (random.Random(1).randbytes(60 * (rows // 5)).hex("\n", 60) + "\n").encode()
 
         def load() -> None:
             with loader.cursor().copy("copy events (body) from stdin") as copy:
                 copy.write(text)
 
-        def longest_and_whole() -> tuple[float, float]:
-            loading, longest = pool.submit(timed, load), 0.0
-            while not (longest and loading.done()):
+        def longest_and_whole(change: Callable[[], object]) -> tuple[float, float]:
+            changing, longest = pool.submit(timed, change), 0.0
+            while not (longest and changing.done()):
                 longest = max(longest, timed(lambda: other.execute("insert into beats values (1)")))
-            return 1e3 * longest, 1e3 * loading.result()
+            return 1e3 * longest, 1e3 * changing.result()
 
-        longest, whole = zip(*(longest_and_whole() for _ in range(rounds)), strict=True)
-    what = f"longest commit on another table during a COPY of {len(text) / 1e6:.0f} MB, {where}"
-    return paired_row(GROUP, what, "ms", longest, ("the COPY", whole, Budget("<=", 0.2)))
+        def stall(during: str, peer: str, change: Callable[[], object]) -> Row:
+            longest, whole = zip(*(longest_and_whole(change) for _ in range(rounds)), strict=True)
+            what = f"longest commit on another table during {during}, {where}"
+            return paired_row(GROUP, what, "ms", longest, (peer, whole, Budget("<=", 0.2)))
+
+        yield stall(f"a COPY of {len(text) / 1e6:.0f} MB", "the COPY", load)
+        tenths = _Tenths(loader, rows, is_postgres=False)
+        yield stall(f"an update of a tenth of {rows:,} rows", "the update", tenths.update)
 
 
 def run(context: Context) -> Iterator[Row]:
@@ -132,4 +137,4 @@ def run(context: Context) -> Iterator[Row]:
     yield from _first_batches(context, rounds)
     for command, where in (("serve", "in a directory"), ("up", "on six storage processes")):
         with our_command(command, str(context.folder / command)) as (served, _):
-            yield _stall(served["url"], where, context.scaled(ROWS // 5), rounds)
+            yield from _stalls(served["url"], where, context.scaled(ROWS), rounds)

@@ -30,6 +30,8 @@ FORMAT_6 = FORMAT_2.with_name("6")
 FORMAT_7 = FORMAT_2.with_name("7")
 # A cluster of format version 8 and feature level 10: `create_sample` of tests/compat/test_stored_sql.py.
 FORMAT_8 = FORMAT_2.with_name("8")
+# A cluster of format version 9 and feature level 11: `create_sample` of tests/compat/test_combined_records.py.
+FORMAT_9 = FORMAT_2.with_name("9")
 each_release = pytest.mark.parametrize("release", RELEASES, ids=lambda path: path.name)
 
 

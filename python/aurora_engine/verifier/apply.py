@@ -37,6 +37,7 @@ from aurora_engine.verifier.records import Record
 
 FORMAT_LEAF, FORMAT_INNER, FORMAT_OVERFLOW, FORMAT_EXTENT_MAP, REFERENCE = range(1, 6)
 _LEAF_INSERT, _LEAF_UPDATE, _LEAF_DELETE, _LEAF_TRUNCATE, _LEAF_APPEND, _LEAF_UPGRADE = range(16, 22)
+_LEAF_CHANGES: Final = 22
 _INNER_INSERT, _INNER_REMOVE, _INNER_TRUNCATE, _INNER_APPEND, _INNER_SET_CHILD = range(32, 37)
 _EXTENT_SET, _EXTENT_USE, _EXTENT_RELEASE = range(48, 51)
 _FREE: Final = 64
@@ -67,6 +68,8 @@ def _apply_op(page: Page, record: Record, blob_page: BlobPage) -> Page:
         page = _start_life(page, tag, cursor, blob_page)
     elif _LEAF_INSERT <= tag <= _LEAF_UPGRADE:
         _change_leaf(_body(page, Leaf), tag, cursor)
+    elif tag == _LEAF_CHANGES:
+        _apply_leaf_changes(_body(page, Leaf), cursor)
     elif _INNER_INSERT <= tag <= _INNER_SET_CHILD:
         _change_inner(_body(page, Inner), tag, cursor)
     elif _EXTENT_SET <= tag <= _EXTENT_RELEASE:
@@ -115,6 +118,15 @@ def _refer(fresh: Page, cursor: Cursor, blob_page: BlobPage) -> Page:
     check(content.page_bytes == fresh.page_bytes, f"a page of {fresh.page_bytes} bytes", content.page_bytes)
     check(content.lsn == 0, "a page without an LSN", f"LSN {content.lsn}")
     return content
+
+
+def _apply_leaf_changes(leaf: Leaf, cursor: Cursor) -> None:
+    while cursor:
+        op = Cursor(cursor.sized(), "an op in the list of a leaf's changes")
+        tag = op.u8()
+        check(_LEAF_INSERT <= tag <= _LEAF_APPEND, "a change of rows", f"tag {tag}")
+        _change_leaf(leaf, tag, op)
+        op.end()
 
 
 def _change_leaf(leaf: Leaf, tag: int, cursor: Cursor) -> None:

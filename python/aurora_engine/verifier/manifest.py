@@ -16,7 +16,8 @@ Format 2 has places that are out, format 3 the setting ``tails``: ids of nodes t
 volume with the setting ``spread``, whose nodes have some groups each. The setting ``log:<directory>`` lists the nodes
 whose blocks a WAL has, ``also:<directory>`` others whose log it is too. Format 5 has
 ``zone-log:<directory>`` in the place of ``log:log``: one WAL for each zone, all with the same records. Formats 6
-to 8 have the settings ``column-runs``, ``sql-declarations`` and ``change-log``, and format 10 ``sql-calls``.
+to 8 have the settings ``column-runs``, ``sql-declarations`` and ``change-log``.
+Format 10 has ``sql-calls``, and format 11 ``combined-records``.
 From format 9 on, a History may be
 stored as what it adds to the present one (base 0) or to the one before it (base 1), all in varints::
 
@@ -45,7 +46,7 @@ from aurora_engine.verifier.postcard import Postcard
 
 PREFIX: Final = "manifest-"
 _HEADER: Final = struct.Struct("<8sIIII")
-_FORMAT: Final = 10
+_FORMAT: Final = 11
 #: Nodes in a place that is held, moving, out.
 _NODES_OF_PLACE: Final = (1, 2, 1)
 

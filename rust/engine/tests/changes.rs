@@ -134,6 +134,7 @@ fn stored_ids(db: &Db, name: &str) -> usize {
 fn commits_loads_crashes_and_purges_replay_to_the_table() {
     let (mut db, mut table) = open(EngineConfig {
         large_changes: 40,
+        combined_records: 1,
         ..config()
     });
     db.evict_percent = 30;

@@ -120,6 +120,7 @@ impl World {
         let config = aurora_engine::EngineConfig {
             cache_bytes: 64 * 1024,
             large_changes: 8,
+            combined_records: 1,
             ..common::config()
         };
         let mut db = Db::with(geometry, config);

@@ -1,4 +1,4 @@
-//! A large commit logs its new pages ahead in small MTRs, and is still atomic and isolated.
+//! A large commit logs its new pages ahead and combines its other records, and is still atomic and isolated.
 
 use std::sync::Arc;
 
@@ -147,4 +147,33 @@ fn evicted_pages_do_not_make_a_commit_stage_twice() {
         stages
     });
     assert_eq!(cold, warm);
+}
+
+#[test]
+fn changes_of_older_leaves_are_combined_once_the_feature_level_allows_it() {
+    let db = Db::new(Geometry::new(8192, 4096));
+    let (table, mut model) = (create(&db, "t"), Model::new());
+    let ids: Vec<_> = (0..3 * ROWS).filter(|id| id % 97 > 1).collect();
+    ids.chunks(1000)
+        .for_each(|ids| write(&db, &table, &mut model, ids, 1));
+    let mut txn = db.run(|engine| engine.begin(Mode::ReadWrite)).unwrap();
+    for id in ids.iter().step_by(2) {
+        let key = table.key_of(&model.remove(id).unwrap()).unwrap();
+        db.run(|engine| engine.delete(&mut txn, &table, &key))
+            .unwrap();
+    }
+    let before = db.volume.record_count();
+    let asks = db.run(|engine| match engine.commit(&mut txn, db.now(), None) {
+        Err(Stop::NeedFeatureLevel) => Ok(true),
+        other => other.map(|_| false),
+    });
+    assert_eq!((asks, db.volume.record_count()), (Ok(true), before));
+    db.run(|engine| engine.commit(&mut txn, db.now(), None))
+        .unwrap();
+    assert!(db.volume.record_count() - before < 500);
+    check::everything(&db);
+    // No lock is left, although they were released in several turns.
+    write(&db, &table, &mut model, &ids, 2);
+    db.engine.evict_all();
+    assert_eq!(now(&db, &table), model);
 }

@@ -35,11 +35,13 @@ pub enum FeatureLevel {
     SharedTimelines = 9,
     /// Definitions hold SQL calls, or types and objects that came with them. Older code would misread or ignore them.
     SqlCalls = 10,
+    /// A redo record holds several changes of a leaf. Older code would take it for a corrupt record.
+    CombinedRecords = 11,
 }
 
 impl FeatureLevel {
     /// The highest level that this release opens.
-    pub const SUPPORTED: FeatureLevel = FeatureLevel::SqlCalls;
+    pub const SUPPORTED: FeatureLevel = FeatureLevel::CombinedRecords;
 
     /// The level as the manifest's header stores it.
     pub const fn number(self) -> u32 {
@@ -63,6 +65,9 @@ impl Manifest {
     /// The setting that a volume gets before it needs [`FeatureLevel::SqlCalls`].
     pub const SQL_CALLS_KEY: &str = "sql-calls";
 
+    /// The setting that a volume gets before its first combined record.
+    pub const COMBINED_RECORDS_KEY: &str = "combined-records";
+
     /// Whether the nodes on the cluster directory's disk have a WAL for each zone.
     pub fn has_zone_wals(&self) -> bool {
         let mut keys = self.config.keys();
@@ -71,7 +76,9 @@ impl Manifest {
 
     /// The lowest level that covers every feature that the volume uses.
     pub fn feature_level(&self) -> FeatureLevel {
-        if self.config.contains_key(Manifest::SQL_CALLS_KEY) {
+        if self.config.contains_key(Manifest::COMBINED_RECORDS_KEY) {
+            FeatureLevel::CombinedRecords
+        } else if self.config.contains_key(Manifest::SQL_CALLS_KEY) {
             FeatureLevel::SqlCalls
         } else if self.shares_timelines() {
             FeatureLevel::SharedTimelines

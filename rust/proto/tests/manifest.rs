@@ -102,13 +102,13 @@ fn bytes_that_are_no_manifest() {
     assert_eq!(
         newer,
         ManifestError::NewerFormat {
-            expected: 10,
+            expected: 11,
             got: 99
         }
     );
     assert_eq!(
         newer.to_string(),
-        "the manifest has format 99, but this release reads formats up to 10; upgrade aurora-engine"
+        "the manifest has format 99, but this release reads formats up to 11; upgrade aurora-engine"
     );
 }
 

@@ -48,6 +48,14 @@ pub fn apply_op(page: &mut Page, op: &Op<'_>) -> Result<(), RedoError> {
         Op::LeafTruncate { rank } => LeafMut::new(page)?.truncate(rank.into())?,
         Op::LeafAppend { rows } => LeafMut::new(page)?.append_rows(rows.iter())?,
         Op::LeafUpgrade { content } => upgrade_leaf(page, content)?,
+        Op::LeafChanges { ops } => {
+            // The page must stay as it was if a later op fails.
+            let mut changed = page.clone();
+            for op in ops.iter() {
+                apply_op(&mut changed, &Op::parse(op)?)?;
+            }
+            *page = changed;
+        }
         Op::InnerInsert { pos, key, child } => {
             InnerMut::new(page)?.insert(pos.into(), key, child)?
         }
@@ -137,7 +145,7 @@ pub fn patch_leaf(
         let op = Op::parse(&record.op)?;
         let place = (leaf.header().id, leaf.header().lsn);
         check_place(place, record, op.starts_life())?;
-        row_changes(record, op, |change| match change {
+        row_changes(record, op, &mut |change| match change {
             RowChange::Insert(rank, row) => leaf.insert(rank, [row]),
             RowChange::Append(row) => leaf.insert(leaf.len(), [row]),
             RowChange::Update(rank, changes) => leaf.update(rank, changes),
@@ -157,7 +165,7 @@ pub fn edit_run<'a>(
 ) -> Result<(), RedoError> {
     records.iter().try_for_each(|record| {
         let op = Op::parse(&record.op)?;
-        row_changes(record, op, |change| edits.add(leaf, change))
+        row_changes(record, op, &mut |change| edits.add(leaf, change))
     })
 }
 
@@ -165,7 +173,7 @@ pub fn edit_run<'a>(
 fn row_changes<'a>(
     record: &Record,
     op: Op<'a>,
-    mut take: impl FnMut(RowChange<'a>) -> Result<(), PageError>,
+    take: &mut impl FnMut(RowChange<'a>) -> Result<(), PageError>,
 ) -> Result<(), RedoError> {
     Ok(match op {
         Op::LeafInsert { rank, row } => take(RowChange::Insert(rank.into(), row)),
@@ -173,11 +181,14 @@ fn row_changes<'a>(
         Op::LeafDelete { rank } => take(RowChange::Delete(rank.into())),
         Op::LeafTruncate { rank } => take(RowChange::Truncate(rank.into())),
         Op::LeafAppend { rows } => rows.iter().map(RowChange::Append).try_for_each(take),
+        Op::LeafChanges { ops } => {
+            return (ops.iter()).try_for_each(|op| row_changes(record, Op::parse(op)?, take));
+        }
         _ => {
             return Err(RedoError::Unknown {
                 what: "change of a leaf's rows",
                 field: "tag",
-                expected: "16-20",
+                expected: "16-20 or 22",
                 got: record.op[0].into(),
             });
         }

@@ -5,7 +5,7 @@ use aurora_page::PageId;
 use crate::RedoError;
 use crate::varint::{Reader, put_u64};
 
-/// Encoded rows, each behind its length.
+/// Encoded rows or other byte strings, each behind its length.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct RowsRef<'a> {
     bytes: &'a [u8],

@@ -116,6 +116,11 @@ pub enum Op<'a> {
         /// From `leaf_upgrade`: the layout, and values for columns that the rows have not.
         content: &'a [u8],
     },
+    /// Several changes of a leaf's rows, which a large commit has combined into one record.
+    LeafChanges {
+        /// Encoded ops, in the order in which they apply. Each is one of `LeafInsert` to `LeafAppend`.
+        ops: RowsRef<'a>,
+    },
     /// A separator comes in, with the child to its right.
     InnerInsert {
         /// Place among the separators.
@@ -193,6 +198,7 @@ mod tag {
     pub const LEAF_TRUNCATE: u8 = 19;
     pub const LEAF_APPEND: u8 = 20;
     pub const LEAF_UPGRADE: u8 = 21;
+    pub const LEAF_CHANGES: u8 = 22;
     pub const INNER_INSERT: u8 = 32;
     pub const INNER_REMOVE: u8 = 33;
     pub const INNER_TRUNCATE: u8 = 34;
@@ -243,7 +249,23 @@ impl<'a> Op<'a> {
     /// Whether encoded bytes change rows of a leaf and nothing else of it, by looking at the tag only.
     #[inline]
     pub fn bytes_change_rows(bytes: &[u8]) -> bool {
+        Op::can_combine(bytes) || bytes.first() == Some(&tag::LEAF_CHANGES)
+    }
+
+    /// Whether encoded bytes may be a part of [`Op::LeafChanges`], by looking at the tag only.
+    #[inline]
+    pub fn can_combine(bytes: &[u8]) -> bool {
         matches!(bytes.first(), Some(tag::LEAF_INSERT..=tag::LEAF_APPEND))
+    }
+
+    /// How many ops encoded bytes stand for, as a measure of the cost of applying them.
+    pub fn count_in(bytes: &[u8]) -> usize {
+        match bytes {
+            [tag::LEAF_CHANGES, ops @ ..] => {
+                RowsRef::parse(ops).map_or(1, |ops| ops.iter().count())
+            }
+            _ => 1,
+        }
     }
 
     /// The blob that encoded bytes refer to, if they do: whether they do is told by the tag only.
@@ -271,6 +293,7 @@ impl<'a> Op<'a> {
             Op::LeafTruncate { .. } => tag::LEAF_TRUNCATE,
             Op::LeafAppend { .. } => tag::LEAF_APPEND,
             Op::LeafUpgrade { .. } => tag::LEAF_UPGRADE,
+            Op::LeafChanges { .. } => tag::LEAF_CHANGES,
             Op::InnerInsert { .. } => tag::INNER_INSERT,
             Op::InnerRemove { .. } => tag::INNER_REMOVE,
             Op::InnerTruncate { .. } => tag::INNER_TRUNCATE,
@@ -342,7 +365,11 @@ impl<'a> Op<'a> {
                 put(extent.into());
                 put(bit.into());
             }
-            Op::LeafAppend { .. } | Op::LeafUpgrade { .. } | Op::InnerAppend { .. } | Op::Free => {}
+            Op::LeafAppend { .. }
+            | Op::LeafUpgrade { .. }
+            | Op::LeafChanges { .. }
+            | Op::InnerAppend { .. }
+            | Op::Free => {}
         }
     }
 
@@ -354,6 +381,7 @@ impl<'a> Op<'a> {
             Op::LeafUpdate { changes, .. } => changes,
             Op::LeafAppend { rows } => rows.bytes(),
             Op::LeafUpgrade { content } => content,
+            Op::LeafChanges { ops } => ops.bytes(),
             Op::InnerInsert { key, .. } => key,
             Op::InnerAppend { entries } => entries.bytes(),
             _ => &[],
@@ -387,6 +415,7 @@ impl<'a> Op<'a> {
         let op = match r.u8()? {
             tag @ ..=tag::LAST_STARTING_LIFE => parse_format(tag, &mut r)?,
             tag @ tag::LEAF_INSERT..=tag::LEAF_UPGRADE => parse_leaf(tag, &mut r)?,
+            tag::LEAF_CHANGES => parse_leaf_changes(r.rest())?,
             tag @ tag::INNER_INSERT..=tag::INNER_SET_CHILD => parse_inner(tag, &mut r)?,
             tag @ tag::EXTENT_SET..=tag::EXTENT_RELEASE => parse_extent(tag, &mut r)?,
             tag::FREE => Op::Free,
@@ -401,7 +430,7 @@ fn unknown_tag(got: u8) -> RedoError {
     RedoError::Unknown {
         what: "op",
         field: "tag",
-        expected: "1-5, 16-21, 32-36, 48-50 or 64",
+        expected: "1-5, 16-22, 32-36, 48-50 or 64",
         got: got.into(),
     }
 }
@@ -468,6 +497,20 @@ fn parse_leaf<'a>(tag: u8, r: &mut Reader<'a>) -> Result<Op<'a>, RedoError> {
         tag::LEAF_DELETE => Op::LeafDelete { rank },
         _ => Op::LeafTruncate { rank },
     })
+}
+
+/// A list cannot hold another list, so applying one never recurses deeply.
+fn parse_leaf_changes(bytes: &[u8]) -> Result<Op<'_>, RedoError> {
+    let ops = RowsRef::parse(bytes)?;
+    match ops.iter().find(|op| !Op::can_combine(op)) {
+        None => Ok(Op::LeafChanges { ops }),
+        Some(other) => Err(RedoError::Unknown {
+            what: "list of a leaf's changes",
+            field: "tag",
+            expected: "16-20",
+            got: other.first().map_or(0, |tag| u64::from(*tag)),
+        }),
+    }
 }
 
 fn parse_inner<'a>(tag: u8, r: &mut Reader<'a>) -> Result<Op<'a>, RedoError> {

@@ -189,3 +189,33 @@ fn records_that_do_not_fit_are_refused() {
     }
     assert!(good.iter().all(|good| Op::bytes_change_rows(&good.op)));
 }
+
+fn combined(parts: &[Record]) -> Record {
+    let list = RowsRef::encode(parts.iter().map(|part| &part.op));
+    let ops = RowsRef::parse(&list).unwrap();
+    record(21, 20, Op::LeafChanges { ops })
+}
+
+#[test]
+fn a_combined_record_does_what_its_parts_do() {
+    let (page, one) = (leaf(false), [combined(&changes())]);
+    let mut expected = applied(page.clone(), &changes()).unwrap();
+    expected.stamp(VolumeId(7), Lsn(20));
+    expected.stamp(VolumeId(7), Lsn(21));
+    let patched = patch_leaf(sealed(&page), None, &one, BYTES).unwrap();
+    assert!(canonical(&patched.unseal().unwrap()) == canonical(&expected));
+    assert!(canonical(&applied(page, &one).unwrap()) == canonical(&expected));
+    assert!(Op::bytes_change_rows(&one[0].op));
+    assert_eq!(Op::count_in(&one[0].op), changes().len());
+}
+
+#[test]
+fn a_combined_record_with_a_bad_part_changes_nothing() {
+    let beyond = record(0, 0, Op::LeafDelete { rank: 99 });
+    for bad in [beyond, record(0, 0, Op::Free), combined(&[])] {
+        let (mut page, one) = (leaf(false), combined(&[changes().remove(0), bad]));
+        assert!(apply(&mut page, &one).is_err());
+        assert!(canonical(&page) == canonical(&leaf(false)));
+        assert!(patch_leaf(sealed(&page), None, &[one], BYTES).is_err());
+    }
+}

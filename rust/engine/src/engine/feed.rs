@@ -14,7 +14,7 @@ use crate::engine::Engine;
 use crate::schema::table::Table;
 use crate::sync::Mutex;
 use crate::sync::atomic::{AtomicBool, Ordering};
-use crate::txn::conflicts::ChangedKeys;
+use crate::txn::changed_keys::ChangedKeys;
 use crate::txn::{Forwarded, Writes};
 
 /// Receives the feed. It is called under the commit lock, so it must not block.

@@ -29,7 +29,7 @@ use crate::storage::edit::{Edit, View};
 use crate::storage::effects::Effects;
 use crate::storage::free_space::Space;
 use crate::storage::mtr::Work;
-use crate::sync::atomic::{AtomicU64, Ordering};
+use crate::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use crate::sync::{Mutex, RwLock};
 use crate::txn::conflicts::Conflicts;
 use crate::txn::read_set::Reads;
@@ -48,6 +48,8 @@ pub struct EngineConfig {
     pub large_changes: u64,
     /// From this many bytes of new pages on, a large commit logs them ahead in small MTRs.
     pub staged_bytes: u64,
+    /// A large commit combines the records of each leaf if that saves this many records.
+    pub combined_records: usize,
     /// Bytes for remembering which keys were changed lately.
     pub conflict_bytes: u64,
     /// The latest commit time in any kept History: commits are later.
@@ -66,6 +68,7 @@ impl Default for EngineConfig {
             tx_records_max: 1_000_000,
             large_changes: 4096,
             staged_bytes: 4 * 1024 * 1024,
+            combined_records: 4096,
             conflict_bytes: 16 * 1024 * 1024,
             last_time_us: 0,
             replication: false,
@@ -151,6 +154,8 @@ pub struct Engine<V: Volume> {
     pub(crate) committing: Mutex<Committing>,
     /// Held for each step of a large commit.
     pub(crate) large_commit: Mutex<()>,
+    /// Whether the volume's feature level is known to cover combined records.
+    pub(crate) allows_combined_records: AtomicBool,
     /// Who fetches pages that will be wanted soon.
     pub(crate) prefetch: OnceLock<Arc<dyn Prefetch>>,
     /// Pages that a change outside of transactions is waiting for.
@@ -249,6 +254,7 @@ impl<V: Volume> Engine<V> {
             role: RoleCell::new(role),
             committing: Mutex::new(committing),
             large_commit: Mutex::new(()),
+            allows_combined_records: AtomicBool::new(false),
             prefetch: OnceLock::new(),
         })
     }

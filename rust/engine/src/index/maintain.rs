@@ -24,7 +24,7 @@ use crate::storage::btree::{Found, Pages, column_map, descend_to_prefix};
 use crate::storage::edit::Edit;
 use crate::storage::overflow::read_chain;
 use crate::txn::Probes;
-use crate::txn::conflicts::TreeKey;
+use crate::txn::changed_keys::ChangedKeys;
 
 /// What a row is to indexes and foreign keys.
 #[derive(Default)]
@@ -156,22 +156,21 @@ impl<'t> Derived<'t> {
         &mut self,
         edit: &mut Edit<'_>,
         snapshot: Lsn,
-        noted: &mut Vec<TreeKey>,
+        noted: &mut ChangedKeys,
         heads: &Heads<'_>,
     ) -> Attempt<()> {
         sort_entries(&mut self.leaving, |(index, key)| (index.tree.id, key));
         sort_entries(&mut self.coming, |(_, index, entry)| {
             (index.tree.id, &entry.key)
         });
-        noted.reserve(self.leaving.len() + self.coming.len());
         for (index, key) in &self.leaving {
             edit.remove_entry(index, key)?;
-            noted.push(TreeKey(index.tree.id, KeyBuf::from_slice(key)));
+            noted.push_entry(index.tree.id, key);
         }
         for (table, index, entry) in &self.coming {
             edit.check_unique(table, index, entry, snapshot)?;
             edit.add_entry(index, entry)?;
-            noted.push(TreeKey(index.tree.id, KeyBuf::from_slice(&entry.key)));
+            noted.push_entry(index.tree.id, &entry.key);
         }
         for (reference, values) in &self.parents {
             let parent = heads(edit, &reference.def.parent)?;

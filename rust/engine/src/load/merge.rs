@@ -33,6 +33,7 @@ use crate::storage::extents::Run;
 use crate::storage::overflow::{Chains, OverflowReader, spill};
 use crate::storage::row::RowView;
 use crate::txn::Row;
+use crate::txn::changed_keys::ChangedKeys;
 use crate::txn::conflicts::{Conflicts, key_hash};
 use crate::write::apply::Change;
 
@@ -212,7 +213,7 @@ impl<V: Volume> Engine<V> {
         }
         let heads = |edit: &Edit<'_>, name: &str| self.head_in(edit, name);
         let at = edit.at;
-        match derived.apply(edit, at, &mut Vec::new(), &heads) {
+        match derived.apply(edit, at, &mut ChangedKeys::default(), &heads) {
             // Among the rows as they are now, the next merge says what is wrong.
             Err(Stop::Failed(
                 EngineError::DuplicateKey { .. } | EngineError::WriteConflict { .. },

@@ -29,6 +29,9 @@ use table::GATE;
 pub(crate) use table::{Asked, LockTable, Place, Want};
 pub use table::{LockEntry, LockMode};
 
+/// The most locks that are checked or released in one turn at the lock table, which every writer needs.
+const TURN_LOCKS_MAX: usize = 1024;
+
 /// What to do about a row that another transaction has locked.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 pub enum LockWaiting {
@@ -70,6 +73,22 @@ impl Locks {
             remote: Some(remote),
             ..Locks::default()
         }
+    }
+
+    /// Whether the transaction holds all of these locks.
+    pub fn holds_all(&self, txn: TxnId, wants: impl Iterator<Item = Want>) -> bool {
+        let mut wants = wants.peekable();
+        while wants.peek().is_some() {
+            let table = self.table.lock();
+            if !wants
+                .by_ref()
+                .take(TURN_LOCKS_MAX)
+                .all(|want| table.holds(txn, want))
+            {
+                return false;
+            }
+        }
+        true
     }
 
     pub fn wake(&self, granted: &[TxnId]) {
@@ -292,19 +311,23 @@ impl Held {
             remote.release(self.txn);
         }
         self.tables.clear();
-        if !self.places.is_empty() || self.waiting.is_some() {
+        while !self.places.is_empty() || self.waiting.is_some() {
             let waiting = self.waiting.take();
             self.give_back(waiting);
         }
     }
 
-    /// Gives back what it has, and the lock that it waits for.
+    /// Releases the lock that it waits for, and one turn of the newest others. So a table stays locked as long as its rows.
     fn give_back(&mut self, waiting: Option<Want>) {
         let (mut table, mut granted) = (self.locks.table.lock(), Vec::new());
         if waiting.is_some() {
             table.leave(self.txn, &mut granted);
         }
-        let places = self.places.drain(..).chain(waiting.map(|want| want.place));
+        let kept = self.places.len().saturating_sub(TURN_LOCKS_MAX);
+        let places = self
+            .places
+            .drain(kept..)
+            .chain(waiting.map(|want| want.place));
         let newest = Lsn(self.locks.newest.load(Ordering::Acquire));
         table.release((self.txn, newest), places, &mut granted);
         drop(table);

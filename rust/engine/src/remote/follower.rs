@@ -29,9 +29,10 @@ impl<V: Volume> Engine<V> {
     }
 
     /// Applies the next MTR of the feed. Returns the number of cached pages that it changed.
-    pub fn follow_mtr(&self, update: MtrUpdate) -> Result<usize, EngineError> {
+    pub fn follow_mtr(&self, mut update: MtrUpdate) -> Result<usize, EngineError> {
         let lsn = update.numbered.last;
         update.mtr.check()?;
+        update.keys.index_if_many(self.config.large_changes);
         let oldest = self.points.oldest_writer(self.published());
         let mut committing = self.committing.lock();
         let conflicts = &mut committing.conflicts;

@@ -267,17 +267,10 @@ impl<V: Volume> Engine<V> {
             }
         }
         let is_own = set.txn.follower() == guest.follower;
-        let locks = self.locks.table.lock();
-        if !is_own
-            || !keys
-                .iter()
-                .map(|place| Want::exclusive(*place))
-                .chain(wants)
-                .all(|want| locks.holds(set.txn, want))
-        {
+        let rows = keys.iter().copied().map(Want::exclusive);
+        if !is_own || !self.locks.holds_all(set.txn, rows.chain(wants)) {
             return Ok(Err(Violation("a row that it has not locked")));
         }
-        drop(locks);
         if !set.read_ranges.is_empty() {
             let watch = self.committing.lock().conflicts.watch(self.published());
             *guest.watch.lock() = Some(watch);

@@ -8,7 +8,7 @@ use std::cell::RefCell;
 use std::ops::Deref;
 use std::sync::Arc;
 
-use aurora_page::{LeafRef, Lsn, ObjectId, Page, PageId, PageKind, VolumeId};
+use aurora_page::{Geometry, LeafRef, Lsn, ObjectId, Page, PageId, PageKind, VolumeId};
 use aurora_proto::{Numbered, Refused, Volume};
 use aurora_redo::{Mtr, MtrRecord, Op, Prev, Record, RowsRef, apply_op};
 use rustc_hash::FxHashMap;
@@ -17,6 +17,7 @@ use smallvec::SmallVec;
 use crate::error::{Attempt, EngineError, Stop};
 use crate::pool::Pool;
 use crate::storage::btree::Path;
+use crate::storage::combine::Combination;
 use crate::storage::deferred::Claimant;
 
 /// LSNs of records that have no number yet: this plus their index in the MTR. No volume gives so many.
@@ -82,6 +83,31 @@ pub(crate) struct Built {
 }
 
 impl Built {
+    /// Combines the records of each leaf if that saves at least `min_saved` records, and returns whether it has.
+    pub fn combine(
+        &mut self,
+        (geometry, origin): (&Geometry, VolumeId),
+        min_saved: usize,
+    ) -> Attempt<bool> {
+        let plan = Combination::of(&self.records, geometry.page_bytes);
+        if plan.saved() < min_saved {
+            return Ok(false);
+        }
+        self.records = plan.apply(std::mem::take(&mut self.records))?;
+        // A page's header names its last two records, as it will on a storage node.
+        for (index, record) in (UNNUMBERED..).zip(&self.records) {
+            if let Some(draft) = self.drafts.get_mut(&record.page) {
+                let prev = match record.prev {
+                    Prev::Lsn(lsn) => lsn,
+                    Prev::InMtr(earlier) => Lsn(UNNUMBERED + u64::from(earlier)),
+                };
+                draft.page.stamp(origin, prev);
+                draft.page.stamp(origin, Lsn(index));
+            }
+        }
+        Ok(true)
+    }
+
     /// The pages as it has left them.
     pub fn pages(&self) -> impl Iterator<Item = &Page> {
         self.drafts.values().map(|draft| &draft.page)

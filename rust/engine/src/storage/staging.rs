@@ -31,8 +31,6 @@ const STAGE_PAGES: u32 = 8;
 pub(crate) struct Stage {
     object: ObjectId,
     pub extent: u64,
-    /// A bit for each of its pages in the extent.
-    bits: u64,
     built: Built,
 }
 
@@ -86,14 +84,11 @@ impl Deferred {
                     stages.push_back(Stage {
                         object,
                         extent,
-                        bits: 0,
                         built: Built::default(),
                     });
                 }
-                let last = stages.len() - 1;
-                stages[last].bits |= 1 << bit;
                 reservation.staged |= 1 << bit;
-                stage_of.insert(page, last);
+                stage_of.insert(page, stages.len() - 1);
             }
         }
         let rest = stages.len();
@@ -120,7 +115,12 @@ impl Edit<'_> {
             self.set_run(run, stage.object, ExtentState::Loading)?;
             self.list_run(stage.object, run)?;
         }
-        self.mark_all_used(stage.extent, stage.bits)
+        let first = self.geometry.page_range(stage.extent).start;
+        let bits = stage
+            .built
+            .pages()
+            .map(|page| 1_u64 << (page.id().0 - first));
+        self.mark_all_used(stage.extent, bits.sum())
     }
 }
 

@@ -1,5 +1,6 @@
 //! The state of a transaction: its snapshot, its buffered writes and its read set.
 
+pub(crate) mod changed_keys;
 pub(crate) mod conflicts;
 pub(crate) mod deferred;
 pub(crate) mod drafts;

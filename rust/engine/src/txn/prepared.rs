@@ -9,7 +9,7 @@ use crate::storage::deferred::Deferred;
 use crate::storage::effects::Effects;
 use crate::storage::mtr::Built;
 use crate::storage::staging::Stage;
-use crate::txn::conflicts::ChangedKeys;
+use crate::txn::changed_keys::ChangedKeys;
 
 /// A large commit whose pages are built.
 pub(crate) struct Prepared {
@@ -31,4 +31,5 @@ pub(crate) struct Prepared {
     pub counted: Vec<(ObjectId, i64)>,
     pub effects: Effects,
     pub keys: ChangedKeys,
+    pub has_combined_records: bool,
 }

@@ -18,7 +18,7 @@ use crate::schema::table::Table;
 use crate::storage::btree::{Found, Pages};
 use crate::storage::edit::Edit;
 use crate::storage::overflow::{Chains, var_bytes};
-use crate::txn::conflicts::{ChangedKeys, TreeKey};
+use crate::txn::changed_keys::ChangedKeys;
 use crate::txn::{Isolation, Row, Txn, Write};
 use crate::write::publish::Published;
 
@@ -54,7 +54,7 @@ impl<V: Volume> Engine<V> {
                 if taken > 0 {
                     let others = changes.by_ref().take(taken - 1);
                     for (_, key, write) in std::iter::once((object, key, write)).chain(others) {
-                        noted.rows.push(TreeKey(object, KeyBuf::from_slice(key)));
+                        noted.push_row(object, key);
                         if is_logged {
                             edit.log_row(head, (None, new_row(write)), log_bytes_max)?;
                         }
@@ -89,7 +89,7 @@ impl<V: Volume> Engine<V> {
                 };
                 edit.log_row(head, (old.as_deref(), new.as_deref()), log_bytes_max)?;
             }
-            noted.rows.push(TreeKey(object, KeyBuf::from_slice(key)));
+            noted.push_row(object, key);
             if let Some(before) = before {
                 let after = match write {
                     Write::Delete => Seen::default(),
@@ -111,7 +111,7 @@ impl<V: Volume> Engine<V> {
             new.map_or_else(|| self.head_in(edit, name), |new| Ok(new.clone()))
         };
         inject_bug!(IndexNotKept => return Ok(noted));
-        let applied = derived.apply(edit, seen, &mut noted.entries, &head_of);
+        let applied = derived.apply(edit, seen, &mut noted, &head_of);
         if let Err(Stop::NeedPage { .. }) = applied {
             let probes = derived.probes(edit, &head_of);
             *txn.probes.lock() = probes;

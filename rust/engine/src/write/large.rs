@@ -1,7 +1,8 @@
 //! A large commit, which lets other commits pass.
 //!
 //! It builds its pages without the commit lock (`engine::claims`), and logs the new ones ahead (`storage::staging`). Then it
-//! takes the lock to validate, number and publish the rest.
+//! takes the lock to validate, number and publish the rest. That step has work for each page, but none for each row, because
+//! the records are combined (`storage::combine`) and the keys are indexed (`txn::changed_keys`) beforehand.
 
 use std::sync::Arc;
 
@@ -16,6 +17,7 @@ use crate::storage::effects::Effects;
 use crate::storage::free_space::Space;
 use crate::storage::mtr::Work;
 use crate::storage::overflow::Chains;
+use crate::sync::atomic::Ordering;
 use crate::txn::prepared::Prepared;
 use crate::txn::{Commit, Txn};
 use crate::write::commit::Request;
@@ -30,12 +32,18 @@ fn waits_for_storage(stop: &Stop) -> bool {
     matches!(
         stop,
         Stop::WaitLsn(_)
+            | Stop::NeedFeatureLevel
             | Stop::NeedPage { .. }
             | Stop::Failed(EngineError::Volume(Refused::BackPressure { .. }))
     )
 }
 
 impl<V: Volume> Engine<V> {
+    /// Answers [`Stop::NeedFeatureLevel`].
+    pub fn allow_combined_records(&self) {
+        self.allows_combined_records.store(true, Ordering::Release);
+    }
+
     /// Returns `None` if the build fails. Only an attempt under the lock can name the commit that caused the error.
     pub(super) fn commit_large(
         &self,
@@ -73,13 +81,16 @@ impl<V: Volume> Engine<V> {
         edit.work.detach(&claimant);
         // No definition changes while there are claims.
         let heads = self.heads_of(&txn.writes, edit.at)?;
-        let keys = self.apply_writes(&mut edit, (txn, chains), &heads, &Published::default())?;
+        let mut keys =
+            self.apply_writes(&mut edit, (txn, chains), &heads, &Published::default())?;
         let mut built = edit.work.suspend()?;
+        keys.index_if_many(self.config.large_changes);
+        let volume = (&self.geometry, self.volume.origin());
+        let has_combined_records = built.combine(volume, self.config.combined_records)?;
         let min_bytes = match txn.stagings < STAGINGS_MAX {
             true => self.config.staged_bytes,
             false => u64::MAX,
         };
-        let volume = (&self.geometry, self.volume.origin());
         let stages = edit.deferred.take_stages(&mut built, volume, min_bytes);
         txn.stagings += u8::from(!stages.is_empty());
         Ok(Prepared {
@@ -94,10 +105,14 @@ impl<V: Volume> Engine<V> {
             counted: edit.counted,
             effects: edit.effects,
             keys,
+            has_combined_records,
         })
     }
 
     fn stage(&self, prepared: &mut Prepared, request: Request<'_>) -> Attempt<()> {
+        if prepared.has_combined_records && !self.allows_combined_records.load(Ordering::Acquire) {
+            return Err(Stop::NeedFeatureLevel);
+        }
         if prepared.staged_to == Lsn::NONE {
             if prepared.stages.is_empty() {
                 return Ok(());

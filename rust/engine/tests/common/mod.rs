@@ -338,6 +338,10 @@ impl Db {
                 self.volume.grow();
                 Ok(())
             }
+            Stop::NeedFeatureLevel => {
+                self.engine.allow_combined_records();
+                Ok(())
+            }
             Stop::WaitCommit => {
                 self.engine.wait_for_large_commit();
                 Ok(())

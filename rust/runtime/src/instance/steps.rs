@@ -98,6 +98,11 @@ impl Instances {
                 Ok(instance.install_of(branch, page, found, at)?)
             }
             Stop::NeedSegment => self.grow(seen, interrupt),
+            Stop::NeedFeatureLevel => {
+                (self.storage).record_feature(aurora_proto::Manifest::COMBINED_RECORDS_KEY)?;
+                instance.allow_combined_records();
+                Ok(())
+            }
             Stop::WaitCommit => wait_for_large_commit(instance, interrupt),
             Stop::NeedNumbers { .. } => {
                 Err(Error::corrupt("the owner's engine acted as a follower"))

@@ -29,12 +29,13 @@ use crate::meta::layout;
 pub(crate) const WINDOW_KEY: &str = "window_us";
 
 /// The settings that a volume needs if it begins with the data of another.
-pub(crate) const INHERITED_KEYS: [&str; 5] = [
+pub(crate) const INHERITED_KEYS: [&str; 6] = [
     WINDOW_KEY,
     Manifest::COLUMN_RUNS_KEY,
     Manifest::SQL_DECLARATIONS_KEY,
     Manifest::CHANGE_LOG_KEY,
     Manifest::SQL_CALLS_KEY,
+    Manifest::COMBINED_RECORDS_KEY,
 ];
 
 /// First part of the name of every version.

@@ -12,7 +12,7 @@ use crate::read::chain::Chain;
 pub struct CaughtUp {
     /// The page.
     pub page: Page,
-    /// Records that were applied.
+    /// Records that were applied. Each part of a combined record counts.
     pub records: usize,
     /// Layers that had an image or records for it.
     pub layers: usize,
@@ -62,7 +62,7 @@ impl NodeStore {
         }
         Ok(CaughtUp {
             page,
-            records: chain.records.len(),
+            records: chain.records.iter().map(|it| Op::count_in(&it.op)).sum(),
             layers: chain.layers + usize::from(chain.image.is_some()),
         })
     }

@@ -269,7 +269,7 @@ fn large_commits_stage_their_pages_under_faults() {
     occur(
         Kind::Database(Workload::Large),
         300..304,
-        &[Occurrence::StagingAwaited],
+        &[Occurrence::StagingAwaited, Occurrence::RecordsCombined],
     );
 }
 

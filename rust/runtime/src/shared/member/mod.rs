@@ -373,7 +373,7 @@ impl Member {
             }
             Stop::WaitLsn(lsn) => self.wait_durable(lsn, interrupt),
             Stop::WaitLock(wait) => self.wait_lock(&wait, Some(LOCK_TIMEOUT_DEFAULT), interrupt),
-            Stop::NeedSegment | Stop::WaitCommit => {
+            Stop::NeedSegment | Stop::NeedFeatureLevel | Stop::WaitCommit => {
                 Err(Error::corrupt("a member's engine acted as the owner"))
             }
             Stop::Failed(error) => {

@@ -40,7 +40,7 @@ pub(super) const NEVER: LeavesAt = |_, _| false;
 /// Whether a commit that has stopped for this is slow.
 pub(super) fn is_long_wait(stop: &Stop, set: &WriteSet) -> bool {
     match stop {
-        Stop::WaitCommit => true,
+        Stop::WaitCommit | Stop::NeedFeatureLevel => true,
         Stop::NeedPage { .. } => set.reaches(SLOW_COLD_SIZE),
         _ => false,
     }

@@ -31,6 +31,8 @@ impl World {
         };
         // With seeds 300 to 399, 700 to 799 and so on, each commit that takes a new extent stages it.
         let stages = self.config.seed / 100 % 4 == 3;
+        // With seeds 100 to 199, 300 to 399 and so on, each large commit combines its records.
+        let combines = self.config.seed / 100 % 2 == 1;
         let config = EngineConfig {
             cache_bytes,
             conflict_bytes,
@@ -38,6 +40,7 @@ impl World {
             // With 12, the workloads make both small and large commits.
             large_changes: if stages { 1 } else { 12 },
             staged_bytes: if stages { 1 } else { u64::MAX },
+            combined_records: if combines { 1 } else { usize::MAX },
             ..EngineConfig::default()
         };
         let engine = match Engine::new(writing.volume.clone(), config) {

@@ -316,6 +316,12 @@ impl Client {
             let request = match stop {
                 Stop::NeedPage { page, at } => Request::Page(session.clone(), member, page, at),
                 Stop::NeedSegment => Request::Grow(session.clone(), seen),
+                Stop::NeedFeatureLevel => {
+                    self.count(Occurrence::RecordsCombined);
+                    self.pause(1_000, 5_000).await;
+                    member.allow_combined_records();
+                    continue;
+                }
                 Stop::WaitCommit => {
                     self.count(Occurrence::StagingAwaited);
                     let staged_to = member.wait_for_large_commit();

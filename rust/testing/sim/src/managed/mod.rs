@@ -161,6 +161,8 @@ pub enum Occurrence {
     AppliedCommitLost,
     /// An MTR waited for a large commit that was staging its pages.
     StagingAwaited,
+    /// An engine combined the records of a leaf for the first time.
+    RecordsCombined,
 }
 
 /// What the drivers and their checkers remember. It outlives writers.

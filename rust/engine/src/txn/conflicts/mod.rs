@@ -4,16 +4,16 @@
 //! worst make a transaction run again.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
-use std::hash::{Hash, Hasher};
 use std::ops::Range;
 use std::sync::Arc;
 
-use aurora_page::{KeyBuf, Lsn, ObjectId, wire};
+use aurora_page::{KeyBuf, Lsn, ObjectId};
 use aurora_proto::Numbered;
-use rustc_hash::{FxHashMap, FxHasher};
-use serde::{Deserialize, Serialize};
+use rustc_hash::FxHashMap;
 
 use crate::error::EngineError;
+use crate::txn::changed_keys::ChangedKeys;
+pub(crate) use crate::txn::changed_keys::key_hash;
 
 /// Bytes of an entry: once in the map, which is half empty at worst, and once in the log.
 const ENTRY_BYTES: u64 = 64;
@@ -29,23 +29,40 @@ pub(crate) enum Verdict {
     Unknown(Lsn),
 }
 
-/// The keys that a commit changes, each with its tree.
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
-pub(crate) struct ChangedKeys {
-    pub rows: Vec<TreeKey>,
-    pub entries: Vec<TreeKey>,
+/// The rows of one large commit. Noting or dropping them is one step, however many they are.
+#[derive(Debug)]
+struct LargeNote {
+    lsn: Lsn,
+    sorted_hashes: Arc<[u64]>,
 }
 
-/// A key of a table or of an index.
-#[derive(Clone, Debug, Serialize, Deserialize)]
-pub(crate) struct TreeKey(pub ObjectId, #[serde(with = "wire::bytes")] pub KeyBuf);
+impl LargeNote {
+    /// Its share of the budget, in entries. A lookup searches each large note, so a minimum keeps them few.
+    fn entries(&self) -> usize {
+        const ENTRIES_MIN: usize = 4096;
+        let by_size = size_of_val(&*self.sorted_hashes) / ENTRY_BYTES as usize;
+        by_size.max(self.sorted_hashes.len().min(ENTRIES_MIN))
+    }
+}
+
+fn are_disjoint(sorted: &[u64], other_sorted: &[u64]) -> bool {
+    if sorted.len() > other_sorted.len() {
+        return are_disjoint(other_sorted, sorted);
+    }
+    sorted
+        .iter()
+        .all(|hash| other_sorted.binary_search(hash).is_err())
+}
 
 /// Key hash -> newest commit that changed it, within a byte budget.
 #[derive(Debug, Default)]
 pub(crate) struct Conflicts {
     newest: FxHashMap<u64, Lsn>,
-    /// Every note in LSN order, so that the oldest go first.
+    /// The notes of `newest` in LSN order, so that the oldest go first.
     log: VecDeque<(Lsn, u64)>,
+    /// The notes of large commits in LSN order, and their share of `entries_max`.
+    large: VecDeque<LargeNote>,
+    large_entries: usize,
     entries_max: usize,
     /// Notes at or below it are gone although someone may ask.
     floor: Lsn,
@@ -57,8 +74,6 @@ pub(crate) struct Conflicts {
     loads: FxHashMap<ObjectId, Lsn>,
     /// The newest commit that changed each tree, of those after `began`.
     trees: FxHashMap<ObjectId, Lsn>,
-    /// The last entry of `trees`, which saves a lookup for each key.
-    last_tree: Option<(ObjectId, Lsn)>,
     began: Lsn,
     /// The same in key order, while serializable transactions are open.
     ordered: Option<Ordered>,
@@ -107,14 +122,6 @@ pub(crate) type Watch = Arc<()>;
 const ORDERED_BYTES: u64 = 96;
 /// Keys below which no sweep is worth while.
 const SWEEP_MIN: usize = 1024;
-
-/// The hash under which a key is kept.
-pub(crate) fn key_hash(object: ObjectId, key: &[u8]) -> u64 {
-    let mut hasher = FxHasher::default();
-    object.hash(&mut hasher);
-    key.hash(&mut hasher);
-    hasher.finish()
-}
 
 /// The keys of `object` from `low` to below `high`, in a map of the keys of all objects. `None` if there can be none.
 pub(crate) fn keys_of(
@@ -172,8 +179,13 @@ impl Conflicts {
 
     /// Whether the key was changed after `snapshot`.
     pub fn since(&self, hash: u64, snapshot: Lsn) -> Verdict {
-        match self.newest.get(&hash) {
-            Some(&lsn) if lsn > snapshot => Verdict::Changed(lsn),
+        let has_key = |note: &&LargeNote| note.sorted_hashes.binary_search(&hash).is_ok();
+        let large = self
+            .large_since(snapshot)
+            .find(has_key)
+            .map(|note| note.lsn);
+        match self.newest.get(&hash).copied().max(large) {
+            Some(lsn) if lsn > snapshot => Verdict::Changed(lsn),
             _ if self.floor > snapshot => Verdict::Unknown(self.floor),
             _ => Verdict::Unchanged,
         }
@@ -265,13 +277,17 @@ impl Conflicts {
         self.load_watches.retain(|watch| is_under_way(watch.load));
     }
 
-    fn note_for_loads(&mut self, object: ObjectId, key: &KeyBuf) {
-        let watches = self.load_watches.iter_mut();
-        for watch in watches.filter(|watch| watch.object == object) {
-            if let Some(keys) = &mut watch.keys {
-                keys.insert(key.clone());
-                if keys.len() > watch.max {
-                    watch.keys = None;
+    fn note_for_loads(&mut self, changed: &ChangedKeys) {
+        for watch in &mut self.load_watches {
+            if let Some(keys) = &mut watch.keys
+                && changed.trees().any(|tree| tree == watch.object)
+            {
+                for (_, key) in changed.rows().filter(|(table, _)| *table == watch.object) {
+                    keys.insert(KeyBuf::from_slice(key));
+                    if keys.len() > watch.max {
+                        watch.keys = None;
+                        break;
+                    }
                 }
             }
         }
@@ -302,7 +318,10 @@ impl Conflicts {
             return self
                 .log
                 .range(first..)
-                .all(|(_, hash)| sorted_hashes.binary_search(hash).is_err());
+                .all(|(_, hash)| sorted_hashes.binary_search(hash).is_err())
+                && self
+                    .large_since(snapshot)
+                    .all(|note| are_disjoint(&note.sorted_hashes, sorted_hashes));
         }
         sorted_hashes
             .iter()
@@ -311,40 +330,39 @@ impl Conflicts {
 
     /// A commit at `lsn` changed these keys.
     pub fn note(&mut self, keys: &ChangedKeys, lsn: Lsn) {
-        for TreeKey(table, key) in &keys.rows {
-            self.note_row(*table, key, lsn);
+        self.trees.extend(keys.trees().map(|tree| (tree, lsn)));
+        self.note_in_order(keys, lsn);
+        self.note_for_loads(keys);
+        if let Some(sorted_hashes) = keys.index().cloned() {
+            let note = LargeNote { lsn, sorted_hashes };
+            self.large_entries += note.entries();
+            self.large.push_back(note);
+            return self.fit_budget();
         }
-        // An index is read only in ranges, so nobody asks for the hash of an entry.
-        for TreeKey(index, key) in &keys.entries {
-            self.note_in_tree(*index, key, lsn);
-        }
-    }
-
-    fn note_in_tree(&mut self, object: ObjectId, key: &KeyBuf, lsn: Lsn) {
-        if self.ordered.is_some() {
-            self.note_in_order(object, key, lsn);
-        }
-        if self.last_tree.replace((object, lsn)) != Some((object, lsn)) {
-            self.trees.insert(object, lsn);
+        for hash in keys.row_hashes() {
+            self.newest.insert(hash, lsn);
+            self.log.push_back((lsn, hash));
+            self.fit_budget();
         }
     }
 
-    fn note_row(&mut self, object: ObjectId, key: &KeyBuf, lsn: Lsn) {
-        self.note_in_tree(object, key, lsn);
-        if !self.load_watches.is_empty() {
-            self.note_for_loads(object, key);
-        }
-        let hash = key_hash(object, key);
-        self.newest.insert(hash, lsn);
-        self.log.push_back((lsn, hash));
-        while self.log.len() > self.entries_max {
+    fn fit_budget(&mut self) {
+        while self.log.len() + self.large_entries > self.entries_max {
             self.floor = self.floor.max(self.drop_oldest());
         }
     }
 
+    /// The large notes after `snapshot`, from the newest on.
+    fn large_since(&self, snapshot: Lsn) -> impl Iterator<Item = &LargeNote> {
+        self.large
+            .iter()
+            .rev()
+            .take_while(move |note| note.lsn > snapshot)
+    }
+
     /// No snapshot below `oldest` is open or will be.
     pub fn trim(&mut self, oldest: Lsn) {
-        // Removing the notes of a large commit one by one would hold up the next commit.
+        // Removing many notes one by one would hold up the next commit.
         let bulk = BULK_TRIM_MIN.max(self.log.len() / 4 * 3);
         if self.log.get(bulk).is_some_and(|(lsn, _)| *lsn <= oldest) {
             let last = self.log.partition_point(|(lsn, _)| *lsn <= oldest) - 1;
@@ -353,7 +371,7 @@ impl Conflicts {
             self.newest
                 .extend(self.log.iter().map(|(lsn, hash)| (*hash, *lsn)));
         }
-        while self.log.front().is_some_and(|(lsn, _)| *lsn <= oldest) {
+        while self.oldest().is_some_and(|lsn| lsn <= oldest) {
             self.trimmed = self.drop_oldest();
         }
         if let Some(ordered) = &mut self.ordered
@@ -363,7 +381,7 @@ impl Conflicts {
         }
     }
 
-    fn note_in_order(&mut self, object: ObjectId, key: &KeyBuf, lsn: Lsn) {
+    fn note_in_order(&mut self, keys: &ChangedKeys, lsn: Lsn) {
         let Some(ordered) = &mut self.ordered else {
             return;
         };
@@ -371,15 +389,37 @@ impl Conflicts {
             self.ordered = None;
             return;
         }
-        let bytes_max = self.entries_max as u64 * ENTRY_BYTES;
-        ordered.bytes += ORDERED_BYTES + key.len() as u64;
-        ordered.keys.insert((object, key.clone()), lsn);
-        if ordered.bytes > bytes_max {
-            self.ordered = Some(Ordered::new(lsn));
+        ordered.bytes += keys.count() * ORDERED_BYTES + keys.bytes();
+        if ordered.bytes > self.entries_max as u64 * ENTRY_BYTES {
+            *ordered = Ordered::new(lsn);
+            return;
+        }
+        for (tree, key) in keys.all() {
+            ordered.keys.insert((tree, KeyBuf::from_slice(key)), lsn);
         }
     }
 
+    /// The LSN of the oldest note of either kind.
+    fn oldest(&self) -> Option<Lsn> {
+        let large = self.large.front().map(|note| note.lsn);
+        self.log
+            .front()
+            .map(|(lsn, _)| *lsn)
+            .into_iter()
+            .chain(large)
+            .min()
+    }
+
     fn drop_oldest(&mut self) -> Lsn {
+        if self
+            .large
+            .front()
+            .is_some_and(|note| Some(note.lsn) == self.oldest())
+            && let Some(note) = self.large.pop_front()
+        {
+            self.large_entries -= note.entries();
+            return note.lsn;
+        }
         let Some((lsn, hash)) = self.log.pop_front() else {
             return Lsn::NONE;
         };
@@ -408,144 +448,4 @@ impl Ordered {
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-
-    impl Conflicts {
-        fn note_key(&mut self, key: u8, lsn: u64) {
-            let key = KeyBuf::from_slice(&[key]);
-            self.note_row(ObjectId(1), &key, Lsn(lsn));
-        }
-
-        fn key_since(&self, key: u8, snapshot: u64) -> Verdict {
-            self.since(key_hash(ObjectId(1), &[key]), Lsn(snapshot))
-        }
-
-        fn range(&self, low: u8, high: Option<u8>, snapshot: u64) -> Verdict {
-            let key = |key: u8| KeyBuf::from_slice(&[key]);
-            self.range_since(
-                ObjectId(1),
-                Some(&key(low)),
-                high.map(key).as_ref(),
-                Lsn(snapshot),
-            )
-        }
-    }
-
-    #[test]
-    fn trimming_a_large_commit_keeps_the_later_notes() {
-        let mut conflicts = Conflicts::new(1 << 20, Lsn::NONE);
-        (0..2 * BULK_TRIM_MIN).for_each(|key| conflicts.note_key(key as u8, 5));
-        conflicts.note_key(255, 6);
-        conflicts.trim(Lsn(5));
-        assert_eq!((conflicts.log.len(), conflicts.newest.len()), (1, 1));
-        assert!(conflicts.covers(Lsn(5)) && !conflicts.covers(Lsn(4)));
-        for keys in [&[1][..], &[255], &[1, 2, 3], &[1, 255, 3]] {
-            let mut hashes: Vec<_> = keys
-                .iter()
-                .map(|key| key_hash(ObjectId(1), &[*key]))
-                .collect();
-            hashes.sort_unstable();
-            assert_eq!(
-                conflicts.are_unchanged(&hashes, Lsn(5)),
-                !keys.contains(&255)
-            );
-        }
-    }
-
-    #[test]
-    fn ranges_are_known_while_somebody_watches() {
-        let mut conflicts = Conflicts::new(1 << 20, Lsn(10));
-        conflicts.note_key(5, 12);
-        let watch = conflicts.watch(Lsn(12));
-        conflicts.note_key(7, 13);
-        assert_eq!(conflicts.range(0, None, 12), Verdict::Changed(Lsn(13)));
-        assert_eq!(conflicts.range(0, Some(7), 12), Verdict::Unchanged);
-        assert_eq!(conflicts.range(7, Some(8), 12), Verdict::Changed(Lsn(13)));
-        assert_eq!(conflicts.range(7, Some(8), 13), Verdict::Unchanged);
-        assert_eq!(conflicts.range(8, Some(8), 12), Verdict::Unchanged);
-        // Of what was before nothing is known.
-        assert_eq!(conflicts.range(0, Some(7), 11), Verdict::Unknown(Lsn(12)));
-        drop(watch);
-        conflicts.note_key(7, 14);
-        assert!(conflicts.ordered.is_none());
-    }
-
-    /// The keys that were noted for a load which ended during a hand-over stayed until the cluster was closed.
-    #[test]
-    fn loads_that_ended_meanwhile_are_watched_no_more() {
-        let mut conflicts = Conflicts::new(1 << 20, Lsn(10));
-        conflicts.watch_for_load(ObjectId(1), 7);
-        conflicts.watch_for_load(ObjectId(1), 8);
-        conflicts.note_key(5, 12);
-        conflicts.watch_only(|load| load == 8);
-        assert!(conflicts.watched(ObjectId(1), 7).is_none());
-        assert_eq!(
-            conflicts.watched(ObjectId(1), 8).map(BTreeSet::len),
-            Some(1)
-        );
-    }
-
-    #[test]
-    fn ranges_over_budget_are_unknown() {
-        let mut conflicts = Conflicts::new(3 * ORDERED_BYTES, Lsn(10));
-        let _watch = conflicts.watch(Lsn(10));
-        for key in 0..3 {
-            conflicts.note_key(key, 11 + u64::from(key));
-        }
-        assert_eq!(conflicts.range(0, None, 10), Verdict::Unknown(Lsn(13)));
-        assert_eq!(conflicts.range(0, None, 13), Verdict::Unchanged);
-    }
-
-    #[test]
-    fn first_committer_wins_and_old_snapshots_are_told() {
-        let mut conflicts = Conflicts::new(3 * ENTRY_BYTES, Lsn(10));
-        assert_eq!(conflicts.key_since(1, 9), Verdict::Unknown(Lsn(10)));
-        assert_eq!(conflicts.key_since(1, 10), Verdict::Unchanged);
-        conflicts.note_key(1, 12);
-        assert_eq!(conflicts.key_since(1, 11), Verdict::Changed(Lsn(12)));
-        assert_eq!(conflicts.key_since(1, 12), Verdict::Unchanged);
-        assert_eq!(conflicts.key_since(2, 11), Verdict::Unchanged);
-        conflicts.note_key(1, 13);
-        conflicts.note_key(2, 14);
-        conflicts.note_key(3, 15);
-        // The note of 12 went over budget; what is asked at 11 can no longer be answered, unless by a newer note.
-        assert_eq!(conflicts.key_since(4, 11), Verdict::Unknown(Lsn(12)));
-        assert_eq!(conflicts.key_since(1, 11), Verdict::Changed(Lsn(13)));
-        assert_eq!(conflicts.key_since(4, 12), Verdict::Unchanged);
-    }
-
-    #[test]
-    fn what_nobody_can_ask_about_is_dropped_without_raising_the_floor() {
-        let mut conflicts = Conflicts::new(1024, Lsn(10));
-        conflicts.note_key(1, 12);
-        conflicts.note_key(2, 13);
-        conflicts.trim(Lsn(12));
-        assert_eq!(conflicts.key_since(2, 12), Verdict::Changed(Lsn(13)));
-        assert_eq!(conflicts.key_since(1, 12), Verdict::Unchanged);
-        assert_eq!(conflicts.log.len(), 1);
-    }
-
-    #[test]
-    fn index_entries_count_in_ranges_and_take_no_room_from_rows() {
-        let mut conflicts = Conflicts::new(1 << 20, Lsn(10));
-        let _watch = conflicts.watch(Lsn(10));
-        let keys = ChangedKeys {
-            rows: Vec::new(),
-            entries: vec![TreeKey(ObjectId(1), KeyBuf::from_slice(&[7]))],
-        };
-        conflicts.note(&keys, Lsn(11));
-        assert_eq!(conflicts.range(0, None, 10), Verdict::Changed(Lsn(11)));
-        assert_eq!(
-            conflicts.tree_since(ObjectId(1), Lsn(10)),
-            Verdict::Changed(Lsn(11))
-        );
-        assert!(conflicts.log.is_empty());
-    }
-
-    #[test]
-    fn keys_of_different_objects_differ() {
-        assert_ne!(key_hash(ObjectId(1), b"key"), key_hash(ObjectId(2), b"key"));
-        assert_ne!(key_hash(ObjectId(1), b"key"), key_hash(ObjectId(1), b"kez"));
-    }
-}
+mod tests;

@@ -1,0 +1,82 @@
+//! Combines the records that change the rows of one leaf into one record.
+//!
+//! Numbering, sending and following an MTR cost time for each record, and every later commit waits for all of it. Deleting
+//! 100,000 rows of a table with two indexes makes 300,000 records, but changes only a few thousand leaves.
+//!
+//! ```text
+//!   before   A: delete | A: delete | B: delete | A: insert | B: free
+//!   after    A: [delete, delete, insert] | B: delete | B: free
+//! ```
+//! The changes of each page keep their order. The order among pages does not matter, because an MTR is atomic.
+
+use aurora_redo::{MtrRecord, Op, Prev, RedoError, RowsRef};
+
+/// The records that will become one.
+struct Group {
+    records: usize,
+    bytes: usize,
+}
+
+/// Which records of an MTR can be combined.
+pub(super) struct Combination {
+    /// For each record, the index of its group.
+    group_of: Vec<u32>,
+    /// In the order of their first records.
+    groups: Vec<Group>,
+}
+
+impl Combination {
+    /// The ops of a combined record have at most `bytes_max` bytes.
+    pub fn of(records: &[MtrRecord], bytes_max: usize) -> Combination {
+        let mut group_of: Vec<u32> = Vec::with_capacity(records.len());
+        let mut groups: Vec<Group> = Vec::new();
+        for record in records {
+            let bytes = record.op.len();
+            if let Prev::InMtr(earlier) = record.prev
+                && Op::can_combine(&record.op)
+                && Op::can_combine(&records[earlier as usize].op)
+                && let index = group_of[earlier as usize]
+                && let group = &mut groups[index as usize]
+                && group.bytes + bytes <= bytes_max
+            {
+                group.records += 1;
+                group.bytes += bytes;
+                group_of.push(index);
+            } else {
+                group_of.push(groups.len() as u32);
+                groups.push(Group { records: 1, bytes });
+            }
+        }
+        Combination { group_of, groups }
+    }
+
+    /// How many records fewer the MTR would have.
+    pub fn saved(&self) -> usize {
+        self.group_of.len() - self.groups.len()
+    }
+
+    /// Returns one record for each group.
+    pub fn apply(&self, records: Vec<MtrRecord>) -> Result<Vec<MtrRecord>, RedoError> {
+        let mut combined: Vec<MtrRecord> = Vec::with_capacity(self.groups.len());
+        let mut lists = vec![Vec::new(); self.groups.len()];
+        for (mut record, index) in records.into_iter().zip(&self.group_of) {
+            let index = *index as usize;
+            if self.groups[index].records > 1 {
+                RowsRef::push(&mut lists[index], &record.op);
+            }
+            if index == combined.len() {
+                if let Prev::InMtr(earlier) = &mut record.prev {
+                    *earlier = self.group_of[*earlier as usize];
+                }
+                combined.push(record);
+            }
+        }
+        for (record, list) in combined.iter_mut().zip(lists) {
+            if !list.is_empty() {
+                let ops = RowsRef::parse(&list)?;
+                record.op = Op::LeafChanges { ops }.encode();
+            }
+        }
+        Ok(combined)
+    }
+}

@@ -1,0 +1,114 @@
+//! The keys that a commit changes, for the conflict indexes of the writer and its followers.
+
+use std::hash::{Hash, Hasher};
+use std::sync::Arc;
+
+use aurora_page::{ObjectId, wire};
+use aurora_redo::RowsRef;
+use rustc_hash::FxHasher;
+use serde::{Deserialize, Serialize};
+
+/// The hash under which a key is kept.
+pub(crate) fn key_hash(object: ObjectId, key: &[u8]) -> u64 {
+    let mut hasher = FxHasher::default();
+    object.hash(&mut hasher);
+    key.hash(&mut hasher);
+    hasher.finish()
+}
+
+/// The keys of a typical small commit fit without another allocation.
+const FIRST_BYTES: usize = 128;
+
+/// Keys of one tree that follow each other.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+struct Run {
+    tree: ObjectId,
+    /// False for the entries of an index.
+    has_rows: bool,
+    count: u32,
+}
+
+/// The keys lie in one buffer, so that sending or dropping a million of them costs little.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub(crate) struct ChangedKeys {
+    /// Each key behind its length.
+    #[serde(with = "wire::bytes")]
+    bytes: Vec<u8>,
+    runs: Vec<Run>,
+    /// The sorted hashes of the rows' keys, if they are many.
+    #[serde(skip)]
+    index: Option<Arc<[u64]>>,
+}
+
+impl ChangedKeys {
+    pub fn push_row(&mut self, table: ObjectId, key: &[u8]) {
+        self.push(table, true, key);
+    }
+
+    pub fn push_entry(&mut self, index: ObjectId, key: &[u8]) {
+        self.push(index, false, key);
+    }
+
+    fn push(&mut self, tree: ObjectId, has_rows: bool, key: &[u8]) {
+        if self.bytes.is_empty() {
+            self.bytes.reserve(FIRST_BYTES);
+        }
+        RowsRef::push(&mut self.bytes, key);
+        match self.runs.last_mut() {
+            Some(run) if (run.tree, run.has_rows) == (tree, has_rows) => run.count += 1,
+            _ => self.runs.push(Run {
+                tree,
+                has_rows,
+                count: 1,
+            }),
+        }
+    }
+
+    /// The number of rows and index entries.
+    pub fn count(&self) -> u64 {
+        self.runs.iter().map(|run| u64::from(run.count)).sum()
+    }
+
+    pub fn bytes(&self) -> u64 {
+        self.bytes.len() as u64
+    }
+
+    /// The changed trees. One may come more than once.
+    pub fn trees(&self) -> impl Iterator<Item = ObjectId> {
+        self.runs.iter().map(|run| run.tree)
+    }
+
+    fn with_runs(&self) -> impl Iterator<Item = (&Run, &[u8])> {
+        let runs = (self.runs.iter()).flat_map(|run| std::iter::repeat_n(run, run.count as usize));
+        runs.zip(RowsRef::parse(&self.bytes).unwrap_or_default().iter())
+    }
+
+    /// The keys of rows and of index entries, each with its tree.
+    pub fn all(&self) -> impl Iterator<Item = (ObjectId, &[u8])> {
+        self.with_runs().map(|(run, key)| (run.tree, key))
+    }
+
+    /// The keys of rows, each with its table.
+    pub fn rows(&self) -> impl Iterator<Item = (ObjectId, &[u8])> {
+        (self.with_runs()).filter_map(|(run, key)| run.has_rows.then_some((run.tree, key)))
+    }
+
+    /// An index is read only in ranges, so nobody asks for the hash of an entry.
+    pub fn row_hashes(&self) -> impl Iterator<Item = u64> {
+        self.rows().map(|(table, key)| key_hash(table, key))
+    }
+
+    /// Sorts the hashes of at least `rows_min` rows. Call it after the last key, and before taking the commit lock.
+    pub fn index_if_many(&mut self, rows_min: u64) {
+        let rows = self.runs.iter().filter(|run| run.has_rows);
+        if self.index.is_none() && rows.map(|run| u64::from(run.count)).sum::<u64>() >= rows_min {
+            let mut hashes: Vec<_> = self.row_hashes().collect();
+            hashes.sort_unstable();
+            self.index = Some(hashes.into());
+        }
+    }
+
+    pub fn index(&self) -> Option<&Arc<[u64]>> {
+        self.index.as_ref()
+    }
+}
