@@ -1,5 +1,6 @@
 """A large commit logs one record for each leaf, at feature level 11. Every reader of redo understands those."""
 
+import pyarrow as pa
 import pytest
 
 import aurora_engine as au
@@ -11,17 +12,17 @@ AFTER = sorted([(n, v + 1) for n, v in BEFORE if n % 3] + [(n, 7) for n in range
 
 
 def fill(db):
-    db.sql("CREATE TABLE t (id int PRIMARY KEY, v int)")
-    db.sql("INSERT INTO t SELECT n, n % 100 FROM generate_series(0, 15999, 2) n")
-    db.sql("CREATE INDEX ON t (v)")
+    db.sql("CREATE TABLE pairs (id int PRIMARY KEY, v int)")
+    db.sql("INSERT INTO pairs SELECT n, n % 100 FROM generate_series(0, 15999, 2) n")
+    db.sql("CREATE INDEX ON pairs (v)")
 
 
 def change(db):
     with db.sql_session() as session:
         session.sql("BEGIN")
-        session.sql("DELETE FROM t WHERE id % 3 = 0")
-        session.sql("UPDATE t SET v = v + 1")
-        session.sql("INSERT INTO t SELECT n, 7 FROM generate_series(1, 15999, 8) n")
+        session.sql("DELETE FROM pairs WHERE id % 3 = 0")
+        session.sql("UPDATE pairs SET v = v + 1")
+        session.sql("INSERT INTO pairs SELECT n, 7 FROM generate_series(1, 15999, 8) n")
         session.sql("COMMIT")
 
 
@@ -32,9 +33,9 @@ def create_sample(db):
 
 
 def check(db, expected=AFTER):
-    assert rows(db, "SELECT id, v FROM t ORDER BY id") == expected
-    assert rows(db, "SELECT id, v FROM t WHERE v = 7 ORDER BY id") == [row for row in expected if row[1] == 7]
-    assert rows(db, "SELECT sum(id * v) FROM t") == [(sum(n * v for n, v in expected),)]
+    assert rows(db, "SELECT id, v FROM pairs ORDER BY id") == expected
+    assert rows(db, "SELECT id, v FROM pairs WHERE v = 7 ORDER BY id") == [row for row in expected if row[1] == 7]
+    assert rows(db, "SELECT sum(id * v) FROM pairs") == [(sum(n * v for n, v in expected),)]
 
 
 def check_stored(path):
@@ -66,6 +67,18 @@ def test_a_large_commit_logs_few_records_and_raises_the_level(tmp_path, shared):
         check_stored(tmp_path / name)
 
 
+@pytest.mark.parametrize("is_warm", [False, True])
+def test_a_scan_applies_it_to_column_runs(tmp_path, is_warm):
+    with au.open(tmp_path, parallel_query="force") as db:
+        db.sql("CREATE TABLE pairs (id bigint PRIMARY KEY, v bigint)")
+        db.load("pairs", pa.table({"id": range(200_000), "v": [1] * 200_000}))
+        assert not is_warm or rows(db, "SELECT sum(v) FROM pairs") == [(200_000,)]
+        db.sql("UPDATE pairs SET v = 3 WHERE id % 20 = 0")
+        db.sql("DELETE FROM pairs WHERE id % 20 = 1")
+        assert rows(db, "SELECT count(*), sum(v) FROM pairs") == [(190_000, 210_000)]
+    assert level(tmp_path) == 11
+
+
 def test_another_member_follows_it_and_keeps_its_snapshot(tmp_path):
     with au.open(tmp_path, shared=True) as db, au.open(tmp_path, shared=True) as other, other.sql_session() as old:
         fill(db)
@@ -74,4 +87,4 @@ def test_another_member_follows_it_and_keeps_its_snapshot(tmp_path):
         change(db)
         check(other)
         check(old, BEFORE)
-        assert state(old, "UPDATE t SET v = 0 WHERE id = 2") == "40001"
+        assert state(old, "UPDATE pairs SET v = 0 WHERE id = 2") == "40001"

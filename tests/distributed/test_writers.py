@@ -14,6 +14,7 @@ import pytest
 
 from aurora_engine import exceptions as ex
 from tests.cli.serving import ask, connect
+from tests.compat import test_combined_records
 from tests.deadlines import deadline, growing
 from tests.distributed.deployment import COMMAND, NAMES, Deployment, Etcd, announced, insert, keys
 from tests.support import eventually, remove
@@ -112,8 +113,12 @@ def test_a_replica_replaces_a_stopped_server_which_then_commits_nothing(cluster:
 def test_a_writer_keeps_committing_without_etcd(cluster: Deployment, own_etcd: Etcd) -> None:
     db = cluster.open(lease=1)
     insert(db, range(5))
+    test_combined_records.fill(db)
     own_etcd.stop()
     insert(db, range(5, 10))
+    # A large commit cannot raise the feature level now.
+    test_combined_records.change(db)
+    test_combined_records.check(db)
     with pytest.raises(ex.ClusterUnreachable, match=f"etcd at 127.0.0.1:{own_etcd.port} does not answer"):
         db.snapshot("never")
     insert(db, range(10, 15))

@@ -32,7 +32,7 @@ pub enum Stop {
     },
     /// No extent is free: add a segment to the volume, call again.
     NeedSegment,
-    /// A commit has combined records: raise the volume's feature level, `allow_combined_records`, call again.
+    /// A commit has combined records: try to raise the volume's feature level, tell `allow_combined_records`, call again.
     NeedFeatureLevel,
     /// In a follower: have the sequencer reserve auto-increment values, `install_numbers` them, call again.
     NeedNumbers {

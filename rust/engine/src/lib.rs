@@ -16,7 +16,8 @@
 //! # What the shell owes
 //!
 //! 1. [`Stop::NeedPage`]: fetch the page as of that LSN and [`Engine::install`] it.
-//! 2. [`Stop::NeedSegment`]: grow the volume.
+//! 2. [`Stop::NeedSegment`]: grow the volume. [`Stop::NeedFeatureLevel`]: try to raise its feature level, and tell
+//!    [`Engine::allow_combined_records`].
 //! 3. [`Stop::WaitLsn`]: wait for the VDL. [`Stop::WaitLock`]: wait for its [`LockWaker`] to hear of the transaction, or
 //!    end the wait with [`Engine::leave_lock`]. [`Stop::WaitCommit`]: poll [`Engine::wait_for_large_commit`].
 //! 4. Tell a caller of a commit only after the VDL has reached [`Commit::lsn`], and of an error only after it has

@@ -151,6 +151,11 @@ fn evicted_pages_do_not_make_a_commit_stage_twice() {
 
 #[test]
 fn changes_of_older_leaves_are_combined_once_the_feature_level_allows_it() {
+    assert!(records_of_a_large_delete(true) < 500);
+    assert!(records_of_a_large_delete(false) > 7_000);
+}
+
+fn records_of_a_large_delete(is_raised: bool) -> usize {
     let db = Db::new(Geometry::new(8192, 4096));
     let (table, mut model) = (create(&db, "t"), Model::new());
     let ids: Vec<_> = (0..3 * ROWS).filter(|id| id % 97 > 1).collect();
@@ -168,12 +173,14 @@ fn changes_of_older_leaves_are_combined_once_the_feature_level_allows_it() {
         other => other.map(|_| false),
     });
     assert_eq!((asks, db.volume.record_count()), (Ok(true), before));
+    db.engine.allow_combined_records(is_raised);
     db.run(|engine| engine.commit(&mut txn, db.now(), None))
         .unwrap();
-    assert!(db.volume.record_count() - before < 500);
+    let records = db.volume.record_count() - before;
     check::everything(&db);
     // No lock is left, although they were released in several turns.
     write(&db, &table, &mut model, &ids, 2);
     db.engine.evict_all();
     assert_eq!(now(&db, &table), model);
+    records
 }

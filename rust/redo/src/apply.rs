@@ -136,7 +136,7 @@ pub fn patch_leaf(
         lsn: header.lsn,
     };
     check_page_bytes(&found, page_bytes)?;
-    let mut leaf = PatchedLeaf::new(sealed, records.len())?;
+    let mut leaf = PatchedLeaf::new(sealed, Record::count_ops(records))?;
     if let Some(start) = start {
         check_reference(start, &found, page_bytes)?;
         leaf.stamp(start.origin, start.lsn);

@@ -258,8 +258,8 @@ impl<'a> Op<'a> {
         matches!(bytes.first(), Some(tag::LEAF_INSERT..=tag::LEAF_APPEND))
     }
 
-    /// How many ops encoded bytes stand for, as a measure of the cost of applying them.
-    pub fn count_in(bytes: &[u8]) -> usize {
+    /// How many ops encoded bytes stand for.
+    pub(crate) fn count_in(bytes: &[u8]) -> usize {
         match bytes {
             [tag::LEAF_CHANGES, ops @ ..] => {
                 RowsRef::parse(ops).map_or(1, |ops| ops.iter().count())

@@ -74,6 +74,12 @@ impl Record {
         Op::blob_in(&self.op).is_some_and(crate::BlobId::is_repack)
     }
 
+    /// The ops of these records, as a measure of the cost of applying them. Each part of a combined record counts.
+    #[inline]
+    pub fn count_ops(records: &[Record]) -> usize {
+        records.iter().map(|record| Op::count_in(&record.op)).sum()
+    }
+
     /// Rough size in memory, for budgets.
     pub fn weight(&self) -> usize {
         size_of::<Record>() + self.op.len()

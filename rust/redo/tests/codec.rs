@@ -43,7 +43,7 @@ fn lists_come_back() {
 
 #[test]
 fn cut_ops_are_errors_and_so_are_unknown_tags() {
-    for tag in (0..=255u8).filter(|t| !matches!(t, 1..=5 | 16..=21 | 32..=36 | 48..=50 | 64)) {
+    for tag in (0..=255u8).filter(|t| !matches!(t, 1..=5 | 16..=22 | 32..=36 | 48..=50 | 64)) {
         let parsed = Op::parse(&[tag, 1, 1, 1]).map(|op| format!("{op:?}"));
         assert!(
             matches!(parsed, Err(RedoError::Unknown { .. })),

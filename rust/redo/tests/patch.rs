@@ -206,7 +206,7 @@ fn a_combined_record_does_what_its_parts_do() {
     assert!(canonical(&patched.unseal().unwrap()) == canonical(&expected));
     assert!(canonical(&applied(page, &one).unwrap()) == canonical(&expected));
     assert!(Op::bytes_change_rows(&one[0].op));
-    assert_eq!(Op::count_in(&one[0].op), changes().len());
+    assert_eq!(Record::count_ops(&one), changes().len());
 }
 
 #[test]

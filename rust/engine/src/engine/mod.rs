@@ -24,12 +24,13 @@ use crate::pool::read_points::{ReadPoint, ReadPoints};
 use crate::pool::{CacheStats, Pins, Pool};
 use crate::schema::cache::Names;
 use crate::schema::table::System;
+use crate::storage::combine::Permission;
 use crate::storage::deferred::Deferred;
 use crate::storage::edit::{Edit, View};
 use crate::storage::effects::Effects;
 use crate::storage::free_space::Space;
 use crate::storage::mtr::Work;
-use crate::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use crate::sync::atomic::{AtomicU64, Ordering};
 use crate::sync::{Mutex, RwLock};
 use crate::txn::conflicts::Conflicts;
 use crate::txn::read_set::Reads;
@@ -153,9 +154,7 @@ pub struct Engine<V: Volume> {
     pub(crate) role: RoleCell,
     pub(crate) committing: Mutex<Committing>,
     /// Held for each step of a large commit.
-    pub(crate) large_commit: Mutex<()>,
-    /// Whether the volume's feature level is known to cover combined records.
-    pub(crate) allows_combined_records: AtomicBool,
+    pub(crate) large_commit: Mutex<Permission>,
     /// Who fetches pages that will be wanted soon.
     pub(crate) prefetch: OnceLock<Arc<dyn Prefetch>>,
     /// Pages that a change outside of transactions is waiting for.
@@ -253,8 +252,7 @@ impl<V: Volume> Engine<V> {
             branch,
             role: RoleCell::new(role),
             committing: Mutex::new(committing),
-            large_commit: Mutex::new(()),
-            allows_combined_records: AtomicBool::new(false),
+            large_commit: Mutex::new(Permission::Unknown),
             prefetch: OnceLock::new(),
         })
     }

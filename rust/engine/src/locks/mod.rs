@@ -317,7 +317,7 @@ impl Held {
         }
     }
 
-    /// Releases the lock that it waits for, and one turn of the newest others. So a table stays locked as long as its rows.
+    /// Releases the lock that it waits for, and one turn of the newest others. So rows usually go before their table.
     fn give_back(&mut self, waiting: Option<Want>) {
         let (mut table, mut granted) = (self.locks.table.lock(), Vec::new());
         if waiting.is_some() {

@@ -26,6 +26,10 @@ pub(super) const TAIL_CUT_AT: usize = 64;
 /// Redo that is kept for a page without a head: what a hot page gets while it is being fetched.
 const PASSED_BYTES_MAX: usize = 256 << 10;
 
+fn is_quick_to_replay(records: &[Record]) -> bool {
+    records.len() <= REPLAY_MAX && Record::count_ops(records) <= REPLAY_MAX
+}
+
 /// A version that is right for the read points from its LSN to `upto`.
 struct Version {
     page: Arc<Page>,
@@ -243,7 +247,7 @@ impl Frame {
 
     fn take_recent(&mut self) -> Option<(Page, Vec<Record>)> {
         let since = &self.tail[self.tail.count_upto(self.recent.as_ref()?.lsn())..];
-        if self.tail.len() >= TAIL_CUT_AT || since.len() > REPLAY_MAX {
+        if self.tail.len() >= TAIL_CUT_AT || !is_quick_to_replay(since) {
             return None;
         }
         Some((take_unshared(&mut self.recent)?, since.to_vec()))
@@ -251,7 +255,7 @@ impl Frame {
 
     fn take_base(&mut self, vdl: Lsn) -> Option<(Page, Vec<Record>)> {
         let durable = self.head.as_ref().is_some_and(|head| head.lsn() <= vdl);
-        if !durable || self.tail.is_empty() || self.tail.len() > REPLAY_MAX {
+        if !durable || self.tail.is_empty() || !is_quick_to_replay(&self.tail) {
             return None;
         }
         let base = take_unshared(&mut self.base)?;

@@ -11,6 +11,29 @@
 
 use aurora_redo::{MtrRecord, Op, Prev, RedoError, RowsRef};
 
+/// Whether the volume's feature level covers combined records.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Permission {
+    /// The first commit that has some must ask.
+    Unknown,
+    Granted,
+    /// The manifest could not be written. This many builds will not combine, because each request may wait for a timeout.
+    Refused(u8),
+}
+
+impl Permission {
+    /// Whether the next build may combine its records.
+    pub fn take_turn(&mut self) -> bool {
+        let Permission::Refused(builds) = *self else {
+            return true;
+        };
+        *self = builds
+            .checked_sub(1)
+            .map_or(Permission::Unknown, Permission::Refused);
+        false
+    }
+}
+
 /// The records that will become one.
 struct Group {
     records: usize,

@@ -1,7 +1,7 @@
 //! Pages as data structures: B+trees, overflow chains and extents, and the MTR that changes them.
 
 pub(crate) mod btree;
-mod combine;
+pub(crate) mod combine;
 pub(crate) mod deferred;
 pub(crate) mod edit;
 pub(crate) mod effects;

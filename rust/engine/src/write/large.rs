@@ -1,7 +1,7 @@
 //! A large commit, which lets other commits pass.
 //!
 //! It builds its pages without the commit lock (`engine::claims`), and logs the new ones ahead (`storage::staging`). Then it
-//! takes the lock to validate, number and publish the rest. That step has work for each page, but none for each row, because
+//! takes the lock to validate, number and publish the rest. That step costs by the page rather than by the row, because
 //! the records are combined (`storage::combine`) and the keys are indexed (`txn::changed_keys`) beforehand.
 
 use std::sync::Arc;
@@ -12,12 +12,12 @@ use aurora_proto::{Refused, Volume};
 use crate::engine::Engine;
 use crate::engine::claims::Turn;
 use crate::error::{Attempt, EngineError, Stop};
+use crate::storage::combine::Permission;
 use crate::storage::edit::Edit;
 use crate::storage::effects::Effects;
 use crate::storage::free_space::Space;
 use crate::storage::mtr::Work;
 use crate::storage::overflow::Chains;
-use crate::sync::atomic::Ordering;
 use crate::txn::prepared::Prepared;
 use crate::txn::{Commit, Txn};
 use crate::write::commit::Request;
@@ -39,9 +39,12 @@ fn waits_for_storage(stop: &Stop) -> bool {
 }
 
 impl<V: Volume> Engine<V> {
-    /// Answers [`Stop::NeedFeatureLevel`].
-    pub fn allow_combined_records(&self) {
-        self.allows_combined_records.store(true, Ordering::Release);
+    /// Answers [`Stop::NeedFeatureLevel`]. If the level could not be raised, the commit goes on with single records.
+    pub fn allow_combined_records(&self, is_raised: bool) {
+        *self.large_commit.lock() = match is_raised {
+            true => Permission::Granted,
+            false => Permission::Refused(u8::MAX),
+        };
     }
 
     /// Returns `None` if the build fails. Only an attempt under the lock can name the commit that caused the error.
@@ -51,17 +54,24 @@ impl<V: Volume> Engine<V> {
         now_us: i64,
         token: Option<&str>,
     ) -> Attempt<Option<Commit>> {
-        let _only_one = self.large_commit.lock();
-        let kept = (txn.prepared.take()).filter(|it| self.renew_claims(&it.claims, it.staged_to));
+        let mut permission = self.large_commit.lock();
+        let is_refused = matches!(*permission, Permission::Refused(_));
+        let kept = (txn.prepared.take())
+            .filter(|it| !(is_refused && it.has_combined_records))
+            .filter(|it| self.renew_claims(&it.claims, it.staged_to));
         let mut prepared = match kept {
             Some(kept) => *kept,
             None if !self.is_writer() || txn.branch != self.branch() => return Ok(None),
-            None => match self.build_large(txn, chains, now_us) {
+            None => match self.build_large((txn, chains), now_us, permission.take_turn()) {
                 Err(Stop::Failed(_)) => return Ok(None),
                 built => built?,
             },
         };
-        if let Err(stop) = self.stage(&mut prepared, Request { txn, now_us, token }) {
+        let staged = match prepared.has_combined_records && *permission != Permission::Granted {
+            true => Err(Stop::NeedFeatureLevel),
+            false => self.stage(&mut prepared, Request { txn, now_us, token }),
+        };
+        if let Err(stop) = staged {
             txn.prepared = waits_for_storage(&stop).then(|| Box::new(prepared));
             return Err(stop);
         }
@@ -73,7 +83,12 @@ impl<V: Volume> Engine<V> {
         })
     }
 
-    fn build_large(&self, txn: &mut Txn, chains: &mut Chains, now_us: i64) -> Attempt<Prepared> {
+    fn build_large(
+        &self,
+        (txn, chains): (&mut Txn, &mut Chains),
+        now_us: i64,
+        may_combine: bool,
+    ) -> Attempt<Prepared> {
         let (claims, mut unused) = (Arc::new(()), Space::default());
         let claimant = self.begin_claims(&claims, now_us)?;
         let mut edit = self.edit(&mut unused, now_us, txn.branch);
@@ -86,7 +101,8 @@ impl<V: Volume> Engine<V> {
         let mut built = edit.work.suspend()?;
         keys.index_if_many(self.config.large_changes);
         let volume = (&self.geometry, self.volume.origin());
-        let has_combined_records = built.combine(volume, self.config.combined_records)?;
+        let has_combined_records =
+            may_combine && built.combine(volume, self.config.combined_records)?;
         let min_bytes = match txn.stagings < STAGINGS_MAX {
             true => self.config.staged_bytes,
             false => u64::MAX,
@@ -110,9 +126,6 @@ impl<V: Volume> Engine<V> {
     }
 
     fn stage(&self, prepared: &mut Prepared, request: Request<'_>) -> Attempt<()> {
-        if prepared.has_combined_records && !self.allows_combined_records.load(Ordering::Acquire) {
-            return Err(Stop::NeedFeatureLevel);
-        }
         if prepared.staged_to == Lsn::NONE {
             if prepared.stages.is_empty() {
                 return Ok(());

@@ -339,7 +339,7 @@ impl Db {
                 Ok(())
             }
             Stop::NeedFeatureLevel => {
-                self.engine.allow_combined_records();
+                self.engine.allow_combined_records(true);
                 Ok(())
             }
             Stop::WaitCommit => {

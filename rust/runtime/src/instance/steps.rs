@@ -99,8 +99,9 @@ impl Instances {
             }
             Stop::NeedSegment => self.grow(seen, interrupt),
             Stop::NeedFeatureLevel => {
-                (self.storage).record_feature(aurora_proto::Manifest::COMBINED_RECORDS_KEY)?;
-                instance.allow_combined_records();
+                // Commits must go on while etcd is down.
+                let key = aurora_proto::Manifest::COMBINED_RECORDS_KEY;
+                instance.allow_combined_records(self.storage.record_feature(key).is_ok());
                 Ok(())
             }
             Stop::WaitCommit => wait_for_large_commit(instance, interrupt),

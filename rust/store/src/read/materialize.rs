@@ -62,7 +62,7 @@ impl NodeStore {
         }
         Ok(CaughtUp {
             page,
-            records: chain.records.iter().map(|it| Op::count_in(&it.op)).sum(),
+            records: Record::count_ops(&chain.records),
             layers: chain.layers + usize::from(chain.image.is_some()),
         })
     }

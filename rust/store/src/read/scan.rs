@@ -263,7 +263,11 @@ impl NodeStore {
         let reference = chain.life_start();
         let later = &chain.records[usize::from(reference.is_some())..];
         let leaf = match start {
-            Some(Opened::Leaf(leaf)) if later.len() <= PATCHES_MAX && changes_rows(later) => leaf,
+            Some(Opened::Leaf(leaf))
+                if Record::count_ops(later) <= PATCHES_MAX && changes_rows(later) =>
+            {
+                leaf
+            }
             start => return self.build(chain, start).map(ScanPage::Plain),
         };
         let lsn = reference.map_or(leaf.header().lsn, |reference| reference.lsn);

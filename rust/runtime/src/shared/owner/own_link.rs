@@ -178,7 +178,6 @@ fn waits_for_storage(stop: &Stop, set: &WriteSet) -> bool {
             stop,
             Stop::WaitLsn(_)
                 | Stop::NeedSegment
-                | Stop::NeedFeatureLevel
                 | Stop::Failed(EngineError::Volume(Refused::BackPressure { .. }))
         )
 }

@@ -319,7 +319,7 @@ impl Client {
                 Stop::NeedFeatureLevel => {
                     self.count(Occurrence::RecordsCombined);
                     self.pause(1_000, 5_000).await;
-                    member.allow_combined_records();
+                    member.allow_combined_records(!self.chance(100));
                     continue;
                 }
                 Stop::WaitCommit => {
