@@ -5,7 +5,7 @@
 use std::sync::LazyLock;
 
 use icu_collator::options::{CollatorOptions, Strength};
-use icu_collator::{CollatorBorrowed, CollatorPreferences};
+use icu_collator::{CollationKeySink, CollatorBorrowed, CollatorPreferences};
 
 static COLLATOR: LazyLock<CollatorBorrowed<'static>> = LazyLock::new(|| {
     let mut options = CollatorOptions::default();
@@ -29,6 +29,17 @@ pub fn key(text: &str) -> Vec<u8> {
     let mut key = Vec::with_capacity(text.len() + text.len() / 4);
     append_key(text, &mut key);
     key
+}
+
+/// Writes [`key`] to a sink, which can stop the collator.
+///
+/// # Errors
+/// Those of the sink.
+pub fn write_key<S: CollationKeySink<State = ()>>(
+    text: &str,
+    sink: &mut S,
+) -> Result<S::Output, S::Error> {
+    COLLATOR.write_sort_key_to(text, sink)
 }
 
 /// Appends [`key`] to `out`.

@@ -7,11 +7,8 @@ use aurora_scan::collation;
 use icu_collator::CollationKeySink;
 use rustc_hash::FxHashMap;
 
-use crate::catalog::collator;
-
 /// The collator works through so many bytes between two checks for an interrupt.
 const LONG_BYTES: usize = 256 << 10;
-const ROOT_AT_PRIMARY_STRENGTH: &str = "und-u-ks-level1";
 
 static FUNCTIONS: LazyLock<Vec<Function>> = LazyLock::new(|| {
     let mut functions = Vec::new();
@@ -83,9 +80,7 @@ impl CollationKeySink for WatchedKey {
 fn key_of(value: &Datum) -> Result<Vec<u8>> {
     match text(value) {
         short if short.len() < LONG_BYTES => Ok(collation::key(short)),
-        long => {
-            collator(ROOT_AT_PRIMARY_STRENGTH)?.write_sort_key_to(long, &mut WatchedKey(Vec::new()))
-        }
+        long => collation::write_key(long, &mut WatchedKey(Vec::new())),
     }
 }
 

@@ -284,6 +284,7 @@ fn run_without_tables(
         tables: Vec::new(),
         assumed: Vec::new(),
         writes: false,
+        uses_insert_id: false,
         forgives: false,
         needs: Needs::default(),
     };

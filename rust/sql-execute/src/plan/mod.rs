@@ -129,6 +129,8 @@ pub struct Statement {
     pub assumed: Vec<(String, Option<Arc<Table>>)>,
     /// Whether it changes or locks rows.
     pub writes: bool,
+    /// Whether it calls MySQL's `LAST_INSERT_ID`.
+    pub uses_insert_id: bool,
     /// Whether an invalid value gives a warning in place of an error: see [`aurora_datum::Context::warn`].
     pub forgives: bool,
     pub needs: Needs,

@@ -97,6 +97,7 @@ struct Binder<'a> {
     tables: Vec<Arc<SqlTable>>,
     assumed: Vec<(String, Option<Arc<Table>>)>,
     writes: bool,
+    uses_insert_id: bool,
     needs: Needs,
     /// The views that are being expanded, innermost last, and the number of all so far.
     views: Vec<Arc<Object>>,
@@ -324,6 +325,7 @@ impl<'a> Binder<'a> {
             changed_view: None,
             tables: Vec::new(),
             writes: false,
+            uses_insert_id: false,
             needs: Needs::default(),
             level: Level::default(),
             outer: Vec::new(),
@@ -394,6 +396,7 @@ impl<'a> Binder<'a> {
             tables: self.tables,
             assumed: self.assumed,
             writes: self.writes,
+            uses_insert_id: self.uses_insert_id,
             needs: Needs {
                 objects: self.names.map(|names| names.objects.clone()),
                 ..self.needs

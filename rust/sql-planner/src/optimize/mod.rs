@@ -96,7 +96,9 @@ pub fn optimize(
 ) -> Result<Assumptions> {
     shared::inline(statement);
     let (is_simple, read) = (is_simple(statement), prune::read_slots(statement));
-    let keeps_insert_id = access_paths != AccessPaths::Off && hoist::keeps_insert_id(statement);
+    let keeps_insert_id = statement.uses_insert_id
+        && access_paths != AccessPaths::Off
+        && hoist::keeps_insert_id(statement);
     let Statement {
         action,
         slot_names,

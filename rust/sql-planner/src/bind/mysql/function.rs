@@ -173,6 +173,7 @@ impl Binder<'_> {
             return Ok(value);
         }
         if let Some(value) = external(name, &mut arguments)? {
+            self.uses_insert_id |= name == "last_insert_id";
             return Ok(value);
         }
         match (name, arguments.len()) {
