@@ -472,3 +472,22 @@ def test_rows_that_violate_a_constraint_which_is_not_valid_arrive(source, replic
         source.sql(statement)
     catch_up(replica, source)
     assert contents(replica) == contents(source)
+
+
+def test_a_sequence_arrives_with_is_called(source, replica):
+    states = "select last_value, is_called from s union all select last_value, is_called from t_id_seq"
+    for statement in (
+        "create sequence s start 5; select setval('t_id_seq', 7, false)",
+        "select setval('s', 4), setval('t_id_seq', 7)",
+        "select setval('s', 40, false)",
+        "alter sequence s restart with 20",
+        "alter sequence t_id_seq restart with 30",
+        "alter table t alter body type int using 0",
+    ):
+        for part in statement.split(";"):
+            source.sql(part).to_dicts()
+        catch_up(replica, source)
+        assert rows_of(replica, states) == rows_of(source, states), statement
+    replica.promote()
+    replica.sql("alter sequence s increment 10")
+    assert rows_of(replica, "select nextval('s'), nextval('t_id_seq')") == [(20, 30)]

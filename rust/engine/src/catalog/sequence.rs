@@ -191,7 +191,7 @@ impl<V: Volume> Engine<V> {
         let next = state.next.max(1);
         let set = |edit: &mut Edit<'_>, _: &_| {
             if let Some(is_called) = state.is_called {
-                edit.store_number(uncalled_row(id), if is_called { 0 } else { next })?;
+                edit.set_uncalled(id, if is_called { 0 } else { next })?;
             }
             edit.set_sequence(id, next)
         };
@@ -364,6 +364,27 @@ impl Edit<'_> {
             self.effects.numbers.push((id, next));
         }
         self.store_number(id, next)
+    }
+
+    fn set_uncalled(&mut self, id: ObjectId, at: i64) -> Attempt<()> {
+        if self.effects.is_watched() {
+            self.effects.numbers.push((id, -at));
+        }
+        self.store_number(uncalled_row(id), at)
+    }
+
+    /// A counter's rows as [`crate::changes::format::LogEvent::Numbers`] has them.
+    pub fn counter_marks(&self, id: ObjectId) -> Attempt<impl Iterator<Item = i64> + use<>> {
+        let uncalled = self.sequence(uncalled_row(id))?.map(i64::saturating_neg);
+        Ok(uncalled.into_iter().chain(self.sequence(id)?))
+    }
+
+    /// Stores one of the [`Edit::counter_marks`] of another cluster.
+    pub fn set_counter_mark(&mut self, id: ObjectId, mark: i64) -> Attempt<()> {
+        match mark {
+            1.. => self.set_sequence(id, mark),
+            _ => self.set_uncalled(id, mark.saturating_neg()),
+        }
     }
 
     fn store_number(&mut self, id: ObjectId, next: i64) -> Attempt<()> {

@@ -182,7 +182,7 @@ impl Edit<'_> {
         // A new tree brings the counter that it had as a scratch table.
         let is_new = |table: &&Table| effects.removed.iter().all(|old| old.id != table.id);
         for table in effects.added.iter().filter(is_new) {
-            numbers.extend(self.sequence(table.id)?.map(|next| (table.id, next)));
+            numbers.extend(self.counter_marks(table.id)?.map(|mark| (table.id, mark)));
         }
         for (id, next) in numbers.iter().chain(&effects.numbers) {
             let name = match effects.added.iter().find(|table| table.id == *id) {

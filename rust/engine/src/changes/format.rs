@@ -68,6 +68,9 @@ pub enum LogEvent {
         /// The name of its table.
         table: String,
         /// No number from this one on was handed out.
+        ///
+        /// Below 1 it is a sequence's `is_called` instead: 0 for true, or the negated number at which it is false. An event
+        /// with the next number always follows, which overrides it in an earlier release.
         next: i64,
     },
     /// A commit token.

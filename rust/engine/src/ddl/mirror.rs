@@ -9,6 +9,7 @@ use aurora_page::Value;
 use aurora_proto::Volume;
 
 use crate::engine::Engine;
+use crate::engine::counters::CounterState;
 use crate::error::Attempt;
 use crate::schema::definition::{Definition, IndexDef};
 use crate::schema::table::Table;
@@ -33,6 +34,14 @@ impl Txn {
             .get_or_insert_default()
             .numbers
             .push((table, next));
+    }
+
+    /// As [`Txn::mirror_number`], with the counter's `is_called`.
+    pub fn mirror_counter(&mut self, table: &str, CounterState { next, is_called }: CounterState) {
+        let uncalled = is_called.map(|is_called| if is_called { 0 } else { -next });
+        for mark in uncalled.into_iter().chain([next]) {
+            self.mirror_number(table.to_owned(), mark);
+        }
     }
 }
 

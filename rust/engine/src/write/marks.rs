@@ -22,12 +22,12 @@ impl Edit<'_> {
             tokens::stamp(self, token)?;
             self.log_token(token);
         }
-        let set = |(name, next): &(String, i64)| {
+        let set = |(name, mark): &(String, i64)| {
             let entry = self.entry(name)?;
             let id = entry
                 .ok_or_else(|| EngineError::unknown_table(name, self.at))?
                 .id;
-            self.set_sequence(id, *next).map(|()| id)
+            self.set_counter_mark(id, *mark).map(|()| id)
         };
         applied.numbers.iter().map(set).collect()
     }

@@ -165,8 +165,8 @@ impl SchemaEditor<'_, Interruptible<'_>> {
         let scratch = merge.fill.finish()?;
         if own.auto.is_some() {
             let next = self.next_number(own)?;
-            self.step(|_, txn| {
-                txn.mirror_number(own.name.clone(), next);
+            self.step(|engine, txn| {
+                txn.mirror_counter(&own.name, engine.counter_state(own.id, next)?);
                 Attempt::Ok(())
             })?;
         }
