@@ -227,3 +227,10 @@ def test_a_dump_with_its_position_succeeds_under_sysbench(served):
                 assert done.returncode == 0, done.stderr
         finally:
             load.kill()
+
+
+def test_a_year_column_is_sent_with_four_digits(served):
+    with served.connect(conv={}) as connection:
+        ask(connection, "create table years (y year)")
+        ask(connection, "insert into years values (0)")
+        assert ask(connection, "select y, y + 0, cast(0 as year) from years") == [("0000", "0", "0")]

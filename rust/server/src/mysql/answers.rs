@@ -104,6 +104,7 @@ pub(super) fn put_column(out: &mut Vec<u8>, (name, origin, field): Described<'_>
     let mut flags = ColumnFlags::empty();
     flags.set(ColumnFlags::NOT_NULL_FLAG, field.is_not_null);
     flags.set(ColumnFlags::UNSIGNED_FLAG, field.is_unsigned);
+    flags.set(ColumnFlags::ZEROFILL_FLAG, field.is_zero_filled);
     flags.set(ColumnFlags::BINARY_FLAG, !field.is_text);
     flags.set(
         ColumnFlags::BLOB_FLAG,

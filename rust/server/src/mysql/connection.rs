@@ -47,6 +47,7 @@ const PARAMETER: MySqlField = MySqlField {
     length: 0,
     decimals: 0,
     is_unsigned: false,
+    is_zero_filled: false,
     is_text: true,
     is_not_null: false,
 };

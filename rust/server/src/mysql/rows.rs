@@ -67,6 +67,10 @@ impl RowFormat {
                         .saturating_sub(field.length.div_ceil(8) as usize)..],
                 );
             }
+            Datum::Int(number) if field.is_zero_filled => {
+                let width = field.length as usize;
+                out.put_lenenc_str(format!("{number:0width$}").as_bytes());
+            }
             Datum::Int(number) => {
                 let start = out.len();
                 out.push(0);

@@ -99,6 +99,8 @@ pub struct MySqlField {
     pub decimals: u8,
     /// Whether it is an unsigned number.
     pub is_unsigned: bool,
+    /// Whether its text is filled up to `length` with zeros, as that of a `YEAR` column is.
+    pub is_zero_filled: bool,
     /// Whether it has a character set other than `binary`.
     pub is_text: bool,
     /// Whether it is known to have no null.
@@ -182,6 +184,7 @@ impl OutputColumn {
                 _ => scale,
             },
             is_unsigned: shape.is_unsigned,
+            is_zero_filled: ty == FieldType::Year && shape.firmness == Firmness::Column,
             is_text,
             is_not_null: self.base.is_some_and(|base| base.is_not_null),
         }

@@ -27,6 +27,25 @@ pub(super) const FUNCTIONS: &[Declaration] = &[
             0,
         )))
     }),
+    scalar("_store_bits(any, text, int8) numeric", |c, a| {
+        let greatest = u64::MAX >> (64 - a[2].int().clamp(1, 64));
+        let bits = match &a[0] {
+            Datum::Bytes(bytes) => (bytes.iter()).try_fold(0_u64, |bits, byte| {
+                Some(bits.checked_mul(256)? | u64::from(*byte))
+            }),
+            Datum::Int(number) => Some(number.cast_unsigned()),
+            Datum::Float8(number) => Some((*number as i64).cast_unsigned()),
+            _ => Some(integer(c, a, 0, u64::MAX.into())? as u64),
+        };
+        let bits = bits.filter(|bits| *bits <= greatest);
+        if bits.is_none() {
+            c.warn(too_long(a))?;
+        }
+        Ok(Datum::Numeric(Numeric::new(
+            i128::from(bits.unwrap_or(greatest)),
+            0,
+        )))
+    }),
     scalar("_store_year(any, text) int8", |c, a| {
         let year = integer(c, a, 0, i16::MAX.into())? as i64;
         Ok(Datum::Int(match year {

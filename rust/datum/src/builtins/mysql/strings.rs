@@ -3,6 +3,8 @@
 use crate::builtins::strings::{occurrences, replaced, reversed};
 use crate::error::{Result, SqlState, check_size};
 use crate::function::{Declaration, scalar};
+use crate::mysql::number::to_decimal;
+use crate::numeric::Numeric;
 use crate::time::Context;
 use crate::value::Datum;
 
@@ -168,15 +170,32 @@ pub(super) const FUNCTIONS: &[Declaration] = &[
         )))
     }),
     scalar("format(numeric, int8) text", |_, a| {
-        let text = a[0].numeric().round(a[1].int().clamp(0, 30))?.to_string();
-        let (mut out, whole) = (String::new(), text.find('.').unwrap_or(text.len()));
-        for (at, char) in text.char_indices() {
-            let starts_group = at < whole && (whole - at) % 3 == 0 && !matches!(&*out, "" | "-");
-            out.extend(starts_group.then_some(',').into_iter().chain([char]));
-        }
-        Ok(Datum::text(out))
+        with_commas(a[0].numeric(), a[1].int()).map(Datum::text)
+    }),
+    // Unlike a decimal, a float keeps its sign when it is rounded to zero.
+    scalar("_format_float(float8, int8) text", |c, a| {
+        let size = to_decimal(c, &Datum::Float8(a[0].float().abs()), "DECIMAL")?;
+        let sign = if a[0].float().is_sign_negative() {
+            "-"
+        } else {
+            ""
+        };
+        Ok(Datum::text(format!(
+            "{sign}{}",
+            with_commas(&size, a[1].int())?
+        )))
     }),
 ];
+
+fn with_commas(number: &Numeric, digits: i64) -> Result<String> {
+    let text = number.round(digits.clamp(0, 30))?.to_string();
+    let (mut out, whole) = (String::new(), text.find('.').unwrap_or(text.len()));
+    for (at, char) in text.char_indices() {
+        let starts_group = at < whole && (whole - at) % 3 == 0 && !matches!(&*out, "" | "-");
+        out.extend(starts_group.then_some(',').into_iter().chain([char]));
+    }
+    Ok(out)
+}
 
 /// Builds a result of so many bytes, unless it would be too long.
 pub(super) fn within_packet(

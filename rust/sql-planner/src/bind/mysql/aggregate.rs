@@ -8,7 +8,7 @@ use super::common::collation_of;
 use super::compare::{equality_key, ignores_case, order_key};
 use super::convert::{call, converted, number, plain, rounded, shared_call, signature};
 use super::fault;
-use super::types::{Class, as_computed, fixed, integer, wide};
+use super::types::{Class, as_computed, fixed, integer, is_binary, wide};
 use crate::bind::expr::record;
 use crate::bind::function::{Call, resolve};
 use crate::bind::scope::Clause;
@@ -273,7 +273,7 @@ impl Binder<'_> {
     /// GROUP_CONCAT. The last argument is its separator.
     fn concatenation(&mut self, mut written: Written<'_>, mut values: Vec<Expr>) -> Result<Expr> {
         let (separator, shape) = (values.remove(values.len() - 1), collation_of(&values));
-        let is_binary = values.iter().any(|value| Class::of(value) == Class::Bytes);
+        let is_binary = values.iter().any(is_binary);
         let mut keys = Vec::new();
         if std::mem::take(&mut written.is_distinct) {
             keys = values

@@ -3,7 +3,7 @@
 use aurora_datum::{Datum, Result, Type};
 
 use super::convert::{cast, converted, converted_to, plain, rounded};
-use super::types::{Class, fixed_digits, null, scale_of, wide};
+use super::types::{Class, fixed_digits, is_bit, null, scale_of, wide};
 use crate::plan::{Expr, ExprKind, FieldType, Firmness, Shape};
 
 /// The collation of a text that is made of these values.
@@ -47,6 +47,7 @@ pub fn column_type(values: &[Expr]) -> Result<(Type, Shape)> {
             Class::Wide if !is_unsigned => Class::Decimal,
             wider if one == other || wider.is_number() || wider == Class::Bytes => wider,
             _ if one.is_temporal() && other.is_temporal() => Class::DateTime,
+            _ if known.iter().copied().any(is_bit) => Class::Bytes,
             _ => Class::Text,
         });
     let field = first.shape.field.filter(|_| {
@@ -71,6 +72,10 @@ pub fn column_type(values: &[Expr]) -> Result<(Type, Shape)> {
                 .try_fold(0, |scale, value| Some(scale_of(value)?.max(scale)));
         }
         _ => {}
+    }
+    if known.iter().copied().all(is_bit) {
+        shape.field = Some(FieldType::Bit);
+        shape.bit_bytes = (known.iter()).fold(0, |most, value| value.shape.bit_bytes.max(most));
     }
     let all_are = |ty| known.iter().all(|value| value.ty == ty).then_some(ty);
     Ok((

@@ -6,7 +6,7 @@ use sqlparser::ast;
 use super::common::collation_of;
 use super::convert::{apply, call, cast, converted, is_read_as_number, plain};
 use super::fault;
-use super::types::{Class, integer, is_column, scale_of};
+use super::types::{Class, integer, is_binary, is_column, scale_of};
 use crate::bind::Binder;
 use crate::bind::coerce::folded;
 use crate::bind::literal::{array_of, text_constant};
@@ -78,8 +78,14 @@ fn compared_as(left: &Expr, right: &Expr) -> Class {
         (Class::Time, _) => Class::Time,
         (one, _) if one.is_temporal() => Class::DateTime,
         (one, _) if one != Class::Double && high.shape.is_bits => Class::Decimal,
-        // As a float, a large integer would equal its neighbours.
-        (Class::Int | Class::Wide, _) if is_known(high) => Class::Decimal,
+        // MySQL converts a constant to the type of a column, and a parameter to that of any integer. Otherwise both become
+        // floats, and a large integer equals its neighbours.
+        (Class::Int | Class::Wide, _)
+            if is_known(high)
+                && (is_column(low) || matches!(high.kind, ExprKind::Parameter(_))) =>
+        {
+            Class::Decimal
+        }
         _ => Class::Double,
     }
 }
@@ -216,10 +222,18 @@ pub fn comparands(left: Expr, right: Expr) -> Result<(Expr, Expr)> {
 }
 
 fn in_one_class(left: Expr, right: Expr) -> Result<(Expr, Expr)> {
-    let (class, is_exact) = (
-        compared_as(&left, &right),
-        collation_of([&left, &right]).is_exact,
-    );
+    // A decimal that varies keeps its digits against one constant text, but not against a list.
+    let keeps_digits = |number: &Expr, text: &Expr| {
+        (Class::of(number), Class::of(text)) == (Class::Decimal, Class::Text)
+            && !number.shape.is_unrounded
+            && is_known(text)
+            && !is_known(number)
+    };
+    let class = match keeps_digits(&left, &right) || keeps_digits(&right, &left) {
+        true => Class::Decimal,
+        false => compared_as(&left, &right),
+    };
+    let is_exact = collation_of([&left, &right]).is_exact;
     if left.ty == right.ty
         && matches!(
             left.ty,
@@ -327,10 +341,7 @@ fn is_among(value: Expr, items: Vec<Expr>) -> Result<Expr> {
 
 /// Texts in a form in which a search by code points follows their collation. The first is what is searched for.
 pub(super) fn searchable([pattern, text]: [Expr; 2]) -> Result<[Expr; 2]> {
-    if [&pattern, &text]
-        .iter()
-        .any(|value| Class::of(value) == Class::Bytes)
-    {
+    if [&pattern, &text].into_iter().any(is_binary) {
         return Ok([call("_widen", [pattern])?, call("_widen", [text])?]);
     }
     let is_exact = collation_of([&pattern, &text]).is_exact;

@@ -5,7 +5,7 @@ use aurora_datum::{
 };
 
 use super::fault;
-use super::types::{Class, FRACTION_MAX, integer, is_column, null, scale_of, scaled, wide};
+use super::types::{Class, FRACTION_MAX, integer, is_bit, is_column, null, scale_of, scaled, wide};
 use crate::bind::coerce::folded;
 use crate::bind::function::resolve;
 use crate::bind::wrong_width;
@@ -169,6 +169,15 @@ pub(super) fn is_read_as_number(value: &Expr) -> bool {
     Class::of(value) >= Class::Json && shape.labels.is_none() && !shape.is_bits && !shape.is_moment
 }
 
+/// A `BIT` as its bytes. Other values stay as they are.
+pub(super) fn bit_string(value: Expr) -> Result<Expr> {
+    let count = integer(value.shape.bit_bytes);
+    match is_bit(&value) {
+        true => call("_bytes_of", [value, count]),
+        false => Ok(value),
+    }
+}
+
 pub(super) fn converted(value: Expr, to: Class) -> Result<Expr> {
     let is_year = value.shape.field == Some(FieldType::Year) && is_column(&value);
     let value = plain(value)?;
@@ -201,6 +210,7 @@ pub(super) fn converted(value: Expr, to: Class) -> Result<Expr> {
                 ..Shape::default()
             })
         }
+        _ if is_bit(&value) => converted(bit_string(value)?, to)?,
         (Class::Date, Class::DateTime) => scaled(cast(value, Type::Timestamp), scale),
         (Class::DateTime, Class::Date) => scaled(cast(value, Type::Date), None),
         (Class::Time, Class::DateTime) => scaled(call("_today_at", [value])?, scale),
@@ -225,10 +235,6 @@ pub(super) fn converted(value: Expr, to: Class) -> Result<Expr> {
             call("lpad", [scaled(value, None), integer(4), integer(0)])?,
             to,
         )?,
-        (_, Class::Bytes) if value.shape.bit_bytes > 0 => {
-            let count = integer(value.shape.bit_bytes);
-            call("_bytes_of", [value, count])?
-        }
         (_, Class::Bytes) => call("_bytes", [value])?,
         (Class::Bytes, Class::Text) => call("_utf8", [value])?,
         (_, Class::Text) => {
@@ -277,7 +283,7 @@ pub fn converted_to(value: Expr, ty: Type) -> Result<Expr> {
     match (ty, Class::of(&value)) {
         (Type::Bool, _) if value.ty == Type::Bool => Ok(value),
         (Type::Bool, _) => compare_with_zero(number(value)?),
-        (Type::Json, _) => call("_json_value", [rounded(value)?]),
+        (Type::Json, _) => call("_json_value", [rounded(bit_string(value)?)?]),
         (Type::Jsonb, Class::Text) => call("_json", [value]),
         (Type::Jsonb, Class::Null | Class::Json) => converted(value, Class::Json),
         (Type::Jsonb, Class::Bytes) => fault(

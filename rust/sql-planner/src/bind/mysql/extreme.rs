@@ -5,13 +5,13 @@ use aurora_datum::{Result, Type};
 use super::common::{column_type, conformed};
 use super::compare::ignores_case;
 use super::convert::{apply, call, converted};
-use super::types::{Class, FRACTION_MAX, scale_of};
+use super::types::{Class, FRACTION_MAX, bit_number, scale_of};
 use crate::collation::extreme_function;
 use crate::plan::{Expr, ExprKind, Shape};
 
 pub(super) fn extreme(name: &str, values: Vec<Expr>) -> Result<Expr> {
     let (ty, shape) = column_type(&values)?;
-    let model = Expr::null(ty).with_shape(shape);
+    let model = bit_number(Expr::null(ty).with_shape(shape));
     let has_date = |value: &Expr| matches!(Class::of(value), Class::Date | Class::DateTime);
     match values.iter().any(has_date) && !has_date(&model) {
         true => among_dates(name, values, &model),

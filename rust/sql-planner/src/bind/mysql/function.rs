@@ -6,10 +6,10 @@ use sqlparser::ast::{self, FunctionArg, FunctionArgExpr, FunctionArgumentClause}
 use super::common::{collation_of, column_type, conformed, unified};
 use super::compare::{collated_as, comparands, keys_of};
 use super::convert::{
-    apply, call, converted, converted_to, plain, rounded, shared_call, wrong_count,
+    apply, bit_string, call, converted, converted_to, plain, rounded, shared_call, wrong_count,
 };
 use super::extreme::extreme;
-use super::types::{Class, fixed, integer};
+use super::types::{Class, bit_number, fixed, integer, is_binary};
 use super::{arithmetic, cast, fault, temporal};
 use crate::bind::function::Call;
 use crate::bind::literal::text_constant;
@@ -37,10 +37,6 @@ fn tree_of(argument: &FunctionArg) -> Option<&ast::Expr> {
         FunctionArg::Unnamed(FunctionArgExpr::Expr(tree)) => Some(tree),
         _ => None,
     }
-}
-
-fn is_binary(value: &Expr) -> bool {
-    Class::of(value) == Class::Bytes
 }
 
 /// A function of the table. A text that it gives has the collation of its arguments.
@@ -179,7 +175,8 @@ impl Binder<'_> {
         match (name, arguments.len()) {
             ("coalesce", 1..) | ("ifnull", 2) => {
                 let (ty, shape) = column_type(&arguments)?;
-                let model = Expr::null(ty).with_shape(shape);
+                let model = bit_number(Expr::null(ty).with_shape(shape));
+                let shape = model.shape;
                 let values = arguments.into_iter().map(|value| conformed(value, &model));
                 Ok(
                     Expr::new(ExprKind::Coalesce(values.collect::<Result<_>>()?), ty)
@@ -218,6 +215,9 @@ impl Binder<'_> {
                     call("_locate", [wanted, text, first])
                 })
             }
+            ("bin" | "oct" | "conv", _) => {
+                declared(name, arguments.into_iter().map(bit_number).collect())
+            }
             ("pi", 0) => Ok(fixed(call(name, arguments)?, Some(6))),
             ("rand", 1) => unsupported("RAND with a seed"),
             (_, 1) => unary(name, arguments.remove(0)),
@@ -246,7 +246,7 @@ impl Binder<'_> {
             ("strcmp", _) => {
                 let string = |value: Expr| {
                     if is_binary(&value) {
-                        Ok(value)
+                        bit_string(value)
                     } else {
                         converted(value, Class::Text)
                     }
@@ -262,7 +262,10 @@ impl Binder<'_> {
             {
                 self.sharing(converted(second, Class::Int)?, |_, digits| {
                     let kept = call("_greatest", [digits.clone(), integer(0)])?;
-                    call(name, [call("_round_float", [first, kept])?, digits.clone()])
+                    call(
+                        "_format_float",
+                        [call("_round_float", [first, kept])?, digits.clone()],
+                    )
                 })
             }
             ("member of", _) => call("_member_of", [converted(first, Class::Json)?, second]),
@@ -281,10 +284,10 @@ fn unary(name: &str, value: Expr) -> Result<Expr> {
             let (ty, shape) = (value.ty, value.shape);
             Ok(apply(function, vec![value], ty).with_shape(shape))
         }
-        ("lower" | "lcase" | "upper" | "ucase", Class::Bytes) => Ok(value),
+        ("lower" | "lcase" | "upper" | "ucase", _) if is_binary(&value) => bit_string(value),
         ("lower" | "lcase", _) => Ok(on_text("lower", value)?.with_shape(collation)),
         ("upper" | "ucase", _) => Ok(on_text("upper", value)?.with_shape(collation)),
-        ("char_length" | "character_length", Class::Bytes) => call("length", [value]),
+        ("char_length" | "character_length", _) if is_binary(&value) => call("length", [value]),
         ("char_length" | "character_length", _) => on_text("char_length", value),
         ("length" | "octet_length", Class::Text) => on_text("octet_length", value),
         ("hex", _) if class.is_number() => call("_hex", [arithmetic::bits(value)?]),

@@ -4,9 +4,10 @@ use aurora_datum::{Datum, Result, Type};
 
 use super::compare::keys_of;
 use super::convert::{
-    call, cast, converted, converted_to, is_read_as_number, number, rounded, whole_number,
+    bit_string, call, cast, converted, converted_to, is_read_as_number, number, rounded,
+    whole_number,
 };
-use super::types::{Class, integer, shape_of};
+use super::types::{Class, bit_number, integer, is_bit, shape_of};
 use crate::bind::Binder;
 use crate::bind::coerce::folded;
 use crate::bind::literal::text_constant;
@@ -21,7 +22,12 @@ fn float(value: f64) -> Expr {
 fn stored_number(value: Expr, ty: &MySqlType, column: &SqlColumn) -> Result<Expr> {
     let name = text_constant(&column.name);
     let value = match ty {
-        MySqlType::Bit(_) if is_read_as_number(&value) => call("_bits_of", [value])?,
+        MySqlType::Bit(_) if is_read_as_number(&value) || value.shape.is_bits => {
+            converted(value, Class::Bytes)?
+        }
+        MySqlType::Bit(_) if Class::of(&value).is_temporal() => {
+            converted(converted(value, Class::Text)?, Class::Bytes)?
+        }
         MySqlType::Year if Class::of(&value).is_temporal() => call("year", [value])?,
         _ if is_read_as_number(&value) => value,
         _ if ty.int_range().is_some() => whole_number(value)?,
@@ -39,6 +45,7 @@ fn stored_number(value: Expr, ty: &MySqlType, column: &SqlColumn) -> Result<Expr
         )
     };
     match (ty, ty.int_range()) {
+        (MySqlType::Bit(bits), _) => call("_store_bits", [value, name, integer(*bits)]),
         (MySqlType::Year, _) => call("_store_year", [value, name]),
         (MySqlType::Float { .. }, _) => within(value, name, f32::MAX.into()),
         (MySqlType::Double { .. }, _) => within(value, name, f64::MAX),
@@ -103,7 +110,7 @@ fn stored_label(value: Expr, labels: &[String], column: &SqlColumn) -> Result<Ex
 pub fn copied(value: Expr, to: &SqlColumn) -> Result<Expr> {
     let class = Class::of(&value);
     match to.mysql_type() {
-        MySqlType::Enum(_) | MySqlType::Json if class.is_number() && value.shape.bit_bytes == 0 => {
+        MySqlType::Enum(_) | MySqlType::Json if class.is_number() && !is_bit(&value) => {
             converted(value, Class::Text)
         }
         MySqlType::Year if class.is_temporal() => whole_number(value),
@@ -127,6 +134,11 @@ fn zero(column: &SqlColumn) -> Expr {
 
 impl Binder<'_> {
     pub(in crate::bind) fn mysql_store(&mut self, value: Expr, column: &SqlColumn) -> Result<Expr> {
+        // A `TEXT` or a `BLOB` gets the bytes of a `BIT`, and the other types get its number.
+        let value = match is_bit(&value) && column.mysql_type().is_lob() {
+            true => bit_string(value)?,
+            false => bit_number(value),
+        };
         let (ty, class, name) = (
             column.mysql_type(),
             Class::of(&value),

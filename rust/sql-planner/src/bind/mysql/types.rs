@@ -188,3 +188,21 @@ pub fn as_computed(mut value: Expr) -> Expr {
 pub(super) fn is_column(value: &Expr) -> bool {
     value.as_slot().is_some() && value.shape.firmness == Firmness::Column
 }
+
+/// Whether a value is a `BIT`: a number among numbers, and a binary string among strings.
+pub(super) fn is_bit(value: &Expr) -> bool {
+    value.shape.bit_bytes > 0 && Class::of(value).is_number()
+}
+
+/// A `BIT` as a plain unsigned integer. Other values stay as they are.
+pub(super) fn bit_number(mut value: Expr) -> Expr {
+    if is_bit(&value) {
+        (value.shape.bit_bytes, value.shape.field) = (0, Some(FieldType::LongLong));
+    }
+    value
+}
+
+/// Whether a value is binary where a string is wanted.
+pub(super) fn is_binary(value: &Expr) -> bool {
+    Class::of(value) == Class::Bytes || is_bit(value)
+}
