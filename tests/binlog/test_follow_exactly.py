@@ -203,17 +203,28 @@ def test_floats_that_the_user_may_not_read_give_a_warning(mysql, monkeypatch, tm
         run(mysql, "drop user log_reader")
 
 
-def test_a_promotion_warns_of_a_logged_row_that_a_cascade_would_miss(mysql, monkeypatch, caplog):
+@pytest.mark.parametrize("action", ["cascade", "restrict"])
+def test_a_promotion_refuses_a_row_that_its_foreign_key_would_miss(mysql, monkeypatch, caplog, action):
     with follower(mysql, monkeypatch) as ours:
         play(
             mysql,
-            """create table p (k varchar(5) primary key); insert into p values ('a');
-            create table c (k varchar(5), foreign key (k) references p (k) on delete cascade);
+            f"""create table p (k varchar(5) primary key); insert into p values ('a'), ('a ');
+            create table c (k varchar(5), foreign key (k) references p (k) on delete {action});
             insert into c values ('A')""",
         )
         catch_up(ours)
-        ours.db.promote()
-        assert "'c_ibfk_1' differently" in caplog.text
+        with pytest.raises(ex.ReplicationStopped, match="'c_ibfk_1' differently"):
+            ours.db.promote()
+        if action == "restrict":
+            ours.db.promote(allow_inexact_keys=True)
+            assert "'c_ibfk_1' differently" in caplog.text
+        else:
+            run(mysql, "use shop", "update c join p on c.k = p.k set c.k = p.k")
+            catch_up(ours)
+            ours.db.promote()
+            for server in (mysql, ours):
+                run(server, "delete from shop.p where k = 'a'")
+            assert contents(ours) == contents(mysql)
 
 
 @pytest.mark.parametrize(

@@ -80,6 +80,8 @@ def add_commands(commands: Commands) -> None:
     command = add_command(commands, "promote", _promote, "make a replica writable at once", "/mnt/eu/shop")
     add_directory(command, "the replica's directory")
     command.add_argument("--catch-up", action="store_true", help="first apply a MySQL source's log to its end")
+    text = "promote a replica of MySQL even if a row spells its foreign key differently from its parent"
+    command.add_argument("--allow-inexact-keys", action="store_true", help=text)
     add_output(command, progress=True)
 
     command = add_command(
@@ -158,7 +160,7 @@ def _follow_mysql(options: argparse.Namespace) -> int:
 def _promote(options: argparse.Namespace) -> int:
     with operating(options, "promote") as db:
         end = db.catch_up_with_mysql() if options.catch_up else None
-        position = db.promote() or end
+        position = db.promote(allow_inexact_keys=options.allow_inexact_keys) or end
     applied = "" if position is None else f" It has its source's commits up to position {position}."
     show(options, {"position": position}, f"{options.directory} is writable.{applied}")
     return 0

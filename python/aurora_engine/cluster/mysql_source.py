@@ -112,9 +112,19 @@ class MySqlFollowing(Regions):
             self._start_following()
         return self._mysql_state()[state.BINLOG_POSITION]
 
-    def _end_replication(self, at: int | None) -> int | None:
+    def _end_replication(self, at: int | None, *, allow_inexact_keys: bool) -> int | None:
         follows_mysql = state.BINLOG_POSITION in state.read(self)
-        position = super()._end_replication(at)
+        if follows_mysql and not allow_inexact_keys:
+            with self.sql_session(dialect="mysql") as session:
+                fault = next(mysql_dump.inexact_references(session), None)
+            if fault is not None:
+                message = (
+                    f"{fault}; make them equal at the source, or promote with allow_inexact_keys=True "
+                    "(--allow-inexact-keys) and then make them equal here"
+                )
+                raise ReplicationStopped(message, position=None)
+        position = super()._end_replication(at, allow_inexact_keys=allow_inexact_keys)
+        # Another process of the cluster may have applied more rows since the first check.
         if follows_mysql:
             # The cluster is writable by now, so a failure of this check must not pass for one of the promotion.
             try:

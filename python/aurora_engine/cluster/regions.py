@@ -203,7 +203,7 @@ class Regions(ChangeLogging):
             raise InvalidOption(message, option="cluster", expected="a region replica", got="a writable cluster")
         return status
 
-    def promote(self, *, at: int | None = None) -> int | None:
+    def promote(self, *, at: int | None = None, allow_inexact_keys: bool = False) -> int | None:
         """Makes a read-only cluster writable at once, and ends its replication.
 
         It keeps the commits that it has applied, and returns the position of the last. It does not stop its source. To
@@ -211,19 +211,21 @@ class Regions(ChangeLogging):
 
         Args:
             at: Promote it only if this is that position.
+            allow_inexact_keys: Promote a replica of MySQL even if a row spells its foreign key differently from its
+                parent, such as ``'a'`` for ``'A'``. Checks and cascades miss the row until you correct it.
 
         Raises:
-            ReplicationStopped: It is at another position than ``at``.
+            ReplicationStopped: It is at another position than ``at``, or has such a row.
         """
         self._replica_status()
         # That rolls back a long transaction, whose lock the promotion would wait for.
         self._stop_following()
         try:
-            return self._end_replication(at)
+            return self._end_replication(at, allow_inexact_keys=allow_inexact_keys)
         finally:
             self._start_following(only_as_owner=True)
 
-    def _end_replication(self, at: int | None) -> int | None:
+    def _end_replication(self, at: int | None, *, allow_inexact_keys: bool) -> int | None:  # noqa: ARG002 - for MySQL
         while True:
             position, log = state.read(self).get(state.POSITION), self.change_log()
             applied = None if position is None else int(position)

@@ -19,15 +19,13 @@ _USE = re.compile(rb"USE `((?:[^`]|``)+)`;")
 _LAST_LINE = b"-- Dump completed"
 _SYSTEM_DATABASES = {"mysql", "sys"}
 _SHOWN_CHARS = 200
-_KEYS_WITH_ACTIONS = """
+_FOREIGN_KEYS = """
     SELECT k.table_schema, k.table_name, k.constraint_name, k.referenced_table_schema, k.referenced_table_name,
         k.column_name, k.referenced_column_name, c.collation_name
-    FROM information_schema.referential_constraints r
-    JOIN information_schema.key_column_usage k USING (constraint_schema, constraint_name, table_name)
+    FROM information_schema.key_column_usage k
     JOIN information_schema.columns c
         ON (c.table_schema, c.table_name, c.column_name) = (k.table_schema, k.table_name, k.column_name)
     WHERE k.referenced_table_name IS NOT NULL
-        AND (r.delete_rule IN ('CASCADE', 'SET NULL') OR r.update_rule IN ('CASCADE', 'SET NULL'))
     ORDER BY 1, 2, 3
 """
 _log = logging.getLogger("aurora_engine")
@@ -124,23 +122,31 @@ def quoted(*parts: str) -> str:
 
 
 def warn_of_references(session: _engine.SqlSession) -> None:
-    """The replica compares foreign keys as its source does, but the writes after a promotion compare text exactly."""
+    """Logs each of the ``inexact_references``."""
+    for fault in inexact_references(session):
+        _log.warning("%s; make them equal", fault)
+
+
+def inexact_references(session: _engine.SqlSession) -> Iterator[str]:
+    """Describes each foreign key with a row that only its collation joins to its parent.
+
+    The replica compares foreign keys as its source does, but the writes after a promotion compare text exactly.
+    """
     present = set(session.sql("SELECT table_schema, table_name FROM information_schema.tables").to_list())
-    keys = itertools.groupby(session.sql(_KEYS_WITH_ACTIONS).to_list(), lambda row: row[:5])
+    keys = itertools.groupby(session.sql(_FOREIGN_KEYS).to_list(), lambda row: row[:5])
     for (database, table, key, *parent), rows in keys:
         joined, differing = [], []
         for *_, column, referred, collation in rows:
             own, other = quoted("c", column), quoted("p", referred)
-            joined.append(f"RTRIM({own}) = RTRIM({other})" if collation else f"{own} = {other}")
+            pads = collation and "_0900_" not in collation
+            joined.append(f"RTRIM({own}) = RTRIM({other})" if pads else f"{own} = {other}")
             if collation:
                 differing.append(f"BINARY {own} <> BINARY {other}")
         if not differing or tuple(parent) not in present:
             continue
         tables = f"{quoted(database, table)} c JOIN {quoted(*parent)} p ON {' AND '.join(joined)}"
         if session.sql(f"SELECT 1 FROM {tables} WHERE {' OR '.join(differing)} LIMIT 1").to_list():
-            _log.warning(
-                "a row of %r spells its foreign key %r differently from its parent, so a cascade would miss it after "
-                "a promotion; make them equal",
-                f"{database}.{table}",
-                key,
+            yield (
+                f"a row of {database + '.' + table!r} spells its foreign key {key!r} differently from its parent, "
+                "so after a promotion a change of the parent would miss it"
             )
