@@ -365,6 +365,55 @@ def test_many_tables_are_locked_while_transactions_write_them_in_any_order(conne
         assert [writer.result() for writer in writers] == [None] * 6
 
 
+@pytest.mark.parametrize("step", ["commit", "update t set v = 2 where id = 2", "create table u (a int)"])
+def test_the_global_read_lock_stops_an_open_transaction_and_does_not_wait_for_it(connect, step):
+    holder, writer, other = connect(), connect(autocommit=False), connect(autocommit=False)
+    ask(writer, "update t set v = 1 where id = 1")
+    ask(other, "insert into t (k) values (30)")
+    ask(holder, "flush tables with read lock")
+    with ThreadPoolExecutor() as pool:
+        stopped = pool.submit(ask, writer, step)
+        try:
+            assert eventually(lambda: is_running(holder, writer))
+            other.rollback()
+            for _ in range(20):
+                assert ask(other, "select get_lock('n', 9), release_lock('n')") == [(1, 1)]
+                assert ask(other, "select sum(v) from t") == [(0,)]
+                other.commit()
+            assert not stopped.done()
+        finally:
+            ask(holder, "unlock tables")
+        stopped.result()
+    # A transaction that has waited does not keep the lock from being taken again.
+    ask(holder, "flush tables with read lock")
+    ask(holder, "unlock tables")
+    writer.commit()
+    assert ask(holder, "select v from t where id = 1") == [(1,)]
+
+
+@pytest.mark.parametrize("writing", [0, 1], ids=["owner", "member"])
+def test_the_global_read_lock_stops_the_commits_of_another_instance(tmp_path, writing):
+    with contextlib.ExitStack() as stack:
+        enter = stack.enter_context
+        servers = [enter(serving(enter(au.open(tmp_path, shared=True, lease=PATIENCE_S)))) for _ in range(2)]
+        writer, other = (enter(servers[writing].connect()) for _ in range(2))
+        pool = enter(ThreadPoolExecutor())
+        for statement in ("create table t (id int primary key)", "begin", "insert into t values (1)"):
+            ask(writer, statement)
+        with servers[1 - writing].connect() as holder:
+            ask(holder, "flush tables with read lock")
+            committed = pool.submit(ask, writer, "commit")
+            assert eventually(lambda: is_running(other, writer))
+            ask(other, "set innodb_lock_wait_timeout = 1")
+            assert refusal(other, "insert into t values (2)") == 1205
+            assert (ask(holder, "select * from t"), committed.done()) == ([], False)
+            ask(other, "set innodb_lock_wait_timeout = default")
+            inserted = pool.submit(ask, other, "insert into t values (3)")
+        committed.result()
+        inserted.result()
+        assert ask(other, "select * from t order by id") == [(1,), (3,)]
+
+
 def test_a_wait_for_many_tables_ends_and_leaves_nothing_locked(connect):
     holder, writer = connect(), connect(autocommit=False)
     ask(holder, "create table s like t")

@@ -108,7 +108,7 @@ pub use lock_wait::{LockName, LockWait, TxnId, WaitsFor};
 pub use locks::remote::{
     DirectRequest, HeldLocks, LockChannel, LockReply, LockRequest, RemoteLocks,
 };
-pub use locks::{LockEntry, LockMode, LockWaiting, LockWaker, WRITERS_GATE};
+pub use locks::{COMMIT_GATE, LockEntry, LockMode, LockWaiting, LockWaker, WRITERS_GATE};
 pub use pool::{CacheStats, PageReads};
 pub use read::cursor::{Block, Cursor, RangeSpec};
 pub use read::leaf_walk::{LeafPlace, LeafWalk};

@@ -270,12 +270,24 @@ impl Database {
         &self,
         waiter: impl Waiter,
         pinned: Option<&Arc<Instance>>,
+        step: impl FnMut(&Engine) -> Result<T, H>,
+    ) -> Result<T> {
+        self.step_within(waiter, pinned, Some(LOCK_TIMEOUT_DEFAULT), step)
+    }
+
+    /// As [`Database::step_at`], with a limit of its own for each wait for a lock.
+    #[inline]
+    pub(crate) fn step_within<T, H: Into<Halt>>(
+        &self,
+        waiter: impl Waiter,
+        pinned: Option<&Arc<Instance>>,
+        lock_timeout: Option<Duration>,
         mut step: impl FnMut(&Engine) -> Result<T, H>,
     ) -> Result<T> {
         loop {
             match self.attempt(pinned, &mut step)? {
                 Ok(done) => return Ok(done),
-                Err(wait) => self.wait(waiter, wait, Some(LOCK_TIMEOUT_DEFAULT))?,
+                Err(wait) => self.wait(waiter, wait, lock_timeout)?,
             }
         }
     }

@@ -6,6 +6,7 @@
 //! A step that must wait answers `Stop::WaitLock`, and has its place in the queue from then on. The shell blocks or awaits,
 //! and calls the step again when it is woken, or [`Engine::leave_lock`] when its patience is at an end.
 
+pub(crate) mod commit_gate;
 pub(crate) mod remote;
 mod table;
 #[cfg(test)]
@@ -25,8 +26,9 @@ use crate::locks::remote::RemoteLocks;
 use crate::sync::Mutex;
 use crate::sync::atomic::{AtomicU64, Ordering};
 
-use table::GATE;
+pub use commit_gate::COMMIT_GATE;
 pub(crate) use table::{Asked, LockTable, Place, Want};
+use table::{COMMITS, GATE};
 pub use table::{LockEntry, LockMode};
 
 /// The most locks that are checked or released in one turn at the lock table, which every writer needs.
@@ -107,6 +109,7 @@ pub const WRITERS_GATE: &str = "aurora.internal.writers_gate";
 pub(crate) fn table_lock(name: &str, mode: LockMode) -> Want {
     let place = match name {
         WRITERS_GATE => GATE,
+        COMMIT_GATE => COMMITS,
         _ => FxBuildHasher.hash_one(name),
     };
     Want { place, mode }
@@ -233,9 +236,14 @@ impl Held {
         let is_new = self.waiting.is_some() || !table.holds(self.txn, want);
         let queue_as: Option<&dyn Fn() -> LockName> =
             (waiting == LockWaiting::Wait).then_some(&name);
-        let asked = match self.places.is_empty() && table.is_gated(self.txn, want) {
-            true => table.wait_at_gate(self.txn, want, queue_as),
-            false => table.ask(self.txn, want, queue_as),
+        let is_stopped =
+            queue_as.is_some() && table.is_stopped(self.txn, want) && commit_gate::stops(&name());
+        let asked = if is_stopped {
+            table.wait_for_commits(self.txn, name())
+        } else if self.places.is_empty() && table.is_gated(self.txn, want) {
+            table.wait_at_gate(self.txn, want, queue_as)
+        } else {
+            table.ask(self.txn, want, queue_as)
         };
         drop(table);
         self.locks.wake(&granted);
@@ -263,8 +271,21 @@ impl Held {
     }
 
     /// Takes locks, one after the other, as long as nobody else holds them: how many the transaction has now, and whether one
-    /// is new. While it waits for a lock it takes no others.
+    /// is new. It takes none while it waits for a lock, or while the commit gate is closed.
     pub fn take_free(&mut self, wants: impl ExactSizeIterator<Item = Want>) -> (usize, bool) {
+        self.take_free_unless(wants, LockTable::stops_commits)
+    }
+
+    /// As [`Held::take_free`], for locks that the commit gate has already let through.
+    pub fn take_admitted(&mut self, wants: impl ExactSizeIterator<Item = Want>) -> usize {
+        self.take_free_unless(wants, |_| false).0
+    }
+
+    fn take_free_unless(
+        &mut self,
+        wants: impl ExactSizeIterator<Item = Want>,
+        is_stopped: impl FnOnce(&LockTable) -> bool,
+    ) -> (usize, bool) {
         if self.locks.remote.is_some() {
             return (
                 self.expect(wants.map(|want| want.place)),
@@ -278,6 +299,9 @@ impl Held {
         let (held, mut taken) = (self.places.len(), 0);
         self.places.reserve(wants.len());
         let mut table = self.locks.table.lock();
+        if is_stopped(&table) {
+            return (0, false);
+        }
         table.reserve(wants.len());
         for want in wants {
             if self.places.is_empty() && table.is_gated(self.txn, want) {

@@ -84,6 +84,7 @@ pub(crate) enum Outcome {
     /// With so many of the locks ahead.
     Granted(usize),
     Skipped,
+    /// The follower must ask again: the table's lock needs a wait, or the commit gate has opened.
     TableBusy,
     Failed(Box<EngineError>),
 }

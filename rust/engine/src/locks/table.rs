@@ -15,6 +15,8 @@ pub(crate) type Place = u64;
 
 /// The place of [`super::WRITERS_GATE`].
 pub(super) const GATE: Place = Place::MAX;
+/// The place of [`super::COMMIT_GATE`].
+pub(super) const COMMITS: Place = Place::MAX - 1;
 
 /// How a row or a table is locked. No mode blocks a plain read.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
@@ -178,6 +180,8 @@ pub(crate) struct LockTable {
     waits: FxHashMap<TxnId, Wait>,
     /// Those that wait for the gate to open, each with the lock that it will then ask for.
     at_gate: Vec<(TxnId, Want)>,
+    /// The writers that wait for the commit gate to open. They are woken without a lock, and ask again.
+    stopped: Vec<TxnId>,
     releases: Releases,
 }
 
@@ -224,6 +228,7 @@ impl LockTable {
     #[inline]
     pub fn is_gated(&self, txn: TxnId, want: Want) -> bool {
         want.mode == LockMode::Write
+            && want.place != COMMITS
             && self.is_held(GATE)
             && !self.holds(txn, want)
             && self.waits.get(&txn).is_none_or(|wait| wait.place == GATE)
@@ -237,7 +242,7 @@ impl LockTable {
         name: Option<&dyn Fn() -> LockName>,
     ) -> Asked {
         let Some(name) = name else {
-            return Asked::Busy(self.gatekeeper().unwrap_or(txn));
+            return Asked::Busy(self.gatekeeper(GATE).unwrap_or(txn));
         };
         if let Entry::Vacant(new) = self.waits.entry(txn) {
             let (place, name) = (GATE, name());
@@ -247,8 +252,40 @@ impl LockTable {
         Asked::Queued
     }
 
-    fn gatekeeper(&self) -> Option<TxnId> {
-        self.locks.get(&GATE).map(|lock| lock.holders[0])
+    /// Whether the commit gate is closed.
+    #[inline]
+    pub fn stops_commits(&self) -> bool {
+        self.locks
+            .get(&COMMITS)
+            .is_some_and(|gate| gate.mode == LockMode::Share)
+    }
+
+    /// Whether this is a writer's new request while the commit gate is closed.
+    #[inline]
+    pub fn is_stopped(&self, txn: TxnId, want: Want) -> bool {
+        self.stops_commits()
+            && want.mode != LockMode::Share
+            && !self.holds(txn, want)
+            && self
+                .waits
+                .get(&txn)
+                .is_none_or(|wait| wait.place == COMMITS)
+    }
+
+    /// Has a writer wait until the commit gate opens. The gate's holder waits for no lock, so this closes no cycle.
+    pub fn wait_for_commits(&mut self, txn: TxnId, name: LockName) -> Asked {
+        if let Entry::Vacant(new) = self.waits.entry(txn) {
+            new.insert(Wait {
+                place: COMMITS,
+                name,
+            });
+            self.stopped.push(txn);
+        }
+        Asked::Queued
+    }
+
+    fn gatekeeper(&self, gate: Place) -> Option<TxnId> {
+        self.locks.get(&gate).map(|lock| lock.holders[0])
     }
 
     /// Makes the requests that the gate has stopped.
@@ -340,7 +377,12 @@ impl LockTable {
     /// Takes the transaction out of its queue, and says for what it waited, and for whom. `None` if it stands in none: the
     /// lock has been handed over. Those behind it that can now have the lock are added to `granted`.
     pub fn leave(&mut self, txn: TxnId, granted: &mut Vec<TxnId>) -> Option<(LockName, TxnId)> {
-        let blocker = self.blockers_of(txn).next().or_else(|| self.gatekeeper());
+        let place = self.waits.get(&txn)?.place;
+        let blocker = self
+            .blockers_of(txn)
+            .next()
+            .or_else(|| self.gatekeeper(place));
+        self.stopped.retain(|waiter| *waiter != txn);
         self.at_gate.retain(|(waiter, _)| *waiter != txn);
         let wait = self.waits.remove(&txn)?;
         let lock = self.locks.get_mut(&wait.place)?;
@@ -389,6 +431,12 @@ impl LockTable {
                 }
             }
         }
+        if !self.stopped.is_empty() && !self.stops_commits() {
+            for txn in self.stopped.drain(..) {
+                self.waits.remove(&txn);
+                granted.push(txn);
+            }
+        }
     }
 
     /// A state that has the commits of all earlier holders that this mode would have waited for.
@@ -421,7 +469,7 @@ impl LockTable {
             let queued = lock.and_then(|lock| lock.queue.iter().find(|of| of.0 == txn));
             let (mode, blockers) = match queued {
                 Some((_, mode)) => (*mode, self.blockers_of(txn).take(BLOCKERS_MAX).collect()),
-                None => (LockMode::Write, Vec::from_iter(self.gatekeeper())),
+                None => (LockMode::Write, Vec::from_iter(self.gatekeeper(wait.place))),
             };
             entries.push(LockEntry {
                 txn,

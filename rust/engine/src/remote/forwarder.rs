@@ -3,6 +3,7 @@
 //! ```text
 //!   validate ── send ──> committed, or an error
 //!      ^          ├── "too old": the feed has caught up by the time of this reply
+//!      │          ├── the commit gate is closed: it waits for that lock
 //!      │          └── the link ends: the next sequencer is asked whether the commit has happened
 //!      └───────────── if it has not
 //! ```
@@ -14,7 +15,8 @@ use aurora_proto::Volume;
 use serde::{Deserialize, Serialize};
 
 use crate::engine::Engine;
-use crate::error::EngineError;
+use crate::error::{EngineError, Stop};
+use crate::locks::{COMMIT_GATE, LockWaiting};
 use crate::remote::write_set::{CommitId, WriteSet};
 use crate::txn::{Commit, Txn};
 
@@ -94,6 +96,8 @@ pub struct Forwarder<C: CommitChannel> {
     /// The sequencer's name for the engine's present branch; `None` while there is no link.
     branch: Option<u64>,
     in_flight: BTreeMap<u32, InFlight<C::Caller>>,
+    /// The slots whose commits wait for the commit gate.
+    at_gate: Vec<u32>,
     /// Slots that are free, with the time of their last commit. A slot whose outcome stayed unknown never returns.
     free: Vec<(u32, i64)>,
     slots: u32,
@@ -106,6 +110,7 @@ impl<C: CommitChannel> Forwarder<C> {
             session,
             branch: None,
             in_flight: BTreeMap::new(),
+            at_gate: Vec::new(),
             free: Vec::new(),
             slots: 0,
         }
@@ -164,15 +169,46 @@ impl<C: CommitChannel> Forwarder<C> {
             {
                 return self.send(channel, commit);
             }
+            CommitReply::Refused(EngineError::LockNotAvailable { table, .. })
+                if table == COMMIT_GATE && commit.sends < SENDS_MAX =>
+            {
+                return self.pass_gate(channel, commit);
+            }
             CommitReply::Refused(error) => Err(engine.with_other_writer(error).into()),
             CommitReply::Failed(error) | CommitReply::Unknown(error) => Err(error),
         };
         self.finish(channel, commit, outcome);
     }
 
+    /// Whether a commit waits for the commit gate. If so, call [`Forwarder::continue_at_gate`] after each reply about a lock.
+    pub fn waits_at_gate(&self) -> bool {
+        !self.at_gate.is_empty()
+    }
+
+    /// Sends the commits again that have got the lock of the commit gate.
+    pub fn continue_at_gate(&mut self, channel: &C) {
+        for slot in std::mem::take(&mut self.at_gate) {
+            if let Some(commit) = self.in_flight.remove(&slot) {
+                self.pass_gate(channel, commit);
+            }
+        }
+    }
+
+    fn pass_gate(&mut self, channel: &C, mut commit: InFlight<C::Caller>) {
+        match commit.txn.pass_commit_gate(LockWaiting::Wait) {
+            Ok(()) => self.send(channel, commit),
+            Err(Stop::Failed(error)) => self.finish(channel, commit, Err(error.into())),
+            Err(_) => {
+                self.at_gate.push(commit.id.slot);
+                self.in_flight.insert(commit.id.slot, commit);
+            }
+        }
+    }
+
     /// Continues the commits in flight on a new link, whose sequencer has this name for its branch.
     pub fn link_up(&mut self, channel: &C, branch: u64) {
         self.branch = Some(branch);
+        self.at_gate.clear();
         for (slot, mut commit) in std::mem::take(&mut self.in_flight) {
             commit.is_at_sequencer = false;
             inject_bug!(ResentWithoutAsking => commit.is_in_doubt = false);
@@ -197,6 +233,7 @@ impl<C: CommitChannel> Forwarder<C> {
 
     /// Ends all commits in flight. `error` is told whether a commit may have happened.
     pub fn fail_all(&mut self, channel: &C, error: impl Fn(bool) -> C::Error) {
+        self.at_gate.clear();
         for commit in std::mem::take(&mut self.in_flight).into_values() {
             let outcome = Err(error(commit.is_in_doubt));
             self.finish(channel, commit, outcome);

@@ -15,6 +15,7 @@ use crate::catalog::table_of;
 use crate::engine::Engine;
 use crate::error::{Attempt, EngineError, Stop};
 use crate::lock_wait::{LockWait, TxnId};
+use crate::locks::commit_gate::PASSAGE;
 use crate::locks::remote::{
     DirectRequest, HeldLocks, LockAction, LockReply, LockRequest, Outcome, Take,
 };
@@ -63,7 +64,7 @@ impl Guest {
         let claim = |(txn, wants): &(TxnId, Vec<Want>)| {
             let mut held = Held::of(&self.locks, *txn);
             let has_all = txn.follower() == self.follower
-                && held.take_free(wants.iter().copied()).0 == wants.len();
+                && held.take_admitted(wants.iter().copied()) == wants.len();
             has_all.then_some((*txn, held))
         };
         let claimed: Option<_> = held.0.iter().map(claim).collect();
@@ -82,14 +83,18 @@ impl Guest {
         drop(txns);
     }
 
-    /// The reply to a queued request, if its lock has been granted.
+    /// The reply to a queued request, if its wait is over.
     pub fn granted(&self, txn: TxnId) -> Option<LockReply> {
         let mut queued = self.queued.lock();
         let (number, want) = *queued.get(&txn)?;
         // The wake-up may be that of a request which the follower has given up.
-        self.locks.table.lock().holds(txn, want).then(|| {
+        let table = self.locks.table.lock();
+        (!table.is_waiting(txn)).then(|| {
             queued.remove(&txn);
-            let outcome = Outcome::Granted(0);
+            let outcome = match table.holds(txn, want) {
+                true => Outcome::Granted(0),
+                false => Outcome::TableBusy,
+            };
             LockReply {
                 txn,
                 number,
@@ -126,8 +131,7 @@ impl Guest {
             None => Outcome::TableBusy,
             Some(Ok(Taken::Skipped)) => Outcome::Skipped,
             Some(Ok(_)) => Outcome::Granted(
-                held.take_free(take.ahead.iter().copied().map(Want::exclusive))
-                    .0,
+                held.take_admitted(take.ahead.iter().copied().map(Want::exclusive)),
             ),
             Some(Err(Stop::Failed(error))) => Outcome::Failed(Box::new(error)),
             Some(Err(_)) => {
@@ -368,6 +372,12 @@ impl<V: Volume> Engine<V> {
         now_us: i64,
         token: Option<&str>,
     ) -> Attempt<Commit> {
+        // The follower may have waited for the gate, and somebody else may be waiting behind it by now.
+        if let Err(closed) = received.txn.pass_commit_gate(LockWaiting::NoWait)
+            && !self.locks.table.lock().holds(received.of_follower, PASSAGE)
+        {
+            return Err(closed);
+        }
         let commit = self.commit(&mut received.txn, now_us, token)?;
         guest.release(received.of_follower);
         Ok(commit)

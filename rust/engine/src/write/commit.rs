@@ -32,6 +32,7 @@ use aurora_proto::Volume;
 use crate::engine::Engine;
 use crate::engine::claims::Turn;
 use crate::error::{Attempt, EngineError, Stop};
+use crate::locks::LockWaiting;
 use crate::schema::table::{Table, same_definition};
 use crate::storage::edit::Edit;
 use crate::storage::overflow::Chains;
@@ -64,6 +65,9 @@ impl<V: Volume> Engine<V> {
         }
         if txn.prepared.is_none() {
             self.check_deferred(txn)?;
+        }
+        if txn.forwarded.is_none() {
+            txn.pass_commit_gate(LockWaiting::Wait)?;
         }
         if txn.gathering.is_some() {
             self.gather(txn)?;

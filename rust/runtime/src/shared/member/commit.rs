@@ -1,6 +1,7 @@
 //! Forwards commits to the owner, and wakes their callers. [`aurora_engine::Forwarder`] has the protocol.
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Instant;
 
 use aurora_engine::{Commit, CommitChannel, CommitReply, CommitRequest, Engine, Txn};
@@ -182,7 +183,17 @@ impl Core {
             Err(error @ Error::CommitUnknown { .. }) => CommitReply::Unknown(error),
             Err(error) => CommitReply::Failed(error),
         };
-        self.commits.lock().receive(self, slot, reply);
+        let mut commits = self.commits.lock();
+        commits.receive(self, slot, reply);
+        self.waits_at_gate
+            .store(commits.waits_at_gate(), Ordering::Release);
+    }
+
+    /// Follows each reply about a lock. Replies are applied one at a time, so none can overtake [`Core::note_outcome`].
+    pub(super) fn continue_at_gate(&self) {
+        if self.waits_at_gate.load(Ordering::Acquire) {
+            self.commits.lock().continue_at_gate(self);
+        }
     }
 
     pub(super) fn fail_commits(&self, error: &dyn Fn() -> Error) {

@@ -179,7 +179,10 @@ impl Core {
             }
             ToMember::NotDurable(error) => self.note_not_durable(&error),
             ToMember::Unconfirmed(ticket, error) => self.note_unconfirmed(ticket, &error),
-            ToMember::Lock(reply) => self.instance.receive_lock(reply),
+            ToMember::Lock(reply) => {
+                self.instance.receive_lock(reply);
+                self.continue_at_gate();
+            }
             ToMember::Committed { slot, outcome } => self.note_outcome(slot, outcome),
             ToMember::Rank(rank) => self.rank.store(rank, Ordering::Release),
             ToMember::Diverted => return Err(malformed("a notice among diverted messages")),

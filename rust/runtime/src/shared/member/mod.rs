@@ -97,6 +97,8 @@ struct Core {
     /// Every LSN from here on is in the present History.
     open_from: AtomicU64,
     commits: Mutex<Forwarder<Core>>,
+    /// Whether one of them may wait for the commit gate. Otherwise a reply about a lock need not take their mutex.
+    waits_at_gate: AtomicBool,
     completions: Arc<CompletionQueue>,
     lock_waiters: Arc<LockWaiters>,
     channels: Mutex<Vec<Channel>>,
@@ -244,6 +246,7 @@ impl Member {
             feed_start: AtomicU64::new(0),
             open_from: AtomicU64::new(0),
             commits: Mutex::new(Forwarder::new(seeker.session)),
+            waits_at_gate: AtomicBool::new(false),
             completions,
             lock_waiters,
             channels: Mutex::default(),

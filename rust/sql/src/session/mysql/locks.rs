@@ -7,10 +7,10 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use aurora_datum::{Error, Result, SqlState};
-use aurora_engine::{INTERNAL_PREFIX, LockMode, LockWaiting, Mode, WRITERS_GATE};
+use aurora_engine::{COMMIT_GATE, LockMode, LockWaiting, Mode, WRITERS_GATE};
 use aurora_session::Waiter;
 
-use crate::catalog::{Authority, Catalog, EngineCatalog, Guarded, OBJECTS_TABLE, short_name};
+use crate::catalog::{Authority, Guarded, short_name};
 use crate::error::OrSql;
 use crate::execute::{Host, Timed, Via};
 use crate::plan::{Action, Statement};
@@ -26,6 +26,11 @@ const DRAIN_CHECK: Duration = Duration::from_millis(2);
 
 fn refusal(number: u16, message: impl Into<String>) -> Error {
     Error::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, message).mysql(number)
+}
+
+fn timed_out(cause: &str) -> Error {
+    let message = format!("Lock wait timeout exceeded; {cause}");
+    Error::new(SqlState::LOCK_NOT_AVAILABLE, message).mysql(1205)
 }
 
 fn read_locked() -> Error {
@@ -71,7 +76,7 @@ impl Session {
         self.take_table_locks(locks.collect(), host)
     }
 
-    /// Stops all changes to the tables that exist, and to databases, views and users.
+    /// Closes the commit gate. That waits for running commits, but not for open transactions.
     pub(super) fn lock_all_tables(&mut self, host: &dyn Host) -> Result<()> {
         if self.mysql.locks_all {
             return Ok(());
@@ -82,20 +87,15 @@ impl Session {
                 "the session has locked tables; run UNLOCK TABLES first",
             ));
         }
-        let (database, waiter) = (self.database.clone(), Via(host));
-        let txn = database.begin(host, &self.settings, true)?;
-        let tables = EngineCatalog::of(&txn, waiter)?.tables()?;
-        let names = tables
-            .iter()
-            .map(|table| &*table.name)
-            .filter(|name| !name.starts_with(INTERNAL_PREFIX));
-        let mut names: Vec<_> = names.chain([OBJECTS_TABLE]).collect();
-        names.sort_unstable();
-        let lock = |table: &str| TableLock {
-            table: table.to_owned(),
+        let limit = self.settings.lock_timeout.unwrap_or(Duration::MAX);
+        if !self.try_lock(COMMIT_GATE, LockMode::Share, Some(limit), host)? {
+            return Err(timed_out("another session is committing"));
+        }
+        let gate = TableLock {
+            table: COMMIT_GATE.to_owned(),
             allows_writes: false,
         };
-        self.take_table_locks(names.into_iter().map(lock).collect(), host)?;
+        self.keep_table_locks(Arc::new([gate]), host)?;
         self.mysql.locks_all = true;
         Ok(())
     }
@@ -123,9 +123,9 @@ impl Session {
         while let Some(first) = busy {
             if left().is_zero() {
                 let name = short_name(&locks[first].table);
-                let message =
-                    format!("Lock wait timeout exceeded; another session is using table '{name}'");
-                return Err(Error::new(SqlState::LOCK_NOT_AVAILABLE, message).mysql(1205));
+                return Err(timed_out(&format!(
+                    "another session is using table '{name}'"
+                )));
             }
             busy = self.drain_writers(&locks, first, patience.min(left()), host)?;
             // A long transaction is in the way. The writers of other tables need not wait for it.
@@ -134,6 +134,10 @@ impl Session {
             }
             patience = DRAIN_MAX.min(2 * patience);
         }
+        self.keep_table_locks(locks, host)
+    }
+
+    fn keep_table_locks(&mut self, locks: Arc<[TableLock]>, host: &dyn Host) -> Result<()> {
         Arc::make_mut(&mut self.settings).mysql.locked_tables = Some(locks);
         self.await_earlier_commits(host)
             .inspect_err(|_| self.release_table_locks())
