@@ -145,6 +145,9 @@ def test_a_replica_says_that_it_is_one_and_refuses_writes(tmp_path):
         with au.open(tmp_path, role="replica", **options) as replica, serving(replica) as served:
             with served.connect(target_session_attrs="standby") as connection:
                 assert value(connection, "select pg_is_in_recovery()")
+                assert value(connection, "select pg_last_xact_replay_timestamp() > '2020-01-01'")
+                assert value(connection, "select status from pg_stat_wal_receiver") == "streaming"
+                assert value(connection, "select pg_is_wal_replay_paused()") is False
                 assert value(connection, "show transaction_read_only") == "on"
                 for statement in ("insert into t values (1)", "create table u (a int)", "begin; delete from t"):
                     with pytest.raises(errors.ReadOnlySqlTransaction):

@@ -14,6 +14,7 @@ PAIRS = """
     on (waiter.locktype, waiter.database, waiter.relation, waiter.transactionid, waiter.objid)
         is not distinct from (holder.locktype, holder.database, holder.relation, holder.transactionid, holder.objid)
     where holder.granted and not waiter.granted"""
+STARTED = "select waitstart is not null from pg_locks where not granted"
 CONFLICTS = [
     ("update t set b = 2", "delete from t", "transactionid"),
     ("update t set b = 2", "alter table t add c int", "relation"),
@@ -40,6 +41,7 @@ def test_a_blocked_statement_leads_to_its_blocker(tmp_path, options):
                 assert waits(observer, pids[0], "Lock", event, [pids[1]]), wanted
                 assert waits(observer, pids[1], "Client", "ClientRead", [])
                 assert observer.execute(PAIRS).fetchall() == [pids]
+                assert eventually(lambda: observer.execute(STARTED).fetchall() == [(True,)])
         assert eventually(lambda: observer.execute("table pg_locks").fetchall() == [])
 
 
@@ -83,3 +85,51 @@ def test_scans_and_writes_are_counted(connection):
 def test_a_connection_knows_its_addresses(served, connection):
     query = "select host(inet_client_addr()), host(inet_server_addr()), inet_server_port(), ssl from pg_stat_ssl"
     assert connection.execute(query).fetchall() == [("127.0.0.1", "127.0.0.1", served.port, False)]
+
+
+def test_cascades_and_maintenance_are_counted(connection):
+    def counts(columns, table):
+        return connection.execute(f"select {columns} from pg_stat_user_tables where relname = %s", [table]).fetchone()
+
+    connection.execute("create table p as select generate_series(1, 3) a")
+    connection.execute("alter table p add primary key (a)")
+    connection.execute("create table c (a int references p on delete cascade on update cascade)")
+    connection.execute("insert into c values (1), (1), (2); delete from p where a = 1; update p set a = 9 where a = 2")
+    assert counts("n_tup_ins", "p") == (3,)
+    assert counts("n_tup_upd, n_tup_del, pg_stat_get_tuples_deleted(relid)", "c") == (1, 2, 2)
+    upkeep = "n_mod_since_analyze, n_ins_since_vacuum, analyze_count, vacuum_count, last_vacuum is null"
+    assert counts(upkeep, "c") == (6, 3, 0, 0, True)
+    connection.execute("vacuum analyze c")
+    connection.execute("insert into c values (3)")
+    assert counts(upkeep, "c") == (1, 1, 1, 1, False)
+
+
+def test_sessions_and_deadlocks_are_counted(served, connection):
+    connection.execute("create table t (a int primary key); select pg_stat_reset()")
+    with served.connect() as first, served.connect() as second, ThreadPoolExecutor(2) as pool:
+        first.execute("begin; insert into t values (1)")
+        second.execute("begin; insert into t values (2)")
+        own = "select count(*) from pg_stat_activity join pg_locks using (pid) where backend_xid = transactionid"
+        assert connection.execute(own).fetchone() == (2,)
+        pool.submit(first.execute, "insert into t values (2)")
+        pool.submit(second.execute, "insert into t values (1)")
+    counts = "deadlocks, pg_stat_get_db_sessions(datid), stats_reset is null"
+    query = f"select {counts} from pg_stat_database where datname = 'aurora'"
+    assert connection.execute(query).fetchone() == (1, 2, False)
+
+
+def test_a_copy_shows_its_progress_and_its_wait_for_the_client(served, connection):
+    progress = "select relid::regclass::text, command, tuples_processed > 0 from pg_stat_progress_copy"
+    connection.execute("create table t (a int)")
+    with served.connect() as other:
+        pid = other.info.backend_pid
+        with other.cursor().copy("copy t from stdin"):
+            assert waits(connection, pid, "Client", "ClientRead", [])
+            assert eventually(lambda: connection.execute(progress).fetchall() == [("t", "COPY FROM", False)])
+        assert connection.execute(progress).fetchall() == []
+        other.pgconn.send_query(b"copy (select repeat('x', 9999) from generate_series(1, 999999)) to stdout")
+        assert waits(connection, pid, "Client", "ClientWrite", [])
+        assert connection.execute(progress).fetchall() == [("-", "COPY TO", True)]
+        assert connection.execute("select pg_terminate_backend(%s, 600000)", [pid]).fetchone() == (True,)
+        assert connection.execute(WAIT, [pid]).fetchall() == []
+        other.close()
