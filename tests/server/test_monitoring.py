@@ -133,3 +133,8 @@ def test_a_copy_shows_its_progress_and_its_wait_for_the_client(served, connectio
         assert connection.execute("select pg_terminate_backend(%s, 600000)", [pid]).fetchone() == (True,)
         assert connection.execute(WAIT, [pid]).fetchall() == []
         other.close()
+
+
+def test_functions_describe_each_connection(connection):
+    query = "select pg_stat_get_backend_pid(id), pg_stat_get_backend_activity(id) from pg_stat_get_backend_idset() id"
+    assert connection.execute(query).fetchall() == [(connection.info.backend_pid, query)]

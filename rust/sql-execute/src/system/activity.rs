@@ -20,7 +20,7 @@ pub(super) const RELATIONS: &[Declaration] = &[
 
 pub fn activity_rows(d: &Directory, waits: &Locks) -> Rows {
     let all = d.settings.connections();
-    all.iter().map(|of| row_of(d, of, waits)).collect()
+    all.iter().map(|of| activity_row(d, of, waits)).collect()
 }
 
 /// The type and the name of a wait event. Only the lock table knows those of a lock.
@@ -37,7 +37,7 @@ fn event_of(awaited: Awaited) -> Option<(&'static str, &'static str)> {
 }
 
 #[rustfmt::skip]
-fn row_of(d: &Directory, activity: &Activity, waits: &Locks) -> Vec<Datum> {
+pub fn activity_row(d: &Directory, activity: &Activity, waits: &Locks) -> Vec<Datum> {
     let of = activity.progress.lock().clone();
     let is_visible = may_watch(d, of.user_oid);
     let time = |us: Option<i64>| us.filter(|_| is_visible).map(Datum::TimestampTz);

@@ -50,7 +50,7 @@ use std::sync::{Arc, LazyLock};
 
 use aurora_datum::{Body, Datum, Function, Modifier, Result};
 
-pub use activity::activity_rows;
+pub use activity::{activity_row, activity_rows};
 pub use comments::descriptions;
 pub use definitions::{constraint_definition, index_body, index_definition};
 pub use directory::{

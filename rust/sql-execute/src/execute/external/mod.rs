@@ -8,7 +8,7 @@
 //! | `object_names`, `addresses` | `regclass` and its relatives, and the objects that `pg_depend` names |
 //! | `properties` | the properties of relations, indexes and types |
 //! | `monitoring` | locks, counters, replicas and addresses |
-//! | `statistics` | single counts of tables and databases |
+//! | `statistics` | single values about tables, databases and connections |
 //! | `relations` | the rows of the catalog's relations |
 //! | `introspection` | sizes, default privileges, and the objects that cannot exist here |
 //! | `privileges`, `access` | what a role may do |
@@ -68,8 +68,9 @@ const SCALARS: [&[(&str, Scalar)]; 16] = [
     access::FUNCTIONS,
     monitoring::FUNCTIONS,
 ];
-const SETS: [&[(&str, Set)]; 6] = [
+const SETS: [&[(&str, Set)]; 7] = [
     access::SETS,
+    statistics::SETS,
     addresses::SETS,
     introspection::SETS,
     session::SETS,

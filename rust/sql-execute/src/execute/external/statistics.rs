@@ -2,8 +2,8 @@
 
 use aurora_datum::{Datum, Result};
 
-use super::call::{Scalar, oid};
-use super::monitoring::live_rows;
+use super::call::{Scalar, Set, integer, oid};
+use super::monitoring::{live_rows, waits};
 use crate::client::{Counted, Event, Totals};
 use crate::execute::env::Env;
 use crate::system;
@@ -43,6 +43,22 @@ pub(super) const FUNCTIONS: &[(&str, Scalar)] = &[
     ("pg_stat_get_db_deadlocks(oid) int8 stable", |env, a| of_database(env, a, "deadlocks")),
     ("pg_stat_get_db_sessions(oid) int8 stable", |env, a| of_database(env, a, "sessions")),
     ("pg_stat_get_db_stat_reset_time(oid) timestamptz stable", |env, a| of_database(env, a, "stats_reset")),
+    ("pg_stat_get_backend_pid(int4) int4 stable", |env, a| of_connection(env, a, "pid")),
+    ("pg_stat_get_backend_dbid(int4) oid stable", |env, a| of_connection(env, a, "datid")),
+    ("pg_stat_get_backend_userid(int4) oid stable", |env, a| of_connection(env, a, "usesysid")),
+    ("pg_stat_get_backend_activity(int4) text stable", |env, a| of_connection(env, a, "query")),
+    ("pg_stat_get_backend_activity_start(int4) timestamptz stable", |env, a| of_connection(env, a, "query_start")),
+    ("pg_stat_get_backend_xact_start(int4) timestamptz stable", |env, a| of_connection(env, a, "xact_start")),
+    ("pg_stat_get_backend_start(int4) timestamptz stable", |env, a| of_connection(env, a, "backend_start")),
+    ("pg_stat_get_backend_client_port(int4) int4 stable", |env, a| of_connection(env, a, "client_port")),
+    ("pg_stat_get_backend_wait_event_type(int4) text stable", |env, a| of_connection(env, a, "wait_event_type")),
+    ("pg_stat_get_backend_wait_event(int4) text stable", |env, a| of_connection(env, a, "wait_event")),
+];
+
+#[rustfmt::skip]
+pub(super) const SETS: &[(&str, Set)] = &[
+    // A connection's backend id is its process id.
+    ("pg_stat_get_backend_idset() int4 stable", |env, _| Ok(env.run.settings.connections().iter().map(|of| vec![Datum::Int(of.id.into())]).collect())),
 ];
 
 fn count(
@@ -83,4 +99,13 @@ fn of_database(env: &mut Env<'_, '_>, a: &[Datum], column: &str) -> Result<Datum
     let rows = system::select(&*env.directory()?, "pg_stat_database", ["datid", column]);
     let row = rows.into_iter().find(|row| oid(&row[0]) == oid(&a[0]));
     Ok(row.map_or_else(|| blank(column), |[_, value]| value))
+}
+
+fn of_connection(env: &mut Env<'_, '_>, a: &[Datum], column: &str) -> Result<Datum> {
+    let all = env.run.settings.connections();
+    let Some(found) = all.iter().find(|of| i64::from(of.id) == integer(&a[0])) else {
+        return Ok(Datum::Null);
+    };
+    let mut row = system::activity_row(&*env.directory()?, found, &*waits(env)?);
+    Ok(row.swap_remove(system::position("pg_stat_activity", column)))
 }
