@@ -49,3 +49,16 @@ SELECT int4multirange(VARIADIC ARRAY[int4range(1, 3), int4range(2, 5)])::text;
 SELECT substring(trim(FROM a) FOR length(trim(BOTH FROM ' xy ')) FROM 2) FROM json_to_record(trim(FROM ' {"a": " abcd"}')::json) AS (a text);
 : substring text
 | bc
+-- OPERATOR(...) has the precedence of "any other operator", whatever its symbol.
+SELECT 'ab' LIKE 'a' OPERATOR(pg_catalog.||) '%', 2 OPERATOR(pg_catalog.*) 3 + 1, 1 OPERATOR(pg_catalog.=) 1 = true, 'a' OPERATOR(pg_catalog.=) 'a' || 'b';
+: ?column? boolean | ?column? integer | ?column? boolean | ?column? text
+| t | 8 | t | trueb
+SELECT 2 BETWEEN 1 AND 1 OPERATOR(pg_catalog.+) 1, OPERATOR(pg_catalog.-) 2 + 3, OPERATOR(@) -4, 1 operator;
+: ?column? boolean | ?column? integer | ?column? integer | operator integer
+| t | -5 | 4 | 1
+SELECT ROW(date '2020-01-01', date '2020-02-01') OVERLAPS ROW(date '2020-01-31', interval '1 day'), 'ab' ~ similar_escape('a%', NULL);
+: overlaps boolean | ?column? boolean
+| t | t
+SELECT jsonb_extract_path(from_json => '{"a": 1}', VARIADIC path_elems => ARRAY['a']), json_extract_path_text('[2]', VARIADIC path_elems => '{0}');
+: jsonb_extract_path jsonb | json_extract_path_text text
+| 1 | 2

@@ -96,3 +96,6 @@ SELECT regexp_match(email, 'a(.)'), regexp_match(email, 'a(.)', 'c'), regexp_rep
 SELECT replace('aA', 'a', ''), 'a' LIKE 'A';
 : replace text | ?column? boolean
 | A | f
+SELECT unaccent('public.unaccent'::regdictionary, 'é'), 'unaccent'::regdictionary;
+: unaccent text | regdictionary regdictionary
+| e | unaccent

@@ -78,3 +78,24 @@ SELECT hstore(ARRAY[NULL, 'a']);
 SELECT array_agg(h ORDER BY id)::text FROM t;
 : array_agg text
 | {"\"a\"=>\"1\", \"b\"=>NULL, \"d\"=>\"007\", \"cc\"=>\"t\"","",NULL,"\"a\"=>\"1\"","\"a1\"=>\"\""}
+-- Assignments to subscripts, and maps that are laid over rows.
+CREATE TABLE tagged (id int, tags hstore, doc json);
+= CREATE TABLE
+INSERT INTO tagged (id, tags['a']) VALUES (1, 'x');
+= INSERT 0 1
+UPDATE tagged SET tags['a'] = NULL, tags['b'] = 2 RETURNING tags;
+: tags hstore
+| "\"a\"=>NULL, \"b\"=>\"2\""
+= UPDATE 1
+UPDATE tagged SET tags[NULL] = 'x';
+! 22004
+SELECT (t #= 'id=>5, tags=>NULL, other=>1').*, (t #= NULL).id FROM tagged t;
+: id integer | tags hstore | doc json | id integer
+| 5 | NULL | NULL | 1
+SELECT * FROM populate_record(NULL::tagged, 'id=>7, doc=>[1]');
+: id integer | tags hstore | doc json
+| 7 | NULL | [1]
+SELECT populate_record(NULL::tagged, 'id=>x');
+! 22P02
+SELECT populate_record(1, 'id=>1');
+! 42804
