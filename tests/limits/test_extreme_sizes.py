@@ -142,6 +142,8 @@ def calls() -> Iterator[Call]:
                 yield Call("mysql", f"{name.removeprefix('mysql_')}({', '.join(['{}'] * len(types))})", types)
                 continue
             elements = ELEMENTS if any("any" in ty for ty in types) else ELEMENTS[:1]
+            if name in ("#=", "populate_record"):
+                elements = ["record"]
             for element in ["numeric"] if RANGES.keys() & types else elements:
                 array = {"anyarray": f"{element}[]", "anycompatiblearray": f"{element}[]"} | RANGES
                 exact = [array.get(ty, element if "any" in ty else ty) for ty in types]

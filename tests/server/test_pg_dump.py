@@ -113,6 +113,12 @@ def test_a_restored_dump_compares_citext_without_case(twins, move):
         CREATE VIEW groups AS SELECT s.min FROM (SELECT e = 'X', min(e) FROM t GROUP BY e = 'X') s;
         CREATE VIEW sorted AS SELECT DISTINCT NOT e = 'ANN' AS x FROM t
             WHERE 'a' IN (SELECT key FROM each(h)) ORDER BY (NOT e = 'ANN') LIMIT 1;
+        CREATE VIEW mixed AS SELECT NULLIF(e, 'ANN'), (e, g) IS DISTINCT FROM ('ANN', true) AS a, %% h AS b,
+            (e, 1, e::text) = ('ANN', 1, 'ann') AS c, (1, e) < (1, 'B') AS d, (e, 1) IN (('BOB', 1), (l, 2)) AS f,
+            e BETWEEN 'B' AND 'b'::text AS i, CASE e WHEN 'ANN'::text THEN 1 WHEN 'ANN' THEN 2 END AS j, part
+            FROM t, regexp_split_to_table(e, 'O') part;
+        CREATE TABLE defaults (a bool DEFAULT 'A' = left('a' || random(), 1)::citext,
+            b text DEFAULT (hstore('a', random()::text) || 'b=>1') -> 'b');
         ALTER TABLE t RENAME e TO email; CREATE SCHEMA "Ext"; ALTER EXTENSION hstore SET SCHEMA "Ext";
     """
     ours, theirs = twins.new_database("ours"), twins.new_database("theirs")
@@ -121,9 +127,29 @@ def test_a_restored_dump_compares_citext_without_case(twins, move):
     checks = "SELECT pg_get_constraintdef(oid) FROM pg_constraint WHERE conname = 't_e_check'"
     assert twins.query(ours, checks) == [("CHECK ((email IN ('ANN', 'BOB')))",)]
     for url in (ours, move(ours, "ours"), move(ours, "theirs")):
-        for name in ("t", "forms", "scopes", "groups", "sorted"):
+        for name in ("t", "forms", "scopes", "groups", "sorted", "mixed"):
             query = f"SELECT whole::text FROM {name} whole ORDER BY 1"
             assert twins.query(url, query) == twins.query(theirs, query), name
+        assert twins.query(url, "INSERT INTO defaults DEFAULT VALUES RETURNING a::text, b") == [("true", "1")]
+
+
+def test_ranges_row_types_and_names_of_objects_move_in_both_directions(twins, move):
+    script = """
+        ALTER SCHEMA public OWNER TO admin; CREATE SCHEMA s; SET search_path = public, s;
+        CREATE TYPE s.span AS RANGE (subtype = float8, subtype_diff = float8mi);
+        CREATE TYPE words AS RANGE (subtype = text, multirange_type_name = s.phrases);
+        CREATE TABLE s.z (id numeric(5, 1) PRIMARY KEY, span span CHECK (span <@ span(0, 9)), phrases phrases);
+        CREATE TABLE a (id int REFERENCES z, rows z[], source regclass DEFAULT 'z', kinds regtype[]);
+        CREATE TYPE b AS (old z); CREATE DOMAIN c AS z;
+        CREATE VIEW v AS SELECT span_multirange(span, span(7, 8)) FROM z;
+        INSERT INTO z VALUES (1, '[1,2]', '{[a,b)}');
+        INSERT INTO a (id, rows, kinds) SELECT 1, ARRAY[z::z], '{span,int}' FROM z;
+    """
+    ours, theirs = twins.new_database("ours"), twins.new_database("theirs")
+    for url in (ours, theirs):
+        twins.psql(url, "--command", script)
+    for source in (ours, move(theirs, "ours")):
+        assert dump_of(twins, move(source, "theirs")) == dump_of(twins, theirs)
 
 
 def test_keys_and_collations_move_in_both_directions(twins, move):

@@ -196,6 +196,11 @@ def test_a_database_has_a_default_collation(db):
         'ALTER TABLE t ADD c text COLLATE "C"',
         "CREATE TABLE u (a int PRIMARY KEY DEFERRABLE)",
         'CREATE COLLATION mine FROM "C"',
+        "CREATE TYPE span AS RANGE (subtype = time)",
+        "CREATE TABLE u (a regclass)",
+        "CREATE TABLE u (a t)",
+        "CREATE TABLE u (a date DEFAULT 'infinity')",
+        "CREATE TABLE u AS SELECT date 'infinity'",
     ],
 )
 def test_only_what_is_new_raises_the_feature_level_of_a_cluster_and_its_replica(tmp_path, statement):

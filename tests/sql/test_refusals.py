@@ -22,10 +22,14 @@ REFUSED = [
     "ALTER TABLE t ATTACH PARTITION u DEFAULT",
     "ALTER TABLE t DISABLE RULE r",
     "ALTER TABLE t ALTER id TYPE bigint USING n, ALTER n TYPE bigint USING id",
-    "CREATE TYPE span AS RANGE (subtype = float8)",
+    "CREATE TYPE span AS RANGE (subtype = float8, canonical = f)",
+    "SELECT txid_current_snapshot()",
+    "SELECT pg_xact_status('5')",
     "CREATE SCHEMA s CREATE TABLE u ()",
     "COMMENT ON FUNCTION now IS 'x'",
-    "CREATE TABLE u (r regclass)",
+    "CREATE TABLE u (r regproc)",
+    "CREATE TABLE u (r regclass CHECK (r::text <> 't'))",
+    "CREATE TYPE u AS (r regclass)",
     "COPY t TO STDOUT",
 ]
 

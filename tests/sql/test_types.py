@@ -3,10 +3,12 @@
 import datetime as dt
 from ipaddress import ip_address, ip_interface, ip_network
 
+import pyarrow as pa
 import pytest
 
 import aurora_engine as au
 from aurora_engine import col
+from tests.sql.test_schema import level
 
 DOMAINS = [
     "CREATE DOMAIN code AS text DEFAULT 'new' NOT NULL CHECK (VALUE ~ '^[a-z]+$')",
@@ -136,3 +138,65 @@ def test_python_never_takes_infinity_for_a_date(periods):
             beyond.select(x=computed).to_dicts()
     with pytest.raises(ValueError, match="infinity"):
         periods.get("t", 2000)
+
+
+def frame(is_infinite: bool) -> pa.Table:
+    return pa.table({"id": [1 + is_infinite], "day": pa.array([2**31 - 1 if is_infinite else 0], pa.date32())})
+
+
+@pytest.mark.parametrize(
+    "write",
+    [
+        "INSERT INTO t VALUES ({n} + 1, '{day}')",
+        "UPDATE t SET day = '{day}'",
+        "INSERT INTO t SELECT 10 * {n} + n, '{day}' FROM generate_series(1, 3) n",
+        "CREATE TABLE u{n} AS SELECT timestamp '{day}' FROM generate_series(1, 1 + 5000 * {n})",
+        "ALTER TABLE t ADD c{n} timestamptz DEFAULT '{day}'",
+        "insert_many",
+        "load",
+    ],
+)
+def test_the_first_infinity_raises_the_feature_level(tmp_path, write):
+    with au.open(tmp_path / "db", shared=True) as db:
+        run(db, ["CREATE TABLE t (id int PRIMARY KEY, day date)", "INSERT INTO t VALUES (0)"])
+        for n, day in enumerate(["2024-01-01", "-infinity"]):
+            if write.isidentifier():
+                getattr(db, write)("t", frame(bool(n)))
+            else:
+                db.sql(write.format(n=n, day=day))
+            assert level(tmp_path / "db") == (7, 10)[n]
+
+
+def test_transaction_ids_ascend_across_members_and_restarts(tmp_path):
+    ids = []
+    for _ in range(2):
+        with au.open(tmp_path / "db", shared=True) as one, au.open(tmp_path / "db", shared=True) as other:
+            ids += [db.sql("SELECT txid_current()").to_list() for db in (other, one, other)]
+            assert one.tables() == []
+    assert ids == sorted(ids)
+    assert len(set(map(str, ids))) == len(ids)
+    with au.open(tmp_path / "db", read_only=True) as db:
+        assert failure(db, "SELECT txid_current()") == "25006"
+
+
+def test_only_sql_alters_a_table_whose_row_type_is_stored(db):
+    run(db, ["CREATE TABLE t (id int PRIMARY KEY, a int)", "CREATE TABLE u (old t)"])
+    with db.sql_session(dialect="mysql") as mysql:
+        for change in (
+            lambda: db.drop_column("t", "a"),
+            lambda: db.rename_table("t", "v"),
+            lambda: mysql.sql("ALTER TABLE t ADD b int"),
+        ):
+            with pytest.raises(au.AuroraError, match="row type is in use"):
+                change()
+    db.sql("DROP TABLE u")
+    db.drop_column("t", "a")
+
+
+@pytest.mark.parametrize("form", ["text", "binary"])
+def test_copy_moves_names_of_objects_rows_and_ranges(db, tmp_path, form):
+    run(db, ["CREATE TYPE span AS RANGE (subtype = time)", "CREATE TABLE r (s span_multirange)"])
+    db.sql("CREATE TABLE t (a regclass, b regtype[], c r)")
+    db.sql("INSERT INTO t VALUES ('r', '{int,span}', ROW('{[1:00,)}'))")
+    run(db, [f"COPY t {way} '{tmp_path / 'rows'}' (FORMAT {form})" for way in ("TO", "FROM")])
+    assert db.sql("TABLE t").to_list() == [("r", ["integer", "span"], ("{[01:00:00,)}",))] * 2

@@ -42,8 +42,8 @@ pub use execute::Host;
 pub use password::{MySqlVerifier, Verifier};
 pub use plan::{BaseColumn, ColumnOrigin, FieldType, MySqlField, OutputColumn};
 pub use schema::{
-    ComputedDefault, claim_table, computed_default, has_dependents, is_hashed, keyless_spec,
-    sort_key_of,
+    ComputedDefault, check_row_type_unused, claim_table, computed_default, has_dependents,
+    is_hashed, keyless_spec, sort_key_of,
 };
 pub use session::{BinaryLog, Summary, TextRows};
 pub use session::{Outcome, Parameter, Request, Session, SqlDatabase, TransactionStatus};

@@ -20,13 +20,25 @@ pub(super) const FUNCTIONS: &[Declaration] = &[
     variadic!("format", "(text, anyarray) text stable nulls"),
     variadic!("json_build_array", "(anyarray) json stable"),
     variadic!("json_build_object", "(anyarray) json stable"),
-    variadic!("json_extract_path", "(json, text[]) json"),
-    variadic!("json_extract_path_text", "(json, text[]) text"),
+    variadic!(
+        "json_extract_path",
+        "(from_json:json, path_elems:text[]) json"
+    ),
+    variadic!(
+        "json_extract_path_text",
+        "(from_json:json, path_elems:text[]) text"
+    ),
     variadic!("jsonb_build_array", "(anyarray) jsonb stable"),
     variadic!("jsonb_build_object", "(anyarray) jsonb stable"),
     variadic!("jsonb_delete", "(jsonb, text[]) jsonb"),
-    variadic!("jsonb_extract_path", "(jsonb, text[]) jsonb"),
-    variadic!("jsonb_extract_path_text", "(jsonb, text[]) text"),
+    variadic!(
+        "jsonb_extract_path",
+        "(from_json:jsonb, path_elems:text[]) jsonb"
+    ),
+    variadic!(
+        "jsonb_extract_path_text",
+        "(from_json:jsonb, path_elems:text[]) text"
+    ),
     variadic!("num_nonnulls", "(anyarray) int4"),
     variadic!("num_nulls", "(anyarray) int4"),
     variadic!("datemultirange", "(daterange[]) datemultirange"),

@@ -63,7 +63,7 @@ const FUNCTIONS: &[Declaration] = &[
     // The binder turns a call on a row into one of `_json_populate`, which also gets the row's type.
     scalar(
         "#= populate_record(anyelement, hstore) anyelement stable nulls",
-        |_, _| Err(no_row()),
+        |_, _| Err(SqlState::DATATYPE_MISMATCH.error("first argument must be a rowtype")),
     ),
     scalar(
         "_json_populate(hstore, any, any) record stable nulls",
@@ -212,14 +212,10 @@ fn from_record(context: &Context, value: &Datum) -> Result<Datum> {
     )
 }
 
-fn no_row() -> Error {
-    SqlState::DATATYPE_MISMATCH.error("first argument must be a rowtype")
-}
-
 /// Lays a map over a row.
 fn populate(context: &Context, a: &[Datum]) -> Result<Datum> {
     let Some(TypeArgument(Type::User(of))) = a[2].downcast() else {
-        return Err(no_row());
+        return Err(Error::unsupported("a direct call of _json_populate"));
     };
     if a[0].is_null() {
         return Ok(a[1].clone());

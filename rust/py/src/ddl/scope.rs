@@ -10,6 +10,7 @@ use crate::cluster::handle::Cluster;
 use crate::convert::errors::raise;
 use crate::db::Db;
 use crate::session::{Gil, OrRaise};
+use crate::sql::host::with_host;
 use crate::statement::txn::Core;
 use crate::table::arguments::check_reachable;
 use crate::table::definition::newest;
@@ -70,9 +71,19 @@ impl Scope {
         core.table(table)
     }
 
+    /// Refuses to alter a table whose row type SQL has stored.
+    pub fn check_row_type_unused(&self, py: Python<'_>, table: &str) -> PyResult<()> {
+        self.check_writable(py)?;
+        let found = self.definition(py, table)?;
+        let seen_by = (&self.db.session, self.txn.as_ref().map(|core| &*core.txn));
+        with_host(py, |host| {
+            aurora_sql::check_row_type_unused(seen_by, host, &found)
+        })
+    }
+
     /// Changes columns. Outside of a transaction it waits until that is durable.
     pub fn alter(&self, py: Python<'_>, table: &str, change: Alter) -> PyResult<()> {
-        check_reachable(py, table)?;
+        self.check_row_type_unused(py, table)?;
         match self.editor(py) {
             Some(editor) => editor.change(table, &SchemaChange::Alter(change)),
             None => self.db.alter_table(Gil(py), table, &change),

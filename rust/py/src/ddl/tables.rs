@@ -226,6 +226,7 @@ pub fn rename_table(py: Python<'_>, scope: Scope, table: &str, to: &str) -> PyRe
     check_reachable(py, table)?;
     check_free(py, &scope, to)?;
     if scope.txn.is_none() {
+        scope.check_row_type_unused(py, table)?;
         return scope.db.rename_table(Gil(py), table, to).or_raise(py);
     }
     check_new_name(to).map_err(Error::from).or_raise(py)?;

@@ -107,6 +107,23 @@ impl Binder<'_> {
         let Some((last, before)) = arguments.split_last() else {
             return Ok(Vec::new());
         };
+        if let FunctionArg::ExprNamed {
+            name: ast::Expr::Prefixed { prefix, value },
+            arg,
+            operator,
+        } = last
+            && prefix.value == "VARIADIC"
+        {
+            if overloads(name).iter().any(Function::is_variadic) {
+                name.insert_str(0, "_variadic_");
+            }
+            let plain = FunctionArg::ExprNamed {
+                name: ast::Expr::clone(value),
+                arg: arg.clone(),
+                operator: operator.clone(),
+            };
+            return self.named_arguments(name, &[before, &[plain]].concat());
+        }
         let last = match unnamed(last) {
             Some(ast::Expr::Prefixed { prefix, value }) if prefix.value == "VARIADIC" => {
                 self.variadic(name, value)?

@@ -135,7 +135,14 @@ impl Ddl<'_> {
             "a literal that depends on DateStyle or IntervalStyle in a computed default",
         )])?;
         let marked = self.binding(|names| marked_on_row(names, expr, "", &[]))?;
-        let text = marked.map_or(text, |marked| marked.to_string());
+        let mut text = marked.map_or(text, |marked| marked.to_string());
+        if column.ty == Type::RegClass
+            && matches!(expr, ast::Expr::Value(_))
+            && text.starts_with('\'')
+        {
+            // With its cast, the name is stored as an OID.
+            text += "::regclass";
+        }
         self.with_oids(&text).map(ColumnDefault::Expression)
     }
 

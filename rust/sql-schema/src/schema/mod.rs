@@ -38,7 +38,9 @@ pub use create_as::Arguments;
 pub use defaults::{ComputedDefault, computed_default};
 pub use faults::inject_fault;
 pub use mysql::ignoring_foreign_keys;
-pub use row_api::{claim_table, has_dependents, is_hashed, keyless_spec, sort_key_of};
+pub use row_api::{
+    check_row_type_unused, claim_table, has_dependents, is_hashed, keyless_spec, sort_key_of,
+};
 
 use crate::bind::{Namespace, bind_on_row};
 use crate::catalog::{

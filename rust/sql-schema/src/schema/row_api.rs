@@ -102,3 +102,18 @@ pub fn has_dependents(
         &item,
     ))
 }
+
+/// Refuses to change the name or the columns of a table whose row type is stored.
+pub fn check_row_type_unused(
+    (db, txn): (&Database, Option<&Transaction>),
+    host: &dyn Host,
+    table: &aurora_engine::Table,
+) -> Result<()> {
+    objects::check_row_type_unused(table, || {
+        let settings = Settings::in_database(&FullName::of_stored(&table.name).database);
+        Directory::new(
+            &EngineCatalog::seen_by(db, txn, Via(host))?,
+            &Arc::new(settings),
+        )
+    })
+}

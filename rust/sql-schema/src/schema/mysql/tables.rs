@@ -12,7 +12,7 @@ use crate::catalog::mysql::no_table;
 use crate::catalog::{Catalog, FullName, Guarded, Object, SqlColumn, short_name};
 use crate::error::{OrSql, mysql_code};
 use crate::schema::Ddl;
-use crate::schema::objects::{Item, has_dependents};
+use crate::schema::objects::{Item, check_row_type_unused, has_dependents};
 use crate::syntax::mysql::ddl::{Action, Member, Path, Source};
 use crate::syntax::{Privileges, refuse};
 
@@ -95,6 +95,9 @@ impl Ddl<'_> {
         let needs_less =
             actions.iter().all(is_on_key) && self.authority()?.allows_in(&name.database, "INDEX");
         let table = self.lock_for(&name, if needs_less { "INDEX" } else { "ALTER" })?;
+        check_row_type_unused(table.table(), || {
+            self.in_database(&name.database, |ddl| ddl.directory())
+        })?;
         if actions
             .iter()
             .any(|action| !matches!(action, Action::Rename(_)))
@@ -140,6 +143,9 @@ impl Ddl<'_> {
             });
         }
         let table = self.lock_for(old, "ALTER")?;
+        check_row_type_unused(table.table(), || {
+            self.in_database(&old.database, |ddl| ddl.directory())
+        })?;
         self.require_mysql(&Guarded::Table(table.table().clone()), "DROP")?;
         claim()?;
         if old.database != new.database {

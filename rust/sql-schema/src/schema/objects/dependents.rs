@@ -6,7 +6,7 @@ use aurora_datum::{Definition, DomainExpr, Error, Field, Result, SqlState, Type}
 use aurora_engine::Table;
 
 use super::find::{Found, Wanted};
-use super::types::is_row_type_used;
+use super::types::{is_row_type_used, row_oid};
 use crate::catalog::{
     ColumnDefault, DEFAULT_DATABASE, FullName, Object, ObjectBody, Serial, TemporarySchema, Use,
     Used, declared_type, internal_name, is_unique_constraint, short_name,
@@ -347,6 +347,21 @@ fn declared_with(directory: &Directory, oid: u32) -> Vec<Item> {
             expr.types.iter().any(|(_, ty)| is_it(*ty))
         }))
         .collect()
+}
+
+/// Refuses a change by the Python API or MySQL's dialect to a table whose row type is stored. Its users would not follow.
+pub(in crate::schema) fn check_row_type_unused(
+    table: &Table,
+    directory: impl FnOnce() -> Result<Directory>,
+) -> Result<()> {
+    if !is_row_type_used(table) || declared_with(&directory()?, row_oid(table)).is_empty() {
+        return Ok(());
+    }
+    let what = format!(
+        "this change of table \"{}\", whose row type is in use,",
+        short_name(&table.name)
+    );
+    Err(Error::unsupported(what).with_hint("use ALTER TABLE in PostgreSQL's dialect"))
 }
 
 /// The error for something that cannot be dropped without CASCADE. `reason` names what depends on it.

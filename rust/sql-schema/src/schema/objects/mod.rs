@@ -25,7 +25,7 @@ mod views;
 
 use aurora_datum::{Result, SqlState};
 
-pub(super) use dependents::{Item, has_dependents, still_needed};
+pub(super) use dependents::{Item, check_row_type_unused, has_dependents, still_needed};
 pub(super) use find::Found;
 pub(super) use sequences::{is_owned_by, no_column};
 

@@ -11,7 +11,7 @@ mod row_types;
 use aurora_datum::{Definition, Modifier, Result, SqlState, Type, UserType};
 use aurora_engine::Table;
 
-pub(super) use row_types::is_row_type_used;
+pub(super) use row_types::{is_row_type_used, row_oid};
 
 use crate::catalog::{FullName, Object, ObjectBody, SqlColumn, internal_name, type_declaration};
 use crate::error::{OrSql, fail};

@@ -21,7 +21,7 @@ pub(in crate::schema) fn is_row_type_used(table: &Table) -> bool {
     (table.definition.annotation(Subject::Table, USED_NOTE)).is_some()
 }
 
-fn row_oid(table: &Table) -> u32 {
+pub(in crate::schema) fn row_oid(table: &Table) -> u32 {
     hashed_oid(table, "table", "")
 }
 
@@ -118,9 +118,10 @@ impl Ddl<'_> {
         if users.is_empty() {
             return Ok(());
         }
+        // A change through the Python API takes no lock, so it can have passed the first use.
         refuse(&[(
             users.iter().any(|user| user.with_version(old) != *user),
-            "altering a table whose row type is in use, after the Python API or MySQL's dialect has changed it,",
+            "altering a table whose row type is in use, after the Python API has changed it,",
         )])?;
         check_storable(&after)?;
         let [was, is] = [old, new].map(|ty| ty.fields().unwrap_or_default());
