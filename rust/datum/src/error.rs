@@ -129,7 +129,7 @@ pub enum Field {
     Message = b'M',
     /// More about the fault, such as the values of a key.
     Detail = b'D',
-    /// The remedy.
+    /// The remedy, for PostgreSQL's clients. Only [`Error::with_hint`] also displays it.
     Hint = b'H',
     /// What was running, such as a line of a `COPY`.
     Context = b'W',
@@ -157,6 +157,8 @@ struct Details {
     message: String,
     position: Option<usize>,
     fields: Vec<(Field, String)>,
+    /// What the displayed text ends with.
+    remedy: Option<String>,
     mysql_number: Option<u16>,
     cause: Option<Cause>,
 }
@@ -170,6 +172,7 @@ impl Error {
             message: message.into(),
             position: None,
             fields: Vec::new(),
+            remedy: None,
             mysql_number: None,
             cause: None,
         }))
@@ -223,7 +226,9 @@ impl Error {
 
     /// Sets the remedy. It is displayed after the fault, and PostgreSQL's clients get it as a field.
     #[must_use]
-    pub fn with_hint(self, text: impl Into<String>) -> Error {
+    pub fn with_hint(mut self, text: impl Into<String>) -> Error {
+        let text = text.into();
+        self.0.remedy = Some(text.clone());
         self.with(Field::Hint, text)
     }
 
@@ -296,7 +301,9 @@ impl Error {
 impl Display for Error {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&self.0.message)?;
-        self.field(Field::Hint)
+        self.0
+            .remedy
+            .as_ref()
             .map_or(Ok(()), |hint| write!(f, "; {hint}"))
     }
 }

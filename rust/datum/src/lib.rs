@@ -86,7 +86,7 @@ pub use identifier::{quoted, truncated};
 pub use implied::{Implied, row_id};
 pub use json::jsonb::{Jsonb, Node as JsonbNode};
 pub use numeric::Numeric;
-pub use resolve::{Resolved, resolve_among, resolve_function, resolve_operator};
+pub use resolve::{Resolved, overload_hint, resolve_among, resolve_function, resolve_operator};
 pub use seeded::SeededRandom;
 pub use style::{DateFormat, DateOrder, IntervalStyle, Styles};
 pub use time::interval::Interval;

@@ -3,7 +3,7 @@
 use crate::builtins::{is_unsupported, overloads};
 use crate::cast::rules::{common_type, is_implicit};
 use crate::custom::RANGES;
-use crate::error::{Error, Result, SqlState};
+use crate::error::{Error, Field, Result, SqlState};
 use crate::function::{Declared, Function};
 use crate::types::{Category, Type};
 
@@ -38,7 +38,9 @@ pub fn resolve_among(
             }
             let types: Vec<String> = arguments.iter().map(Type::to_string).collect();
             let fault = fault_of(state);
-            state.error(format!("function {name}({}) {fault}", types.join(", ")))
+            state
+                .error(format!("function {name}({}) {fault}", types.join(", ")))
+                .with(Field::Hint, overload_hint(state, "function"))
         })?,
     };
     instantiate(function, arguments)
@@ -60,10 +62,21 @@ pub fn resolve_operator(symbol: &str, arguments: &[Type]) -> Result<Resolved> {
             let mut words: Vec<String> = arguments.iter().map(Type::to_string).collect();
             words.insert(words.len().saturating_sub(1), symbol.into());
             let fault = fault_of(state);
-            state.error(format!("operator {fault}: {}", words.join(" ")))
+            state
+                .error(format!("operator {fault}: {}", words.join(" ")))
+                .with(Field::Hint, overload_hint(state, "operator"))
         })?,
     };
     instantiate(function, arguments)
+}
+
+/// PostgreSQL's hint when no overload of a function or an operator was chosen.
+pub fn overload_hint(state: SqlState, kind: &str) -> String {
+    let fault = match state == SqlState::UNDEFINED_FUNCTION {
+        true => format!("No {kind} matches the given name and argument types."),
+        false => format!("Could not choose a best candidate {kind}."),
+    };
+    format!("{fault} You might need to add explicit type casts.")
 }
 
 /// Why no overload was chosen.

@@ -55,6 +55,8 @@ pub struct Styles {
     pub escapes_bytes: bool,
     /// How many of a float's 6 or 15 reliable digits are dropped. `None` writes the fewest digits that are exact.
     pub float_digits_dropped: Option<u8>,
+    /// Whether `lc_monetary` has the dollar as its currency symbol. The C locale has none.
+    pub has_dollar: bool,
     /// The encoding of the text that a client sends and receives.
     pub encoding: Encoding,
 }

@@ -336,7 +336,12 @@ impl<V: Volume> Engine<V> {
         };
         let leaf = LeafRef::new(&page)?;
         let child = index.row_key(table, |at| Ok(leaf.value_at(rank, at)))?;
-        let source = table.parent_missing(index.name(), parent, parent.show_key(key));
+        let source = table.parent_missing(
+            index.name(),
+            parent,
+            parent.show_key(key),
+            &parent.key_values(key)?,
+        );
         Err(row_breaks(table, &child, source).into())
     }
 
@@ -495,7 +500,9 @@ fn check_parent(
         Ok(key) => parent.show_key(&key),
         Err(_) => show_values(&values),
     };
-    Err(table.parent_missing(index.name(), parent, shown).into())
+    Err(table
+        .parent_missing(index.name(), parent, shown, &values)
+        .into())
 }
 
 pub(crate) fn row_breaks(table: &Table, key: &[u8], source: EngineError) -> EngineError {

@@ -16,6 +16,7 @@ use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
 use crate::lock_wait::{LockWait, TxnId, WaitsFor, locked_thing};
+use crate::schema::cells::ShownCell;
 
 /// What a step answers.
 pub type Attempt<T> = Result<T, Stop>;
@@ -210,8 +211,8 @@ pub enum EngineError {
         index: Option<String>,
         /// The row's key.
         key: String,
-        /// Its values without quotes. Bytes are `?`.
-        parts: Box<[String]>,
+        /// Its values.
+        parts: Box<[ShownCell]>,
         /// The state that holds the row: the error is true for certain once the VDL has reached it [15].
         seen: Lsn,
     },
@@ -404,6 +405,8 @@ pub enum EngineError {
         expected: Box<str>,
         /// The values that make it false, or why it has no value.
         got: Box<str>,
+        /// The whole row.
+        row: Box<[ShownCell]>,
     },
     /// A row whose parent is not there.
     #[error(
@@ -418,6 +421,8 @@ pub enum EngineError {
         parent: String,
         /// The key that the parent should have.
         key: String,
+        /// Its values, under the names of the table's columns.
+        parts: Box<[ShownCell]>,
     },
     /// A parent that is to be deleted, or to change its key, while rows refer to it.
     #[error(
@@ -436,6 +441,8 @@ pub enum EngineError {
         parent: String,
         /// The parent's key.
         key: String,
+        /// Its values, under the names of the table's columns.
+        parts: Box<[ShownCell]>,
     },
     /// A table that is to be dropped while another has a foreign key to it, or to be renamed while it has one itself.
     #[error("a foreign key links table {table:?} and table {by:?}; drop the foreign key first")]

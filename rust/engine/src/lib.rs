@@ -118,13 +118,14 @@ pub use remote::forwarder::{CommitChannel, CommitReply, CommitRequest, Forwarder
 pub use remote::publisher::Publisher;
 pub use remote::sequencer::{Guest, Received, Violation};
 pub use remote::write_set::{CommitId, TableRef, WriteSet};
+pub use schema::cells::ShownCell;
 pub use schema::constraints::{Check, CheckSpec, Reference, ReferenceSpec, can_refer};
 pub use schema::declarations::Declaration;
 pub use schema::definition::{
     Annotations, CheckDef, DefaultDef, Definition, IndexDef, IndexPart, IndexState,
     ReferenceAction, ReferenceDef, Subject, Timing,
 };
-pub use schema::enforcement::{DELETE_SETS, FOREIGN_KEYS_DISABLED, MATCH_FULL, NOT_VALID};
+pub use schema::enforcement::{DELETE_SETS, FOREIGN_KEYS_DISABLED, MATCH_FULL, NOT_VALID, VARYING};
 pub use schema::evolve::{Alter, NewRule};
 pub use schema::generated::{Generated, Generation};
 pub use schema::index::{INDEX_NAME_BYTES_MAX, Index, IndexOn, IndexSource, IndexSpec};

@@ -40,7 +40,7 @@ pub(super) const FUNCTIONS: &[Declaration] = &[
         text(time_output::interval(a[0].interval(), a[1].str()))
     }),
     scalar(
-        "to_char(T, text) text for int4 int8 numeric float4 float8",
+        "to_char(T, text) text stable for int4 int8 numeric float4 float8",
         number_to_char,
     ),
     scalar("to_number(text, text) numeric stable", |_, a| {
@@ -63,8 +63,9 @@ fn text(text: Result<Option<String>>) -> Result<Datum> {
     Ok(text?.map_or(Datum::Null, Datum::text))
 }
 
-fn number_to_char(_: &Context, a: &[Datum]) -> Result<Datum> {
-    let template = Template::parse(a[1].str())?;
+fn number_to_char(context: &Context, a: &[Datum]) -> Result<Datum> {
+    let mut template = Template::parse(a[1].str())?;
+    template.has_dollar = context.styles.has_dollar;
     let text = match &a[0] {
         Datum::Int(value) => template.format(&Numeric::integer(*value)),
         Datum::Float4(_) => template.format_float(a[0].float(), f32::DIGITS as usize),

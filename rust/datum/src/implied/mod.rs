@@ -4,9 +4,11 @@
 //! |---|---|
 //! | `parts` | assignments to subscripts of arrays and of `jsonb` |
 //! | `row_ids` | `ctid` |
+//! | `sample` | TABLESAMPLE |
 
 mod parts;
 mod row_ids;
+mod sample;
 
 use std::sync::LazyLock;
 
@@ -29,10 +31,14 @@ pub enum Implied {
     KeyPart,
     /// Gives the texts of the keys in an array of `ctid`, for a key of one column.
     Keys,
+    /// Takes a percentage, a seed, whether that alone decides, and the values of a primary key. Tells whether a sample has the row.
+    IsSampled,
+    /// Gives its argument, so that any expression can stand where a plan needs a call.
+    Value,
 }
 
 /// In the order of [`Implied`]. None is declared immutable, so that no stored or pushed-down expression names one.
-const DECLARATIONS: [Declaration; 6] = [
+const DECLARATIONS: [Declaration; 8] = [
     scalar("set_element(any...) any stable nulls", parts::set_element),
     scalar("set_slice(any...) any stable nulls", parts::set_slice),
     scalar("set_json(any...) jsonb stable nulls", parts::set_json),
@@ -45,6 +51,8 @@ const DECLARATIONS: [Declaration; 6] = [
         ))
     }),
     scalar("keys(tid[]) text[] stable", row_ids::keys),
+    scalar("is_sampled(any...) bool stable nulls", sample::is_sampled),
+    scalar("value(any) any stable nulls", |_, a| Ok(a[0].clone())),
 ];
 
 impl Implied {

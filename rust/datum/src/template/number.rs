@@ -52,6 +52,8 @@ pub(crate) struct Template {
     pub(super) shift: Option<u16>,
     pub(super) is_scientific: bool,
     pub(super) is_roman: bool,
+    /// Whether `L` is written as a dollar sign, and not as a space.
+    pub has_dollar: bool,
 }
 
 fn syntax(message: &str) -> Error {
@@ -321,7 +323,7 @@ impl Template {
                 }
                 Item::Ordinal { is_upper } => out.push_str(&ordinal(magnitude, *is_upper)),
                 Item::Literal(text) => out.push_str(text),
-                Item::Currency => out.push(' '),
+                Item::Currency => out.push(if self.has_dollar { '$' } else { ' ' }),
                 Item::Roman { .. } => {}
             }
         }

@@ -118,8 +118,9 @@ impl<'a> Input<'a> {
             (self.count()?, self.i32()?, self.i32()?.cast_unsigned());
         check_dimension_count(dimensions)?;
         // Only the OIDs of built-in types are the same in every cluster.
-        let is_alias = element == Type::Oid && Type::with_oid(oid).is_some_and(Type::is_object_name);
-if oid != element.oid() && oid < FIRST_USER_OID && !is_alias {
+        let is_alias =
+            element == Type::Oid && Type::with_oid(oid).is_some_and(Type::is_object_name);
+        if oid != element.oid() && oid < FIRST_USER_OID && !is_alias {
             return Err(SqlState::DATATYPE_MISMATCH.error(format!(
                 "the elements of a binary array have the type with OID {oid}, but {element} is expected"
             )));

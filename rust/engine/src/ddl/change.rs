@@ -9,7 +9,6 @@ use crate::engine::Engine;
 use crate::error::{Attempt, EngineError};
 use crate::schema::constraints::Reference;
 use crate::schema::definition::{Definition, Subject, Timing};
-use crate::schema::enforcement::FOREIGN_KEYS_DISABLED;
 use crate::schema::evolve::{Alter, NewRule};
 use crate::schema::table::Table;
 use crate::txn::Txn;
@@ -136,7 +135,6 @@ impl<V: Volume> Engine<V> {
                 return self.redraft(txn, Some(&table), None).map(drop);
             }
         };
-        txn.deferred.has_ignored_foreign_keys |= exempts_earlier_writes(txn, &after, change);
         self.redraft(txn, Some(&table), Some(after)).map(drop)
     }
 
@@ -161,22 +159,6 @@ impl<V: Volume> Engine<V> {
             }
         }
         Ok(())
-    }
-}
-
-/// Whether a change starts to enforce a foreign key that the transaction's buffered writes were free to violate. The
-/// commit goes by the final definitions, and would take those writes for conflicts.
-fn exempts_earlier_writes(txn: &Txn, table: &Table, change: &SchemaChange) -> bool {
-    let is_written = |name: &str| txn.writes.tables().any(|written| written.name == name);
-    match change {
-        SchemaChange::Annotate(_, label, None) => {
-            label == FOREIGN_KEYS_DISABLED && is_written(&table.name)
-        }
-        SchemaChange::AddRule(NewRule::Reference(key)) => {
-            !table.definition.is_validated(&key.name)
-                && (is_written(&table.name) || is_written(&key.parent))
-        }
-        _ => false,
     }
 }
 

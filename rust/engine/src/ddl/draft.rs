@@ -40,6 +40,7 @@ impl<V: Volume> Engine<V> {
             locked_at,
             tightened: Vec::new(),
             fresh: Vec::new(),
+            is_settled: false,
         });
         Ok(Some(base))
     }
@@ -133,6 +134,7 @@ impl<V: Volume> Engine<V> {
                 locked_at: Lsn::NONE,
                 tightened: Vec::new(),
                 fresh: Vec::new(),
+                is_settled: false,
             });
             drafts.len() - 1
         });

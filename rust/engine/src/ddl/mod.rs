@@ -20,6 +20,7 @@ mod level_10;
 mod mirror;
 mod scan;
 mod scratch;
+mod settle;
 
 pub use change::SchemaChange;
 pub use encoded_rows::EncodedRows;

@@ -179,11 +179,14 @@ impl RowScan {
     }
 
     /// Checks rows against a check or NOT NULL that is to be added, or against a foreign key that the table has.
+    ///
+    /// `is_excused` is asked about the key of each row that fails.
     pub fn check<V: Volume>(
         &mut self,
         engine: &Engine<V>,
         txn: &Txn,
         rule: &NewRule,
+        is_excused: &mut dyn FnMut(&KeyBuf) -> bool,
     ) -> Attempt<bool> {
         let table = self.tree.clone();
         let holds: RowTest<'_> = match rule {
@@ -236,13 +239,7 @@ impl RowScan {
                     move |row| match engine.referred_by(txn, table, reference, row)? {
                         Some(values) if !engine.has_parent(txn, reference, &parent, &values)? => {
                             let values = reference.readable(&values, |column| row.shown(column));
-                            Err(table
-                                .parent_missing(
-                                    &spec.name,
-                                    &parent,
-                                    reference.show(&parent, &values),
-                                )
-                                .into())
+                            Err(reference.parent_missing(table, &parent, &values).into())
                         }
                         _ => Ok(()),
                     },
@@ -251,7 +248,11 @@ impl RowScan {
         };
         self.step(engine, txn, |row| match holds(row) {
             Err(Stop::Failed(source)) => {
-                Err(row_breaks(&table, &table.key_of(&row.values()?)?, source).into())
+                let key = table.key_of(&row.values()?)?;
+                match source.blames_a_row() && is_excused(&key) {
+                    true => Ok(()),
+                    false => Err(row_breaks(&table, &key, source).into()),
+                }
             }
             other => other,
         })

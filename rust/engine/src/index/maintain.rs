@@ -25,6 +25,7 @@ use crate::storage::edit::Edit;
 use crate::storage::overflow::read_chain;
 use crate::txn::Probes;
 use crate::txn::changed_keys::ChangedKeys;
+use crate::txn::drafts::Draft;
 
 /// What a row is to indexes and foreign keys.
 #[derive(Default)]
@@ -46,16 +47,26 @@ pub(crate) struct Derived<'t> {
     gone: Vec<(&'t Arc<Table>, Option<&'t str>, Vec<Value>)>,
     /// Indexes whose entries the commit writes by other means.
     skipped: Vec<ObjectId>,
+    /// Tables whose changes need no check of foreign keys.
+    settled: Vec<ObjectId>,
 }
 
 /// Gives a table as it is defined at the head.
 pub(crate) type Heads<'h> = dyn Fn(&Edit<'_>, &str) -> Attempt<Arc<Table>> + 'h;
 
 impl<'t> Derived<'t> {
-    /// Leaves these indexes unchanged.
-    pub fn without<'s>(skipped: impl Iterator<Item = &'s ObjectId>) -> Derived<'t> {
+    /// For a commit that has these drafts.
+    pub fn for_drafts(drafts: &[Draft]) -> Derived<'t> {
+        let settled = drafts.iter().filter(|draft| draft.is_settled);
         Derived {
-            skipped: skipped.copied().collect(),
+            settled: settled
+                .filter_map(|draft| Some(draft.table.as_ref()?.id))
+                .collect(),
+            skipped: drafts
+                .iter()
+                .flat_map(|draft| &draft.fresh)
+                .copied()
+                .collect(),
             ..Derived::default()
         }
     }
@@ -68,20 +79,21 @@ impl<'t> Derived<'t> {
         before: Seen,
         after: Seen,
     ) -> Attempt<()> {
+        let is_checked = table.enforces_foreign_keys && !self.settled.contains(&table.id);
         for reference in &table.references {
             let of = |seen: &Seen| {
                 let entry = seen.entries.get(reference.index)?.as_ref()?;
                 reference.parent_values(entry)
             };
             // `after` comes first, because the entries of a deleted row may lack their values.
-            if table.enforces_foreign_keys
+            if is_checked
                 && let Some(values) = of(&after)
                 && of(&before).as_ref() != Some(&values)
             {
                 self.parents.push((reference, values));
             }
         }
-        let is_referenced = !table.definition.referenced.is_empty() && table.enforces_foreign_keys;
+        let is_referenced = !table.definition.referenced.is_empty() && is_checked;
         if before.exists && !after.exists && is_referenced {
             self.gone.push((table, None, table.key_values(key)?));
         }

@@ -39,7 +39,7 @@ use crate::changes::append::refusal;
 use crate::changes::spool::Spool;
 use crate::engine::Engine;
 use crate::error::{Attempt, EngineError, Stop};
-use crate::schema::constraints::{Reference, check_values};
+use crate::schema::constraints::Reference;
 use crate::schema::table::{Table, same_definition};
 use crate::storage::btree::{Pages, is_empty_leaf};
 use crate::storage::edit::Edit;
@@ -347,7 +347,7 @@ impl<V: Volume> Engine<V> {
             .check_row(row)
             .map_err(|source| table.value_error(source))?;
         if !table.checks.is_empty() {
-            check_values(&table, row.to_vec(), |column, _| Ok(row[column].clone()))?;
+            table.test_checks(row)?;
         }
         let key = table.key_of(row)?;
         load.trees[0].check_order(&key)?;

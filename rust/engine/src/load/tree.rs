@@ -192,7 +192,7 @@ impl Load {
             return Ok(None);
         }
         if values.contains(&aurora_page::Value::Null) {
-            return Err(table.parent_missing(&key.def.name, parent, key.show(parent, &values)));
+            return Err(key.parent_missing(table, parent, &values));
         }
         parent.key(&values).map(Some)
     }
@@ -202,7 +202,12 @@ impl Load {
         let index = &self.indexes()[index];
         let (shown, parts) = index.tree.key_values(key).map_or_else(
             |_| (index.tree.show_key(key), Box::default()),
-            |values| (index.show_values(&values), index.plain_parts(&values)),
+            |values| {
+                (
+                    index.show_values(&values),
+                    index.cells(self.table(), &values),
+                )
+            },
         );
         EngineError::DuplicateKey {
             table: self.table().name.clone(),
@@ -220,6 +225,7 @@ impl Load {
             &table.references[reference].def.name,
             parent,
             parent.show_key(key),
+            &parent.key_values(key).unwrap_or_default(),
         )
     }
 }

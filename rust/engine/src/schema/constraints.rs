@@ -229,6 +229,7 @@ impl Check {
                 .key_of(row)
                 .map_or_else(|_| "of the row".to_owned(), |key| table.show_key(&key)),
             expected: self.text(table).into(),
+            row: table.cells(0.., row),
             got: got.into(),
         }
     }
@@ -283,6 +284,11 @@ pub(crate) fn as_referring(value: &Value, referred: DataType, own: DataType) -> 
 }
 
 impl Table {
+    /// Tests a whole row against the checks.
+    pub fn test_checks(&self, row: &[Value]) -> Attempt<()> {
+        check_values(self, row.to_vec(), |column, _| Ok(row[column].clone()))
+    }
+
     /// The positions of the columns that a foreign key refers to: those of a unique index, or else of the primary key.
     pub fn referred_columns(&self, index: Option<&str>) -> Option<Vec<u16>> {
         match index {
@@ -343,6 +349,16 @@ impl Reference {
             }
         }
         shown
+    }
+
+    /// The error of a row of `table` that refers to these values.
+    pub(crate) fn parent_missing(
+        &self,
+        table: &Table,
+        parent: &Arc<Table>,
+        values: &[Value],
+    ) -> EngineError {
+        table.parent_missing(&self.def.name, parent, self.show(parent, values), values)
     }
 
     /// The referred values for a message.

@@ -21,6 +21,7 @@ use serde::{Deserialize, Serialize};
 use smallvec::SmallVec;
 
 use crate::error::{Attempt, EngineError};
+use crate::schema::cells::ShownCell;
 use crate::schema::definition::{IndexDef, IndexPart, IndexState, Timing};
 use crate::schema::table::Table;
 
@@ -447,8 +448,30 @@ impl Index {
         crate::schema::table::show_values(&values[..self.def.parts.len()])
     }
 
-    pub(crate) fn plain_parts(&self, values: &[Value]) -> Box<[String]> {
-        crate::schema::table::plain_parts(&self.tree, &values[..self.def.parts.len()])
+    pub(crate) fn cells(&self, table: &Table, values: &[Value]) -> Box<[ShownCell]> {
+        let parts = self
+            .sources
+            .iter()
+            .zip(values)
+            .zip(self.tree.schema.columns());
+        let cells =
+            parts
+                .take(self.def.parts.len())
+                .map(|((source, value), stored)| match source {
+                    IndexSource::Column(position) => table.cell(usize::from(*position), value),
+                    IndexSource::Expr(bound) => {
+                        let named = bound.expr().with_names(&table.schema);
+                        let shown = named.as_key().map_or(&named, |(_, of)| of);
+                        match (shown, bound.columns()) {
+                            (
+                                Expr::Column(_) | Expr::Call(Function::CollationKey, _),
+                                [position],
+                            ) => table.cell(*position, value),
+                            _ => ShownCell::new(shown.to_string(), value, stored.data_type),
+                        }
+                    }
+                });
+        cells.collect()
     }
 
     pub(crate) fn duplicate(&self, table: &Table, entry: &Entry, seen: Lsn) -> EngineError {
@@ -456,7 +479,7 @@ impl Index {
             table: table.name.clone(),
             index: Some(self.def.name.clone()),
             key: self.show_values(&entry.values),
-            parts: self.plain_parts(&entry.values),
+            parts: self.cells(table, &entry.values),
             seen,
         }
     }

@@ -1,6 +1,7 @@
 //! Table definitions in memory and their stored form. Nothing here reads a page.
 
 pub(crate) mod cache;
+pub(crate) mod cells;
 pub(crate) mod constraints;
 pub(crate) mod declarations;
 pub(crate) mod defaults;

@@ -327,8 +327,14 @@ impl Table {
         constraint: &str,
         parent: &Table,
         key: String,
+        values: &[Value],
     ) -> EngineError {
+        let reference = self
+            .references
+            .iter()
+            .filter(|of| of.def.name == constraint);
         EngineError::ParentMissing {
+            parts: self.cells(reference.flat_map(|of| &of.columns).copied(), values),
             table: self.name.clone(),
             constraint: constraint.to_owned(),
             parent: parent.name.clone(),
@@ -407,17 +413,6 @@ pub(crate) fn show_value(value: &Value, data_type: DataType) -> String {
         }
         (value, _) => show(value),
     }
-}
-
-/// The first values of a tree's key, each as a user has typed it.
-pub(crate) fn plain_parts(tree: &Table, values: &[Value]) -> Box<[String]> {
-    const CHARS_MAX: usize = 64;
-    let plain = |(value, part): (&Value, &KeyPart)| match value {
-        Value::Text(text) => text.chars().take(CHARS_MAX).collect(),
-        Value::Bytes(_) => "?".to_owned(),
-        value => show_value(value, tree.schema.key_column(*part).data_type),
-    };
-    values.iter().zip(tree.schema.key()).map(plain).collect()
 }
 
 /// Values for a message.

@@ -24,6 +24,8 @@ pub(crate) struct Draft<T = Arc<Table>> {
     pub tightened: Vec<u16>,
     /// Indexes that it has built from its own view of the rows. Their buffered entries are applied as they are.
     pub fresh: Vec<ObjectId>,
+    /// Whether the commit need not check the foreign keys of its writes. See `Engine::settle_foreign_keys`.
+    pub is_settled: bool,
 }
 
 impl Draft {
@@ -49,6 +51,7 @@ impl<T> Draft<T> {
             locked_at: self.locked_at,
             tightened: self.tightened.clone(),
             fresh: self.fresh.clone(),
+            is_settled: self.is_settled,
         })
     }
 }

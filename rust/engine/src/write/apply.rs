@@ -36,7 +36,7 @@ impl<V: Volume> Engine<V> {
     ) -> Attempt<ChangedKeys> {
         let (writes, since) = (&txn.writes, txn.loads_since());
         let mut noted = ChangedKeys::default();
-        let mut derived = Derived::without(writes.drafts.iter().flat_map(|draft| &draft.fresh));
+        let mut derived = Derived::for_drafts(&writes.drafts);
         let mut changes = writes.iter();
         // An update has two images, and they include the columns that it leaves.
         let log_bytes_max = self.config.tx_bytes_max.saturating_mul(3);

@@ -21,17 +21,15 @@ impl Link {
 
     /// The error of rows that refer to values which the parent lacks.
     pub fn violation(&self, parent: &Arc<Table>, values: &[Value], cause: Cause) -> EngineError {
-        let (name, key) = (
-            &self.reference().def.name,
-            self.reference().show(parent, values),
-        );
+        let reference = self.reference();
         match cause {
-            Cause::Child => self.child.parent_missing(name, parent, key),
+            Cause::Child => reference.parent_missing(&self.child, parent, values),
             _ => EngineError::ParentReferenced {
                 table: self.child.name.clone(),
-                constraint: name.clone(),
+                constraint: reference.def.name.clone(),
                 parent: parent.name.clone(),
-                key,
+                key: reference.show(parent, values),
+                parts: self.child.cells(reference.columns.iter().copied(), values),
                 is_update: cause == Cause::ParentUpdated,
             },
         }
@@ -151,7 +149,7 @@ impl<V: Volume> Engine<V> {
     }
 
     /// The values that a new or changed row refers to, unless it did so before.
-    fn newly_referred(
+    pub(crate) fn newly_referred(
         &self,
         txn: &Txn,
         table: &Table,
@@ -394,15 +392,27 @@ impl<V: Volume> Engine<V> {
                     child: table.clone(),
                     position,
                 };
-                let parent = self.linked_head(txn, table, &link.reference().def.parent)?;
-                if self.has_parent(txn, link.reference(), &parent, values)?
-                    || self.referring(txn, &link, values, 1)?.is_empty()
-                {
-                    return Ok(());
-                }
-                let shown = self.readable_orphans(txn, &link, values)?;
-                Err(link.violation(&parent, &shown, *cause).into())
+                let violation = self.orphans_of(txn, &link, values, *cause)?;
+                violation.map_or(Ok(()), |violation| Err(violation.into()))
             }
         }
+    }
+
+    /// The violation, if rows refer to these values and the parent lacks them.
+    pub(crate) fn orphans_of(
+        &self,
+        txn: &Txn,
+        link: &Link,
+        values: &[Value],
+        cause: Cause,
+    ) -> Attempt<Option<EngineError>> {
+        let parent = self.linked_head(txn, &link.child, &link.reference().def.parent)?;
+        if self.has_parent(txn, link.reference(), &parent, values)?
+            || self.referring(txn, link, values, 1)?.is_empty()
+        {
+            return Ok(None);
+        }
+        let shown = self.readable_orphans(txn, link, values)?;
+        Ok(Some(link.violation(&parent, &shown, cause)))
     }
 }

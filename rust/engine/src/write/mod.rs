@@ -24,7 +24,7 @@ use crate::index::maintain::long_value;
 use crate::locks::LockWaiting;
 use crate::read::row_values;
 use crate::schema::constraints::{check_values, constraint_fault};
-use crate::schema::table::{Table, plain_parts, same_definition};
+use crate::schema::table::{Table, same_definition};
 use crate::storage::overflow::{VALUE_BYTES_MAX, spill, var_bytes};
 use crate::storage::row::RowView;
 use crate::txn::{Row, Txn, Write};
@@ -437,7 +437,10 @@ fn duplicate(txn: &Txn, table: &Table, key: &[u8]) -> EngineError {
         table: table.name.clone(),
         index: None,
         key: table.show_key(key),
-        parts: plain_parts(table, &table.key_values(key).unwrap_or_default()),
+        parts: table.cells(
+            table.key_columns(),
+            &table.key_values(key).unwrap_or_default(),
+        ),
         seen: txn.newest_read(),
     }
 }

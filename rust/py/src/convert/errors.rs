@@ -206,9 +206,9 @@ pub fn raise_engine(py: Python<'_>, error: &EngineError) -> PyErr {
             E::UnknownConstraint { table, constraint } => UnknownConstraint { table, constraint },
             E::ConstraintSpec { table, constraint, expected, got, .. } =>
                 SchemaError { table, constraint, expected: &**expected, got: &**got },
-            E::CheckViolation { table, constraint, key, expected, got } =>
+            E::CheckViolation { table, constraint, key, expected, got, .. } =>
                 CheckViolation { table, constraint, key, expected: &**expected, got: &**got },
-            E::ParentMissing { table, constraint, parent, key } => ForeignKeyViolation {
+            E::ParentMissing { table, constraint, parent, key, .. } => ForeignKeyViolation {
                 table, constraint, parent, key, expected: "a row with this key in the parent", got: "none",
             },
             E::ParentReferenced { table, constraint, parent, key, .. } => ForeignKeyViolation {

@@ -7,7 +7,7 @@ use aurora_engine::{
     Annotations, Attempt, EncodedRows, EngineError, Index, IndexSpec, NewRule, RowScan,
     SchemaChange, Subject, Table, TableSpec, Txn,
 };
-use aurora_page::Value;
+use aurora_page::{KeyBuf, Value};
 
 use crate::ddl::fill::Fill;
 use crate::ddl::table_builder::{Appender, TableBuilder};
@@ -21,14 +21,6 @@ use crate::transaction::Transaction;
 pub struct SchemaEditor<'t, W> {
     pub(super) txn: &'t Transaction,
     pub(super) waiter: W,
-}
-
-fn is_out_of_order(error: &Error) -> bool {
-    let Error::Cluster(aurora_runtime::Error::Engine(EngineError::LoadRow { source, .. })) = error
-    else {
-        return false;
-    };
-    matches!(**source, EngineError::LoadOrder { .. })
 }
 
 impl Transaction {
@@ -199,43 +191,6 @@ impl<'t, W: Waiter> SchemaEditor<'t, W> {
         })
     }
 
-    /// Replaces a table by one of another shape. `convert` makes each new row from an old one, and leaves a null for
-    /// auto-increment. That continues with `first`, or else where the old table was.
-    ///
-    /// If `convert` `is_repeatable` and the first rows are in the new key's order, it tries without a sort first.
-    pub fn rewrite(
-        self,
-        name: &str,
-        (mut spec, first): (TableSpec, Option<i64>),
-        is_repeatable: bool,
-        mut convert: impl FnMut(Vec<Value>) -> Result<Vec<Value>>,
-    ) -> Result<Arc<Table>> {
-        let table = self.existing(name)?;
-        // The rows may violate these constraints, so they are added afterwards.
-        let may_fail = |constraint: &str| !table.definition.is_validated(constraint);
-        let checks = spec.checks.extract_if(.., |of| may_fail(&of.name));
-        let keys = spec.references.extract_if(.., |of| may_fail(&of.name));
-        let unchecked: Vec<_> = checks
-            .map(NewRule::Check)
-            .chain(keys.map(NewRule::Reference))
-            .collect();
-        let mut build = |sort: Option<bool>| {
-            let mut builder = TableBuilder::new(self, name, spec.clone())?;
-            builder.set_sort(sort);
-            builder.number_after(&table, first)?;
-            self.copy_rows(&table, &mut builder, &mut convert)?;
-            builder.finish()
-        };
-        match build((!is_repeatable).then_some(true)) {
-            Err(error) if is_out_of_order(&error) => build(Some(true)),
-            built => built,
-        }?;
-        unchecked
-            .iter()
-            .try_for_each(|rule| self.add_unchecked(name, rule, &spec.annotations))?;
-        self.existing(name)
-    }
-
     pub(super) fn copy_rows(
         self,
         table: &Arc<Table>,
@@ -274,6 +229,16 @@ impl<'t, W: Waiter> SchemaEditor<'t, W> {
 
     /// Checks all rows against a check or NOT NULL, or against a foreign key that the table has.
     pub fn check_rows(self, name: &str, rule: &NewRule) -> Result<()> {
+        self.check_rows_unless(name, rule, &mut |_| false)
+    }
+
+    /// The same, except for the rows whose key `is_excused`.
+    pub(super) fn check_rows_unless(
+        self,
+        name: &str,
+        rule: &NewRule,
+        is_excused: &mut dyn FnMut(&KeyBuf) -> bool,
+    ) -> Result<()> {
         let table = self.existing(name)?;
         if let NewRule::Reference(spec) = rule
             && self.has_parents(&table, &spec.name)?
@@ -281,7 +246,7 @@ impl<'t, W: Waiter> SchemaEditor<'t, W> {
             return Ok(());
         }
         let mut rows = RowScan::new(table);
-        while self.scan(|engine, txn| rows.check(engine, txn, rule))? {}
+        while self.scan(|engine, txn| rows.check(engine, txn, rule, is_excused))? {}
         Ok(())
     }
 

@@ -9,5 +9,6 @@ pub(crate) mod editor;
 pub(crate) mod fill;
 pub(crate) mod mirror;
 pub(crate) mod numbers;
+pub(crate) mod replace;
 pub(crate) mod statistics;
 pub(crate) mod table_builder;

@@ -15,6 +15,7 @@ use aurora_scan::infinity::is_infinite;
 use crate::database::Database;
 use crate::ddl::editor::SchemaEditor;
 use crate::ddl::fill::{Fill, LOAD_ROWS_MIN, about};
+use crate::ddl::replace::with_proven_checks;
 use crate::error::Result;
 use crate::step::{Engine, Waiter};
 
@@ -141,6 +142,9 @@ pub struct TableBuilder<'t, W> {
     next_number: Cell<i64>,
     /// The table whose numbers it continues.
     continued: Option<Arc<Table>>,
+    /// A table with checks that the next rows must pass, although the spec lacks them.
+    tested_by: Option<Arc<Table>>,
+    tested_rows: u64,
 }
 
 impl<'t, W: Waiter> TableBuilder<'t, W> {
@@ -160,6 +164,8 @@ impl<'t, W: Waiter> TableBuilder<'t, W> {
             numbered: 0,
             next_number: Cell::new(1),
             continued: None,
+            tested_by: None,
+            tested_rows: 0,
         })
     }
 
@@ -217,6 +223,13 @@ impl<'t, W: Waiter> TableBuilder<'t, W> {
         scratch
             .generate(&mut row)
             .map_err(|error| error.about_table(&self.name))?;
+        if let Some(table) = &self.tested_by {
+            if let Err(Stop::Failed(error)) = table.test_checks(&row) {
+                let (row, source) = (self.tested_rows, Box::new(error));
+                return Err(EngineError::LoadRow { row, source }.into());
+            }
+            self.tested_rows += 1;
+        }
         if let Some(Value::Int(number)) = scratch.auto.and_then(|auto| row.get(usize::from(auto))) {
             self.next_number
                 .update(|next| next.max(number.saturating_add(1)));
@@ -254,26 +267,12 @@ impl<'t, W: Waiter> TableBuilder<'t, W> {
         self.fill.load(&mut self.encoded)
     }
 
-    /// Gives the table its name, and checks all foreign keys from and to it.
+    /// Gives the table its name, and checks its foreign keys.
     pub fn finish(self) -> Result<Arc<Table>> {
         let editor = self.editor;
         editor.atomically(|| {
             let is_loaded = self.fill.is_loading();
             let table = self.adopt()?;
-            for name in table
-                .definition
-                .referenced
-                .iter()
-                .filter(|name| **name != table.name && table.enforces_foreign_keys)
-            {
-                let child = editor.existing(name)?;
-                let mut keys = child
-                    .references
-                    .iter()
-                    .filter(|key| key.def.parent == table.name)
-                    .filter(|key| child.definition.is_validated(&key.def.name));
-                keys.try_for_each(|key| editor.check_rows(name, &NewRule::Reference(key.spec())))?;
-            }
             for key in table
                 .references
                 .iter()
@@ -374,8 +373,10 @@ impl<'t, W: Waiter> Appender<'t, W> {
     }
 
     fn begin_load(&mut self, is_locked: bool) -> Result<()> {
-        let mut builder =
-            TableBuilder::new(self.editor, &self.table.name, TableSpec::of(&self.table))?;
+        let spec = with_proven_checks(TableSpec::of(&self.table), &self.table);
+        let lacks_checks = spec.checks.len() < self.table.definition.checks.len();
+        let mut builder = TableBuilder::new(self.editor, &self.table.name, spec)?;
+        builder.tested_by = lacks_checks.then(|| self.table.clone());
         if is_locked && self.is_in_key_order()? {
             builder.set_sort(Some(false));
         }
@@ -466,8 +467,9 @@ impl<'t, W: Waiter> Appender<'t, W> {
             }
             .into());
         }
+        builder.tested_by = None;
         editor.copy_rows(&newest, &mut builder, Ok)?;
         builder.number_after(&newest, None)?;
-        builder.finish().map(drop)
+        editor.extend(&newest, builder)
     }
 }

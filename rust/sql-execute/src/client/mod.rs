@@ -96,6 +96,8 @@ pub struct Notice {
 pub struct Assignment {
     pub name: String,
     pub value: Option<String>,
+    /// The value as SHOW will give it.
+    pub shown: String,
     pub is_local: bool,
 }
 

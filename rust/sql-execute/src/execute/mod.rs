@@ -70,12 +70,13 @@ pub use host::{Host, Timed, Via};
 pub use key_ranges::intervals;
 pub use scan_method::SMALL_TABLE_ROWS;
 pub use standalone::{display_alone, evaluate_alone, within_limit};
-pub use write::stored_value;
+pub use write::{stored_value, with_row_if_readable};
 
 use crate::catalog::Needs;
 use crate::plan::{Action, Expr, Plan, Query, Slot, Statement};
 use crate::recurse;
 use crate::settings::Settings;
+use crate::stored::writing_in;
 use env::{Caches, CatalogCaches, Env, Run};
 use large_values::reserve_for;
 use operator::Node;
@@ -86,6 +87,7 @@ use work::Meter;
 const FETCH_BYTES_MAX: usize = 16 << 20;
 
 /// What one execution of a statement is given.
+#[derive(Clone)]
 pub struct Inputs {
     pub statement: Arc<Statement>,
     /// `None` if the statement has no tables.
@@ -147,7 +149,9 @@ impl Execution {
             state: State::new(borrowed),
             _run: run,
         };
-        execution.state.start(is_deferred, host)?;
+        writing_in(&borrowed.context, || {
+            execution.state.start(is_deferred, host)
+        })?;
         Ok(execution)
     }
 

@@ -6,7 +6,7 @@ use aurora_datum::{Context, Datum, Result, interrupt};
 
 use super::display::Printer;
 use super::env::{Caches, Env, Run};
-use super::{Thread, run_without_tables};
+use super::{Inputs, Thread, run_without_tables};
 use crate::plan::Expr;
 use crate::recurse;
 
@@ -21,9 +21,16 @@ pub fn within_limit<T>(work: impl FnOnce() -> Result<T>) -> Result<T> {
     interrupt::limited(WORK_MAX, work)
 }
 
-/// The value of an expression that depends only on some slots.
-pub fn evaluate_alone(expr: &Expr, slots: &mut [Datum]) -> Result<Datum> {
-    recurse(|| Env::new(&RUN, slots, &mut Caches::default(), &Thread, None).value(expr))
+/// The value of an expression that depends only on some slots, and on `context` if there is one.
+pub fn evaluate_alone(expr: &Expr, slots: &mut [Datum], context: Option<Context>) -> Result<Datum> {
+    let own = context.map(|context| {
+        Run::new(Inputs {
+            context,
+            ..Inputs::clone(&RUN)
+        })
+    });
+    let run = own.as_ref().unwrap_or(&RUN);
+    recurse(|| Env::new(run, slots, &mut Caches::default(), &Thread, None).value(expr))
 }
 
 /// An expression as EXPLAIN shows it.

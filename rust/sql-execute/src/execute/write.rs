@@ -2,16 +2,16 @@
 //!
 //! SQL checks foreign keys and deferrable unique indexes at the end of a statement, so each write postpones them.
 
-use aurora_datum::{Datum, Error, Result, SqlState, truncated};
+use aurora_datum::{Context, Datum, Error, Result, SqlState};
 use aurora_engine::{Check, SHORT_RANGE_ROWS_MAX, Txn};
 use aurora_page::{KeyBuf, Value};
-use aurora_session::{Engine, LongValues};
+use aurora_session::{Engine, LongValues, Waiter};
 
 use super::env::Env;
 use crate::catalog::{Authority, Guarded, SqlTable};
 use crate::client::{Counted, Event};
 use crate::syntax::Privileges;
-use crate::system::{check_violation, not_null_violation};
+use crate::system::{check_violation, failing_row, not_null_violation};
 
 /// One step of the transaction deletes this many rows.
 const DELETES_AT_ONCE: usize = 64;
@@ -39,28 +39,41 @@ pub(super) fn with_failing_row(
     table: &SqlTable,
     row: Option<Vec<Datum>>,
 ) -> Error {
-    const VALUE_BYTES_MAX: usize = 64;
-    let may_read = env.run.transaction().and_then(|txn| {
-        Authority::of(&env.run.settings.identity, txn, env.waiter, None)?
-            .require(Guarded::Table(table.table().clone()), Privileges::SELECT)
-    });
-    let (Some(row), Ok(())) = (row, may_read) else {
+    let run = env.run;
+    let authority = run
+        .transaction()
+        .and_then(|txn| Authority::of(&run.settings.identity, txn, env.waiter, None));
+    match (row, authority) {
+        (Some(row), Ok(authority)) => {
+            with_row_if_readable(error, &authority, table, &row, &run.context)
+        }
+        _ => error,
+    }
+}
+
+/// Shows the row that violates a constraint, if a role may read its table.
+#[cold]
+pub fn with_row_if_readable(
+    error: Error,
+    authority: &Authority<'_, impl Waiter>,
+    table: &SqlTable,
+    row: &[Datum],
+    context: &Context,
+) -> Error {
+    if authority
+        .require(Guarded::Table(table.table().clone()), Privileges::SELECT)
+        .is_err()
+    {
         return error;
-    };
+    }
     let visible = table
         .columns
         .iter()
         .zip(row)
         .filter(|(column, _)| !column.hidden);
-    let texts = Vec::from_iter(
-        visible.map(|(_, value)| match value.to_text(&env.run.context) {
-            Some(text) if text.len() > VALUE_BYTES_MAX => {
-                format!("{}...", truncated(&text, VALUE_BYTES_MAX))
-            }
-            text => text.unwrap_or_else(|| "null".to_owned()),
-        }),
-    );
-    error.with_detail(format!("Failing row contains ({}).", texts.join(", ")))
+    error.with_detail(failing_row(
+        visible.map(|(_, value)| value.to_text(context)),
+    ))
 }
 
 /// Fills in a null in the auto-increment column, or moves the sequence past its value.

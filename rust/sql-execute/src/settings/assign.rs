@@ -21,6 +21,18 @@ impl Settings {
         }
     }
 
+    /// The same, after the calls of `set_config` that the running statement has made.
+    pub(crate) fn show_latest(&self, name: &str) -> Result<String> {
+        let assigned = self.session.as_ref().and_then(|session| {
+            let calls = session.assignments.lock();
+            calls
+                .iter()
+                .rfind(|call| call.name.eq_ignore_ascii_case(name))
+                .map(|call| call.shown.clone())
+        });
+        assigned.map_or_else(|| self.show(name), Ok)
+    }
+
     /// The settings for planning and running queries that differ from their defaults, with their values.
     pub(crate) fn changed_for_queries(&self) -> Vec<(&'static str, String)> {
         let defaults = Settings::default();
@@ -187,6 +199,9 @@ impl Settings {
                     "iso_8601" => IntervalStyle::Iso8601,
                     _ => IntervalStyle::Postgres,
                 };
+            }
+            "lc_monetary" => {
+                self.styles.has_dollar = value.to_ascii_lowercase().starts_with("en_us")
             }
             "bytea_output" => self.styles.escapes_bytes = value == "escape",
             "extra_float_digits" => {

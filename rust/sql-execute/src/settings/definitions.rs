@@ -130,20 +130,27 @@ impl Definition {
                 SqlState::CANT_CHANGE_RUNTIME_PARAM,
                 format!("parameter \"{name}\" cannot be {obstacle}"),
             ),
-            None if self.is_fixed && !is_default() && !self.acts_as_default(value) => {
+            None if self.is_fixed && !is_default() && !self.is_implemented(value) => {
                 self.normalized(value)?;
                 let error =
                     Error::unsupported(format!("the value \"{value}\" of parameter \"{name}\""));
-                Err(error.with_hint(format!("its only value is \"{}\"", self.default)))
+                Err(match name.starts_with("lc_") {
+                    true => error.with_hint("use C, C.UTF-8 or en_US.UTF-8"),
+                    false => error.with_hint(format!("its only value is \"{}\"", self.default)),
+                })
             }
             None => self.normalized(value),
         }
     }
 
-    fn acts_as_default(&self, value: &str) -> bool {
+    /// Whether a fixed setting takes this value besides its default.
+    fn is_implemented(&self, value: &str) -> bool {
         match (self.name, &*value.to_ascii_lowercase()) {
             ("default_tablespace", "pg_default") | ("backslash_quote", "on") => true,
-            (name, "" | "posix" | "c.utf8" | "c.utf-8") => name.starts_with("lc_"),
+            (
+                name,
+                "" | "posix" | "c.utf8" | "c.utf-8" | "en_us" | "en_us.utf8" | "en_us.utf-8",
+            ) => name.starts_with("lc_"),
             _ => false,
         }
     }

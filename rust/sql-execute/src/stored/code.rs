@@ -19,6 +19,8 @@ pub(super) struct Program {
     pub result: (Type, Modifier),
     pub slots: usize,
     pub body: Expr,
+    /// Whether it is computed with the clock, the time zone and the styles of the statement that writes the row.
+    pub is_varying: bool,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -31,6 +33,8 @@ pub(super) struct Code {
     slots: u16,
     /// Each has its type and the number of its operands.
     steps: Vec<(Step, usize, usize)>,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    varying: bool,
 }
 
 /// See [`ExprKind`]. The names are stored.
@@ -100,6 +104,7 @@ impl Code {
             result: 0,
             slots: program.slots.try_into().ok()?,
             steps: Vec::new(),
+            varying: program.is_varying,
         };
         code.arguments = program
             .arguments
@@ -177,6 +182,7 @@ impl Code {
             result: *types.get(self.result)?,
             slots,
             body: stack.pop()?,
+            is_varying: self.varying,
         })
     }
 }

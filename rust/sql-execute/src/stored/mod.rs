@@ -5,6 +5,7 @@
 
 mod code;
 mod routine;
+mod writer;
 
 use std::convert::Infallible;
 use std::sync::Arc;
@@ -13,6 +14,7 @@ use aurora_datum::{Datum, Modifier, Type, Volatility};
 use aurora_scan::expr::{DEPTH_MAX, Expr as Stored, SqlCall};
 
 pub use routine::install_sql_calls;
+pub use writer::writing_in;
 
 use crate::catalog::SqlColumn;
 use crate::execute::display_alone;
@@ -108,6 +110,7 @@ impl Translator<'_> {
             result: (Type::Bytea, Modifier::None),
             slots: 1,
             body: rule.key(Expr::slot(0, ty)),
+            is_varying: false,
         };
         self.finish(&program, vec![argument], true)
     }
@@ -127,7 +130,20 @@ impl Translator<'_> {
         self.call(expr, representation(column), false)
     }
 
+    /// One call for a check that depends on the time or the time zone.
+    pub fn varying_condition(&mut self, expr: &Expr) -> Option<Stored> {
+        let (mut program, arguments) = self.program(expr, (Type::Bool, Modifier::None))?;
+        program.is_varying = true;
+        self.finish(&program, arguments, false)
+    }
+
     fn call(&mut self, expr: &Expr, result: (Type, Modifier), is_key: bool) -> Option<Stored> {
+        let (program, arguments) = self.program(expr, result)?;
+        self.finish(&program, arguments, is_key)
+    }
+
+    /// Also returns the columns that are its arguments.
+    fn program(&mut self, expr: &Expr, result: (Type, Modifier)) -> Option<(Program, Vec<Stored>)> {
         // The slots of a query need not be in the order of the columns, so they are numbered as they appear.
         let mut slots = Vec::new();
         self.add_columns(expr, &mut slots);
@@ -142,9 +158,10 @@ impl Translator<'_> {
             result,
             slots: slots.len(),
             body,
+            is_varying: false,
         };
         let arguments = columns.into_iter().map(|of| Stored::column(of.name));
-        self.finish(&program, arguments.collect(), is_key)
+        Some((program, arguments.collect()))
     }
 
     fn add_columns(&self, expr: &Expr, slots: &mut Vec<Slot>) {

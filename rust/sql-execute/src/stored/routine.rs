@@ -4,6 +4,7 @@ use aurora_datum::{Datum, Error, Result, SqlState};
 use aurora_scan::expr::{Datum as StoredDatum, EvalError, SqlRoutine, install_sql_compiler};
 
 use super::code::{Code, Program};
+use super::writer::writer_context;
 use crate::catalog::SqlColumn;
 use crate::execute::{evaluate_alone, within_limit};
 
@@ -29,6 +30,7 @@ fn compile(code: &str) -> Result<SqlRoutine> {
         result,
         slots,
         body,
+        is_varying,
     }) = Code::parse(code).and_then(Code::program)
     else {
         return Err(Error::unsupported(
@@ -46,7 +48,11 @@ fn compile(code: &str) -> Result<SqlRoutine> {
                 .map_err(|error| internal(&error))?;
             *slot = column.to_datum(value.as_ref())?;
         }
-        result.to_value(&evaluate_alone(&body, &mut row)?)
+        result.to_value(&evaluate_alone(
+            &body,
+            &mut row,
+            is_varying.then(writer_context),
+        )?)
     };
     Ok(Box::new(move |values| {
         let value = within_limit(|| compute(values)).map_err(|error| for_engine(&error))?;

@@ -69,7 +69,10 @@ pub use settings::settings as setting_rows;
 pub use shared::has_passwords;
 pub use standard::routine_rows;
 pub use types::default_class_name;
-pub use violations::{HIDDEN, about_table, check_violation, in_postgres_words, not_null_violation};
+pub use violations::{
+    HIDDEN, about_table, check_violation, contains_nulls, failing_row, in_postgres_words,
+    not_null_violation,
+};
 
 use crate::catalog::{INFORMATION_SCHEMA, PG_CATALOG};
 use directory::BuiltIn;

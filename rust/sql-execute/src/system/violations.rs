@@ -1,11 +1,14 @@
 //! The engine's errors in PostgreSQL's words and with its fields. ORMs parse both.
 
-use aurora_datum::{Context, Datum, Error, Field, SqlState, Type};
-use aurora_engine::EngineError;
+use aurora_datum::{
+    Coercion, Context, Datum, Error, Field, SqlState, apply_modifier, quoted, truncated,
+};
+use aurora_engine::{EngineError, ShownCell};
 use aurora_page::ValueError;
 
-use super::directory::{Directory, RelationKind};
-use crate::catalog::{FullName, constraint_name, generated_name, key_name, short_name};
+use super::directory::{Attribute, Directory, RelationKind};
+use crate::catalog::{FullName, constraint_name, generated_name, has_key, key_name, short_name};
+use crate::syntax::overloads::without_marks;
 
 /// What an error has in place of the values that its session may not read.
 pub const HIDDEN: &str = "(hidden)";
@@ -25,6 +28,26 @@ pub fn not_null_violation(table: &str, column: &str) -> Error {
     );
     about_table(Error::new(SqlState::NOT_NULL_VIOLATION, message), table)
         .with(Field::Column, column)
+}
+
+/// The error of a column that cannot become NOT NULL.
+pub fn contains_nulls(table: &str, column: &str) -> Error {
+    let name = short_name(table);
+    let message = format!("column \"{column}\" of relation \"{name}\" contains null values");
+    about_table(Error::new(SqlState::NOT_NULL_VIOLATION, message), table)
+        .with(Field::Column, column)
+}
+
+/// The detail that shows a row's values.
+pub fn failing_row(values: impl Iterator<Item = Option<String>>) -> String {
+    const VALUE_BYTES_MAX: usize = 64;
+    let texts = Vec::from_iter(values.map(|value| match value {
+        Some(text) if text.len() > VALUE_BYTES_MAX => {
+            format!("{}...", truncated(&text, VALUE_BYTES_MAX))
+        }
+        text => text.unwrap_or_else(|| "null".to_owned()),
+    }));
+    format!("Failing row contains ({}).", texts.join(", "))
 }
 
 pub fn check_violation(table: &str, constraint: &str) -> Error {
@@ -56,7 +79,9 @@ pub fn in_postgres_words(
                 let message = format!(
                     "check constraint \"{constraint}\" of relation \"{name}\" is violated by some row"
                 );
-                return in_postgres_words(error, source, directory).with(Field::Message, message);
+                return about_table(error, table)
+                    .with(Field::Constraint, constraint)
+                    .with(Field::Message, message);
             }
             return in_postgres_words(error, source, directory);
         }
@@ -90,7 +115,11 @@ pub fn in_postgres_words(
             let error = error.with(Field::Message, theirs.message());
             return theirs
                 .fields()
-                .fold(error, |error, (field, text)| error.with(field, text));
+                .fold(error, |error, (field, text)| match field {
+                    // The executor shows a row with its long values, which the engine has not read.
+                    Field::Detail if error.field(field).is_some() => error,
+                    _ => error.with(field, text),
+                });
         }
     };
     error
@@ -107,44 +136,70 @@ impl Directory {
                 source: ValueError::Null { column, .. },
             } => not_null_violation(table, column),
             E::CheckViolation {
-                table, constraint, ..
-            } => check_violation(table, constraint),
+                table,
+                constraint,
+                row,
+                ..
+            } => {
+                let visible = row
+                    .iter()
+                    .filter(|cell| self.column_of(table, cell).is_some());
+                let texts = Vec::from_iter(visible.map(|cell| self.cell_text(table, cell)));
+                let error = check_violation(table, constraint);
+                match texts.is_empty() {
+                    true => error,
+                    false => error.with_detail(failing_row(texts.into_iter())),
+                }
+            }
             E::DuplicateKey {
                 table,
                 index,
-                key,
                 parts,
                 ..
-            } => self.duplicate(
-                table,
-                index.as_deref(),
-                if key == HIDDEN { &[] } else { parts },
-            ),
+            } => self.duplicate(table, index.as_deref(), parts),
             E::LoadDuplicate { table, key, .. } | E::LoadRepeat { table, key } => {
-                self.duplicate(table, None, &values_of(key))
+                let keyed = self.table(table).filter(|(_, of)| has_key(of));
+                let columns = keyed.into_iter().flat_map(|(_, of)| {
+                    of.schema
+                        .key()
+                        .iter()
+                        .map(|part| of.schema.key_column(*part).name.clone())
+                });
+                let cells = columns.zip(values_of(key)).map(|(column, text)| ShownCell {
+                    column,
+                    text: Some(text),
+                });
+                self.duplicate(table, None, &Vec::from_iter(cells))
             }
             E::ParentMissing {
                 table,
                 constraint,
                 parent,
-                key,
+                parts,
+                ..
             } => {
                 let constraint = constraint_name(constraint);
                 let (name, parent) = (short_name(table), short_name(parent));
                 let message = format!(
                     "insert or update on table \"{name}\" violates foreign key constraint \"{constraint}\""
                 );
-                let key = self
-                    .foreign_key(table, constraint, false, key)
-                    .unwrap_or_default();
-                foreign_key_violation(message, table, constraint)
-                    .with_detail(format!("Key {key}is not present in table \"{parent}\"."))
+                let key = self.key_text(
+                    table,
+                    parts.iter().map(|of| of.column.clone()).collect(),
+                    parts,
+                );
+                let detail = match parts.iter().any(|part| part.text.is_none()) {
+                    true => "MATCH FULL does not allow mixing of null and nonnull key values."
+                        .to_owned(),
+                    false => format!("Key {key}is not present in table \"{parent}\"."),
+                };
+                foreign_key_violation(message, table, constraint).with_detail(detail)
             }
             E::ParentReferenced {
                 table,
                 constraint,
                 parent,
-                key,
+                parts,
                 ..
             } => {
                 let constraint = constraint_name(constraint);
@@ -152,9 +207,8 @@ impl Directory {
                 let message = format!(
                     "update or delete on table \"{parent}\" violates foreign key constraint \"{constraint}\" on table \"{name}\""
                 );
-                let key = self
-                    .foreign_key(table, constraint, true, key)
-                    .unwrap_or_default();
+                let names = self.referred_names(table, constraint, parts);
+                let key = self.key_text(table, names.unwrap_or_default(), parts);
                 foreign_key_violation(message, table, constraint).with_detail(format!(
                     "Key {key}is still referenced from table \"{name}\"."
                 ))
@@ -172,7 +226,7 @@ impl Directory {
         })
     }
 
-    fn duplicate(&self, table: &str, index: Option<&str>, values: &[String]) -> Error {
+    fn duplicate(&self, table: &str, index: Option<&str>, parts: &[ShownCell]) -> Error {
         let found = self.table(table).map(|of| of.1);
         let primary = || {
             found.map_or_else(
@@ -181,84 +235,96 @@ impl Directory {
             )
         };
         let name = index.map_or_else(primary, str::to_owned);
-        let message = match self.is_being_added(table, &name) {
-            true => format!("could not create unique index \"{name}\""),
-            false => format!("duplicate key value violates unique constraint \"{name}\""),
+        let (message, fault) = match self.is_being_added(table, &name) {
+            true => (
+                format!("could not create unique index \"{name}\""),
+                "is duplicated",
+            ),
+            false => (
+                format!("duplicate key value violates unique constraint \"{name}\""),
+                "already exists",
+            ),
         };
-        let key = found.and_then(|table| {
-            let RelationKind::Index(index) = &self.relation(self.index_oid(table, &name)?)?.kind
-            else {
-                return None;
-            };
-            let ty = |number| {
-                self.attribute(index.table, number)
-                    .map_or(Type::Text, |of| of.ty)
-            };
-            let texts = Vec::from_iter(
-                index
-                    .parts
-                    .iter()
-                    .map(|part| crate::syntax::overloads::without_marks(&part.text)),
-            );
-            let columns = texts
+        let index = found.and_then(|table| self.relation(self.index_oid(table, &name)?));
+        let names = match index.map(|of| &of.kind) {
+            Some(RelationKind::Index(index)) => index
+                .parts
                 .iter()
-                .zip(&index.parts)
-                .map(|(text, part)| (&**text, ty(part.column)));
-            // The engine puts JSON in quotes.
-            let unquoted = columns.clone().zip(values).map(|((_, ty), text)| {
-                serde_json::from_str::<String>(text)
-                    .ok()
-                    .filter(|_| ty == Type::Jsonb)
-                    .unwrap_or_else(|| text.clone())
-            });
-            self.key_text(columns, &Vec::from_iter(unquoted))
-        });
+                .take(parts.len())
+                .map(|part| without_marks(&part.text).to_string())
+                .collect(),
+            _ => parts
+                .iter()
+                .map(|part| match self.column_of(table, part) {
+                    Some(column) => quoted(&column.name),
+                    None => part.column.clone(),
+                })
+                .collect(),
+        };
         let error = about_table(Error::new(SqlState::UNIQUE_VIOLATION, message), table)
             .with(Field::Constraint, name);
-        match key {
-            Some(key) => error.with_detail(format!("Key {key}already exists.")),
-            None => error,
+        match parts {
+            [] => error,
+            _ => error.with_detail(format!(
+                "Key {}{fault}.",
+                self.key_text(table, names, parts)
+            )),
         }
     }
 
-    /// The key of a violation, with the names of the child's columns or of the parent's.
-    fn foreign_key(&self, table: &str, name: &str, in_parent: bool, key: &str) -> Option<String> {
+    /// The names of the parent's columns that the parts of a foreign key refer to.
+    fn referred_names(&self, table: &str, name: &str, parts: &[ShownCell]) -> Option<Vec<String>> {
         let child = self.table(table)?.0.oid;
         let constraint = self.constraints_near(child).find(|of| of.name == name)?;
-        let (relation, numbers) = match in_parent {
-            true => self.referred(constraint).map(|of| (of.table, of.columns))?,
-            false => (child, constraint.columns.clone()),
+        let referred = self.referred(constraint)?;
+        let name_of = |part: &ShownCell| {
+            let mut pairs = constraint.columns.iter().zip(&referred.columns);
+            let (_, number) = pairs.find(|(own, _)| {
+                self.attribute(child, **own)
+                    .is_some_and(|of| of.name == part.column)
+            })?;
+            Some(self.attribute(referred.table, *number)?.name.clone())
         };
-        let columns = numbers
-            .into_iter()
-            .filter_map(|number| self.attribute(relation, number));
-        self.key_text(columns.map(|of| (&*of.name, of.ty)), &values_of(key))
+        parts.iter().map(name_of).collect()
     }
 
-    /// `(a, b)=(1, 2) `, unless the values are hidden.
-    fn key_text<'c>(
-        &self,
-        columns: impl Iterator<Item = (&'c str, Type)>,
-        values: &[String],
-    ) -> Option<String> {
+    fn column_of(&self, table: &str, cell: &ShownCell) -> Option<&Attribute> {
+        let columns = self.attributes(self.table(table)?.0.oid);
+        columns.iter().find(|of| of.name == cell.column)
+    }
+
+    /// A value as the session would print it.
+    fn cell_text(&self, table: &str, cell: &ShownCell) -> Option<String> {
         let context = Context {
             zone: self.settings.zone.clone(),
             styles: self.settings.styles,
             ..Context::default()
         };
-        let pairs = columns.zip(values).map(|((name, ty), text)| {
-            let value = Datum::parse(&Context::default(), text, ty)
-                .ok()
-                .filter(|_| ty != Type::Bytea);
-            (
-                name,
-                value
-                    .and_then(|value| value.to_text(&context))
-                    .unwrap_or_else(|| text.clone()),
-            )
+        let text = cell.text.as_ref()?;
+        let printed = self.column_of(table, cell).and_then(|column| {
+            let (ty, modifier) = column.ty.base_with(column.modifier);
+            let value = Datum::parse(&Context::default(), text, ty).ok()?;
+            apply_modifier(value, modifier, Coercion::Assignment)
+                .ok()?
+                .to_text(&context)
         });
-        let (names, values): (Vec<_>, Vec<_>) = pairs.unzip();
-        (!values.is_empty()).then(|| format!("({})=({}) ", names.join(", "), values.join(", ")))
+        printed.or_else(|| Some(text.clone()))
+    }
+
+    /// `(a, b)=(1, 2) `, or nothing if the values are hidden.
+    fn key_text(&self, table: &str, names: Vec<String>, parts: &[ShownCell]) -> String {
+        let values = parts.iter().map(|part| {
+            self.cell_text(table, part)
+                .unwrap_or_else(|| "null".to_owned())
+        });
+        match names.is_empty() {
+            true => String::new(),
+            false => format!(
+                "({})=({}) ",
+                names.join(", "),
+                Vec::from_iter(values).join(", ")
+            ),
+        }
     }
 }
 

@@ -18,7 +18,7 @@ const ORDERED_SET: [&str; 3] = ["percentile_cont", "percentile_disc", "mode"];
 impl Binder<'_> {
     pub(super) fn check_aggregate_allowed(&self) -> Result<()> {
         match self.level.clause {
-            Clause::Output | Clause::Having | Clause::WindowArgument => Ok(()),
+            Clause::Output | Clause::Having | Clause::WindowArgument | Clause::WindowKey => Ok(()),
             clause => fail(
                 SqlState::GROUPING_ERROR,
                 format!("aggregate functions are not allowed in {}", clause.name()),

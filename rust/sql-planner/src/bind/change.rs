@@ -1,6 +1,6 @@
 //! UPDATE and DELETE, and what they share with INSERT: assignments, defaults and RETURNING.
 
-use aurora_datum::{Error, Result, SqlState, Type};
+use aurora_datum::{Error, Field, Result, SqlState, Type};
 use sqlparser::ast;
 
 use crate::bind::changing::Part;
@@ -43,14 +43,25 @@ pub(super) fn check_target_count(count: usize) -> Result<()> {
     }
 }
 
-pub(super) fn generated_always<T>(column: &SqlColumn) -> Result<T> {
-    fail(
-        SqlState::GENERATED_ALWAYS,
-        format!(
-            "column \"{}\" is GENERATED ALWAYS, so it takes only DEFAULT",
-            column.name
-        ),
-    )
+/// The error for a value that an update, or else an insert, gives such a column.
+pub(super) fn generated_always<T>(column: &SqlColumn, is_update: bool) -> Result<T> {
+    let name = &column.name;
+    let message = format!("column \"{name}\" is GENERATED ALWAYS, so it takes only DEFAULT");
+    let theirs = match is_update {
+        true => format!("column \"{name}\" can only be updated to DEFAULT"),
+        false => format!("cannot insert a non-DEFAULT value into column \"{name}\""),
+    };
+    let error = Error::new(SqlState::GENERATED_ALWAYS, message).with(Field::Message, theirs);
+    if column.generation.is_some() {
+        return Err(error.with_detail(format!("Column \"{name}\" is a generated column.")));
+    }
+    let error = error.with_detail(format!(
+        "Column \"{name}\" is an identity column defined as GENERATED ALWAYS."
+    ));
+    Err(match is_update {
+        true => error,
+        false => error.with(Field::Hint, "Use OVERRIDING SYSTEM VALUE to override."),
+    })
 }
 
 impl Binder<'_> {
@@ -371,8 +382,8 @@ impl Binder<'_> {
     ) -> Result<(usize, Expr)> {
         let column = &table.columns[position];
         let value = match (value, column.is_always_numbered()) {
-            (Some(_), _) if column.generation.is_some() => return generated_always(column),
-            (Some(_), Some(true)) => return generated_always(column),
+            (Some(_), _) if column.generation.is_some() => return generated_always(column, true),
+            (Some(_), Some(true)) => return generated_always(column, true),
             (Some(value), _) => self.assign(value, column)?,
             (None, _) => self.computed_default(table, column)?,
         };

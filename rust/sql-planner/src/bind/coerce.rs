@@ -101,6 +101,11 @@ impl Binder<'_> {
 
     /// Casts to a type like `regclass`, through the function of its name.
     fn object_name(&mut self, value: Expr, to: Type) -> Result<Expr> {
+        if let (ExprKind::Constant(Datum::Text(name)), Type::Unknown, Type::RegClass) =
+            (&value.kind, value.ty, to)
+        {
+            self.check_relation_literal(name)?;
+        }
         let value = self.typed(value)?;
         let through = match (value.ty.scalar().is_string(), to.element()) {
             (true, None) => Type::Text,
@@ -185,7 +190,11 @@ impl Binder<'_> {
             );
             return Err(
                 Error::new(SqlState::DATATYPE_MISMATCH, format!("{message}: cast it"))
-                    .with(Field::Message, message),
+                    .with(Field::Message, message)
+                    .with(
+                        Field::Hint,
+                        "You will need to rewrite or cast the expression.",
+                    ),
             );
         }
         Ok(modified(

@@ -2,7 +2,9 @@
 
 use std::cell::Cell;
 
-use aurora_datum::{Error, Result, SqlState, Type, common_type, comparison_type};
+use aurora_datum::{
+    Error, Field, Result, SqlState, Type, common_type, comparison_type, overload_hint,
+};
 use sqlparser::ast;
 
 use crate::bind::coerce::folded;
@@ -42,6 +44,10 @@ fn compared_as(left: Type, comparison: Comparison, right: Type) -> Result<Type> 
         Error::new(
             SqlState::UNDEFINED_FUNCTION,
             format!("operator does not exist: {left} {comparison} {right}"),
+        )
+        .with(
+            Field::Hint,
+            overload_hint(SqlState::UNDEFINED_FUNCTION, "operator"),
         )
     })
 }

@@ -15,6 +15,7 @@ use crate::syntax::{conflict_elements, name_parts};
 pub(super) fn conflict_keys(
     written: Written<'_>,
     table: &SqlTable,
+    alias: Option<&str>,
     target: Option<&ast::ConflictTarget>,
 ) -> Result<Vec<UniqueKey>> {
     let mut keys = unique_keys(table);
@@ -22,8 +23,14 @@ pub(super) fn conflict_keys(
         None => {}
         Some(ast::ConflictTarget::Columns { columns, predicate }) => {
             let bind = |tree: &ast::Expr, is_condition| {
-                bind_on_row(written, tree, table.name(), &table.columns, is_condition)
-                    .map(|(bound, _)| bound)
+                bind_on_row(
+                    written,
+                    tree,
+                    alias.unwrap_or(table.name()),
+                    &table.columns,
+                    is_condition,
+                )
+                .map(|(bound, _)| bound)
             };
             let (elements, predicate) = conflict_elements(
                 columns,

@@ -6,6 +6,7 @@ use aurora_datum::{Body, Error, Modifier, Result, SqlState};
 use sqlparser::ast::{self, JoinConstraint, JoinOperator, TableFactor};
 
 use crate::bind::function::resolve;
+use crate::bind::locks::Derived;
 use crate::bind::names::Named;
 use crate::bind::scope::{Clause, Column, Relation, Scope, find_column, row_of};
 use crate::bind::with::rename;
@@ -329,6 +330,16 @@ impl Binder<'_> {
                 })?;
                 self.functions("unnest".into(), arguments, *with_ordinality, alias.as_ref())
             }
+            TableFactor::Table {
+                name,
+                alias,
+                args: None,
+                sample: Some(ast::TableSampleKind::AfterTableAlias(sample)),
+                ..
+            } if !self.is_mysql() => {
+                let source = self.named_source(name, alias.as_ref())?;
+                self.sampled(source, sample)
+            }
             TableFactor::Table { .. } => {
                 let (name, alias) = plain_table(factor)?;
                 self.named_source(name, alias)
@@ -344,8 +355,12 @@ impl Binder<'_> {
                 } else {
                     Scope::default()
                 };
-                let rows = self.seeing(visible, |binder| binder.query(subquery))?;
-                let source = aliased(rows, String::new(), alias.as_ref())?;
+                let locking = self.with_own_locks(subquery, alias.as_ref());
+                let rows = self.seeing(visible, |binder| {
+                    binder.query(locking.as_ref().unwrap_or(subquery))
+                })?;
+                let mut source = aliased(rows, String::new(), alias.as_ref())?;
+                source.scope.relations[0].derived = locking.map(|_| Derived::locked_within());
                 if self.is_mysql() {
                     mysql::check_derived(alias.is_some(), &source.scope.columns)?;
                 }

@@ -368,6 +368,9 @@ impl Binder<'_> {
             (_, [value]) => match Type::named(name) {
                 Some(ty)
                     if ty.name() == name
+                        && !(ty.is_string()
+                            && value.ty == Type::Record
+                            && self.views.is_empty())
                         && (ty.category_letter() != "R" || value.ty == Type::Unknown) =>
                 {
                     self.explicit_cast(value.clone(), ty)?
@@ -417,7 +420,7 @@ impl Binder<'_> {
         let function = resolved.function;
         if !matches!(
             self.level.clause,
-            Clause::Output | Clause::GroupBy | Clause::InsertedRow
+            Clause::Output | Clause::GroupBy | Clause::InsertedRow | Clause::WindowKey
         ) {
             return unsupported(format_args!(
                 "a set-returning function in {}",

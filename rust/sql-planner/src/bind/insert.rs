@@ -186,8 +186,10 @@ impl Binder<'_> {
             let listed = positions.iter().position(|listed| *listed == position);
             let value = listed.and_then(|listed| given.get_mut(listed)?.take());
             values.push(match (value, column.is_always_numbered(), overriding) {
-                (Some(_), ..) if column.generation.is_some() => return generated_always(column),
-                (Some(_), Some(true), None) => return generated_always(column),
+                (Some(_), ..) if column.generation.is_some() => {
+                    return generated_always(column, false);
+                }
+                (Some(_), Some(true), None) => return generated_always(column, false),
                 (None, ..) | (_, Some(_), Some(ast::InsertOverriding::User)) => {
                     self.default_of(column)?
                 }
@@ -313,7 +315,18 @@ impl Binder<'_> {
             action,
         } = clause;
         let conflict_target = self.conflict_target_in(table, conflict_target.as_ref())?;
-        let keys = conflict_keys((self.text, self.names), table, conflict_target.as_ref())?;
+        let aliased = self
+            .level
+            .scope
+            .relations
+            .first()
+            .filter(|of| of.origin.is_none());
+        let keys = conflict_keys(
+            (self.text, self.names),
+            table,
+            aliased.map(|of| of.name.as_str()),
+            conflict_target.as_ref(),
+        )?;
         if conflict_target.is_some() {
             self.need_on_target(table, Privileges::SELECT);
         }

@@ -14,7 +14,7 @@ use crate::bind::{Binder, unsupported};
 use crate::catalog::Guarded;
 use crate::error::fail;
 use crate::plan::{Plan, RowLock};
-use crate::syntax::{Privileges, Securable, name_parts, refuse};
+use crate::syntax::{Privileges, Securable, name_of, name_parts, refuse};
 
 /// A view or a subquery in the FROM clause of a query that locks rows.
 pub(super) struct Derived {
@@ -22,6 +22,16 @@ pub(super) struct Derived {
     flat: Option<Flat>,
     /// The indexes of the privileges that reading it needs.
     needs: Range<usize>,
+}
+
+impl Derived {
+    /// For a subquery that locks its rows itself.
+    pub fn locked_within() -> Rc<Derived> {
+        Rc::new(Derived {
+            flat: Some(Flat::default()),
+            needs: 0..0,
+        })
+    }
 }
 
 /// Of several clauses for one table, the strongest counts.
@@ -46,10 +56,42 @@ fn strongest(clauses: &[&ast::LockClause]) -> (LockMode, LockWaiting) {
 }
 
 impl Binder<'_> {
+    /// A subquery with the locking clauses of this level that apply to it, if it must lock its rows before its own limit.
+    pub(super) fn with_own_locks(
+        &self,
+        subquery: &ast::Query,
+        alias: Option<&ast::TableAlias>,
+    ) -> Option<ast::Query> {
+        if self.is_mysql()
+            || subquery.limit_clause.is_none()
+                && subquery.fetch.is_none()
+                && subquery.locks.is_empty()
+        {
+            return None;
+        }
+        let is_own = |name: &ast::ObjectName| {
+            name_parts(name).ok() == alias.map(|alias| vec![name_of(&alias.name)])
+        };
+        let mut clauses = self
+            .level
+            .locks
+            .iter()
+            .filter(|clause| clause.of.as_ref().is_none_or(is_own))
+            .peekable();
+        clauses.peek()?;
+        let mut locking = subquery.clone();
+        locking.locks.extend(clauses.map(|clause| ast::LockClause {
+            of: None,
+            ..clause.clone()
+        }));
+        Some(locking)
+    }
+
     /// Keeps what locking needs to know about an item of FROM, whose privileges begin at `first_need`.
     pub(super) fn note_derived(&self, source: &mut Source, first_need: usize) {
         if let [relation] = &mut source.scope.relations[..]
-            && self.level.is_locking
+            && !self.level.locks.is_empty()
+            && relation.derived.is_none()
             && relation.table.is_none()
             && !self.is_mysql()
             && !matches!(source.plan, Plan::Functions { .. } | Plan::Shared { .. })

@@ -8,7 +8,7 @@ use sqlparser::ast;
 
 use crate::bind::function::resolve;
 use crate::bind::literal::text_constant;
-use crate::bind::scope::{Column, row_of, set_base};
+use crate::bind::scope::{Clause, Column, row_of, set_base};
 use crate::bind::show::mark_exact_name;
 use crate::bind::{Binder, Rows, mysql};
 use crate::catalog::mysql::no_table;
@@ -233,6 +233,28 @@ impl<'a> Binder<'a> {
         // The name is a part of the table's definition.
         self.assumed.push((table.name.clone(), Some(table.clone())));
         Ok((name, Found::Serial(Serial::oid(table))))
+    }
+
+    /// Rejects a `regclass` literal of a condition that names nothing, even if no row will reach that condition.
+    pub(super) fn check_relation_literal(&self, text: &str) -> Result<()> {
+        let is_name = text != "-" && text.parse::<u32>().is_err();
+        if is_name
+            && self.views.is_empty()
+            && self.level.clause == Clause::Plain("WHERE")
+            && let Some((names, parts)) = self.names.zip(syntax::split_names(text, '.'))
+            && !parts.is_empty()
+        {
+            names.objects.check_schema(names.path, &parts)?;
+            let inventory = system::Inventory::of(names.catalog, names.path)?;
+            let candidates = names.objects.candidates(names.path, &parts)?;
+            if candidates
+                .iter()
+                .all(|name| inventory.named(name).next().is_none())
+            {
+                return Err(no_relation(&parts.join(".")));
+            }
+        }
+        Ok(())
     }
 
     /// The relation that a view uses, whatever its name is by now.

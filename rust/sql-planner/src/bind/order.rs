@@ -11,7 +11,8 @@ use crate::bind::select::Output;
 use crate::bind::{Binder, mysql, syntax_error, unsupported};
 use crate::error::fail;
 use crate::plan::{Comparison, Expr, Plan, Slot, SortKey};
-use crate::syntax::{Dialect, name_of, refuse};
+use crate::syntax::queries::computed_count;
+use crate::syntax::{Dialect, name_of, parse_expr, refuse};
 
 /// The clauses that follow the body of a query.
 #[derive(Clone, Copy, Default)]
@@ -219,7 +220,12 @@ impl Binder<'_> {
         if self.is_mysql() {
             return self.mysql_row_count(tree).map(Some);
         }
-        let count = self.expr_in(Clause::Plain(clause), tree)?;
+        let count = match computed_count(tree) {
+            Some(text) => parse_expr(text)
+                .and_then(|tree| self.expr_in(Clause::Plain(clause), &tree))
+                .map_err(aurora_datum::Error::without_position),
+            None => self.expr_in(Clause::Plain(clause), tree),
+        }?;
         self.check_no_own_column(&count, clause)?;
         self.expect(count, Type::Int8, clause).map(Some)
     }

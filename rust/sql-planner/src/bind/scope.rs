@@ -6,6 +6,7 @@ use std::sync::Arc;
 use aurora_datum::{Error, Field, Modifier, Result, SqlState, Type};
 use sqlparser::ast;
 
+use crate::bind::hints::{missing_relation, with_similar_columns};
 use crate::bind::locks::Derived;
 use crate::bind::presence::Presence;
 use crate::bind::{Binder, mysql, unsupported};
@@ -199,6 +200,7 @@ pub(super) enum Clause {
     Having,
     AggregateArgument,
     WindowArgument,
+    WindowKey,
     Default,
     /// A clause of this name without aggregates, window functions or set-returning functions.
     Plain(&'static str),
@@ -212,7 +214,7 @@ impl Clause {
             Clause::Having => "HAVING",
             Clause::InsertedRow => "VALUES",
             Clause::AggregateArgument => "the arguments of an aggregate",
-            Clause::WindowArgument => "window definitions and arguments",
+            Clause::WindowArgument | Clause::WindowKey => "window definitions and arguments",
             Clause::Default => "DEFAULT expressions",
             Clause::Plain(name) => name,
         }
@@ -224,8 +226,8 @@ impl Clause {
 pub(super) struct Level {
     pub scope: Scope,
     pub clause: Clause,
-    /// Whether it has FOR UPDATE or FOR SHARE.
-    pub is_locking: bool,
+    /// Its clauses FOR UPDATE and FOR SHARE.
+    pub locks: Vec<ast::LockClause>,
     pub presences: Vec<Rc<Presence>>,
     pub aggregates: Vec<AggregateCall>,
     pub groupings: Vec<(Slot, Vec<Expr>)>,
@@ -394,10 +396,10 @@ impl Binder<'_> {
                 }
             }
         }
-        fail(
-            SqlState::UNDEFINED_TABLE,
-            format!("missing FROM-clause entry for table \"{name}\""),
-        )
+        Err(missing_relation(
+            name,
+            self.scopes().flat_map(|scope| &scope.relations),
+        ))
     }
 
     pub(super) fn column_reference(&self, path: &[ast::Ident]) -> Result<Expr> {
@@ -412,7 +414,11 @@ impl Binder<'_> {
         let path: Vec<String> = path.iter().map(name_of).collect();
         let undefined = || {
             let message = format!("column \"{}\" does not exist", path.join("."));
-            let error = Error::new(SqlState::UNDEFINED_COLUMN, message);
+            let error = with_similar_columns(
+                Error::new(SqlState::UNDEFINED_COLUMN, message),
+                &path,
+                self.scopes().flat_map(|scope| &scope.relations),
+            );
             match path.len() {
                 1 => error,
                 _ => error.with(

@@ -164,7 +164,7 @@ impl Binder<'_> {
         {
             return syntax_error("SELECT DISTINCT needs at least one column");
         }
-        self.level.is_locking = !tail.locks.is_empty();
+        self.level.locks = tail.locks.to_vec();
         let from = self.from(&select.from)?;
         let conditions = self.where_clause(select.selection.as_ref())?;
         let mut plan = from.filtered(conditions);
@@ -219,11 +219,38 @@ impl Binder<'_> {
                 .grouped(plan, groups, having, &mut outputs)?
                 .sorted(order);
         }
+        let mut read = SlotSet::new();
+        for window in &self.level.windows {
+            let order = window.order.iter().map(|key| &key.value);
+            window
+                .partition
+                .iter()
+                .chain(order)
+                .for_each(|key| key.add_slots(&mut read));
+        }
+        plan = self.with_set_calls_for(plan, read);
         for mut window in std::mem::take(&mut self.level.windows) {
             window.input = plan;
             plan = Plan::Window(Box::new(window));
         }
         self.arranged(plan, outputs, arrangement, tail)
+    }
+
+    /// Joins the rows with the set-returning functions on which these slots depend. The others stay for later.
+    fn with_set_calls_for(&mut self, plan: Plan, mut read: SlotSet) -> Plan {
+        let is_read =
+            |call: &SetCall, read: &SlotSet| call.slots.iter().any(|slot| read.contains(slot));
+        // A call comes after those in its arguments.
+        for call in self.level.set_calls.iter().rev() {
+            if is_read(call, &read) {
+                call.arguments.iter().for_each(|of| of.add_slots(&mut read));
+            }
+        }
+        let calls = self
+            .level
+            .set_calls
+            .extract_if(.., |call| is_read(call, &read));
+        with_set_calls(plan, calls.collect(), false)
     }
 
     pub(super) fn where_clause(&mut self, tree: Option<&ast::Expr>) -> Result<Vec<Expr>> {
@@ -446,10 +473,8 @@ impl Binder<'_> {
             .keys
             .iter()
             .for_each(|(_, key)| key.add_slots(&mut read));
-        let (before, mut after): (Vec<_>, Vec<_>) = std::mem::take(&mut self.level.set_calls)
-            .into_iter()
-            .partition(|call| call.slots.iter().any(|slot| read.contains(slot)));
-        let input = with_set_calls(plan, before, false);
+        let input = self.with_set_calls_for(plan, read);
+        let mut after = std::mem::take(&mut self.level.set_calls);
         let slots = input.slots();
         let mut groupings = Vec::new();
         for (slot, arguments) in &self.level.groupings {

@@ -19,7 +19,7 @@ pub(super) fn implied(function: Implied, arguments: Vec<Expr>, ty: Type) -> Expr
     Expr::new(ExprKind::Call(function.function(), arguments), ty)
 }
 
-fn key_of(table: &SqlTable, slots: &[Slot]) -> Vec<Expr> {
+pub(super) fn key_of(table: &SqlTable, slots: &[Slot]) -> Vec<Expr> {
     table
         .key()
         .into_iter()

@@ -175,9 +175,9 @@ impl Binder<'_> {
             ast::WindowType::NamedWindow(name) => self.named_window(name)?,
             ast::WindowType::WindowSpec(spec) => self.complete_window(spec)?,
         };
-        self.in_clause(Clause::WindowArgument, |binder| {
+        let (exclusion, keys) = exclusion_and_keys(&spec.partition_by);
+        let (partition, order) = self.in_clause(Clause::WindowKey, |binder| {
             let mut partition = Vec::new();
-            let (exclusion, keys) = exclusion_and_keys(&spec.partition_by);
             for key in keys {
                 let key = binder.expr(key)?;
                 check_comparable(key.ty)?;
@@ -189,6 +189,9 @@ impl Binder<'_> {
                 .iter()
                 .map(|key| binder.sort_key(key))
                 .collect::<Result<Vec<_>>>()?;
+            Ok((partition, order))
+        })?;
+        self.in_clause(Clause::WindowArgument, |binder| {
             let frame = binder.frame(spec.window_frame.as_ref(), &order, exclusion)?;
             let (function, arguments, ty) = signature(binder)?;
             let filter = call

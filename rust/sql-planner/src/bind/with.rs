@@ -19,6 +19,8 @@ const COMMON_TABLES_MAX: usize = 200;
 const COPIES_MAX: usize = 4;
 /// No copies are made in a statement that has so many WITH queries, because copies of nested ones multiply.
 const COPYING_TABLES_MAX: usize = 32;
+/// The same for the queries that read an outer row, in a statement with so many slots.
+const COPYING_SLOTS_MAX: usize = 2048;
 
 pub(super) struct CommonTable {
     name: String,
@@ -26,15 +28,11 @@ pub(super) struct CommonTable {
     source: Source,
 }
 
-#[allow(
-    clippy::large_enum_variant,
-    reason = "a statement has few WITH queries"
-)]
 enum Source {
     /// The positions of its copies among the statement's shared queries. The first serves all remaining readers.
     Shared(Vec<usize>),
-    /// A query that depends on an outer row. It is moved to the place that reads it.
-    Correlated(Option<Plan>),
+    /// A query that depends on an outer row. Each place that reads it takes one of its copies.
+    Correlated(Vec<Rows>),
     /// A data change without RETURNING.
     NoRows,
     /// The query is not bound yet. A reference marks it as wanted and fails, and is bound again after it.
@@ -80,6 +78,24 @@ fn check_step(step: &Plan) -> Result<()> {
         _ => {}
     });
     place.map_or(Ok(()), invalid_recursion)
+}
+
+/// Rejects a column whose length or precision a function of the recursive term drops. A view that is stored stays readable.
+fn check_modifier(first: &Column, later: &Column, step: &Plan, is_new: bool) -> Result<()> {
+    let is_call =
+        |(slot, value): &(_, Expr)| later.slot == *slot && matches!(value.kind, ExprKind::Call(..));
+    if is_new
+        && later.modifier == Modifier::None
+        && first.shape.domain.is_none()
+        && matches!(step, Plan::Compute { columns, .. } if columns.iter().any(is_call))
+    {
+        let message = format!(
+            "column \"{}\" has a length or a precision only in the non-recursive term: cast it to {} there",
+            first.name, first.ty
+        );
+        return fail(SqlState::DATATYPE_MISMATCH, message);
+    }
+    Ok(())
 }
 
 fn is_plain_term(term: &SetExpr) -> bool {
@@ -316,7 +332,20 @@ impl Binder<'_> {
                 }
                 Source::Shared(copies)
             }
-            false => Source::Correlated(Some(rows.plan)),
+            false => {
+                let is_copied =
+                    !recursive && !rows.plan.is_volatile() && !rows.plan.reads_work_table();
+                let mut copies = vec![rows];
+                while is_copied
+                    && copies.len() < COPIES_MAX
+                    && self.slot_names.len() < COPYING_SLOTS_MAX
+                {
+                    let mut copy = self.query(query)?;
+                    rename(&mut copy.columns, alias)?;
+                    copies.insert(0, copy);
+                }
+                Source::Correlated(copies)
+            }
         };
         self.common_tables.push(CommonTable {
             name,
@@ -389,6 +418,7 @@ impl Binder<'_> {
             }
             for (column, later) in columns.iter_mut().zip(&step.columns) {
                 if column.modifier != later.modifier && !binder.is_mysql() {
+                    check_modifier(column, later, &step.plan, binder.views.is_empty())?;
                     column.modifier = Modifier::None;
                 }
             }
@@ -418,19 +448,14 @@ impl Binder<'_> {
                     .unwrap_or(copies[0]),
                 slots,
             },
-            Source::Correlated(plan) => match plan.take() {
-                Some(plan) => {
-                    return Ok(Some(Rows {
-                        plan,
-                        columns: defined,
-                    }));
-                }
-                None => {
-                    return unsupported(
-                        "a second reference to a WITH query that reads an outer row",
-                    );
-                }
-            },
+            Source::Correlated(copies) => {
+                return match copies.pop() {
+                    None => unsupported(
+                        "a further reference to this WITH query, which reads an outer row,",
+                    ),
+                    rows => Ok(rows),
+                };
+            }
             Source::NoRows => {
                 return unsupported(format_args!(
                     "reading WITH query \"{name}\", which has no RETURNING clause,"

@@ -1,6 +1,6 @@
 //! The actions of ALTER TABLE on columns. Each changes only the definition if it can, and rewrites the table otherwise.
 
-use aurora_datum::{Error, Field, Modifier, Result, SqlState, Type};
+use aurora_datum::{Error, Field, Modifier, Result, SqlState, Type, quoted};
 use aurora_engine::{Alter, EngineError, NewRule, SchemaChange, Table};
 use aurora_page::{Value, widens};
 use sqlparser::ast::{self, AlterColumnOperation as Action};
@@ -13,7 +13,7 @@ use super::foreign_keys::{check_column, check_default, is_stored_alike};
 use super::keys::generation_of;
 use super::names::check_new_column;
 use crate::bind::{bind_assigned, bind_default};
-use crate::catalog::{ColumnDefault, SqlColumn, included_columns, short_name, visible_column};
+use crate::catalog::{ColumnDefault, SqlColumn, included_columns, visible_column};
 use crate::error::{cluster_cause, fail};
 use crate::plan::Expr;
 use crate::syntax::tables::Clauses;
@@ -106,13 +106,7 @@ impl Alteration<'_> {
         let column = name.to_owned();
         match self.apply(SchemaChange::AddRule(NewRule::NotNull { column })) {
             Err(error) if error.state() == SqlState::NOT_NULL_VIOLATION => {
-                let table = short_name(self.table.name());
-                let message =
-                    format!("column \"{name}\" of relation \"{table}\" contains null values");
-                let error = Error::new(error.state(), message)
-                    .with(Field::Column, name)
-                    .with_hint(remedy);
-                Err(crate::system::about_table(error, self.table.name()))
+                Err(crate::system::contains_nulls(self.table.name(), name).with_hint(remedy))
             }
             applied => applied,
         }
@@ -321,7 +315,25 @@ impl Alteration<'_> {
                 .bind_on_row(using, table.name(), &table.columns, false)?,
             None => (Expr::slot(position, old.ty), table.columns.len()),
         };
-        let values = bind_assigned(values, &new)?;
+        let values = bind_assigned(values, &new).map_err(|error| match error.state() {
+            SqlState::DATATYPE_MISMATCH if using.is_none() => error
+                .with(
+                    Field::Message,
+                    format!(
+                        "column \"{}\" cannot be cast automatically to type {}",
+                        new.name, new.ty
+                    ),
+                )
+                .with(
+                    Field::Hint,
+                    format!(
+                        "You might need to specify \"USING {}::{}\".",
+                        quoted(&new.name),
+                        new.type_name()
+                    ),
+                ),
+            _ => error,
+        })?;
         new.default = self.converted_default(old, &new)?;
         let stored = table.table();
         // A check or an index expression was computed for the old type. Only a new length leaves that as it is.

@@ -435,8 +435,10 @@ impl Ddl<'_> {
         names: &mut Names<'_>,
     ) -> Result<CheckSpec> {
         let (bound, slots) = self.bind_stored(expr, table.name, table.columns, true)?;
-        let condition = self
-            .stored_expr(table.columns, &bound, slots)
+        let fixed = self.stored_expr(table.columns, &bound, slots);
+        let is_varying = fixed.is_none();
+        let condition = fixed
+            .or_else(|| self.varying_check(table.columns, &bound, slots))
             .ok_or_else(|| unstorable(expr, "a CHECK constraint"))?;
         let read = bound.slots();
         let columns = if read.len() == 1 {
@@ -446,6 +448,9 @@ impl Ddl<'_> {
         };
         let name = names.claim(name, &columns, "check")?;
         names.note(&name, note::CONDITION, self.stored_text(table, expr)?);
+        if is_varying {
+            names.note(&name, aurora_engine::VARYING, String::new());
+        }
         Ok(CheckSpec { name, condition })
     }
 }

@@ -2,7 +2,7 @@
 
 use std::borrow::Cow;
 
-use aurora_datum::{Error, Modifier, Result, SqlState, Type};
+use aurora_datum::{Error, Field, Modifier, Result, SqlState, Type};
 use aurora_engine::{Subject, TableSpec};
 use aurora_page::{Column, KeyPart, Schema, SchemaError};
 use sqlparser::ast;
@@ -257,7 +257,10 @@ pub(super) fn check_width(columns: usize) -> Result<()> {
 
 pub(super) fn second_primary_key(table: &str) -> Error {
     let message = format!("table \"{table}\" cannot have more than one primary key");
-    Error::new(SqlState::INVALID_TABLE_DEFINITION, message)
+    Error::new(SqlState::INVALID_TABLE_DEFINITION, message).with(
+        Field::Message,
+        format!("multiple primary keys for table \"{table}\" are not allowed"),
+    )
 }
 
 /// A table without constraints other than its key. If `key` is empty, it gets a hidden one, whose column is added to `columns`.

@@ -12,7 +12,7 @@ use sqlparser::ast;
 use super::Ddl;
 use super::create::{check_width, spec_of_columns};
 use super::names::check_new_column;
-use crate::bind::{bind, bind_query};
+use crate::bind::bind;
 use crate::catalog::{SqlColumn, internal_name};
 use crate::error::{OrSql, fail};
 use crate::execute::{Execution, Explain, Explained, Inputs, explain};
@@ -184,13 +184,26 @@ impl Ddl<'_> {
         }
     }
 
-    /// Plans a query within a schema change.
+    /// Plans the query of COPY, which may be a data change.
     pub(super) fn plan_query(&self, query: &ast::Query) -> Result<Statement> {
-        let (mut statement, _) = self.binding(|names| bind_query(self.text, query, names))?;
-        refuse(&[(
-            statement.writes,
-            "locking rows or changing a sequence in this statement's query",
-        )])?;
+        let tree = ast::Statement::Query(Box::new(query.clone()));
+        let mut statement = self.binding(|names| bind(self.text, &tree, names, &[]))?;
+        refuse(&[
+            (
+                statement.columns.is_none(),
+                "COPY of a data change without RETURNING",
+            ),
+            (
+                !statement.parameters.is_empty(),
+                "a parameter in this statement",
+            ),
+        ])?;
+        if statement.writes && self.settings.modes.read_only {
+            return fail(
+                SqlState::READ_ONLY_SQL_TRANSACTION,
+                "cannot change or lock rows in a read-only transaction",
+            );
+        }
         self.optimize(&mut statement)?;
         Ok(statement)
     }

@@ -78,7 +78,7 @@ impl Ddl<'_> {
                         Field::Message,
                         "cannot truncate a table referenced in a foreign key constraint",
                     )
-                    .with_detail(format!("Table \"{child}\" references \"{parent}\".")));
+                    .with_detail(format!("Table \"{child}\" references \"{parent}\".")).with(Field::Hint, format!("Truncate table \"{child}\" at the same time, or use TRUNCATE ... CASCADE.")));
             }
             let child = self.lock_checked(child, check)?;
             tables.push(child.table().clone());

@@ -1,7 +1,8 @@
 //! Declares foreign keys, and drops those that depend on something else.
 
 use aurora_datum::{
-    Coercion, Modifier, Result, SqlState, Type, cast_is_immutable, coercion, comparison_type,
+    Coercion, Error, Field, Modifier, Result, SqlState, Type, cast_is_immutable, coercion,
+    comparison_type,
 };
 use aurora_engine::{
     IndexOn, IndexSpec, ReferenceAction, ReferenceDef, ReferenceSpec, SchemaChange, Subject, Table,
@@ -65,9 +66,14 @@ impl Ddl<'_> {
         };
         let invalid = |message: String| fail(SqlState::INVALID_FOREIGN_KEY, message);
         if referred.is_empty() {
-            return invalid(format!(
-                "the referenced table \"{parent}\" has no primary key"
-            ));
+            let message = format!("the referenced table \"{parent}\" has no primary key");
+            let theirs = format!(
+                "there is no primary key for referenced table \"{}\"",
+                crate::catalog::short_name(&parent)
+            );
+            return Err(
+                Error::new(SqlState::UNDEFINED_OBJECT, message).with(Field::Message, theirs)
+            );
         }
         let is_referred = |key: &Vec<usize>| {
             key.len() == referred.len() && referred.iter().all(|position| key.contains(position))
@@ -95,9 +101,13 @@ impl Ddl<'_> {
                     ),
                 );
             }
+            let theirs = format!(
+                "there is no unique constraint matching given keys for referenced table \"{}\"",
+                crate::catalog::short_name(&parent)
+            );
             return invalid(format!(
                 "the referenced columns have no primary key or unique constraint in table \"{parent}\""
-            ));
+            )).map_err(|error| error.with(Field::Message, theirs));
         };
         if own.len() != referred.len() {
             return invalid(format!(
@@ -112,9 +122,21 @@ impl Ddl<'_> {
         let target = indexes
             .iter()
             .find(|index| Some(&index.name) == parent_index.as_ref());
+        let name = names.claim(constraint.name.clone(), &table.names(own), "fkey")?;
         let mut keys = Vec::new();
         for (place, (own, referred)) in pairs.iter().enumerate() {
-            check_column(&table.columns[*own], &parent_columns[*referred], actions)?;
+            check_column(&table.columns[*own], &parent_columns[*referred], actions).map_err(
+                |error| match error.state() {
+                    SqlState::DATATYPE_MISMATCH => error.with(
+                        Field::Message,
+                        format!(
+                            "foreign key constraint \"{}\" cannot be implemented",
+                            crate::catalog::constraint_name(&name)
+                        ),
+                    ),
+                    _ => error,
+                },
+            )?;
             if let Some((IndexOn::Expr(part), _)) = target.map(|index| &index.parts[place])
                 && let Some(form) = KeyForm::of(part)
             {
@@ -127,7 +149,7 @@ impl Ddl<'_> {
             }
         }
         let spec = ReferenceSpec {
-            name: names.claim(constraint.name.clone(), &table.names(own), "fkey")?,
+            name,
             columns: pairs.iter().map(|(own, _)| *own as u16).collect(),
             parent,
             parent_index,
@@ -152,10 +174,19 @@ impl Ddl<'_> {
             let keys = child.table().definition.references.iter();
             for key in keys.filter(|key| key.parent == parent.name && depends(child.table(), key)) {
                 if !cascade {
-                    let message =
-                        format!("cannot drop {what}, because table \"{name}\" references it");
-                    return Err(still_needed(what, message)
-                        .with_hint("use CASCADE to drop the foreign key too"));
+                    let message = format!(
+                        "cannot drop {what}, because table \"{name}\" references it; use CASCADE to drop the foreign key too"
+                    );
+                    let dependent = format!(
+                        "constraint {} on table {}",
+                        crate::catalog::constraint_name(&key.name),
+                        child.short_name()
+                    );
+                    return Err(still_needed(
+                        what,
+                        message,
+                        std::iter::once((dependent, what.to_owned())),
+                    ));
                 }
                 self.change(name, SchemaChange::DropConstraint(key.name.clone()))?;
             }
@@ -199,9 +230,13 @@ pub(super) fn check_column(
     let is_implicit = coercion(own.ty, referred.ty) == Some(Coercion::Implicit);
     let would_round = referred.ty.is_integer() && own.ty == Type::Numeric;
     if comparison_type(own.ty, referred.ty).is_none() || would_round {
-        return fail(
-            SqlState::DATATYPE_MISMATCH,
-            format!("column \"{name}\" of type {ty} cannot reference a column of type {wanted}"),
+        let message =
+            format!("column \"{name}\" of type {ty} cannot reference a column of type {wanted}");
+        return Err(
+            Error::new(SqlState::DATATYPE_MISMATCH, message).with_detail(format!(
+                "Key columns \"{name}\" and \"{}\" are of incompatible types: {} and {}.",
+                referred.name, own.ty, referred.ty
+            )),
         );
     }
     let is_set = |action| {

@@ -135,9 +135,15 @@ impl<'a> Ddl<'a> {
             context: &context,
             ..*self
         };
-        match syntax::parse(text)? {
-            Parsed::Sql(tree) => ddl.run(&tree).map(drop),
-            Parsed::Table(statement) => ddl.run_table(&statement, Arguments::NONE).map(drop),
+        ddl.run_text()
+    }
+
+    /// Parses and runs its text.
+    fn run_text(&self) -> Result<()> {
+        match syntax::parse(self.text)? {
+            Parsed::Sql(tree) => self.run(&tree).map(drop),
+            Parsed::Table(statement) => self.run_table(&statement, Arguments::NONE).map(drop),
+            Parsed::Object(statement) => self.run_object(&statement).map(drop),
             _ => Err(Error::unsupported("this statement")),
         }
     }

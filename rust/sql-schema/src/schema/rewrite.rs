@@ -11,10 +11,11 @@ use super::create::spec_of_columns;
 use super::keys::refresh_types;
 use crate::bind::bind_default;
 use crate::catalog::{ColumnDefault, SqlColumn, SqlTable, has_key};
-use crate::error::{OrSql, fail};
+use crate::error::OrSql;
 use crate::execute::with_present_names;
 use crate::plan::Expr;
 use crate::syntax::parse_expr;
+use crate::system::contains_nulls;
 
 /// Where the values of a column come from.
 pub(super) enum Source {
@@ -246,6 +247,14 @@ pub(super) fn copy_rows(
     // An expression may draw from a sequence.
     let is_repeatable =
         computed().next().is_none() && !sources.iter().any(|of| matches!(of, Source::Listed(_)));
+    // MySQL's dialect can give a stored value another collation.
+    let kept = Vec::from_iter(
+        sources
+            .iter()
+            .zip(spec.schema.columns())
+            .filter(|(source, _)| matches!(source, Source::Stored(_)) && !ddl.settings.is_mysql())
+            .map(|(_, column)| column.id),
+    );
     // A hidden row id counts from the beginning.
     let start = start.or(spec
         .auto
@@ -272,26 +281,21 @@ pub(super) fn copy_rows(
                     Source::Listed(numbers) => Value::Int(numbers[count - 1]),
                 };
                 if value.is_null() && !column.nullable && !matches!(source, Source::Constant(_)) {
-                    let message = format!(
-                        "column \"{}\" of relation \"{}\" contains null values",
-                        column.name,
-                        table.name()
-                    );
-                    return fail(aurora_datum::SqlState::NOT_NULL_VIOLATION, message);
+                    return Err(contains_nulls(table.name(), &column.name));
                 }
                 row.push(value);
             }
             Ok(row)
         };
         let mut failure: Option<Error> = None;
-        let rewritten = ddl
-            .edit()
-            .rewrite(table.name(), (spec, start), is_repeatable, |old| {
-                convert(old).map_err(|error| {
-                    failure = Some(error);
-                    aurora_runtime::Error::Interrupted.into()
-                })
-            });
+        let rewritten =
+            ddl.edit()
+                .rewrite(table.name(), (spec, start), &kept, is_repeatable, |old| {
+                    convert(old).map_err(|error| {
+                        failure = Some(error);
+                        aurora_runtime::Error::Interrupted.into()
+                    })
+                });
         failure.map_or_else(|| rewritten.map(drop).or_sql(), Err)
     })
 }

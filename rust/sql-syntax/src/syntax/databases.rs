@@ -54,6 +54,7 @@ impl Reader<'_> {
                 | ("locale_provider", "libc")
                 | ("strategy", "wal_log" | "file_copy")
                 | ("collation_version", _)
+                | ("lc_ctype", "en_us.utf8")
                 | ("locale" | "lc_collate" | "lc_ctype", "c" | "posix" | "c.utf8") => {}
                 ("locale" | "lc_collate" | "lc_ctype", _) => foreign_locale = Some(refusal),
                 ("encoding" | "locale_provider" | "strategy" | "oid", _) => return Err(refusal),

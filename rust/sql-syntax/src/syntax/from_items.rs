@@ -22,7 +22,16 @@ const AFTER_FROM: &[&str] = &[
 ];
 /// The reserved words that continue one.
 const WITHIN_FROM: &[&str] = &[
-    "join", "inner", "left", "right", "full", "cross", "natural", "on", "using",
+    "join",
+    "inner",
+    "left",
+    "right",
+    "full",
+    "cross",
+    "natural",
+    "on",
+    "using",
+    "tablesample",
 ];
 
 /// What has been read since an opening bracket.

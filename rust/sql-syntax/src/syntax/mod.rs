@@ -24,6 +24,7 @@ pub mod queries;
 mod reader;
 mod role_defaults;
 mod roles;
+mod schema_elements;
 mod script;
 mod stored;
 pub mod tables;
@@ -56,6 +57,7 @@ pub use roles::{
     DatabaseLimits, GrantTarget, Granting, RoleName, RoleOptions, RoleStatement, SettingChange,
     may_hold_password,
 };
+pub use schema_elements::SchemaElement;
 pub use script::{first_word, highest_placeholder, split, statements};
 pub use stored::{
     called_function, parenthesized, relation_oids, unparenthesized, with_column_ids,
@@ -150,12 +152,7 @@ fn parse_statement(text: &str) -> Result<Parsed> {
     }
     tokens::check_kind(text, &tokens)?;
     let tokens = tables::respell_index(text, tokens)?;
-    let statement =
-        parse_all(text, tokens, |parser| parser.parse_statement()).map_err(|error| {
-            let clause =
-                (error.state() == SqlState::SYNTAX_ERROR).then(|| tokens::unparsed_clause(text));
-            clause.flatten().map_or(error, Error::unsupported)
-        })?;
+    let statement = parse_all(text, tokens, |parser| parser.parse_statement())?;
     Ok(Parsed::Sql(Box::new(statement)))
 }
 

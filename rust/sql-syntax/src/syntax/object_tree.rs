@@ -88,7 +88,7 @@ pub enum ObjectStatement {
 pub enum Creation {
     Database(DatabaseOptions),
     /// With its owner, if one is named.
-    Schema(Option<RoleName>),
+    Schema(Option<RoleName>, Vec<super::SchemaElement>),
     Extension {
         schema: Option<String>,
         version: Option<String>,
@@ -179,7 +179,7 @@ impl Creation {
     fn kind(&self) -> ObjectKind {
         match self {
             Creation::Database(_) => ObjectKind::Database,
-            Creation::Schema(_) => ObjectKind::Schema,
+            Creation::Schema(..) => ObjectKind::Schema,
             Creation::Extension { .. } => ObjectKind::Extension,
             Creation::Collation(_) => ObjectKind::Collation,
             Creation::Sequence(_) => ObjectKind::Sequence,

@@ -11,6 +11,7 @@ use super::object_tree::{
     Creation, KINDS, ObjectAction, ObjectKind, ObjectStatement, Part, Path, SequenceOptions,
 };
 use super::reader::Reader;
+use super::schema_elements::schema_elements;
 use super::tables::Persistence;
 use super::tokens::{begins_with, of_statement};
 use crate::error::fail;
@@ -91,10 +92,12 @@ impl Reader<'_> {
                     .take("authorization")
                     .then(|| self.role_name())
                     .transpose()?;
+                let mut elements = Vec::new();
                 if self.take("create") || self.take("grant") {
-                    return Err(Error::unsupported("CREATE SCHEMA with its contents"));
+                    super::refuse(&[(is_optional, "CREATE SCHEMA IF NOT EXISTS with contents")])?;
+                    (elements, self.rest) = (schema_elements(self.text)?, &[]);
                 }
-                Creation::Schema(owner)
+                Creation::Schema(owner, elements)
             }
         };
         Ok(Some(ObjectStatement::Create {

@@ -16,7 +16,13 @@ pub(super) struct Piece<'t> {
 
 impl Piece<'_> {
     fn is(&self, wanted: &str) -> bool {
-        self.text.trim_end().eq_ignore_ascii_case(wanted)
+        match &self.token {
+            // A comment may follow it.
+            Token::Word(word) if word.quote_style.is_none() => {
+                word.value.eq_ignore_ascii_case(wanted)
+            }
+            _ => self.text.trim_end().eq_ignore_ascii_case(wanted),
+        }
     }
 
     /// The name that it stands for, if it is a word.

@@ -151,25 +151,6 @@ fn check_kind_is_supported(tokens: &[TokenWithSpan]) -> Result<()> {
     Ok(())
 }
 
-/// The valid clause that the parser could not read, if the tokens have one.
-pub(super) fn unparsed_clause(text: &str) -> Option<&'static str> {
-    let tokens = of_statement(text).ok()?;
-    let has = |words: &str| (0..tokens.len()).any(|index| begins_with(&tokens[index..], words));
-    let clauses = [
-        (has("rows from"), "a column definition list in ROWS FROM"),
-        (
-            has("with ties")
-                && tokens
-                    .windows(3)
-                    .any(|run| is_word(&run[0], "fetch") && run[2].token == Token::LParen),
-            "a computed count with WITH TIES",
-        ),
-    ];
-    clauses
-        .into_iter()
-        .find_map(|(is_present, clause)| is_present.then_some(clause))
-}
-
 /// An operator can end in a sign only if it has a character that no operator of standard SQL has.
 fn split_signs(token: TokenWithSpan) -> Vec<TokenWithSpan> {
     let Token::CustomBinaryOperator(symbol) = &token.token else {

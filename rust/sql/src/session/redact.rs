@@ -69,17 +69,32 @@ fn hide_values(error: &mut EngineError, is_secret: &dyn Fn(&str) -> bool) {
     };
     match error {
         E::CheckViolation {
-            table, key, got, ..
+            table,
+            key,
+            got,
+            row,
+            ..
+        } if is_secret(table) => {
+            (*key, *got, *row) = (HIDDEN.into(), HIDDEN.into(), Box::default());
         }
-        | E::IndexExpr {
+        E::IndexExpr {
             table, key, got, ..
         } if is_secret(table) => {
             (*key, *got) = (HIDDEN.into(), HIDDEN.into());
         }
         E::DuplicateKey {
             table, key, parts, ..
+        }
+        | E::ParentMissing {
+            table, key, parts, ..
+        }
+        | E::ParentReferenced {
+            parent: table,
+            key,
+            parts,
+            ..
         } if is_secret(table) => {
-            (*key, *parts) = (HIDDEN.into(), [HIDDEN.into()].into());
+            (*key, *parts) = (HIDDEN.into(), Box::default());
         }
         E::SqlCall {
             table,
@@ -90,10 +105,6 @@ fn hide_values(error: &mut EngineError, is_secret: &dyn Fn(&str) -> bool) {
             *message = format!("cannot compute \"{member}\": {HIDDEN}");
         }
         E::LoadDuplicate { table, key, .. }
-        | E::ParentMissing { table, key, .. }
-        | E::ParentReferenced {
-            parent: table, key, ..
-        }
         | E::RowTooLarge { table, key, .. }
         | E::WriteConflict { table, key, .. }
         | E::SerializationFailure {

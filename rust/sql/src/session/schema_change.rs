@@ -19,6 +19,7 @@ use crate::error::fail;
 use crate::execute::{Timed, Via};
 use crate::schema::{self, Arguments, Ddl};
 use crate::settings::Settings;
+use crate::stored::writing_in;
 use crate::syntax::mysql::ddl::Statement as MySqlStatement;
 use crate::syntax::tables::{Maintenance, TableStatement};
 use crate::syntax::{Creation, FaultStatement, ObjectKind, ObjectStatement, with_large_stack};
@@ -142,27 +143,27 @@ pub(super) fn change_schema(
         context,
         settings,
     };
-    let tag = match tree {
-        SchemaChange::Fault(_) => ddl.permit_fault(),
-        SchemaChange::Tree(tree) => tree.with(|tree| ddl.run(tree)),
-        SchemaChange::Table(tree) => {
-            let outcome = tree.with(|tree| change_table(&ddl, request, tree));
-            return interrupt::confirm()
-                .and(outcome)
-                .map_err(|error| timed.explain(error));
-        }
-        SchemaChange::Object(statement) => with_large_stack(|| ddl.run_object(statement)),
-        SchemaChange::MySql(statement) => with_large_stack(|| ddl.run_mysql(statement)),
-    };
-    let tag = interrupt::confirm()
-        .and(tag)
+    let outcome = writing_in(context, || {
+        let tag = match tree {
+            SchemaChange::Fault(_) => ddl.permit_fault(),
+            SchemaChange::Tree(tree) => tree.with(|tree| ddl.run(tree)),
+            SchemaChange::Table(tree) => {
+                return tree.with(|tree| change_table(&ddl, request, tree));
+            }
+            SchemaChange::Object(statement) => with_large_stack(|| ddl.run_object(statement)),
+            SchemaChange::MySql(statement) => with_large_stack(|| ddl.run_mysql(statement)),
+        };
+        tag.map(Outcome::command)
+    });
+    let outcome = interrupt::confirm()
+        .and(outcome)
         .map_err(|error| timed.explain(error))?;
     if let SchemaChange::MySql(statement) = tree
         && let MySqlStatement::Analyze(tables) = &**statement
     {
         return analysis_report(tables, settings);
     }
-    Ok(Outcome::command(tag))
+    Ok(outcome)
 }
 
 /// Runs a statement on a table, or explains it.

@@ -10,7 +10,7 @@ use crate::catalog::{Catalog, EngineCatalog};
 use crate::client::Event;
 use crate::error::cluster_cause;
 use crate::execute::{Host, Via};
-use crate::system::{Directory, in_postgres_words};
+use crate::system::{Directory, HIDDEN, in_postgres_words};
 
 impl Session {
     /// Words a violation as the session's dialect does, and hides the values that the session may not read.
@@ -47,7 +47,13 @@ impl Session {
             || PRIMARY.to_owned(),
             |index| member_name(table.table(), index),
         );
-        let entry = parts.join("-");
+        let texts = parts
+            .iter()
+            .map(|part| format!("{:.64}", part.text.as_deref().unwrap_or("null")));
+        let entry = match parts.is_empty() {
+            true => HIDDEN.to_owned(),
+            false => Vec::from_iter(texts).join("-"),
+        };
         let message = format!(
             "Duplicate entry '{entry}' for key '{}.{name}'",
             table.short_name()

@@ -1,10 +1,9 @@
 //! The action of MERGE on one row of its join.
 
-use aurora_datum::{Datum, Result, SqlState};
+use aurora_datum::{Datum, Error, Field, Result, SqlState};
 use aurora_page::Lsn;
 
 use super::{Changer, FOR_UPDATE};
-use crate::error::fail;
 use crate::execute::env::Env;
 use crate::execute::lock::{key_in_slots, lock_row, still_passes};
 use crate::execute::rows::is_identical;
@@ -38,8 +37,13 @@ impl<'p> Changer<'p> {
         let mut action = choose(env, arms, key.is_some())?;
         if let (Some(key), Some(_)) = (&key, action) {
             if self.touched.contains(key) {
-                let message = "MERGE command cannot affect row a second time; let at most one source row match each target row";
-                return fail(SqlState::CARDINALITY_VIOLATION, message);
+                let message = "MERGE command cannot affect row a second time";
+                return Err(Error::new(SqlState::CARDINALITY_VIOLATION, message)
+                    .with_hint("let at most one source row match each target row")
+                    .with(
+                        Field::Hint,
+                        "Ensure that not more than one source row matches any one target row.",
+                    ));
             }
             if lock_row(env, (self.table, self.slots), key, FOR_UPDATE)?.is_none() {
                 return self.note_missing(env, read_at);

@@ -8,7 +8,7 @@ mod generated;
 mod in_turn;
 mod merge;
 
-use aurora_datum::{Datum, Error, Result, SqlState};
+use aurora_datum::{Datum, Error, Field, Result, SqlState};
 use aurora_engine::{LockMode, LockWaiting};
 use aurora_page::{KeyBuf, Lsn, Value};
 use rustc_hash::FxHashSet;
@@ -74,7 +74,8 @@ pub(super) fn run<'p>(env: &mut Env<'_, 'p>, change: &'p Change) -> Result<(u64,
             let mut row = Vec::with_capacity(values.len());
             for (position, expr) in values.iter().enumerate() {
                 row.push(match expr {
-                    Some(expr) => stored_value(table, position, &env.value(expr)?)?,
+                    Some(expr) => stored_value(table, position, &env.value(expr)?)
+                        .map_err(|error| with_unfinished_row(error, env, table, &row, values))?,
                     None => Value::Null,
                 });
             }
@@ -91,6 +92,30 @@ pub(super) fn run<'p>(env: &mut Env<'_, 'p>, change: &'p Change) -> Result<(u64,
         }
         env.caches.release();
     }
+}
+
+/// Shows a row that has a forbidden null after its `first` values.
+#[cold]
+fn with_unfinished_row<'p>(
+    error: Error,
+    env: &mut Env<'_, 'p>,
+    table: &SqlTable,
+    first: &[Value],
+    values: &'p [Option<Expr>],
+) -> Error {
+    if error.state() != SqlState::NOT_NULL_VIOLATION {
+        return error;
+    }
+    let row = values
+        .iter()
+        .enumerate()
+        .map(|(at, expr)| match (first.get(at), expr) {
+            (Some(value), _) => table.columns[at].to_datum(value.as_ref()).ok(),
+            (None, Some(expr)) if at > first.len() => env.value(expr).ok(),
+            _ => Some(Datum::Null),
+        });
+    let row = row.collect();
+    with_failing_row(error, env, table, row)
 }
 
 /// Streams the rows of INSERT ... SELECT, so that neither memory nor the size of a transaction limits their number.
@@ -277,7 +302,17 @@ impl<'p> Changer<'p> {
         for (view, condition) in &self.change.view_checks {
             if !env.passes([condition])? {
                 let message = format!("new row violates check option for view \"{view}\"");
-                return Err(Error::new(SqlState("44000"), message));
+                let row = self
+                    .slots
+                    .iter()
+                    .map(|slot| env.slots[*slot].clone())
+                    .collect();
+                return Err(with_failing_row(
+                    Error::new(SqlState("44000"), message),
+                    env,
+                    self.table,
+                    Some(row),
+                ));
             }
         }
         self.count += 1;
@@ -497,7 +532,8 @@ impl<'p> Changer<'p> {
                 }
                 return self.report(env);
             };
-            check_row(self.table, &row)?;
+            check_row(self.table, &row)
+                .map_err(|error| with_failing_row(error, env, self.table, Some(new.to_vec())))?;
             let ConflictAction::Update {
                 excluded,
                 assignments,
@@ -508,7 +544,7 @@ impl<'p> Changer<'p> {
             };
             if self.touched.contains(&key) {
                 let message = "ON CONFLICT DO UPDATE command cannot affect row a second time";
-                return Err(Error::new(SqlState::CARDINALITY_VIOLATION, message));
+                return Err(Error::new(SqlState::CARDINALITY_VIOLATION, message).with(Field::Hint, "Ensure that no rows proposed for insertion within the same command have duplicate constrained values."));
             }
             let is_there = lock_row(env, (self.table, self.slots), &key, FOR_UPDATE)?.is_some();
             // The row may have been deleted, or have lost the conflicting values, before its lock was free.

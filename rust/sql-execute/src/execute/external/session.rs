@@ -156,6 +156,7 @@ fn set_config(env: &mut Env<'_, '_>, a: &[Datum]) -> Result<Datum> {
     assignments.push(Assignment {
         name,
         value: value.map(str::to_owned),
+        shown: shown.clone(),
         is_local,
     });
     Ok(Datum::text(shown))

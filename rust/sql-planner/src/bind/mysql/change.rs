@@ -126,7 +126,7 @@ impl Binder<'_> {
         ignores: bool,
     ) -> Result<Expr> {
         if column.is_always_numbered() == Some(true) || column.generation.is_some() {
-            return generated_always(column);
+            return generated_always(column, true);
         }
         let value = self.mysql_store(value, column)?;
         if ignores {

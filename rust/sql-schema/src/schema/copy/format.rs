@@ -273,10 +273,12 @@ impl<R: BufRead> Records<'_, R> {
         let (mut value, mut is_quoted, mut has_quotes) = (Vec::new(), false, false);
         loop {
             if *at == bytes.len() && is_quoted && !self.read_line(bytes)? {
-                return Err(Error::new(
-                    BAD_FORMAT,
-                    "a quoted field has no closing quote",
-                ));
+                return Err(
+                    Error::new(BAD_FORMAT, "a quoted field has no closing quote").with(
+                        aurora_datum::Field::Message,
+                        "unterminated CSV quoted field",
+                    ),
+                );
             }
             match (bytes.get(*at).copied(), bytes.get(*at + 1).copied()) {
                 (None, _) => break,

@@ -9,7 +9,7 @@ mod rows;
 
 use std::io::{self, BufRead};
 
-use aurora_datum::{Result, SqlState};
+use aurora_datum::{Field, Result, SqlState};
 use aurora_engine::{LockMode, LockWaiting, Txn};
 use aurora_session::{Engine, Waiter};
 use sqlparser::ast::{self, CopySource};
@@ -17,6 +17,7 @@ use sqlparser::ast::{self, CopySource};
 use super::{Ddl, ignoring_foreign_keys};
 use crate::catalog::SqlTable;
 use crate::error::{OrSql, fail};
+use crate::execute::with_row_if_readable;
 use crate::syntax::{self, Parsed, copy_clauses};
 use binary::Tuples;
 use ends::End;
@@ -167,7 +168,10 @@ impl Ddl<'_> {
         let columns = statement.columns.clone().unwrap_or_default();
         let names: Vec<String> = columns.iter().map(|column| column.name.clone()).collect();
         let quoted = options.chosen("force_quote", &names)?;
-        let rows = self.start_query(statement)?;
+        let rows = match statement.writes && !self.settings.checks_foreign_keys() {
+            true => ignoring_foreign_keys(self.txn, self.waiter, || self.start_query(statement)),
+            false => self.start_query(statement),
+        }?;
         let (mut output, mut record) = (end.output(names.len(), options.is_binary)?, Vec::new());
         if options.is_binary {
             // Clients expect it in the message of the first row.
@@ -250,7 +254,19 @@ impl Ddl<'_> {
                     return Err(faults::wrong_width(&record, &names, options));
                 }
                 if maker.wants(&record, evaluate)? {
-                    let row = maker.row(&record, evaluate)?;
+                    let row = match maker.row(&record, evaluate) {
+                        Err(error) if error.field(Field::Column).is_some() => {
+                            let row = maker.preview(&record, evaluate)?;
+                            Err(with_row_if_readable(
+                                error,
+                                &self.authority()?,
+                                table,
+                                &row,
+                                self.context,
+                            ))
+                        }
+                        row => row,
+                    }?;
                     lines.add_row(records.line());
                     task.count_row();
                     rows.push(row).or_sql()?;

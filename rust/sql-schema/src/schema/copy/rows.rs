@@ -114,6 +114,16 @@ impl RowMaker<'_> {
         let Some(condition) = &self.condition else {
             return Ok(true);
         };
+        let values = self.preview(record, evaluate)?;
+        Ok(matches!(evaluate(condition, &values)?, Datum::Bool(true)))
+    }
+
+    /// The values of a record's row, with null for those that cannot be computed twice.
+    pub fn preview<'e>(
+        &'e self,
+        record: &Record,
+        evaluate: &mut Evaluate<'_, 'e>,
+    ) -> Result<Vec<Datum>> {
         let mut values = Vec::with_capacity(self.sources.len());
         for (source, column) in self.sources.iter().zip(&self.table.columns) {
             values.push(match source {
@@ -123,7 +133,7 @@ impl RowMaker<'_> {
                 _ => Datum::Null,
             });
         }
-        Ok(matches!(evaluate(condition, &values)?, Datum::Bool(true)))
+        Ok(values)
     }
 
     #[inline]

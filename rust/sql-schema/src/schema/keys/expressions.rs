@@ -65,6 +65,20 @@ fn may_vary(part: &Expr) -> bool {
         }
 }
 
+/// Whether an operation needs more of a session than its clock, its time zone and its styles.
+fn needs_session(part: &Expr) -> bool {
+    let is_plain = |ty: Type| {
+        let ty = ty.element().unwrap_or(ty);
+        ignores_settings(ty) || matches!(ty.category_letter(), "D" | "T" | "R")
+    };
+    may_vary(part)
+        && match &part.kind {
+            ExprKind::Cast(of) => reads_label(part) || !is_plain(of.ty) || !is_plain(part.ty),
+            ExprKind::Call(function, _) => !matches!(function.body, Body::Scalar(_)),
+            _ => true,
+        }
+}
+
 pub(super) fn check_immutable(bound: &Expr, message: &str) -> Result<()> {
     match bound.contains(&|part| !counts_as_immutable(part) || reads_label(part)) {
         false => Ok(()),
@@ -99,6 +113,17 @@ impl Ddl<'_> {
     ) -> Option<Stored> {
         (!bound.contains(&may_vary))
             .then(|| self.translating(columns, slots, |to| to.translate(bound)))?
+    }
+
+    /// The same for a check that may also depend on the time or the time zone.
+    pub(in crate::schema) fn varying_check(
+        &self,
+        columns: &[SqlColumn],
+        bound: &Expr,
+        slots: usize,
+    ) -> Option<Stored> {
+        (!bound.contains(&needs_session))
+            .then(|| self.translating(columns, slots, |to| to.varying_condition(bound)))?
     }
 
     /// The result of a translation, with its columns by id.

@@ -364,15 +364,25 @@ pub(in crate::schema) fn check_row_type_unused(
     Err(Error::unsupported(what).with_hint("use ALTER TABLE in PostgreSQL's dialect"))
 }
 
-/// The error for something that cannot be dropped without CASCADE. `reason` names what depends on it.
-pub(in crate::schema) fn still_needed(what: &str, reason: String) -> Error {
-    let message = format!(
-        "cannot drop {} because other objects depend on it",
-        what.replace('"', "")
-    );
-    Error::new(SqlState::DEPENDENT_OBJECTS_STILL_EXIST, reason.clone())
-        .with(Field::Message, message)
-        .with_detail(reason)
+/// The error for something that cannot be dropped without CASCADE. `reason` is the displayed text, and `links` has each
+/// dependent with what it depends on.
+pub(in crate::schema) fn still_needed(
+    what: &str,
+    reason: String,
+    links: impl Iterator<Item = (String, String)>,
+) -> Error {
+    const LINKS_MAX: usize = 100;
+    let message = format!("cannot drop {what} because other objects depend on it");
+    let lines = links
+        .take(LINKS_MAX)
+        .map(|(dependent, on)| format!("{dependent} depends on {on}"));
+    Error::new(SqlState::DEPENDENT_OBJECTS_STILL_EXIST, reason)
+        .with(Field::Message, message.replace('"', ""))
+        .with_detail(Vec::from_iter(lines).join("\n").replace('"', ""))
+        .with(
+            Field::Hint,
+            "Use DROP ... CASCADE to drop the dependent objects too.",
+        )
 }
 
 /// Whether a view, a sequence or a default depends on an item.
@@ -416,7 +426,14 @@ impl Ddl<'_> {
                     let message = format!(
                         "cannot drop index \"{name}\", because it is a constraint; use ALTER TABLE ... DROP CONSTRAINT"
                     );
-                    return fail(SqlState::DEPENDENT_OBJECTS_STILL_EXIST, message);
+                    let constraint =
+                        format!("constraint {name} on table {}", short_name(&table.name));
+                    return Err(Error::new(SqlState::DEPENDENT_OBJECTS_STILL_EXIST, message)
+                        .with(
+                            Field::Message,
+                            format!("cannot drop index {name} because {constraint} requires it"),
+                        )
+                        .with(Field::Hint, format!("You can drop {constraint} instead.")));
                 }
                 Found::Index(table, name) => {
                     // The statement may name it twice.
@@ -549,13 +566,15 @@ impl Ddl<'_> {
             needed.extend(others.into_iter().map(|other| (next, other)));
             next += 1;
         }
-        if let Some((item, other)) = needed
+        needed.retain(|(_, other)| !all.iter().any(|item| other.is_part_of(item)));
+        let links = needed
             .iter()
-            .find(|(_, other)| !all.iter().any(|item| other.is_part_of(item)))
-        {
-            let (item, other) = (all[*item].describe(&directory), other.describe(&directory));
-            let message = format!("cannot drop {item}, because {other} depends on it");
-            return Err(still_needed(&item, message).with_hint("use CASCADE to drop that too"));
+            .map(|(item, other)| (other.describe(&directory), all[*item].describe(&directory)));
+        if let Some((other, item)) = links.clone().next() {
+            let message = format!(
+                "cannot drop {item}, because {other} depends on it; use CASCADE to drop that too"
+            );
+            return Err(still_needed(&item, message, links));
         }
         all.sort();
         all.dedup();
@@ -589,10 +608,13 @@ impl Ddl<'_> {
             Some(view) => {
                 let what = format!("constraint {key} on table {}", short_name(&table.name));
                 let message = format!(
-                    "cannot drop {what}, because {} depends on it",
+                    "cannot drop {what}, because {} depends on it; use CASCADE to drop that too",
                     view.describe(&directory)
                 );
-                Err(still_needed(&what, message).with_hint("use CASCADE to drop that too"))
+                let links = views
+                    .iter()
+                    .map(|of| (of.describe(&directory), what.clone()));
+                Err(still_needed(&what, message, links))
             }
         }
     }
@@ -606,14 +628,12 @@ impl Ddl<'_> {
         let (directory, column) = (self.directory()?, &table.schema.columns()[position]);
         match views_reading(&directory, table, column.id).first() {
             None => Ok(()),
-            Some(view) => fail(
+            Some(view) => Err(Error::new(
                 SqlState::FEATURE_NOT_SUPPORTED,
                 format!(
                     "cannot change the type of column \"{}\", because {} reads it; drop the view first",
                     column.name,
-                    view.describe(&directory)
-                ),
-            ),
+                    view.describe(&directory))).with(Field::Message, "cannot alter type of a column used by a view or rule").with_detail(format!("rule _RETURN on {} depends on column \"{}\"", view.describe(&directory).replace('"', ""), column.name))),
         }
     }
 }

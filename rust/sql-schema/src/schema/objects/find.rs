@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use aurora_datum::{Error, Result, SqlState};
+use aurora_datum::{Error, Field, Result, SqlState};
 use aurora_engine::Table;
 
 use crate::catalog::{
@@ -191,10 +191,12 @@ impl Ddl<'_> {
                 }
                 None => return Err(missing(kind, &shown)),
                 Some(found) if !found.is(kind) && !is_any => {
-                    return fail(
-                        SqlState::WRONG_OBJECT_TYPE,
-                        format!("\"{shown}\" is of kind {}, not {kind}", found.kind()),
-                    );
+                    let message = format!("\"{shown}\" is of kind {}, not {kind}", found.kind());
+                    let article = if kind == ObjectKind::Index { "an" } else { "a" };
+                    return Err(Error::new(SqlState::WRONG_OBJECT_TYPE, message).with(
+                        Field::Message,
+                        format!("\"{shown}\" is not {article} {kind}"),
+                    ));
                 }
                 Some(found) if locked == Some(found.lock_name()) => {
                     return check(&found).map(|()| Some(found));

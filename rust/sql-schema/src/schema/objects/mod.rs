@@ -23,16 +23,19 @@ mod store;
 mod types;
 mod views;
 
-use aurora_datum::{Result, SqlState};
+use std::sync::Arc;
+
+use aurora_datum::{Error, Result, SqlState};
 
 pub(super) use dependents::{Item, check_row_type_unused, has_dependents, still_needed};
 pub(super) use find::Found;
 pub(super) use sequences::{is_owned_by, no_column};
 
 use super::Ddl;
-use crate::catalog::{FullName, ObjectBody, is_system_schema};
+use crate::catalog::{FullName, ObjectBody, User, is_system_schema};
 use crate::error::fail;
-use crate::syntax::{Creation, ObjectAction, ObjectKind, ObjectStatement, RoleName};
+use crate::settings::Settings;
+use crate::syntax::{Creation, ObjectAction, ObjectKind, ObjectStatement, RoleName, SchemaElement};
 use find::as_relation;
 
 impl Ddl<'_> {
@@ -47,8 +50,8 @@ impl Ddl<'_> {
                 what,
             } => match what {
                 Creation::Database(options) => self.create_database_with(&name[0], options),
-                Creation::Schema(owner) => {
-                    self.create_schema(name.first(), *is_optional, owner.as_ref())
+                Creation::Schema(owner, elements) => {
+                    self.create_schema(name.first(), *is_optional, owner.as_ref(), elements)
                 }
                 Creation::Extension { schema, version } => self.create_extension(
                     &name[0],
@@ -97,6 +100,7 @@ impl Ddl<'_> {
         schema: Option<&String>,
         is_optional: bool,
         owner: Option<&RoleName>,
+        elements: &[SchemaElement],
     ) -> Result<()> {
         let user = self.user(owner.unwrap_or(&RoleName::CurrentUser))?;
         let name = self
@@ -111,7 +115,39 @@ impl Ddl<'_> {
         self.claim_container(&name)?;
         // The session's database may have been dropped, or never created.
         self.container(&self.path().name("", ""))?;
-        self.create_owned(name, self.first_owner(owner)?, |_| Ok(ObjectBody::Schema))
+        let schema = name.schema.clone();
+        self.create_owned(name, self.first_owner(owner)?, |_| Ok(ObjectBody::Schema))?;
+        elements
+            .iter()
+            .try_for_each(|element| self.create_element(element, &schema, &user))
+    }
+
+    /// Runs a part of CREATE SCHEMA as the schema's owner, with the schema first in the search path.
+    fn create_element(&self, element: &SchemaElement, schema: &str, owner: &User) -> Result<()> {
+        if let Some(other) = element.schema.as_ref().filter(|named| *named != schema) {
+            return fail(
+                SqlState("42P15"),
+                format!(
+                    "CREATE specifies a schema ({other}) different from the one being created ({schema})"
+                ),
+            );
+        }
+        let (mut settings, mut identity) = (
+            Settings::clone(self.settings),
+            self.settings.identity.clone(),
+        );
+        identity.role = Some(owner.clone());
+        settings.set_identity(identity);
+        Arc::make_mut(&mut settings.path)
+            .schemas
+            .insert(0, schema.to_owned());
+        let ddl = Ddl {
+            text: &element.text,
+            settings: &Arc::new(settings),
+            is_alone: false,
+            ..*self
+        };
+        ddl.run_text().map_err(Error::without_position)
     }
 
     /// Refuses a name that a new database or schema cannot have.

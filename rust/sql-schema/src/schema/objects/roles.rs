@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use aurora_datum::{Result, SqlState};
+use aurora_datum::{Error, Field, Result, SqlState};
 
 use super::store::check_length;
 use crate::catalog::{
@@ -248,7 +248,16 @@ impl Ddl<'_> {
                  change the owner, or revoke them",
                 held.schema().database
             );
-            return fail(SqlState::DEPENDENT_OBJECTS_STILL_EXIST, message);
+            return Err(
+                Error::new(SqlState::DEPENDENT_OBJECTS_STILL_EXIST, message.clone())
+                    .with(
+                        Field::Message,
+                        format!(
+                            "role \"{name}\" cannot be dropped because some objects depend on it"
+                        ),
+                    )
+                    .with_detail(message),
+            );
         }
         let mentions = |of: &Membership| of.role == object.oid || of.grantor == object.oid;
         for (member, role) in objects

@@ -113,6 +113,11 @@ impl Alteration<'_> {
         }
         if clauses.is_not_valid {
             names.note(name, NOT_VALID, String::new());
+            if let NewRule::Reference(key) = rule {
+                editor
+                    .settle_written([&self.table.table().name, &key.parent])
+                    .or_sql()?;
+            }
         }
         if clauses.is_no_inherit {
             names.note(name, note::NO_INHERIT, String::new());
@@ -198,15 +203,19 @@ impl Alteration<'_> {
                 if disables {
                     self.ddl.allow_format_10()?;
                 }
-                match disables == table.enforces_foreign_keys {
-                    true => self.ddl.annotate(
-                        &table.name,
-                        Subject::Table,
-                        FOREIGN_KEYS_DISABLED,
-                        disables.then(String::new),
-                    ),
-                    false => Ok(()),
+                if disables != table.enforces_foreign_keys {
+                    return Ok(());
                 }
+                self.ddl
+                    .edit()
+                    .settle_written(table.linked().chain([&table.name]))
+                    .or_sql()?;
+                self.ddl.annotate(
+                    &table.name,
+                    Subject::Table,
+                    FOREIGN_KEYS_DISABLED,
+                    disables.then(String::new),
+                )
             }
         }
     }

@@ -3,6 +3,7 @@
 use sqlparser::tokenizer::Token;
 
 use super::edits::{Edits, nesting, word};
+use super::from_values::VALUE_KEYWORDS;
 use super::{EXCLUSIONS, ROWS_FROM};
 
 impl Edits<'_> {
@@ -91,14 +92,14 @@ impl Edits<'_> {
             || self.has_any(at.wrapping_sub(1), &["from", "join", "lateral", "using"]);
         if is_item
             && self.has(at, "rows from")
-            && [at + 2, name + 1]
-                .iter()
-                .all(|at| *self.token(*at) == Token::LParen)
+            && *self.token(at + 2) == Token::LParen
+            && (*self.token(name + 1) == Token::LParen || self.has_any(at + 3, VALUE_KEYWORDS))
             && self.is_name(at + 3)
             && !self.has_any(at + 3, &["select", "values"])
             && !self.level(at + 3).any(|at| self.has(at, "join"))
         {
             self.replace(at..at + 2, [word(ROWS_FROM)]);
+            self.definition_lists(at + 3);
         }
     }
 
@@ -131,6 +132,16 @@ impl Edits<'_> {
                 .pop()
                 .unwrap_or(Token::Number("1".to_owned(), false));
             self.replace(at..end + 2, [word("LIMIT"), count]);
+        }
+    }
+
+    /// See [`computed_count`](super::computed_count).
+    pub(super) fn count_with_ties(&mut self, at: usize) {
+        if *self.token(at + 2) == Token::LParen {
+            let count = at + 2..self.after_brackets(at + 2);
+            if count.len() > 3 && self.has_any(count.end, &["row with ties", "rows with ties"]) {
+                self.replace(count.clone(), [Token::Placeholder(self.text(count))]);
+            }
         }
     }
 

@@ -61,6 +61,7 @@ pub(in crate::syntax) fn respell(tokens: Vec<TokenWithSpan>) -> Vec<TokenWithSpa
     };
     let (mut is_update, mut is_recursive) = (false, false);
     edits.view();
+    edits.values_as_tables();
     for (at, token) in tokens.iter().enumerate() {
         if token.token == Token::DoubleColon {
             edits.cast_of_row(at);
@@ -76,7 +77,10 @@ pub(in crate::syntax) fn respell(tokens: Vec<TokenWithSpan>) -> Vec<TokenWithSpa
             K::MERGE => edits.merge_source(at),
             K::CURRENT => edits.current_of(at),
             K::FOR => edits.locking_clause(at),
-            K::FETCH => edits.late_fetch(at),
+            K::FETCH => {
+                edits.late_fetch(at);
+                edits.count_with_ties(at);
+            }
             K::EXPLAIN if at == 0 => edits.explained_query(),
             K::EXCLUDE => edits.exclusion(at),
             K::PRECEDING | K::FOLLOWING => edits.frame_offset(at),
@@ -125,6 +129,22 @@ impl<'t> Edits<'t> {
 
     pub fn copy(&self, range: Range<usize>) -> Vec<Token> {
         range.map(|at| self.token(at).clone()).collect()
+    }
+
+    /// Some tokens as SQL.
+    pub fn text(&self, range: Range<usize>) -> String {
+        let texts = range.map(|at| match self.token(at) {
+            Token::SingleQuotedString(text)
+            | Token::EscapedStringLiteral(text)
+            | Token::UnicodeStringLiteral(text)
+            | Token::NationalStringLiteral(text) => format!(" '{}'", text.replace('\'', "''")),
+            Token::Word(word) if word.quote_style.is_some() => {
+                format!(" \"{}\"", word.value.replace('"', "\"\""))
+            }
+            Token::Comma => ",".to_owned(),
+            other => format!(" {other}"),
+        });
+        texts.collect::<String>().trim_start().to_owned()
     }
 
     /// The positions from `start` up to the end of the brackets around it, without those within further brackets.

@@ -8,12 +8,14 @@
 //! |---|---|
 //! | `edits` | changes to the tokens before they are parsed |
 //! | `clauses`, `changes` | those for queries and views, and those for data changes |
+//! | `from_values` | expressions as tables, and column definitions within ROWS FROM |
 //! | `operands` | the forms that hooks of the dialect read |
 //! | `traversal` | SEARCH and CYCLE |
 
 mod changes;
 mod clauses;
 mod edits;
+mod from_values;
 pub(super) mod operands;
 mod traversal;
 
@@ -21,6 +23,7 @@ use sqlparser::ast;
 use sqlparser::tokenizer::Token;
 
 pub(super) use edits::respell;
+pub use from_values::{column_definitions, is_value_construct};
 pub use traversal::{Cycle, Search, Traversal};
 
 use super::stored::{edited, is_at};
@@ -95,6 +98,17 @@ pub fn arguments_of<'t>(tree: &'t ast::Expr, marker: &str) -> Option<Vec<&'t ast
 pub fn after_prefix<'t>(tree: &'t ast::Expr, word: &str) -> Option<&'t ast::Expr> {
     match tree {
         ast::Expr::Prefixed { prefix, value } if is_marker(prefix, word) => Some(value),
+        _ => None,
+    }
+}
+
+/// The text of the count of `FETCH FIRST (expression) ROWS WITH TIES`, which travels as a placeholder.
+pub fn computed_count(tree: &ast::Expr) -> Option<&str> {
+    match tree {
+        ast::Expr::Value(ast::ValueWithSpan {
+            value: ast::Value::Placeholder(text),
+            ..
+        }) if text.starts_with('(') => Some(text),
         _ => None,
     }
 }

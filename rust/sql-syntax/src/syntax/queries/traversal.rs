@@ -114,14 +114,7 @@ impl Edits<'_> {
         if *self.before(start) == Token::RParen
             && let Some(end) = self.traversal_end(start).filter(|end| *end > start)
         {
-            let texts = (start..end).map(|at| match self.token(at) {
-                Token::SingleQuotedString(text) | Token::EscapedStringLiteral(text) => {
-                    format!(" '{}'", text.replace('\'', "''"))
-                }
-                Token::Comma => ",".to_owned(),
-                other => format!(" {other}"),
-            });
-            let marker = PREFIX.to_owned() + &texts.collect::<String>();
+            let marker = format!("{PREFIX} {}", self.text(start..end));
             self.replace(start..end, ["FROM", &marker].map(word));
         }
     }

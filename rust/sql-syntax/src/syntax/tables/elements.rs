@@ -84,9 +84,15 @@ impl<'a> Reader<'a> {
     ) -> Result<(T, Clauses)> {
         let is_constraint = self.is_at_constraint();
         let (mut kept, mut clauses, mut depth) = (Vec::new(), Clauses::default(), 0);
+        let mut cases = 0;
         while let Some((next, rest)) = self.rest.split_first() {
             if depth == 0 && self.extra_clause(&kept, is_constraint, &mut clauses)? {
                 continue;
+            }
+            // A default needs parentheses around IN.
+            cases += i32::from(is_word(next, "case")) - i32::from(is_word(next, "end"));
+            if depth == 0 && cases == 0 && is_word(next, "in") && !kept.is_empty() {
+                return Err(self.unexpected());
             }
             depth += nesting(next);
             kept.push(next.clone());

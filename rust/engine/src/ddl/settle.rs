@@ -1,0 +1,121 @@
+//! Checks the foreign keys of buffered writes ahead of the commit.
+//!
+//! A write does not lock the rows that it refers to, so the commit looks for them again. That is wrong once a table may
+//! have orphans among its buffered rows, and impossible once a rewrite has moved those rows out of the buffer. Such a
+//! table is *settled* first: its linked tables are locked, and its writes so far are checked for the last time.
+
+use std::sync::Arc;
+
+use aurora_page::{KeyBuf, Value};
+use aurora_proto::Volume;
+
+use super::change::{children, parents};
+use crate::engine::Engine;
+use crate::error::Attempt;
+use crate::schema::table::Table;
+use crate::txn::Txn;
+use crate::txn::deferred::{Cause, Link};
+
+/// One step checks this many rows.
+const STEP_ROWS: usize = 1024;
+
+impl Table {
+    /// The names of the tables at the other ends of its foreign keys, and of those to it.
+    pub fn linked(&self) -> impl Iterator<Item = &String> {
+        parents(self).chain(children(self))
+    }
+}
+
+impl Txn {
+    /// Whether it has buffered writes to the table with this name.
+    pub fn has_written(&self, name: &str) -> bool {
+        self.writes.tables().any(|table| table.name == name)
+    }
+
+    /// As [`Txn::set_checks_foreign_keys`], for writes to a settled table. The commit still checks all other tables.
+    /// Returns the earlier choice.
+    pub fn replace_checks_foreign_keys(&mut self, checks: bool) -> bool {
+        !std::mem::replace(&mut self.deferred.ignores_foreign_keys, !checks)
+    }
+}
+
+impl<V: Volume> Engine<V> {
+    /// Settles a table. Call it with the same `unchecked`, at first `None`, until it returns true.
+    pub fn settle_foreign_keys(
+        &self,
+        txn: &mut Txn,
+        name: &str,
+        unchecked: &mut Option<Vec<KeyBuf>>,
+    ) -> Attempt<bool> {
+        let Some(table) = self.draft(txn, name)? else {
+            return Ok(true);
+        };
+        for linked in table.linked() {
+            self.draft(txn, linked)?;
+        }
+        let needs_check = table.enforces_foreign_keys
+            && table.linked().next().is_some()
+            && !txn.deferred.has_ignored_foreign_keys
+            && !txn
+                .writes
+                .drafts
+                .iter()
+                .any(|draft| draft.is_of(table.id) && draft.is_settled);
+        if needs_check {
+            let keys = unchecked.get_or_insert_with(|| {
+                txn.writes
+                    .of(table.id)
+                    .map(|(key, _)| key.clone())
+                    .collect()
+            });
+            while let Some(key) = keys.last() {
+                self.confirm_write(txn, &table, key)?;
+                keys.pop();
+                if keys.len().is_multiple_of(STEP_ROWS) {
+                    return Ok(false);
+                }
+            }
+        }
+        for draft in txn.writes.drafts_mut() {
+            draft.is_settled |= draft.is_of(table.id);
+        }
+        Ok(true)
+    }
+
+    fn confirm_write(&self, txn: &Txn, table: &Arc<Table>, key: &[u8]) -> Attempt<()> {
+        let (before, after) = (
+            self.look_up(txn, table, key)?,
+            self.current(txn, table, key)?,
+        );
+        for (position, reference) in table.references.iter().enumerate() {
+            if let Some(after) = &after
+                && let Some(values) =
+                    self.newly_referred(txn, table, reference, before.as_ref(), after)?
+            {
+                let child = table.clone();
+                self.confirm_link(txn, &Link { child, position }, &values, Cause::Child)?;
+            }
+        }
+        let Some(before) = before else {
+            return Ok(());
+        };
+        let cause = after.map_or(Cause::ParentDeleted, |_| Cause::ParentUpdated);
+        for link in self.links_to(txn, table)? {
+            if let Some(values) = self.offered_by(txn, table, link.reference(), &before)? {
+                self.confirm_link(txn, &link, &values, cause)?;
+            }
+        }
+        Ok(())
+    }
+
+    fn confirm_link(&self, txn: &Txn, link: &Link, values: &[Value], cause: Cause) -> Attempt<()> {
+        let parent = self.linked_head(txn, &link.child, &link.reference().def.parent)?;
+        if !parent.enforces_foreign_keys || !link.child.enforces_foreign_keys {
+            return Ok(());
+        }
+        match self.orphans_of(txn, link, values, cause)? {
+            Some(violation) if !link.postpone(txn, values, cause) => Err(violation.into()),
+            _ => Ok(()),
+        }
+    }
+}

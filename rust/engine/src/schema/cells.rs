@@ -1,0 +1,56 @@
+//! The values of a violation, from which each SQL dialect words its own message.
+
+use aurora_page::{DataType, Value};
+use serde::{Deserialize, Serialize};
+
+use crate::schema::table::{Table, show_value};
+
+/// A longer value is cut.
+const LENGTH_MAX: usize = 2048;
+
+/// One value of a key or a row.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct ShownCell {
+    /// The name of its column, or the text of an index's expression.
+    pub column: String,
+    /// The value without quotes; `None` for null. Bytes are hexadecimal.
+    pub text: Option<String>,
+}
+
+impl ShownCell {
+    pub(crate) fn new(column: String, value: &Value, data_type: DataType) -> ShownCell {
+        let text = (!value.is_null()).then(|| match value {
+            Value::Text(text) | Value::Json(text) => text.chars().take(LENGTH_MAX).collect(),
+            Value::Bytes(bytes) if data_type == DataType::Bytes => {
+                let digits = bytes
+                    .iter()
+                    .take(LENGTH_MAX)
+                    .map(|byte| format!("{byte:02x}"));
+                format!("\\x{}", Vec::from_iter(digits).concat())
+            }
+            // A sort key, from which the value cannot be recovered.
+            Value::Bytes(_) => "?".to_owned(),
+            value => show_value(value, data_type),
+        });
+        ShownCell { column, text }
+    }
+}
+
+impl Table {
+    pub(crate) fn cell(&self, position: usize, value: &Value) -> ShownCell {
+        let column = &self.schema.columns()[position];
+        ShownCell::new(column.name.clone(), value, column.data_type)
+    }
+
+    /// The values of the columns at these positions.
+    pub(crate) fn cells(
+        &self,
+        positions: impl Iterator<Item = u16>,
+        values: &[Value],
+    ) -> Box<[ShownCell]> {
+        positions
+            .zip(values)
+            .map(|(position, value)| self.cell(position.into(), value))
+            .collect()
+    }
+}

@@ -1,0 +1,85 @@
+//! The statements within CREATE SCHEMA, which no semicolon separates.
+
+use aurora_datum::{Result, SqlState};
+use sqlparser::tokenizer::Token;
+
+use super::stored::{Piece, is_at, path_at, pieces};
+use crate::error::fail;
+
+/// The kinds of statement, in the order in which they run.
+const KINDS: [&str; 6] = ["sequence", "table", "view", "index", "trigger", "grant"];
+const MODIFIERS: &[&str] = &[
+    "create",
+    "or",
+    "replace",
+    "unique",
+    "unlogged",
+    "recursive",
+    "global",
+    "local",
+];
+
+#[derive(Debug)]
+pub struct SchemaElement {
+    pub text: String,
+    /// The schema in which it would create its object, if it names one.
+    pub schema: Option<String>,
+    rank: usize,
+}
+
+/// The elements of a whole CREATE SCHEMA statement, in the order in which they run.
+pub(super) fn schema_elements(text: &str) -> Result<Vec<SchemaElement>> {
+    let mut pieces = pieces(text);
+    pieces.retain(|piece| piece.token != Token::SemiColon);
+    // Both words are reserved. Elsewhere they are labels, or parts of a GRANT.
+    let begins = |at: &usize| {
+        is_at(&pieces, Some(*at), &["create", "grant"])
+            && !is_at(&pieces, Some(at - 1), &["grant", "with", "as", ",", "."])
+    };
+    let starts = Vec::from_iter((1..pieces.len()).filter(begins).chain([pieces.len()]));
+    let mut elements = starts
+        .windows(2)
+        .map(|ends| element(&pieces[ends[0]..ends[1]]))
+        .collect::<Result<Vec<_>>>()?;
+    elements.sort_by_key(|element| element.rank);
+    Ok(elements)
+}
+
+fn element(pieces: &[Piece<'_>]) -> Result<SchemaElement> {
+    let is = |at: usize, words: &[&str]| is_at(pieces, Some(at), words);
+    let after = |from: usize, words: &[&str]| {
+        from + (from..pieces.len()).take_while(|at| is(*at, words)).count()
+    };
+    let kind = after(0, MODIFIERS);
+    if is(kind, &["temp", "temporary"]) {
+        return fail(
+            SqlState::INVALID_TABLE_DEFINITION,
+            "cannot create temporary relation in non-temporary schema",
+        );
+    }
+    if is(kind + 1, &["concurrently"]) {
+        return fail(
+            SqlState::ACTIVE_SQL_TRANSACTION,
+            "CREATE INDEX CONCURRENTLY cannot run inside CREATE SCHEMA",
+        );
+    }
+    let Some(rank) = KINDS.iter().position(|word| is(kind, &[word])) else {
+        return fail(
+            SqlState::SYNTAX_ERROR,
+            "CREATE SCHEMA can contain only tables, views, indexes, sequences and grants; end it with a semicolon",
+        );
+    };
+    let before_name = match KINDS[rank] {
+        "grant" => None,
+        "index" | "trigger" => (kind..pieces.len()).find(|at| is(*at, &["on"])),
+        _ => Some(kind),
+    };
+    let name = before_name
+        .map(|at| after(at + 1, &["if", "not", "exists", "only"]))
+        .filter(|at| *at < pieces.len());
+    Ok(SchemaElement {
+        text: pieces.iter().map(|piece| piece.text).collect(),
+        schema: name.and_then(|at| path_at(pieces, at).into_iter().nth_back(1)),
+        rank,
+    })
+}
