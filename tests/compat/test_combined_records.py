@@ -56,9 +56,9 @@ def test_a_large_commit_logs_few_records_and_raises_the_level(tmp_path, shared):
         fill(db)
         db.backup_now()
         assert level(tmp_path / "db") < 11
-        before = db.status().vdl
+        before = db.status().points.vdl
         change(db)
-        assert db.status().vdl - before < 500
+        assert db.status().points.vdl - before < 500
         check(db)
         db.backup_now()
         db.clone(tmp_path / "clone").close()

@@ -126,21 +126,16 @@ impl<V: Volume> Engine<V> {
 
     fn validate(&self, txn: &Txn) -> Attempt<WriteSet> {
         txn.check_open("commit")?;
-        // The feed waits for the lock, so many rows are not looked up one by one under it.
-        let hashes = self.is_large(txn).then(|| sorted_hashes(txn));
         let committing = self.committing.lock();
         let (at, conflicts) = (self.published(), &committing.conflicts);
         if txn.branch != committing.branch {
             return Err(EngineError::Branched { at: txn.snapshot() }.into());
         }
         let since = txn.loads_since();
-        let are_unchanged = hashes.is_some_and(|it| conflicts.are_unchanged(&it, txn.snapshot()));
         let heads = self.heads_of(&txn.writes, at)?.into_iter();
         for (id, head) in heads.filter(|(_, head)| !txn.has_drafted(head)) {
             let load = conflicts.load_since(id, since);
-            if load.is_none()
-                && (are_unchanged || conflicts.tree_since(id, txn.snapshot()) == Verdict::Unchanged)
-            {
+            if load.is_none() && conflicts.tree_since(id, txn.snapshot()) == Verdict::Unchanged {
                 continue;
             }
             for (key, _) in txn.writes.of(id) {
@@ -181,12 +176,4 @@ impl<V: Volume> Engine<V> {
     pub(crate) fn with_other_writer(&self, error: EngineError) -> EngineError {
         self.committing.lock().conflicts.with_writer(error)
     }
-}
-
-fn sorted_hashes(txn: &Txn) -> Vec<u64> {
-    let mut hashes: Vec<_> = (txn.writes.iter())
-        .map(|(tree, key, _)| key_hash(tree, key))
-        .collect();
-    hashes.sort_unstable();
-    hashes
 }
