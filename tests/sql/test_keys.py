@@ -199,6 +199,7 @@ def test_a_database_has_a_default_collation(db):
         "CREATE TYPE span AS RANGE (subtype = time)",
         "CREATE TABLE u (a regclass)",
         "CREATE TABLE u (a t)",
+        "ALTER TABLE t ADD a inet",
         "CREATE TABLE u (a date DEFAULT 'infinity')",
         "CREATE TABLE u AS SELECT date 'infinity'",
     ],

@@ -1,5 +1,8 @@
 //! The functions that depend on how a value is stored.
 
+use sha2::Sha256;
+
+use super::binary::hashed;
 use crate::error::{Result, SqlState};
 use crate::function::{Declaration, scalar};
 use crate::numeric::Numeric;
@@ -33,6 +36,7 @@ fn size(value: &Datum) -> Result<Datum> {
 /// The number that a foreign key looks for in a column of some precision and scale.
 ///
 /// A number that no decimal of that scale equals becomes one that is too long for the column, so it finds no parent.
+/// It has 120 bits of a hash, which tell it from the other orphans that a key may have while it is deferred or not valid.
 fn decimal_key(_: &Context, a: &[Datum]) -> Result<Datum> {
     const DIGITS_MAX: i64 = 38;
     const GREATEST: i128 = 10_i128.pow(DIGITS_MAX as u32) - 1;
@@ -40,7 +44,13 @@ fn decimal_key(_: &Context, a: &[Datum]) -> Result<Datum> {
     let scale = a[2].int().clamp(0, DIGITS_MAX) as u16;
     let unscaled = match number.unscaled_at(scale) {
         Some(unscaled) if (-GREATEST..=GREATEST).contains(&unscaled) => unscaled,
-        _ if precision < DIGITS_MAX => GREATEST,
+        _ if precision < DIGITS_MAX => {
+            let digest = hashed::<Sha256>(&[number.trimmed().to_string().as_bytes()])?;
+            GREATEST
+                - digest[..15]
+                    .iter()
+                    .fold(0, |sum, byte| sum << 8 | i128::from(*byte))
+        }
         _ => {
             return Err(SqlState("23503").error(format!(
                 "{number} violates a foreign key to a column of type numeric({precision},{scale})"

@@ -3,7 +3,9 @@
 use std::sync::Arc;
 
 use aurora_engine::{EncodedRows, Table, TableSpec};
+use aurora_page::Value;
 use aurora_runtime::LoadOptions;
+use aurora_scan::infinity::is_infinite;
 
 use crate::ddl::editor::SchemaEditor;
 use crate::error::{Error, Result};
@@ -77,6 +79,18 @@ impl<'t, W: Waiter> Fill<'t, W> {
         });
         rows.clear();
         pushed.map_err(|error| about(&self.name, error))
+    }
+
+    /// Raises the feature level if one of the values that are about to be loaded needs that.
+    pub fn allow_values<'v>(&self, mut values: impl Iterator<Item = &'v Value>) -> Result<()> {
+        match values.any(|value| is_infinite(value.as_ref())) {
+            true => self
+                .editor
+                .txn
+                .database()
+                .allow_infinity(self.editor.waiter),
+            false => Ok(()),
+        }
     }
 
     /// Ends the load, if one has begun.

@@ -201,6 +201,7 @@ struct Merge<'m, 't, 'i> {
 
 impl Merge<'_, '_, '_> {
     fn push(&mut self, key: KeyBuf, row: &[Value]) -> Result<()> {
+        self.fill.allow_values(row.iter())?;
         self.rows
             .push(&self.table.schema, key, row.iter().map(Value::as_ref));
         let count = self.rows.rows().len();

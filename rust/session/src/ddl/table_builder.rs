@@ -10,7 +10,6 @@ use aurora_engine::{
     TableSpec, Timing, Txn,
 };
 use aurora_page::Value;
-use aurora_scan::infinity::is_infinite;
 
 use crate::database::Database;
 use crate::ddl::editor::SchemaEditor;
@@ -249,9 +248,7 @@ impl<'t, W: Waiter> TableBuilder<'t, W> {
 
     fn load(&mut self) -> Result<()> {
         let (SchemaEditor { txn, waiter }, scratch) = (self.editor, &self.fill.scratch);
-        if (self.rows.iter().flatten()).any(|value| is_infinite(value.as_ref())) {
-            txn.database().allow_infinity(waiter)?;
-        }
+        self.fill.allow_values(self.rows.iter().flatten())?;
         let checked = txn.database().step(waiter, |engine| {
             self.encoded.clear();
             for row in &self.rows {

@@ -234,6 +234,10 @@ pub(super) fn respelled(mut tokens: Vec<TokenWithSpan>) -> Vec<TokenWithSpan> {
             && rest.get(2).is_some_and(|next| next.token == Token::LParen)
         {
             Some((2, vec![word("pg_collation_for")]))
+        } else if let Some(operator) =
+            image_operator(rest).filter(|_| index > 0 && tokens[index - 1].token != Token::Period)
+        {
+            Some((2, vec![operator]))
         } else if let Some(cast) = rounded_interval(rest) {
             Some((5, cast))
         } else if !is_word(&rest[0], "for") {
@@ -258,6 +262,19 @@ pub(super) fn respelled(mut tokens: Vec<TokenWithSpan>) -> Vec<TokenWithSpan> {
         index += taken;
     }
     respelled
+}
+
+/// `*=` or an operator like it, if the tokens begin with its two halves.
+fn image_operator(tokens: &[TokenWithSpan]) -> Option<Token> {
+    use Token::{Eq, Gt, GtEq, Lt, LtEq, Mul, Neq};
+    let [star, next, ..] = tokens else {
+        return None;
+    };
+    let is_it = matches!(
+        (&star.token, &next.token),
+        (Mul, Eq | Neq | Lt | LtEq | Gt | GtEq)
+    ) && star.span.end == next.span.start;
+    is_it.then(|| Token::CustomBinaryOperator(format!("*{}", next.token)))
 }
 
 /// `INTERVAL(0) '1.7 s'` as a cast, if the tokens begin so. The parser would drop the precision.

@@ -4,7 +4,7 @@ use super::format::Spans;
 use super::span::{Cut, Span, contains, difference, hull, intersection, overlapping, union};
 use super::{Kind, Ranges};
 use crate::builtins::aggregate::basic::fold;
-use crate::error::{Result, SqlState};
+use crate::error::{Error, Result, SqlState};
 use crate::function::{Accumulator, Declaration, aggregate, rows, scalar, set};
 use crate::time::Context;
 use crate::types::Type;
@@ -27,6 +27,7 @@ pub(super) const FUNCTIONS: &[Declaration] = &[
     // The constructors of the types of CREATE TYPE. The first argument is an empty range of that type.
     scalar("_range(anyrange, anyelement, anyelement, text?) anyrange nulls", |_, a| constructed(a, new_range)),
     scalar("_multirange(anyrange, anyrange?...) anymultirange nulls", |_, a| constructed(a, new_multirange)),
+    scalar("_multirange_of(anyrange, anycompatiblearray) anymultirange", multirange_of),
     scalar("@>(anyrange, T) bool for anyrange anymultirange", includes),
     scalar("@>(anymultirange, T) bool for anyrange anymultirange", includes),
     scalar("<@(anyrange, T) bool for anyrange anymultirange", is_within),
@@ -76,6 +77,16 @@ fn kind(value: &Datum) -> Kind {
 fn constructed(a: &[Datum], new: fn(Type, &[Datum]) -> Result<Datum>) -> Result<Datum> {
     a[0].non_null()
         .map_or(Ok(Datum::Null), |empty| new(kind(empty).range.0, &a[1..]))
+}
+
+/// The constructor with `VARIADIC`.
+fn multirange_of(_: &Context, a: &[Datum]) -> Result<Datum> {
+    let (own, ranges) = (kind(&a[0]), a[1].array().items());
+    let is_own = |range: &Datum| range.downcast::<Ranges>().is_some_and(|of| of.kind == own);
+    match ranges.iter().filter_map(Datum::non_null).all(is_own) {
+        true => new_multirange(own.range.0, &[&a[..1], ranges].concat()),
+        false => Err(Error::unsupported("a direct call of _multirange_of")),
+    }
 }
 
 fn new_range(ty: Type, a: &[Datum]) -> Result<Datum> {

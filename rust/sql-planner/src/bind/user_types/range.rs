@@ -1,7 +1,7 @@
 //! The constructors of the range types of CREATE TYPE. Each has the name of its type.
 
 use aurora_datum::{Coercion, Context, Datum, Result, SqlState, Type, coercion, overloads};
-use sqlparser::ast;
+use sqlparser::ast::{self, FunctionArg, FunctionArgExpr};
 
 use crate::bind::Binder;
 use crate::catalog::Used;
@@ -50,11 +50,21 @@ impl Binder<'_> {
                 format!("{ty} is not an aggregate function"),
             );
         }
+        let variadic = match &list.args[..] {
+            [
+                FunctionArg::Unnamed(FunctionArgExpr::Expr(ast::Expr::Prefixed { prefix, value })),
+            ] if prefix.value == "VARIADIC" && ty.is_multirange() => Some(value),
+            _ => None,
+        };
         let (given, bound) = (
-            self.written_arguments(&list.args)?,
+            match variadic {
+                Some(array) => vec![self.expr(array)?],
+                None => self.written_arguments(&list.args)?,
+            },
             ty.bound_type().unwrap_or(ty),
         );
         let (function, parameters) = match &given[..] {
+            _ if variadic.is_some() => ("_multirange_of", Vec::from_iter(range.array())),
             [text] if text.ty == Type::Unknown => return self.cast(text.clone(), ty).map(Some),
             _ if ty.is_multirange() => ("_multirange", vec![range; given.len()]),
             [_, _] => ("_range", vec![bound, bound]),

@@ -181,8 +181,8 @@ impl Ddl<'_> {
             let has_oids = (self.table(&old.name)?.columns.iter())
                 .any(|of| of.names_objects() && of.ty.scalar() != aurora_datum::Type::RegRole);
             crate::syntax::refuse(&[(
-                has_oids || super::types::is_row_type_used(old),
-                "a template with a column of a row type or of a type like regclass",
+                has_oids || self.is_row_type_stored(old)?,
+                "a template that stores a row type, or a type like regclass,",
             )])?;
             let new = self.copy_table(old, &stored(&old.name), numbers)?;
             numbers.tables.insert(old.stable_id().0, new.stable_id().0);

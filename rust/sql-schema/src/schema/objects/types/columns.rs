@@ -4,7 +4,7 @@
 //! so the table also gets each constraint as a hidden check, if the engine can evaluate it.
 
 use aurora_datum::{Error, Modifier, Result, SqlState, Type};
-use aurora_engine::{Alter, CheckSpec, NewRule, SchemaChange};
+use aurora_engine::{Alter, CheckSpec, NewRule, SchemaChange, Subject, TableSpec};
 
 use super::row_types::check_not_within_itself;
 use crate::bind::{DomainRule, bind_domain_rules};
@@ -78,6 +78,14 @@ impl Alteration<'_> {
             return Ok(());
         };
         self.ddl.allow_format_10()?;
+        if !TableSpec::of(table.table()).needs_level_10() {
+            // Only a later change of the table gets the mark that makes a region replica follow.
+            self.apply(SchemaChange::Annotate(
+                Subject::Table,
+                "new types".to_owned(),
+                Some(String::new()),
+            ))?;
+        }
         self.ddl
             .depend_on_row_type(table.columns[position].declared().0)?;
         check_not_within_itself(&table, position)?;

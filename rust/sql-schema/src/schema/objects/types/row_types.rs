@@ -115,7 +115,8 @@ impl Ddl<'_> {
             return Ok(());
         }
         let users = self.types_using(old.oid())?;
-        if users.is_empty() {
+        // They have followed already if the change dropped a column together with its dependents.
+        if users.iter().all(|user| user.with_version(new) == *user) {
             return Ok(());
         }
         // A change through the Python API takes no lock, so it can have passed the first use.
@@ -135,6 +136,11 @@ impl Ddl<'_> {
             self.check_unread(old, retypes || fills)?;
         }
         self.spread_version(new, was.len() != is.len())
+    }
+
+    /// Whether a column or a type is built from the row type of a table.
+    pub(in crate::schema) fn is_row_type_stored(&self, table: &Table) -> Result<bool> {
+        Ok(is_row_type_used(table) && !self.types_using(row_oid(table))?.is_empty())
     }
 
     /// The types of columns, and the other types, that are built from the one with an OID.
