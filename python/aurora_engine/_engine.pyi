@@ -239,7 +239,11 @@ class Index(Generic[_R_co]):
     def __class_getitem__(cls, key: Any) -> Any: ...
 
 def create_index(
-    scope: _Scope, table: Table[_R] | str, index: IndexArguments, exist_ok: bool, report: Callable[..., None]
+    scope: _Scope,
+    table: Table[_R] | str,
+    index: IndexArguments | ForeignKey,
+    exist_ok: bool,
+    report: Callable[..., None],
 ) -> Index[_R]: ...
 def drop_index(scope: _Scope, table: Table[Any] | str, name: str) -> None: ...
 

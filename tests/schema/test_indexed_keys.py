@@ -68,6 +68,8 @@ async def test_a_key_of_several_columns_with_children(db):
         db.get(table, "y")
     with pytest.raises(au.AuroraError, match="invalid input"):
         db.get(table, ("y", "three"))
+    with pytest.raises(au.AuroraError, match="row 1"):
+        db.upsert_many(table, [("y", "3", ""), ("y", "three", "")])
 
 
 def test_an_upsert_keeps_the_number_and_the_columns_that_its_class_lacks(db):
@@ -123,13 +125,42 @@ def test_an_index_on_the_stored_text_stays(db):
     db.insert_many(table, [(9, "9"), (10, "10")])
     db.create_index(table, "by_text", col("n"))
     assert [k for k, _ in db.scan(db.create_index(table, "by_text", "n", exist_ok=True))] == [10, 9]
+    leases = db.create_table("leases", Lease)
+    db.drop_index(leases, "by_term")
+    db.create_index(leases, "by_term", col("term"))
+    db.create_table("leases", Lease, exist_ok=True)
 
 
 def test_a_hash_index_finds_values_but_no_ranges(db):
-    table = table_of(db, "k int PRIMARY KEY")
+    db.sql("CREATE TABLE t (k int PRIMARY KEY)")
+    table = db.table("t")
     db.sql("ALTER TABLE t ADD name text")
     db.sql("CREATE INDEX by_name ON t USING hash (name)")
     db.sql("INSERT INTO t VALUES (1, 'a'), (2, 'b')")
     assert db.scan(table.index("by_name"), prefix="b").count() == 1
     with pytest.raises(ex.InvalidOption, match="hash index"):
         db.scan(table.index("by_name"), "a", "c")
+
+
+def test_a_handle_sees_a_key_that_was_added_later(db):
+    db.sql("CREATE TABLE t AS SELECT 50::numeric AS k")
+    db.sql("ALTER TABLE t ALTER k SET NOT NULL")
+    table = db.table("t", rows="dict")
+    db.sql("ALTER TABLE t ADD PRIMARY KEY (k)")
+    assert db.get_many(table, [1, 50]) == [None, {"k": "50"}]
+
+
+def test_foreign_keys_refer_to_an_index_of_native_values(db):
+    class Host(au.Row, key="id", indexes=[au.index("by_address", "address", unique=True)]):
+        id: int
+        address: IPv4Address
+        gateway: IPv4Address
+
+    target = {"parent": "hosts", "parent_index": "by_address"}
+    for name in ("hosts", "guests", "guests"):
+        db.create_table(name, Host, constraints=[au.foreign_key("gateway", **target)], exist_ok=True)
+    db.add_foreign_key(db.create_table("later", Host), "gateway", **target)
+    for name in ("hosts", "guests", "later"):
+        db.insert_many(name, [(1, "10.0.0.1", "10.0.0.1")])
+        with pytest.raises(ex.ForeignKeyViolation):
+            db.insert_many(name, [(2, "10.0.0.2", "10.0.0.3")])

@@ -170,7 +170,7 @@ def test_create_table_takes_such_a_frame(db, frame):
     assert db.sql("SELECT * FROM made ORDER BY id").to_list() == list(zip(*COLUMNS.values(), strict=True))
 
 
-@pytest.mark.parametrize(("column", "text"), [("host", "junk"), ("counts", "[1]"), ("state", "lost"), ("level", "3")])
+@pytest.mark.parametrize(("column", "text"), [("host", "junk"), ("counts", "[1.5]"), ("state", "lost"), ("level", "3")])
 def test_a_load_checks_the_text_of_native_columns(db, jobs, tmp_path, column, text):
     (tmp_path / "jobs.csv").write_text(f"id,tags,{column}\n2,{{a}},{text}\n")
     with pytest.raises(InvalidValue, match="line 2"):
@@ -193,7 +193,7 @@ def test_a_frame_may_hold_enums_and_addresses(db, jobs, frame):
     assert db.sql("TABLE loaded").types[2:] == db.sql("TABLE created").types[2:] == ["text", "inet"]
 
 
-@pytest.mark.parametrize("frame", [pd.DataFrame, pl.DataFrame, pa.table])
+@pytest.mark.parametrize("frame", [pd.DataFrame, pl.DataFrame, pa.table, lambda data: pa.table(data).to_reader()])
 def test_many_rows_are_written_from_lists_and_durations(db, jobs, frame):
     db.upsert_many(jobs, frame({"id": [1], "tags": [JOB.tags], "wait": [JOB.wait]}))
     assert db.get(jobs, 1) == Job(1, JOB.tags, wait=JOB.wait)

@@ -138,7 +138,14 @@ def stored_stream(data: Any, columns: Sequence[str], encoders: Mapping[str, Conv
     if library_of(data) == "polars" and hasattr(data, "height"):
         return flat_polars(data, encoders)
     schema = getattr(data, "schema", None) if library_of(data) == "pyarrow" else None
-    return flat_arrow(library("pyarrow").table(data), encoders) if _has_nesting(schema) else data
+    if schema is None or not _has_nesting(schema) or extension_faults(schema):
+        return data
+    arrow = library("pyarrow")
+    if row_count(data) is not None:
+        return flat_arrow(arrow.table(data), encoders)
+    # A reader may never end.
+    batches = (batch for part in _flat_batches(arrow, data, encoders) for batch in part.to_batches())
+    return arrow.RecordBatchReader.from_batches(flat_arrow(schema.empty_table(), encoders).schema, batches)
 
 
 def plain_stream(data: Any, columns: Sequence[str] | None) -> Any:

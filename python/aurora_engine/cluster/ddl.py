@@ -10,7 +10,7 @@ from __future__ import annotations
 from typing import Any, TypeVar, overload
 
 from aurora_engine import _engine
-from aurora_engine._schema.constraints import OnDelete, Timing, check, foreign_key, index, index_arguments
+from aurora_engine._schema.constraints import OnDelete, Timing, check, foreign_key
 from aurora_engine._schema.native import encode
 from aurora_engine._schema.rows import AnyRow
 from aurora_engine._schema.sql_text import DATABASE, SCHEMA, located, quoted, sql_type
@@ -282,11 +282,9 @@ class TableChanges(Scoped):
             timing=timing,
         )
         had = any(own.name == rule.name for own in handle.indexes)
-        # A foreign key searches the stored values, and an index on names may hold their sort keys.
-        declared = index_arguments(index(rule.name, *map(_engine.col, rule.columns)))
         title = f"foreign key {rule.name}"
         with row_progress(title, shown=show_progress) as report:
-            _engine.create_index(self._scope, handle, declared, True, report)
+            _engine.create_index(self._scope, handle, rule, True, report)
         try:
             with row_progress(title, shown=show_progress) as report:
                 _engine.add_reference(self._scope, handle, rule, report)

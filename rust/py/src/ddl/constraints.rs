@@ -1,6 +1,6 @@
 //! Adds and drops indexes and constraints.
 
-use aurora_engine::{Alter, CheckSpec, NewRule, SchemaChange};
+use aurora_engine::{Alter, CheckSpec, NewRule, ReferenceSpec, SchemaChange};
 use pyo3::prelude::*;
 
 use crate::ddl::scope::Scope;
@@ -9,22 +9,36 @@ use crate::session::{Gil, OrRaise, from_python};
 use crate::table::definition::handle_or_named;
 use crate::table::handle::PyTable;
 use crate::table::index::PyIndex;
-use crate::table::spec::{IndexArgs, ReferenceArgs};
+use crate::table::spec::{IndexArgs, ReferenceArgs, index_specs};
+
+/// An index, or the foreign key that needs one.
+#[derive(FromPyObject)]
+pub enum NewIndex {
+    Declared(IndexArgs),
+    Of(ReferenceArgs),
+}
 
 /// Builds an index. An exception leaves no index behind, unless it is `CommitUnknown`.
 #[pyfunction]
 pub fn create_index(
     scope: Scope,
     table: &Bound<'_, PyAny>,
-    index: IndexArgs,
+    index: NewIndex,
     exist_ok: bool,
     report: &Bound<'_, PyAny>,
 ) -> PyResult<PyIndex> {
     let (py, table) = (table.py(), scope.handle(table)?);
     let of = &table.get().table;
     let sql_type = |name: &str| table.get().sql_type(of.schema.column_index(name)?);
-    let existing = exist_ok.then(|| PyTable::head(&table)).transpose()?;
-    let spec = index.spec(py, (&of.name, &of.schema), sql_type, existing.as_deref())?;
+    let existing = exist_ok
+        .then(|| scope.definition(py, &of.name))
+        .transpose()?;
+    let spec = match index {
+        NewIndex::Declared(index) => {
+            index.spec(py, (&of.name, &of.schema), sql_type, existing.as_deref())?
+        }
+        NewIndex::Of(reference) => reference_spec(&scope, &table, &reference)?.index(),
+    };
     let index = match scope.editor(py) {
         Some(editor) if exist_ok => editor.ensure_index(&of.name, &spec),
         Some(editor) => editor
@@ -85,10 +99,22 @@ pub fn add_reference(
     reference: ReferenceArgs,
     report: &Bound<'_, PyAny>,
 ) -> PyResult<()> {
-    let newest = scope.handle(table)?;
-    let of = &newest.get().table;
-    let spec = reference.spec(table.py(), &of.name, &of.schema)?;
+    let spec = reference_spec(&scope, &scope.handle(table)?, &reference)?;
     add(&scope, table, NewRule::Reference(spec), report)
+}
+
+fn reference_spec(
+    scope: &Scope,
+    table: &Bound<'_, PyTable>,
+    reference: &ReferenceArgs,
+) -> PyResult<ReferenceSpec> {
+    let definition = |name: &str| scope.definition(table.py(), name);
+    let of = definition(&table.get().table.name)?;
+    reference.spec(
+        table.py(),
+        (&of.name, &of.schema, &index_specs(&of)),
+        definition,
+    )
 }
 
 /// Makes a column non-nullable.

@@ -64,7 +64,13 @@ pub fn create_table(
         true => TableHandle::named(&scope.db.session, Gil(py), name, None).or_raise(py)?,
         false => None,
     };
-    let spec = extras.spec(py, name, bare, existing.as_ref().map(|of| &*of.table))?;
+    let spec = extras.spec(
+        py,
+        name,
+        bare,
+        existing.as_ref().map(|of| &*of.table),
+        |parent| scope.definition(py, parent),
+    )?;
     scope.check_writable(py)?;
     check_free(py, &scope, name)?;
     if let (Some(core), Some(full_name)) = (&scope.txn, &full_name) {

@@ -1,11 +1,13 @@
 //! Converts the definitions of indexes and constraints between Python and the engine.
 
+use std::sync::Arc;
+
 use aurora_engine::{
     CheckSpec, Declaration, IndexOn, IndexSpec, ReferenceAction, ReferenceSpec, Table, TableSpec,
     Timing,
 };
 use aurora_page::Schema;
-use aurora_scan::expr::Expr as Tree;
+use aurora_scan::expr::{ColumnName, Expr as Tree};
 use aurora_session::column_position;
 use pyo3::prelude::*;
 use pyo3::types::PyTuple;
@@ -139,7 +141,29 @@ pub struct ReferenceArgs {
 }
 
 impl ReferenceArgs {
-    pub fn spec(&self, py: Python<'_>, table: &str, schema: &Schema) -> PyResult<ReferenceSpec> {
+    /// `indexes` are those of the table itself, and `other_table` finds any other parent.
+    pub fn spec(
+        &self,
+        py: Python<'_>,
+        (table, schema, indexes): (&str, &Schema, &[IndexSpec]),
+        other_table: impl Fn(&str) -> PyResult<Arc<Table>>,
+    ) -> PyResult<ReferenceSpec> {
+        let mut spec = self.by_stored_values(py, table, schema)?;
+        if self.parent == table {
+            spec.keys = sort_keys(&spec, schema, (schema, indexes));
+        } else if self.parent_index.is_some() {
+            let parent = other_table(&self.parent)?;
+            spec.keys = sort_keys(&spec, schema, (&parent.schema, &index_specs(&parent)));
+        }
+        Ok(spec)
+    }
+
+    fn by_stored_values(
+        &self,
+        py: Python<'_>,
+        table: &str,
+        schema: &Schema,
+    ) -> PyResult<ReferenceSpec> {
         crate::table::arguments::check_reachable(py, &self.parent)?;
         let position = |column: &String| column_position(table, schema, column).or_raise(py);
         Ok(ReferenceSpec {
@@ -153,6 +177,33 @@ impl ReferenceArgs {
             timing: choice(py, "timing", &TIMINGS, &self.timing)?,
         })
     }
+}
+
+pub fn index_specs(table: &Table) -> Vec<IndexSpec> {
+    table.indexes.iter().map(|index| index.spec()).collect()
+}
+
+/// Where the parent's index holds sort keys, the same keys of the referring columns.
+fn sort_keys(
+    reference: &ReferenceSpec,
+    schema: &Schema,
+    (parent, indexes): (&Schema, &[IndexSpec]),
+) -> Vec<(usize, Tree)> {
+    let index = indexes
+        .iter()
+        .find(|index| Some(&index.name) == reference.parent_index.as_ref());
+    let key = |place: usize| {
+        let IndexOn::Expr(part @ Tree::Sql(call, _)) = &index?.parts.get(place)?.0 else {
+            return None;
+        };
+        let id = part.with_ids(parent).ok()?.keyed_column()?;
+        let target = parent.columns().iter().find(|column| column.id == id)?;
+        let own = &schema.columns()[usize::from(reference.columns[place])];
+        let arguments = vec![Tree::Column(ColumnName::Id(own.id))];
+        (own.data_type == target.data_type)
+            .then(|| (place, Tree::Sql(call.clone(), arguments.into())))
+    };
+    (0..reference.columns.len()).filter_map(key).collect()
 }
 
 /// A table's checks and then its foreign keys, as Python objects.
@@ -230,6 +281,7 @@ impl Extras {
         table: &str,
         mut bare: TableSpec,
         existing: Option<&Table>,
+        other_table: impl Fn(&str) -> PyResult<Arc<Table>>,
     ) -> PyResult<TableSpec> {
         let declare = |(name, sql_type)| {
             (
@@ -253,7 +305,9 @@ impl Extras {
             name: name.clone(),
             condition: (*condition.get().tree).clone(),
         };
-        let reference = |reference: &ReferenceArgs| reference.spec(py, table, schema);
+        let indexes: Vec<_> = self.indexes.iter().map(index).collect::<PyResult<_>>()?;
+        let reference =
+            |reference: &ReferenceArgs| reference.spec(py, (table, schema, &indexes), &other_table);
         let default = |(name, value): &(String, Py<PyAny>)| {
             let column = &schema.columns()[usize::from(place(name)?)];
             let value = to_value(column, value.bind(py));
@@ -264,13 +318,13 @@ impl Extras {
         };
         Ok(TableSpec {
             defaults: self.defaults.iter().map(default).collect::<PyResult<_>>()?,
-            indexes: self.indexes.iter().map(index).collect::<PyResult<_>>()?,
             checks: self.checks.iter().map(check).collect(),
             references: self
                 .references
                 .iter()
                 .map(reference)
                 .collect::<PyResult<_>>()?,
+            indexes,
             auto: self.auto.as_ref().map(place).transpose()?.or(bare.auto),
             ..bare
         })

@@ -105,6 +105,11 @@ impl RowIds {
         })
     }
 
+    /// Whether the current row has passed its checks, so that an error is no fault of its values.
+    pub(super) fn is_searching(&self) -> bool {
+        self.search.is_some()
+    }
+
     /// `is_numbered` says that the row's auto-increment value was just generated, so the stored one takes its place.
     pub(super) fn assign(
         &mut self,

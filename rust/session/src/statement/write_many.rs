@@ -104,7 +104,12 @@ impl Statement for WriteMany {
             };
             let number = auto_increment(db, engine, &self.table, values)?;
             if let Some(row_ids) = &mut self.row_ids {
-                row_ids.assign(engine, txn, &self.table, values, number.is_some())?;
+                match row_ids.assign(engine, txn, &self.table, values, number.is_some()) {
+                    Err(Stop::Failed(error)) if !row_ids.is_searching() => {
+                        return Err(at_row(error).into());
+                    }
+                    assigned => assigned?,
+                }
             }
             if !kept.is_empty() {
                 self.table.key_of(values).map_err(at_row)?;
