@@ -1,10 +1,12 @@
-"""Logs the events of a distributed cluster, which has no directory to keep them in."""
+"""Copies a cluster's events to the server's log."""
 
 from __future__ import annotations
 
+import datetime as dt
 import logging
 import threading
 import time
+from collections.abc import Callable
 from contextlib import suppress
 
 from aurora_engine.cluster import Cluster
@@ -16,18 +18,22 @@ _WATCH_S = 0.5
 
 
 class _EventLog:
-    def __init__(self, db: Cluster) -> None:
+    def __init__(self, db: Cluster, is_wanted: Callable[[Event], bool]) -> None:
         self._db = db
+        self._is_wanted = is_wanted
+        self._opened = dt.datetime.now(dt.UTC)
         self._written: set[Event] = set()
         self._goals: dict[str, int] = {}
         """For each node that has missed commits, the LSN that it must reach."""
 
     def write(self) -> None:
-        events = self._db.events()
+        events = list(filter(self._is_wanted, self._db.events()))
         for event in events:
             if event not in self._written:
                 _log.warning("%s: %s%s", event.kind, event.who, f" ({event.detail})" if event.detail else "")
-                if event.what in ("node is back", "node replaced"):
+                # A node that the open itself rebuilds has no event for its repair.
+                is_rebuilt = event.what == "node lost" and event.time <= self._opened
+                if is_rebuilt or event.what in ("node is back", "node replaced"):
                     self._goals[event.who] = self._db.vdl
         self._written = set(events)
         for node in self._db.status().nodes if self._goals else ():
@@ -36,11 +42,11 @@ class _EventLog:
                 _log.warning("node caught up: %s", node.path)
 
 
-def log_events(db: Cluster) -> None:
+def log_events(db: Cluster, is_wanted: Callable[[Event], bool]) -> None:
     """Starts a thread that logs the events whenever this process owns the cluster, until that is closed."""
 
     def watch() -> None:
-        events = _EventLog(db)
+        events = _EventLog(db, is_wanted)
         while not db.closed:
             # During a failover there is nobody to ask.
             with suppress(AuroraError):

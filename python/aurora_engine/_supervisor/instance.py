@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import datetime as dt
 import logging
 import os
 import re
@@ -87,6 +88,7 @@ def _stop_with_parent() -> None:
 
 def open_instance(options: InstanceOptions) -> Cluster:
     """Joins or creates the cluster."""
+    began = dt.datetime.now(dt.UTC)
     notice = threading.Timer(_NOTICE_S, _log.warning, [_STILL_OPENING])
     if is_url(options.directory):
         notice.start()
@@ -95,7 +97,10 @@ def open_instance(options: InstanceOptions) -> Cluster:
     finally:
         notice.cancel()
     if is_url(options.directory):
-        log_events(db)
+        log_events(db, lambda _: True)
+    else:
+        # A directory keeps all events, so the log gets only the new ones about lost and repaired copies.
+        log_events(db, lambda event: event.time >= began and event.kind.startswith(("node", "corruption")))
     try:
         # A script or an application that came first would otherwise leave the servers without a writer.
         if options.role is None and re.fullmatch(r"worker-\d+", db.instances[0]):

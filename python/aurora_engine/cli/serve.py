@@ -214,7 +214,7 @@ def _run_instance(
 ) -> None:
     prepare_process(options.log_level)
     with ExitStack() as stack:
-        with starting(endpoint, http, has_tls=server.tls_cert is not None):
+        with starting(endpoint, http, tls_cert=server.tls_cert, tls_key=server.tls_key):
             db = stack.enter_context(open_instance(instance))
         stack.enter_context(Server(db, server, endpoint[0], http, *endpoint[1:]))
         _announce_own(options, db, endpoint, http)
@@ -250,7 +250,7 @@ def _run_supervisor(
         reader = _bind(stack, options.host, ports, server)
         prepare_process(options.log_level)
         supervisor = stack.enter_context(Supervisor(endpoint, reader, server, options.log_level))
-        with starting(endpoint + reader, http, has_tls=server.tls_cert is not None):
+        with starting(endpoint + reader, http, tls_cert=server.tls_cert, tls_key=server.tls_key):
             supervisor.start([first])
             supervisor.start(others)
             with open_cluster(options.directory, create=False, shared=True) as db:

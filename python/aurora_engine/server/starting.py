@@ -9,8 +9,12 @@ import threading
 from collections.abc import Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, contextmanager, suppress
+from typing import TYPE_CHECKING
 
 from aurora_engine.server.binding import Binding
+
+if TYPE_CHECKING:
+    from ssl import SSLContext
 
 HOLD_S = 30.0
 """How long a connection waits for an instance. That outlasts the replacement of a writer that hangs."""
@@ -25,7 +29,12 @@ _SERVER_ISNT_AVAILABLE = 3168
 
 @contextmanager
 def starting(
-    bindings: Sequence[Binding], http: Binding | None, *, has_tls: bool, hold_s: float = HOLD_S
+    bindings: Sequence[Binding],
+    http: Binding | None,
+    *,
+    tls_cert: str | None = None,
+    tls_key: str | None = None,
+    hold_s: float = HOLD_S,
 ) -> Iterator[None]:
     """Fails health checks within the block. SQL clients wait at first, and are refused after ``hold_s``."""
     with ExitStack() as stack:
@@ -34,7 +43,7 @@ def starting(
 
             stack.enter_context(monitoring(http, lambda: {"status": _STARTING}, list))
         started = threading.Event()
-        refuser = threading.Timer(hold_s, _refuse_until, (started, bindings, has_tls))
+        refuser = threading.Timer(hold_s, _refuse_until, (started, bindings, tls_cert, tls_key))
         refuser.daemon = True
         refuser.start()
         stack.callback(refuser.join)
@@ -43,7 +52,10 @@ def starting(
         yield
 
 
-def _refuse_until(started: threading.Event, bindings: Sequence[Binding], has_tls: bool) -> None:
+def _refuse_until(
+    started: threading.Event, bindings: Sequence[Binding], tls_cert: str | None, tls_key: str | None
+) -> None:
+    tls = None if tls_cert is None else _tls_context(tls_cert, tls_key)
     # A silent client must delay neither the others nor the start.
     pool = ThreadPoolExecutor(_CLIENTS_AT_ONCE, "aurora-starting")
     with selectors.DefaultSelector() as selector:
@@ -54,17 +66,27 @@ def _refuse_until(started: threading.Event, bindings: Sequence[Binding], has_tls
             for key, _ in selector.select(_POLL_S):
                 listening, is_mysql = key.data
                 with suppress(OSError):
-                    pool.submit(_refuse, listening.accept()[0], is_mysql, has_tls)
+                    pool.submit(_refuse, listening.accept()[0], is_mysql, tls)
     pool.shutdown(wait=False)
 
 
-def _refuse(client: socket.socket, is_mysql: bool, has_tls: bool) -> None:
+def _tls_context(cert: str, key: str | None) -> SSLContext:
+    import ssl  # noqa: PLC0415 - few starts are long enough to need it
+
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    # With unusable files the handshakes fail, and the server itself reports why. The password prevents a prompt.
+    with suppress(OSError):
+        context.load_cert_chain(cert, key, password=b"")
+    return context
+
+
+def _refuse(client: socket.socket, is_mysql: bool, tls: SSLContext | None) -> None:
     with suppress(OSError), client:
         client.settimeout(_CLIENT_S)
         if is_mysql:
             _refuse_mysql(client)
         else:
-            _refuse_postgres(client, has_tls)
+            _refuse_postgres(client, tls)
 
 
 def _refuse_mysql(client: socket.socket) -> None:
@@ -73,11 +95,16 @@ def _refuse_mysql(client: socket.socket) -> None:
     client.sendall(struct.pack("<I", len(error)) + error)
 
 
-def _refuse_postgres(client: socket.socket, has_tls: bool) -> None:
-    """A request for TLS gets the error itself if the server has TLS, or the client would report that it has none."""
-    declined = [_GSS_REQUEST] if has_tls else [_GSS_REQUEST, _SSL_REQUEST]
-    while (request := client.recv(_STARTUP_BYTES_MAX)) in declined:
-        declined.remove(request)
+def _refuse_postgres(client: socket.socket, tls: SSLContext | None) -> None:
+    """Clients do not show an error that comes before the TLS handshake, because anyone could have sent it."""
+    expected = [_GSS_REQUEST, _SSL_REQUEST]
+    while (request := client.recv(_STARTUP_BYTES_MAX)) in expected:
+        if request == _SSL_REQUEST and tls is not None:
+            client.sendall(b"S")
+            with tls.wrap_socket(client, server_side=True) as secured:
+                _refuse_postgres(secured, None)
+            return
+        expected.remove(request)
         client.sendall(b"N")
     fields = f"SFATAL\0VFATAL\0C57P03\0M{_STARTING}\0\0".encode()
     client.sendall(b"E" + struct.pack("!I", len(fields) + 4) + fields)
