@@ -2,10 +2,14 @@
 
 from __future__ import annotations
 
+import _thread
 import decimal
 import pickle
 import re
 import signal
+import threading
+from contextlib import suppress
+from pathlib import Path
 
 import pyarrow as pa
 import pytest
@@ -185,3 +189,33 @@ def test_dask_workers_read_partitions_at_one_lsn(cluster: Deployment) -> None:
         assert len(tables) == 4
         assert pa.concat_tables(tables) == expected
         assert pa.table(pickle.loads(pickle.dumps(parts[0]))) == tables[0]
+
+
+def running_workers(cluster: Deployment) -> list[int]:
+    """The CPU time, in ticks, of each worker thread of the nodes that is not asleep."""
+    ticks = []
+    for node in cluster.nodes.values():
+        for thread in Path(f"/proc/{node.pid}/task").iterdir():
+            with suppress(OSError):
+                fields = (thread / "stat").read_text().split()
+                if fields[1:3] == ["(aurora-worker)", "R"]:
+                    ticks.append(int(fields[13]))
+    return ticks
+
+
+def test_the_nodes_stop_a_canceled_query(cluster: Deployment) -> None:
+    db = cluster.open(parallel_query="force", page_bytes=16 << 10)
+    db.load("texts", pa.table({"id": range(1000), "body": ["x" * 10_000] * 1000}), key="id")
+    # All rows together would take many minutes.
+    slow = col("body").str.replace_all("x", "y" * 500).str.replace_all("y", "z").str.len_bytes()
+
+    def cancel() -> None:
+        try:
+            assert eventually(lambda: max(running_workers(cluster), default=0) > 10, every_s=0.05)
+        finally:
+            _thread.interrupt_main()
+
+    threading.Thread(target=cancel).start()
+    with pytest.raises(KeyboardInterrupt):
+        db.scan("texts").agg(total=slow.sum()).to_dicts()
+    assert eventually(lambda: not running_workers(cluster), every_s=0.05)

@@ -70,3 +70,26 @@ async def test_the_pool_shares_work_and_resets_its_connections(pool):
     with pytest.raises(TimeoutError):
         await pool.fetchval("SELECT count(*) FROM generate_series(1, 1e12::int8)", timeout=0.05)
     assert await pool.fetchval("SELECT 1") == 1
+
+
+async def test_a_portal_computes_only_the_rows_that_are_fetched(pool):
+    query = "SELECT nextval('drawn') FROM generate_series(1, 100)"
+    await pool.execute("CREATE SEQUENCE drawn")
+    assert [await pool.fetchval(query) for _ in range(2)] == [1, 2]
+    async with pool.acquire() as connection, connection.transaction():
+        cursor = await connection.cursor(query)
+        assert await cursor.fetch(2) == [(3,), (4,)]
+        assert await connection.fetchval(query) == 5
+        assert await cursor.fetch(1) == [(6,)]
+
+
+async def test_each_session_has_its_own_cache_of_a_sequence(pool):
+    await pool.execute("CREATE SEQUENCE cached CACHE 10")
+    async with pool.acquire() as one, pool.acquire() as other:
+        assert [await each.fetchval("SELECT nextval('cached')") for each in (one, other) * 2] == [1, 11, 2, 12]
+
+
+async def test_explain_of_a_new_table_is_described(pool):
+    plan = await pool.fetchval("EXPLAIN (ANALYZE, FORMAT JSON) CREATE TABLE explained AS SELECT $1::int", 7)
+    assert json.loads(plan)[0]["Plan"]["Actual Rows"] == 1
+    assert await pool.fetchval("TABLE explained") == 7

@@ -34,6 +34,8 @@ POSTGRES_CONDITIONS = [
     ORDER BY a DESC, id DESC LIMIT 5""",
     "(a, id) < (SELECT a, id FROM t WHERE id = 501) ORDER BY a DESC, id DESC LIMIT 5",
     "(a, id) < (SELECT a, id FROM t WHERE id = 0) ORDER BY a DESC, id DESC LIMIT 5",
+    *("a < ANY ('{1, NULL, 2}')", "id >= ANY ('{1999, 1997}')", "a <= ANY ('{}')", "a > ANY (NULL::int[])"),
+    *("s > ANY ('{s997, t}')", "r >= ANY ('{NaN, 199.9}')", "c <= ANY ('{c1, c10}')"),
     "(a, s) = (SELECT 1, 's5')",
     *("c LIKE 'c123%'", "c LIKE 'c123  %'", "c ~ '^c123 '", "s SIMILAR TO 's123?%' AND s > 's128'", "s ~ '^(s123)$'"),
     *("r < 0.3", "r <= 0.7", "r = 0.5", "r = 0.1", "r = 0", "r > 199.9", "r > 1e300"),

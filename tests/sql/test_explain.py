@@ -178,3 +178,43 @@ def test_yaml_and_xml_have_the_keys_of_json(db):
     plan = ET.fromstring(xml).find("{*}Query/{*}Plan")
     assert [item.text for item in plan.find("{*}Sort-Key")] == expected["Plan"]["Sort Key"]
     assert plan.findtext("{*}Plans/{*}Plan/{*}Filter") == expected["Plan"]["Plans"][0]["Filter"]
+
+
+@pytest.mark.parametrize(
+    "statement", ["CREATE TEMP TABLE made AS SELECT * FROM t WHERE n = 7", "SELECT * INTO TEMP made FROM t WHERE n = 7"]
+)
+def test_a_table_is_made_of_a_query_only_with_analyze(db, statement):
+    with db.sql_session() as session:
+        assert text(session, f"EXPLAIN {statement}") == text(session, "EXPLAIN SELECT * FROM t WHERE n = 7")
+        assert "rows=10 loops=1" in text(session, f"EXPLAIN (ANALYZE on) {statement}")
+        assert session.sql("SELECT count(*) FROM made").to_list() == [(10,)]
+        assert not text(session, "EXPLAIN ANALYZE CREATE TEMP TABLE IF NOT EXISTS made AS TABLE t")
+        assert "actual" not in text(session, "EXPLAIN ANALYZE CREATE TEMP TABLE bare AS TABLE t WITH NO DATA")
+        assert session.sql("TABLE bare").to_list() == []
+
+
+def test_a_read_only_transaction_explains_a_cursor_and_a_new_table(db):
+    with db.sql_session() as session:
+        session.sql("BEGIN READ ONLY")
+        for query in ("SELECT * FROM t WHERE n = 7", "(SELECT 1)", "TABLE t"):
+            for head in ("DECLARE c NO SCROLL CURSOR WITH HOLD FOR", "CREATE TABLE made AS"):
+                assert text(session, f"EXPLAIN {head} {query}") == text(session, f"EXPLAIN {query}")
+        assert "actual" in text(session, "EXPLAIN ANALYZE DECLARE c CURSOR FOR SELECT 1")
+        assert session.sql("SELECT name FROM pg_cursors").to_list() == []
+        with pytest.raises(au.exceptions.SqlError, match="read-only"):
+            session.sql("EXPLAIN ANALYZE CREATE TABLE made AS SELECT 1")
+
+
+@pytest.mark.parametrize(("bound", "is_wide"), [(2, False), (400, True)])
+def test_the_size_of_a_range_up_to_a_subquery_decides_how_it_is_read(db, bound, is_wide):
+    source = f"FROM t WHERE n < (SELECT n FROM t WHERE id = {bound})"
+    plan = text(db, f"EXPLAIN ANALYZE SELECT * {source}")
+    assert "Index Scan using by_n" in plan
+    assert ("Pages Scanned" in plan) == is_wide
+    assert len(db.sql(f"SELECT * {source}").to_list()) == 10 * bound
+    assert db.sql(f"SELECT count(v) {source}").to_list() == [(10 * bound,)]
+
+
+def test_each_run_of_a_scan_chooses_how_to_read_its_range(db):
+    query = "SELECT (SELECT count(v) FROM t WHERE n < x) FROM unnest(ARRAY[1, 400, NULL, 2]) x"
+    assert db.sql(query).to_list() == [(10,), (4000,), (0,), (20,)]

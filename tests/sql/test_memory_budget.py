@@ -105,3 +105,17 @@ except SqlError as error:
     assert error.sqlstate == "53200"
 """
     run(tmp_path, program)
+
+
+def test_the_strings_that_a_scan_computes_are_charged(tmp_path: Path) -> None:
+    program = """
+db.sql("INSERT INTO notes SELECT n, 'x' || n FROM generate_series(1, 500) n")
+long = au.col("body").str.replace("x", "y" * 1_000_000)
+for mode in ("off", "force"):
+    notes = db.scan("notes", parallel_query=mode)
+    for scan in (notes.agg(last=long.max()), notes.select("id", long=long).sort("id", descending=True)):
+        with pytest.raises(au.exceptions.QueryTooLarge, match="memory_bytes"):
+            scan.to_dicts()
+    assert len(notes.filter(au.col("id") < 4).agg(last=long.max()).to_dicts()[0]["last"]) == 1_000_001
+"""
+    run(tmp_path, program)

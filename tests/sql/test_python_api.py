@@ -270,7 +270,7 @@ def test_explain_runs_a_statement_only_with_analyze(db):
     for explain, left in [("EXPLAIN", 2), ("EXPLAIN ANALYZE", 1)]:
         assert db.sql(f"{explain} DELETE FROM t WHERE id = $1", [1]).columns == ["QUERY PLAN"]
         assert value(db, "SELECT count(*) FROM t") == left
-    assert sqlstate(db, "EXPLAIN CREATE TABLE copied AS SELECT 1") == "0A000"
+    assert sqlstate(db, "EXPLAIN CREATE VIEW copied AS SELECT 1") == "0A000"
 
 
 def test_ctrl_c_ends_a_query_that_lets_other_threads_run(module_db):
