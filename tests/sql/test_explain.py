@@ -213,6 +213,9 @@ def test_the_size_of_a_range_up_to_a_subquery_decides_how_it_is_read(db, bound, 
     assert ("Pages Scanned" in plan) == is_wide
     assert len(db.sql(f"SELECT * {source}").to_list()) == 10 * bound
     assert db.sql(f"SELECT count(v) {source}").to_list() == [(10 * bound,)]
+    with db.sql_session() as session:
+        session.sql("SET aurora_parallel_query = off")
+        assert "Pages Scanned" not in text(session, f"EXPLAIN ANALYZE SELECT * {source}")
 
 
 def test_each_run_of_a_scan_chooses_how_to_read_its_range(db):

@@ -119,3 +119,13 @@ for mode in ("off", "force"):
     assert len(notes.filter(au.col("id") < 4).agg(last=long.max()).to_dicts()[0]["last"]) == 1_000_001
 """
     run(tmp_path, program)
+
+
+def test_a_volatile_cursor_reads_ahead_only_its_results() -> None:
+    wide = "SELECT repeat('x', 10000) || n AS body FROM generate_series(1, 500) n"
+    with au.open(memory=True) as db, db.sql_session() as session:
+        session.sql("SET aurora_query_memory = '1MB'")
+        session.sql("BEGIN ISOLATION LEVEL REPEATABLE READ")
+        session.sql(f"DECLARE c CURSOR FOR SELECT length(body), gen_random_uuid(), random() FROM ({wide}) w")
+        session.sql("CREATE TABLE t (a int)")
+        assert len(session.sql("FETCH ALL c").to_list()) == 500

@@ -196,9 +196,12 @@ impl Execution {
             output.open(env)?;
             let run = env.run;
             match (output, &run.statement.action) {
-                (Output::Streamed(root, _), Action::Query(query)) => {
-                    root.read_ahead(env, &query.plan, u64::MAX)
-                }
+                (Output::Streamed(root, _), Action::Query(query)) => root.read_ahead(
+                    env,
+                    &query.plan,
+                    query.slots.iter().copied().collect(),
+                    u64::MAX,
+                ),
                 _ => Ok(()),
             }
         })

@@ -9,7 +9,7 @@ use super::env::{Env, Run, address};
 use super::join::{HashJoin, NestedLoop};
 use super::key_filter::KeyFilter;
 use super::lock::LockRows;
-use super::read_ahead::ReadAhead;
+use super::read_ahead::{ReadAhead, has_effects};
 use super::rows::{Rows, restore};
 use super::scan::TableScan;
 use super::set::{Append, MergeAppend, Recursion, SetOperation};
@@ -18,7 +18,7 @@ use super::sources::{FunctionScan, SharedScan, ValuesScan, WorkTableScan};
 use super::streaming::{Compute, Filter, Limit};
 use super::window::WindowScan;
 use super::work::Call;
-use crate::plan::{Expr, JoinKind, Plan, SetKind, Slot};
+use crate::plan::{Expr, JoinKind, Plan, SetKind, Slot, SlotSet};
 use crate::recurse;
 
 pub(super) trait Operator<'p>: Send {
@@ -136,21 +136,28 @@ impl<'p> Node<'p> {
         Some(source)
     }
 
-    /// Reads all that its next `rows_max` rows need from the tables. The filters and computed columns at the top of its
-    /// plan read no table, so they still run only when a row is asked for.
+    /// Reads all that the `needed` slots of its next `rows_max` rows need from the tables. The filters and computed columns
+    /// at the top of its plan read no table, so their effects can still wait until a row is asked for.
     pub fn read_ahead(
         &mut self,
         env: &mut Env<'_, 'p>,
         plan: &'p Plan,
+        mut needed: SlotSet,
         rows_max: u64,
     ) -> Result<()> {
         if let Some((input, rows_max)) = self.operator.streamed_input(rows_max)
             && let Some(below) = plan.inputs().into_iter().next()
+            && plan.contains(&has_effects)
             && !plan.exprs().into_iter().any(Expr::has_subquery)
         {
-            return recurse(|| input.read_ahead(env, below, rows_max));
+            needed.extend(plan.exprs().into_iter().flat_map(Expr::slots));
+            if let Plan::Limit { ties, .. } = plan {
+                needed.extend(ties);
+            }
+            return recurse(|| input.read_ahead(env, below, needed, rows_max));
         }
-        self.operator = Box::new(ReadAhead::of(env, self, plan, rows_max)?);
+        let slots = Vec::from_iter(&needed & &plan.slots());
+        self.operator = Box::new(ReadAhead::of(env, self, slots, rows_max)?);
         self.is_open = true;
         Ok(())
     }

@@ -1,11 +1,18 @@
 //! The rows that a cursor has read ahead, because its transaction goes on and may change the tables.
 
-use aurora_datum::{Error, Result, SqlState};
+use aurora_datum::{Body, Error, Result, SqlState, Volatility};
 
 use super::env::Env;
-use super::operator::{Node, Operator, output_slots};
+use super::operator::{Node, Operator};
 use super::rows::{Rows, restore};
-use crate::plan::{Plan, Slot};
+use crate::plan::{Expr, ExprKind, Slot};
+
+/// Whether it calls a volatile function that reaches the database or the session, as `nextval` does. For one like `random`,
+/// keeping the inputs is not worth the memory: they can be far larger than the results.
+pub(super) fn has_effects(expr: &Expr) -> bool {
+    matches!(&expr.kind, ExprKind::Call(function, _)
+        if function.volatility == Volatility::Volatile && !matches!(function.body, Body::Scalar(_)))
+}
 
 /// Takes the place of an open operator, and gives its remaining rows.
 pub(super) struct ReadAhead<'p> {
@@ -17,14 +24,13 @@ pub(super) struct ReadAhead<'p> {
 }
 
 impl<'p> ReadAhead<'p> {
-    /// Reads up to `rows_max` rows from the operator of a plan. Only an interrupt fails it.
+    /// Keeps some slots of up to `rows_max` rows of an operator. Only an interrupt fails it.
     pub fn of(
         env: &mut Env<'_, 'p>,
         node: &mut Node<'p>,
-        plan: &Plan,
+        slots: Vec<Slot>,
         rows_max: u64,
     ) -> Result<ReadAhead<'p>> {
-        let slots = output_slots(plan);
         let mut rows = Rows::new(&env.run.memory, slots.len());
         let mut read = || -> Result<()> {
             while (rows.len() as u64) < rows_max && node.next(env)? {

@@ -30,20 +30,11 @@ pub(super) fn starts_pushed<'p>(env: &mut Env<'_, 'p>, scan: &'p Scan) -> Result
 /// Why a scan does not run as a parallel query, if it does not.
 pub(super) fn obstacle<'p>(env: &mut Env<'_, 'p>, scan: &'p Scan) -> Result<Option<&'static str>> {
     let access = &scan.access;
-    if let (Some(entries_max), [search]) = (access.entries_max, &access.searches[..]) {
-        let is_narrow = each_block(
-            env,
-            scan,
-            search,
-            |_, _, entries| Ok(entries <= entries_max),
-        )?;
-        return Ok(is_narrow.then_some(USES_KEY));
-    }
-    let range = access.key_range();
-    let Some(range) = range.filter(|_| !access.is_key_lookup(&scan.table)) else {
-        return Ok(Some(USES_KEY));
+    let is_restricted = match access.key_range() {
+        Some(range) if !access.is_key_lookup(&scan.table) => range.depth() > 0,
+        _ if is_too_wide(env, scan)? => false,
+        _ => return Ok(Some(USES_KEY)),
     };
-    let is_restricted = range.depth() > 0;
     if access.ordered {
         return Ok(Some("the rows are needed in key order"));
     }
@@ -70,6 +61,16 @@ pub(super) fn obstacle<'p>(env: &mut Env<'_, 'p>, scan: &'p Scan) -> Result<Opti
             _ => None,
         },
     )
+}
+
+/// Whether the range of an index has more entries than the plan allows. One that cannot be counted is assumed to.
+fn is_too_wide<'p>(env: &mut Env<'_, 'p>, scan: &'p Scan) -> Result<bool> {
+    let (Some(most), [search]) = (scan.access.entries_max, &scan.access.searches[..]) else {
+        return Ok(false);
+    };
+    Ok(!each_block(env, scan, search, |_, _, entries| {
+        Ok(entries <= most)
+    })?)
 }
 
 fn is_small_table(env: &Env<'_, '_>, scan: &Scan) -> Result<bool> {

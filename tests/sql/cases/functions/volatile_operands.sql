@@ -23,12 +23,12 @@ SELECT nextval('s') BETWEEN SYMMETRIC 5 AND 1;
 SELECT lastval(), setval('s', 1, false);
 : lastval bigint | setval bigint
 | 3 | 1
-SELECT 0 BETWEEN SYMMETRIC nextval('s') AND -1;
+SELECT 0 BETWEEN SYMMETRIC nextval('s') AND 0;
 : ?column? boolean
 | t
 SELECT lastval(), setval('s', 1, false);
 : lastval bigint | setval bigint
-| 1 | 1
+| 2 | 1
 SELECT (SELECT nextval('s')) BETWEEN 1 AND 5;
 : ?column? boolean
 | t

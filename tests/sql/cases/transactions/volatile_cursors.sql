@@ -101,7 +101,7 @@ COMMIT;
 -- A commit computes the rest of a held cursor.
 BEGIN;
 = BEGIN
-DECLARE c CURSOR WITH HOLD FOR SELECT nextval('s') FROM t;
+DECLARE c NO SCROLL CURSOR WITH HOLD FOR SELECT nextval('s') FROM t;
 = DECLARE CURSOR
 DECLARE d CURSOR WITH HOLD FOR SELECT pg_try_advisory_lock(a) FROM t;
 = DECLARE CURSOR
@@ -116,7 +116,7 @@ COMMIT;
 = COMMIT
 SELECT last_value, is_called FROM s;
 : last_value bigint | is_called boolean
-| 25 | t
+| 24 | t
 SELECT bool_and(pg_advisory_unlock(a)) FROM t;
 : bool_and boolean
 | t
@@ -126,11 +126,11 @@ DECLARE c CURSOR WITH HOLD FOR SELECT nextval('s') FROM t;
 = DECLARE CURSOR
 SELECT last_value, is_called FROM s;
 : last_value bigint | is_called boolean
-| 31 | t
+| 30 | t
 FETCH 2 c;
 : nextval bigint
+| 25
 | 26
-| 27
 = FETCH 2
 CLOSE c;
 = CLOSE CURSOR
@@ -147,7 +147,7 @@ FETCH 2 c;
 = FETCH 2
 SELECT last_value, is_called FROM s;
 : last_value bigint | is_called boolean
-| 33 | t
+| 32 | t
 FETCH PRIOR c;
 : a integer | ?column? boolean
 | 1 | t
