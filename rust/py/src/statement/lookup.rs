@@ -38,7 +38,7 @@ impl Get {
             (By::Index(index.get().lookup(key)?), part, table)
         } else {
             let table = at_read_point(of)?;
-            let by = match PyIndex::primary(&table) {
+            let by = match PyIndex::primary(&table)? {
                 Some(index) => By::Index(index.lookup(key)?),
                 None => By::Key(key_of(&table, key)?),
             };

@@ -35,7 +35,11 @@ impl WriteMany {
         let (py, this) = (objects.py(), table.get());
         let engine = this.db.cluster(py)?.engine();
         let mut rows = aurora_session::WriteMany::new(&engine, this.table.clone(), upsert)
-            .by_index(this.primary_index().filter(|_| upsert));
+            .by_index(if upsert {
+                this.primary_index(py)?
+            } else {
+                None
+            });
         if objects.hasattr(intern!(py, "__arrow_c_stream__"))? {
             take_stream(&mut rows, this, objects)?;
         } else {

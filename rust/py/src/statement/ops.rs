@@ -46,7 +46,7 @@ pub fn key_of(table: &Bound<'_, PyTable>, key: &Bound<'_, PyAny>) -> PyResult<Ke
 
 /// The key of a row that is to be changed.
 fn row_key(table: &Bound<'_, PyTable>, key: &Bound<'_, PyAny>) -> PyResult<RowKey> {
-    let Some(index) = PyIndex::primary(table) else {
+    let Some(index) = PyIndex::primary(table)? else {
         return key_of(table, key).map(RowKey::from);
     };
     let lookup = index
@@ -107,7 +107,7 @@ impl GetMany {
     ) -> PyResult<GetMany> {
         let part = table.get().part(columns)?;
         let this = table.get();
-        let keys = match PyIndex::primary(table) {
+        let keys = match PyIndex::primary(table)? {
             Some(index) => this
                 .keys(keys, |key| index.lookup(key))
                 .map(|lookups| Keys::Indexed(lookups, Vec::new(), LongValues::default())),
@@ -216,7 +216,7 @@ impl Upsert {
     pub fn new(table: &Bound<'_, PyTable>, row: &Bound<'_, PyAny>) -> PyResult<Upsert> {
         let this = table.get();
         let upsert = aurora_session::Upsert::new(this.table.clone(), row_values(this, row)?)
-            .by_index(this.primary_index());
+            .by_index(this.primary_index(table.py())?);
         Ok(Write::of(table, upsert.keeping(kept_columns(this, row)?)))
     }
 }
@@ -230,7 +230,7 @@ impl Update {
         let (this, key) = (table.get(), row_key(table, key)?);
         let at_key = |error| of_table(table, error, Some(&key.show(&this.table)));
         let changes = this.changes(table.py(), changes).map_err(at_key)?;
-        if let Some(index) = this.primary_index() {
+        if let Some(index) = this.primary_index(table.py())? {
             let computed = changes.expressions.iter().map(|(column, _)| *column);
             let changed = changes
                 .values
@@ -259,7 +259,7 @@ impl UpdateKey {
         let (this, key) = (table.get(), row_key(table, key)?);
         // This gives the errors of any other key, so that `to` has the key's shape afterwards.
         row_key(table, to)?;
-        let columns: Vec<u16> = match this.primary_index() {
+        let columns: Vec<u16> = match this.primary_index(table.py())? {
             Some(index) => index.parts().filter_map(|(of, _)| of.column()).collect(),
             None => this.table.schema.key().iter().map(|of| of.column).collect(),
         };

@@ -76,7 +76,7 @@ impl<'a, 'py> RangeArgs<'a, 'py> {
         }
         let table = core.table(of)?;
         if (is_ordered || has_bounds || self.prefix.is_some() || self.reverse)
-            && let Some(index) = PyIndex::primary(&table)
+            && let Some(index) = PyIndex::primary(&table)?
         {
             let spec = encode(table.get(), &|object| index.bound(object))?;
             return Ok((table, index.order(), spec));

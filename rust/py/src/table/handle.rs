@@ -3,7 +3,7 @@
 use std::ops::Deref;
 use std::sync::{Arc, Weak};
 
-use aurora_engine::{Index, Table};
+use aurora_engine::{Index, Stop, Table};
 use aurora_page::{Column, DataType, KEY_BYTES_MAX, KeyBuf, Schema, Value};
 use aurora_session::{Changes, Defaults, Error, Scan, TableHandle, Transaction};
 use parking_lot::Mutex;
@@ -430,9 +430,24 @@ impl PyTable {
 
     /// The index that is the primary key, unless this handle finds rows by their stored key.
     #[inline]
-    pub fn primary_index(&self) -> Option<Arc<Index>> {
-        self.hidden?;
-        aurora_sql::primary_index(&self.table).cloned()
+    pub fn primary_index(&self, py: Python<'_>) -> PyResult<Option<Arc<Index>>> {
+        if self.hidden.is_none() {
+            return Ok(None);
+        }
+        // A new index does not make a handle stale, and its key must not be taken for a row ID.
+        let head = self
+            .db
+            .session
+            .step(Gil(py), |engine| match engine.head_table(&self.table) {
+                // The table is not committed yet, or only a view of the past has it.
+                Err(Stop::Failed(_)) => Ok(None),
+                found => found.map(Some),
+            });
+        let head = head
+            .or_raise(py)?
+            .filter(|head| head.since == self.table.since);
+        let mut definitions = head.iter().chain([&self.table]);
+        Ok(definitions.find_map(|table| aurora_sql::primary_index(table).cloned()))
     }
 
     /// The SQL type of a column that stores its values as text.

@@ -110,8 +110,9 @@ impl PyIndex {
 
     /// See [`PyTable::primary_index`].
     #[inline]
-    pub fn primary(table: &Bound<'_, PyTable>) -> Option<PyIndex> {
-        Some(PyIndex::new(table, table.get().primary_index()?))
+    pub fn primary(table: &Bound<'_, PyTable>) -> PyResult<Option<PyIndex>> {
+        let index = table.get().primary_index(table.py())?;
+        Ok(index.map(|index| PyIndex::new(table, index)))
     }
 
     /// Whether its entries have the order of their values.

@@ -35,7 +35,7 @@ pub fn kept_columns(table: &PyTable, row: &Bound<'_, PyAny>) -> PyResult<Vec<u16
         || row.is_instance_of::<PyTuple>()
         || row.is_instance_of::<PyDict>();
     // Without a primary key, no row replaces another.
-    let is_keyless = table.hidden.is_some() && table.primary_index().is_none();
+    let is_keyless = table.hidden.is_some() && table.primary_index(py)?.is_none();
     let is_whole =
         table.known_columns() + usize::from(table.hidden.is_some()) == table.columns().len();
     if is_keyless || is_whole && (is_plain || !table.shape.is_typed()) {
