@@ -478,7 +478,7 @@ def test_a_sequence_arrives_with_is_called(source, replica):
     states = "select last_value, is_called from s union all select last_value, is_called from t_id_seq"
     for statement in (
         "create sequence s start 5; select setval('t_id_seq', 7, false)",
-        "select setval('s', 4), setval('t_id_seq', 7)",
+        "select setval('s', 4); select setval('t_id_seq', 7)",
         "select setval('s', 40, false)",
         "alter sequence s restart with 20",
         "alter sequence t_id_seq restart with 30",

@@ -115,8 +115,12 @@ class MySqlFollowing(Regions):
     def _end_replication(self, at: int | None, *, allow_inexact_keys: bool) -> int | None:
         follows_mysql = state.BINLOG_POSITION in state.read(self)
         if follows_mysql and not allow_inexact_keys:
-            with self.sql_session(dialect="mysql") as session:
-                fault = next(mysql_dump.inexact_references(session), None)
+            try:
+                with self.sql_session(dialect="mysql") as session:
+                    fault = next(mysql_dump.inexact_references(session), None)
+            except AuroraError as error:
+                error.add_note("in the check of foreign keys; allow_inexact_keys=True promotes without it")
+                raise
             if fault is not None:
                 message = (
                     f"{fault}; make them equal at the source, or promote with allow_inexact_keys=True "

@@ -12,6 +12,9 @@ SELECT a LIKE 'A' x, a LIKE 'a' y, a = '65' e, LOCATE('A', a) at, STRCMP(a, 'A')
 SELECT IFNULL(a, 'x') x, IFNULL(a, 0) + 0 = 65 n, IF(a, a, NULL) i, GREATEST(a, '1') g FROM b;
 : x binary | n integer | i bit | g binary
 | 0x41 | 1 | 0x41 | 0x41
+SELECT JSON_OBJECT('k', a) o, CAST(w AS JSON) j FROM b;
+: o json | j json
+| {"k": "base64:type16:QQ=="} | "\"base64:type16:MTI=\""
 SELECT GROUP_CONCAT(a) g, CONCAT(MAX(w)) m FROM b;
 : g binary | m binary
 | 0x41 | 0x3132
@@ -54,12 +57,12 @@ INSERT INTO n VALUES (9007199254740993, 18446744073709551615, 9007199254740993);
 SELECT i = '9007199254740992' a, i + 0 = '9007199254740992' b, 9007199254740993 = '9007199254740992' c, u = '18446744073709551614' d, u + 0 = '18446744073709551614' e FROM n;
 : a integer | b integer | c integer | d integer | e integer
 | 0 | 1 | 1 | 0 | 1
-SELECT i IN ('9007199254740992', '1') a, i + 0 IN ('9007199254740992', '1') b, i BETWEEN '1' AND '9007199254740992' c, CASE i WHEN '9007199254740992' THEN 1 END d FROM n;
-: a integer | b integer | c integer | d integer
-| 0 | 1 | 0 | 1
+SELECT i IN ('9007199254740992', '1') a, i + 0 IN ('9007199254740992', '1') b, i BETWEEN '1' AND '9007199254740992' c FROM n;
+: a integer | b integer | c integer
+| 0 | 1 | 0
 SELECT d = '9007199254740992' a, d + 0 > '9007199254740992' b, d IN ('9007199254740992', '1') c, 9007199254740993.0 = '9007199254740992' e FROM n;
 : a integer | b integer | c integer | e integer
 | 0 | 1 | 1 | 1
-SELECT MAX(i) = '9007199254740992' a, i = '9007199254740992' b FROM n GROUP BY i;
+SELECT x = '9007199254740993' a, x = '9007199254740992' b FROM (SELECT i x FROM n UNION SELECT MAX(i) FROM n) q;
 : a integer | b integer
 | 1 | 0

@@ -93,9 +93,10 @@ impl Transaction {
             std::mem::replace(&mut *state, State::Ended)
         };
         let txn = ended.open(&self.db)?;
-        // As in a member, the wait for the commit gate has no limit.
+        // It may wait for the commit gate.
+        let limit = self.options.lock_timeout;
         self.db
-            .step_within(waiter, None, None, |engine| match engine.is_large(txn) {
+            .step_within(waiter, None, limit, |engine| match engine.is_large(txn) {
                 // The caller's other threads run meanwhile.
                 true => waiter.block(|_| Ok(self.submit_at(engine, txn)))?,
                 false => self.submit_at(engine, txn),

@@ -82,7 +82,8 @@ fn compared_as(left: &Expr, right: &Expr) -> Class {
         // floats, and a large integer equals its neighbours.
         (Class::Int | Class::Wide, _)
             if is_known(high)
-                && (is_column(low) || matches!(high.kind, ExprKind::Parameter(_))) =>
+                && (matches!(low.kind, ExprKind::Slot(_) | ExprKind::Subquery(_))
+                    || matches!(high.kind, ExprKind::Parameter(_))) =>
         {
             Class::Decimal
         }

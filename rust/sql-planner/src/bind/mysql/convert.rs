@@ -8,6 +8,7 @@ use super::fault;
 use super::types::{Class, FRACTION_MAX, integer, is_bit, is_column, null, scale_of, scaled, wide};
 use crate::bind::coerce::folded;
 use crate::bind::function::resolve;
+use crate::bind::literal::text_constant;
 use crate::bind::wrong_width;
 use crate::plan::{Comparison, Expr, ExprKind, FieldType, Firmness, Shape};
 
@@ -178,6 +179,17 @@ pub(super) fn bit_string(value: Expr) -> Result<Expr> {
     }
 }
 
+/// A `BIT` as the string that JSON shows for it. Other values stay as they are.
+fn bit_for_json(value: Expr) -> Result<Expr> {
+    match is_bit(&value) {
+        true => call(
+            "concat",
+            [text_constant("base64:type16:"), call("to_base64", [value])?],
+        ),
+        false => Ok(value),
+    }
+}
+
 pub(super) fn converted(value: Expr, to: Class) -> Result<Expr> {
     let is_year = value.shape.field == Some(FieldType::Year) && is_column(&value);
     let value = plain(value)?;
@@ -210,6 +222,7 @@ pub(super) fn converted(value: Expr, to: Class) -> Result<Expr> {
                 ..Shape::default()
             })
         }
+        (_, Class::Json) if is_bit(&value) => converted(bit_for_json(value)?, to)?,
         _ if is_bit(&value) => converted(bit_string(value)?, to)?,
         (Class::Date, Class::DateTime) => scaled(cast(value, Type::Timestamp), scale),
         (Class::DateTime, Class::Date) => scaled(cast(value, Type::Date), None),
@@ -283,7 +296,7 @@ pub fn converted_to(value: Expr, ty: Type) -> Result<Expr> {
     match (ty, Class::of(&value)) {
         (Type::Bool, _) if value.ty == Type::Bool => Ok(value),
         (Type::Bool, _) => compare_with_zero(number(value)?),
-        (Type::Json, _) => call("_json_value", [rounded(bit_string(value)?)?]),
+        (Type::Json, _) => call("_json_value", [rounded(bit_for_json(value)?)?]),
         (Type::Jsonb, Class::Text) => call("_json", [value]),
         (Type::Jsonb, Class::Null | Class::Json) => converted(value, Class::Json),
         (Type::Jsonb, Class::Bytes) => fault(
