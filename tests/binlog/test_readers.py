@@ -208,3 +208,23 @@ def test_a_dump_ends_when_its_user_is_dropped(logged):
         run(logged, "drop user feed", "insert into t values ('secret')")
         with pytest.raises(pymysql.MySQLError, match="1227"):
             next(event for event in events if b"secret" in event)
+
+
+def test_temporary_tables_and_notifications_stay_out(logged):
+    fill(logged.db, [1])
+    before = statements(read_events(logged))
+    with logged.db.sql_session() as session:
+        for statement in (
+            "begin",
+            "create temp table staged (id serial)",
+            "insert into staged values (2), (3)",
+            "insert into t select max(id) from staged",
+            "notify jobs",
+            "commit",
+            "alter table staged alter id type bigint",
+            "truncate staged",
+        ):
+            session.sql(statement)
+    fill(logged.db, [4])
+    events = read_events(logged)
+    assert (inserted(events), statements(events)) == ([1, 3, 4], before)

@@ -491,3 +491,14 @@ def test_a_sequence_arrives_with_is_called(source, replica):
     replica.promote()
     replica.sql("alter sequence s increment 10")
     assert rows_of(replica, "select nextval('s'), nextval('t_id_seq')") == [(20, 30)]
+
+
+def test_rows_arrive_although_they_fail_a_check_by_now(source, replica):
+    source.sql("create table seen (n int, at timestamptz default now() check (at = now()))")
+    source.sql("insert into seen (n) select generate_series(1, 5000)")
+    source.sql("alter table seen alter n type text")
+    catch_up(replica, source)
+    replica.promote()
+    assert rows_of(replica, "select count(*) from seen") == [(5000,)]
+    with pytest.raises(ex.CheckViolation):
+        replica.sql("update seen set n = null")

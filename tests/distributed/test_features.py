@@ -17,7 +17,7 @@ from aurora_engine.verifier.manifest import Manifest
 from tests.binlog.peers import log_end, read_events
 from tests.distributed.deployment import Deployment, insert, keys, wait_for_event, wait_until_whole
 from tests.mysql.servers import serving
-from tests.support import eventually
+from tests.support import PATIENCE_S, eventually
 
 
 def test_commits_loads_and_queries_outlive_every_process(cluster: Deployment) -> None:
@@ -210,3 +210,13 @@ def test_the_verifier_rebuilds_the_tables_from_a_stopped_server(cluster: Deploym
     for name in ("store/identity", "volume"):
         (directory / name).write_bytes(b"garbage")
         assert [problem.object for problem in au.verify(directory).problems] == [name]
+
+
+def test_notifications_reach_a_replica_across_a_failover(cluster: Deployment) -> None:
+    writer, replica = cluster.open(shared=True), cluster.open(shared=True, role="replica")
+    with replica.listen("jobs", timeout=PATIENCE_S) as first, writer.listen("jobs", timeout=PATIENCE_S) as second:
+        writer.sql("NOTIFY jobs, 'before'")
+        writer.failover("replica-1")
+        assert eventually(lambda: replica._own_instance()[1])
+        replica.sql("NOTIFY jobs, 'after'")
+        assert [next(listener).payload for listener in (first, first, second, second)] == ["before", "after"] * 2

@@ -35,12 +35,32 @@ WITH_DETAIL = [
     "CREATE TABLE docs (d jsonb UNIQUE); INSERT INTO docs VALUES ('[1]'), ('[1]')",
     "CREATE TABLE new (id int PRIMARY KEY); INSERT INTO new VALUES (1), (1)",
     "GRANT ALL ON SCHEMA app TO clerk; GRANT UPDATE ON child TO clerk; SET ROLE clerk; TABLE child",
-]
-WITHOUT_DETAIL = [
     "CREATE UNIQUE INDEX one ON parent (n)",
     "ALTER TABLE parent ADD CHECK (n > 5)",
     'ALTER TABLE parent ADD FOREIGN KEY ("Name") REFERENCES tag',
     "ALTER TABLE parent ALTER day SET NOT NULL",
+    "ALTER TABLE parent ALTER n TYPE bigint USING NULL",
+    "INSERT INTO parent SELECT id + 5, 'Bo', day, false, 0 FROM parent",
+    "INSERT INTO parent SELECT NULL, 'Bo', day, false, 1 FROM parent",
+    "INSERT INTO parent (id, n) VALUES (1, 0) ON CONFLICT DO NOTHING",
+    "INSERT INTO parent (id, n) VALUES (1, 1), (1, 1) ON CONFLICT (id) DO UPDATE SET n = 2",
+    "INSERT INTO child VALUES (1, repeat('long', 30))",
+    "CREATE TABLE raw (b bytea, c char(3), UNIQUE (b, c)); INSERT INTO raw VALUES ('a', 'a'), ('a', 'a')",
+    "CREATE TABLE fixed (id int GENERATED ALWAYS AS IDENTITY); INSERT INTO fixed VALUES (1)",
+    "CREATE TABLE wrong (ok bool REFERENCES parent)",
+    "CREATE TABLE wrong (id int REFERENCES child)",
+    "CREATE VIEW v AS TABLE child; DROP TABLE child",
+    "ALTER TABLE parent ALTER ok TYPE date",
+    "SELECT dya, name FROM parent",
+    "SELECT p.name FROM parent p",
+    "SELECT parent.id FROM parent p",
+    "SELECT nothing(1)",
+    "SELECT 1 + true",
+    "UPDATE parent SET n = true",
+    "DROP TABLE parent",
+    "TRUNCATE parent",
+]
+WITHOUT_DETAIL = [
     "TABLE nothing",
     "TABLE app.nothing",
     "DROP TABLE nothing",
@@ -54,13 +74,10 @@ WITHOUT_DETAIL = [
     "SELECT p.nothing FROM parent p",
     "SELECT q.id FROM parent",
     "SELECT id FROM parent a, parent b",
-    "SELECT nothing(1)",
-    "SELECT 1 + true",
     "SELECT id FROM parent WHERE id = 'a'::text",
     "SELECT n, count(*) FROM parent",
     "INSERT INTO parent (nothing) VALUES (1)",
     "UPDATE parent SET nothing = 1",
-    "UPDATE parent SET n = true",
     "ALTER TABLE parent DROP nothing",
     "ALTER TABLE parent DROP CONSTRAINT nothing",
     "ALTER TABLE parent RENAME nothing TO x",
@@ -78,8 +95,6 @@ WITHOUT_DETAIL = [
     "INSERT INTO tag VALUES ('far too long')",
     "INSERT INTO tag VALUES ('b', 1000)",
     "SELECT 'x'::uuid",
-    "DROP TABLE parent",
-    "TRUNCATE parent",
     "BEGIN READ ONLY; DELETE FROM child",
     "SAVEPOINT s",
     "SET nothing = 1",
@@ -110,7 +125,17 @@ def fields(url, names, statement, data=None):
 
 @pytest.mark.parametrize("statement", WITH_DETAIL + WITHOUT_DETAIL)
 def test_an_error(urls, statement):
-    ours, theirs = (fields(url, NAMES + ["message_detail"] * (statement in WITH_DETAIL), statement) for url in urls)
+    names = NAMES + ["message_detail", "message_hint"] * (statement in WITH_DETAIL)
+    ours, theirs = (fields(url, names, statement) for url in urls)
+    if theirs.get("message_hint") is None:
+        # An error may have a hint of our own.
+        ours["message_hint"] = theirs["message_hint"] = None
+    assert ours == theirs
+
+
+@pytest.mark.parametrize("data", ["5,0\n", "5,\n"])
+def test_copy_shows_the_failing_row(urls, data):
+    ours, theirs = (fields(url, [*NAMES, "message_detail"], "COPY parent (id, n) FROM STDIN CSV", data) for url in urls)
     assert ours == theirs
 
 

@@ -52,6 +52,14 @@ def test_tls_is_verified_and_bound_to_the_login(guarded, tls):
         assert connection.execute("select count(*) from t").fetchone() == (20_000,)
 
 
+def test_an_idle_connection_gets_notifications_over_tls(guarded):
+    with guarded.connect(password="of admin", sslmode="require") as connection:
+        connection.execute("LISTEN jobs")
+        guarded.db.sql("SELECT pg_notify('jobs', lpad(n::text, 7000)) FROM generate_series(0, 49) n")
+        got = connection.notifies(timeout=PATIENCE_S, stop_after=50)
+        assert [int(notification.payload) for notification in got] == list(range(50))
+
+
 def test_a_key_that_does_not_fit_is_refused(tls):
     with au.open(memory=True) as db, pytest.raises(InvalidOption, match="key"):
         db.serve(HOST, 0, trust=True, tls_cert=tls["tls_cert"], tls_key=tls["tls_cert"])

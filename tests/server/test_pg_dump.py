@@ -289,11 +289,13 @@ def test_settings_limits_and_default_privileges_are_dumped(twins):
 
 def test_views_keep_their_check_options_and_rare_clauses(twins, move):
     script = """
-        CREATE TABLE t (a int, b int);
+        CREATE TABLE t (a int, b int, born date CHECK (born <= current_date AND born < now()));
         CREATE VIEW own AS SELECT a, b FROM t WHERE a > 0 WITH LOCAL CHECK OPTION;
         CREATE VIEW every AS SELECT a FROM own WITH CHECK OPTION;
         CREATE VIEW frames AS SELECT sum(a) OVER (PARTITION BY b ORDER BY a ROWS 1 PRECEDING EXCLUDE TIES) AS total
             FROM t, ROWS FROM (generate_series(1, 2), generate_series(1, 3)) r (x, y);
+        CREATE VIEW sampled AS SELECT a, k FROM t TABLESAMPLE SYSTEM (5) REPEATABLE (1), current_date d,
+            ROWS FROM (json_to_record('{}') AS (k int)) WITH ORDINALITY r ORDER BY a FETCH FIRST (1 + 1) ROWS WITH TIES;
         CREATE VIEW walk AS WITH RECURSIVE w (n) AS (SELECT 1 AS n UNION ALL SELECT b FROM t, w WHERE a = n)
             SEARCH DEPTH FIRST BY n SET place CYCLE n SET seen USING path SELECT n, seen FROM w;
     """

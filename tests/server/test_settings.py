@@ -151,3 +151,15 @@ def test_text_within_a_binary_value_has_the_clients_encoding(served, ty, text, b
         query = f"SELECT $1::{ty}, $1::{ty}::text".encode()
         result = connection.pgconn.exec_params(query, [binary], param_formats=[1], result_format=1)
         assert [result.get_value(0, 0), result.get_value(0, 1)] == [binary, text.encode("latin1")]
+
+
+@pytest.mark.parametrize(("locale", "price"), [("en_US.UTF-8", "$1,234.50"), ("C.UTF-8", " 1,234.50")])
+def test_a_locale_decides_the_currency_symbol(served, locale, price):
+    options = " ".join(f"-c lc_{part}={locale}" for part in ("monetary", "numeric", "time"))
+    with served.connect(options=options) as connection:
+        assert connection.execute("SELECT to_char(1234.5, 'FML9G999D00')").fetchone() == (price,)
+
+
+def test_a_statement_reads_the_setting_that_it_has_made(connection):
+    query = "WITH made AS (SELECT set_config('app.id', '5', true)) SELECT current_setting('app.id') FROM made"
+    assert connection.execute(query).fetchone() == ("5",)

@@ -344,3 +344,43 @@ def test_a_locking_query_reads_its_later_rows_at_its_first_snapshot(db, holder):
     holder.sql("INSERT INTO accounts VALUES (7, 100, 'd')")
     query = "SELECT id, balance FROM accounts WHERE id IN (1, 3, 7) ORDER BY id FOR UPDATE"
     assert run_across_commit(db, holder, query) == [(1, 100), (3, 0)]
+
+
+@pytest.mark.parametrize("level", ["REPEATABLE READ", "SERIALIZABLE"])
+@pytest.mark.parametrize("other", ["UPDATE accounts SET balance = 5 WHERE id = 2", "DELETE FROM accounts WHERE id = 2"])
+@pytest.mark.parametrize(
+    "change",
+    [
+        "MERGE INTO accounts USING (VALUES ({})) v (n) ON id = n WHEN MATCHED THEN UPDATE SET balance = 0",
+        "WITH gone AS (DELETE FROM accounts WHERE id = {} RETURNING id) INSERT INTO accounts SELECT -id, 0 FROM gone",
+        "WITH put AS (INSERT INTO accounts VALUES ({}, 0) ON CONFLICT (id) DO UPDATE SET balance = 0) SELECT",
+    ],
+)
+def test_a_compound_change_of_a_row_that_is_newer_than_the_snapshot_fails(db, holder, level, other, change):
+    holder.sql(f"SET TRANSACTION ISOLATION LEVEL {level}")
+    holder.sql(change.format(1))
+    db.sql(other)
+    with fails_with("40001"):
+        holder.sql(change.format(2))
+
+
+@pytest.mark.parametrize(
+    "change",
+    [
+        "MERGE INTO accounts USING (SELECT count(*) FROM accounts) v ON id = {} AND count = 3 WHEN MATCHED THEN DELETE",
+        "WITH gone AS (DELETE FROM accounts WHERE id = {} AND (SELECT sum(balance) FROM accounts) = 300) SELECT",
+    ],
+)
+def test_compound_changes_have_no_write_skew(db, holder, change):
+    holder.sql("SET TRANSACTION ISOLATION LEVEL SERIALIZABLE")
+    holder.sql(change.format(1))
+    with db.transaction(isolation="serializable") as tx:
+        tx.sql(change.format(2))
+    with fails_with("40001"):
+        holder.commit()
+    assert set(balances(db)) == {1, 3}
+
+
+def test_a_subquery_with_a_limit_locks_its_own_rows(db, holder):
+    holder.sql("SELECT FROM (SELECT id FROM accounts ORDER BY id LIMIT 2) s WHERE id = 2 FOR UPDATE")
+    assert [is_locked(db, key) for key in (1, 2, 3)] == [True, True, False]

@@ -226,3 +226,14 @@ def test_a_duplicate_key_names_its_line(db, tmp_path, count, repeated):
     (tmp_path / "t").write_text("\n".join(lines))
     with pytest.raises(au.exceptions.DuplicateKey, match=f"line {count + 3}: "):
         db.sql(f"COPY t (id, s) FROM '{tmp_path}/t' CSV")
+
+
+def test_the_query_can_change_data(db, tmp_path):
+    db.sql("INSERT INTO t (id) VALUES (1), (2)")
+    archive = f"COPY (DELETE FROM t WHERE id = 1 RETURNING id) TO '{tmp_path}/old'"
+    with db.sql_session() as session:
+        session.sql("BEGIN READ ONLY")
+        with pytest.raises(au.AuroraError, match="read-only"):
+            session.sql(archive)
+    db.sql(archive)
+    assert ((tmp_path / "old").read_text(), rows(db)) == ("1\n", [(2, "none", None)])
