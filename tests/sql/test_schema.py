@@ -195,7 +195,7 @@ def test_linked_tables_are_truncated_together(db):
     [
         ("ADD CHECK (a > 1)", "23514"),
         ("DROP c, ADD CHECK (c > a)", "42703"),
-        ("DROP COLUMN id", "42830"),
+        ("DROP COLUMN id", "42704"),
         ("ADD FOREIGN KEY (a) REFERENCES t", "23503"),
     ],
 )

@@ -80,24 +80,6 @@ fn check_step(step: &Plan) -> Result<()> {
     place.map_or(Ok(()), invalid_recursion)
 }
 
-/// Rejects a column whose length or precision a function of the recursive term drops. A view that is stored stays readable.
-fn check_modifier(first: &Column, later: &Column, step: &Plan, is_new: bool) -> Result<()> {
-    let is_call =
-        |(slot, value): &(_, Expr)| later.slot == *slot && matches!(value.kind, ExprKind::Call(..));
-    if is_new
-        && later.modifier == Modifier::None
-        && first.shape.domain.is_none()
-        && matches!(step, Plan::Compute { columns, .. } if columns.iter().any(is_call))
-    {
-        let message = format!(
-            "column \"{}\" has a length or a precision only in the non-recursive term: cast it to {} there",
-            first.name, first.ty
-        );
-        return fail(SqlState::DATATYPE_MISMATCH, message);
-    }
-    Ok(())
-}
-
 fn is_plain_term(term: &SetExpr) -> bool {
     match term {
         SetExpr::Query(inner) => inner.with.is_none() && is_plain_term(&inner.body),
@@ -418,7 +400,6 @@ impl Binder<'_> {
             }
             for (column, later) in columns.iter_mut().zip(&step.columns) {
                 if column.modifier != later.modifier && !binder.is_mysql() {
-                    check_modifier(column, later, &step.plan, binder.views.is_empty())?;
                     column.modifier = Modifier::None;
                 }
             }

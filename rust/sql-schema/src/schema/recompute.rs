@@ -68,6 +68,21 @@ impl Member {
         }
     }
 
+    /// As [`Member::declare`], over values that mean what they did. Old rows may fail a check on the time.
+    pub fn declare_unchanged(&self, ddl: Ddl<'_>, text: &str) -> Result<()> {
+        let old = &self.table.definition;
+        if !old.is_validated(&self.name) || old.always_holds(&self.name) {
+            return self.declare(ddl, text);
+        }
+        self.declare(ddl, &format!("{text} NOT VALID"))?;
+        ddl.annotate(
+            &self.table.name,
+            Subject::Member(self.name.clone()),
+            aurora_engine::NOT_VALID,
+            None,
+        )
+    }
+
     pub fn declare(&self, ddl: Ddl<'_>, text: &str) -> Result<()> {
         // A position would refer to this text, and not to the caller's.
         let about = |error: Error| match error.position() {

@@ -1,6 +1,6 @@
 //! The statements within CREATE SCHEMA, which no semicolon separates.
 
-use aurora_datum::{Result, SqlState};
+use aurora_datum::{Result, SqlState, quoted};
 use sqlparser::tokenizer::Token;
 
 use super::stored::{Piece, is_at, path_at, pieces};
@@ -21,10 +21,29 @@ const MODIFIERS: &[&str] = &[
 
 #[derive(Debug)]
 pub struct SchemaElement {
-    pub text: String,
-    /// The schema in which it would create its object, if it names one.
-    pub schema: Option<String>,
+    text: String,
+    /// Where the name of its relation begins in the text, and the schema that it has. A grant has none.
+    relation: Option<(usize, Option<String>)>,
     rank: usize,
+}
+
+impl SchemaElement {
+    /// The statement, with its relation in the new schema.
+    pub fn text_in(&self, schema: &str) -> Result<String> {
+        match &self.relation {
+            Some((at, None)) => {
+                let (before, after) = self.text.split_at(*at);
+                Ok(format!("{before} {}.{after}", quoted(schema)))
+            }
+            Some((_, Some(other))) if other != schema => fail(
+                SqlState("42P15"),
+                format!(
+                    "CREATE specifies a schema ({other}) different from the one being created ({schema})"
+                ),
+            ),
+            _ => Ok(self.text.clone()),
+        }
+    }
 }
 
 /// The elements of a whole CREATE SCHEMA statement, in the order in which they run.
@@ -79,7 +98,10 @@ fn element(pieces: &[Piece<'_>]) -> Result<SchemaElement> {
         .filter(|at| *at < pieces.len());
     Ok(SchemaElement {
         text: pieces.iter().map(|piece| piece.text).collect(),
-        schema: name.and_then(|at| path_at(pieces, at).into_iter().nth_back(1)),
+        relation: name.map(|at| {
+            let offset = pieces[..at].iter().map(|piece| piece.text.len()).sum();
+            (offset, path_at(pieces, at).into_iter().nth_back(1))
+        }),
         rank,
     })
 }

@@ -37,6 +37,19 @@ impl SchemaChange {
         matches!(self, SchemaChange::Tree(tree) if tree.with(|tree| matches!(tree, ast::Statement::Copy { .. })))
     }
 
+    fn copies_query(&self) -> bool {
+        let has_query = |tree: &ast::Statement| {
+            matches!(
+                tree,
+                ast::Statement::Copy {
+                    source: ast::CopySource::Query(_),
+                    ..
+                }
+            )
+        };
+        matches!(self, SchemaChange::Tree(tree) if tree.with(has_query))
+    }
+
     /// Its name, if it cannot be part of a transaction block.
     pub fn runs_alone(&self) -> Option<&'static str> {
         match self {
@@ -80,7 +93,10 @@ impl SqlDatabase {
         settings: &Arc<Settings>,
     ) -> Result<Outcome> {
         let mut own = Settings::clone(settings);
-        own.modes.isolation = Isolation::ReadCommitted;
+        // The query of a COPY may change data, which it does at the session's level.
+        if !tree.copies_query() {
+            own.modes.isolation = Isolation::ReadCommitted;
+        }
         let attempt = || {
             let (txn, context) = (
                 self.begin(request.host, &own, own.modes.read_only)?,

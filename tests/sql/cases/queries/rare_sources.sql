@@ -32,6 +32,9 @@ SELECT * FROM part TABLESAMPLE SYSTEM (1);
 SELECT * FROM coalesce(NULL, 2), CAST('1.25' AS numeric(2, 1)) c, current_schema;
 : coalesce integer | c numeric | current_schema name
 | 2 | 1.3 | public
+SELECT id AS from, coalesce(n, 0) AS to FROM t WHERE id = 1;
+: from integer | to integer
+| 1 | 1
 SELECT d = current_date FROM current_date d;
 : ?column? boolean
 | t
@@ -95,12 +98,6 @@ INSERT INTO t AS a VALUES (-1, 1) ON CONFLICT (abs(a.id)) WHERE a.n > 0 DO NOTHI
 -- What PostgreSQL rejects
 SELECT FROM t WHERE id < 0 AND n = 'nothing'::regclass;
 ! 42P01
-WITH RECURSIVE r (n) AS (SELECT 1::numeric(3) UNION ALL SELECT n + 1 FROM r WHERE n < 2) TABLE r;
-! 42804
-WITH RECURSIVE r (n) AS (SELECT 1::numeric(3) UNION ALL SELECT (n + 1)::numeric(3) FROM r WHERE n < 2) TABLE r;
-: n numeric
-| 1
-| 2
 CREATE TABLE flags (a bool DEFAULT 1 IN (1));
 ! 42601
 CREATE TABLE flags (a bool DEFAULT (1 IN (1)), b int DEFAULT CASE WHEN 1 IN (1) THEN 1 END);

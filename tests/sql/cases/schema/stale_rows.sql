@@ -40,6 +40,19 @@ INSERT INTO copied (id, born) VALUES (1, '2999-01-01');
 ! 23514
 CREATE INDEX ON people (id) WHERE born < now();
 ! 42P17
+CREATE TYPE status AS ENUM ('open');
+= CREATE TYPE
+CREATE TABLE tasks (s status, at timestamptz DEFAULT now(), CONSTRAINT due CHECK (s <> 'open' OR at = now()));
+= CREATE TABLE
+INSERT INTO tasks VALUES ('open');
+= INSERT 0 1
+ALTER TYPE status RENAME VALUE 'open' TO 'new';
+= ALTER TYPE
+SELECT convalidated FROM pg_constraint WHERE conname = 'due';
+: convalidated boolean
+| t
+UPDATE tasks SET s = 'new';
+! 23514
 CREATE TABLE days (at timestamptz PRIMARY KEY);
 = CREATE TABLE
 CREATE TABLE shifts (at timestamptz REFERENCES days ON UPDATE CASCADE CHECK (extract(hour FROM at) = 9), ends timestamptz CHECK (ends > at + interval '1 hour'), CHECK (now() > '2000-01-01'));

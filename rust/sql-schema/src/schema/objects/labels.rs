@@ -55,7 +55,7 @@ impl Ddl<'_> {
                 text.is_none(),
                 &format!("renaming a label in the form that \"{}\" has", member.name),
             )])?;
-            member.declare(*self, &text.unwrap_or_default())?;
+            member.declare_unchanged(*self, &text.unwrap_or_default())?;
         }
         for object in self
             .objects()?

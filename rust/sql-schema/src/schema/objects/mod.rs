@@ -124,14 +124,6 @@ impl Ddl<'_> {
 
     /// Runs a part of CREATE SCHEMA as the schema's owner, with the schema first in the search path.
     fn create_element(&self, element: &SchemaElement, schema: &str, owner: &User) -> Result<()> {
-        if let Some(other) = element.schema.as_ref().filter(|named| *named != schema) {
-            return fail(
-                SqlState("42P15"),
-                format!(
-                    "CREATE specifies a schema ({other}) different from the one being created ({schema})"
-                ),
-            );
-        }
         let (mut settings, mut identity) = (
             Settings::clone(self.settings),
             self.settings.identity.clone(),
@@ -142,7 +134,7 @@ impl Ddl<'_> {
             .schemas
             .insert(0, schema.to_owned());
         let ddl = Ddl {
-            text: &element.text,
+            text: &element.text_in(schema)?,
             settings: &Arc::new(settings),
             is_alone: false,
             ..*self

@@ -70,7 +70,9 @@ impl Edits<'_> {
             match (nesting(token), keyword_of(token)) {
                 (1, _) => outer.push(std::mem::replace(&mut place, Place::Other)),
                 (-1, _) => place = outer.pop().unwrap_or(Place::Other),
-                _ if *before == Token::Period => {}
+                // Any keyword can be a name there.
+                _ if *before == Token::Period
+                    || keyword_of(before) == K::AS && keyword_of(token) != K::SELECT => {}
                 (_, K::SELECT | K::UPDATE) => place = Place::BeforeFrom,
                 (_, K::FROM) if place == Place::BeforeFrom && keyword_of(before) != K::DISTINCT => {
                     place = Place::InFrom;
