@@ -88,7 +88,7 @@ pub(super) const FUNCTIONS: &[Declaration] = &[
         let (start, regex) = (start(a, 2)?, compile(a[1].str(), flags(a, 3))?);
         let mut matches = start
             .into_iter()
-            .flat_map(|start| regex.matches(a[0].str(), start));
+            .flat_map(|start| regex.matches(a[0].str(), start, false));
         matches
             .try_fold(0, |count, found| found.map(|_| count + 1))
             .map(Datum::Int)
@@ -173,7 +173,10 @@ fn part(text: &str, range: Option<Range<usize>>) -> Datum {
 
 /// The first group of the first match, or all of it if the pattern has no groups.
 fn substring(text: &str, pattern: &str) -> Result<Datum> {
-    let found = compile(pattern, "")?.matches(text, 0).next().transpose()?;
+    let found = compile(pattern, "")?
+        .matches(text, 0, true)
+        .next()
+        .transpose()?;
     Ok(part(
         text,
         found.and_then(|found| found.group(found.groups.len().min(1))),
@@ -191,7 +194,7 @@ fn groups(text: &str, found: &Match) -> Datum {
 
 pub(super) fn first_match(_: &Context, a: &[Datum]) -> Result<Datum> {
     let found = compile(a[1].str(), flags(a, 2))?
-        .matches(a[0].str(), 0)
+        .matches(a[0].str(), 0, true)
         .next()
         .transpose()?;
     Ok(found.map_or(Datum::Null, |found| groups(a[0].str(), &found)))
@@ -202,7 +205,7 @@ pub(super) fn all_matches(_: &Context, a: &[Datum]) -> Result<RowIter> {
     let regex = compile(a[1].str(), &flags.replace('g', ""))?;
     let (mut arrays, mut bytes) = (Vec::new(), 0);
     for found in regex
-        .matches(text, 0)
+        .matches(text, 0, true)
         .take(if flags.contains('g') { usize::MAX } else { 1 })
     {
         let array = groups(text, &found?);
@@ -224,7 +227,7 @@ fn occurrence(a: &[Datum], flags_at: usize) -> Result<Option<Range<usize>>> {
     let regex = compile(a[1].str(), flags(a, flags_at))?;
     let found = start.and_then(|start| {
         regex
-            .matches(a[0].str(), start)
+            .matches(a[0].str(), start, group > 0)
             .enumerate()
             .find(|(index, found)| index + 1 == n || found.is_err())
     });
@@ -251,7 +254,10 @@ pub(super) fn replace(
     }
     let occurrence = occurrence.unwrap_or(usize::from(!flags.contains('g')));
     let (mut out, mut copied) = (String::new(), 0);
-    for (found, number) in regex.matches(text, start).zip(1..) {
+    for (found, number) in regex
+        .matches(text, start, a[2].str().contains('\\'))
+        .zip(1..)
+    {
         let found = found?;
         if number < occurrence {
             continue;
@@ -288,7 +294,7 @@ fn expand(out: &mut String, mut replacement: &str, text: &str, found: &Match) ->
 pub(super) fn split(a: &[Datum]) -> Result<Vec<Datum>> {
     let (text, regex) = (a[0].str(), compile(a[1].str(), flags(a, 2))?);
     let (mut parts, mut from) = (Vec::new(), 0);
-    for found in regex.matches(text, 0) {
+    for found in regex.matches(text, 0, false) {
         let whole = found?.whole;
         // An empty match does not split at either end, or right after another match.
         if whole.start < text.len() && whole.end > from {

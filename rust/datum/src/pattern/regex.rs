@@ -107,36 +107,41 @@ impl Regex {
     }
 
     /// The first match that starts at or after the byte `start`.
-    fn find(&self, text: &str, start: usize) -> Result<Option<Match>> {
+    fn find(&self, text: &str, start: usize, with_groups: bool) -> Result<Option<Match>> {
         let goal = if self.is_lazy {
             Goal::Shortest
         } else {
             Goal::Longest
         };
         let mut found = match &self.matcher {
-            Matcher::Automata(automata) => {
-                automata.find(text, start, self.is_lazy, self.dissector.is_none())?
-            }
+            Matcher::Automata(automata) => automata.find(
+                text,
+                start,
+                self.is_lazy,
+                with_groups && self.dissector.is_none(),
+            )?,
             Matcher::Backtracking(program) => program.find(text, start..=text.len(), goal)?,
         };
-        if let (Some(found), Some(dissector)) = (&mut found, &self.dissector) {
+        if with_groups && let (Some(found), Some(dissector)) = (&mut found, &self.dissector) {
             found.groups = dissector.groups(text, found.whole.clone())?;
         }
         Ok(found)
     }
 
     /// The matches from the byte `start` on. After an empty one, the search moves by a character.
+    /// Their groups are valid only `with_groups`.
     pub fn matches<'a>(
         &'a self,
         text: &'a str,
         start: usize,
+        with_groups: bool,
     ) -> impl Iterator<Item = Result<Match>> + 'a {
         let mut next = Some(start);
         std::iter::from_fn(move || {
             let start = next.take()?;
             let found = self
                 .check_cost(text)
-                .and_then(|()| self.find(text, start))
+                .and_then(|()| self.find(text, start, with_groups))
                 .transpose()?;
             if let Ok(Match { whole, .. }) = &found {
                 let step = if whole.is_empty() {

@@ -2,6 +2,14 @@
 
 use super::Datum;
 
+/// PostgreSQL cuts a character to its first byte. It stays whole here, because stored values are read this way too.
+pub(super) fn parse(text: &str) -> Datum {
+    match text.chars().next() {
+        Some(first) if !first.is_ascii() => Datum::text(&text[..first.len_utf8()]),
+        _ => of_byte(byte_of(text)),
+    }
+}
+
 pub(crate) fn of_byte(byte: u8) -> Datum {
     Datum::text(match byte {
         0 => String::new(),

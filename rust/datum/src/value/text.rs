@@ -17,7 +17,7 @@ impl Datum {
         let invalid = || Error::invalid_input(ty, text);
         Ok(match ty {
             Type::Unknown | Type::Text | Type::Varchar | Type::Name => Datum::text(text),
-            Type::Letter => letter::of_byte(letter::byte_of(text)),
+            Type::Letter => letter::parse(text),
             Type::Enum(of) => match of.labels.iter().find(|label| label.text == text) {
                 Some(label) => Datum::Label(label.clone()),
                 None => {

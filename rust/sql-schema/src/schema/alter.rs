@@ -492,7 +492,10 @@ impl Alteration<'_> {
         if rules.any(|own| own == name) {
             self.apply(SchemaChange::DropConstraint(name.to_owned()))
         } else if is_unique_constraint(table.table(), name) {
-            self.ddl.drop_index(&table, name, cascade)?;
+            // It may be a primary key.
+            let drop_key = || self.ddl.drop_index(&table, name, cascade);
+            self.ddl
+                .dropping_key(table.table(), name, cascade, drop_key)?;
             self.reload()
         } else if if_exists {
             Ok(())

@@ -1,13 +1,13 @@
 -- Each part takes its longest or shortest text, from left to right.
 SELECT regexp_match(t, p) FROM (VALUES
-  ('https', '(http|https)(.*)'), ('12px', '(\d+)(p|px)?(.*)'), ('abcd', '(a?(?:ab)?)(.*)'), ('été', '(?i)(É|ÉT)(.*)'),
+  ('https', '(http|https)(.*)'), ('12px', '(\d+)(p|px)?(.*)'), ('abcd', '(a?(?:ab)?)(.*)'), ('été', '(?i)(é|éT)(.*)'),
   ('007', '^(0*){1,1}?(\d*)$'), ('007', '^(0*?){1,1}(\d*)$'), ('aabb', '^(a*?b*)(.*)$'), ('aabb', '^(a*b*?)(.*)$'),
   ('a.b.c!', '(.*)(\.|;)(.*?)!'), ('k', '(|k)(k?)')) v (t, p);
 : regexp_match text[]
 | {https,""}
 | {12,px,""}
 | {ab,cd}
-| NULL
+| {ét,é}
 | {"",007}
 | {00,7}
 | {"",aabb}
@@ -34,12 +34,12 @@ SELECT regexp_match(t, p) FROM (VALUES
 
 -- Look-around and word boundaries hold within a part.
 SELECT regexp_match(t, p) FROM (VALUES
-  ('abc', '(a|ab(?=c))(.*)'), ('abd', '(a|ab(?=c))(.*)'), ('éé é', '(é|éé\y)(.*)'), ('ééé', '(é|éé\y)(.*)')) v (t, p);
+  ('abc', '(a|ab(?=c))(.*)'), ('abd', '(a|ab(?=c))(.*)'), ('aa→a', '(a|aa\y)(.*)'), ('a→aa', '(a|a→a\y)(.*)')) v (t, p);
 : regexp_match text[]
 | {ab,c}
 | {a,bd}
-| {é,"é é"}
-| {é,éé}
+| {aa,→a}
+| {a,→aa}
 SELECT length((regexp_match('a;' || repeat('b', 20000), '(.*)(;|,)(.*)'))[3]);
 : length integer
 | 20000

@@ -581,7 +581,7 @@ impl Ddl<'_> {
         Ok(all)
     }
 
-    /// Drops a primary key with `drop_key`. A view relies on the key if its GROUP BY is valid before, and not afterwards.
+    /// Drops a key with `drop_key`. A view relies on the key if its GROUP BY is valid before, and not afterwards.
     pub(in crate::schema) fn dropping_key(
         &self,
         table: &Table,
