@@ -138,3 +138,14 @@ def test_a_copy_shows_its_progress_and_its_wait_for_the_client(served, connectio
 def test_functions_describe_each_connection(connection):
     query = "select pg_stat_get_backend_pid(id), pg_stat_get_backend_activity(id) from pg_stat_get_backend_idset() id"
     assert connection.execute(query).fetchall() == [(connection.info.backend_pid, query)]
+
+
+def test_locks_show_the_id_that_a_transaction_has_asked_for(served, connection):
+    connection.execute("create table t (a int)")
+    with served.connect() as writer:
+        writer.execute("begin; insert into t values (1)")
+        own = "select pid, transactionid from pg_locks where transactionid = pg_current_xact_id()::xid"
+        rows = writer.execute(own).fetchall()
+        seen = connection.execute("select pid, backend_xid from pg_stat_activity where backend_xid is not null")
+        assert len(rows) == 1
+        assert seen.fetchall() == rows

@@ -43,6 +43,8 @@ pub struct Progress {
     /// Set from a call of `aurora_failover` until the client gets its answer.
     pub is_failing_over: bool,
     pub task: Weak<Task>,
+    /// Its last transaction that has asked for a number, as `txid_current` does.
+    pub number: Option<(TxnId, i64)>,
     /// Its session's number among the [`Claims`].
     pub claimant: Option<u64>,
 }

@@ -5,13 +5,14 @@ use std::sync::Arc;
 
 use aurora_datum::custom::{INET, LogPosition};
 use aurora_datum::{Array, Context, Datum, Error, Result, SqlState, Type};
-use aurora_engine::{Isolation, Table};
+use aurora_engine::{Isolation, Table, TxnId};
 use aurora_runtime::Target;
 use aurora_session::admin;
 use rustc_hash::FxHashSet;
 
 use super::call::{Scalar, integer, oid};
 use super::cluster::ask;
+use super::transactions::id_if_assigned;
 use crate::catalog::Catalog;
 use crate::client::{Activity, Counted, Event, is_standby, lock_key};
 use crate::error::OrSql;
@@ -99,7 +100,19 @@ fn read_locks(env: &Env<'_, '_>) -> Result<Locks> {
             .iter()
             .map(|table| table.name.clone()),
     );
+    // The statement may go on to compare the rows with `txid_current()`.
+    let own = env
+        .run
+        .transaction()?
+        .id()
+        .map(TxnId)
+        .zip(id_if_assigned(env)?);
+    let connections = env.run.settings.connections();
+    let numbers = connections
+        .iter()
+        .filter_map(|of| of.progress.lock().number);
     Ok(Locks {
+        numbers: numbers.chain(own).collect(),
         entries: ask(env, admin::LockEntries { tables })?,
         connections: activities.map(|all| all.transactions()).unwrap_or_default(),
     })

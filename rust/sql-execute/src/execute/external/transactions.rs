@@ -19,11 +19,16 @@ fn full_xid(id: i64) -> Datum {
 }
 
 fn id(env: &Env<'_, '_>) -> Result<i64> {
-    env.waiter.finish(env.run.transaction()?.number(env.waiter))
+    let txn = env.run.transaction()?;
+    let number = env.waiter.finish(txn.number(env.waiter))?;
+    if let Some((activity, id)) = env.run.settings.activity().zip(txn.id()) {
+        activity.progress.lock().number = Some((aurora_engine::TxnId(id), number));
+    }
+    Ok(number)
 }
 
 /// In PostgreSQL the first write assigns the ID, so a transaction that has written gets one now.
-fn id_if_assigned(env: &Env<'_, '_>) -> Result<Option<i64>> {
+pub(super) fn id_if_assigned(env: &Env<'_, '_>) -> Result<Option<i64>> {
     let is_assigned = env.run.transaction()?.has_number()
         || env.step(|_, txn| Ok(txn.edits() > 0 || !txn.commits_nothing(None)))?;
     is_assigned.then(|| id(env)).transpose()

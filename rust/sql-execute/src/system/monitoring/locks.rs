@@ -30,6 +30,8 @@ pub struct Locks {
     pub entries: Vec<LockEntry>,
     /// The process ids of the transactions that connections to this instance run.
     pub connections: FxHashMap<TxnId, i32>,
+    /// The values of `txid_current` that are known.
+    pub numbers: FxHashMap<TxnId, i64>,
 }
 
 impl Locks {
@@ -47,13 +49,22 @@ impl Locks {
     /// The type of the lock that a connection waits for.
     pub(in crate::system) fn wait_event(&self, d: &Directory, pid: i32) -> Option<Datum> {
         self.wait_of(pid)
-            .map(|entry| target(d, entry).swap_remove(0))
+            .map(|entry| target(d, self, entry).swap_remove(0))
     }
 
     /// The id of a transaction that has or wants a lock.
     pub(in crate::system) fn xid(&self, txn: TxnId) -> Option<Xid> {
         let has_lock = |of: &LockEntry| of.txn == txn || of.blockers.first() == Some(&txn);
-        self.entries.iter().any(has_lock).then(|| xid_of(txn))
+        self.entries.iter().any(has_lock).then(|| self.xid_of(txn))
+    }
+
+    fn xid_of(&self, txn: TxnId) -> Xid {
+        // Each process counts its transactions from 1. The highest bit keeps these apart from the numbers.
+        let provisional = (txn.0 as u32 ^ (txn.follower().reverse_bits() >> 1)) | (1 << 31);
+        Xid(self
+            .numbers
+            .get(&txn)
+            .map_or(provisional, |number| *number as u32))
     }
 
     /// The rows of `pg_locks`.
@@ -79,7 +90,7 @@ impl Locks {
         for entry in &self.entries {
             rows.push(
                 [
-                    target(d, entry),
+                    target(d, self, entry),
                     owner(entry.txn, entry.blockers.is_empty()),
                 ]
                 .concat(),
@@ -89,7 +100,13 @@ impl Locks {
                 writers.extend(entry.blockers.first().copied());
             }
         }
-        let own = |txn: TxnId| [transaction(txn, "ExclusiveLock"), owner(txn, true)].concat();
+        let own = |txn: TxnId| {
+            [
+                transaction(self.xid_of(txn), "ExclusiveLock"),
+                owner(txn, true),
+            ]
+            .concat()
+        };
         rows.extend(writers.into_iter().map(own));
         rows
     }
@@ -97,7 +114,7 @@ impl Locks {
 
 /// The columns from `locktype` to `mode`.
 #[rustfmt::skip]
-fn target(d: &Directory, entry: &LockEntry) -> Vec<Datum> {
+fn target(d: &Directory, locks: &Locks, entry: &LockEntry) -> Vec<Datum> {
     if let Some((database, key)) = lock_key(&entry.name.table) {
         let (high, low) = match key[..] {
             [high, low] => (high, low),
@@ -108,7 +125,7 @@ fn target(d: &Directory, entry: &LockEntry) -> Vec<Datum> {
     }
     let table = d.inventory.of_table(&entry.name.table).filter(|_| entry.name.key.is_empty());
     if let (None, Some(holder)) = (table, entry.blockers.first()) {
-        return transaction(*holder, "ShareLock");
+        return transaction(locks.xid_of(*holder), "ShareLock");
     }
     let mode = match entry.mode {
         LockMode::Share => "ShareLock",
@@ -119,11 +136,6 @@ fn target(d: &Directory, entry: &LockEntry) -> Vec<Datum> {
     row!["relation", database, table.map(|of| of.head().oid), (), (), (), (), mode]
 }
 
-fn xid_of(txn: TxnId) -> Xid {
-    // Each process counts its transactions from 1.
-    Xid(txn.0 as u32 ^ txn.follower().reverse_bits())
-}
-
-fn transaction(txn: TxnId, mode: &str) -> Vec<Datum> {
-    row!["transactionid", (), (), xid_of(txn), (), (), (), mode]
+fn transaction(id: Xid, mode: &str) -> Vec<Datum> {
+    row!["transactionid", (), (), id, (), (), (), mode]
 }
