@@ -143,9 +143,10 @@ def test_functions_describe_each_connection(connection):
 def test_locks_show_the_id_that_a_transaction_has_asked_for(served, connection):
     connection.execute("create table t (a int)")
     with served.connect() as writer:
-        writer.execute("begin; insert into t values (1)")
+        writer.execute("begin; insert into t values (1); select txid_current()")
         own = "select pid, transactionid from pg_locks where transactionid = pg_current_xact_id()::xid"
         rows = writer.execute(own).fetchall()
         seen = connection.execute("select pid, backend_xid from pg_stat_activity where backend_xid is not null")
         assert len(rows) == 1
         assert seen.fetchall() == rows
+        assert connection.execute("select max(age(backend_xid)) from pg_stat_activity").fetchone() == (None,)

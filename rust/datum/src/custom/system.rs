@@ -78,7 +78,8 @@ fn age(_: &Context, a: &[Datum]) -> Result<Datum> {
     match *a[0].get::<Xid>() {
         Xid::FROZEN => Ok(Datum::Int(0)),
         id if id < Xid::FROZEN => Ok(Datum::Int(i32::MAX.into())),
-        _ => Err(Error::unsupported("the age of a transaction")),
+        // Most transactions take no ID, so the age is unknown. Monitoring tools ask for that of each `backend_xid`.
+        _ => Ok(Datum::Null),
     }
 }
 

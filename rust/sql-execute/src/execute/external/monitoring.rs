@@ -12,7 +12,6 @@ use rustc_hash::FxHashSet;
 
 use super::call::{Scalar, integer, oid};
 use super::cluster::ask;
-use super::transactions::id_if_assigned;
 use crate::catalog::Catalog;
 use crate::client::{Activity, Counted, Event, is_standby, lock_key};
 use crate::error::OrSql;
@@ -100,13 +99,14 @@ fn read_locks(env: &Env<'_, '_>) -> Result<Locks> {
             .iter()
             .map(|table| table.name.clone()),
     );
-    // The statement may go on to compare the rows with `txid_current()`.
-    let own = env
-        .run
-        .transaction()?
-        .id()
-        .map(TxnId)
-        .zip(id_if_assigned(env)?);
+    // Assigning a number can write and wait, which monitoring must not do.
+    let txn = env.run.transaction()?;
+    let number = txn
+        .has_number()
+        .then(|| txn.number(env.waiter))
+        .transpose()
+        .or_sql()?;
+    let own = txn.id().map(TxnId).zip(number);
     let connections = env.run.settings.connections();
     let numbers = connections
         .iter()

@@ -28,7 +28,7 @@ fn id(env: &Env<'_, '_>) -> Result<i64> {
 }
 
 /// In PostgreSQL the first write assigns the ID, so a transaction that has written gets one now.
-pub(super) fn id_if_assigned(env: &Env<'_, '_>) -> Result<Option<i64>> {
+fn id_if_assigned(env: &Env<'_, '_>) -> Result<Option<i64>> {
     let is_assigned = env.run.transaction()?.has_number()
         || env.step(|_, txn| Ok(txn.edits() > 0 || !txn.commits_nothing(None)))?;
     is_assigned.then(|| id(env)).transpose()
