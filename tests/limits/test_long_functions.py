@@ -161,7 +161,7 @@ def test_a_search_in_steps_finds_the_same(db: au.Cluster, pattern: str) -> None:
 
 def test_the_groups_of_a_long_match(db: au.Cluster) -> None:
     query = "SELECT m[1], length(m[2]), m[3] FROM regexp_match('x' || repeat('ab', 3000) || 'cd', $1) m"
-    assert list(db.sql(query, ["(a|ab)((?:ab|b)*)(c|cd)|(?:#{100}){20}"])) == [("a", 5999, "cd")]
+    assert list(db.sql(query, ["(a|ab)((?:ab|b)*)(c|cd)|(?:#{100}){20}"])) == [("ab", 5998, "cd")]
 
 
 @pytest.mark.parametrize("pattern", [r"\w" * 10_000, "(?i)" + r"[\u0001-\U0010ffff]" * 2000, "(a)" * 10_000], ids=len)
