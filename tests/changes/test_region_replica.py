@@ -482,7 +482,8 @@ def test_a_sequence_arrives_with_is_called(source, replica):
         "select setval('s', 40, false)",
         "alter sequence s restart with 20",
         "alter sequence t_id_seq restart with 30",
-        "alter table t alter body type int using 0",
+        # Rows would reserve a block of numbers, whose end a replica shows.
+        "delete from t; alter table t alter body type int using 0",
     ):
         for part in statement.split(";"):
             source.sql(part).to_dicts()

@@ -36,6 +36,7 @@
 //! | `sync` | locks and atomics, which shuttle replaces |
 //! | `lock_wait` | identifiers of transactions, locks and lock waits |
 //! | `error` | errors, and the requests that stop a step |
+//! | `naming` | the kinds of names in the catalog |
 //! | `pool` | the buffer pool: page versions by read point |
 //! | `locks` | the lock table and deadlock detection |
 //! | `schema` | tables, indexes and constraints as definitions |
@@ -66,6 +67,7 @@ mod index;
 mod load;
 mod lock_wait;
 mod locks;
+mod naming;
 mod pool;
 mod read;
 mod remote;
@@ -76,10 +78,6 @@ mod txn;
 mod write;
 
 pub use analyze::{Analysis, TableSize};
-pub use catalog::naming::{
-    INTERNAL_PREFIX, INTERNAL_TEMPORARY_PREFIX, LOG_STATE, QUALIFIED_PREFIX, TABLE_NAME_BYTES_MAX,
-    TEMPORARY_PREFIX, check_new_name, temporary_owner,
-};
 pub use catalog::reclaim::Swept;
 pub use catalog::sequence::SHORT_RANGE_ROWS_MAX;
 pub use catalog::spec::TableSpec;
@@ -109,6 +107,10 @@ pub use locks::remote::{
     DirectRequest, HeldLocks, LockChannel, LockReply, LockRequest, RemoteLocks,
 };
 pub use locks::{COMMIT_GATE, LockEntry, LockMode, LockWaiting, LockWaker, WRITERS_GATE};
+pub use naming::{
+    INTERNAL_PREFIX, INTERNAL_TEMPORARY_PREFIX, LOG_STATE, QUALIFIED_PREFIX, TABLE_NAME_BYTES_MAX,
+    TEMPORARY_PREFIX, check_new_name, temporary_owner,
+};
 pub use pool::{CacheStats, PageReads};
 pub use read::cursor::{Block, Cursor, RangeSpec};
 pub use read::leaf_walk::{LeafPlace, LeafWalk};

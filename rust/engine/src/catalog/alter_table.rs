@@ -18,11 +18,11 @@ use std::sync::atomic::Ordering;
 use aurora_page::{Lsn, ObjectId, PageId, row_heap_max};
 use aurora_proto::Volume;
 
-use crate::catalog::naming::{check_name, check_new_name};
 use crate::catalog::{STATE_LIVE, plain};
 use crate::engine::Engine;
 use crate::engine::feed::{CatalogChange, StoredTable};
 use crate::error::{Attempt, EngineError};
+use crate::naming::{check_name, check_new_name};
 use crate::schema::definition::{IndexDef, IndexState};
 use crate::schema::evolve::Alter;
 use crate::schema::table::{FIRST_USER_OBJECT, Table, same_definition, schema_changed};

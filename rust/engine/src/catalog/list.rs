@@ -6,9 +6,9 @@ use aurora_page::{KeyBuf, LeafRef, Lsn, ValueRef};
 use aurora_proto::Volume;
 
 use crate::catalog::Entry;
-use crate::catalog::naming::is_listed;
 use crate::engine::Engine;
 use crate::error::Attempt;
+use crate::naming::is_listed;
 use crate::schema::table::Table;
 use crate::schema::table_list::{Leaf, TableList};
 use crate::storage::btree::descend_to;

@@ -4,7 +4,6 @@ pub(crate) mod alter_table;
 pub(crate) mod create_table;
 pub(crate) mod drafts;
 pub(crate) mod list;
-pub(crate) mod naming;
 pub(crate) mod reclaim;
 pub(crate) mod sequence;
 pub(crate) mod spec;
@@ -18,13 +17,13 @@ use aurora_page::{
 };
 use aurora_proto::Volume;
 
-use crate::catalog::naming::{
-    LOG_PREFIX, LOG_STATE, can_exist, check_name, check_new_name, hidden_name, is_replicated,
-};
 use crate::catalog::spec::TableSpec;
 use crate::engine::Engine;
 use crate::engine::feed::{CatalogChange, StoredTable};
 use crate::error::{Attempt, EngineError, Stop};
+use crate::naming::{
+    LOG_PREFIX, LOG_STATE, can_exist, check_name, check_new_name, hidden_name, is_replicated,
+};
 use crate::schema::cache::Names;
 use crate::schema::definition::{Definition, IndexDef};
 use crate::schema::index::Index;

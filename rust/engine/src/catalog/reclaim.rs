@@ -3,10 +3,10 @@
 use aurora_page::{KeyBuf, LeafRef, Lsn, ObjectId, Value, ValueRef, inject_bug};
 use aurora_proto::Volume;
 
-use crate::catalog::naming::{HIDDEN_PREFIX, SCRATCH_PREFIX};
 use crate::engine::Engine;
 use crate::error::Attempt;
 use crate::locks::scratch_lock;
+use crate::naming::{HIDDEN_PREFIX, SCRATCH_PREFIX};
 use crate::schema::table::{Table, tables_column};
 use crate::storage::btree::{Pages, descend_above, descend_to};
 use crate::storage::edit::Edit;

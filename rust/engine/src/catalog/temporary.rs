@@ -7,11 +7,11 @@
 use aurora_page::{Lsn, ObjectId};
 use aurora_proto::Volume;
 
-use crate::catalog::naming::{INTERNAL_TEMPORARY_PREFIX, TEMPORARY_PREFIX, temporary_owner};
 use crate::catalog::reclaim::first_named;
 use crate::engine::Engine;
 use crate::error::{Attempt, EngineError, Stop};
 use crate::locks::{Held, LockMode, LockWaiting, table_lock};
+use crate::naming::{INTERNAL_TEMPORARY_PREFIX, TEMPORARY_PREFIX, temporary_owner};
 use crate::storage::edit::Edit;
 use crate::storage::overflow::Chains;
 use crate::txn::Txn;

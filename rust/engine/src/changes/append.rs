@@ -5,12 +5,12 @@ use std::sync::Arc;
 use aurora_page::{ObjectId, PageKind, put_varint};
 use aurora_proto::Volume;
 
-use crate::catalog::naming::{INTERNAL_PREFIX, LOG_STATE, is_replicated};
 use crate::changes::format::{EntryHeader, encode_definition, put_bytes, put_schema_change, tag};
 use crate::changes::tables::{LOG_ATTACHMENTS, LOG_ENTRIES, READ_ONLY, last_id};
 use crate::engine::Engine;
 use crate::engine::log_head::{Attached, LogHead};
 use crate::error::{Attempt, EngineError};
+use crate::naming::{INTERNAL_PREFIX, LOG_STATE, is_replicated};
 use crate::schema::definition::Subject;
 use crate::schema::table::Table;
 use crate::storage::btree::Pages;

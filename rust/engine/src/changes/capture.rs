@@ -4,10 +4,10 @@ use std::sync::Arc;
 
 use aurora_page::{LeafRef, Value, ValueRef, encode_row};
 
-use crate::catalog::naming::is_replicated;
 use crate::changes::format::put_row_change;
 use crate::error::{Attempt, EngineError};
 use crate::index::maintain::long_value;
+use crate::naming::is_replicated;
 use crate::schema::table::Table;
 use crate::storage::btree::{Found, Pages, column_map};
 use crate::storage::edit::Edit;

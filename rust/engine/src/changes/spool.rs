@@ -12,12 +12,12 @@ use aurora_proto::Volume;
 use aurora_scan::expr::Kind;
 use aurora_scan::long_value;
 
-use crate::catalog::naming::is_replicated;
 use crate::catalog::spec::TableSpec;
 use crate::changes::format::put_row_change;
 use crate::engine::Engine;
 use crate::engine::claims::Turn;
 use crate::error::{Attempt, Stop};
+use crate::naming::is_replicated;
 use crate::read::cursor::{Cursor, RangeSpec};
 use crate::schema::table::Table;
 use crate::storage::btree::{Pages, is_empty_leaf};

@@ -5,10 +5,10 @@ use std::sync::Arc;
 use aurora_page::{KeyBuf, Lsn, Value, widen};
 use aurora_proto::Volume;
 
-use crate::catalog::naming::check_draft_name;
 use crate::engine::Engine;
 use crate::error::{Attempt, EngineError};
 use crate::locks::{LockMode, LockWaiting};
+use crate::naming::check_draft_name;
 use crate::read::row_values;
 use crate::schema::table::{Table, same_definition};
 use crate::txn::conflicts::Verdict;

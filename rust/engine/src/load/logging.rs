@@ -6,11 +6,11 @@ use aurora_page::{PageError, decode_row};
 use aurora_proto::Volume;
 
 use super::Load;
-use crate::catalog::naming::is_replicated;
 use crate::changes::spool::{Side, Spool};
 use crate::engine::Engine;
 use crate::engine::claims::Turn;
 use crate::error::Attempt;
+use crate::naming::is_replicated;
 use crate::schema::table::Table;
 use crate::storage::btree::Root;
 use crate::storage::edit::Edit;

@@ -34,11 +34,11 @@ use parents::Parents;
 use parts::Parts;
 use tree::Tree;
 
-use crate::catalog::naming::is_replicated;
 use crate::changes::append::refusal;
 use crate::changes::spool::Spool;
 use crate::engine::Engine;
 use crate::error::{Attempt, EngineError, Stop};
+use crate::naming::is_replicated;
 use crate::schema::constraints::Reference;
 use crate::schema::table::{Table, same_definition};
 use crate::storage::btree::{Pages, is_empty_leaf};

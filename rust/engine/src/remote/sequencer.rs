@@ -10,7 +10,6 @@ use rustc_hash::FxHashMap;
 use smallvec::SmallVec;
 use thiserror::Error;
 
-use crate::catalog::naming::{SCRATCH_PREFIX, check_draft_name};
 use crate::catalog::table_of;
 use crate::engine::Engine;
 use crate::error::{Attempt, EngineError, Stop};
@@ -22,6 +21,7 @@ use crate::locks::remote::{
 use crate::locks::{
     Held, LockMode, LockWaiting, LockWaker, Locks, Taken, Want, scratch_lock, table_lock,
 };
+use crate::naming::{SCRATCH_PREFIX, check_draft_name};
 use crate::pool::read_points::{ReadPoint, ReadPoints};
 use crate::remote::follower::OldestPoints;
 use crate::remote::write_set::{CommitId, RowChange, RowWrite, SetRows, TableRef, WriteSet};

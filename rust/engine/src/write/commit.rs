@@ -32,7 +32,10 @@ use aurora_proto::Volume;
 use crate::engine::Engine;
 use crate::engine::claims::Turn;
 use crate::error::{Attempt, EngineError, Stop};
-use crate::locks::LockWaiting;
+use crate::lock_wait::LockName;
+use crate::locks::commit_gate::PASSAGE;
+use crate::locks::{COMMIT_GATE, LockWaiting};
+use crate::naming::is_replicated;
 use crate::schema::table::{Table, same_definition};
 use crate::storage::edit::Edit;
 use crate::storage::overflow::Chains;
@@ -300,5 +303,23 @@ impl<V: Volume> Engine<V> {
                 judge(&read.table, verdict, &|| read.show())
             },
         )
+    }
+}
+
+impl Txn {
+    /// Keeps the gate open until the transaction ends, if its commit needs that.
+    pub(crate) fn pass_commit_gate(&mut self, waiting: LockWaiting) -> Attempt<()> {
+        let drafted =
+            (self.writes.drafts.iter()).flat_map(|draft| draft.base.iter().chain(&draft.table));
+        if !(self.writes.tables().chain(drafted))
+            .any(|table| table.index_of.is_none() && is_replicated(&table.name))
+        {
+            return Ok(());
+        }
+        let name = || LockName {
+            table: COMMIT_GATE.to_owned(),
+            key: String::new(),
+        };
+        self.locks.take(PASSAGE, waiting, name).map(drop)
     }
 }

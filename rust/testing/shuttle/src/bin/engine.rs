@@ -37,6 +37,8 @@ mod load;
 mod lock_wait;
 #[path = "../../../../engine/src/locks/mod.rs"]
 mod locks;
+#[path = "../../../../engine/src/naming.rs"]
+mod naming;
 #[path = "../../../../engine/src/pool/mod.rs"]
 mod pool;
 #[path = "../../../../engine/src/read/mod.rs"]
@@ -56,7 +58,6 @@ mod common;
 mod scenarios;
 
 pub use analyze::{Analysis, TableSize};
-pub use catalog::naming::{INTERNAL_PREFIX, QUALIFIED_PREFIX, TABLE_NAME_BYTES_MAX};
 pub use catalog::reclaim::Swept;
 pub use catalog::spec::TableSpec;
 pub use constraint_build::RuleBuild;
@@ -68,6 +69,7 @@ pub use index::cursor::IndexCursor;
 pub use load::{Load, LoadEntry, LoadPart};
 pub use lock_wait::{LockName, LockWait, TxnId, WaitsFor};
 pub use locks::{LockMode, LockWaiting, LockWaker};
+pub use naming::{INTERNAL_PREFIX, QUALIFIED_PREFIX, TABLE_NAME_BYTES_MAX};
 pub use pool::CacheStats;
 pub use read::cursor::{Block, Cursor, RangeSpec};
 pub use read::leaf_walk::{LeafPlace, LeafWalk};
