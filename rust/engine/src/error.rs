@@ -16,7 +16,15 @@ use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
 use crate::lock_wait::{LockWait, TxnId, WaitsFor, locked_thing};
-use crate::schema::cells::ShownCell;
+
+/// One value of a key or a row.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct ShownCell {
+    /// The name of its column, or the text of an index's expression.
+    pub column: String,
+    /// The value without quotes; `None` for null. Bytes are hexadecimal.
+    pub text: Option<String>,
+}
 
 /// What a step answers.
 pub type Attempt<T> = Result<T, Stop>;

@@ -96,7 +96,7 @@ pub use engine::counters::{CounterState, Range as NumberRange, UnusedNumbers};
 pub use engine::feed::{BranchUpdate, MtrUpdate, Subscriber, Update};
 pub use engine::replica::{HandOver, Role};
 pub use engine::{Engine, EngineConfig, Prefetch};
-pub use error::{Attempt, EngineError, ErrorClass, Stop};
+pub use error::{Attempt, EngineError, ErrorClass, ShownCell, Stop};
 pub use failover::{InstanceSet, OldWriter, Succession};
 pub use index::build::{BuildProgress, IndexBuild};
 pub use index::cursor::IndexCursor;
@@ -120,7 +120,6 @@ pub use remote::forwarder::{CommitChannel, CommitReply, CommitRequest, Forwarder
 pub use remote::publisher::Publisher;
 pub use remote::sequencer::{Guest, Received, Violation};
 pub use remote::write_set::{CommitId, TableRef, WriteSet};
-pub use schema::cells::ShownCell;
 pub use schema::constraints::{Check, CheckSpec, Reference, ReferenceSpec, can_refer};
 pub use schema::declarations::Declaration;
 pub use schema::definition::{

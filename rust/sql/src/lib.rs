@@ -20,7 +20,7 @@
 
 mod session;
 
-use aurora_sql_execute::{catalog, client, execute, plan, settings, stored, system};
+use aurora_sql_execute::{catalog, client, execute, plan, settings, system};
 use aurora_sql_planner::{bind, optimize};
 use aurora_sql_schema::schema;
 use aurora_sql_syntax::{error, password, recurse, syntax};

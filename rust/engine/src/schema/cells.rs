@@ -1,21 +1,12 @@
 //! The values of a violation, from which each SQL dialect words its own message.
 
 use aurora_page::{DataType, Value};
-use serde::{Deserialize, Serialize};
 
+use crate::error::ShownCell;
 use crate::schema::table::{Table, show_value};
 
 /// A longer value is cut.
 const LENGTH_MAX: usize = 2048;
-
-/// One value of a key or a row.
-#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
-pub struct ShownCell {
-    /// The name of its column, or the text of an index's expression.
-    pub column: String,
-    /// The value without quotes; `None` for null. Bytes are hexadecimal.
-    pub text: Option<String>,
-}
 
 impl ShownCell {
     pub(crate) fn new(column: String, value: &Value, data_type: DataType) -> ShownCell {

@@ -20,8 +20,7 @@ use aurora_scan::expr::{BoundExpr, EvalError, Expr, Function, Node};
 use serde::{Deserialize, Serialize};
 use smallvec::SmallVec;
 
-use crate::error::{Attempt, EngineError};
-use crate::schema::cells::ShownCell;
+use crate::error::{Attempt, EngineError, ShownCell};
 use crate::schema::definition::{IndexDef, IndexPart, IndexState, Timing};
 use crate::schema::table::Table;
 

@@ -57,6 +57,7 @@ mod threads;
 mod window;
 mod work;
 mod write;
+mod writer_context;
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -71,12 +72,13 @@ pub use key_ranges::intervals;
 pub use scan_method::SMALL_TABLE_ROWS;
 pub use standalone::{display_alone, evaluate_alone, within_limit};
 pub use write::{stored_value, with_row_if_readable};
+pub(crate) use writer_context::writer_context;
+pub use writer_context::writing_in;
 
 use crate::catalog::Needs;
 use crate::plan::{Action, Expr, Plan, Query, Slot, Statement};
 use crate::recurse;
 use crate::settings::Settings;
-use crate::stored::writing_in;
 use env::{Caches, CatalogCaches, Env, Run};
 use large_values::reserve_for;
 use operator::Node;

@@ -5,7 +5,6 @@
 
 mod code;
 mod routine;
-mod writer;
 
 use std::convert::Infallible;
 use std::sync::Arc;
@@ -14,7 +13,6 @@ use aurora_datum::{Datum, Modifier, Type, Volatility};
 use aurora_scan::expr::{DEPTH_MAX, Expr as Stored, SqlCall};
 
 pub use routine::install_sql_calls;
-pub use writer::writing_in;
 
 use crate::catalog::SqlColumn;
 use crate::execute::display_alone;

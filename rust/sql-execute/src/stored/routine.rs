@@ -4,9 +4,8 @@ use aurora_datum::{Datum, Error, Result, SqlState};
 use aurora_scan::expr::{Datum as StoredDatum, EvalError, SqlRoutine, install_sql_compiler};
 
 use super::code::{Code, Program};
-use super::writer::writer_context;
 use crate::catalog::SqlColumn;
-use crate::execute::{evaluate_alone, within_limit};
+use crate::execute::{evaluate_alone, within_limit, writer_context};
 
 /// Lets the engine compute SQL calls. Call it before the process writes to a cluster, through any interface.
 pub fn install_sql_calls() {

@@ -31,7 +31,7 @@ pub fn writing_in<T>(context: &Context, work: impl FnOnce() -> T) -> T {
 }
 
 /// A write outside of SQL has the present time, in UTC.
-pub(super) fn writer_context() -> Context {
+pub(crate) fn writer_context() -> Context {
     if let Some(context) = CONTEXT.get() {
         // SAFETY: `writing_in` borrows the context until it has removed the pointer.
         return unsafe { context.as_ref() }.clone();
