@@ -65,3 +65,30 @@ fn a_damaged_footer_is_found_and_mended_while_the_node_runs() {
         }
     }
 }
+
+#[test]
+fn a_damaged_layer_stays_removed_although_a_sync_of_its_repair_failed() {
+    let disk = MemDisk::faulty();
+    let node = new_node(&disk, config());
+    node.ingest(batch(vec![Writer::new().some(1, &mut Rng(5))]));
+    node.flush(&[]).expect("flushed");
+    let export = node
+        .export(PageId(1)..=PageId(1), u64::MAX)
+        .expect("exported");
+    let path = disk.files(&node_dir().join("layers"))[0].clone();
+    // The layer's only block, so that no rewritten layer replaces it.
+    disk.flip(&path, 520, 1).expect("flip");
+    node.scrub(u64::MAX).expect("scrubbed");
+    let damage = node.damage().remove(0);
+    node.import(&export).expect("imported");
+    disk.fail_syncs(1);
+    assert!(node.repair(&damage, &[]).is_err());
+    node.repair(&damage, &[]).expect("repaired");
+    for seed in 0..4 {
+        let disk = disk.crash(seed);
+        let node = open_node(&disk, config());
+        assert!(!disk.exists(&path));
+        let page = node.materialise(PageId(1), Lsn(1), &History::new(ORIGIN));
+        assert_eq!(page.expect("read").lsn(), Lsn(1));
+    }
+}

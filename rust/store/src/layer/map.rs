@@ -96,8 +96,8 @@ pub(crate) struct LayerMap {
     pub(crate) cache: BlockCache,
     set: RwLock<Arc<LayerSet>>,
     next: Mutex<u64>,
-    /// Held while the set and the list on disk change.
-    listing: Mutex<()>,
+    /// Held while the set and the list on disk change. It has the layers that have left the set, until their files are gone.
+    listing: Mutex<BTreeSet<u64>>,
     list_rewrite: Rewrite,
 }
 
@@ -108,7 +108,7 @@ impl LayerMap {
             cache: BlockCache::new(cache_bytes),
             set: RwLock::default(),
             next: Mutex::new(1),
-            listing: Mutex::new(()),
+            listing: Mutex::default(),
             list_rewrite: Rewrite::default(),
         }
     }
@@ -204,9 +204,11 @@ impl LayerMap {
     }
 
     /// Puts new layers in and takes replaced ones out, in one step; then removes the files of those.
+    ///
+    /// After an error the set has changed all the same. The next call removes the files, or they would return at a restart.
     pub(crate) fn publish(&self, added: Vec<Layer>, removed: &[u64]) -> Result<(), StoreError> {
-        let unreplaced = added.is_empty();
-        let listing = self.listing.lock();
+        let mut listing = self.listing.lock();
+        let unreplaced = added.is_empty() || !listing.is_empty();
         let is_shared = |layer: &&Arc<Layer>| !is_own(&self.dir, layer);
         let shared: BTreeSet<u64> = self
             .set()
@@ -225,11 +227,18 @@ impl LayerMap {
             }
             *present = Arc::new(set);
         }
+        removed.iter().for_each(|number| self.cache.forget(*number));
+        listing.extend(removed.iter().filter(|number| !shared.contains(number)));
         layer_list::write(&*self.dir.disk, &self.dir.dir, &self.listed())?;
+        let gone = std::mem::take(&mut *listing);
         drop(listing);
+        self.remove_files(&gone, unreplaced)
+            .inspect_err(|_| self.listing.lock().extend(&gone))
+    }
+
+    fn remove_files(&self, removed: &BTreeSet<u64>, unreplaced: bool) -> Result<(), StoreError> {
         for number in removed {
-            self.cache.forget(*number);
-            if !shared.contains(number) {
+            if self.dir.disk.exists(&self.dir.path(*number)) {
                 self.dir.remove(*number)?;
             }
         }

@@ -239,7 +239,8 @@ impl NodeStore {
             }
             Some(_) => self.map.publish(Vec::new(), &[damage.layer])?,
             None if broken => self.map.publish(Vec::new(), &[damage.layer])?,
-            None => {}
+            // An earlier attempt may have failed before it removed the file.
+            None => self.map.publish(Vec::new(), &[])?,
         }
         background.replaced.remove(&damage.layer);
         self.damaged.lock().retain(|d| d.layer != damage.layer);
