@@ -545,3 +545,11 @@ fn copies_give_up_groups_that_nobody_uses() {
     let is_seen = worlds.any(|report| report.vacated > 0);
     assert!(is_seen, "no page was found given up");
 }
+
+#[test]
+fn seeds_that_have_failed_stay_clean() {
+    // A sync fails within the repair of a layer.
+    run(Config::database(4081, Workload::Ring));
+    // The machine stops while a lost node is created again.
+    run(Config::of(5061, Kind::ZoneWals));
+}

@@ -163,6 +163,8 @@ impl Machine {
         }
         let dir = node_dir(id);
         self.wipe(id).map_err(|e| e.to_string())?;
+        // The new incarnation may exist even if its creation fails, and the old one's answers do not bind it.
+        self.forget(id);
         if let Some(log) = self.log.as_ref().filter(|_| anew_for.is_some()) {
             let entry = LogEntry::NewIncarnation {
                 node: id,
@@ -177,7 +179,6 @@ impl Machine {
         };
         let store = NodeStore::create(self.arc(), &dir, identity, self.node_config())
             .map_err(|e| e.to_string())?;
-        self.forget(id);
         let mut node = Node::new(id, Some(store.into()));
         if let Some(manifest) = anew_for {
             node.begin_empty(manifest).map_err(|e| e.to_string())?;
