@@ -10,12 +10,12 @@ from aurora_engine._files.columns import Destination
 from aurora_engine._files.csv_file import CsvFile
 from aurora_engine._files.errors import reading
 from aurora_engine._files.fields import DECIMAL, DECIMAL_DIGITS_MAX, PLAIN, TextFile
-from aurora_engine._files.json_text import NotFinite, Number
 from aurora_engine._files.options import FileOptions
 from aurora_engine._files.parquet import open_parquet
 from aurora_engine._files.paths import File
 from aurora_engine._files.reader import open_text
 from aurora_engine._schema.types import declared_type, stored_type
+from aurora_engine._util.json_text import NotFinite, Number
 from aurora_engine.exceptions import SchemaError
 
 _WIDENING = (("int8", "int16", "int32", "int64"), ("float32", "float64"))

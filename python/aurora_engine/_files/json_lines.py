@@ -13,9 +13,9 @@ from aurora_engine._files.columns import Destination, check_columns, match_colum
 from aurora_engine._files.decoding import Text
 from aurora_engine._files.errors import bad_file, shown
 from aurora_engine._files.fields import Block, TextFile
-from aurora_engine._files.json_text import NotFinite, Number, Pairs, json_text
 from aurora_engine._files.options import FileOptions
 from aurora_engine._files.paths import File
+from aurora_engine._util.json_text import NotFinite, Number, Pairs, json_text
 
 _decode = json.JSONDecoder(
     object_pairs_hook=Pairs, parse_float=Number, parse_int=Number, parse_constant=NotFinite

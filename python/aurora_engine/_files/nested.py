@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from typing import Any
 
-from aurora_engine._files.json_text import Pairs, json_text
 from aurora_engine._files.libraries import library
 from aurora_engine._schema.native import Convert
+from aurora_engine._util.json_text import Pairs, json_text
 from aurora_engine.exceptions import StreamFailed
 
 

@@ -20,9 +20,9 @@ from typing import Any
 from weakref import WeakKeyDictionary
 
 from aurora_engine._engine import sql_text_of, sql_value_of
-from aurora_engine._files.json_text import json_text
 from aurora_engine._schema.types import ADDRESSES, Stored, declared_type, unwrap, zoned
 from aurora_engine._util.arguments import describe
+from aurora_engine._util.json_text import json_text
 from aurora_engine.exceptions import AuroraError, InvalidValue, TypeMismatch, ValueOutOfRange
 
 Convert = Callable[[Any], Any]
