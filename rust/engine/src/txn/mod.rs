@@ -281,6 +281,12 @@ impl Txn {
         self.writes.share();
     }
 
+    /// Shares its write buffer, which is then not freed before the result is dropped.
+    pub fn keep_writes(&mut self) -> Box<dyn Send> {
+        self.share_writes();
+        Box::new(self.writes.shared())
+    }
+
     /// Bytes of its write buffer.
     pub fn bytes(&self) -> u64 {
         self.writes.bytes

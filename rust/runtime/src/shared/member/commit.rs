@@ -22,6 +22,8 @@ pub struct ForwardedCommit {
     progress: Arc<Mutex<Progress>>,
     /// Set in the owner's process, until somebody waits for the commit.
     held: Mutex<Option<Box<HeldCommit>>>,
+    /// The rows of a large commit. Freeing them takes long, so the waiting thread does it, outside of the forwarder's lock.
+    rows: Mutex<Option<Box<dyn Send>>>,
 }
 
 #[derive(Default)]
@@ -69,6 +71,7 @@ impl ForwardedCommit {
 
     /// Leaves the commit to the owner's threads, for a caller that will not block.
     pub fn send(&self) {
+        *self.rows.lock() = None;
         let held = self.held.lock().take();
         drop(held);
     }
@@ -78,6 +81,7 @@ impl ForwardedCommit {
     /// # Errors
     /// [`Error::Interrupted`].
     pub fn wait(&self, interrupt: &dyn Fn() -> bool) -> Result<(), Error> {
+        let _rows = self.rows.lock().take();
         let held = self.held.lock().take();
         held.map_or(Ok(()), |held| held.serve(interrupt))?;
         let parker = Parker::current();
@@ -107,6 +111,7 @@ impl Member {
         let checked = self.check_writable();
         let checked = checked.and_then(|()| core.check_owner(&core.link.lock()));
         let is_large = core.instance.is_large(&txn) && !txn.has_drafts();
+        let rows = Mutex::new(is_large.then(|| txn.keep_writes()));
         match (checked, core.sender.direct_route(is_large)) {
             (Ok(()), Some(route)) => {
                 txn.share_writes();
@@ -121,7 +126,11 @@ impl Member {
             (Err(error), _) => core.finish(progress.clone(), Err(error)),
         }
         let held = Mutex::new(held);
-        ForwardedCommit { progress, held }
+        ForwardedCommit {
+            progress,
+            held,
+            rows,
+        }
     }
 
     /// Waits until no commit with this token is in flight. A caller that was interrupted may have left one.
