@@ -129,13 +129,16 @@ fn holds(program: &str, scenario: &Scenario, arguments: &Arguments) -> bool {
 fn shows_mistakes(scenario: &Scenario, arguments: &Arguments) -> bool {
     let mut all = true;
     for mistake in scenario.mistakes {
-        sync::plant(Some(mistake));
         // A failure is what is hoped for: nothing is told of it.
         let hook = take_hook();
         set_hook(Box::new(|_| {}));
-        let found = find_mistake(scenario, arguments);
+        // A run can end while a task is still unwinding. Its thread then counts as panicking for good, so each search gets its own.
+        let search = || {
+            sync::plant(Some(mistake));
+            find_mistake(scenario, arguments)
+        };
+        let found = std::thread::scope(|scope| scope.spawn(search).join().ok().flatten());
         set_hook(hook);
-        sync::plant(None);
         match found {
             Some(order) => println!("{:<44} {mistake:<40} order {order}", scenario.name),
             None => println!("{:<44} {mistake:<40} NOT FOUND", scenario.name),
