@@ -65,25 +65,25 @@ nav:
       - reference/files.md
       - reference/expressions.md
       - reference/sql.md
-      - reference/sql-differences.md
-      - reference/sql-roles.md
-      - reference/sql-functions.md
-      - reference/extensions.md
-      - reference/sql-changes.md
-      - reference/sql-types.md
+      - reference/sql/differences.md
+      - reference/sql/roles.md
+      - reference/sql/functions.md
+      - reference/sql/extensions.md
+      - reference/sql/changes.md
+      - reference/sql/types.md
       - reference/keys.md
-      - reference/collations.md
-      - reference/tables.md
-      - reference/catalog.md
+      - reference/sql/collations.md
+      - reference/sql/tables.md
+      - reference/sql/catalog.md
       - reference/compatibility.md
-      - reference/explain.md
-      - reference/settings.md
-      - reference/copy.md
+      - reference/sql/explain.md
+      - reference/sql/settings.md
+      - reference/sql/copy.md
       - reference/server.md
       - reference/mysql.md
-      - reference/mysql-schema.md
-      - reference/mysql-sessions.md
-      - reference/mysql-replication.md
+      - reference/mysql/schema.md
+      - reference/mysql/sessions.md
+      - reference/mysql/replication.md
       - reference/s3.md
       - reference/errors.md
       - reference/status-events-metrics.md

@@ -17,7 +17,7 @@ import pytest
 
 from aurora_engine.cli import main
 from tests.distributed.deployment import NAMES, ZONES, Deployment, Etcd
-from tests.distributed.test_health import is_told, serve
+from tests.distributed.operation.test_health import is_told, serve
 from tests.distributed.test_workloads import Faults
 from tests.support import QUICK, eventually
 

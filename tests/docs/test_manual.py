@@ -23,7 +23,7 @@ BLOCK = re.compile(r'^```python(?: title="(?P<file>[^"]+)")?\n(?P<code>.*?)^```'
 PAGES = [
     ROOT / "README.md",
     DOCS / "design" / "query.md",
-    *(page for page in sorted([*DOCS.glob("how-to/*.md"), *REFERENCE.glob("*.md")]) if "```py" in page.read_text()),
+    *(page for page in sorted([*DOCS.glob("how-to/*.md"), *REFERENCE.rglob("*.md")]) if "```py" in page.read_text()),
 ]
 
 

@@ -18,7 +18,7 @@ TESTS = Path(__file__).parents[1]
 @pytest.fixture(scope="module")
 def manage(served_module, tmp_path_factory):
     site = tmp_path_factory.mktemp("django")
-    for folder in ("server", "mysql"):
+    for folder in ("server/clients", "mysql"):
         shutil.copytree(TESTS / folder / "django_site", site, dirs_exist_ok=True)
     database = {"HOST": HOST, "PORT": served_module.port, "USER": served_module.user, "NAME": served_module.database}
 

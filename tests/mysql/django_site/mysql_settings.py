@@ -1,4 +1,4 @@
-"""These files are laid over a copy of the project in tests/server/django_site."""
+"""These files are laid over a copy of the project in tests/server/clients/django_site."""
 
 import json
 import os

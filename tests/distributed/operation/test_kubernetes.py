@@ -12,7 +12,7 @@ import yaml
 from aurora_engine.cli import build_parser
 from aurora_engine.server.password import FILE_VARIABLE
 
-DEPLOY = Path(__file__).parents[2] / "deploy"
+DEPLOY = Path(__file__).parents[3] / "deploy"
 OBJECTS = {
     (one["kind"], one["metadata"]["name"]): one for one in yaml.safe_load_all((DEPLOY / "kubernetes.yaml").read_text())
 }

@@ -16,7 +16,7 @@ from tests.cli.serving import ask
 from tests.distributed.deployment import COMMAND, NAMES, Deployment
 from tests.support import eventually
 
-DEPLOY = Path(__file__).parents[2] / "deploy"
+DEPLOY = Path(__file__).parents[3] / "deploy"
 UNITS = sorted(DEPLOY.glob("systemd/*.service"))
 
 
