@@ -167,3 +167,10 @@ def test_a_replica_says_that_it_is_one_and_refuses_writes(tmp_path):
             with pytest.raises(psycopg.OperationalError, match="read-only"):
                 served.connect(target_session_attrs="read-write")
         assert writer.sql("select pg_is_in_recovery()").to_list() == [(False,)]
+
+
+def test_the_current_query_is_whole_or_refused(connection):
+    query = "select current_query() -- é"
+    assert value(connection, query) == query
+    with pytest.raises(errors.FeatureNotSupported):
+        connection.execute(query + "é" * 600)

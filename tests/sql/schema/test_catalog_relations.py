@@ -3,6 +3,7 @@
 import pytest
 
 import aurora_engine as au
+from tests.server.running import serving
 from tests.sql import postgres
 
 COLUMNS = """
@@ -15,33 +16,90 @@ AS_TEXT = dict.fromkeys(["pg_node_tree", "pg_ndistinct", "pg_dependencies", "pg_
 AS_TEXT |= dict.fromkeys(["aclitem[]", "anyarray", "pg_statistic[]"], "text[]")
 TEXT_COLUMN = ("pg_catalog.pg_stat_activity", "client_addr")
 
+# One of each kind of object that a statement can create.
+OBJECTS = [
+    *(f'CREATE EXTENSION "{name}"' for name in ("citext", "hstore", "pgcrypto", "unaccent", "uuid-ossp")),
+    "CREATE USER clerk PASSWORD 'secret'",
+    "CREATE ROLE staff ADMIN clerk",
+    "ALTER ROLE clerk SET work_mem = '8MB'",
+    "COMMENT ON ROLE clerk IS 'Sells'",
+    "CREATE DATABASE other OWNER clerk",
+    "CREATE SCHEMA s AUTHORIZATION clerk",
+    "ALTER DEFAULT PRIVILEGES GRANT SELECT ON TABLES TO staff",
+    'CREATE COLLATION plain FROM "C"',
+    "CREATE TYPE mood AS ENUM ('ok')",
+    "CREATE TYPE place AS (x int, y int)",
+    "CREATE TYPE span AS RANGE (subtype = float8)",
+    "CREATE DOMAIN positive AS int CHECK (VALUE > 0)",
+    "CREATE SEQUENCE tickets",
+    """CREATE TABLE t (
+        id serial PRIMARY KEY, number int GENERATED ALWAYS AS IDENTITY UNIQUE, parent int REFERENCES t, n positive,
+        twice int GENERATED ALWAYS AS (id * 2) STORED, name text COLLATE plain CHECK (digest(name, 'md5') <> ''),
+        tags text[], mood mood, place place, span span)""",
+    "CREATE INDEX ON t (lower(name)) WHERE n > 1",
+    "CREATE INDEX ON t USING hash (name)",
+    "CREATE STATISTICS related ON id, parent, lower(name) FROM t",
+    "CREATE VIEW v AS SELECT id, unaccent(name) FROM t WITH CHECK OPTION",
+    "CREATE TEMPORARY TABLE scratch (a int)",
+    "COMMENT ON TABLE t IS 'Things'",
+    "GRANT ALL ON t, tickets TO clerk WITH GRANT OPTION",
+    "INSERT INTO t (name) VALUES ('a'), ('b')",
+    "ANALYZE t",
+    "PREPARE p AS TABLE t",
+    "DECLARE c CURSOR WITH HOLD FOR TABLE t",
+    "SELECT pg_advisory_lock(1)",
+]
+# The kinds of objects that a new PostgreSQL has and this engine lacks, with the relations that list them.
+LACKING = {
+    "triggers, with which PostgreSQL enforces foreign keys": "pg_trigger",
+    "rules other than those of views": "pg_rules",
+    "functions written in SQL": "routine_column_usage routine_routine_usage routine_table_usage",
+    "text search configurations and parsers": "pg_ts_config pg_ts_config_map pg_ts_parser",
+    "indexes of the catalog and of TOAST tables": "pg_stat_sys_indexes pg_statio_sys_indexes",
+    "configuration files": "pg_file_settings pg_hba_file_rules",
+    "memory contexts, shared memory and SLRU caches": "pg_backend_memory_contexts pg_shmem_allocations pg_stat_slru",
+    "claims of conformance to the SQL standard": "sql_features sql_parts",
+}
 
-@pytest.mark.skipif(postgres.find_programs() is None, reason=postgres.NOT_INSTALLED)
-def test_every_relation_has_the_columns_of_postgresql():
+
+@pytest.fixture(scope="module")
+def reference():
+    if postgres.find_programs() is None:
+        pytest.skip(postgres.NOT_INSTALLED)
     with postgres.running_server() as real, real.connect() as connection:
         if real.version != postgres.VERSION:
             pytest.skip(f"the catalog is that of PostgreSQL {postgres.VERSION}")
-        theirs = [
-            (relation, column, "text" if (relation, column) == TEXT_COLUMN else AS_TEXT.get(kind, kind))
-            for relation, column, kind in connection.execute(COLUMNS)
-        ]
+        yield connection
+
+
+def test_every_relation_has_the_columns_of_postgresql(reference):
+    theirs = [
+        (relation, column, "text" if (relation, column) == TEXT_COLUMN else AS_TEXT.get(kind, kind))
+        for relation, column, kind in reference.execute(COLUMNS)
+    ]
     with au.open(memory=True) as db:
         ours = [tuple(row) for row in db.sql(COLUMNS)]
     assert sorted(set(ours) ^ set(theirs)) == []
     assert ours == theirs
 
 
+@pytest.mark.full_tier
+def test_a_relation_is_empty_only_for_a_kind_of_object_that_is_lacking(reference):
+    def filled(connection):
+        for statement in OBJECTS:
+            connection.execute(statement)
+        relations = {row[0] for row in connection.execute(COLUMNS)}
+        return {
+            name.split(".")[1] for name in relations if connection.execute(f"SELECT 1 FROM {name} LIMIT 1").rowcount
+        }
+
+    with au.open(memory=True) as db, serving(db) as served, served.connect() as connection:
+        assert filled(reference) - filled(connection) == set(" ".join(LACKING.values()).split())
+
+
 def test_every_relation_has_a_value_for_each_column():
     with au.open(memory=True) as db, db.sql_session() as session:
-        for statement in (
-            "CREATE TABLE t (id serial PRIMARY KEY, parent int REFERENCES t, tags text[])",
-            "CREATE VIEW v AS SELECT * FROM t",
-            "CREATE ROLE clerk ADMIN admin",
-            "GRANT ALL ON t TO clerk",
-            "INSERT INTO t DEFAULT VALUES",
-            "ANALYZE t",
-            "PREPARE p AS TABLE t",
-        ):
+        for statement in OBJECTS:
             session.sql(statement)
         for relation in {row[0] for row in session.sql(COLUMNS)}:
             # `tableoid` comes last, so a row of another width moves it.

@@ -302,3 +302,50 @@ def test_reading_all_data_begins_with_a_superusers_grant():
             assert run(ann, "SET aurora_read_at = 'after'", "TABLE t") == [(1,)]
             ann.sql("SET aurora_read_at = 'before'")
             assert state(ann, "TABLE t") == state(ann, "TABLE pg_authid") == DENIED
+
+
+def test_the_database_owner_is_a_role_within_that_database_only(db):
+    run(db, "CREATE DATABASE other OWNER bob", "ALTER DATABASE aurora OWNER TO readers", "CREATE TABLE shared (n int)")
+    run(db, "GRANT SELECT ON shared TO pg_database_owner", "CREATE SCHEMA s AUTHORIZATION pg_database_owner")
+    assert state(db, "GRANT pg_database_owner TO bob") == state(db, "GRANT bob TO pg_database_owner") == "0LP01"
+    asked = "SELECT pg_has_role('pg_database_owner', 'usage'), has_table_privilege('shared', 'select')"
+    with db.sql_session(user="ann") as ann, db.sql_session(user="bob") as bob:
+        assert (run(ann, asked), run(bob, asked)) == ([(True, True)], [(False, False)])
+        run(ann, "TABLE shared", "CREATE TABLE s.own ()", "ALTER TABLE s.own OWNER TO pg_database_owner")
+        run(ann, "SET ROLE pg_database_owner", "TABLE s.own", "RESET ROLE")
+        assert state(bob, "TABLE shared") == state(bob, "SET ROLE pg_database_owner") == DENIED
+        run(db, "ALTER DATABASE aurora OWNER TO bob")
+        assert state(ann, "TABLE shared") == state(ann, "DROP SCHEMA s CASCADE") == DENIED
+        run(bob, "TABLE shared", "DROP SCHEMA s CASCADE")
+
+
+def test_the_database_owner_does_not_reach_another_database_through_mysql(db):
+    run(db, "CREATE DATABASE other OWNER bob", "GRANT SELECT ON t TO pg_database_owner")
+    with db.sql_session(database="other", dialect="mysql") as mysql, db.sql_session(database="other") as admin:
+        mysql.sql("CREATE VIEW v AS SELECT n FROM aurora.t")
+        admin.sql("ALTER VIEW v OWNER TO pg_database_owner")
+    with db.sql_session(database="other", dialect="mysql", user="bob") as bob:
+        for source in ("aurora.t", "v"):
+            with pytest.raises(au.AuroraError, match="denied"):
+                bob.sql(f"SELECT n FROM {source}")
+
+
+def test_the_roles_for_files_work_only_within_the_process(db, tmp_path):
+    write, read = (f"COPY t (n) {way} '{tmp_path}/n'" for way in ("TO", "FROM"))
+    run(db, "GRANT ALL ON t, t_id_seq TO ann, bob")
+    run(db, "GRANT pg_write_server_files TO ann", "GRANT pg_read_server_files TO bob")
+    with db.sql_session() as local, db.sql_session(user="ann") as client:
+        for role, allowed, refused in (("ann", write, read), ("bob", read, write)):
+            run(local, f"SET ROLE {role}", allowed)
+            assert state(local, refused) == DENIED
+        assert state(client, write) == DENIED
+
+
+def test_the_data_directory_is_shown_to_those_who_read_all_settings(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    with au.open("db") as db:
+        run(db, "CREATE USER ann IN ROLE pg_monitor", "CREATE USER bob")
+        with db.sql_session(user="ann") as ann, db.sql_session(user="bob") as bob:
+            assert run(db, "SHOW data_directory") == run(ann, "SHOW data_directory") == [(str(tmp_path / "db"),)]
+            assert state(bob, "SHOW data_directory") == DENIED
+            assert str(tmp_path) not in str(run(bob, "SHOW ALL"))

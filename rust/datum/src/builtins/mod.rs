@@ -89,7 +89,6 @@ pub fn overloads(name: &str) -> &'static [Function] {
 /// Whether PostgreSQL has a function or an operator of this name, which is missing here.
 pub(crate) fn is_unsupported(name: &str) -> bool {
     const NAMES: &str = "*< *<= *> *>= @@ armor cash_words dearmor decrypt decrypt_iv encrypt encrypt_iv \
-        current_query has_parameter_privilege makeaclitem \
         pg_current_snapshot pg_get_object_address pg_identify_object_as_address pg_last_committed_xact \
         pg_visible_in_snapshot to_ascii";
     const PREFIXES: &str = "json_to_ jsonb_to_ lo_ pg_snapshot_ pg_xact_ pgp_ to_ts ts_ txid_";

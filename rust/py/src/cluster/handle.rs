@@ -119,6 +119,10 @@ impl Cluster {
         recovery_wait_s: Option<f64>,
         memory_bytes: Option<u64>,
     ) -> PyResult<Cluster> {
+        let directory = path
+            .as_ref()
+            .filter(|_| remote.is_none())
+            .map(std::path::absolute);
         let mut options = match &path {
             Some(path) => OpenOptions::at(path),
             None => OpenOptions::memory(),
@@ -211,6 +215,9 @@ impl Cluster {
         };
         let named_tables = Arc::new(PyDict::new(py).unbind());
         let db = Db::new(opened.or_raise(py)?, Arc::downgrade(&named_tables));
+        if let Some(Ok(directory)) = directory {
+            db.sql.set_data_directory(&directory);
+        }
         Ok(Cluster {
             _named_tables: named_tables,
             in_flight: Arc::new(InFlight::new(db.clone())),

@@ -14,7 +14,7 @@ use super::guarded::{Guarded, Need, Needs};
 use super::identity::Identity;
 use super::names::{ADMIN, FullName, MAINTENANCE_DATABASE, User};
 use super::objects::{OBJECTS_TABLE, Objects, denied};
-use super::predefined::{READ_ALL_DATA, SIGNAL_BACKEND};
+use super::predefined::{DATABASE_OWNER, READ_ALL_DATA, SIGNAL_BACKEND};
 use super::reach::{Reach, dropped_column};
 use super::rights::{EVERYONE, Rights};
 use super::role::Role;
@@ -130,8 +130,8 @@ impl<'a, W: Waiter> Authority<'a, W> {
         }
     }
 
-    pub fn require_member(&self, role: &User) -> Result<()> {
-        match self.is_superuser || self.objects.can_become(self.role, role.oid) {
+    pub fn require_member(&self, role: &User, database: &str) -> Result<()> {
+        match self.is_superuser || self.objects.can_become(self.role, role.oid, database) {
             true => Ok(()),
             false => fail(
                 SqlState::INSUFFICIENT_PRIVILEGE,
@@ -168,10 +168,11 @@ impl<'a, W: Waiter> Authority<'a, W> {
     }
 
     pub fn owns(&self, on: &Guarded) -> Result<bool> {
-        Ok(self.is_superuser || {
-            let owner = rights_of(self.as_it_is_now(on)?.as_ref()).owner;
-            self.objects.has_privileges_of(self.role, owner)
-        })
+        Ok(self.is_superuser
+            || match self.as_it_is_now(on)? {
+                Some(present) => self.objects.owns(self.role, &present),
+                None => self.has_privileges_of(ADMIN),
+            })
     }
 
     pub fn require_owner(&self, on: &Guarded) -> Result<()> {
@@ -258,10 +259,8 @@ impl<'a, W: Waiter> Authority<'a, W> {
         if dropped.is_none() && !is_time_travel {
             return Ok(());
         }
-        let owns_table = |role| {
-            matches!(present, Guarded::Table(_))
-                && self.objects.has_privileges_of(role, present.rights().owner)
-        };
+        let owns_table =
+            |role| matches!(present, Guarded::Table(_)) && self.objects.owns(role, present);
         let session = need.view.map_or(self.identity.session.oid, |_| actor);
         let has_lasted = reach.did_view_work(need)
             && (self.objects.is_superuser(actor)
@@ -285,7 +284,15 @@ impl<'a, W: Waiter> Authority<'a, W> {
             None => Cow::Borrowed(&need.rights),
         };
         let (objects, actor) = (&self.objects, self.actor(need.view));
-        match objects.allows(actor, (need.on.kind(), &rights), need.any_of)
+        let on = present.unwrap_or(&need.on);
+        // A view of MySQL's dialect can read another database, in which this role stands for another owner.
+        if actor == DATABASE_OWNER
+            && let Some(view) = need.view.and_then(|view| objects.get(view))
+            && view.name.database != on.schema().database
+        {
+            return Err(denied(&need.on, need.any_of));
+        }
+        match objects.allows(actor, (on, &rights), need.any_of)
             || objects.allows_widely(actor, &need.on, need.any_of)
         {
             true => Ok(()),

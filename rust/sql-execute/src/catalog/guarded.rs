@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use aurora_engine::Table;
 
+use super::calls::CallFinder;
 use super::members::Serial;
 use super::names::{FullName, short_name};
 use super::objects::{Object, Objects};
@@ -93,6 +94,8 @@ pub struct Needs {
     pub outbox: bool,
     /// For each read of the password verifiers, the view that reads them, if any.
     pub password_reads: Vec<Option<u32>>,
+    /// Set if it reads the catalog.
+    pub call_finder: Option<CallFinder>,
     /// The roles in the state for which the plan is valid.
     pub objects: Option<Arc<Objects>>,
 }

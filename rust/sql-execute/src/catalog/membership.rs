@@ -5,11 +5,13 @@ use std::sync::Arc;
 use aurora_datum::Result;
 use smallvec::{SmallVec, smallvec};
 
+use super::guarded::Guarded;
 use super::names::{ADMIN, FullName, User};
 use super::objects::{Object, Objects, missing};
+use super::predefined::DATABASE_OWNER;
 use super::rights::Rights;
 use super::role::{Membership, Role};
-use crate::syntax::{ObjectKind, Privileges, Securable};
+use crate::syntax::{ObjectKind, Privileges};
 
 /// OIDs of roles.
 pub type Roles = SmallVec<[u32; 8]>;
@@ -72,9 +74,51 @@ impl Objects {
         self.reach(role, |_, member, _| member.inherits)
     }
 
-    /// Whether SET ROLE can make `member` into `role`.
-    pub fn can_become(&self, member: u32, role: u32) -> bool {
-        self.is_superuser(member) || self.memberships(member).contains(&role)
+    pub fn database_owner(&self, database: &str) -> Option<u32> {
+        Some(self.schema(database, "")?.rights.owner)
+    }
+
+    /// [`Objects::inherited`], and `pg_database_owner` if the role has its privileges within this database.
+    pub fn inherited_in(&self, role: u32, database: &str) -> Roles {
+        let mut roles = self.inherited(role);
+        if let Some(owner) = self.database_owner(database)
+            && roles.contains(&owner)
+            && self.role(owner).is_some_and(|owner| owner.inherits)
+        {
+            roles.push(DATABASE_OWNER);
+        }
+        roles
+    }
+
+    /// The roles whose rights on an object count for a role. Few objects need a lookup of their database.
+    pub fn inherited_on(&self, role: u32, (on, rights): (&Guarded, &Rights)) -> Roles {
+        match rights.mentions(DATABASE_OWNER) {
+            true => self.inherited_in(role, &on.schema().database),
+            false => self.inherited(role),
+        }
+    }
+
+    /// Whether SET ROLE can make `member` into `role` within a database.
+    pub fn can_become(&self, member: u32, role: u32, database: &str) -> bool {
+        let owner = self
+            .database_owner(database)
+            .filter(|_| role == DATABASE_OWNER);
+        let is_it = |own: &u32| *own == role || Some(*own) == owner;
+        self.is_superuser(member) || self.memberships(member).iter().any(is_it)
+    }
+
+    /// [`Objects::has_privileges_of`] for a role that may be `pg_database_owner`.
+    pub fn has_privileges_in(&self, member: u32, role: u32, database: &str) -> bool {
+        self.is_superuser(member) || self.inherited_in(member, database).contains(&role)
+    }
+
+    /// Whether a role has the privileges of an object's owner.
+    pub fn owns(&self, role: u32, on: &Guarded) -> bool {
+        let rights = on.rights();
+        self.is_superuser(role)
+            || self
+                .inherited_on(role, (on, &rights))
+                .contains(&rights.owner)
     }
 
     pub fn has_privileges_of(&self, member: u32, role: u32) -> bool {
@@ -91,12 +135,10 @@ impl Objects {
     }
 
     /// Whether a role has at least one of these privileges.
-    pub fn allows(
-        &self,
-        role: u32,
-        (kind, rights): (Securable, &Rights),
-        any_of: Privileges,
-    ) -> bool {
-        self.is_superuser(role) || rights.held(kind, &self.inherited(role)).intersects(any_of)
+    pub fn allows(&self, role: u32, (on, rights): (&Guarded, &Rights), any_of: Privileges) -> bool {
+        self.is_superuser(role)
+            || rights
+                .held(on.kind(), &self.inherited_on(role, (on, rights)))
+                .intersects(any_of)
     }
 }

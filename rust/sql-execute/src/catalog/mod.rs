@@ -1,6 +1,7 @@
 //! Tables and other objects as SQL sees them, their names, and values as the engine stores them.
 
 mod authority;
+mod calls;
 mod collation;
 mod column;
 mod config;
@@ -33,6 +34,7 @@ use aurora_page::Lsn;
 use aurora_session::{Database, TableHandle, Transaction, Waiter};
 
 pub use authority::{Authority, living_role, present_objects};
+pub use calls::{CallFinder, Caller, Calls};
 pub use collation::{Locale, TextCollation, collator};
 pub use column::{ColumnDefault, SqlColumn, key_value, visible_column};
 pub use config::{Config, DefaultPrivileges, StoredSetting};

@@ -15,6 +15,7 @@ use serde::{Deserialize, Serialize};
 
 use super::collation::Locale;
 use super::config::Config;
+use super::guarded::Guarded;
 use super::multimap::{Multimap, hash_of};
 use super::mysql::{Collation, MySqlType};
 use super::names::{
@@ -451,7 +452,7 @@ impl Objects {
             || self.named(&path.name(schema, "")).is_none_or(|schema| {
                 self.allows(
                     path.user.oid,
-                    (Securable::Schema, &schema.rights),
+                    (&Guarded::Object(schema.clone()), &schema.rights),
                     Privileges::USAGE,
                 )
             })

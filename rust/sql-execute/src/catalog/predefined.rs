@@ -5,18 +5,23 @@ use super::role::{Membership, Role};
 use crate::syntax::{Privileges, Securable};
 
 const MONITOR: u32 = 3373;
-/// It adds nothing, because every role can read all settings.
-const READ_ALL_SETTINGS: u32 = 3374;
+pub const READ_ALL_SETTINGS: u32 = 3374;
 pub const READ_ALL_STATS: u32 = 3375;
 /// It adds nothing, because it is for extensions that do not exist here.
 const STAT_SCAN_TABLES: u32 = 3377;
 pub const SIGNAL_BACKEND: u32 = 4200;
 pub const CHECKPOINT: u32 = 4544;
+pub const READ_SERVER_FILES: u32 = 4569;
+pub const WRITE_SERVER_FILES: u32 = 4570;
+/// It adds nothing, because no statement runs a program.
+const EXECUTE_SERVER_PROGRAM: u32 = 4571;
+/// Within each database, its only member is that database's owner. The membership is not stored.
+pub const DATABASE_OWNER: u32 = 6171;
 pub const READ_ALL_DATA: u32 = 6181;
 const WRITE_ALL_DATA: u32 = 6182;
 
 /// Each has the roles that it is a member of.
-const ALL: [(u32, &str, &[u32]); 8] = [
+const ALL: [(u32, &str, &[u32]); 12] = [
     (
         MONITOR,
         "pg_monitor",
@@ -27,6 +32,10 @@ const ALL: [(u32, &str, &[u32]); 8] = [
     (STAT_SCAN_TABLES, "pg_stat_scan_tables", &[]),
     (SIGNAL_BACKEND, "pg_signal_backend", &[]),
     (CHECKPOINT, "pg_checkpoint", &[]),
+    (READ_SERVER_FILES, "pg_read_server_files", &[]),
+    (WRITE_SERVER_FILES, "pg_write_server_files", &[]),
+    (EXECUTE_SERVER_PROGRAM, "pg_execute_server_program", &[]),
+    (DATABASE_OWNER, "pg_database_owner", &[]),
     (READ_ALL_DATA, "pg_read_all_data", &[]),
     (WRITE_ALL_DATA, "pg_write_all_data", &[]),
 ];

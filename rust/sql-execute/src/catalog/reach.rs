@@ -63,7 +63,7 @@ impl Reach<'_> {
         let owner = |objects: &Objects| Some(objects.get(need.view?)?.rights.owner);
         let earlier = owner(self.then).filter(|earlier| Some(*earlier) != owner(self.now));
         earlier.is_none_or(|earlier| {
-            let on = (Securable::Table, &need.rights);
+            let on = (&need.on, &need.rights);
             self.then.allows(earlier, on, Privileges::SELECT)
                 || self
                     .then

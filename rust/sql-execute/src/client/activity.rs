@@ -168,6 +168,12 @@ impl Activity {
         progress.transaction_us.get_or_insert(now);
     }
 
+    /// The last statement, unless its end may have been cut off.
+    pub fn whole_query(&self) -> Option<String> {
+        let query = self.progress.lock().query.clone();
+        (query.len() + char::MAX.len_utf8() <= QUERY_BYTES_MAX).then_some(query)
+    }
+
     /// The beginning of the last statement, in a form that may be logged.
     pub fn query(&self) -> String {
         without_passwords(self.progress.lock().query.trim())
@@ -212,6 +218,8 @@ pub struct Activities {
     pub claims: Arc<Claims>,
     pub counters: Counters,
     pub started_us: i64,
+    /// The absolute path of the cluster's directory, if it has one.
+    pub data_directory: OnceLock<String>,
 }
 
 impl Activities {
@@ -221,6 +229,7 @@ impl Activities {
             claims,
             counters: Counters::default(),
             started_us: wall_us(),
+            data_directory: OnceLock::new(),
         }
     }
 

@@ -16,7 +16,14 @@ impl Settings {
     /// The value of a setting as text.
     pub fn show(&self, name: &str) -> Result<String> {
         match Definition::named(name) {
-            Ok(definition) => Ok(self.value_of(definition)),
+            Ok(definition) if self.may_show(definition) => Ok(self.value_of(definition)),
+            Ok(definition) => fail(
+                SqlState::INSUFFICIENT_PRIVILEGE,
+                format!(
+                    "must be superuser or have privileges of pg_read_all_settings to examine \"{}\"",
+                    definition.name
+                ),
+            ),
             Err(unknown) => self.other(name).ok_or(unknown),
         }
     }
@@ -47,6 +54,18 @@ impl Settings {
             .collect()
     }
 
+    /// Only one setting says something about the server's machine.
+    fn may_show(&self, definition: &Definition) -> bool {
+        definition.name != "data_directory"
+            || self.identity.is_admin()
+            || self.identity.reads_all_settings
+    }
+
+    /// The settings that `SHOW ALL` lists for the current user.
+    pub fn listed(&self) -> impl Iterator<Item = &'static Definition> {
+        Definition::listed().filter(move |of| self.may_show(of))
+    }
+
     fn other(&self, name: &str) -> Option<String> {
         self.others.get(&name.to_ascii_lowercase()).cloned()
     }
@@ -62,6 +81,9 @@ impl Settings {
             "idle_session_timeout" => &timeout(self.idle_session_timeout),
             "client_min_messages" => SEVERITIES[self.least_severity],
             "client_encoding" => self.styles.encoding.name(),
+            "data_directory" => (self.activities.as_ref())
+                .and_then(|all| all.data_directory.get())
+                .map_or("", String::as_str),
             "DateStyle" => &format_date_style(self.styles),
             "TimeZone" => self.zone.name(),
             "in_hot_standby" => on_or_off(self.is_standby),

@@ -7,8 +7,6 @@ const FIRST: u32 = FIRST_VIEW + 500;
 
 #[rustfmt::skip]
 pub(super) const RELATIONS: &[Declaration] = &[
-    empty(2603, "pg_amproc",
-        "oid:oid amprocfamily:oid amproclefttype:oid amprocrighttype:oid amprocnum:int2 amproc:regproc"),
     empty(3466, "pg_event_trigger",
         "oid:oid evtname:name evtevent:name evtowner:oid evtfoid:oid evtenabled:\"char\" evttags:text[]"),
     empty(2328, "pg_foreign_data_wrapper",
@@ -17,7 +15,6 @@ pub(super) const RELATIONS: &[Declaration] = &[
         "oid:oid srvname:name srvowner:oid srvfdw:oid srvtype:text srvversion:text srvacl:text[] srvoptions:text[]"),
     empty(3118, "pg_foreign_table", "ftrelid:oid ftserver:oid ftoptions:text[]"),
     empty(2611, "pg_inherits", "inhrelid:oid inhparent:oid inhseqno:int4 inhdetachpending:bool"),
-    empty(3394, "pg_init_privs", "objoid:oid classoid:oid objsubid:int4 privtype:\"char\" initprivs:text[]"),
     empty(2613, "pg_largeobject", "loid:oid pageno:int4 data:bytea"),
     empty(2995, "pg_largeobject_metadata", "oid:oid lomowner:oid lomacl:text[]"),
     empty(6243, "pg_parameter_acl", "oid:oid parname:text paracl:text[]"),

@@ -1,11 +1,15 @@
-//! The functions that PostgreSQL's catalog names for types, access methods and languages. Drivers choose their decoders by
-//! these names. SQL cannot call them.
+//! The functions that PostgreSQL's catalog names for types, operator classes, access methods and languages. Drivers choose
+//! their decoders by these names. SQL cannot call them.
 
+use std::collections::BTreeSet;
 use std::sync::LazyLock;
 
-use aurora_datum::custom::{BIT, RANGES, TIMETZ, VARBIT};
+use aurora_datum::custom::{BIT, INET, RANGES, TIMETZ, VARBIT};
 use aurora_datum::{CustomType, Datum, Type};
 use rustc_hash::FxHashMap;
+
+use super::types::operator_classes;
+use crate::catalog::signature_oid;
 
 /// The OID and the name of a type, which may be one that no value has here.
 pub(super) type Described = (u32, String);
@@ -117,6 +121,9 @@ pub(super) static HANDLERS: LazyLock<Vec<Handler>> = LazyLock::new(|| {
             add(oid, &format!("{}_canonical", range.1), &[range], range, "i");
         }
     }
+    for (name, (ty, text)) in BTreeSet::from_iter(operator_classes().map(|class| comparison(&class.1, class.2))) {
+        add(signature_oid(&name, [ty; 2].into_iter()), &name, &[(ty, text.as_str()); 2], INTEGER, "i");
+    }
     add(219, "float8mi", &[(701, "double precision"); 2], (701, "double precision"), "i");
     add(2597, "domain_in", &[CSTRING, OID, INTEGER], (2276, "\"any\""), "s");
     add(2598, "domain_recv", &[INTERNAL, OID, INTEGER], (2276, "\"any\""), "s");
@@ -131,6 +138,36 @@ pub(super) static HANDLERS: LazyLock<Vec<Handler>> = LazyLock::new(|| {
     add(2246, "fmgr_internal_validator", &[OID], (2278, "void"), "s");
     all
 });
+
+/// The name of the function that orders the values of an operator class, and the type of its parameters.
+pub(super) fn comparison(class: &str, type_oid: u32) -> (String, Described) {
+    let polymorphic = |name: &str, oid: u32, ty: &str| (name.to_owned(), (oid, ty.to_owned()));
+    let ty = match (class, Type::with_oid(type_oid)) {
+        ("enum_ops", _) => return polymorphic("enum_cmp", 3500, "anyenum"),
+        _ if class.ends_with("multirange_ops") => {
+            return polymorphic("multirange_cmp", 4537, "anymultirange");
+        }
+        _ if class.ends_with("range_ops") => return polymorphic("range_cmp", 3831, "anyrange"),
+        ("array_ops", _) | (_, None | Some(Type::Int2Vector)) => {
+            return polymorphic("btarraycmp", 2277, "anyarray");
+        }
+        ("cidr_ops", _) => INET.ty(),
+        (_, Some(Type::Varchar | Type::Unknown)) => Type::Text,
+        (_, Some(ty)) if ty.is_object_name() => Type::Oid,
+        (_, Some(ty)) => ty,
+    };
+    let stem = ty.name();
+    let name = match stem {
+        _ if class.ends_with("_pattern_ops") => format!("bt{stem}_pattern_cmp"),
+        "bool" | "char" | "float4" | "float8" | "int2" | "int4" | "int8" | "name" | "oid"
+        | "oidvector" | "record" | "text" | "tid" => format!("bt{stem}cmp"),
+        "bit" | "bpchar" | "bytea" | "varbit" | "xid8" => format!("{stem}cmp"),
+        "inet" => "network_cmp".to_owned(),
+        "money" => "cash_cmp".to_owned(),
+        _ => format!("{stem}_cmp"),
+    };
+    (name, (ty.oid(), ty.to_string()))
+}
 
 /// The OID of the handler with this name.
 pub(super) fn handler_oid(name: &str) -> Option<u32> {

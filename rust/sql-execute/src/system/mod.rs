@@ -68,7 +68,7 @@ pub use row_types::find_types;
 pub use rows::Rows;
 pub use settings::settings as setting_rows;
 pub use shared::has_passwords;
-pub use standard::routine_rows;
+pub use standard::{call_rows, routine_rows};
 pub use types::default_class_name;
 pub use violations::{
     HIDDEN, about_table, check_violation, contains_nulls, failing_row, in_postgres_words,

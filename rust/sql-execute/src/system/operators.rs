@@ -5,13 +5,14 @@ use std::sync::LazyLock;
 use aurora_datum::{Coercion, Datum, Type, built_in_functions, coercion};
 
 use super::directory::Directory;
-use super::handlers::handler;
+use super::handlers::{comparison, handler};
 use super::oids::{BTREE, CATALOG_SCHEMA, OWNER};
 use super::rows::{Declaration, Rows, relation, row};
 use super::select;
+use super::types::operator_classes;
 use crate::catalog::signature_oid;
 
-/// The OIDs in `pg_amop` and `pg_cast` count from here, and change between releases.
+/// The OIDs in `pg_amop`, `pg_amproc` and `pg_cast` count from here, and change between releases.
 const FIRST_OID: u32 = 10_000;
 
 /// In the order of a B-tree's strategies, each with its commutator and its negator.
@@ -46,6 +47,9 @@ pub(super) const RELATIONS: &[Declaration] = &[
         "oid:oid amopfamily:oid amoplefttype:oid amoprighttype:oid amopstrategy:int2 amoppurpose:\"char\" amopopr:oid \
          amopmethod:oid amopsortfamily:oid",
         strategies),
+    relation(2603, "pg_amproc",
+        "oid:oid amprocfamily:oid amproclefttype:oid amprocrighttype:oid amprocnum:int2 amproc:regproc",
+        support_functions),
     relation(2605, "pg_cast",
         "oid:oid castsource:oid casttarget:oid castfunc:oid castcontext:\"char\" castmethod:\"char\"",
         |_| casts()),
@@ -134,8 +138,8 @@ impl Operator {
     #[rustfmt::skip]
     fn row(&self) -> Vec<Datum> {
         let ([left, right], is_equality) = (self.operands, self.name == "=");
-        let comparison = COMPARISONS.iter().find(|of| of[0] == self.name);
-        let related = |at: usize, operands| comparison.and_then(|of| find(of[at], operands)).unwrap_or(0);
+        let names = COMPARISONS.iter().find(|of| of[0] == self.name);
+        let related = |at: usize, operands| names.and_then(|of| find(of[at], operands)).unwrap_or(0);
         row![
             self.oid, self.name, CATALOG_SCHEMA, OWNER, if left == 0 { "l" } else { "b" }, is_equality, is_equality, left, right,
             self.result, related(1, [right, left]), related(2, [left, right]), handler(""), handler(""), handler(""),
@@ -154,6 +158,18 @@ fn strategies(d: &Directory) -> Rows {
         }
     }
     rows
+}
+
+/// A B-tree needs only the first support function, which compares two values.
+fn support_functions(d: &Directory) -> Rows {
+    let is_installed = |ty: u32| Type::with_oid(ty).is_none() || d.type_with(ty).is_some();
+    let classes = (FIRST_OID..)
+        .zip(operator_classes())
+        .filter(|(_, class)| is_installed(class.2));
+    let rows = classes.map(|(oid, (family, name, ty, _))| {
+        row![oid, family, ty, ty, 1, handler(&comparison(name, *ty).0)]
+    });
+    rows.collect()
 }
 
 /// As in PostgreSQL, the casts that every type has through its text are left out.

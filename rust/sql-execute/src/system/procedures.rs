@@ -7,7 +7,7 @@ use super::extensions::{PG_EXTENSION, PG_PROC};
 use super::handlers::{Described, HANDLERS, handler, handler_oid};
 use super::oids::{CATALOG_SCHEMA, INTERNAL_LANGUAGE, OWNER};
 use super::rows::{Cell, row};
-use crate::catalog::{PG_CATALOG, signature_oid};
+use crate::catalog::{Calls, PG_CATALOG, signature_oid};
 
 /// A function with one number of parameters.
 pub struct Procedure {
@@ -104,6 +104,18 @@ impl Procedure {
             0,
             "e"
         ])
+    }
+
+    /// The name that distinguishes it from its overloads in `information_schema`.
+    pub(super) fn specific_name(&self) -> String {
+        format!("{}_{}", self.name, self.oid)
+    }
+
+    pub(super) fn is_among(&self, calls: &Calls) -> bool {
+        calls.iter().any(|(called, count)| {
+            *count == self.parameters.len()
+                && self.function.is_some_and(|own| std::ptr::eq(own, *called))
+        })
     }
 
     pub fn is_aggregate(&self) -> bool {

@@ -2,10 +2,12 @@
 
 use aurora_datum::{Array, Datum};
 
-use super::directory::{Directory, FIRST_VIEW, Relation, RelationKind};
-use super::oids::PG_AUTHID;
-use super::rows::{Declaration, relation, row};
-use crate::catalog::{ADMIN, EVERYONE, Grant, Guarded, Object, Rights, Role};
+use super::directory::{Directory, FIRST_VIEW, Relation, RelationKind, SYSTEM_SCHEMAS};
+use super::oids::{CATALOG_SCHEMA, PG_AUTHID, PG_CLASS, PG_NAMESPACE};
+use super::rows::{Declaration, Rows, relation, row};
+use crate::catalog::{
+    ADMIN, EVERYONE, Grant, Guarded, Object, Objects, PG_CATALOG, PUBLIC, Rights, Role,
+};
 use crate::syntax::{Privileges, Securable};
 
 /// Only superusers may read this relation.
@@ -32,6 +34,8 @@ pub(super) const RELATIONS: &[Declaration] = &[
             of.oid, of.rights.owner, if holder.name.schema.is_empty() { 0 } else { holder.oid }, kind_letter(of.kind), d.acl_of(of.rights.clone()),
         ])).collect()
     }),
+    relation(3394, "pg_init_privs", "objoid:oid classoid:oid objsubid:int4 privtype:\"char\" initprivs:text[]",
+        initial_privileges),
     relation(1261, "pg_auth_members", "roleid:oid member:oid grantor:oid admin_option:bool",
         |d| d.objects.roles().flat_map(|(of, role)| role.member_of.iter().map(|m| row![m.role, of.oid, m.grantor, m.is_admin])).collect()),
     relation(FIRST_VIEW, "pg_roles",
@@ -47,6 +51,25 @@ pub(super) const RELATIONS: &[Declaration] = &[
             of.name.name, of.oid, role.creates_databases, role.is_superuser, false, false, HIDDEN_PASSWORD, expiry(of), settings(of, of.oid),
         ]).collect()),
 ];
+
+/// The grants of a new cluster. `pg_dump` writes a GRANT wherever those of the catalog differ from them.
+fn initial_privileges(d: &Directory) -> Rows {
+    let mut rows = vec![row![
+        CATALOG_SCHEMA,
+        PG_NAMESPACE,
+        0,
+        "i",
+        d.acl(CATALOG_SCHEMA)
+    ]];
+    let initial = Objects::initial();
+    let public = initial
+        .schema(d.database(), PUBLIC)
+        .filter(|of| d.objects.get(of.oid).is_some());
+    rows.extend(public.map(|of| row![of.oid, PG_NAMESPACE, 0, "i", d.acl_of(of.rights.clone())]));
+    let relations = d.relations().filter(|of| of.name.schema == PG_CATALOG);
+    rows.extend(relations.filter_map(|of| Some(row![of.oid, PG_CLASS, 0, "i", d.acl(of.oid)?])));
+    rows
+}
 
 pub(super) fn connection_limit(of: &Object) -> i64 {
     of.config.connection_limit.map_or(-1, i64::from)
@@ -130,7 +153,18 @@ impl Directory {
 
     /// The grants on any object, as `grantee=letters/grantor`. `None` stands for the defaults.
     pub(super) fn acl(&self, oid: u32) -> Option<Datum> {
-        self.acl_of(self.guarded(oid)?.rights())
+        self.acl_of(match self.guarded(oid) {
+            Some(stored) => stored.rights(),
+            None if SYSTEM_SCHEMAS.iter().any(|of| of.0 == oid) => {
+                Rights::default().shared(Securable::Schema, Privileges::USAGE)
+            }
+            None => {
+                let built_in = self
+                    .relation(oid)
+                    .filter(|of| matches!(of.kind, RelationKind::BuiltIn))?;
+                self.rights(built_in).1
+            }
+        })
     }
 
     fn acl_of(&self, rights: Rights) -> Option<Datum> {

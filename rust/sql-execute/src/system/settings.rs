@@ -9,6 +9,9 @@ use crate::settings::{Definition, Settings};
 
 #[rustfmt::skip]
 pub(super) const RELATIONS: &[Declaration] = &[
+    // PostgreSQL's other rows describe its installation and its C compiler.
+    relation(FIRST_VIEW + 201, "pg_config", "name:text setting:text",
+        |d| vec![row!["VERSION", d.settings.show("server_version").ok().map(|version| format!("PostgreSQL {version}"))]]),
     relation(FIRST_VIEW + 640, "pg_timezone_names", "name:text abbrev:text utc_offset:interval is_dst:bool",
         |_| Zone::all_at(wall_us()).iter().map(|of| row![of.name, of.abbreviation, Datum::Interval(of.offset), of.is_daylight]).collect()).live(),
     relation(FIRST_VIEW + 641, "pg_timezone_abbrevs", "abbrev:text utc_offset:interval is_dst:bool",
@@ -34,5 +37,5 @@ pub fn settings(d: &Directory) -> Rows {
             source, min, max, choices, default, first, (), (), false,
         ]
     };
-    Definition::listed().map(entry).collect()
+    d.settings.listed().map(entry).collect()
 }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use aurora_datum::{Array, Datum, quoted};
 use aurora_engine::{Subject, Table};
 
-use super::directory::{Directory, Relation, RelationKind};
+use super::directory::{Directory, FIRST_VIEW, Relation, RelationKind};
 use super::rows::{Declaration, relation, row};
 use crate::catalog::tuning::{self, StatisticsObject};
 use crate::catalog::{FullName, column_subject, hashed_oid};
@@ -19,9 +19,33 @@ pub(super) const RELATIONS: &[Declaration] = &[
         |d| d.statistics_objects().map(|of| row![
             of.oid, of.relation.oid, of.name.name, d.schema_oid(&of.name), d.owner(of.relation.oid), of.object.target,
             Vec::from_iter(of.columns().map(|(number, _)| number.to_string())).join(" "),
-            text_array(of.object.kinds.chars().map(String::from)),
+            of.kinds(),
             Some(of.expressions().join(", ")).filter(|text| !text.is_empty()),
         ]).collect()),
+    // ANALYZE measures single columns only, so these three have no figures.
+    relation(3429, "pg_statistic_ext_data",
+        "stxoid:oid stxdinherit:bool stxdndistinct:text stxddependencies:text stxdmcv:text stxdexpr:text[]",
+        |d| owned_statistics(d).filter(StatisticsEntry::is_analyzed).map(|of| row![of.oid, false]).collect())
+        .filling("stxoid stxdinherit").live(),
+    relation(FIRST_VIEW + 222, "pg_stats_ext",
+        "schemaname:name tablename:name statistics_schemaname:name statistics_name:name statistics_owner:name \
+         attnames:name[] exprs:text[] kinds:\"char\"[] inherited:bool n_distinct:text dependencies:text \
+         most_common_vals:text[] most_common_val_nulls:bool[] most_common_freqs:float8[] \
+         most_common_base_freqs:float8[]",
+        |d| owned_statistics(d).filter(StatisticsEntry::is_analyzed).map(|of| [of.names(d), row![
+            of.columns().next().map(|_| text_array(of.columns().map(|(_, name)| name.to_owned()))),
+            of.object.expressions.first().map(|_| text_array(of.expressions().into_iter())), of.kinds(), false,
+        ]].concat()).collect())
+        .filling("schemaname tablename statistics_schemaname statistics_name statistics_owner attnames exprs kinds inherited").live(),
+    relation(FIRST_VIEW + 223, "pg_stats_ext_exprs",
+        "schemaname:name tablename:name statistics_schemaname:name statistics_name:name statistics_owner:name expr:text \
+         inherited:bool null_frac:float4 avg_width:int4 n_distinct:float4 most_common_vals:text[] \
+         most_common_freqs:float4[] histogram_bounds:text[] correlation:float4 most_common_elems:text[] \
+         most_common_elem_freqs:float4[] elem_count_histogram:float4[]",
+        |d| owned_statistics(d).flat_map(|of| {
+            of.expressions().into_iter().map(move |text| [of.names(d), row![text, of.is_analyzed().then_some(false)]].concat())
+        }).collect())
+        .filling("schemaname tablename statistics_schemaname statistics_name statistics_owner expr inherited").live(),
 ];
 
 /// What CREATE STATISTICS has made.
@@ -31,6 +55,15 @@ pub struct StatisticsEntry<'d> {
     pub table: &'d Arc<Table>,
     pub object: StatisticsObject,
     relation: &'d Relation,
+}
+
+/// The statistics objects on the current user's tables.
+fn owned_statistics(d: &Directory) -> impl Iterator<Item = StatisticsEntry<'_>> {
+    let user = d.settings.identity.current().oid;
+    d.statistics_objects().filter(move |of| {
+        d.objects
+            .has_privileges_in(user, d.owner(of.relation.oid), d.database())
+    })
 }
 
 fn text_array(items: impl Iterator<Item = String>) -> Datum {
@@ -154,6 +187,27 @@ impl Directory {
 }
 
 impl StatisticsEntry<'_> {
+    fn is_analyzed(&self) -> bool {
+        let statistics = self.table.definition.statistics.as_ref();
+        self.object.target != 0 && statistics.is_some_and(|of| of.rows > 0)
+    }
+
+    /// Its table's name, its own and its owner's, as the views begin their rows.
+    fn names(&self, d: &Directory) -> Vec<Datum> {
+        let (table, owner) = (&self.relation.name, d.role_name(d.owner(self.relation.oid)));
+        row![
+            table.schema,
+            table.name,
+            self.name.schema,
+            self.name.name,
+            owner
+        ]
+    }
+
+    fn kinds(&self) -> Datum {
+        text_array(self.object.kinds.chars().map(String::from))
+    }
+
     fn column_name(&self, id: u16) -> Option<&str> {
         Some(
             &self

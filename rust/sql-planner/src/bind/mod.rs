@@ -94,6 +94,8 @@ struct Binder<'a> {
     keeps_text: bool,
     /// Set while the overloads of extensions in a text are looked for.
     overloads: Option<function::overloads::Overloads>,
+    /// Set while the calls in a view or a check are listed.
+    calls: Option<crate::catalog::Calls>,
     /// Whether `t.*` in a row or in parentheses is one value, as it was for the views of earlier releases.
     keeps_rows_whole: bool,
     /// The parts of the expressions that aliases and aggregates have repeated.
@@ -312,6 +314,7 @@ impl<'a> Binder<'a> {
             passed_locks: Vec::new(),
             keeps_text: false,
             overloads: None,
+            calls: None,
             keeps_rows_whole: false,
             copied_parts: 0,
             uses: Vec::new(),

@@ -344,6 +344,7 @@ impl<'a> Binder<'a> {
             },
             Found::Serial(oid) => (self.sequence_rows(oid, alias)?, Used::Relation(oid)),
             Found::System(function) => {
+                self.needs.call_finder = Some(super::function::calls::find_calls);
                 let mut rows = self.function_rows(function, Vec::new(), alias);
                 table_oid = rows.columns.pop_if(|last| last.name == "tableoid");
                 rows.columns.iter_mut().for_each(mark_exact_name);

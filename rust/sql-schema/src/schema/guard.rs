@@ -10,6 +10,7 @@ use aurora_engine::{Annotations, Subject, Table};
 use sqlparser::ast::{self, CopySource, CopyTarget};
 
 use super::Ddl;
+use crate::catalog::predefined::{READ_SERVER_FILES, WRITE_SERVER_FILES};
 use crate::catalog::{
     ADMIN, Authority, Catalog, FullName, Guarded, Rights, Serial, SqlTable, User, missing, note,
 };
@@ -125,7 +126,14 @@ impl<'a> Ddl<'a> {
                 let message = "COPY cannot use the server's files; use STDIN or STDOUT, as psql's \\copy does";
                 return fail(SqlState::INSUFFICIENT_PRIVILEGE, message);
             }
-            self.require_superuser("COPY with a file")?;
+            let role = if *to {
+                WRITE_SERVER_FILES
+            } else {
+                READ_SERVER_FILES
+            };
+            if !self.authority()?.has_privileges_of(role) {
+                self.require_superuser("COPY with a file")?;
+            }
         }
         let (
             CopySource::Table {

@@ -1,5 +1,6 @@
 //! A database as its sessions share it, in the present or at a point in time, and the transactions that begin on it.
 
+use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
@@ -70,6 +71,14 @@ impl SqlDatabase {
     /// Sets whether SELECT reads all of a table's past, whenever it was granted. It applies to later logins.
     pub fn set_opens_any_past(&self, is_open: bool) {
         self.opens_any_past.store(is_open, Ordering::Relaxed);
+    }
+
+    /// Sets what `SHOW data_directory` gives. Only the first call has an effect.
+    pub fn set_data_directory(&self, path: &Path) {
+        if let Some(all) = &self.defaults.activities {
+            all.data_directory
+                .get_or_init(|| path.display().to_string());
+        }
     }
 
     pub(super) fn opens_any_past(&self) -> bool {

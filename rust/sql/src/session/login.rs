@@ -7,11 +7,13 @@ use aurora_session::{Thread, Transaction};
 
 use super::connection::Session;
 use super::database::SqlDatabase;
+use crate::catalog::predefined::READ_ALL_SETTINGS;
 use crate::catalog::{FullName, Guarded, Identity, denied, living_role, present_objects};
 use crate::error::fail;
 use crate::execute::{Host, Via};
 use crate::password::Verifier;
-use crate::syntax::{Privileges, Securable};
+use crate::settings::Settings;
+use crate::syntax::Privileges;
 
 impl SqlDatabase {
     /// What is stored of a role's password. `None` if there is no such role, or if it has no password that is valid.
@@ -44,6 +46,7 @@ impl SqlDatabase {
             Err(error) => return fail(SqlState::INVALID_AUTHORIZATION, error.to_string()),
         };
         Ok(Identity {
+            reads_all_settings: objects.has_privileges_of(user.oid, READ_ALL_SETTINGS),
             login: user.clone(),
             session: user,
             is_remote: true,
@@ -70,10 +73,14 @@ impl SqlDatabase {
                 format!("database \"{name}\" is not currently accepting connections"),
             );
         }
-        let on = (Securable::Database, &found.rights);
-        match objects.allows(identity.current().oid, on, Privileges::CONNECT) {
+        let on = Guarded::Object(found.clone());
+        match objects.allows(
+            identity.current().oid,
+            (&on, &found.rights),
+            Privileges::CONNECT,
+        ) {
             true => Ok(Some(found.oid)),
-            false => Err(denied(&Guarded::Object(found.clone()), Privileges::CONNECT).mysql(1044)),
+            false => Err(denied(&on, Privileges::CONNECT).mysql(1044)),
         }
     }
 
@@ -84,15 +91,22 @@ impl SqlDatabase {
         })
     }
 
+    pub(super) fn reads_all_settings(&self, identity: &Identity, host: &dyn Host) -> bool {
+        identity.is_admin()
+            || present_objects(&self.db, None, Via(host)).is_ok_and(|objects| {
+                objects.has_privileges_of(identity.current().oid, READ_ALL_SETTINGS)
+            })
+    }
+
     /// The identity after the setting `role` or `session_authorization` has got a value, or its default.
     pub(super) fn assumed_identity(
         &self,
-        old: &Identity,
+        settings: &Settings,
         (setting, value): (&str, Option<&str>),
         txn: Option<&Transaction>,
         host: &dyn Host,
     ) -> Result<Identity> {
-        let is_role = setting == "role";
+        let (old, is_role) = (&settings.identity, setting == "role");
         let mut new = Identity {
             role: None,
             home: Some(self.db.clone()),
@@ -112,7 +126,13 @@ impl SqlDatabase {
         };
         let is_allowed = if is_role {
             living_role(&objects, &old.session)?;
-            objects.can_become(old.session.oid, new.role.insert(user).oid)
+            // A session of MySQL would take the role `pg_database_owner` into other databases.
+            let database = if settings.is_mysql() {
+                ""
+            } else {
+                &settings.path.database
+            };
+            objects.can_become(old.session.oid, new.role.insert(user).oid, database)
         } else {
             new.session = user;
             living_role(&objects, &old.login)?.is_superuser || new.session == old.login

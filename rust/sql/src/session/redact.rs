@@ -7,10 +7,11 @@ use aurora_engine::EngineError;
 use aurora_runtime::Error as ClusterError;
 
 use super::connection::Session;
-use crate::catalog::{Catalog, EngineCatalog, Rights, present_objects};
+use crate::catalog::predefined::READ_ALL_DATA;
+use crate::catalog::{Catalog, EngineCatalog, Guarded, present_objects};
 use crate::error::{OrSql, cluster_cause};
 use crate::execute::{Host, Via};
-use crate::syntax::{Privileges, Securable};
+use crate::syntax::Privileges;
 use crate::system::HIDDEN;
 
 impl Session {
@@ -50,12 +51,14 @@ impl Session {
                 txn: None,
             },
         );
-        let rights = catalog
+        let table = catalog
             .table(table)?
-            .map(|of| Rights::of_table(of.table()))
-            .unwrap_or_default();
+            .map(|of| Guarded::Table(of.table().clone()));
         Ok(objects.role_of(user).is_some()
-            && objects.allows(user.oid, (Securable::Table, &rights), Privileges::SELECT))
+            && match table {
+                Some(on) => objects.allows(user.oid, (&on, &on.rights()), Privileges::SELECT),
+                None => objects.has_privileges_of(user.oid, READ_ALL_DATA),
+            })
     }
 }
 

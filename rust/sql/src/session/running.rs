@@ -389,7 +389,9 @@ pub(super) fn show(name: &str, settings: &Settings) -> Result<Outcome> {
                 of.description.to_owned(),
             ]
         };
-        let values = Definition::listed().flat_map(|of| row(of).into_iter().take(width));
+        let values = settings
+            .listed()
+            .flat_map(|of| row(of).into_iter().take(width));
         return Ok(Outcome::text(
             "SHOW",
             &["name", "setting", "description"][..width],

@@ -129,12 +129,10 @@ impl Session {
             self.block.as_ref().and_then(|block| block.txn.clone()),
         );
         self.set(local, |settings| {
-            settings.set_identity(database.assumed_identity(
-                &settings.identity,
-                setting,
-                txn.as_deref(),
-                host,
-            )?);
+            let mut identity =
+                database.assumed_identity(settings, setting, txn.as_deref(), host)?;
+            identity.reads_all_settings = database.reads_all_settings(&identity, host);
+            settings.set_identity(identity);
             settings.shows_superuser = database
                 .is_superuser(&settings.identity, host)
                 .unwrap_or(false);

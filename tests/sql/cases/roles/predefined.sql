@@ -76,3 +76,23 @@ ALTER ROLE pg_monitor SET work_mem = '1MB';
 ! 42939
 DROP ROLE pg_monitor;
 ! 2BP01
+SELECT oid, rolname FROM pg_roles WHERE rolname ~ '^pg_.*(server|owner)';
+: oid oid | rolname name
+| 6171 | pg_database_owner
+| 4569 | pg_read_server_files
+| 4570 | pg_write_server_files
+| 4571 | pg_execute_server_program
+SET ROLE p_reader;
+= SET
+SHOW data_directory;
+! 42501
+SELECT current_setting('data_directory', true);
+! 42501
+SELECT count(*) FROM pg_settings WHERE name = 'data_directory';
+: count bigint
+| 0
+SET ROLE p_writer;
+= SET
+SELECT count(*) FROM pg_settings WHERE name = 'data_directory';
+: count bigint
+| 1

@@ -2,14 +2,14 @@
 
 use aurora_datum::{Datum, Error, Result, SqlState, Type};
 
-use super::call::{Scalar, Set, integer, oid, text};
+use super::call::{Scalar, Set, flag, integer, oid, text};
 use super::object_names::{convert, name_of};
 use super::privileges::{asked, has_privilege, role_oid, unrecognized};
 use crate::catalog::EVERYONE;
 use crate::error::fail;
 use crate::execute::env::Env;
 use crate::syntax::{Privileges, Securable};
-use crate::system::{Rows, select};
+use crate::system::{Directory, Rows, select};
 
 /// Each function may have a role before its other parameters, and takes an object's name or its OID.
 macro_rules! inquiries {
@@ -20,7 +20,7 @@ macro_rules! inquiries {
     )*] };
 }
 
-pub(super) const FUNCTIONS: &[(&str, Scalar)] = inquiries! {
+pub(super) const INQUIRIES: &[(&str, Scalar)] = inquiries! {
     "has_any_column_privilege" "text" on_any_column;
     "has_column_privilege" "text, text" on_column;
     "has_column_privilege" "int2, text" on_column;
@@ -31,6 +31,16 @@ pub(super) const FUNCTIONS: &[(&str, Scalar)] = inquiries! {
     "has_server_privilege" "text" |env, a| on_listed(env, a, ["pg_foreign_server", "srvname"], "usage");
     "has_foreign_data_wrapper_privilege" "text" |env, a| on_listed(env, a, ["pg_foreign_data_wrapper", "fdwname"], "usage");
 };
+
+#[rustfmt::skip]
+pub(super) const FUNCTIONS: &[(&str, Scalar)] = &[
+    ("has_parameter_privilege(text, text) bool stable", on_parameter),
+    ("has_parameter_privilege(T, text, text) bool stable for name oid", on_parameter),
+    ("makeaclitem(oid, oid, text, bool) text stable", make_item),
+];
+
+/// The letters and the keywords of the privileges that no stored object has.
+const OTHER_PRIVILEGES: [(char, &str); 3] = [('X', "EXECUTE"), ('s', "SET"), ('A', "ALTER SYSTEM")];
 
 pub(super) const SETS: &[(&str, Set)] = &[(
     "aclexplode(text[]) grantor:oid grantee:oid privilege_type:text is_grantable:bool stable",
@@ -71,15 +81,33 @@ fn on_column(env: &mut Env<'_, '_>, a: &[Datum]) -> Result<Datum> {
     }
 }
 
+/// The role that an inquiry is about. Its other two arguments are an object and privileges.
+fn asking_role(d: &Directory, a: &[Datum]) -> Result<u32> {
+    match a {
+        [role, _, _] if text(role) == "public" => Ok(EVERYONE),
+        [role, _, _] => role_oid(&d.objects, role),
+        _ => Ok(d.settings.identity.current().oid),
+    }
+}
+
+/// Nothing can be granted on a setting, so only superusers have its privileges.
+fn on_parameter(env: &mut Env<'_, '_>, a: &[Datum]) -> Result<Datum> {
+    for (name, _) in asked(&a[a.len() - 1]) {
+        if name != "set" && name != "alter system" {
+            return Err(unrecognized(&name));
+        }
+    }
+    let d = env.directory()?;
+    Ok(Datum::Bool(d.objects.is_superuser(asking_role(&d, a)?)))
+}
+
 /// Whether a role has the one privilege of an object. Everyone has it unless it is CREATE, and the owner may pass it on.
 fn holds(env: &mut Env<'_, '_>, a: &[Datum], object: u32, privilege: &str) -> Result<Datum> {
     let d = env.directory()?;
-    let role = match a {
-        [role, _, _] if text(role) == "public" => EVERYONE,
-        [role, _, _] => role_oid(&d.objects, role)?,
-        _ => env.run.settings.identity.current().oid,
-    };
-    let mut holds = d.objects.has_privileges_of(role, d.owner(object));
+    let role = asking_role(&d, a)?;
+    let mut holds = d
+        .objects
+        .has_privileges_in(role, d.owner(object), d.database());
     for (name, is_option) in asked(&a[a.len() - 1]) {
         if name != privilege {
             return Err(unrecognized(&name));
@@ -126,6 +154,27 @@ fn on_listed(
     }
 }
 
+/// The arguments are a grantee, a grantor, a privilege, and whether it may be passed on.
+fn make_item(env: &mut Env<'_, '_>, a: &[Datum]) -> Result<Datum> {
+    let (d, name) = (env.directory()?, text(&a[2]));
+    let letter = match OTHER_PRIVILEGES
+        .iter()
+        .find(|of| of.1.eq_ignore_ascii_case(name))
+    {
+        Some((letter, _)) => letter.to_string(),
+        None => Privileges::named(&name.to_ascii_lowercase())
+            .ok_or_else(|| unrecognized(name))?
+            .letters(Privileges::NONE),
+    };
+    let star = if flag(a.get(3)) == Some(true) {
+        "*"
+    } else {
+        ""
+    };
+    let [grantee, grantor] = [&a[0], &a[1]].map(|role| d.grantee_name(oid(role)));
+    Ok(Datum::text(format!("{grantee}={letter}{star}/{grantor}")))
+}
+
 /// A row for each privilege in each `grantee=letters/grantor`.
 fn explode(env: &mut Env<'_, '_>, a: &[Datum]) -> Result<Rows> {
     /// Each of the 14 privileges with a star.
@@ -160,12 +209,10 @@ fn explode(env: &mut Env<'_, '_>, a: &[Datum]) -> Result<Rows> {
         let [grantee, letters, grantor] =
             <[&str; 3]>::try_from(Vec::from_iter(parts)).map_err(|_| invalid())?;
         for (at, letter) in letters.char_indices().filter(|of| of.1 != '*') {
-            let name = match letter {
+            let name = match OTHER_PRIVILEGES.iter().find(|of| of.0 == letter) {
                 _ if at >= LETTERS_MAX => return Err(invalid()),
-                'X' => "EXECUTE".to_owned(),
-                's' => "SET".to_owned(),
-                'A' => "ALTER SYSTEM".to_owned(),
-                _ => Privileges::with_letter(letter)
+                Some((_, keyword)) => (*keyword).to_owned(),
+                None => Privileges::with_letter(letter)
                     .ok_or_else(invalid)?
                     .keywords(),
             };

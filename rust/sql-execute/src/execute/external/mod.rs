@@ -50,7 +50,7 @@ use super::env::{Env, internal};
 use crate::system::FIRST_RELATION;
 use call::{Scalar, Set};
 
-const SCALARS: [&[(&str, Scalar)]; 16] = [
+const SCALARS: [&[(&str, Scalar)]; 17] = [
     session::FUNCTIONS,
     privileges::FUNCTIONS,
     reflection::FUNCTIONS,
@@ -65,6 +65,7 @@ const SCALARS: [&[(&str, Scalar)]; 16] = [
     addresses::FUNCTIONS,
     properties::FUNCTIONS,
     statistics::FUNCTIONS,
+    access::INQUIRIES,
     access::FUNCTIONS,
     monitoring::FUNCTIONS,
 ];

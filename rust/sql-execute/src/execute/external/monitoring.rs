@@ -33,6 +33,9 @@ pub(super) const FUNCTIONS: &[(&str, Scalar)] = &[
     ("pg_stat_clear_snapshot pg_stat_force_next_flush() text volatile", |_, _| Ok(Datum::text(""))),
     ("pg_stat_reset() text volatile", |env, _| reset(env, None)),
     ("pg_stat_reset_single_table_counters(oid) text volatile", |env, a| reset(env, Some(oid(&a[0])))),
+    ("current_query() text volatile", |env, _| env.run.settings.activity().and_then(Activity::whole_query).map(Datum::text).ok_or_else(|| {
+        Error::unsupported("current_query() without a server, or in a statement of more than 1,020 bytes,")
+    })),
     ("inet_client_addr() inet stable", |env, _| Ok(of_connection(env, |of| Some(inet(of.peer))))),
     ("inet_client_port() int4 stable", |env, _| Ok(of_connection(env, |of| Some(Datum::Int(of.peer.port().into()))))),
     ("inet_server_addr() inet stable", |env, _| Ok(of_connection(env, |of| Some(inet(of.transport.get()?.server))))),

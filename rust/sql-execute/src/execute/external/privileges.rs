@@ -220,7 +220,8 @@ pub(super) fn has_privilege(env: &mut Env<'_, '_>, kind: Securable, a: &[Datum])
     let Some((own_kind, rights)) = rights_on(env, kind, &a[0])? else {
         return Ok(Datum::Null);
     };
-    let (roles, mut holds) = (objects.inherited(role), objects.is_superuser(role));
+    let roles = objects.inherited_in(role, &env.run.settings.path.database);
+    let mut holds = objects.is_superuser(role);
     for (name, is_option) in asked(&a[1]) {
         let privilege = Privileges::named(&name)
             .filter(|privilege| kind.privileges().intersects(*privilege))
@@ -241,12 +242,13 @@ fn has_role(env: &mut Env<'_, '_>, a: &[Datum]) -> Result<Datum> {
         [member, rest @ ..] if rest.len() == 2 => (role_oid(&objects, member)?, rest),
         _ => (env.run.settings.identity.current().oid, a),
     };
+    let database = &env.run.settings.path.database;
     let (role, mut holds) = (role_oid(&objects, &a[0])?, false);
     for (name, is_option) in asked(&a[1]) {
         holds |= match (name.as_str(), is_option) {
             ("member" | "usage", true) => objects.has_admin_option(member, role),
-            ("member", false) => objects.can_become(member, role),
-            ("usage", false) => objects.has_privileges_of(member, role),
+            ("member", false) => objects.can_become(member, role, database),
+            ("usage", false) => objects.has_privileges_in(member, role, database),
             _ => return Err(unrecognized(&name)),
         };
     }

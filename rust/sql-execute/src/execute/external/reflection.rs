@@ -27,7 +27,7 @@ pub(super) const FUNCTIONS: &[(&str, Scalar)] = &[
         Ok(Array::new(schemas.into_iter().map(Datum::text).collect()).into())
     }),
     ("current_setting(text, bool) text stable", |env, a| match env.run.settings.show_latest(text(&a[0])) {
-        Err(_) if flag(a.get(1)) == Some(true) => Ok(Datum::Null),
+        Err(error) if error.state() == SqlState::UNDEFINED_OBJECT && flag(a.get(1)) == Some(true) => Ok(Datum::Null),
         value => value.map(Datum::text),
     }),
     ("format_type(oid, int4) text stable nulls", format_type),

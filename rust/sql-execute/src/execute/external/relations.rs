@@ -6,7 +6,7 @@ use aurora_datum::{Datum, Function, Result, RowIter};
 
 use super::{call, monitoring, procedures, sequences};
 use crate::error::OrSql;
-use crate::execute::env::Env;
+use crate::execute::env::{Env, internal};
 use crate::plan::{Expr, Lookup, LookupTest};
 use crate::system::mysql::{FIRST_MYSQL_RELATION, Listing};
 use crate::system::{self, Directory, Family, Kept, Rows, Sought};
@@ -116,7 +116,21 @@ fn computed(env: &mut Env<'_, '_>, number: usize, directory: &Directory) -> Resu
             "pg_stat_replication" => *rows = monitoring::replica_rows(env)?,
             "pg_stat_all_tables" | "pg_stat_user_tables" => {
                 let env = &*env;
-                *rows = system::table_usage(directory, &|table| monitoring::live_rows(env, table))?;
+                rows.extend(system::table_usage(directory, &|table| {
+                    monitoring::live_rows(env, table)
+                })?);
+            }
+            "view_routine_usage" | "check_constraint_routine_usage" => {
+                let (catalog, path) = (env.catalog()?, &env.run.settings.path);
+                let find = env
+                    .run
+                    .statement
+                    .needs
+                    .call_finder
+                    .ok_or_else(|| internal("the plan cannot look for calls"))?;
+                *rows = system::call_rows(directory, relation, &procedures::ALL, &|caller| {
+                    find(&catalog, path, caller)
+                })?;
             }
             "pg_aggregate" => rows.extend(procedures::aggregate_rows(directory)),
             "routines" | "parameters" | "routine_privileges" | "role_routine_grants" => {

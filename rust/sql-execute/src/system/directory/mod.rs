@@ -37,7 +37,8 @@ use crate::catalog::{
 };
 use crate::settings::Settings;
 
-const SYSTEM_SCHEMAS: [(u32, &str); 2] = [(11, PG_CATALOG), (13_000, INFORMATION_SCHEMA)];
+pub(super) const SYSTEM_SCHEMAS: [(u32, &str); 2] =
+    [(11, PG_CATALOG), (13_000, INFORMATION_SCHEMA)];
 
 /// A session's view of the inventory.
 #[derive(Clone)]

@@ -10,8 +10,6 @@ pub(super) const RELATIONS: &[Declaration] = &[
     empty(FIRST, "pg_backend_memory_contexts",
         "name:text ident:text parent:text level:int4 total_bytes:int8 total_nblocks:int8 free_bytes:int8 \
          free_chunks:int8 used_bytes:int8"),
-    empty(FIRST + 1, "pg_config",
-        "name:text setting:text"),
     empty(FIRST + 2, "pg_file_settings",
         "sourcefile:text sourceline:int4 seqno:int4 name:text setting:text applied:bool error:text"),
     empty(FIRST + 3, "pg_hba_file_rules",
@@ -53,20 +51,8 @@ pub(super) const RELATIONS: &[Declaration] = &[
         "funcid:oid schemaname:name funcname:name calls:int8 total_time:float8 self_time:float8"),
     empty(FIRST + 21, "pg_stat_xact_user_functions",
         "funcid:oid schemaname:name funcname:name calls:int8 total_time:float8 self_time:float8"),
-    empty(FIRST + 22, "pg_stats_ext",
-        "schemaname:name tablename:name statistics_schemaname:name statistics_name:name statistics_owner:name \
-         attnames:name[] exprs:text[] kinds:\"char\"[] inherited:bool n_distinct:text dependencies:text \
-         most_common_vals:text[] most_common_val_nulls:bool[] most_common_freqs:float8[] \
-         most_common_base_freqs:float8[]"),
-    empty(FIRST + 23, "pg_stats_ext_exprs",
-        "schemaname:name tablename:name statistics_schemaname:name statistics_name:name statistics_owner:name expr:text \
-         inherited:bool null_frac:float4 avg_width:int4 n_distinct:float4 most_common_vals:text[] \
-         most_common_freqs:float4[] histogram_bounds:text[] correlation:float4 most_common_elems:text[] \
-         most_common_elem_freqs:float4[] elem_count_histogram:float4[]"),
     empty(6000, "pg_replication_origin",
         "roident:oid roname:text"),
-    empty(3429, "pg_statistic_ext_data",
-        "stxoid:oid stxdinherit:bool stxdndistinct:text stxddependencies:text stxdmcv:text stxdexpr:text[]"),
     empty(6102, "pg_subscription_rel",
         "srsubid:oid srrelid:oid srsubstate:\"char\" srsublsn:pg_lsn"),
 ];

@@ -1,6 +1,6 @@
 //! The use of tables, indexes and databases, and the results of ANALYZE.
 //!
-//! The catalog's own relations are not stored, so the `sys` views are empty, and the `all` views equal the `user` views.
+//! The catalog's own tables are computed. They have no indexes, nothing writes to them, and their scans are not counted.
 
 use aurora_datum::{Datum, Result};
 use aurora_engine::Table;
@@ -30,19 +30,19 @@ const INDEX_NAMES: &str = "relid indexrelid schemaname relname indexrelname";
 
 #[rustfmt::skip]
 pub(super) const RELATIONS: &[Declaration] = &[
-    // The executor has the rows of these two.
-    empty(FIRST, "pg_stat_all_tables", TABLES).live(),
+    // The executor adds the user's tables to these two.
+    relation(FIRST, "pg_stat_all_tables", TABLES, catalog_usage).live(),
     empty(FIRST + 1, "pg_stat_user_tables", TABLES).live(),
-    empty(FIRST + 2, "pg_stat_sys_tables", TABLES),
-    relation(FIRST + 3, "pg_stat_xact_all_tables", TABLES_IN_TRANSACTION, table_names).filling(NAMES),
+    relation(FIRST + 2, "pg_stat_sys_tables", TABLES, catalog_usage),
+    relation(FIRST + 3, "pg_stat_xact_all_tables", TABLES_IN_TRANSACTION, all_table_names).filling(NAMES),
     relation(FIRST + 4, "pg_stat_xact_user_tables", TABLES_IN_TRANSACTION, table_names).filling(NAMES),
-    empty(FIRST + 5, "pg_stat_xact_sys_tables", TABLES_IN_TRANSACTION),
+    relation(FIRST + 5, "pg_stat_xact_sys_tables", TABLES_IN_TRANSACTION, catalog_names).filling(NAMES),
     relation(FIRST + 6, "pg_stat_all_indexes", INDEXES, index_usage).live(),
     relation(FIRST + 7, "pg_stat_user_indexes", INDEXES, index_usage).live(),
     empty(FIRST + 8, "pg_stat_sys_indexes", INDEXES),
-    relation(FIRST + 9, "pg_statio_all_tables", TABLE_IO, table_names).filling(NAMES),
+    relation(FIRST + 9, "pg_statio_all_tables", TABLE_IO, all_table_names).filling(NAMES),
     relation(FIRST + 10, "pg_statio_user_tables", TABLE_IO, table_names).filling(NAMES),
-    empty(FIRST + 11, "pg_statio_sys_tables", TABLE_IO),
+    relation(FIRST + 11, "pg_statio_sys_tables", TABLE_IO, catalog_names).filling(NAMES),
     relation(FIRST + 12, "pg_statio_all_indexes", INDEX_IO, index_names).filling(INDEX_NAMES),
     relation(FIRST + 13, "pg_statio_user_indexes", INDEX_IO, index_names).filling(INDEX_NAMES),
     empty(FIRST + 14, "pg_statio_sys_indexes", INDEX_IO),
@@ -119,6 +119,26 @@ fn names(of: &Relation) -> Vec<Datum> {
 
 fn table_names(d: &Directory) -> Rows {
     tables(d).map(|(of, _)| names(of)).collect()
+}
+
+fn catalog_names(d: &Directory) -> Rows {
+    let built_in = d
+        .relations()
+        .filter(|of| matches!(of.kind, RelationKind::BuiltIn));
+    built_in
+        .filter(|of| of.letter() == "r")
+        .map(names)
+        .collect()
+}
+
+fn all_table_names(d: &Directory) -> Rows {
+    [catalog_names(d), table_names(d)].concat()
+}
+
+#[rustfmt::skip]
+fn catalog_usage(d: &Directory) -> Rows {
+    let counts = row![(), (), (), (), 0, 0, 0, 0, (), 0, 0, 0, (), (), (), (), 0, 0, 0, 0];
+    catalog_names(d).into_iter().map(|names| [names, counts.clone()].concat()).collect()
 }
 
 fn sequence_names(d: &Directory) -> Rows {
@@ -198,7 +218,7 @@ fn column_statistics(d: &Directory, identify: &dyn Fn(&Relation, usize) -> Vec<D
     if !d.settings.read_at.is_empty() && !d.settings.identity.is_admin() {
         return rows;
     }
-    let roles = d.objects.inherited(reader);
+    let roles = d.objects.inherited_in(reader, d.database());
     for (of, table) in tables(d) {
         let Some(all) = table
             .definition

@@ -42,7 +42,11 @@ pub(super) fn rows(listing: &Listing<'_>) -> Result<Rows> {
     let is_manager = objects
         .role(own)
         .is_some_and(|role| role.is_superuser || role.creates_roles);
-    if !is_manager && found.is_none_or(|(object, _)| !objects.can_become(own, object.oid)) {
+    if !is_manager
+        && found.is_none_or(|(object, _)| {
+            !objects.can_become(own, object.oid, &listing.settings.path.database)
+        })
+    {
         let message = "Access denied; only a user with CREATE USER can see the grants of another";
         return Err(Error::new(SqlState::INSUFFICIENT_PRIVILEGE, message));
     }

@@ -137,7 +137,7 @@ impl Listing<'_> {
     /// Whether the user has one of these privileges on a table or a view.
     pub(super) fn allows(&self, on: &Guarded, any_of: Privileges) -> bool {
         let role = self.role();
-        self.objects.allows(role, (on.kind(), &on.rights()), any_of)
+        self.objects.allows(role, (on, &on.rights()), any_of)
             || self.objects.allows_widely(role, on, any_of)
     }
 
@@ -145,7 +145,7 @@ impl Listing<'_> {
         let (role, database) = (self.role(), on.schema().database);
         on.schema().schema == PUBLIC
             && (self.allows(on, on.kind().privileges())
-                || self.objects.has_privileges_of(role, on.rights().owner)
+                || self.objects.owns(role, on)
                 || ["CREATE", "ALTER", "INDEX", "SHOW VIEW"]
                     .iter()
                     .any(|of| self.objects.allows_in(role, &database, of)))

@@ -23,9 +23,6 @@ pub(super) const RELATIONS: &[Declaration] = &[
     empty(FIRST + 4, "_pg_user_mappings",
         "oid:oid umoptions:text[] umuser:oid authorization_identifier:name foreign_server_catalog:name \
          foreign_server_name:name srvowner:name"),
-    empty(FIRST + 5, "check_constraint_routine_usage",
-        "constraint_catalog:name constraint_schema:name constraint_name:name specific_catalog:name specific_schema:name \
-         specific_name:name"),
     empty(FIRST + 6, "column_options",
         "table_catalog:name table_schema:name table_name:name column_name:name option_name:name option_value:varchar"),
     empty(FIRST + 7, "foreign_data_wrapper_options",
@@ -79,7 +76,4 @@ pub(super) const RELATIONS: &[Declaration] = &[
          option_value:varchar"),
     empty(FIRST + 25, "user_mappings",
         "authorization_identifier:name foreign_server_catalog:name foreign_server_name:name"),
-    empty(FIRST + 26, "view_routine_usage",
-        "table_catalog:name table_schema:name table_name:name specific_catalog:name specific_schema:name \
-         specific_name:name"),
 ];

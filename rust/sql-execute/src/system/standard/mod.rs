@@ -2,23 +2,27 @@
 //!
 //! | module | contents |
 //! |---|---|
+//! | `calls` | the functions that views and checks call |
 //! | `empty` | the views without rows |
 //! | `limits` | the choices and limits of the implementation |
 //! | `privileges` | roles and grants |
 //! | `routines` | functions and their parameters |
 //! | `usage` | which object uses which, character sets and collations |
 
+mod calls;
 mod empty;
 mod limits;
 mod privileges;
 mod routines;
 mod usage;
 
+pub use calls::call_rows;
 pub use routines::routine_rows;
 
 use super::rows::Declaration;
 
-pub(super) const RELATIONS: [&[Declaration]; 5] = [
+pub(super) const RELATIONS: [&[Declaration]; 6] = [
+    calls::RELATIONS,
     privileges::RELATIONS,
     routines::RELATIONS,
     usage::RELATIONS,

@@ -2,6 +2,7 @@
 
 use aurora_datum::Datum;
 
+use crate::catalog::predefined::DATABASE_OWNER;
 use crate::catalog::{EVERYONE, Rights};
 use crate::syntax::{Privileges, Securable};
 use crate::system::directory::{Directory, FIRST_VIEW};
@@ -39,7 +40,7 @@ pub(super) const RELATIONS: &[Declaration] = &[
 fn is_enabled(d: &Directory, role: u32) -> bool {
     role != EVERYONE
         && d.objects
-            .has_privileges_of(d.settings.identity.current().oid, role)
+            .has_privileges_in(d.settings.identity.current().oid, role, d.database())
 }
 
 fn memberships(d: &Directory, needs_admin_option: bool) -> Rows {
@@ -52,6 +53,13 @@ fn memberships(d: &Directory, needs_admin_option: bool) -> Rows {
         rows.extend(
             listed.map(|of| row![member.name.name, d.role_name(of.role), yes(of.is_admin)]),
         );
+        if !needs_admin_option && d.objects.database_owner(d.database()) == Some(member.oid) {
+            rows.push(row![
+                member.name.name,
+                d.role_name(DATABASE_OWNER),
+                yes(false)
+            ]);
+        }
     }
     rows
 }
@@ -90,8 +98,9 @@ fn granted(
 ) -> Vec<Granted> {
     let mut all = Vec::new();
     for grant in rights.all(kind) {
-        let is_owner =
-            grant.grantee != EVERYONE && d.objects.has_privileges_of(grant.grantee, rights.owner);
+        let is_owner = grant.grantee != EVERYONE
+            && d.objects
+                .has_privileges_in(grant.grantee, rights.owner, d.database());
         all.extend((grant.privileges & among).each().map(|one| Granted {
             grantor: grant.grantor,
             grantee: grant.grantee,

@@ -62,7 +62,7 @@ pub(super) const RELATIONS: &[Declaration] = &[
 /// The rows about one function in one of these views.
 #[rustfmt::skip]
 pub fn routine_rows(d: &Directory, view: &str, of: &Procedure) -> Rows {
-    let (schema, specific) = (of.schema(d), format!("{}_{}", of.name, of.oid));
+    let (schema, specific) = (of.schema(d), of.specific_name());
     let typed = |ty: &Described, rest: Vec<Datum>| [row![d.database(), schema, specific], type_columns(d, ty), rest].concat();
     match view {
         "routines" => vec![typed(&of.result, row![

@@ -2,6 +2,7 @@
 
 pub(super) mod aggregate;
 pub(super) mod arguments;
+pub(super) mod calls;
 pub(super) mod hypothetical;
 pub(super) mod overloads;
 pub(super) mod window;
@@ -210,6 +211,7 @@ impl Binder<'_> {
         arguments: Vec<Expr>,
     ) -> Result<Vec<Expr>> {
         self.note_overload(resolved.function.extension);
+        self.note_call(resolved.function, arguments.len());
         self.needs.outbox |= resolved.function.name == "pg_notify";
         self.writes |= matches!(resolved.function.name, "pg_notify" | "nextval" | "setval")
             || resolved.function.name.contains("advisory_xact");

@@ -216,7 +216,8 @@ impl Ddl<'_> {
                 "cannot use IN SCHEMA clause when using GRANT/REVOKE ON SCHEMAS",
             );
         }
-        self.authority()?.require_member(&creator)?;
+        self.authority()?
+            .require_member(&creator, &self.path().database)?;
         self.check_may_hold_objects()?;
         let (owner, grantees) = (self.hold_role(&creator)?, self.grantees(how)?);
         let schemas = target.names.iter().flatten().map(String::as_str);

@@ -172,7 +172,7 @@ impl Ddl<'_> {
         if authority.owns(&on)? {
             return Ok((rights.owner, wanted));
         }
-        let roles = self.objects()?.inherited(authority.role);
+        let roles = self.objects()?.inherited_on(authority.role, (&on, &rights));
         let mut candidates = roles
             .iter()
             .map(|role| (*role, rights.options(on.kind(), *role) & wanted));
@@ -207,7 +207,8 @@ impl Ddl<'_> {
     /// The owner that a new database or schema gets.
     pub(in crate::schema) fn first_owner(&self, named: Option<&RoleName>) -> Result<Rights> {
         let owner = self.user(named.unwrap_or(&RoleName::CurrentUser))?;
-        self.authority()?.require_member(&owner)?;
+        self.authority()?
+            .require_member(&owner, &self.path().database)?;
         self.hold_role(&owner).map(Rights::owned_by)
     }
 
@@ -265,7 +266,7 @@ impl Ddl<'_> {
     /// Giving an object away must not achieve what creating it could not.
     pub(super) fn check_new_owner(&self, on: &Guarded, owner: &User) -> Result<()> {
         let authority = self.authority()?;
-        authority.require_member(owner)?;
+        authority.require_member(owner, &self.path().database)?;
         match on.kind() {
             _ if authority.is_superuser => Ok(()),
             Securable::Database => self.require_createdb(),
@@ -274,7 +275,7 @@ impl Ddl<'_> {
                 let schema = self.container(&on.schema())?;
                 match self.objects()?.allows(
                     owner.oid,
-                    (schema.kind(), &schema.rights()),
+                    (&schema, &schema.rights()),
                     Privileges::CREATE,
                 ) {
                     true => Ok(()),

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use aurora_datum::{Error, Field, Result, SqlState};
 
 use super::store::check_length;
-use crate::catalog::predefined::is_predefined;
+use crate::catalog::predefined::{DATABASE_OWNER, is_predefined};
 use crate::catalog::{
     ADMIN, FullName, Guarded, Membership, Object, ObjectBody, Objects, Rights, Role, USER, User,
     internal_name, missing,
@@ -310,7 +310,7 @@ impl Ddl<'_> {
             self.guard_superuser(&*self.objects()?, object)?;
             match self.authority()?.has_admin_option(object.oid) {
                 true => Ok(()),
-                // CREATEROLE would otherwise be a way to all data.
+                // CREATEROLE cannot grant a predefined role. It can still join any ordinary role that is a member of one.
                 false if is_predefined(object.oid) => {
                     self.require_superuser(&format!("role \"{}\"", object.name.name))
                 }
@@ -329,6 +329,10 @@ impl Ddl<'_> {
                 (Some(at), true) if how.is_option => role.member_of[at].is_admin = false,
                 (Some(_), true) => role.member_of.retain(|of| of.role != parent.oid),
                 (Some(at), false) => role.member_of[at].is_admin |= how.is_option,
+                (None, false) if [parent.oid, member.oid].contains(&DATABASE_OWNER) => {
+                    let message = "role \"pg_database_owner\" cannot have or be an explicit member; use ALTER DATABASE ... OWNER TO";
+                    return fail(INVALID_GRANT, message);
+                }
                 (None, false) if objects.memberships(parent.oid).contains(&member.oid) => {
                     let (parent, member) = (&parent.name.name, &member.name.name);
                     let message = format!(
