@@ -60,6 +60,23 @@ WITH_DETAIL = [
     "UPDATE parent SET n = true",
     "DROP TABLE parent",
     "TRUNCATE parent",
+    "SET search_path = public; DROP TABLE app.parent",
+    'CREATE VIEW public."V" AS TABLE child; ALTER TABLE child DROP tag',
+    "CREATE SEQUENCE public.s; ALTER TABLE parent ALTER n SET DEFAULT nextval('public.s'); DROP SEQUENCE public.s",
+    "DROP VIEW parent",
+    "CREATE DOMAIN public.d AS int CHECK (VALUE > 0); SELECT 0::public.d",
+    "CREATE DOMAIN d AS int NOT NULL; CREATE TABLE t (a d); INSERT INTO t VALUES (NULL)",
+    "CREATE DOMAIN d AS int; CREATE TABLE t AS SELECT 0::d AS a; ALTER DOMAIN d ADD CHECK (VALUE > 0)",
+    "SELECT '31/12/2024'::date",
+    "SELECT '10.0.0.1/8'::cidr",
+    "SELECT ARRAY[]",
+    *(
+        f"SELECT '{text}'::jsonb"
+        for text in ["", "NaN", "{''a''}", "{1}", '{"a" 1}', '{"a":1,}', "[1 2]", "[1,]", "1 2"]
+    ),
+    *(f"SELECT '{text}'::json" for text in ['"a', '"a\n"', r'"\q"', r'"\u12"']),
+    *(f"SELECT '{text}'::text[]" for text in ["a", '["a"]', "[1,2]", "[1]", "{a", "{a,}", "{a} b", "{{a},{b,c}}"]),
+    *(f"SELECT '{text}'::int4range" for text in ["1,2", "[1]", "[1,2", "[1,2,3]", "[1,2] 3"]),
 ]
 WITHOUT_DETAIL = [
     "TABLE nothing",

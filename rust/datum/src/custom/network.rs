@@ -5,7 +5,7 @@ use std::net::{Ipv4Addr, Ipv6Addr};
 
 use crate::builtins::aggregate::basic::{greatest, least};
 use crate::cast::rules::Coercion::{Assignment, Implicit};
-use crate::error::{Error, Result, SqlState};
+use crate::error::{Error, Field, Result, SqlState};
 use crate::function::{Declaration, aggregate, scalar};
 use crate::scanner::all_digits;
 use crate::time::Context;
@@ -291,9 +291,12 @@ fn receive(_: &Context, input: &mut Input<'_>, ty: Type) -> Result<Datum> {
 fn parse(_: &Context, text: &str, ty: Type) -> Result<Datum> {
     let address = read(text, ty == CIDR.ty()).ok_or_else(|| Error::invalid_input(ty, text))?;
     address.typed(ty).ok_or_else(|| {
-        SqlState::INVALID_TEXT_REPRESENTATION.error(format!(
-            "invalid cidr value: \"{text}\" has bits set to the right of its mask"
-        ))
+        SqlState::INVALID_TEXT_REPRESENTATION
+            .error(format!(
+                "invalid cidr value: \"{text}\" has bits set to the right of its mask"
+            ))
+            .with(Field::Message, format!("invalid cidr value: \"{text}\""))
+            .with_detail("Value has bits set to right of mask.")
     })
 }
 

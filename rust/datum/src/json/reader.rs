@@ -41,6 +41,42 @@ fn invalid() -> Error {
     SqlState::INVALID_TEXT_REPRESENTATION.error("invalid input syntax for type json")
 }
 
+/// The error for the token at the start of `rest`. Only the beginning of a long token is examined and shown.
+#[cold]
+fn unexpected(rest: &str, expected: &str) -> Error {
+    const TOKEN_BYTES_MAX: usize = 1000;
+    let start = Scanner::new(crate::truncated(rest, TOKEN_BYTES_MAX));
+    let mut scanner = start;
+    let is_word = |c: char| c.is_ascii_alphanumeric() || c == '_' || !c.is_ascii();
+    let is_token = match scanner.peek() {
+        None => return invalid().with_detail("The input string ended unexpectedly."),
+        Some('"') => skip_string(&mut scanner),
+        Some('-' | '0'..='9') => {
+            let is_number = skip_number(&mut scanner);
+            scanner.take_while(is_word).is_empty() && is_number
+        }
+        Some(first) if is_word(first) => {
+            matches!(scanner.take_while(is_word), "true" | "false" | "null")
+        }
+        Some(_) => scanner.take().is_some_and(|sign| "{}[],:".contains(sign)),
+    };
+    let token = scanner.since(start);
+    invalid().with_detail(match (scanner.peek(), token.rsplit_once('\\')) {
+        _ if is_token => format!("Expected {expected}, but found \"{token}\"."),
+        (Some(next), _) if next < ' ' && token.starts_with('"') => format!(
+            "Character with value {:#04x} must be escaped.",
+            u32::from(next)
+        ),
+        (Some(_), Some((_, escape))) if escape.starts_with('u') => {
+            "\"\\u\" must be followed by four hexadecimal digits.".to_owned()
+        }
+        (Some(_), Some((_, escape))) if !escape.is_empty() => {
+            format!("Escape sequence \"\\{escape}\" is invalid.")
+        }
+        _ => format!("Token \"{token}\" is invalid."),
+    })
+}
+
 pub(crate) fn validate(text: &str) -> Result<()> {
     let mut reader = Reader::new(text);
     reader.value()?;
@@ -149,7 +185,11 @@ impl<'a> Reader<'a> {
         if self.eat(token) {
             Ok(())
         } else {
-            Err(invalid())
+            let comma = if token == ":" { "" } else { "\",\" or " };
+            Err(unexpected(
+                self.scanner.rest,
+                &format!("{comma}\"{token}\""),
+            ))
         }
     }
 
@@ -158,7 +198,7 @@ impl<'a> Reader<'a> {
         if self.scanner.is_done() {
             Ok(())
         } else {
-            Err(invalid())
+            Err(unexpected(self.scanner.rest, "end of input"))
         }
     }
 
@@ -169,15 +209,17 @@ impl<'a> Reader<'a> {
         self.depth += 1;
         check_depth(self.depth)?;
         let mut has_more = !self.eat(close);
+        let mut expected_key = "string or \"}\"";
         while has_more {
             let key = match self.kind() {
                 Kind::String if is_object => Some(
                     self.value()
                         .and_then(|key| self.expect(":").map(|()| key))?,
                 ),
-                _ if is_object => return Err(invalid()),
+                _ if is_object => return Err(unexpected(self.scanner.rest, expected_key)),
                 _ => None,
             };
+            expected_key = "string";
             let unread = self.scanner.rest.len();
             descend(|| read_child(self, key))?;
             spend(16 + unread - self.scanner.rest.len())?;
@@ -206,7 +248,7 @@ impl<'a> Reader<'a> {
         if is_valid {
             Ok(self.scanner.since(start))
         } else {
-            Err(invalid())
+            Err(unexpected(start.rest, "JSON value"))
         }
     }
 

@@ -14,6 +14,8 @@ use crate::types::Type;
 pub(super) enum Fault {
     Syntax,
     Range,
+    /// A month or a day that no year has, so the two may have been swapped.
+    MonthOrDay,
     Offset,
     Other(Error),
 }
@@ -36,6 +38,12 @@ impl Fault {
                 SqlState::DATETIME_FIELD_OVERFLOW,
                 "date/time field value out of range".into(),
             ),
+            Fault::MonthOrDay => {
+                let hint = "Perhaps you need a different \"datestyle\" setting.";
+                return Fault::Range
+                    .error(ty, text)
+                    .with(crate::error::Field::Hint, hint);
+            }
             Fault::Offset => (
                 SqlState::INVALID_TIME_ZONE_DISPLACEMENT_VALUE,
                 "time zone displacement out of range".into(),
@@ -512,7 +520,7 @@ impl Fields {
         let beyond =
             |field: Option<i64>, max| field.is_some_and(|value| !(1..=max).contains(&value));
         if beyond(self.month, 12) || beyond(self.day, 31) {
-            return Err(Fault::Range);
+            return Err(Fault::MonthOrDay);
         }
         let (Some(year), Some(month), Some(day)) = (self.year, self.month, self.day) else {
             return Err(Fault::Syntax);

@@ -24,8 +24,13 @@ pub(super) fn parse_array(context: &Context, text: &str, element: Type) -> Resul
     let lengths = reader.lengths.iter().flatten().copied();
     let is_as_declared =
         declared.is_empty() || declared.iter().map(|d| d.length).eq(lengths.clone());
-    if !reader.scanner.is_done() || !is_as_declared {
-        return Err(reader.malformed());
+    if !reader.scanner.is_done() {
+        return Err(reader
+            .malformed()
+            .with_detail("Junk after closing right brace."));
+    } else if !is_as_declared {
+        let detail = "Specified array dimensions do not match array contents.";
+        return Err(reader.malformed().with_detail(detail));
     }
     let dimensions = if declared.is_empty() {
         lengths.map(Dimension::from_one).collect()
@@ -51,9 +56,24 @@ struct Reader<'a> {
 }
 
 impl Reader<'_> {
+    /// Its detail describes what comes next.
     fn malformed(&self) -> Error {
+        let all = self.text.trim_start_matches(is_space);
+        let detail = match self.scanner.peek() {
+            _ if !all.starts_with(['{', '[']) => {
+                "Array value must start with \"{\" or dimension information."
+            }
+            _ if all.strip_prefix('[') == Some(self.scanner.rest) => {
+                "\"[\" must introduce explicitly-specified array dimensions."
+            }
+            _ if self.lengths.is_empty() => "Missing \"]\" after array dimensions.",
+            None => "Unexpected end of input.",
+            Some(next @ ('{' | '}' | ',' | '\\')) => &format!("Unexpected \"{next}\" character."),
+            Some(_) => "Unexpected array element.",
+        };
         SqlState::INVALID_TEXT_REPRESENTATION
             .error(format!("malformed array literal: \"{}\"", self.text))
+            .with_detail(detail)
     }
 
     fn eat(&mut self, token: &str) -> bool {
@@ -102,7 +122,8 @@ impl Reader<'_> {
             check_dimension_count(dimensions.len())?;
         }
         if !dimensions.is_empty() {
-            self.expect("=")?;
+            self.expect("=")
+                .map_err(|error| error.with_detail("Missing \"=\" after array dimensions."))?;
         }
         Ok(dimensions)
     }
@@ -137,7 +158,8 @@ impl Reader<'_> {
             .depth
             .is_some_and(|depth| depth + 1 != self.lengths.len());
         if is_too_deep || *self.lengths[level].get_or_insert(length) != length {
-            return Err(self.malformed());
+            let detail = "Multidimensional arrays must have sub-arrays with matching dimensions.";
+            return Err(self.malformed().with_detail(detail));
         }
         Ok(())
     }

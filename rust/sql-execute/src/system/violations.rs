@@ -1,7 +1,7 @@
 //! The engine's errors in PostgreSQL's words and with its fields. ORMs parse both.
 
 use aurora_datum::{
-    Coercion, Context, Datum, Error, Field, SqlState, apply_modifier, quoted, truncated,
+    Coercion, Context, Datum, Error, Field, Modifier, SqlState, apply_modifier, quoted, truncated,
 };
 use aurora_engine::{EngineError, ShownCell};
 use aurora_page::ValueError;
@@ -128,6 +128,27 @@ pub fn in_postgres_words(
 }
 
 impl Directory {
+    /// Adds the schema to the violation of a domain's constraint. The error has only the domain's name, which must be unique.
+    pub fn with_domain_schema(&self, error: Error) -> Error {
+        let (name, check) = (error.field(Field::DataType), error.field(Field::Constraint));
+        let named = self
+            .own_objects()
+            .filter(|of| of.as_domain().is_some() && Some(of.name.name.as_str()) == name);
+        let [ty] = Vec::from_iter(named.filter_map(|of| of.as_type()))[..] else {
+            return error;
+        };
+        let domain = self.type_text(ty, Modifier::None);
+        let message = match check {
+            Some(check) => {
+                format!("value for domain {domain} violates check constraint \"{check}\"")
+            }
+            None => format!("domain {domain} does not allow null values"),
+        };
+        error
+            .with(Field::Message, message)
+            .with(Field::Schema, self.type_name(ty).schema)
+    }
+
     fn violation(&self, cause: &EngineError) -> Option<Error> {
         use EngineError as E;
         Some(match cause {

@@ -507,7 +507,7 @@ impl Alteration<'_> {
     pub fn drop_keys_to_primary_key(&mut self, cascade: bool) -> Result<()> {
         let what = format!("the primary key of table \"{}\"", self.table.name());
         self.ddl
-            .drop_dependent_keys((self.table.table(), &what), cascade, |_, key| {
+            .drop_dependent_keys((self.table.table(), Some(&what)), cascade, |_, key| {
                 key.parent_index.is_none()
             })?;
         let tuned = [tuning::OPTIONS, tuning::CLUSTERED, tuning::REPLICA_IDENTITY]

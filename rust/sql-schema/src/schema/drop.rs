@@ -17,9 +17,8 @@ impl Ddl<'_> {
     pub(super) fn drop_tables(&self, tables: &[Arc<Table>], cascade: bool) -> Result<()> {
         let is_dropped = |child: &Table| tables.iter().any(|table| table.name == child.name);
         for table in tables {
-            let what = format!("table \"{}\"", short_name(&table.name));
-            self.drop_dependent_keys((table, &what), cascade, |child, _| !is_dropped(child))?;
-            self.drop_dependent_keys((table, &what), true, |child, _| child.name != table.name)?;
+            self.drop_dependent_keys((table, None), cascade, |child, _| !is_dropped(child))?;
+            self.drop_dependent_keys((table, None), true, |child, _| child.name != table.name)?;
         }
         tables
             .iter()

@@ -14,8 +14,8 @@ use super::Ddl;
 use super::constraints::{Constraint, Target};
 use super::keys::{converted_key, needs_key, reference_key};
 use super::names::{Names, index_specs};
-use super::objects::still_needed;
-use crate::catalog::{ColumnDefault, SqlColumn, has_key, note, primary_key};
+use super::objects::{Item, still_needed};
+use crate::catalog::{ColumnDefault, SqlColumn, has_key, note, primary_key, short_name};
 
 use crate::error::fail;
 use crate::stored::KeyForm;
@@ -163,9 +163,10 @@ impl Ddl<'_> {
     }
 
     /// Drops the foreign keys to `parent` that `depends` selects by their table. Without `cascade` it fails if there is one.
+    /// `part` describes what is being dropped, unless that is the whole table.
     pub(super) fn drop_dependent_keys(
         &self,
-        (parent, what): (&Table, &str),
+        (parent, part): (&Table, Option<&str>),
         cascade: bool,
         depends: impl Fn(&Table, &ReferenceDef) -> bool,
     ) -> Result<()> {
@@ -174,18 +175,28 @@ impl Ddl<'_> {
             let keys = child.table().definition.references.iter();
             for key in keys.filter(|key| key.parent == parent.name && depends(child.table(), key)) {
                 if !cascade {
+                    let directory = self.directory()?;
+                    let described =
+                        |table: &str| Item::Table(table.to_owned()).in_postgres_words(&directory);
+                    let (what, theirs) = match part {
+                        Some(part) => (part.to_owned(), part.replace('"', "")),
+                        None => (
+                            format!("table \"{}\"", short_name(&parent.name)),
+                            described(&parent.name),
+                        ),
+                    };
                     let message = format!(
                         "cannot drop {what}, because table \"{name}\" references it; use CASCADE to drop the foreign key too"
                     );
                     let dependent = format!(
-                        "constraint {} on table {}",
+                        "constraint {} on {}",
                         crate::catalog::constraint_name(&key.name),
-                        child.short_name()
+                        described(name)
                     );
                     return Err(still_needed(
-                        what,
+                        &theirs,
                         message,
-                        std::iter::once((dependent, what.to_owned())),
+                        std::iter::once((dependent, theirs.clone())),
                     ));
                 }
                 self.change(name, SchemaChange::DropConstraint(key.name.clone()))?;

@@ -129,7 +129,7 @@ impl Ddl<'_> {
     pub(super) fn drop_index(&self, table: &SqlTable, name: &str, cascade: bool) -> Result<()> {
         let what = format!("index \"{name}\"");
         if !table.table().definition.referenced.is_empty() {
-            self.drop_dependent_keys((table.table(), &what), cascade, |_, key| {
+            self.drop_dependent_keys((table.table(), Some(&what)), cascade, |_, key| {
                 key.parent_index.as_deref() == Some(name)
             })?;
         }

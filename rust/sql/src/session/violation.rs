@@ -1,6 +1,6 @@
 //! Completes the error of a statement or a commit for the session's client.
 
-use aurora_datum::{Error, SqlState};
+use aurora_datum::{Error, Field, SqlState};
 use aurora_engine::EngineError;
 use aurora_runtime::Error as ClusterError;
 
@@ -22,6 +22,11 @@ impl Session {
         let error = self.redact(error, host);
         if self.settings.is_mysql() {
             return self.duplicate_entry(&error, host).unwrap_or(error);
+        }
+        if error.field(Field::DataType).is_some()
+            && let Some(directory) = self.directory_for_errors(host)
+        {
+            return directory.with_domain_schema(error);
         }
         let cause = match cluster_cause(&error) {
             Some(ClusterError::Engine(cause)) => cause.clone(),

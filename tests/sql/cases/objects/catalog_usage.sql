@@ -21,7 +21,7 @@ CREATE VIEW w AS SELECT max(replace::citext), ext.gen_salt('md5') FROM v;
 ALTER TABLE t RENAME b TO renamed;
 = ALTER TABLE
 SELECT table_name, specific_schema, oid::regprocedure::text FROM information_schema.view_routine_usage
-  JOIN pg_proc ON specific_name = proname || '_' || oid WHERE table_schema = 'public' AND proname <> 'citext';
+  JOIN pg_proc ON specific_name = proname || '_' || oid WHERE table_schema = 'public';
 : table_name name | specific_schema name | oid text
 | w | ext | ext.gen_salt(text)
 | v | ext | ext.gen_salt(text,integer)

@@ -67,7 +67,10 @@ pub(super) fn parse(context: &Context, text: &str, ty: Type) -> Result<Datum> {
     reader.scanner.skip_space();
     match reader.scanner.is_done() {
         true => Ok(reader.kind.value(union(spans.all)?)),
-        false => Err(reader.malformed()),
+        false if reader.kind.is_multiple => {
+            Err(reader.malformed("Junk after closing right brace."))
+        }
+        false => Err(reader.malformed("Junk after right parenthesis or bracket.")),
     }
 }
 
@@ -96,7 +99,7 @@ struct Reader<'a> {
 }
 
 impl Reader<'_> {
-    fn malformed(&self) -> Error {
+    fn malformed(&self, detail: &str) -> Error {
         let kind = if self.kind.is_multiple {
             "multirange"
         } else {
@@ -104,6 +107,7 @@ impl Reader<'_> {
         };
         SqlState::INVALID_TEXT_REPRESENTATION
             .error(format!("malformed {kind} literal: \"{}\"", self.text))
+            .with_detail(detail)
     }
 
     fn eat(&mut self, token: &str) -> bool {
@@ -115,7 +119,15 @@ impl Reader<'_> {
         if self.eat(token) {
             Ok(())
         } else {
-            Err(self.malformed())
+            Err(self.malformed(match (token, self.kind.is_multiple) {
+                ("{", _) => "Missing left brace.",
+                (_, true) if self.scanner.is_done() => "Unexpected end of input.",
+                ("(", true) => "Expected range start.",
+                ("(", false) => "Missing left parenthesis or bracket.",
+                (",", true) => "Expected comma or end of multirange.",
+                (",", false) => "Missing comma after lower bound.",
+                _ => "Too many commas.",
+            }))
         }
     }
 
@@ -129,7 +141,8 @@ impl Reader<'_> {
     }
 
     fn bound(&mut self) -> Result<Datum> {
-        read_field(&mut self.scanner, ",)]")?.ok_or_else(|| self.malformed())
+        read_field(&mut self.scanner, ",)]")?
+            .ok_or_else(|| self.malformed("Unexpected end of input."))
     }
 
     fn span(&mut self, context: &Context) -> Result<Option<Span>> {

@@ -2,8 +2,8 @@
 
 use aurora_datum::custom::BIT;
 use aurora_datum::{
-    Coercion, Context, Datum, Error, Interval, IntervalFields, Modifier, Result, SqlState, Type,
-    coercion,
+    Coercion, Context, Datum, Error, Field, Interval, IntervalFields, Modifier, Result, SqlState,
+    Type, coercion,
 };
 use sqlparser::ast;
 
@@ -230,7 +230,10 @@ impl Binder<'_> {
             None if items.is_empty() => {
                 let message =
                     "cannot determine type of empty array: cast it, as in ARRAY[]::integer[]";
-                return fail(SqlState::INDETERMINATE_DATATYPE, message);
+                let hint = "Explicitly cast to the desired type, for example ARRAY[]::integer[].";
+                return Err(Error::new(SqlState::INDETERMINATE_DATATYPE, message)
+                    .with(Field::Message, "cannot determine type of empty array")
+                    .with(Field::Hint, hint));
             }
             None => self.unify(items, "ARRAY")?,
         };

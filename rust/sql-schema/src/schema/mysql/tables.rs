@@ -284,7 +284,7 @@ impl Ddl<'_> {
             }
         }
         for parent in tables {
-            self.drop_dependent_keys((parent, ""), true, |_, _| true)?;
+            self.drop_dependent_keys((parent, None), true, |_, _| true)?;
         }
         drop()?;
         designs

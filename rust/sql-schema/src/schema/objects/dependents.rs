@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use aurora_datum::{Definition, DomainExpr, Error, Field, Result, SqlState, Type};
+use aurora_datum::{Definition, DomainExpr, Error, Field, Modifier, Result, SqlState, Type};
 use aurora_engine::Table;
 
 use super::find::{Found, Wanted};
@@ -62,6 +62,39 @@ impl Item {
                 .get(*oid)
                 .map(|of| format!("{} \"{}\"", of.kind(), of.name.last()))
                 .unwrap_or_default(),
+        }
+    }
+
+    /// Its description in the fields of an error, with the schema and the quotes that the session would need.
+    pub fn in_postgres_words(&self, d: &Directory) -> String {
+        let table_text = |stored: &str| match d.table(stored) {
+            Some((of, _)) => format!("table {}", d.relation_text(of.oid)),
+            None => format!("table {}", short_name(stored)),
+        };
+        match self {
+            Item::Default(table, column) => {
+                format!("default value for column {column} of {}", table_text(table))
+            }
+            Item::Column(table, column) => format!("column {column} of {}", table_text(table)),
+            Item::Member(table, name) => {
+                match d.table(table).and_then(|(_, of)| d.index_oid(of, name)) {
+                    Some(index) => format!("index {}", d.relation_text(index)),
+                    None => format!("constraint {name} on {}", table_text(table)),
+                }
+            }
+            Item::Table(table) => table_text(table),
+            Item::TypePart(oid, name) if d.relation(*oid).is_some() => {
+                format!("column {name} of composite type {}", d.relation_text(*oid))
+            }
+            Item::TypePart(_, name) => format!("constraint {name}"),
+            Item::Object(oid) => d.objects.get(*oid).map_or_else(String::new, |of| {
+                let name = match (of.kind(), of.as_type()) {
+                    (ObjectKind::Type, Some(ty)) => d.type_text(ty, Modifier::None),
+                    (ObjectKind::View | ObjectKind::Sequence, _) => d.relation_text(*oid),
+                    _ => of.name.last().to_owned(),
+                };
+                format!("{} {name}", of.kind())
+            }),
         }
     }
 
@@ -390,8 +423,8 @@ pub(in crate::schema) fn still_needed(
         .take(LINKS_MAX)
         .map(|(dependent, on)| format!("{dependent} depends on {on}"));
     Error::new(SqlState::DEPENDENT_OBJECTS_STILL_EXIST, reason)
-        .with(Field::Message, message.replace('"', ""))
-        .with_detail(Vec::from_iter(lines).join("\n").replace('"', ""))
+        .with(Field::Message, message)
+        .with_detail(Vec::from_iter(lines).join("\n"))
         .with(
             Field::Hint,
             "Use DROP ... CASCADE to drop the dependent objects too.",
@@ -416,6 +449,7 @@ impl Ddl<'_> {
             kind,
             is_any: false,
             is_optional,
+            is_dropped: true,
         };
         // The owner of a schema may drop all that it contains.
         let check = |found: &Found| {
@@ -580,14 +614,16 @@ impl Ddl<'_> {
             next += 1;
         }
         needed.retain(|(_, other)| !all.iter().any(|item| other.is_part_of(item)));
-        let links = needed
-            .iter()
-            .map(|(item, other)| (other.describe(&directory), all[*item].describe(&directory)));
-        if let Some((other, item)) = links.clone().next() {
+        if let Some((first, other)) = needed.first() {
+            let theirs = |item: &Item| item.in_postgres_words(&directory);
+            let links = needed
+                .iter()
+                .map(|(item, other)| (theirs(other), theirs(&all[*item])));
+            let (item, other) = (all[*first].describe(&directory), other.describe(&directory));
             let message = format!(
                 "cannot drop {item}, because {other} depends on it; use CASCADE to drop that too"
             );
-            return Err(still_needed(&item, message, links));
+            return Err(still_needed(&theirs(&all[*first]), message, links));
         }
         all.sort();
         all.dedup();
@@ -626,7 +662,7 @@ impl Ddl<'_> {
                 );
                 let links = views
                     .iter()
-                    .map(|of| (of.describe(&directory), what.clone()));
+                    .map(|of| (of.in_postgres_words(&directory), what.clone()));
                 Err(still_needed(&what, message, links))
             }
         }
@@ -639,14 +675,24 @@ impl Ddl<'_> {
         position: usize,
     ) -> Result<()> {
         let (directory, column) = (self.directory()?, &table.schema.columns()[position]);
-        match views_reading(&directory, table, column.id).first() {
-            None => Ok(()),
-            Some(view) => Err(Error::new(
-                SqlState::FEATURE_NOT_SUPPORTED,
-                format!(
-                    "cannot change the type of column \"{}\", because {} reads it; drop the view first",
-                    column.name,
-                    view.describe(&directory))).with(Field::Message, "cannot alter type of a column used by a view or rule").with_detail(format!("rule _RETURN on {} depends on column \"{}\"", view.describe(&directory).replace('"', ""), column.name))),
-        }
+        let (views, name) = (views_reading(&directory, table, column.id), &column.name);
+        let Some(view) = views.first() else {
+            return Ok(());
+        };
+        let (ours, theirs) = (
+            view.describe(&directory),
+            view.in_postgres_words(&directory),
+        );
+        let message = format!(
+            "cannot change the type of column \"{name}\", because {ours} reads it; drop the view first"
+        );
+        Err(Error::new(SqlState::FEATURE_NOT_SUPPORTED, message)
+            .with(
+                Field::Message,
+                "cannot alter type of a column used by a view or rule",
+            )
+            .with_detail(format!(
+                "rule _RETURN on {theirs} depends on column \"{name}\""
+            )))
     }
 }

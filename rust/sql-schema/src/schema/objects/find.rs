@@ -30,6 +30,8 @@ pub(super) struct Wanted {
     /// It may be of another kind.
     pub is_any: bool,
     pub is_optional: bool,
+    /// Whether the statement is a DROP.
+    pub is_dropped: bool,
 }
 
 impl Found {
@@ -115,6 +117,26 @@ fn built_in(name: &str) -> Error {
     )
 }
 
+fn wrong_kind(name: &str, found: ObjectKind, wanted: ObjectKind, is_dropped: bool) -> Error {
+    let with_article = |kind| match kind {
+        ObjectKind::Index => format!("an {kind}"),
+        _ => format!("a {kind}"),
+    };
+    let message = format!("\"{name}\" is of kind {found}, not {wanted}");
+    let error = Error::new(SqlState::WRONG_OBJECT_TYPE, message).with(
+        Field::Message,
+        format!("\"{name}\" is not {}", with_article(wanted)),
+    );
+    let keyword = found.to_string().to_ascii_uppercase();
+    match is_dropped {
+        true => error.with(
+            Field::Hint,
+            format!("Use DROP {keyword} to remove {}.", with_article(found)),
+        ),
+        false => error,
+    }
+}
+
 impl Ddl<'_> {
     fn find(&self, kind: ObjectKind, name: &[String]) -> Result<Option<Found>> {
         let (objects, path) = (self.objects()?, self.path());
@@ -157,6 +179,7 @@ impl Ddl<'_> {
                 kind,
                 is_any,
                 is_optional,
+                is_dropped: false,
             },
             name,
             |found| match found {
@@ -173,6 +196,7 @@ impl Ddl<'_> {
             kind,
             is_any,
             is_optional,
+            is_dropped,
         }: Wanted,
         name: &[String],
         check: impl Fn(&Found) -> Result<()>,
@@ -191,12 +215,7 @@ impl Ddl<'_> {
                 }
                 None => return Err(missing(kind, &shown)),
                 Some(found) if !found.is(kind) && !is_any => {
-                    let message = format!("\"{shown}\" is of kind {}, not {kind}", found.kind());
-                    let article = if kind == ObjectKind::Index { "an" } else { "a" };
-                    return Err(Error::new(SqlState::WRONG_OBJECT_TYPE, message).with(
-                        Field::Message,
-                        format!("\"{shown}\" is not {article} {kind}"),
-                    ));
+                    return Err(wrong_kind(&shown, found.kind(), kind, is_dropped));
                 }
                 Some(found) if locked == Some(found.lock_name()) => {
                     return check(&found).map(|()| Some(found));

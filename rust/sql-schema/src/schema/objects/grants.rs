@@ -81,6 +81,7 @@ impl Ddl<'_> {
                 kind,
                 is_any: kind == ObjectKind::Table,
                 is_optional: false,
+                is_dropped: false,
             };
             let Some(found) =
                 self.find_checked(wanted, &name, |found| self.grantor(found, listed).map(drop))?

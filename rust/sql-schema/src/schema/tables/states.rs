@@ -246,7 +246,7 @@ impl Alteration<'_> {
             // No foreign key can refer to a deferrable constraint.
             let what = format!("the immediate check of index \"{index}\"");
             self.ddl
-                .drop_dependent_keys((self.table.table(), &what), false, |_, key| {
+                .drop_dependent_keys((self.table.table(), Some(&what)), false, |_, key| {
                     key.parent_index.as_ref() == Some(&index)
                 })?;
             self.apply(SchemaChange::SetTiming(index.clone(), timing))?;

@@ -3,7 +3,7 @@
 //! A statement tests a domain's constraints as it computes a value. The Python API and the actions of foreign keys do not,
 //! so the table also gets each constraint as a hidden check, if the engine can evaluate it.
 
-use aurora_datum::{Error, Modifier, Result, SqlState, Type};
+use aurora_datum::{Error, Field, Modifier, Result, SqlState, Type};
 use aurora_engine::{Alter, CheckSpec, NewRule, SchemaChange, Subject, TableSpec};
 
 use super::row_types::check_not_within_itself;
@@ -12,6 +12,7 @@ use crate::catalog::{DOMAIN_CHECK_PREFIX, SqlColumn, is_domain_check, short_name
 use crate::plan::Expr;
 use crate::schema::Ddl;
 use crate::schema::alter::Alteration;
+use crate::system::about_table;
 
 /// Whether earlier releases do not know the type of a column.
 fn needs_level_10(column: &SqlColumn) -> bool {
@@ -116,13 +117,17 @@ impl Alteration<'_> {
             };
             self.apply(SchemaChange::AddRule(NewRule::Check(check)))
                 .map_err(|error| match error.state() == SqlState::CHECK_VIOLATION {
-                    true => Error::new(
-                        state,
-                        format!(
-                            "column \"{name}\" of table \"{}\" contains {what}",
-                            short_name(table.name())
+                    true => about_table(
+                        Error::new(
+                            state,
+                            format!(
+                                "column \"{name}\" of table \"{}\" contains {what}",
+                                short_name(table.name())
+                            ),
                         ),
-                    ),
+                        table.name(),
+                    )
+                    .with(Field::Column, column.name.as_str()),
                     false => error,
                 })?;
         }
