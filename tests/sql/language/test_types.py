@@ -96,9 +96,20 @@ def test_a_change_that_an_expression_could_not_follow_is_refused(db):
     assert failure(db, "ALTER TYPE pair DROP ATTRIBUTE b") == "0A000"
     run(db, ["CREATE INDEX ON u ((a::code))", "INSERT INTO u VALUES ('ab')"])
     assert failure(db, "ALTER DOMAIN code ADD CHECK (VALUE <> 'ab')") == "23514"
+
+
+def test_a_computed_default_takes_a_range_constructor_only_through_a_domain(db):
+    db.sql("CREATE TYPE span AS RANGE (subtype = float8)")
+    assert failure(db, "CREATE TABLE u (r span DEFAULT span(-1, random()))") == "0A000"
+    run(db, ["CREATE DOMAIN chance AS span DEFAULT span(-1, random())", "CREATE TABLE u (r chance)"])
+    assert db.sql("INSERT INTO u DEFAULT VALUES RETURNING lower(r)").to_list() == [(-1.0,)]
+
+
+def test_a_generated_column_follows_a_renamed_label(db):
     db.sql("CREATE TYPE tone AS ENUM ('low')")
     db.sql("CREATE TABLE g (n int, b bool GENERATED ALWAYS AS (CASE WHEN n > 0 THEN 'low'::tone END IS NULL) STORED)")
-    assert failure(db, "ALTER TYPE tone RENAME VALUE 'low' TO 'deep'") == "0A000"
+    db.sql("ALTER TYPE tone RENAME VALUE 'low' TO 'deep'")
+    assert db.sql("INSERT INTO g VALUES (1) RETURNING b").to_list() == [(False,)]
 
 
 def test_types_nest_only_so_deeply(db):

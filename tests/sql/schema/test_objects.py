@@ -319,10 +319,10 @@ def test_a_default_keeps_its_sequence_however_it_names_it(db, literal):
     assert run(db, "INSERT INTO t DEFAULT VALUES RETURNING a") == [(1,)]
 
 
-def test_a_label_in_the_array_of_a_view_cannot_be_renamed(db):
+def test_a_label_in_the_array_of_a_view_is_renamed(db):
     create_all(db)
     db.sql("CREATE VIEW v AS SELECT id FROM s.t WHERE feel = ANY('{sad}')")
-    assert state(db, "ALTER TYPE s.mood RENAME VALUE 'sad' TO 'low'") == "0A000"
+    assert "'{low}'" in run(db, "ALTER TYPE s.mood RENAME VALUE 'sad' TO 'low'", "SELECT pg_get_viewdef('v')")[0][0]
 
 
 def test_members_take_turns_in_a_short_sequence(members):

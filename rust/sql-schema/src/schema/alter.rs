@@ -20,7 +20,7 @@ use crate::catalog::{
 };
 use crate::error::{OrSql, fail};
 use crate::syntax::tables::{AlterTable, Clauses, TableAction};
-use crate::syntax::{ObjectAction, ObjectKind, name_of, refuse};
+use crate::syntax::{ObjectAction, ObjectKind, name_of};
 
 /// An ALTER TABLE under way.
 pub(super) struct Alteration<'a> {
@@ -31,6 +31,7 @@ pub(super) struct Alteration<'a> {
 
 impl Ddl<'_> {
     pub(super) fn alter_table(&self, alter: &AlterTable) -> Result<()> {
+        use AlterColumnOperation::{DropDefault, SetDefault};
         let Some(found) = self
             .find_locked((ObjectKind::Table, true), &alter.name, alter.is_optional)
             .map_err(|error| match error.state() {
@@ -55,9 +56,10 @@ impl Ddl<'_> {
         };
         let mut actions: Vec<&TableAction> = alter.actions.iter().collect();
         actions.sort_by_key(|action| pass(action));
-        if let (Found::Table(table), 2..) = (&found, actions.len()) {
-            self.check_conversions(&*self.table(&table.name)?, &actions)?;
-        }
+        let staged = match (&found, actions.len()) {
+            (Found::Table(_), 2..) => alteration()?.stage_conversions(&actions)?,
+            _ => Vec::new(),
+        };
         actions.into_iter().try_for_each(|action| match action {
             TableAction::Parsed(action, clauses) => match (&**action, &found) {
                 (
@@ -71,8 +73,21 @@ impl Ddl<'_> {
                     &name_of(old_column_name),
                     &self.new_name(new_column_name)?,
                 ),
-                (Action::AlterColumn { op: AlterColumnOperation::SetDefault { .. } | AlterColumnOperation::DropDefault, .. }, Found::Object(view)) if view.as_view().is_some() => Err(Error::unsupported("a default on the column of a view")),
-_ => alteration()?.with_row_type(|table| table.act(action, clauses)),
+                (
+                    Action::AlterColumn {
+                        op: SetDefault { .. } | DropDefault,
+                        ..
+                    },
+                    Found::Object(view),
+                ) if view.as_view().is_some() => {
+                    Err(Error::unsupported("a default on the column of a view"))
+                }
+                _ => alteration()?.with_row_type(|table| {
+                    match staged.iter().find(|of| of.replaces(action)) {
+                        Some(staged) => staged.finish(table),
+                        None => table.act(action, clauses),
+                    }
+                }),
             },
             TableAction::Object(action) => {
                 self.alter_object(ObjectKind::Table, &alter.name, false, action)
@@ -87,42 +102,6 @@ _ => alteration()?.with_row_type(|table| table.act(action, clauses)),
                 alteration()?.switch_triggers(which, *enables)
             }
         })
-    }
-
-    /// In PostgreSQL every USING reads the row as it was before the statement. Here the actions run one after another.
-    fn check_conversions(&self, table: &SqlTable, actions: &[&TableAction]) -> Result<()> {
-        let (position, mut changed) = (
-            |name: &ast::Ident| visible_column(&table.columns, &name_of(name)),
-            Vec::new(),
-        );
-        for action in actions {
-            let TableAction::Parsed(action, _) = action else {
-                continue;
-            };
-            match &**action {
-                Action::DropColumn { column_names, .. } => {
-                    changed.extend(column_names.iter().filter_map(position))
-                }
-                Action::AlterColumn {
-                    column_name,
-                    op: AlterColumnOperation::SetDataType { using, .. },
-                } => {
-                    if let Some(using) = using {
-                        let read = self
-                            .bind_on_row(using, table.name(), &table.columns, false)?
-                            .0
-                            .slots();
-                        refuse(&[(
-                            changed.iter().any(|position| read.contains(position)),
-                            "USING with a column that the same statement drops or has converted",
-                        )])?;
-                    }
-                    changed.extend(position(column_name));
-                }
-                _ => {}
-            }
-        }
-        Ok(())
     }
 
     /// Renames a constraint or an index.
@@ -281,7 +260,7 @@ impl Alteration<'_> {
     }
 
     /// Looks after what depends on a column, and then alters it.
-    fn act_on_column(&mut self, name: &ast::Ident, op: &AlterColumnOperation) -> Result<()> {
+    pub fn act_on_column(&mut self, name: &ast::Ident, op: &AlterColumnOperation) -> Result<()> {
         let position = self.position_of(name)?;
         let is_identity = self.table.columns[position].generated.is_some()
             || Serial::of(self.table.table())

@@ -128,7 +128,14 @@ impl Ddl<'_> {
         let reads_back = parse_expr(&text).is_ok_and(|again| again == *expr);
         refuse(&[(!reads_back, "this form of a default expression")])?;
         // The stored text is bound without a session, so it cannot name a type.
-        let (stored, _) = bind_default(self.text, expr, column)?;
+        let (stored, _) =
+            bind_default(self.text, expr, column).map_err(|error| match error.state() {
+                SqlState::UNDEFINED_FUNCTION => Error::unsupported(
+                    "the constructor of a user-defined type in a computed default",
+                )
+                .with_hint("give the column a domain that has this default"),
+                _ => error,
+            })?;
         let is_ambiguous = self.path().styles != Styles::default() && stored != bound;
         refuse(&[(
             is_ambiguous,

@@ -24,6 +24,7 @@ mod objects;
 mod recompute;
 mod rewrite;
 mod row_api;
+mod staged;
 mod tables;
 
 use std::sync::Arc;

@@ -97,6 +97,15 @@ impl Rewrite {
         Ok(())
     }
 
+    /// Appends a column that has the values of an expression.
+    pub fn add_computed(&mut self, column: SqlColumn, values: (Expr, usize)) {
+        self.parts.push(Part {
+            old: None,
+            source: Source::Computed(values),
+            column,
+        });
+    }
+
     /// Drops a column that no index or constraint uses, other than the primary key. That goes with it.
     pub fn drop(&mut self, old: usize) {
         self.parts.retain(|part| part.old != Some(old));

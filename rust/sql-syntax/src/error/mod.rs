@@ -135,7 +135,8 @@ fn engine_state(error: &EngineError) -> SqlState {
         E::Value { source, .. } => value_state(source),
         E::Key { source, .. } => key_state(source),
         E::IndexKey { source, .. } => key_state(source),
-        E::IndexExpr { .. } => SqlState::DATA_EXCEPTION,
+        // An expression of SQL that can fail in any other way is stored as a call.
+        E::IndexExpr { .. } => SqlState::NUMERIC_VALUE_OUT_OF_RANGE,
         E::SqlCall { state, .. } => interned_state(state),
         E::AutoIncrementEnd { .. } => SqlState::SEQUENCE_GENERATOR_LIMIT_EXCEEDED,
         E::TransactionTooLarge { what, .. } if *what == E::FREE_MEMORY => SqlState::OUT_OF_MEMORY,

@@ -12,6 +12,7 @@ mod faults;
 mod from_items;
 mod identity;
 mod keys;
+mod labels;
 mod limits;
 mod literals;
 pub mod mysql;
@@ -47,6 +48,7 @@ pub use faults::{FaultStatement, Simulated};
 pub use from_items::{Mentions, with_from_items};
 pub use identity::sequence_name;
 pub use keys::{CollationSource, conflict_elements, names_collation, with_collations};
+pub use labels::with_literals;
 pub use limits::with_large_stack;
 pub use literals::lift_literals;
 pub use names::{RESERVED, is_reserved, name_of, name_parts, split_names};
@@ -62,7 +64,7 @@ pub use schema_elements::SchemaElement;
 pub use script::{first_word, highest_placeholder, split, statements};
 pub use stored::{
     called_function, parenthesized, relation_oids, unparenthesized, with_column_ids,
-    with_column_names, with_literals, with_relations, with_types, with_usual_case,
+    with_column_names, with_relations, with_types, with_usual_case,
 };
 pub use type_marks::{marked_types, renumber_type_marks, with_type_marks, without_type_marks};
 pub use types::{type_in_view, type_of};

@@ -307,16 +307,3 @@ pub fn relation_oids(text: &str) -> Vec<u32> {
         .filter_map(|at| relation_literal(&pieces, at)?.1.parse().ok())
         .collect()
 }
-
-/// Replaces the string literals with the text `from`, except for those whose numbers among them are `kept`. Also returns
-/// how many there are.
-pub fn with_literals(text: &str, (from, to): (&str, &str), kept: &[usize]) -> (String, usize) {
-    let mut count = 0;
-    let text = edited(text, |pieces, at| {
-        let is_it = matches!(&pieces[at].token, Token::SingleQuotedString(own) if own == from);
-        count += usize::from(is_it);
-        (is_it && !kept.contains(&(count - 1)))
-            .then(|| (1, format!("'{}'", to.replace('\'', "''"))))
-    });
-    (text, count)
-}

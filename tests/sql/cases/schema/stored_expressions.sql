@@ -126,3 +126,17 @@ CREATE UNIQUE INDEX ON single ((true));
 = CREATE INDEX
 INSERT INTO single VALUES (1), (2);
 ! 23505
+
+-- An index expression fails as it would in a query.
+CREATE TABLE squares (n int);
+= CREATE TABLE
+CREATE INDEX ON squares ((n * n), (100 / n));
+= CREATE INDEX
+INSERT INTO squares VALUES (100000);
+! 22003
+INSERT INTO squares VALUES (0);
+! 22012
+INSERT INTO squares VALUES (2000);
+= INSERT 0 1
+CREATE INDEX ON squares ((n * n * n));
+! 22003

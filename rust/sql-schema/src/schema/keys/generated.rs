@@ -139,17 +139,16 @@ impl Alteration<'_> {
                 "cannot specify USING when altering type of generated column",
             );
         }
-        let name_of = |id| {
-            Some(quoted(
-                &table.schema.columns().iter().find(|of| of.id == id)?.name,
-            ))
-        };
-        let text = self
-            .ddl
-            .directory()?
-            .with_marked_types(&with_column_names(&old.text, &name_of));
-        self.generation_for(position, new, &parse_expr(&text)?)
+        self.generation_for(position, new, &parse_expr(&self.generation_text(old)?)?)
             .map(Some)
+    }
+
+    /// The expression of a generated column, with the present names of its columns and types.
+    pub(in crate::schema) fn generation_text(&self, generation: &Generation) -> Result<String> {
+        let columns = self.table.table().schema.columns();
+        let name_of = |id| Some(quoted(&columns.iter().find(|of| of.id == id)?.name));
+        let text = with_column_names(&generation.text, &name_of);
+        Ok(self.ddl.directory()?.with_marked_types(&text))
     }
 
     /// Binds the expression of a generated column again, and rewrites the table if that has changed it.

@@ -112,34 +112,12 @@ impl Ddl<'_> {
         let (object, mut labels) = labels_of(found)?;
         let at = position(&labels, label)?;
         check_new_label(&labels, to, SqlState::DUPLICATE_OBJECT)?;
-        for other in self
-            .objects()?
-            .non_relations()
-            .filter(|other| other.as_type().is_some_and(|ty| ty.uses(object.oid)))
-        {
-            let mut exprs = other.as_domain().into_iter().flat_map(|domain| {
-                domain
-                    .checks
-                    .iter()
-                    .map(|check| &check.condition)
-                    .chain(&domain.default)
-            });
-            let what = format!("renaming a label that domain \"{}\" names", other.name.name);
-            crate::syntax::refuse(&[(
-                exprs.any(|expr| expr.text.contains(&label.replace('\'', "''"))),
-                &what,
-            )])?;
-        }
         to.clone_into(&mut labels[at]);
-        self.renaming_label(object.oid, (label, to), || {
-            self.store_type(
-                &Object {
-                    body: ObjectBody::Enum(labels),
-                    ..Object::clone(object)
-                },
-                true,
-            )
-        })
+        let renamed = Object {
+            body: ObjectBody::Enum(labels),
+            ..Object::clone(object)
+        };
+        self.store_relabelled(&renamed, (label, to))
     }
 }
 

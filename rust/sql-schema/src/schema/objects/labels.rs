@@ -1,61 +1,98 @@
-//! Renames the label of an enum in the views, checks, indexes and foreign keys that use it.
+//! Renames the label of an enum in the views, domains and table definitions that use it.
 //!
-//! Their texts have the label as a string literal, which may as well be a plain text. The binder tells the two apart:
+//! Their texts have the label in a string literal, which may as well be a plain text. The binder tells the two apart:
 //! after the rename, a literal of the enum's type is invalid unless it is replaced.
 
-use aurora_datum::{Error, Result, SqlState};
+use aurora_datum::{
+    Definition, Domain, DomainCheck, DomainExpr, Error, Modifier, Result, SqlState, Type, UserType,
+};
 use aurora_engine::Table;
 
-use crate::catalog::{Object, ObjectBody, SqlColumn, View};
+use crate::bind::{bind_default, bind_domain_rules};
+use crate::catalog::{ColumnDefault, Object, ObjectBody, SqlColumn, View, internal_name};
 use crate::error::OrSql;
 use crate::schema::Ddl;
 use crate::schema::alter::Alteration;
 use crate::schema::recompute::Member;
-use crate::syntax::{refuse, with_literals};
+use crate::syntax::{parse_expr, with_literals};
 
-/// Replaces those literals with the old label that the text cannot keep. `None` if it stays invalid.
+/// The old label and the new one.
+type Labels<'a> = (&'a str, &'a str);
+
+/// With up to so many occurrences of a label in one text, all their combinations are tried.
+const COMBINED_MAX: usize = 8;
+
+/// The expression of a generated column or a computed default, while its column is without it.
+struct ColumnText {
+    table: String,
+    column: String,
+    text: String,
+    is_generated: bool,
+}
+
+fn has_label(text: &str, labels: Labels<'_>) -> bool {
+    with_literals(text, labels, &[]).1 > 0
+}
+
+/// The positions of the columns whose types are built from the one with an OID.
+fn columns_using(table: &Table, oid: u32) -> Vec<usize> {
+    let uses = |at: &usize| SqlColumn::of(table, *at).is_ok_and(|of| of.declared().0.uses(oid));
+    (0..table.schema.columns().len()).filter(uses).collect()
+}
+
+/// Replaces those occurrences of the old label that the text of `owner` cannot keep.
 fn relabelled(
+    owner: &str,
     text: &str,
-    labels: (&str, &str),
+    labels: Labels<'_>,
     is_valid: impl Fn(&str) -> Result<bool>,
-) -> Result<Option<String>> {
-    if !text.contains(&labels.0.replace('\'', "''")) || is_valid(text)? {
-        return Ok(Some(text.to_owned()));
+) -> Result<String> {
+    let (mut best, count) = with_literals(text, labels, &[]);
+    if count == 0 || is_valid(text)? {
+        return Ok(text.to_owned());
     }
-    let ((mut best, count), mut kept) = (with_literals(text, labels, &[]), Vec::new());
-    if !is_valid(&best)? {
-        return Ok(None);
-    }
-    for number in 0..count {
-        kept.push(number);
-        let tried = with_literals(text, labels, &kept).0;
-        if is_valid(&tried)? {
-            best = tried;
-        } else {
-            kept.pop();
+    if count <= COMBINED_MAX {
+        // Another enum may have the same label. Each set comes after its subsets, so the first valid one is the least.
+        for replaced in 1..1_u32 << count {
+            let kept = Vec::from_iter((0..count).filter(|number| replaced & (1 << number) == 0));
+            let tried = with_literals(text, labels, &kept).0;
+            if is_valid(&tried)? {
+                return Ok(tried);
+            }
         }
+    } else if is_valid(&best)? {
+        let mut kept = Vec::new();
+        for number in 0..count {
+            kept.push(number);
+            let tried = with_literals(text, labels, &kept).0;
+            if is_valid(&tried)? {
+                best = tried;
+            } else {
+                kept.pop();
+            }
+        }
+        return Ok(best);
     }
-    Ok(Some(best))
+    let what = format!("renaming a label in the form that \"{owner}\" has");
+    Err(Error::unsupported(what).with_hint("drop that first, and create it again afterwards"))
 }
 
 impl Ddl<'_> {
-    /// Runs `rename`, which gives the enum with this OID the second label in place of the first.
-    pub(super) fn renaming_label(
-        &self,
-        oid: u32,
-        labels: (&str, &str),
-        rename: impl FnOnce() -> Result<()>,
-    ) -> Result<()> {
-        let members = self.members_with_enum(oid)?;
+    /// Stores an enum that has the second label in place of the first. The expressions that use it are taken away while its
+    /// columns are rewritten.
+    pub(super) fn store_relabelled(&self, renamed: &Object, labels: Labels<'_>) -> Result<()> {
+        let members = self.members_with_enum(renamed.oid)?;
         let statements = self.withdraw(&members)?;
-        // A generated column is bound again with its old text.
-        rename().map_err(|error| match error.state() {
-            SqlState::INVALID_TEXT_REPRESENTATION => {
-                Error::unsupported("renaming a label that a generated column names")
-                    .with_detail(error.to_string())
-            }
-            _ => error,
-        })?;
+        let columns = self.withdraw_column_texts(renamed.oid)?;
+        let domains = self.withdraw_domain_texts(renamed.oid, labels)?;
+        self.store_type(renamed, true)?;
+        for (oid, old) in domains {
+            self.restore_domain(oid, old, labels)?;
+        }
+        for column in &columns {
+            self.restore_column(column, labels)
+                .map_err(Error::without_position)?;
+        }
         for (member, text) in members.iter().zip(statements) {
             // A row may have the old label as a text that the check casts.
             let suffix = if member.is_valid_check() {
@@ -63,24 +100,25 @@ impl Ddl<'_> {
             } else {
                 ""
             };
-            let text = relabelled(&text, labels, |text| {
+            let text = relabelled(&member.name, &text, labels, |text| {
                 self.has_valid_literals(&format!("{text}{suffix}"))
             })?;
-            refuse(&[(
-                text.is_none(),
-                &format!("renaming a label in the form that \"{}\" has", member.name),
-            )])?;
-            member.declare_unchanged(*self, &text.unwrap_or_default())?;
+            member.declare_unchanged(*self, &text)?;
         }
-        for object in self
-            .objects()?
-            .all()
-            .filter(|object| object.name.database == self.path().database)
-        {
-            if let Some(view) = object
-                .as_view()
-                .filter(|view| !view.is_mysql && view.query.contains(&labels.0.replace('\'', "''")))
-            {
+        self.relabel_views(labels)
+    }
+
+    fn relabel_views(&self, labels: Labels<'_>) -> Result<()> {
+        let objects = self.objects()?;
+        let mut waiting = Vec::from_iter(objects.all().filter_map(|object| {
+            let view = object.as_view().filter(|view| !view.is_mysql)?;
+            let is_here = object.name.database == self.path().database;
+            (is_here && has_label(&view.query, labels)).then_some((object, view))
+        }));
+        // A view is valid only once those that it reads are, so one that fails is tried again after the others.
+        loop {
+            let (count, mut failure) = (waiting.len(), None);
+            for (object, view) in std::mem::take(&mut waiting) {
                 let store = |query: &str| {
                     self.store(&Object {
                         body: ObjectBody::View(View {
@@ -90,30 +128,196 @@ impl Ddl<'_> {
                         ..Object::clone(object)
                     })
                 };
-                let query = relabelled(&view.query, labels, |query| {
-                    store(query).map(|()| self.can_bind_view(object))
-                })?;
-                refuse(&[(
-                    query.is_none(),
-                    &format!(
-                        "renaming a label in the form that view \"{}\" has",
-                        object.name.name
-                    ),
-                )])?;
-                store(&query.unwrap_or_default())?;
+                let is_valid = |query: &str| store(query).map(|()| self.can_bind_view(object));
+                match relabelled(&object.name.name, &view.query, labels, is_valid) {
+                    Err(error) if error.state() == SqlState::FEATURE_NOT_SUPPORTED => {
+                        waiting.push((object, view));
+                        failure = Some(error);
+                    }
+                    query => store(&query?)?,
+                }
             }
+            if waiting.len() == count {
+                return failure.map_or(Ok(()), Err);
+            }
+        }
+    }
+
+    /// Removes the expressions of the generated columns and computed defaults that use an enum.
+    fn withdraw_column_texts(&self, oid: u32) -> Result<Vec<ColumnText>> {
+        let (users, mut texts) = (self.lock_type_users(oid)?, Vec::new());
+        let affected = |table: &Table| {
+            let mut positions = columns_using(table, oid);
+            let own = users.iter().filter(|of| of.table.name == table.name);
+            positions.extend(own.flat_map(|of| &of.columns));
+            for generated in &table.generated {
+                if generated
+                    .expr
+                    .columns()
+                    .iter()
+                    .any(|read| positions.contains(read))
+                {
+                    positions.push(generated.position);
+                }
+            }
+            positions
+        };
+        for table in self.lock_all(|table| !affected(table).is_empty())? {
+            let mut alteration = Alteration {
+                ddl: *self,
+                table: self.lock(&table.name)?,
+            };
+            for position in affected(&table) {
+                let column = alteration.table.columns[position].clone();
+                let text = match (&column.generation, column.default) {
+                    (Some(generation), _) => {
+                        alteration.drop_expression(&column.name, false)?;
+                        alteration.generation_text(generation)?
+                    }
+                    (None, ColumnDefault::Expression(text)) => {
+                        alteration.set_default(position, ColumnDefault::None)?;
+                        text
+                    }
+                    _ => continue,
+                };
+                texts.push(ColumnText {
+                    table: table.name.clone(),
+                    column: column.name,
+                    text,
+                    is_generated: column.generation.is_some(),
+                });
+            }
+        }
+        Ok(texts)
+    }
+
+    fn restore_column(&self, old: &ColumnText, labels: Labels<'_>) -> Result<()> {
+        let mut alteration = Alteration {
+            ddl: *self,
+            table: self.lock(&old.table)?,
+        };
+        let position =
+            alteration.position_of(&sqlparser::ast::Ident::with_quote('"', &old.column))?;
+        let mut column = alteration.table.columns[position].clone();
+        if !old.is_generated {
+            let text = relabelled(&old.column, &old.text, labels, |text| {
+                Ok(bind_default(text, &parse_expr(text)?, &column).is_ok())
+            })?;
+            return alteration.set_default(position, ColumnDefault::Expression(text));
+        }
+        let bind = |text: &str| alteration.generation_for(position, &column, &parse_expr(text)?);
+        let text = relabelled(
+            &old.column,
+            &old.text,
+            labels,
+            |text| Ok(bind(text).is_ok()),
+        )?;
+        column.generation = Some(bind(&text)?);
+        alteration.rewrite(|rewrite| {
+            rewrite.replace(position, column, None);
+            Ok(())
+        })
+    }
+
+    /// Removes the checks and the default of each domain that may name the label. Returns those domains as they were.
+    fn withdraw_domain_texts(
+        &self,
+        oid: u32,
+        labels: Labels<'_>,
+    ) -> Result<Vec<(u32, &'static Domain)>> {
+        let (objects, mut domains) = (self.lock_objects()?, Vec::new());
+        for object in objects.non_relations() {
+            let Some(domain) = object
+                .as_type()
+                .filter(|ty| ty.uses(oid))
+                .and_then(Type::as_domain)
+            else {
+                continue;
+            };
+            let checks = domain.checks.iter().map(|check| &check.condition);
+            if checks
+                .chain(&domain.default)
+                .any(|expr| has_label(&expr.text, labels))
+            {
+                self.edit_domain(object.oid, |domain, _| {
+                    (domain.checks, domain.default) = (Vec::new(), None);
+                    Ok(())
+                })?;
+                domains.push((object.oid, domain));
+            }
+        }
+        Ok(domains)
+    }
+
+    fn restore_domain(&self, oid: u32, old: &Domain, labels: Labels<'_>) -> Result<()> {
+        let objects = self.objects()?;
+        self.edit_domain(oid, |domain, name| {
+            let bare = domain.clone();
+            // `place` puts the expression into a domain that has no other.
+            let renew = |expr: &mut DomainExpr, place: &dyn Fn(&mut Domain, DomainExpr)| {
+                for (_, ty) in &mut expr.types {
+                    *ty = objects.type_with(ty.oid()).unwrap_or(*ty);
+                }
+                let text = relabelled(name, &expr.text, labels, |text| {
+                    let (mut tried, text) = (bare.clone(), text.to_owned());
+                    place(
+                        &mut tried,
+                        DomainExpr {
+                            text,
+                            ..expr.clone()
+                        },
+                    );
+                    let tried = UserType::intern(oid, name, &Definition::Domain(tried));
+                    Ok(self.bind_domain(tried).is_ok())
+                });
+                text.map(|text| expr.text = text)
+            };
+            (domain.checks, domain.default) = (old.checks.clone(), old.default.clone());
+            for (check, old) in domain.checks.iter_mut().zip(&old.checks) {
+                renew(&mut check.condition, &|tried, condition| {
+                    tried.checks.push(DomainCheck {
+                        condition,
+                        ..old.clone()
+                    })
+                })?;
+            }
+            match &mut domain.default {
+                Some(default) => renew(default, &|tried, default| tried.default = Some(default)),
+                None => Ok(()),
+            }
+        })
+    }
+
+    /// Changes the newest version of a domain. `edit` also gets its name.
+    fn edit_domain(
+        &self,
+        oid: u32,
+        edit: impl FnOnce(&mut Domain, &str) -> Result<()>,
+    ) -> Result<()> {
+        self.edit().lock(&internal_name(oid)).or_sql()?;
+        let objects = self.lock_objects()?;
+        if let Some(object) = objects.get(oid)
+            && let Some(mut domain) = object.as_domain().cloned()
+        {
+            edit(&mut domain, &object.name.name)?;
+            self.redefine(object, Definition::Domain(domain), false)?;
         }
         Ok(())
     }
 
+    /// Binds the checks and the default of a domain.
+    fn bind_domain(&self, domain: Type) -> Result<()> {
+        let column = SqlColumn::new(String::new(), domain, Modifier::None)?;
+        if let Some(default) = column.domain_default() {
+            bind_default(&default.text, &parse_expr(&default.text)?, &column)?;
+        }
+        self.binding(|names| bind_domain_rules(names, &column, 0, &mut 1))
+            .map(drop)
+    }
+
     /// What cannot stay while the columns of an enum are rewritten. The foreign keys come last.
     fn members_with_enum(&self, oid: u32) -> Result<Vec<Member>> {
-        let positions = |table: &Table| {
-            let is_it = |position: &usize| {
-                SqlColumn::of(table, *position).is_ok_and(|column| column.ty.scalar().oid() == oid)
-            };
-            Vec::from_iter((0..table.schema.columns().len()).filter(is_it))
-        };
+        let positions = |table: &Table| columns_using(table, oid);
         let users = self.lock_type_users(oid)?;
         let mut members = Vec::from_iter(users.iter().flat_map(|of| of.to_members()));
         for table in self.lock_all(|table| !positions(table).is_empty())? {

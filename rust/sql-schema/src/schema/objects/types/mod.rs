@@ -78,7 +78,12 @@ impl Ddl<'_> {
         })
     }
 
-    fn redefine(&self, object: &Object, definition: Definition, rewrites: bool) -> Result<()> {
+    pub(super) fn redefine(
+        &self,
+        object: &Object,
+        definition: Definition,
+        rewrites: bool,
+    ) -> Result<()> {
         (definition.parts().into_iter()).try_for_each(|part| self.depend_on_row_type(part))?;
         self.store_type(
             &Object {
