@@ -100,6 +100,10 @@ pub(super) struct Caches<'p> {
     pub switches: FxHashMap<usize, Option<u64>>,
     /// By index in the statement.
     pub shared: FxHashMap<usize, Box<Spool<'p>>>,
+    /// The WITH queries that depend on an outer row, by id.
+    pub with_queries: FxHashMap<usize, Box<Spool<'p>>>,
+    /// How often those have been reset. Their operators can be built again, so they cannot count their own runs.
+    pub with_runs: i64,
     /// By the id of the recursion.
     pub work_tables: FxHashMap<usize, Arc<Rows<'p>>>,
     /// By the address of the operator.
@@ -135,6 +139,7 @@ impl Caches<'_> {
         self.subqueries.clear();
         self.lists.clear();
         self.shared.clear();
+        self.with_queries.clear();
         self.work_tables.clear();
     }
 }

@@ -41,6 +41,7 @@ mod spill;
 mod streaming;
 mod threads;
 mod window;
+mod with;
 mod work;
 
 use std::sync::Arc;

@@ -17,6 +17,7 @@ use super::sort::Sort;
 use super::sources::{FunctionScan, SharedScan, ValuesScan, WorkTableScan};
 use super::streaming::{Compute, Filter, Limit};
 use super::window::WindowScan;
+use super::with::{With, WithScan};
 use super::work::Call;
 use crate::plan::{Expr, JoinKind, Plan, SetKind, Slot, SlotSet};
 use crate::recurse;
@@ -180,6 +181,8 @@ fn build<'p>(run: &'p Run, plan: &'p Plan, above: &'p [Expr]) -> Box<dyn Operato
         Plan::Values { rows, slots } => Box::new(ValuesScan::new(rows, slots)),
         Plan::Functions { calls, ordinality } => Box::new(FunctionScan::new(calls, *ordinality)),
         Plan::Shared { index, slots } => Box::new(SharedScan::new(*index, slots)),
+        Plan::With { id, query, input } => Box::new(With::new(*id, query, node(input))),
+        Plan::WithScan { id, slots, .. } => Box::new(WithScan::new(*id, slots)),
         Plan::WorkTable { id, slots } => Box::new(WorkTableScan::new(*id, slots)),
         Plan::Filter { input, conditions } => Box::new(Filter {
             input: Node::below_filter(run, input, conditions),
@@ -283,6 +286,7 @@ pub(super) fn output_slots(plan: &Plan) -> Vec<Slot> {
             Plan::Filter { input, .. }
             | Plan::Compute { input, .. }
             | Plan::Distinct { input, .. }
+            | Plan::With { input, .. }
             | Plan::Limit { input, .. } => next = Some(input),
             _ => {}
         }
@@ -327,9 +331,14 @@ impl<'p> Spool<'p> {
     /// Starts again unless all rows were read: the input cannot go on once its slots were overwritten.
     pub fn discard_if_partial(&mut self) {
         if self.input.is_open {
-            self.rows.clear();
-            self.has_begun = false;
+            self.discard();
         }
+    }
+
+    /// Makes the next `read` run the operator again.
+    pub fn discard(&mut self) {
+        self.rows.clear();
+        self.has_begun = false;
     }
 
     /// The operator, to run it without keeping its rows. The next `read` starts it again.

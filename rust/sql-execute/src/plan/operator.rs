@@ -27,6 +27,20 @@ pub enum Plan {
         index: usize,
         slots: Vec<Slot>,
     },
+    /// The rows of `input`, within which `WithScan`s read a WITH query that depends on an outer row. Each run computes
+    /// `query` at most once, and writes its own number to the slot `id`.
+    With {
+        id: Slot,
+        query: Box<Query>,
+        input: Box<Plan>,
+    },
+    /// The rows of the query of the `With` with this id. `run` reads that slot, so the operators above count as correlated,
+    /// and keep no rows from one run to the next.
+    WithScan {
+        id: Slot,
+        run: Expr,
+        slots: Vec<Slot>,
+    },
     Filter {
         input: Box<Plan>,
         conditions: Vec<Expr>,
@@ -163,7 +177,7 @@ pub struct Join {
     /// The slots of `right` that the conditions or later operators read.
     pub keep: Vec<Slot>,
     pub filters: JoinFilters,
-    /// Whether it adds the rows of set-returning functions to sorted rows, and so must stay a nested loop over those.
+    /// Whether it must stay a nested loop over its left rows, as when it adds those of set-returning functions to sorted rows.
     pub is_fixed: bool,
     /// The expected number of its rows, in one run.
     pub rows: f64,
@@ -314,7 +328,8 @@ macro_rules! traversal {
         /// The operators directly below this one.
         pub fn $inputs(&$($mutable)? self) -> Vec<&$($mutable)? Plan> {
             match self {
-                Plan::Scan(_) | Plan::Values { .. } | Plan::Functions { .. } | Plan::Shared { .. } | Plan::WorkTable { .. } => Vec::new(),
+                Plan::Scan(_) | Plan::Values { .. } | Plan::Functions { .. } | Plan::Shared { .. } | Plan::WithScan { .. } | Plan::WorkTable { .. } => Vec::new(),
+                Plan::With { query, input, .. } => vec![&$($mutable)? query.plan, input],
                 Plan::Filter { input, .. }
                 | Plan::Compute { input, .. }
                 | Plan::Sort { input, .. }
@@ -333,7 +348,8 @@ macro_rules! traversal {
         pub fn $exprs(&$($mutable)? self) -> Vec<&$($mutable)? Expr> {
             let mut all = Vec::new();
             match self {
-                Plan::Shared { .. } | Plan::WorkTable { .. } | Plan::Distinct { .. } | Plan::Recursive { .. } => {}
+                Plan::Shared { .. } | Plan::WorkTable { .. } | Plan::Distinct { .. } | Plan::Recursive { .. } | Plan::With { .. } => {}
+                Plan::WithScan { run, .. } => all.push(run),
                 Plan::Set { order, .. } => all.extend(order.$iter().map(|key| &$($mutable)? key.value)),
                 Plan::Scan(scan) => {
                     all.extend(scan.conditions.$iter());
@@ -514,7 +530,9 @@ impl Plan {
     pub fn own_slots(&self) -> Vec<Slot> {
         match self {
             Plan::Scan(scan) => scan.columns.iter().map(|(_, slot)| *slot).collect(),
+            Plan::With { id, .. } => vec![*id],
             Plan::Values { slots, .. }
+            | Plan::WithScan { slots, .. }
             | Plan::Shared { slots, .. }
             | Plan::Set { slots, .. }
             | Plan::Recursive { slots, .. }

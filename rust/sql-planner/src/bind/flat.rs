@@ -46,6 +46,10 @@ impl Flat {
     fn add(&mut self, plan: &Plan, is_locked: bool) -> Option<()> {
         match plan {
             _ if !is_locked => {}
+            // A subquery that is tested again after the lock could no longer read the WITH query.
+            Plan::With { input, .. } if !input.contains(&Expr::has_subquery) => {
+                return recurse(|| self.add(input, true));
+            }
             Plan::Limit { .. } | Plan::Lock { .. } => return locks_itself(plan).then_some(()),
             Plan::Join(join) if join.kind == JoinKind::Left && !has_scan(&join.right) => {
                 return recurse(|| self.add(&join.left, true));
@@ -57,9 +61,10 @@ impl Flat {
         }
         match plan {
             Plan::Scan(scan) => self.scans.push(Scan::clone(scan)),
-            Plan::Values { .. } | Plan::Functions { .. } | Plan::Shared { .. } => {
-                self.has_other_rows = true
-            }
+            Plan::Values { .. }
+            | Plan::Functions { .. }
+            | Plan::Shared { .. }
+            | Plan::WithScan { .. } => self.has_other_rows = true,
             Plan::Filter { conditions, .. } => self.conditions.extend_from_slice(conditions),
             Plan::Join(join) if join.kind == JoinKind::Inner => {
                 self.conditions.extend_from_slice(&join.conditions)

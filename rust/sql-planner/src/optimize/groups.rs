@@ -348,6 +348,7 @@ pub(super) fn is_repeatable(plan: &Plan) -> bool {
             Plan::Limit { .. }
                 | Plan::Lock { .. }
                 | Plan::Recursive { .. }
+                | Plan::WithScan { .. }
                 | Plan::WorkTable { .. }
         );
     });

@@ -59,6 +59,7 @@ fn passed_slots(plan: &Plan) -> Vec<Slot> {
             .iter()
             .flat_map(|input| input.slots.clone())
             .collect(),
+        Plan::With { query, .. } => query.slots.clone(),
         Plan::Recursive { first, step, .. } => [&first.slots[..], &step.slots].concat(),
         Plan::Lock { locks, .. } => {
             let keys = locks.iter().flat_map(|lock| {

@@ -106,7 +106,13 @@ impl Optimizer<'_> {
                 let rows = calls.iter().map(|call| self.function_rows(call));
                 streamed(rows.fold(1.0, f64::max))
             }
-            Plan::WorkTable { .. } => streamed(LIST_LENGTH),
+            Plan::WorkTable { .. } | Plan::WithScan { .. } => streamed(LIST_LENGTH),
+            Plan::With { query, input, .. } => {
+                let query = self.below(&mut query.plan, Vec::new(), &Goal::ALL)?;
+                let goal = self.goal_below(goal, conditions).translated(|_| None);
+                let input = self.below(input, Vec::new(), &goal)?;
+                Estimate::of(input.rows, query.total + input.total)
+            }
             Plan::Shared { index, .. } => {
                 streamed(self.shared_rows.get(*index).copied().unwrap_or(LIST_LENGTH))
             }

@@ -151,3 +151,22 @@ SELECT DISTINCT ON (id) id, generate_series(5, 6) FROM tasks;
 | 2 | 5
 | 3 | 5
 | 4 | 5
+
+-- A function in FROM runs once, and one in the select list for each row.
+SELECT count(DISTINCT batch) FROM tasks, gen_random_uuid() batch;
+: count bigint
+| 1
+SELECT count(DISTINCT n) FROM tasks LEFT JOIN unnest(ARRAY[nextval('calls')]) n ON true;
+: count bigint
+| 1
+SELECT count(DISTINCT n) FROM (SELECT unnest(ARRAY[nextval('calls')]) n FROM generate_series(1, 500)) s;
+: count bigint
+| 500
+
+-- Equal window calls share no volatile argument.
+SELECT sum(nextval('calls')) OVER () = sum(nextval('calls')) OVER () FROM tasks;
+: ?column? boolean
+| f
+| f
+| f
+| f

@@ -19,7 +19,9 @@ pub(super) fn of_table(stored: &str, is_verbose: bool) -> Details {
 pub(super) fn of_operator(plan: &Plan, title: &str, is_verbose: bool) -> Details {
     match plan {
         Plan::Scan(scan) => of_scan(scan, title, is_verbose),
-        Plan::Filter { .. } | Plan::Compute { .. } => owned([("Node Type", "Result")]),
+        Plan::Filter { .. } | Plan::Compute { .. } | Plan::With { .. } => {
+            owned([("Node Type", "Result")])
+        }
         Plan::Functions { calls, .. } => {
             let name = calls.first().map_or("", |call| call.function.name);
             owned([("Node Type", "Function Scan"), ("Function Name", name)])

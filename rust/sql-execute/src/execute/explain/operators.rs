@@ -89,6 +89,8 @@ impl<'p> Tree<'_, '_, 'p> {
                 };
                 (title, Details::new())
             }
+            Plan::With { .. } => ("Correlated CTE", Details::new()),
+            Plan::WithScan { .. } => ("CTE Scan", Details::new()),
             Plan::Recursive { .. } => ("Recursive Union", Details::new()),
             Plan::WorkTable { .. } => ("WorkTable Scan", Details::new()),
             Plan::Lock { .. } => ("LockRows", Details::new()),

@@ -20,6 +20,8 @@ struct LoopSide<'p> {
     runs: usize,
     /// Whether its rows are kept. If that only saves time, it begins with the second run.
     is_kept: bool,
+    /// Whether the kept rows depend on a row outside of the join.
+    is_correlated: bool,
     next: usize,
 }
 
@@ -34,21 +36,23 @@ impl<'p> NestedLoop<'p> {
                 spool,
                 runs: 0,
                 is_kept: false,
+                is_correlated: false,
                 next: 0,
             },
         }
     }
 }
 
-/// Whether it is a subquery that reads no left row, but whose runs could differ. All left rows must meet the same rows.
-fn must_run_once(right: &Plan) -> bool {
+/// Whether the right side reads no left row, but its runs could differ. All left rows must meet the same rows.
+fn must_run_once(join: &Join) -> bool {
+    let Join { left, right, .. } = join;
     // A function in a select list is called for each row.
-    if matches!(right, Plan::Functions { .. }) {
+    if join.is_fixed {
         return false;
     }
     let mut may_differ = right.is_volatile();
     right.walk(&mut |plan| may_differ |= matches!(plan, Plan::Lock { .. }));
-    may_differ && right.outer_slots().is_empty() && !right.reads_work_table()
+    may_differ && right.outer_slots().is_disjoint(&left.slots()) && !right.reads_work_table()
 }
 
 impl<'p> Candidates<'p> for LoopSide<'p> {
@@ -56,7 +60,10 @@ impl<'p> Candidates<'p> for LoopSide<'p> {
         self.runs += 1;
         self.next = 0;
         match self.runs {
-            1 => self.is_kept = must_run_once(&self.join.right),
+            1 => {
+                self.is_kept = must_run_once(self.join);
+                self.is_correlated = self.is_kept && !self.join.right.outer_slots().is_empty();
+            }
             2 => self.is_kept = self.is_kept || is_constant(&self.join.right),
             _ => {}
         }
@@ -82,7 +89,10 @@ impl<'p> Operator<'p> for NestedLoop<'p> {
     }
 
     fn open_filtered(&mut self, env: &mut Env<'_, 'p>, filters: &[KeyFilter]) -> Result<()> {
-        self.right.spool.discard_if_partial();
+        match self.right.is_correlated {
+            true => self.right.spool.discard(),
+            false => self.right.spool.discard_if_partial(),
+        }
         self.probe.restart();
         self.left.open_filtered(env, filters)
     }

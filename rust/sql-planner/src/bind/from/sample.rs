@@ -8,8 +8,7 @@ use crate::bind::from::Source;
 use crate::bind::system_columns::{implied, key_of};
 use crate::bind::{Binder, unsupported};
 use crate::error::fail;
-use crate::plan::Expr;
-use crate::syntax::refuse;
+use crate::plan::{Expr, JoinKind, Plan};
 
 impl Binder<'_> {
     pub(crate) fn sampled(&mut self, source: Source, sample: &ast::TableSample) -> Result<Source> {
@@ -44,17 +43,34 @@ impl Binder<'_> {
             },
             Expr::boolean(seed.is_some()),
         ];
+        // A volatile argument is computed once, before the scan.
+        let mut computed = Vec::new();
+        for argument in arguments.iter_mut().filter(|of| of.is_volatile()) {
+            let slot = self.new_slot("sample");
+            computed.push((
+                slot,
+                std::mem::replace(argument, Expr::slot(slot, Type::Float8)),
+            ));
+        }
         arguments.extend(key_of(table, slots));
         let condition = implied(Implied::IsSampled, arguments, Type::Bool);
+        let mut plan = source.plan.filtered(vec![condition]);
+        if !computed.is_empty() {
+            plan = Plan::one_row()
+                .computing(computed)
+                .joined(JoinKind::Inner, plan, Vec::new());
+            if let Plan::Join(join) = &mut plan {
+                join.is_fixed = true;
+            }
+        }
         Ok(Source {
-            plan: source.plan.filtered(vec![condition]),
+            plan,
             scope: source.scope,
         })
     }
 
     fn sample_argument(&mut self, tree: &ast::Expr) -> Result<Expr> {
         let value = self.clause_number(tree, "TABLESAMPLE")?;
-        refuse(&[(value.is_volatile(), "a volatile argument of TABLESAMPLE")])?;
         self.expect(value, Type::Float8, "TABLESAMPLE")
     }
 }

@@ -223,7 +223,7 @@ impl Binder<'_> {
             };
             for known in &window.calls {
                 bound.slot = known.slot;
-                if *known == bound {
+                if *known == bound && !bound.arguments.iter().any(Expr::is_volatile) {
                     return Ok(Expr::slot(known.slot, ty));
                 }
             }

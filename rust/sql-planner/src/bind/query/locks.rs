@@ -101,7 +101,10 @@ impl Binder<'_> {
             && relation.derived.is_none()
             && relation.table.is_none()
             && !self.is_mysql()
-            && !matches!(source.plan, Plan::Functions { .. } | Plan::Shared { .. })
+            && !matches!(
+                source.plan,
+                Plan::Functions { .. } | Plan::Shared { .. } | Plan::WithScan { .. }
+            )
         {
             let (plan, needs) = (source.plan.clone(), first_need..self.needs.privileges.len());
             relation.derived = Some(Rc::new(Derived { plan, needs }));

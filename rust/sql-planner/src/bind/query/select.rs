@@ -131,7 +131,7 @@ pub(crate) fn with_set_calls(mut plan: Plan, mut calls: Vec<SetCall>, is_sorted:
             Vec::new(),
         );
         if let Plan::Join(join) = &mut plan {
-            join.is_fixed = is_sorted;
+            join.is_fixed = is_sorted || join.right.is_volatile();
         }
         calls = later;
     }

@@ -53,6 +53,7 @@ fn keys_of(names: &[String], columns: &[Column], terms: [&Query; 2]) -> Result<K
 fn work_table(plan: &mut Plan, recursion: usize) -> Option<&mut Plan> {
     match plan {
         Plan::WorkTable { id, .. } if *id == recursion => Some(plan),
+        Plan::With { input, .. } => recurse(move || work_table(input, recursion)),
         Plan::Aggregate(_) | Plan::Distinct { .. } | Plan::Set { .. } | Plan::Recursive { .. } => {
             None
         }
@@ -101,13 +102,17 @@ impl Binder<'_> {
         clauses: &Traversal,
         before: &[Column],
     ) -> Result<()> {
+        let mut plan = &mut rows.plan;
+        while let Plan::With { input, .. } = plan {
+            plan = input;
+        }
         let Plan::Recursive {
             id,
             first,
             step,
             slots,
             ..
-        } = &mut rows.plan
+        } = plan
         else {
             return syntax_error("SEARCH and CYCLE need a recursive query");
         };

@@ -9,7 +9,7 @@ use crate::bind::query::{change_in, is_all};
 use crate::bind::scope::{Column, Scope};
 use crate::bind::{Binder, Rows, unsupported};
 use crate::error::fail;
-use crate::plan::{Action, Expr, ExprKind, JoinKind, Plan, Query, SetKind};
+use crate::plan::{Action, Expr, ExprKind, JoinKind, Plan, Query, SetKind, Slot};
 use crate::syntax::queries::Traversal;
 use crate::syntax::{name_of, refuse};
 
@@ -31,8 +31,12 @@ pub(crate) struct CommonTable {
 enum Source {
     /// The positions of its copies among the statement's shared queries. The first serves all remaining readers.
     Shared(Vec<usize>),
-    /// A query that depends on an outer row. Each place that reads it takes one of its copies.
-    Correlated(Vec<Rows>),
+    /// A query that depends on an outer row. The first readers take a copy each, and the others share `query`.
+    Correlated {
+        copies: Vec<Rows>,
+        id: Slot,
+        query: Box<Query>,
+    },
     /// A data change without RETURNING.
     NoRows,
     /// The query is not bound yet. A reference marks it as wanted and fails, and is bound again after it.
@@ -80,6 +84,15 @@ fn check_step(step: &Plan) -> Result<()> {
     place.map_or(Ok(()), invalid_recursion)
 }
 
+fn refuse_changes(with: Option<&ast::With>) -> Result<()> {
+    let mut queries = with.iter().flat_map(|with| &with.cte_tables);
+    let has_change = queries.any(|cte| matches!(change_in(&cte.query), Ok(Some(_))));
+    refuse(&[(
+        has_change,
+        "a data change in a WITH clause that is not at the top level",
+    )])
+}
+
 fn is_plain_term(term: &SetExpr) -> bool {
     match term {
         SetExpr::Query(inner) => inner.with.is_none() && is_plain_term(&inner.body),
@@ -116,19 +129,27 @@ pub(crate) fn rename(columns: &mut [Column], alias: &ast::TableAlias) -> Result<
 }
 
 impl Binder<'_> {
-    /// Binds something with the queries of a WITH clause in scope.
-    pub(crate) fn with<T>(
+    /// Binds a query with those of a WITH clause in scope.
+    pub(crate) fn with(
         &mut self,
         with: Option<&ast::With>,
-        bind: impl FnOnce(&mut Self) -> Result<T>,
-    ) -> Result<T> {
-        let mut queries = with.iter().flat_map(|with| &with.cte_tables);
-        let has_change = queries.any(|cte| matches!(change_in(&cte.query), Ok(Some(_))));
-        refuse(&[(
-            has_change,
-            "a data change in a WITH clause that is not at the top level",
-        )])?;
-        self.top_with(with, bind)
+        bind: impl FnOnce(&mut Self) -> Result<Rows>,
+    ) -> Result<Rows> {
+        refuse_changes(with)?;
+        let depth = self.common_tables.len();
+        self.top_with(with, |binder| {
+            let mut rows = bind(binder)?;
+            // A query can read the earlier ones, so those enclose it.
+            for table in binder.common_tables.drain(depth..).rev() {
+                if let Source::Correlated { id, query, .. } = table.source
+                    && rows.plan.outer_slots().contains(&id)
+                {
+                    let input = Box::new(rows.plan);
+                    rows.plan = Plan::With { id, query, input };
+                }
+            }
+            Ok(rows)
+        })
     }
 
     /// As [`Binder::with`], for the clause of the statement itself, which may have data changes.
@@ -212,7 +233,8 @@ impl Binder<'_> {
             ),
         ])?;
         let bound = self.nested(Scope::default(), |binder| {
-            binder.with(cte.query.with.as_ref(), |binder| binder.statement(change))
+            refuse_changes(cte.query.with.as_ref())?;
+            binder.top_with(cte.query.with.as_ref(), |binder| binder.statement(change))
         });
         self.changed_view = None;
         let (Action::Change(change), returned) = bound? else {
@@ -292,7 +314,11 @@ impl Binder<'_> {
                 Source::Shared(copies)
             }
             false => {
-                let is_copied = !rows.plan.is_volatile() && !rows.plan.reads_work_table();
+                let is_copied = !rows.plan.is_volatile()
+                    && !rows.plan.reads_work_table()
+                    && !rows
+                        .plan
+                        .has_operator(&|part| matches!(part, Plan::Lock { .. }));
                 let mut copies = vec![rows];
                 while is_copied
                     && copies.len() < COPIES_MAX
@@ -301,7 +327,9 @@ impl Binder<'_> {
                 {
                     copies.insert(0, self.common_rows(cte, recursive)?);
                 }
-                Source::Correlated(copies)
+                let query = Box::new(copies.remove(0).into_query());
+                let id = self.new_slot(&name);
+                Source::Correlated { copies, id, query }
             }
         };
         self.common_tables.push(CommonTable {
@@ -455,14 +483,14 @@ impl Binder<'_> {
                     .unwrap_or(copies[0]),
                 slots,
             },
-            Source::Correlated(copies) => {
-                return match copies.pop() {
-                    None => unsupported(
-                        "a further reference to this WITH query, which reads an outer row,",
-                    ),
-                    rows => Ok(rows),
-                };
-            }
+            Source::Correlated { copies, id, .. } => match copies.pop() {
+                None => Plan::WithScan {
+                    id: *id,
+                    run: Expr::slot(*id, Type::Int8),
+                    slots,
+                },
+                rows => return Ok(rows),
+            },
             Source::NoRows => {
                 return unsupported(format_args!(
                     "reading WITH query \"{name}\", which has no RETURNING clause,"
