@@ -22,7 +22,7 @@
 //!
 //! Terms:
 //!
-//! - A *location* is a directory or an S3 prefix, accessed through [`ObjectPlace`].
+//! - A *location* is a directory or an S3 prefix, accessed through [`BackupStore`].
 //! - A *base* is a full backup: the layer files and blobs of nodes that together hold the whole volume.
 //! - A *log range* is an object with the redo records between two LSNs. A restore combines a base and later ranges.
 //! - A backup *manifest* is a numbered object that lists bases, ranges and snapshots. The cluster has its own manifest.
@@ -45,7 +45,7 @@ mod task;
 mod upload;
 
 pub use self::object_store::s3::CredentialKind;
-pub use self::object_store::{ObjectPlace, Pieces, PlaceError, PlaceFault};
+pub use self::object_store::{BackupStore, ObjectStoreError, ObjectStoreFault, Pieces};
 pub use error::Error;
 pub use format::manifest::TableProof;
 pub use lazy_restore::{Destination, LazyRestore, NodeDir, RestoreStatus, remove_restore_plan};
@@ -58,7 +58,7 @@ pub use setting::{BackupSetup, Opening, record_backup_status};
 pub use task::RestoreProgress;
 pub use upload::claim::{record_clone, record_restore};
 pub use upload::lineage::{record_salvage, record_writer_end};
-pub use upload::source::{BackupSource, SealedBase, SourceNode, known_as};
+pub use upload::source::{BackupSource, PinnedBase, SourceNode, known_as};
 pub use upload::state::{BackupState, BackupStatus};
 pub use upload::uploader::UploadLoop;
 pub use upload::wait::BackupWait;

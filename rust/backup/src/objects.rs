@@ -13,14 +13,17 @@ use crate::format::manifest::{
 };
 use crate::format::pack::{self, FORMAT, TAIL_BYTES, Tail, unpack};
 use crate::object_store::address::directory;
-use crate::object_store::{ObjectPlace, PlaceError, PlaceFault};
+use crate::object_store::{BackupStore, ObjectStoreError, ObjectStoreFault};
 use crate::options::BackupOptions;
 
 /// The failure of one step of a backup or restore.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum StepError {
     #[error("{name}: {error}")]
-    Place { name: String, error: PlaceError },
+    ObjectStore {
+        name: String,
+        error: ObjectStoreError,
+    },
     #[error("object {name} is corrupt {damage}")]
     Damaged { name: String, damage: pack::Damaged },
     /// The node file that the backup was reading is corrupt.
@@ -48,11 +51,11 @@ impl StepError {
 impl Failure for StepError {
     fn fault(&self) -> Fault {
         match self {
-            StepError::Place { error, .. } => match error.what {
-                PlaceFault::NotFound => Fault::Missing,
-                PlaceFault::Exists => Fault::Exists,
-                PlaceFault::Denied | PlaceFault::Unsupported => Fault::Denied,
-                PlaceFault::Stopped => Fault::Stopped,
+            StepError::ObjectStore { error, .. } => match error.what {
+                ObjectStoreFault::NotFound => Fault::Missing,
+                ObjectStoreFault::Exists => Fault::Exists,
+                ObjectStoreFault::Denied | ObjectStoreFault::Unsupported => Fault::Denied,
+                ObjectStoreFault::Stopped => Fault::Stopped,
                 _ => Fault::Other,
             },
             StepError::Damaged { .. } => Fault::Corrupt,
@@ -78,8 +81,8 @@ impl From<aurora_redo::RedoError> for StepError {
     }
 }
 
-pub(crate) fn at(name: &str) -> impl FnOnce(PlaceError) -> StepError + '_ {
-    move |error| StepError::Place {
+pub(crate) fn at(name: &str) -> impl FnOnce(ObjectStoreError) -> StepError + '_ {
+    move |error| StepError::ObjectStore {
         name: name.into(),
         error,
     }
@@ -117,13 +120,13 @@ pub(crate) fn read_format(bytes: &[u8]) -> Result<FormatObject, StepError> {
 
 /// Claims the location by creating its `format` object. If one already exists, returns that one.
 pub(crate) fn begin(
-    place: &dyn ObjectPlace,
+    store: &dyn BackupStore,
     wanted: &FormatObject,
 ) -> Result<FormatObject, StepError> {
     let json = serde_json::to_vec_pretty(wanted).map_err(std::io::Error::other)?;
-    match place.put(FORMAT_NAME, json, true) {
+    match store.put(FORMAT_NAME, json, true) {
         Ok(()) => Ok(wanted.clone()),
-        Err(error) => match place.get(FORMAT_NAME) {
+        Err(error) => match store.get(FORMAT_NAME) {
             Ok(bytes) => read_format(&bytes),
             Err(_) => Err(at(FORMAT_NAME)(error)),
         },
@@ -162,12 +165,12 @@ pub(crate) fn check_key(
 
 /// Downloads and unpacks an object, and checks it against its manifest entry, if given.
 pub(crate) fn read_object(
-    place: &dyn ObjectPlace,
+    store: &dyn BackupStore,
     options: &BackupOptions,
     name: &str,
     entry: Option<&ObjectEntry>,
 ) -> Result<Vec<u8>, StepError> {
-    let object = place.get(name).map_err(at(name))?;
+    let object = store.get(name).map_err(at(name))?;
     let damaged = |damage| StepError::Damaged {
         name: name.into(),
         damage,
@@ -190,15 +193,15 @@ pub(crate) fn read_object(
 /// Returns the manifest entry for an object if it already exists, has a valid trailer and unpacks to `raw_bytes` bytes.
 /// Another thread, or an interrupted round, may already have uploaded it.
 pub(crate) fn existing_entry(
-    place: &dyn ObjectPlace,
+    store: &dyn BackupStore,
     name: &str,
     raw_bytes: u64,
 ) -> Result<Option<ObjectEntry>, StepError> {
-    let Some(size) = place.size(name).map_err(at(name))? else {
+    let Some(size) = store.size(name).map_err(at(name))? else {
         return Ok(None);
     };
     let from = size.saturating_sub(TAIL_BYTES as u64);
-    let tail = place.get_range(name, from..size).map_err(at(name))?;
+    let tail = store.get_range(name, from..size).map_err(at(name))?;
     let tail = Tail::read(&tail, size).ok();
     let same = tail.filter(|tail| tail.raw == raw_bytes);
     Ok(same.map(|tail| ObjectEntry {
@@ -210,8 +213,8 @@ pub(crate) fn existing_entry(
 
 /// Fails if the whole backup has disappeared. The mount point of an unmounted directory still accepts files, but no
 /// restore would find them.
-pub(crate) fn check_present(place: &dyn ObjectPlace) -> Result<(), StepError> {
-    if place.size(FORMAT_NAME).map_err(at(FORMAT_NAME))?.is_some() {
+pub(crate) fn check_present(store: &dyn BackupStore) -> Result<(), StepError> {
+    if store.size(FORMAT_NAME).map_err(at(FORMAT_NAME))?.is_some() {
         return Ok(());
     }
     Err(disappeared())
@@ -221,14 +224,17 @@ pub(crate) fn check_present(place: &dyn ObjectPlace) -> Result<(), StepError> {
 /// as with an unmounted disk.
 pub(crate) fn disappeared() -> StepError {
     let detail = "the backup has disappeared; bring it back, or reopen the cluster with backup= to start a new backup";
-    at(FORMAT_NAME)(PlaceError::new(PlaceFault::NoPlace, detail))
+    at(FORMAT_NAME)(ObjectStoreError::new(
+        ObjectStoreFault::NoSuchLocation,
+        detail,
+    ))
 }
 
 /// Checks that uploaded objects exist before a manifest refers to them. Files written while the backup directory was
 /// unmounted disappear when it is mounted again. Buckets need no check, because an unreachable bucket accepts no
 /// writes.
 pub(crate) fn check_arrived<'a>(
-    place: &dyn ObjectPlace,
+    store: &dyn BackupStore,
     url: &str,
     uploaded: impl Iterator<Item = (&'a String, &'a ObjectEntry)>,
 ) -> Result<(), StepError> {
@@ -237,18 +243,21 @@ pub(crate) fn check_arrived<'a>(
         return Ok(());
     }
     // Check the mount first: while the directory is unmounted, the objects would be found in the mount point.
-    check_present(place)?;
+    check_present(store)?;
     for (name, entry) in uploaded {
-        if existing_entry(place, name, entry.raw)?.as_ref() != Some(entry) {
+        if existing_entry(store, name, entry.raw)?.as_ref() != Some(entry) {
             let detail = "it is missing or different right after its upload; the directory may have been unmounted";
-            return Err(at(name)(PlaceError::new(PlaceFault::NotFound, detail)));
+            return Err(at(name)(ObjectStoreError::new(
+                ObjectStoreFault::NotFound,
+                detail,
+            )));
         }
     }
     Ok(())
 }
 
 /// The objects of a backup, for the procedures of `aurora_control::backup`.
-pub(crate) struct Objects<'a>(pub(crate) &'a dyn ObjectPlace, pub(crate) &'a BackupOptions);
+pub(crate) struct Objects<'a>(pub(crate) &'a dyn BackupStore, pub(crate) &'a BackupOptions);
 
 impl ObjectReader for Objects<'_> {
     type Error = StepError;
@@ -277,10 +286,10 @@ impl ObjectReader for Objects<'_> {
 
 /// Reads the newest manifest. Returns it with any delta applied, and the full manifest on which it is based.
 pub(crate) fn newest(
-    place: &dyn ObjectPlace,
+    store: &dyn BackupStore,
     options: &BackupOptions,
 ) -> Result<Option<(BackupManifest, BackupManifest)>, StepError> {
-    run(driver::newest(Objects(place, options)))
+    run(driver::newest(Objects(store, options)))
 }
 
 /// Runs a procedure of `aurora_control::backup` over the drivers of this crate, whose calls block.

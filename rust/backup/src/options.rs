@@ -13,7 +13,7 @@ use crate::object_store::address::{Address, address, directory};
 use crate::object_store::prefixed::below;
 use crate::object_store::probe::probe;
 use crate::object_store::s3::{CredentialKind, credential_kind};
-use crate::object_store::{ObjectPlace, PlaceError, PlaceFault, Retries, connect};
+use crate::object_store::{BackupStore, ObjectStoreError, ObjectStoreFault, Retries, connect};
 use crate::redact::redact;
 
 const RETENTION_DAYS_DEFAULT: u32 = 7;
@@ -52,7 +52,7 @@ pub struct BackupOptions {
     pub private: bool,
     /// An object store to use instead of `url`, for example in tests.
     #[serde(skip)]
-    pub place: Option<Arc<dyn ObjectPlace>>,
+    pub store: Option<Arc<dyn BackupStore>>,
 }
 
 /// The key of an encrypted backup.
@@ -89,7 +89,7 @@ impl BackupOptions {
             must_exist: false,
             delete_after: DELETE_AFTER_DEFAULT,
             private: true,
-            place: None,
+            store: None,
         }
     }
 
@@ -158,7 +158,7 @@ impl BackupOptions {
 
     /// The credentials that a connection would use now, or `None` if it needs none. Makes no request.
     pub fn credentials(&self) -> Option<CredentialKind> {
-        match (&self.place, address(&self.url)) {
+        match (&self.store, address(&self.url)) {
             (None, Ok(Address::Bucket(_))) => credential_kind(),
             _ => None,
         }
@@ -167,36 +167,39 @@ impl BackupOptions {
     /// Tests, for at most three seconds, whether the location can hold a backup.
     ///
     /// # Errors
-    /// [`PlaceFault::Unsupported`] if the location is permanently unusable. Any other fault may be transient.
-    pub fn probe(&self) -> Result<(), PlaceError> {
-        if self.place.is_some() {
+    /// [`ObjectStoreFault::Unsupported`] if the location is permanently unusable. Any other fault may be transient.
+    pub fn probe(&self) -> Result<(), ObjectStoreError> {
+        if self.store.is_some() {
             return Ok(());
         }
-        let invalid = |error: Error| PlaceError::unsupported(error.to_string());
+        let invalid = |error: Error| ObjectStoreError::unsupported(error.to_string());
         probe(address(&self.url).map_err(invalid)?, self.private)
     }
 
     /// Fails if [`BackupOptions::probe`] finds that the location can never hold a backup.
     pub fn check_store(&self) -> Result<(), Error> {
         match self.probe() {
-            Err(error) if error.what == PlaceFault::Unsupported => Err(self.failed(error)),
+            Err(error) if error.what == ObjectStoreFault::Unsupported => Err(self.failed(error)),
             _ => Ok(()),
         }
     }
 
     /// Opens the object store for a caller that retries by itself. `create` creates a missing directory.
-    pub(crate) fn place(&self, create: bool) -> Result<Arc<dyn ObjectPlace>, Error> {
+    pub(crate) fn open_store(&self, create: bool) -> Result<Arc<dyn BackupStore>, Error> {
         self.connect(create, Retries::Brief)
     }
 
     /// Opens the object store with requests that retry through a short outage. `create` creates a missing directory.
-    pub(crate) fn patient_place(&self, create: bool) -> Result<Arc<dyn ObjectPlace>, Error> {
+    pub(crate) fn open_store_with_long_retries(
+        &self,
+        create: bool,
+    ) -> Result<Arc<dyn BackupStore>, Error> {
         self.connect(create, Retries::Patient)
     }
 
-    fn connect(&self, create: bool, retries: Retries) -> Result<Arc<dyn ObjectPlace>, Error> {
-        let root = match &self.place {
-            Some(place) => place.clone(),
+    fn connect(&self, create: bool, retries: Retries) -> Result<Arc<dyn BackupStore>, Error> {
+        let root = match &self.store {
+            Some(store) => store.clone(),
             None => connect(&address(&self.url)?, create, self.private, retries)
                 .map_err(|e| self.failed(e))?,
         };
@@ -205,9 +208,9 @@ impl BackupOptions {
 
     /// Returns a copy of these options that uses an already open object store, so that all its users share the
     /// connection.
-    pub(crate) fn bound_to(&self, place: &Arc<dyn ObjectPlace>) -> BackupOptions {
+    pub(crate) fn bound_to(&self, store: &Arc<dyn BackupStore>) -> BackupOptions {
         BackupOptions {
-            place: Some(place.clone()),
+            store: Some(store.clone()),
             ..self.clone()
         }
     }

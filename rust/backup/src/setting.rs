@@ -22,7 +22,7 @@ use crate::upload::state::BackupStatus;
 
 /// The setting's key in the manifest. Clones and restores do not copy it.
 const SETTING_KEY: &str = "backup";
-const SET_UP_AGAIN: &str = "or open the cluster with backup=False and set the backup up again";
+const RECONFIGURE_HINT: &str = "or open the cluster with backup=False and set the backup up again";
 
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
@@ -44,13 +44,13 @@ struct Setting {
     /// The id of the cluster's newest backup writer (a process that uploaded, see `upload::lineage`) when this location
     /// was chosen. If the newest id differs now, the cluster has since written to this location.
     writer_before: Option<u64>,
-    at_close: AtClose,
+    at_close: StatusAtClose,
 }
 
 /// The backup's status at the last clean close.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
-struct AtClose {
+struct StatusAtClose {
     epoch: u64,
     last_error: Option<String>,
     restorable: Option<(u64, i64)>,
@@ -91,7 +91,7 @@ impl BackupSetup {
         let mut options = requested.cloned().unwrap_or_else(|| BackupOptions::new(""));
         let is_explicit = !options.url.is_empty();
         let stored = match Setting::read(cluster.manifest) {
-            _ if options.place.is_some() => None,
+            _ if options.store.is_some() => None,
             Err(_) if is_explicit => None,
             stored => stored?,
         };
@@ -116,8 +116,8 @@ impl BackupSetup {
             options.must_exist = has_written && !is_explicit;
             wanted.at_close = stored.at_close.clone();
             pause = match is_explicit {
-                true => stored.lacks_secret(&wanted),
-                false => stored.cannot_resume(&wanted, cluster),
+                true => stored.missing_secret_reason(&wanted),
+                false => stored.pause_reason(&wanted, cluster),
             };
             if !is_explicit {
                 (wanted.credentials, wanted.refused) = (stored.credentials, stored.refused);
@@ -133,7 +133,7 @@ impl BackupSetup {
             None => None,
         };
         // A store passed in as an object cannot be reopened from its URL, so no setting is saved for it.
-        let wanted = options.place.is_none().then_some(wanted);
+        let wanted = options.store.is_none().then_some(wanted);
         Ok(BackupSetup {
             setting: if pause.is_some() { stored } else { wanted },
             options: Some(options),
@@ -168,13 +168,13 @@ pub fn record_backup_status(closed: &mut Manifest, status: &BackupStatus) {
     let plain = |point: Option<(Lsn, i64)>| point.map(|(lsn, time_us)| (lsn.0, time_us));
     // Keep the previous status if this uploader never reached the store.
     if status.manifest > 0 {
-        setting.at_close = AtClose {
+        setting.at_close = StatusAtClose {
             restorable: plain(status.restorable),
             earliest: plain(status.earliest),
             stored_bytes: status.stored_bytes,
             manifest: status.manifest,
             snapshots: status.snapshots.clone(),
-            ..AtClose::default()
+            ..StatusAtClose::default()
         };
     }
     match status.state {
@@ -220,7 +220,7 @@ impl Setting {
 
     /// Returns the reason to pause the backup, if any, when the caller passed the stored location explicitly: the
     /// encryption key does not match, or the credentials are missing.
-    fn lacks_secret(&self, now: &Setting) -> Option<String> {
+    fn missing_secret_reason(&self, now: &Setting) -> Option<String> {
         if self.key_fingerprint.is_some()
             && !self.refused
             && let Some(reason) = self.lacks_key(now)
@@ -239,7 +239,7 @@ impl Setting {
     }
 
     /// Returns the reason to pause the backup, if any, when the caller passed no location and the stored one applies.
-    fn cannot_resume(&self, now: &Setting, cluster: &Opening<'_>) -> Option<String> {
+    fn pause_reason(&self, now: &Setting, cluster: &Opening<'_>) -> Option<String> {
         if self.home != now.home && (cluster.is_also_at)(Path::new(&self.home)) {
             return Some(format!(
                 "this directory is a copy of the cluster in {}, which owns the backup; pass another location as backup=, or backup=False",
@@ -273,7 +273,7 @@ impl Setting {
                 format!("wrong encryption key; pass the key with fingerprint {expected}")
             }
         };
-        Some(format!("{fault}, {SET_UP_AGAIN}"))
+        Some(format!("{fault}, {RECONFIGURE_HINT}"))
     }
 
     fn lacks_credentials(&self, now: &Setting) -> Option<String> {
@@ -287,7 +287,7 @@ impl Setting {
             .credentials
             .map_or("unsigned requests".into(), |kind| kind.to_string());
         Some(format!(
-            "the credentials that the backup was set up with ({kind}) are missing; provide them and reopen the cluster, {SET_UP_AGAIN}"
+            "the credentials that the backup was set up with ({kind}) are missing; provide them and reopen the cluster, {RECONFIGURE_HINT}"
         ))
     }
 

@@ -10,8 +10,8 @@ use std::thread::Builder;
 use parking_lot::Mutex;
 
 use crate::error::Error;
-use crate::object_store::ObjectPlace;
-use crate::upload::progress::SIGNALS_EVERY;
+use crate::object_store::BackupStore;
+use crate::upload::progress::INTERRUPT_POLL_INTERVAL;
 
 /// The name of the threads of a restore or a copy.
 pub(crate) const THREAD: &str = "aurora-restore";
@@ -22,7 +22,7 @@ pub struct RestoreProgress {
     /// Bytes of objects that were read.
     pub bytes: u64,
     /// Bytes of all objects; 0 until it is known.
-    pub bytes_in_all: u64,
+    pub total_bytes: u64,
 }
 
 /// The progress and cancellation state that a worker thread shares with its caller.
@@ -33,7 +33,7 @@ pub(crate) struct Task {
     /// That cannot deadlock: only the worker waits for it, and the worker holds no lock that the callback may need.
     is_uncancellable: Mutex<bool>,
     bytes: AtomicU64,
-    bytes_in_all: AtomicU64,
+    total_bytes: AtomicU64,
 }
 
 impl Task {
@@ -56,7 +56,7 @@ impl Task {
     /// Resets the progress, and sets the total bytes.
     pub(crate) fn expect(&self, bytes: u64) {
         self.bytes.store(0, Ordering::Relaxed);
-        self.bytes_in_all.store(bytes, Ordering::Relaxed);
+        self.total_bytes.store(bytes, Ordering::Relaxed);
     }
 
     pub(crate) fn count(&self, bytes: u64) {
@@ -66,7 +66,7 @@ impl Task {
     fn progress(&self) -> RestoreProgress {
         RestoreProgress {
             bytes: self.bytes.load(Ordering::Relaxed),
-            bytes_in_all: self.bytes_in_all.load(Ordering::Relaxed),
+            total_bytes: self.total_bytes.load(Ordering::Relaxed),
         }
     }
 
@@ -82,12 +82,12 @@ impl Task {
 }
 
 /// Runs `work` on another thread. The calling thread passes the progress to `watch` about every 50 ms. If `watch`
-/// returns true, the work and its requests to `places` are cancelled.
+/// returns true, the work and its requests to `stores` are cancelled.
 ///
 /// # Errors
 /// [`Error::Interrupted`] if cancelled, or the error of `work`.
-pub(crate) fn watched<T: Send>(
-    places: &[&Arc<dyn ObjectPlace>],
+pub(crate) fn run_with_progress<T: Send>(
+    stores: &[&Arc<dyn BackupStore>],
     watch: &dyn Fn(RestoreProgress) -> bool,
     work: impl FnOnce(&Task) -> Result<T, Error> + Send,
 ) -> Result<T, Error> {
@@ -103,10 +103,10 @@ pub(crate) fn watched<T: Send>(
             .name(THREAD.into())
             .spawn_scoped(scope, run)
             .map_err(|source| Error::io(Path::new(THREAD), source))?;
-        let wait = || ended.recv_timeout(SIGNALS_EVERY);
+        let wait = || ended.recv_timeout(INTERRUPT_POLL_INTERVAL);
         while let Err(RecvTimeoutError::Timeout) = wait() as Result<(), _> {
             if task.report_progress(watch) {
-                places.iter().for_each(|place| place.stop());
+                stores.iter().for_each(|store| store.stop());
             }
         }
         thread.join().map_err(|_| Error::panicked(THREAD))?

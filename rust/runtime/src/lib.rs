@@ -114,9 +114,9 @@ mod util;
 mod volume;
 
 pub use aurora_backup::{
-    BackupKey, BackupList, BackupOptions, BackupSnapshot, BackupStatus, ObjectPlace, Pieces,
-    PlaceError, PlaceFault, PlannedObject, RestoreAt, RestorePlan, RestoreProgress, RestoreStatus,
-    TableProof,
+    BackupKey, BackupList, BackupOptions, BackupSnapshot, BackupStatus, BackupStore,
+    ObjectStoreError, ObjectStoreFault, Pieces, PlannedObject, RestoreAt, RestorePlan,
+    RestoreProgress, RestoreStatus, TableProof,
 };
 pub use aurora_control::{CLASSES, Candidate};
 pub use aurora_fork::{generation, watch_forks};
@@ -132,10 +132,10 @@ pub use faults::corrupt::Corruption;
 pub use faults::{Fault, FaultInfo};
 pub use instance::lock_wait::LOCK_TIMEOUT_DEFAULT;
 pub use instance::registry::EndpointRule;
-pub use instance::set::{Choose, ReplicaSpec};
+pub use instance::set::{ReplicaSpec, WriterChooser};
 pub use instance::volume::InstanceVolume;
 pub use instance::{Connection, Instance, InstanceSpec, Progress};
-pub use io::memory::{available_memory, lasting_memory};
+pub use io::memory::{available_memory, long_term_available_memory};
 pub use io::os_disk::OsDisk;
 pub use io::run_merge::{MERGED_RUNS_MAX, RunMerge, SortedRun};
 pub use io::temp_file::{TempBlock, TempFile, TempFileError, TempLocation};
@@ -149,17 +149,17 @@ pub use query::leaf_batches::OrderedError;
 pub use query::long_reads::LongReads;
 pub use query::on_servers::Gather;
 pub use query::ordered::{OrderedScan, Walk};
-pub use query::pushdown::{Estimate, NotChosen, PqMode, Returns};
+pub use query::pushdown::{Estimate, NotChosen, PqMode, ResultKind};
 pub use query::spill::{RowSort, RowsInOrder, Scanned, Spill, SpilledGroups, spill_share};
 pub use query::stats::{NodeReport, PqStatus, ScanReport};
 pub use remote::drop::drop_cluster;
 pub use remote::recover_manifest::{RecoveredManifest, recover_manifest};
 pub use shared::member::Member;
-pub use shared::member::call::{Conversation, Heard};
+pub use shared::member::call::{CallEvent, OpenCall};
 pub use shared::member::commit::ForwardedCommit;
 pub use shared::member::courier::Courier;
 pub use shared::owner::Owner;
-pub use shared::owner::call::{Served, Service};
+pub use shared::owner::call::{ServedCall, Service};
 pub use shared::owner::own_call::OwnCall;
 pub use storage::nodes::NodeName;
 pub use storage_node::{

@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::error::Error;
 use crate::meta::layout::NodePlacement;
-use crate::meta::placement::ALL_HOLD;
+use crate::meta::placement::COPIES_PER_GROUP;
 use crate::meta::wal_layout::WalMode;
 use crate::util::deadline::stretched;
 use crate::util::text::plural;
@@ -33,8 +33,8 @@ pub const LEASE_MIN: Duration = Duration::from_millis(500);
 pub const PAGE_BYTES_ALLOWED: [usize; 3] = [16 << 10, 32 << 10, 64 << 10];
 /// A buffer pool below this cannot hold one root-to-leaf path for a few concurrent transactions.
 pub const CACHE_BYTES_MIN: u64 = 4 << 20;
-/// An automatically sized buffer pool takes `1 / MEMORY_PART` of the available memory.
-const MEMORY_PART: u64 = 4;
+/// An automatically sized buffer pool takes `1 / MEMORY_DIVISOR` of the available memory.
+const MEMORY_DIVISOR: u64 = 4;
 /// Caps the automatically sized buffer pool of a replica or member. A machine may run many of them, and they read
 /// through the writer's pool.
 const REPLICA_CACHE_BYTES_MAX: u64 = 256 << 20;
@@ -50,12 +50,12 @@ pub const DETECTION_MIN: Duration = Duration::from_millis(10);
 /// for a briefly moved directory to return.
 pub const REBUILD_AFTER_DEFAULT: Duration = Duration::from_secs(1);
 /// The default I/O duration after which a disk counts as hung. A disk that is merely busy responds sooner.
-pub const SILENT_AFTER_DEFAULT: Duration = Duration::from_secs(10);
+pub const HUNG_AFTER_DEFAULT: Duration = Duration::from_secs(10);
 /// The default delay before a lost node's copies move to other nodes. It leaves time to rebuild the node in place.
 pub const REPLACE_AFTER_DEFAULT: Duration = Duration::from_secs(60);
 /// The default outage after which a zone is excluded from quorums. A zone that is down this long may stay down for
 /// hours, during which another node may fail.
-pub const NARROW_AFTER_DEFAULT: Duration = Duration::from_secs(600);
+pub const EXCLUDE_ZONE_AFTER_DEFAULT: Duration = Duration::from_secs(600);
 /// The default time that a recovery waits for absent nodes. It lets similar machines all boot after a power failure.
 pub const RECOVERY_WAIT_DEFAULT: Duration = Duration::from_secs(30);
 /// The maximum number of storage nodes.
@@ -283,10 +283,10 @@ impl OpenOptions {
             replicas: 0,
             detection: DETECTION_DEFAULT,
             rebuild_after: REBUILD_AFTER_DEFAULT,
-            silent_after: stretched(SILENT_AFTER_DEFAULT),
+            silent_after: stretched(HUNG_AFTER_DEFAULT),
             replace_after: REPLACE_AFTER_DEFAULT,
             repair_across_zones: false,
-            narrow_after: NARROW_AFTER_DEFAULT,
+            narrow_after: EXCLUDE_ZONE_AFTER_DEFAULT,
             volume_bytes_max: VOLUME_BYTES_MAX,
             backup: None,
             backup_off: false,
@@ -297,7 +297,7 @@ impl OpenOptions {
 
     /// Sizes the buffer pool from the memory that the process may use, if that is known.
     pub fn fit_cache_to(&mut self, available_bytes: Option<u64>) {
-        let share = available_bytes.map_or(REPLICA_CACHE_BYTES_MAX, |bytes| bytes / MEMORY_PART);
+        let share = available_bytes.map_or(REPLICA_CACHE_BYTES_MAX, |bytes| bytes / MEMORY_DIVISOR);
         self.cache_bytes = share.max(CACHE_BYTES_MIN);
         self.cache_fits_machine = true;
     }
@@ -324,7 +324,7 @@ impl OpenOptions {
     /// available memory, which leaves the rest for executing statements.
     pub(crate) fn cache_bytes_max(&self) -> u64 {
         match self.cache_fits_machine {
-            true => self.cache_bytes.saturating_mul(MEMORY_PART / 2),
+            true => self.cache_bytes.saturating_mul(MEMORY_DIVISOR / 2),
             false => u64::MAX,
         }
     }
@@ -413,11 +413,11 @@ impl OpenOptions {
 
     /// Rejects more than six nodes for a clone or a restore, whose nodes each start with the whole volume. More can be
     /// added later.
-    pub(crate) fn check_six(&self) -> Result<(), Error> {
+    pub(crate) fn check_at_most_six_nodes(&self) -> Result<(), Error> {
         match &self.nodes {
-            Some(nodes) if nodes.len() > ALL_HOLD => Err(Error::invalid(
+            Some(nodes) if nodes.len() > COPIES_PER_GROUP => Err(Error::invalid(
                 "nodes",
-                format!("{ALL_HOLD} for a clone or a restore (add more nodes afterwards)"),
+                format!("{COPIES_PER_GROUP} for a clone or a restore (add more nodes afterwards)"),
                 nodes.len(),
             )),
             _ => Ok(()),
@@ -425,13 +425,13 @@ impl OpenOptions {
     }
 
     /// The lease duration that the caller set in the shared or remote options, if any.
-    pub(crate) fn given_lease(&self) -> Option<Duration> {
+    pub(crate) fn configured_lease(&self) -> Option<Duration> {
         let shared = self.shared.as_ref().and_then(|it| it.lease);
         shared.or(self.remote.as_ref().and_then(|it| it.lease))
     }
 
     pub(crate) fn lease(&self) -> Duration {
-        self.given_lease().unwrap_or(LEASE_DEFAULT)
+        self.configured_lease().unwrap_or(LEASE_DEFAULT)
     }
 
     /// Rejects the options that a distributed cluster does not support.
@@ -484,13 +484,16 @@ impl OpenOptions {
         let count_in = |az: &str| nodes.iter().filter(|other| other.az == *az).count();
         let zones: BTreeSet<&str> = nodes.iter().map(|node| node.az.as_str()).collect();
         let few = zones.iter().find(|az| count_in(az) < COPIES_PER_ZONE);
-        if !(ALL_HOLD..=NODES_MAX).contains(&nodes.len()) || zones.len() != ZONES || few.is_some() {
+        if !(COPIES_PER_GROUP..=NODES_MAX).contains(&nodes.len())
+            || zones.len() != ZONES
+            || few.is_some()
+        {
             let got = match few {
-                Some(az) if nodes.len() >= ALL_HOLD => format!("{} in {az}", count_in(az)),
+                Some(az) if nodes.len() >= COPIES_PER_GROUP => format!("{} in {az}", count_in(az)),
                 _ => format!("{} in {}", nodes.len(), plural(zones.len(), "zone")),
             };
             let accepts = format!(
-                "{ALL_HOLD} to {NODES_MAX} placements, at least two in each of {ZONES} zones"
+                "{COPIES_PER_GROUP} to {NODES_MAX} placements, at least two in each of {ZONES} zones"
             );
             return Err(Error::invalid("nodes", accepts, got));
         }

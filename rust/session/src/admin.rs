@@ -34,7 +34,7 @@ owner_calls! {
     Read LockEntries { tables: Vec<String> } -> Vec<aurora_engine::LockEntry> =
         |at| at.cluster.run(at.interrupt, |engine| Ok(engine.lock_entries(&tables)))?;
     /// The stored replicas.
-    Read KeptReplicas {} -> Vec<runtime::InstanceSpec> = |at| at.cluster.kept_replicas();
+    Read KeptReplicas {} -> Vec<runtime::InstanceSpec> = |at| at.cluster.persistent_replicas();
     /// Starts a hand-over of a shared cluster.
     Act HandOver { to: Option<String> } -> () = |at| at.served.map_or(Ok(()), |served| served.hand_over(to.as_deref()))?;
 
@@ -103,7 +103,7 @@ owner_calls! {
     Act CopySnapshot { name: String, to: BackupOptions, limit: Duration } -> runtime::RestorePlan =
         |at| at.cluster.copy_snapshot(&name, &to, limit, &|_| (at.interrupt)())?;
     /// Logs the result of a restore drill.
-    Act NoteDrill { held: bool, detail: String, took: Duration } -> () = |at| at.cluster.note_drill(held, detail, took)?;
+    Act NoteDrill { held: bool, detail: String, took: Duration } -> () = |at| at.cluster.record_restore_drill(held, detail, took)?;
     /// The progress of a lazy restore.
     Status RestoreStatus {} -> Option<runtime::RestoreStatus> = |at| at.cluster.restore_status();
     /// Waits until a lazy restore is complete.
@@ -135,7 +135,7 @@ owner_calls! {
     /// Whether a crash waits for the next commit.
     Status CrashIsArmed {} -> bool = |at| at.cluster.crash_is_armed();
     /// Cancels that crash.
-    Status CallOffCrash { number: u64 } -> () = |at| at.cluster.call_off_crash(number);
+    Status CallOffCrash { number: u64 } -> () = |at| at.cluster.cancel_armed_crash(number);
 }
 
 impl Database {

@@ -1,6 +1,6 @@
 //! Calls that only the cluster's owner can run. A member sends them there, and any other process runs them itself.
 
-use aurora_runtime::{Cluster, Heard, Member, Served};
+use aurora_runtime::{CallEvent, Cluster, Member, ServedCall};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
@@ -42,7 +42,7 @@ pub struct AtOwner<'a> {
     pub(crate) cluster: &'a Cluster,
     pub(crate) interrupt: &'a dyn Fn() -> bool,
     /// Set if the caller is a member.
-    pub(crate) served: Option<&'a Served<'a>>,
+    pub(crate) served: Option<&'a ServedCall<'a>>,
 }
 
 impl AtOwner<'_> {
@@ -91,7 +91,7 @@ impl From<Refusal> for Error {
 
 /// Decodes a member's call of one kind, runs it, and encodes the reply.
 pub(crate) fn serve<C: OwnerCall>(
-    served: &Served<'_>,
+    served: &ServedCall<'_>,
     request: &[u8],
 ) -> Result<Vec<u8>, aurora_runtime::Error> {
     let (_, call): (String, C) = served.decode(request)?;
@@ -150,12 +150,12 @@ impl Database {
     ) -> Result<C::Reply> {
         member.check_writable()?;
         let mut conversation =
-            waiter.block(|interrupt| member.converse(&(C::NAME, call), interrupt))?;
+            waiter.block(|interrupt| member.open_call(&(C::NAME, call), interrupt))?;
         let outcome = loop {
             let heard = waiter.block(|interrupt| conversation.next::<Outcome<C::Reply>>(interrupt));
             match heard.and_then(|heard| waiter.check_interrupt().map(|()| heard)) {
-                Ok(Heard::Done(outcome)) => break outcome.map_err(Error::from),
-                Ok(Heard::Progress(done, _)) => match progress(done) {
+                Ok(CallEvent::Done(outcome)) => break outcome.map_err(Error::from),
+                Ok(CallEvent::Progress(done, _)) => match progress(done) {
                     Ok(()) => {}
                     Err(error) => break Err(error),
                 },

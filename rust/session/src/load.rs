@@ -7,7 +7,7 @@ use std::sync::Arc;
 use aurora_engine::{Table, TableRef, UnusedNumbers};
 use aurora_page::{KeyBuf, Value, encode_key_from, read_row, wire};
 use aurora_runtime::{
-    Cluster, Conversation, Courier, Error, Heard, Ingest, LoadOptions, LoadPhase, Loaded, Member,
+    CallEvent, Cluster, Courier, Error, Ingest, LoadOptions, LoadPhase, Loaded, Member, OpenCall,
     OwnCall, wall_us,
 };
 use serde::{Deserialize, Serialize};
@@ -49,7 +49,7 @@ struct MemberRows {
 struct Forwarded<'b> {
     member: &'b Member,
     table: Arc<Table>,
-    conversation: Conversation,
+    conversation: OpenCall,
     _courier: Option<Courier>,
     batch: Batch,
     rows: u64,
@@ -103,7 +103,7 @@ impl Backend {
         Ok(Load(Kind::Forwarded(Box::new(Forwarded {
             member,
             table: table.clone(),
-            conversation: member.converse(&(LoadRows::NAME, call), interrupt)?,
+            conversation: member.open_call(&(LoadRows::NAME, call), interrupt)?,
             _courier: courier,
             batch: Batch::default(),
             rows: 0,
@@ -132,7 +132,7 @@ impl Load<'_> {
 
     pub fn number(&self, row: &mut [Value], interrupt: &dyn Fn() -> bool) -> Result<(), Error> {
         let (member, table) = match &self.0 {
-            Kind::Local(ingest) => return ingest.number(row, interrupt),
+            Kind::Local(ingest) => return ingest.fill_generated_columns(row, interrupt),
             Kind::Own(load) => (load.member, &load.table),
             Kind::Forwarded(load) => (load.member, &load.table),
         };
@@ -191,13 +191,13 @@ impl Load<'_> {
         load.send(interrupt)?;
         loop {
             match load.conversation.next::<Outcome<Loaded>>(interrupt)? {
-                Heard::Progress(rows, bytes)
+                CallEvent::Progress(rows, bytes)
                     if tell(LoadPhase::Writing, rows, bytes) || interrupt() =>
                 {
                     return Err(Error::Interrupted);
                 }
-                Heard::Progress(..) => {}
-                Heard::Done(loaded) => {
+                CallEvent::Progress(..) => {}
+                CallEvent::Done(loaded) => {
                     catch_up_after_write(load.member, interrupt)?;
                     let detail = |refusal| crate::Error::from(refusal).to_string();
                     return loaded.map_err(|refusal| Error::Corrupt {

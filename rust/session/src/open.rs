@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
-use aurora_runtime::{Cluster, Error, Member, OpenOptions, Owner, Served, Target};
+use aurora_runtime::{Cluster, Error, Member, OpenOptions, Owner, ServedCall, Target};
 
 use crate::admin::{CloneTo, CloneToUrl};
 use crate::backend::Backend;
@@ -210,7 +210,7 @@ fn is_denied(error: &Error) -> bool {
 }
 
 /// Runs a member's call, which starts with its name.
-fn serve(served: &Served<'_>, request: &[u8]) -> Result<Vec<u8>, Error> {
+fn serve(served: &ServedCall<'_>, request: &[u8]) -> Result<Vec<u8>, Error> {
     let name = served.peek::<String>(request)?;
     let service = admin::service(&name).or_else(|| ddl::calls::service(&name));
     let unknown = || Error::Corrupt {

@@ -107,7 +107,7 @@ impl DiskFile for LazyFile {
     forward!(inner: write_all_at, sync_data, write_back, len, set_len, is_linked, evict);
 
     fn read_exact_at(&self, buf: &mut [u8], offset: u64) -> io::Result<()> {
-        if !self.pending.is_whole() {
+        if !self.pending.is_restored() {
             let wanted = offset..offset.saturating_add(buf.len() as u64);
             self.restore.ensure_for_read(&self.pending, wanted)?;
         }

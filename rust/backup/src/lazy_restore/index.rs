@@ -18,7 +18,7 @@ pub(super) struct Index {
     pub(super) sha256: String,
     unpacker: Unpacker,
     /// Where each chunk begins in the content, and where the last one ends.
-    raw_at: Vec<u64>,
+    raw_offsets: Vec<u64>,
 }
 
 impl Index {
@@ -32,9 +32,9 @@ impl Index {
         let table = Table::read(&table_bytes, tail, size)?;
         let head = front[..HEAD_BYTES.min(front.len())].to_vec();
         let unpacker = Unpacker::read(&head, name, key)?;
-        let mut raw_at = vec![0];
+        let mut raw_offsets = vec![0];
         for chunk in &table.0 {
-            raw_at.push(raw_at[raw_at.len() - 1] + u64::from(chunk.raw));
+            raw_offsets.push(raw_offsets[raw_offsets.len() - 1] + u64::from(chunk.raw));
         }
         Ok(Index {
             head,
@@ -42,7 +42,7 @@ impl Index {
             table_bytes,
             sha256: tail.sha256.clone(),
             unpacker,
-            raw_at,
+            raw_offsets,
         })
     }
 
@@ -63,14 +63,14 @@ impl Index {
 
     /// The chunks that overlap a byte range of the unpacked content.
     pub(super) fn chunks(&self, wanted: &Range<u64>) -> Range<usize> {
-        let first = self.raw_at.partition_point(|at| *at <= wanted.start);
-        let last = self.raw_at.partition_point(|at| *at < wanted.end);
+        let first = self.raw_offsets.partition_point(|at| *at <= wanted.start);
+        let last = self.raw_offsets.partition_point(|at| *at < wanted.end);
         first.saturating_sub(1)..last.min(self.table.0.len())
     }
 
     /// The byte range of these chunks in the unpacked content.
     pub(super) fn raw(&self, chunks: &Range<usize>) -> Range<u64> {
-        self.raw_at[chunks.start]..self.raw_at[chunks.end]
+        self.raw_offsets[chunks.start]..self.raw_offsets[chunks.end]
     }
 
     /// The byte range of these chunks in the stored object.

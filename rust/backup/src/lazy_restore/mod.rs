@@ -104,7 +104,7 @@ pub struct RestoreStatus {
     /// The bytes of layers and blobs restored so far.
     pub bytes: u64,
     /// The total bytes to restore.
-    pub bytes_in_all: u64,
+    pub total_bytes: u64,
     /// Whether the restore has finished, so that the backup is no longer needed.
     pub complete: bool,
     /// The error of the last download round, if it failed.
@@ -151,7 +151,7 @@ impl LazyRestore {
             name: needed.name,
             entry: needed.entry,
             file: needed.file,
-            here: Vec::new(),
+            restored_ranges: Vec::new(),
         };
         let url = crate::object_store::address::directory(&from.url)
             .and_then(|path| path.to_str().map(String::from))
@@ -261,7 +261,7 @@ impl LazyRestore {
     /// The error for an operation, `what`, that needs the restore to be complete.
     pub fn incomplete(&self, what: &str) -> Error {
         let status = self.status();
-        let (restored, all) = (status.bytes, status.bytes_in_all);
+        let (restored, all) = (status.bytes, status.total_bytes);
         Error::Incomplete {
             url: status.url,
             detail: format!(
@@ -273,7 +273,7 @@ impl LazyRestore {
     /// The progress of the restore.
     pub fn status(&self) -> RestoreStatus {
         let complete = self.is_complete();
-        let bytes_in_all = self.objects.iter().map(|pending| pending.entry.raw).sum();
+        let total_bytes = self.objects.iter().map(|pending| pending.entry.raw).sum();
         let restored = || {
             self.objects
                 .iter()
@@ -282,17 +282,21 @@ impl LazyRestore {
         };
         RestoreStatus {
             url: redact(&self.source.options.url),
-            bytes: if complete { bytes_in_all } else { restored() },
-            bytes_in_all,
+            bytes: if complete { total_bytes } else { restored() },
+            total_bytes,
             complete,
             last_error: self.rounds.lock().last_error.clone(),
         }
     }
 
     /// Downloads a range of an object's content into the nodes' files, unless it is already present.
-    fn ensure(&self, pending: &PendingObject, wanted: Range<u64>) -> Result<(), FetchError> {
+    fn ensure_downloaded(
+        &self,
+        pending: &PendingObject,
+        wanted: Range<u64>,
+    ) -> Result<(), FetchError> {
         let wanted = wanted.start..wanted.end.min(pending.entry.raw);
-        if pending.is_whole() || pending.has(&wanted) {
+        if pending.is_restored() || pending.has(&wanted) {
             return Ok(());
         }
         if pending.entry.bytes <= WHOLE_BYTES {
@@ -319,7 +323,7 @@ impl LazyRestore {
         self.write_piece(pending, 0, &raw)?;
         pending.set_verified();
         if self.stale_files(pending).is_empty() {
-            pending.set_whole();
+            pending.set_restored();
         }
         Ok(())
     }
@@ -353,9 +357,9 @@ impl LazyRestore {
             }
         }
         // Missing files are created, so `NotFound` means that the node's directory is gone.
-        let is_gone =
+        let is_dir_missing =
             |file: &io::Result<_>| matches!(file, Err(e) if e.kind() == io::ErrorKind::NotFound);
-        opened.retain(|(_, file)| !is_gone(file));
+        opened.retain(|(_, file)| !is_dir_missing(file));
         let needed = opened.len().min(self.nodes.len() / 2 + 1);
         let (mut done, mut failed) = (0, Vec::new());
         for (path, file) in opened {
@@ -436,15 +440,16 @@ impl LazyRestore {
         Ok(file)
     }
 
-    /// [`LazyRestore::ensure`] for a file read, with failures converted to I/O errors.
+    /// [`LazyRestore::ensure_downloaded`] for a file read, with failures converted to I/O errors.
     fn ensure_for_read(&self, pending: &PendingObject, wanted: Range<u64>) -> io::Result<()> {
-        self.ensure(pending, wanted).map_err(|error| match error {
-            FetchError::Disk(_, error) | FetchError::Copy(_, error) => error,
-            FetchError::Store(_) => io::Error::other(NotHere {
-                from: redact(&self.source.options.url),
-                detail: error.detail(),
-            }),
-        })
+        self.ensure_downloaded(pending, wanted)
+            .map_err(|error| match error {
+                FetchError::Disk(_, error) | FetchError::Copy(_, error) => error,
+                FetchError::Store(_) => io::Error::other(NotHere {
+                    from: redact(&self.source.options.url),
+                    detail: error.detail(),
+                }),
+            })
     }
 
     /// Syncs the downloaded bytes, then records them in the plan.
@@ -464,7 +469,7 @@ impl LazyRestore {
         plan.prefix.clone_from(&self.source.options.prefix);
         plan.nodes.clone_from(&self.nodes);
         // Capture the ranges before the sync. Later downloads may miss the sync, so the next save records them.
-        let seen = |pending: &Arc<PendingObject>| (pending.is_whole(), pending.spans());
+        let seen = |pending: &Arc<PendingObject>| (pending.is_restored(), pending.spans());
         let seen: Vec<_> = self.objects.iter().map(seen).collect();
         let dirs = self.sync_written()?;
         let mut all = true;
@@ -478,7 +483,7 @@ impl LazyRestore {
                 name: pending.name.clone(),
                 entry: pending.entry.clone(),
                 file: pending.file.clone(),
-                here: spans.ranges().collect(),
+                restored_ranges: spans.ranges().collect(),
             });
         }
         for dir in dirs {

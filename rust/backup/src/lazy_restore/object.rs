@@ -14,7 +14,7 @@ use super::spans::Spans;
 use crate::error::Error;
 use crate::format::manifest::ObjectEntry;
 use crate::format::pack::{Damaged, TAIL_BYTES, Tail};
-use crate::object_store::{ObjectPlace, PlaceFault};
+use crate::object_store::{BackupStore, ObjectStoreFault};
 use crate::objects::{StepError, at, read_object};
 use crate::options::BackupOptions;
 use crate::redact::redact;
@@ -81,13 +81,13 @@ impl FetchError {
 }
 
 fn is_not_found(failed: &StepError) -> bool {
-    matches!(failed, StepError::Place { error, .. } if error.what == PlaceFault::NotFound)
+    matches!(failed, StepError::ObjectStore { error, .. } if error.what == ObjectStoreFault::NotFound)
 }
 
 /// The object store of a restore. It is connected on first use, so restored data stays readable without it.
 #[derive(Debug)]
 pub(super) struct Source {
-    place: Mutex<Option<Arc<dyn ObjectPlace>>>,
+    store: Mutex<Option<Arc<dyn BackupStore>>>,
     stopped: AtomicBool,
     pub(super) options: BackupOptions,
 }
@@ -95,32 +95,32 @@ pub(super) struct Source {
 impl Source {
     pub(super) fn new(options: BackupOptions) -> Source {
         Source {
-            place: Mutex::new(None),
+            store: Mutex::new(None),
             stopped: AtomicBool::new(false),
             options,
         }
     }
 
-    fn place(&self) -> Result<Arc<dyn ObjectPlace>, StepError> {
-        let mut place = self.place.lock();
+    fn open_store(&self) -> Result<Arc<dyn BackupStore>, StepError> {
+        let mut store = self.store.lock();
         if self.stopped.load(Ordering::Acquire) {
             return Err(StepError::Other(Error::Closed));
         }
-        if let Some(place) = &*place {
-            return Ok(place.clone());
+        if let Some(store) = &*store {
+            return Ok(store.clone());
         }
-        let connected = self.options.patient_place(false)?;
+        let connected = self.options.open_store_with_long_retries(false)?;
         // A failed read loses no work here, so report the error promptly and let the reader retry.
         connected.report_network_errors();
-        Ok(place.insert(connected).clone())
+        Ok(store.insert(connected).clone())
     }
 
     /// Cancels the running requests and rejects new ones.
     pub(super) fn stop(&self) {
-        let place = self.place.lock();
+        let store = self.store.lock();
         self.stopped.store(true, Ordering::Release);
-        if let Some(place) = &*place {
-            place.stop();
+        if let Some(store) = &*store {
+            store.stop();
         }
     }
 }
@@ -194,11 +194,11 @@ impl PendingObject {
     }
 
     /// Whether the object is verified and complete on every node. Its files are then ordinary files.
-    pub(super) fn is_whole(&self) -> bool {
+    pub(super) fn is_restored(&self) -> bool {
         self.whole.load(Ordering::Acquire)
     }
 
-    pub(super) fn set_whole(&self) {
+    pub(super) fn set_restored(&self) {
         self.whole.store(true, Ordering::Release);
     }
 
@@ -265,8 +265,8 @@ impl PendingObject {
 
     /// Downloads and verifies a small object in one request.
     pub(super) fn whole_content(&self, source: &Source) -> Result<Vec<u8>, StepError> {
-        let (place, options) = (source.place()?, &source.options);
-        retry_if_corrupt(|| read_object(&*place, options, &self.name, Some(&self.entry)))
+        let (store, options) = (source.open_store()?, &source.options);
+        retry_if_corrupt(|| read_object(&*store, options, &self.name, Some(&self.entry)))
     }
 
     /// Returns the chunk index, fetching it on first use, and any content that was fetched with it.
@@ -318,7 +318,7 @@ impl PendingObject {
 
     /// Replaces a read error with a clearer one if the object's size differs from the manifest's.
     fn explain_failure(&self, source: &Source, failed: StepError) -> StepError {
-        let size = source.place().map(|place| place.size(&self.name));
+        let size = source.open_store().map(|store| store.size(&self.name));
         match size {
             Ok(Ok(Some(size))) if size != self.entry.bytes => self.mismatch_error(
                 format!("{} bytes", self.entry.bytes),
@@ -344,7 +344,7 @@ impl PendingObject {
     }
 
     fn range(&self, source: &Source, range: Range<u64>) -> Result<Vec<u8>, StepError> {
-        let bytes = source.place()?.get_range(&self.name, range);
+        let bytes = source.open_store()?.get_range(&self.name, range);
         bytes.map_err(at(&self.name))
     }
 

@@ -50,12 +50,13 @@ pub(super) struct PlanObject {
     /// The path relative to a node's directory.
     pub(super) file: PathBuf,
     /// The byte ranges of the file that are durable on every node.
-    pub(super) here: Vec<(u64, u64)>,
+    #[serde(rename = "here")]
+    pub(super) restored_ranges: Vec<(u64, u64)>,
 }
 
 impl PlanObject {
     pub(super) fn spans(&self) -> Spans {
-        Spans::of(self.here.iter().copied())
+        Spans::of(self.restored_ranges.iter().copied())
     }
 }
 
@@ -154,7 +155,7 @@ mod tests {
                 sha256: "aa".into(),
             },
             file: "layers/layer-0000000000000001".into(),
-            here: vec![(0, 512), (1024, u64::MAX)],
+            restored_ranges: vec![(0, 512), (1024, u64::MAX)],
         });
         plan.write(&disk, dir).unwrap();
         assert_eq!(Plan::read(&disk, dir).unwrap().as_ref(), Some(&plan));

@@ -16,12 +16,12 @@ use crate::format::pack::hex;
 use crate::objects::StepError;
 use crate::redact::redact;
 use crate::task::{THREAD, Task, in_parallel};
-use crate::upload::progress::SIGNALS_EVERY;
+use crate::upload::progress::INTERRUPT_POLL_INTERVAL;
 
 /// The number of objects downloaded in parallel.
 const THREADS: usize = 4;
 /// The parallelism for fetching layer footers before the cluster opens. These small requests are bound by latency.
-const ENDS_THREADS: usize = 8;
+const FOOTER_THREADS: usize = 8;
 /// The bytes that a node reads from each end of a layer when it opens.
 const FOOTER_BYTES: u64 = 512;
 /// The plan is saved after about this many bytes, which limits the repeated download after a crash.
@@ -42,7 +42,7 @@ pub(super) struct Rounds {
 }
 
 /// The state of the rate limiter: the bytes downloaded since the round began.
-struct Pace {
+struct RateLimiter {
     begun: Instant,
     sent: Mutex<u64>,
 }
@@ -63,7 +63,7 @@ impl LazyRestore {
                 task.check()?;
                 let raw = pending.entry.raw;
                 for end in [0..FOOTER_BYTES, raw.saturating_sub(FOOTER_BYTES)..raw] {
-                    let fetched = self.ensure(pending, end);
+                    let fetched = self.ensure_downloaded(pending, end);
                     fetched.map_err(|error| match error {
                         FetchError::Store(failed) => failed.of(&self.source.options),
                         error => error.into_error(url),
@@ -73,7 +73,7 @@ impl LazyRestore {
             }
             Ok(())
         };
-        in_parallel(THREAD, ENDS_THREADS.min(layers.len()), &worker)
+        in_parallel(THREAD, FOOTER_THREADS.min(layers.len()), &worker)
     }
 
     /// Downloads the remaining data. This is the body of the background thread.
@@ -117,7 +117,7 @@ impl LazyRestore {
     fn round(&self) -> Result<(), Error> {
         let url = &self.source.options.url;
         let (next, errors) = (AtomicUsize::new(0), Mutex::new(None));
-        let pace = Pace {
+        let pace = RateLimiter {
             begun: Instant::now(),
             sent: Mutex::new(0),
         };
@@ -150,8 +150,12 @@ impl LazyRestore {
     }
 
     /// Completes an object on all nodes.
-    fn complete_object(&self, pending: &PendingObject, pace: &Pace) -> Result<(), FetchError> {
-        if pending.is_whole() {
+    fn complete_object(
+        &self,
+        pending: &PendingObject,
+        pace: &RateLimiter,
+    ) -> Result<(), FetchError> {
+        if pending.is_restored() {
             return Ok(());
         }
         if !pending.is_verified() {
@@ -159,14 +163,18 @@ impl LazyRestore {
             pending.set_verified();
         }
         self.repair(pending)?;
-        pending.set_whole();
+        pending.set_restored();
         Ok(())
     }
 
     /// Downloads and verifies an object. To compute its SHA-256, the object is read from start to end, including ranges
     /// already fetched on demand. If an earlier process downloaded a whole part, the SHA-256 is skipped: only the
     /// missing chunks are fetched, each verified by its CRC.
-    fn download_verified(&self, pending: &PendingObject, pace: &Pace) -> Result<(), FetchError> {
+    fn download_verified(
+        &self,
+        pending: &PendingObject,
+        pace: &RateLimiter,
+    ) -> Result<(), FetchError> {
         if pending.entry.bytes <= WHOLE_BYTES {
             self.download_whole(pending)?;
             return self.throttle(pace, pending.entry.bytes);
@@ -213,18 +221,18 @@ impl LazyRestore {
         pending: &PendingObject,
         index: &Index,
         chunks: &Range<usize>,
-        pace: &Pace,
+        pace: &RateLimiter,
     ) -> Result<(), FetchError> {
         if pending.has(&index.raw(chunks)) {
             return Ok(());
         }
-        self.ensure(pending, index.raw(chunks))?;
+        self.ensure_downloaded(pending, index.raw(chunks))?;
         let stored = index.stored(chunks);
         self.throttle(pace, stored.end - stored.start)
     }
 
     /// Counts `bytes`, and sleeps as long as the rate limit requires.
-    fn throttle(&self, pace: &Pace, bytes: u64) -> Result<(), FetchError> {
+    fn throttle(&self, pace: &RateLimiter, bytes: u64) -> Result<(), FetchError> {
         let sent = {
             let mut sent = pace.sent.lock();
             *sent += bytes;
@@ -276,7 +284,9 @@ impl LazyRestore {
             if left.is_some_and(|left| left.is_zero()) {
                 return Err(self.not_complete(format!("timed out after {:?}", begun.elapsed())));
             }
-            let wait = left.unwrap_or(SIGNALS_EVERY).min(SIGNALS_EVERY);
+            let wait = left
+                .unwrap_or(INTERRUPT_POLL_INTERVAL)
+                .min(INTERRUPT_POLL_INTERVAL);
             if self.state_changed.wait_for(&mut rounds, wait).timed_out()
                 && MutexGuard::unlocked(&mut rounds, interrupt)
             {

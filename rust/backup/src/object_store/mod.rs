@@ -1,6 +1,6 @@
 //! The object store that holds a backup: a directory or an S3 bucket. All calls block.
 //!
-//! The layers above use only [`ObjectPlace`], so tests can substitute a store that fails, loses
+//! The layers above use only [`BackupStore`], so tests can substitute a store that fails, loses
 //! objects or corrupts them.
 
 pub(crate) mod address;
@@ -34,7 +34,7 @@ pub(crate) fn connect(
     create: bool,
     private: bool,
     retries: Retries,
-) -> Result<Arc<dyn ObjectPlace>, PlaceError> {
+) -> Result<Arc<dyn BackupStore>, ObjectStoreError> {
     Ok(match address {
         Address::Directory(path) => Arc::new(directory::Directory::open(path, create, private)?),
         Address::Bucket(address) => Arc::new(s3::Bucket::open(address, retries)?),
@@ -44,22 +44,22 @@ pub(crate) fn connect(
 /// Why an object could not be read or written.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{what}: {detail}")]
-pub struct PlaceError {
+pub struct ObjectStoreError {
     /// The kind of failure, which determines the caller's response.
-    pub what: PlaceFault,
+    pub what: ObjectStoreFault,
     /// The store's error message.
     pub detail: String,
 }
 
 /// Kinds of failures of an object store.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum PlaceFault {
+pub enum ObjectStoreFault {
     /// There is no object of this name.
     NotFound,
     /// An object of this name already exists.
     Exists,
     /// The bucket or directory does not exist.
-    NoPlace,
+    NoSuchLocation,
     /// The credentials are missing, wrong, or do not allow it.
     Denied,
     /// The store is out of space.
@@ -72,59 +72,59 @@ pub enum PlaceFault {
     Unreachable,
 }
 
-impl fmt::Display for PlaceFault {
+impl fmt::Display for ObjectStoreFault {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
-            PlaceFault::NotFound => "no such object",
-            PlaceFault::Exists => "the object already exists",
-            PlaceFault::NoPlace => "no such bucket or directory",
-            PlaceFault::Denied => {
+            ObjectStoreFault::NotFound => "no such object",
+            ObjectStoreFault::Exists => "the object already exists",
+            ObjectStoreFault::NoSuchLocation => "no such bucket or directory",
+            ObjectStoreFault::Denied => {
                 "access denied (the credentials are missing, wrong or insufficient)"
             }
-            PlaceFault::Full => "no space left",
-            PlaceFault::Stopped => "stopped",
-            PlaceFault::Unsupported => "the object store cannot be used",
-            PlaceFault::Unreachable => "the object store request failed",
+            ObjectStoreFault::Full => "no space left",
+            ObjectStoreFault::Stopped => "stopped",
+            ObjectStoreFault::Unsupported => "the object store cannot be used",
+            ObjectStoreFault::Unreachable => "the object store request failed",
         })
     }
 }
 
-impl PlaceError {
+impl ObjectStoreError {
     /// An error of this kind, with a message.
-    pub fn new(what: PlaceFault, detail: impl Into<String>) -> PlaceError {
-        PlaceError {
+    pub fn new(what: ObjectStoreFault, detail: impl Into<String>) -> ObjectStoreError {
+        ObjectStoreError {
             what,
             detail: detail.into(),
         }
     }
 
-    pub(crate) fn unsupported(detail: impl Into<String>) -> PlaceError {
-        PlaceError::new(PlaceFault::Unsupported, detail)
+    pub(crate) fn unsupported(detail: impl Into<String>) -> ObjectStoreError {
+        ObjectStoreError::new(ObjectStoreFault::Unsupported, detail)
     }
 }
 
 /// Yields the next piece of a streamed upload, or `None` at the end.
-pub type Pieces<'a> = dyn FnMut() -> Result<Option<Vec<u8>>, PlaceError> + 'a;
+pub type Pieces<'a> = dyn FnMut() -> Result<Option<Vec<u8>>, ObjectStoreError> + 'a;
 
 /// An object store: a flat namespace of objects.
-pub trait ObjectPlace: Send + Sync + fmt::Debug {
-    /// Writes an object. With `create_only`, fails with [`PlaceFault::Exists`] instead of overwriting.
-    fn put(&self, name: &str, bytes: Vec<u8>, create_only: bool) -> Result<(), PlaceError>;
+pub trait BackupStore: Send + Sync + fmt::Debug {
+    /// Writes an object. With `create_only`, fails with [`ObjectStoreFault::Exists`] instead of overwriting.
+    fn put(&self, name: &str, bytes: Vec<u8>, create_only: bool) -> Result<(), ObjectStoreError>;
     /// Streams an object that may be large. The object appears atomically.
-    fn put_pieces(&self, name: &str, pieces: &mut Pieces<'_>) -> Result<(), PlaceError>;
+    fn put_pieces(&self, name: &str, pieces: &mut Pieces<'_>) -> Result<(), ObjectStoreError>;
     /// Reads a whole object.
-    fn get(&self, name: &str) -> Result<Vec<u8>, PlaceError>;
+    fn get(&self, name: &str) -> Result<Vec<u8>, ObjectStoreError>;
     /// Reads a byte range of an object.
-    fn get_range(&self, name: &str, range: Range<u64>) -> Result<Vec<u8>, PlaceError>;
+    fn get_range(&self, name: &str, range: Range<u64>) -> Result<Vec<u8>, ObjectStoreError>;
     /// The length of an object, or `None` if it does not exist.
-    fn size(&self, name: &str) -> Result<Option<u64>, PlaceError>;
+    fn size(&self, name: &str) -> Result<Option<u64>, ObjectStoreError>;
     /// Lists the object names that begin with `prefix` and a slash, in ascending order.
-    fn list(&self, prefix: &str) -> Result<Vec<String>, PlaceError>;
+    fn list(&self, prefix: &str) -> Result<Vec<String>, ObjectStoreError>;
     /// Deletes an object. Succeeds if it does not exist.
-    fn delete(&self, name: &str) -> Result<(), PlaceError>;
+    fn delete(&self, name: &str) -> Result<(), ObjectStoreError>;
     /// Removes the partial uploads that killed processes left in the backup at `prefix`, in stores that have no
     /// lifecycle rules for that. The caller must have no upload in progress.
-    fn clear_unfinished(&self, _prefix: &str) -> Result<(), PlaceError> {
+    fn clear_unfinished(&self, _prefix: &str) -> Result<(), ObjectStoreError> {
         Ok(())
     }
     /// Whether the store was found to lack atomic create-only writes, so that they are emulated.

@@ -7,7 +7,7 @@ use tokio::runtime::{Builder, Runtime};
 use tokio::sync::watch;
 use tokio::time::timeout;
 
-use super::{PlaceError, PlaceFault};
+use super::{ObjectStoreError, ObjectStoreFault};
 
 /// The time limit for cleaning up after a cancelled request. Closing the cluster waits for the cleanup.
 const CLEANUP_TIMEOUT: Duration = Duration::from_secs(2);
@@ -21,10 +21,11 @@ pub(super) struct Runner {
 }
 
 impl Runner {
-    pub(super) fn new() -> Result<Runner, PlaceError> {
+    pub(super) fn new() -> Result<Runner, ObjectStoreError> {
         let runtime = Builder::new_current_thread().enable_all().build();
-        let runtime =
-            runtime.map_err(|error| PlaceError::new(PlaceFault::Unreachable, error.to_string()))?;
+        let runtime = runtime.map_err(|error| {
+            ObjectStoreError::new(ObjectStoreFault::Unreachable, error.to_string())
+        })?;
         Ok(Runner {
             runtime: Some(runtime),
             stopped: watch::Sender::new(false),
@@ -32,13 +33,13 @@ impl Runner {
     }
 
     /// Runs a request until it ends or [`Runner::stop`] cancels it.
-    pub(super) fn run<T>(&self, request: impl Future<Output = T>) -> Result<T, PlaceError> {
+    pub(super) fn run<T>(&self, request: impl Future<Output = T>) -> Result<T, ObjectStoreError> {
         let mut stopped = self.stopped.subscribe();
         self.runtime().block_on(async {
             tokio::select! {
                 biased;
                 _ = stopped.wait_for(|stopped| *stopped) => {
-                    Err(PlaceError::new(PlaceFault::Stopped, "the cluster is closing"))
+                    Err(ObjectStoreError::new(ObjectStoreFault::Stopped, "the cluster is closing"))
                 }
                 answer = request => Ok(answer),
             }

@@ -11,16 +11,16 @@ use crate::format::manifest::{FORMAT_NAME, MANIFESTS, is_object_name, manifest_n
 
 /// Removes the backup's temporary files, and no other files. An upload that is still writing to one fails at its final
 /// rename, and creates no object.
-pub(super) fn clear(place: &Path) -> io::Result<()> {
+pub(super) fn clear(backup_dir: &Path) -> io::Result<()> {
     let mut dirs = vec![String::new()];
     dirs.extend([MANIFESTS, "log", "blob"].map(|dir| format!("{dir}/")));
-    let nodes = names(&place.join("base"))?.into_iter();
+    let nodes = names(&backup_dir.join("base"))?.into_iter();
     dirs.extend(nodes.map(|node| format!("base/{node}/")));
     for dir in dirs {
-        for file in names(&place.join(&dir))? {
+        for file in names(&backup_dir.join(&dir))? {
             let name = format!("{dir}{file}");
-            if is_staged(&name) {
-                remove_file(place.join(name))?;
+            if is_temp_upload(&name) {
+                remove_file(backup_dir.join(name))?;
             }
         }
     }
@@ -44,7 +44,7 @@ fn names(dir: &Path) -> io::Result<Vec<String>> {
 }
 
 /// Whether this is the name of a backup object's temporary file.
-fn is_staged(name: &str) -> bool {
+fn is_temp_upload(name: &str) -> bool {
     let Some((object, number)) = name.rsplit_once('#') else {
         return false;
     };
@@ -62,7 +62,7 @@ mod tests {
 
     #[test]
     fn only_temporary_upload_files_are_removed() {
-        let place = std::env::temp_dir().join(format!("aurora-staged-{}", std::process::id()));
+        let backup_dir = std::env::temp_dir().join(format!("aurora-staged-{}", std::process::id()));
         let range = format!("log/{:020}-{:020}-{:016x}", 1, 2, 3);
         let objects = [
             FORMAT_NAME.to_owned(),
@@ -77,19 +77,19 @@ mod tests {
         let foreign = foreign.into_iter().chain([format!("{range}#old")]);
         let kept: Vec<String> = objects.iter().cloned().chain(foreign).collect();
         for name in left.iter().chain(&kept) {
-            let path = place.join(name);
+            let path = backup_dir.join(name);
             create_dir_all(path.parent().expect("below the place")).expect("made");
             write(path, "some bytes").expect("written");
         }
-        clear(&place).expect("cleared");
-        clear(&place).expect("nothing is left");
+        clear(&backup_dir).expect("cleared");
+        clear(&backup_dir).expect("nothing is left");
         for name in left {
-            assert!(!place.join(&name).exists(), "{name}");
+            assert!(!backup_dir.join(&name).exists(), "{name}");
         }
         for name in kept {
-            assert!(place.join(&name).exists(), "{name}");
+            assert!(backup_dir.join(&name).exists(), "{name}");
         }
-        remove_dir_all(&place).expect("removed");
-        clear(&place).expect("there is no such place");
+        remove_dir_all(&backup_dir).expect("removed");
+        clear(&backup_dir).expect("there is no such place");
     }
 }

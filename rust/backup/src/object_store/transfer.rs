@@ -6,7 +6,7 @@ use futures_util::TryStreamExt;
 use object_store::ObjectStore;
 use object_store::path::Path;
 
-use super::{Pieces, PlaceError, PlaceFault};
+use super::{ObjectStoreError, ObjectStoreFault, Pieces};
 
 /// The size of every part of a multipart upload but the last. S3 requires at least 5 MiB.
 pub(super) const PART_BYTES: usize = 8 << 20;
@@ -28,20 +28,20 @@ impl<'a, 'b> Parts<'a, 'b> {
     }
 
     /// Takes the whole object if it is smaller than one part. Call it before [`Parts::take`].
-    pub(super) fn take_small(&mut self) -> Result<Option<Vec<u8>>, PlaceError> {
+    pub(super) fn take_small(&mut self) -> Result<Option<Vec<u8>>, ObjectStoreError> {
         self.fill()?;
         Ok(self.ended.then(|| std::mem::take(&mut self.buffer)))
     }
 
     /// Takes the next part, or `None` at the end.
-    pub(super) fn take(&mut self) -> Result<Option<Vec<u8>>, PlaceError> {
+    pub(super) fn take(&mut self) -> Result<Option<Vec<u8>>, ObjectStoreError> {
         self.fill()?;
         let rest = self.buffer.split_off(PART_BYTES.min(self.buffer.len()));
         let part = std::mem::replace(&mut self.buffer, rest);
         Ok((!part.is_empty()).then_some(part))
     }
 
-    fn fill(&mut self) -> Result<(), PlaceError> {
+    fn fill(&mut self) -> Result<(), ObjectStoreError> {
         while self.buffer.len() < PART_BYTES && !self.ended {
             match (self.pieces)()? {
                 Some(piece) => self.buffer.extend_from_slice(&piece),
@@ -74,18 +74,24 @@ pub(super) async fn list(
 }
 
 /// Rejects a ranged read that ended early.
-pub(super) fn check_length(name: &str, bytes: Vec<u8>, wanted: u64) -> Result<Vec<u8>, PlaceError> {
+pub(super) fn check_length(
+    name: &str,
+    bytes: Vec<u8>,
+    wanted: u64,
+) -> Result<Vec<u8>, ObjectStoreError> {
     if bytes.len() as u64 != wanted {
         let detail = format!("{name}: expected {wanted} bytes, got {}", bytes.len());
-        return Err(PlaceError::new(PlaceFault::Unreachable, detail));
+        return Err(ObjectStoreError::new(ObjectStoreFault::Unreachable, detail));
     }
     Ok(bytes)
 }
 
-/// Turns [`PlaceFault::NotFound`] into `None`.
-pub(super) fn if_found<T>(answer: Result<T, PlaceError>) -> Result<Option<T>, PlaceError> {
+/// Turns [`ObjectStoreFault::NotFound`] into `None`.
+pub(super) fn if_found<T>(
+    answer: Result<T, ObjectStoreError>,
+) -> Result<Option<T>, ObjectStoreError> {
     match answer {
-        Err(error) if error.what == PlaceFault::NotFound => Ok(None),
+        Err(error) if error.what == ObjectStoreFault::NotFound => Ok(None),
         answer => answer.map(Some),
     }
 }

@@ -15,7 +15,7 @@ use serde::{Deserialize, Serialize};
 use crate::error::Error;
 use crate::format::manifest::{BackupManifest, FORMAT_NAME, FormatObject, ObjectEntry, TableProof};
 use crate::format::pack::Key;
-use crate::object_store::{ObjectPlace, PlaceFault};
+use crate::object_store::{BackupStore, ObjectStoreFault};
 use crate::objects::{StepError, at, check_key, newest, read_format, read_object, run};
 use crate::options::BackupOptions;
 
@@ -114,7 +114,7 @@ pub struct RestorePlan {
 /// An open backup, with its newest manifest.
 pub(crate) struct Catalog {
     pub(crate) options: BackupOptions,
-    pub(crate) place: Arc<dyn ObjectPlace>,
+    pub(crate) store: Arc<dyn BackupStore>,
     pub(crate) format: FormatObject,
     pub(crate) manifest: BackupManifest,
     bases: Vec<BaseFacts>,
@@ -149,13 +149,13 @@ impl ResolvedTarget {
 impl Catalog {
     /// Reads the backup's `format` object and its newest manifest.
     pub(crate) fn open(options: &BackupOptions) -> Result<Catalog, Error> {
-        let place = options.patient_place(false)?;
-        Catalog::read(options, place).map_err(|failed| failed.of(options))
+        let store = options.open_store_with_long_retries(false)?;
+        Catalog::read(options, store).map_err(|failed| failed.of(options))
     }
 
-    fn read(options: &BackupOptions, place: Arc<dyn ObjectPlace>) -> Result<Catalog, StepError> {
-        let bytes = place.get(FORMAT_NAME).map_err(|error| match error.what {
-            PlaceFault::NotFound => StepError::Refused(
+    fn read(options: &BackupOptions, store: Arc<dyn BackupStore>) -> Result<Catalog, StepError> {
+        let bytes = store.get(FORMAT_NAME).map_err(|error| match error.what {
+            ObjectStoreFault::NotFound => StepError::Refused(
                 "no backup found (the object \"format\" does not exist); check the URL".into(),
             ),
             _ => at(FORMAT_NAME)(error),
@@ -163,7 +163,7 @@ impl Catalog {
         let format = read_format(&bytes)?;
         let fingerprint = options.key().map(Key::check);
         check_key(&format, fingerprint.as_deref(), "key").map_err(StepError::Refused)?;
-        let found = newest(&*place, options)?;
+        let found = newest(&*store, options)?;
         let (manifest, _) = found.ok_or_else(|| {
             StepError::Refused("the backup has no manifest yet; wait for its first upload".into())
         })?;
@@ -172,7 +172,7 @@ impl Catalog {
             ranges: manifest.range_facts(),
             eras: manifest.eras()?,
             options: options.clone(),
-            place,
+            store,
             format,
             manifest,
         })
@@ -438,12 +438,15 @@ impl Catalog {
 
     /// Reloads the catalog, and returns it if an object of `plan` has been garbage collected. The uploader deletes an
     /// object some time after dropping it from the manifest.
-    pub(crate) fn renewed(&self, plan: &RestorePlan) -> Result<Option<Catalog>, Error> {
+    pub(crate) fn reload_if_objects_deleted(
+        &self,
+        plan: &RestorePlan,
+    ) -> Result<Option<Catalog>, Error> {
         let newest = Catalog::open(&self.options)?;
         let known = &newest.manifest.objects;
         let is_deleted = |object: &PlannedObject| {
             let is_unlisted = !known.contains_key(&object.name);
-            is_unlisted && matches!(self.place.size(&object.name), Ok(None))
+            is_unlisted && matches!(self.store.size(&object.name), Ok(None))
         };
         Ok(plan.objects.iter().any(is_deleted).then_some(newest))
     }
@@ -467,7 +470,7 @@ impl Catalog {
     /// Downloads, verifies and unpacks an object.
     pub(crate) fn object(&self, name: &str) -> Result<Vec<u8>, Error> {
         let entry = self.entry(name)?;
-        read_object(&*self.place, &self.options, name, Some(entry))
+        read_object(&*self.store, &self.options, name, Some(entry))
             .map_err(|failed| failed.of(&self.options))
     }
 }

@@ -10,10 +10,10 @@ use crate::format::manifest::{
     BackupManifest, EraEntry, FormatObject, ObjectEntry, Restorable, SnapshotEntry, manifest_name,
 };
 use crate::format::pack::{CHUNK_BYTES, Key, Packed, Packer, pack, random_id};
-use crate::object_store::{ObjectPlace, PlaceError, PlaceFault};
+use crate::object_store::{BackupStore, ObjectStoreError, ObjectStoreFault};
 use crate::objects::{StepError, at, begin, check_format, newest};
 use crate::options::BackupOptions;
-use crate::task::{RestoreProgress, Task, watched};
+use crate::task::{RestoreProgress, Task, run_with_progress};
 
 /// Copies a snapshot to another location, repacking its objects with that location's key. An interrupted copy is not a
 /// valid backup, and can be repeated.
@@ -28,17 +28,20 @@ pub fn copy_snapshot(
     watch: &dyn Fn(RestoreProgress) -> bool,
 ) -> Result<RestorePlan, Error> {
     to.check()?;
-    let (source, target) = (from.patient_place(false)?, to.patient_place(true)?);
+    let (source, target) = (
+        from.open_store_with_long_retries(false)?,
+        to.open_store_with_long_retries(true)?,
+    );
     let (from, to) = (from.bound_to(&source), to.bound_to(&target));
-    watched(&[&source, &target], watch, |task| {
+    run_with_progress(&[&source, &target], watch, |task| {
         // Pass 0 as the current time, which a snapshot lookup does not use.
         let (catalog, found) = histories::find(&from, &RestoreAt::Snapshot(name.into()), 0)?;
         let plan = catalog.plan(&found)?;
         task.expect(plan.objects.iter().map(|object| object.bytes).sum());
-        let copy = Copy {
+        let copy = SnapshotCopy {
             catalog: &catalog,
             to: &to,
-            place: &*target,
+            store: &*target,
             task,
         };
         copy.all(name, &catalog.wanted(&found)?, &plan)
@@ -47,14 +50,14 @@ pub fn copy_snapshot(
     })
 }
 
-struct Copy<'a> {
+struct SnapshotCopy<'a> {
     catalog: &'a Catalog,
     to: &'a BackupOptions,
-    place: &'a dyn ObjectPlace,
+    store: &'a dyn BackupStore,
     task: &'a Task,
 }
 
-impl Copy<'_> {
+impl SnapshotCopy<'_> {
     /// Writes the `format` object, then the data, and last the manifest, which makes the copy a valid backup.
     fn all(&self, name: &str, wanted: &Wanted<'_>, plan: &RestorePlan) -> Result<(), StepError> {
         let format = FormatObject {
@@ -62,8 +65,8 @@ impl Copy<'_> {
             key_check: self.to.key().map(Key::check),
             ..self.catalog.format.clone()
         };
-        check_format(&begin(self.place, &format)?, &format)?;
-        if let Some((found, _)) = newest(self.place, self.to)? {
+        check_format(&begin(self.store, &format)?, &format)?;
+        if let Some((found, _)) = newest(self.store, self.to)? {
             return Err(StepError::Refused(format!(
                 "the location already holds a backup (manifest {}); choose an empty location",
                 found.number
@@ -78,14 +81,14 @@ impl Copy<'_> {
         let name = manifest_name(manifest.number);
         let (object, _) = pack(&name, self.to.key(), &json)?;
         self.task.disable_cancellation()?;
-        if let Err(error) = self.place.put(&name, object.clone(), true) {
+        if let Err(error) = self.store.put(&name, object.clone(), true) {
             // An identical manifest counts as success: an earlier attempt wrote it, but its response was lost.
-            if error.what != PlaceFault::Exists || self.place.get(&name) != Ok(object) {
+            if error.what != ObjectStoreFault::Exists || self.store.get(&name) != Ok(object) {
                 return Err(at(&name)(error));
             }
         }
         // Remove the partial uploads of killed copies. The new backup is valid even if this fails.
-        let _ = self.place.clear_unfinished("");
+        let _ = self.store.clear_unfinished("");
         Ok(())
     }
 
@@ -99,7 +102,7 @@ impl Copy<'_> {
             failed: None,
             packed: None,
         };
-        let put = self.place.put_pieces(name, &mut || pieces.next());
+        let put = self.store.put_pieces(name, &mut || pieces.next());
         if let Some(failed) = pieces.failed {
             // Report a read failure with the source's URL, not the target's.
             return Err(StepError::Other(failed.of(&self.catalog.options)));
@@ -107,7 +110,7 @@ impl Copy<'_> {
         put.map_err(at(name))?;
         let packed = pieces.packed.ok_or_else(|| {
             let detail = "the upload ended before the end of the object";
-            at(name)(PlaceError::new(PlaceFault::Unreachable, detail))
+            at(name)(ObjectStoreError::new(ObjectStoreFault::Unreachable, detail))
         })?;
         Ok(packed.into())
     }
@@ -164,12 +167,12 @@ struct Pieces<'a> {
 }
 
 impl Pieces<'_> {
-    fn next(&mut self) -> Result<Option<Vec<u8>>, PlaceError> {
+    fn next(&mut self) -> Result<Option<Vec<u8>>, ObjectStoreError> {
         if let Some(first) = self.first.take() {
             return Ok(Some(first));
         }
         self.piece().map_err(|failed| {
-            let stopped = PlaceError::new(PlaceFault::Stopped, failed.to_string());
+            let stopped = ObjectStoreError::new(ObjectStoreFault::Stopped, failed.to_string());
             self.failed = Some(failed);
             stopped
         })

@@ -24,7 +24,7 @@ const THREADS: usize = 4;
 const PART_BYTES: u64 = 8 << 20;
 
 /// An object, and the files that each get an independent copy of its content.
-pub(super) struct Copies {
+pub(super) struct DownloadTarget {
     pub(super) object: String,
     pub(super) files: Vec<PathBuf>,
 }
@@ -33,7 +33,7 @@ pub(super) struct Copies {
 pub(super) fn download(
     disk: &Arc<dyn Disk>,
     catalog: &Catalog,
-    all: &[Copies],
+    all: &[DownloadTarget],
     task: &Task,
 ) -> Result<(), Error> {
     for_each(all, task, &|one| one.download_one(disk, catalog, task))
@@ -61,7 +61,7 @@ pub(super) fn for_each<T: Sync>(
     in_parallel(THREAD, THREADS.min(all.len()), &worker)
 }
 
-impl Copies {
+impl DownloadTarget {
     fn download_one(
         &self,
         disk: &Arc<dyn Disk>,
@@ -121,10 +121,10 @@ pub(super) struct Content<'a> {
     name: &'a str,
     entry: &'a ObjectEntry,
     task: &'a Task,
-    rest: Rest,
+    rest: Remaining,
 }
 
-enum Rest {
+enum Remaining {
     /// A small object, to be fetched in one request.
     Whole,
     Parts(Box<Parts>),
@@ -159,10 +159,10 @@ impl<'a> Content<'a> {
             name,
             entry,
             task,
-            rest: Rest::Whole,
+            rest: Remaining::Whole,
         };
         if entry.bytes > PART_BYTES {
-            content.rest = Rest::Parts(Box::new(content.parts()?));
+            content.rest = Remaining::Parts(Box::new(content.parts()?));
         }
         Ok(content)
     }
@@ -170,15 +170,15 @@ impl<'a> Content<'a> {
     /// The next piece, or `None` once the whole object has been read and verified.
     pub(super) fn next(&mut self) -> Result<Option<Vec<u8>>, StepError> {
         self.task.check()?;
-        match std::mem::replace(&mut self.rest, Rest::Nothing) {
-            Rest::Nothing => Ok(None),
-            Rest::Whole => {
-                let (place, options) = (&*self.catalog.place, &self.catalog.options);
-                let raw = read_object(place, options, self.name, Some(self.entry))?;
+        match std::mem::replace(&mut self.rest, Remaining::Nothing) {
+            Remaining::Nothing => Ok(None),
+            Remaining::Whole => {
+                let (store, options) = (&*self.catalog.store, &self.catalog.options);
+                let raw = read_object(store, options, self.name, Some(self.entry))?;
                 self.task.count(self.entry.bytes);
                 Ok(Some(raw))
             }
-            Rest::Parts(mut parts) => {
+            Remaining::Parts(mut parts) => {
                 if parts.left.is_empty() {
                     let Some(next) = parts.next.pop_front() else {
                         return self.check(*parts).map(|()| None);
@@ -186,7 +186,7 @@ impl<'a> Content<'a> {
                     self.fetch(&mut parts, next)?;
                 }
                 let raw = self.chunk(&mut parts)?;
-                self.rest = Rest::Parts(parts);
+                self.rest = Remaining::Parts(parts);
                 Ok(Some(raw))
             }
         }
@@ -195,7 +195,7 @@ impl<'a> Content<'a> {
     fn parts(&self) -> Result<Parts, StepError> {
         let damaged = |damage| self.damaged(damage);
         let size = self.entry.bytes;
-        let stored_size = self.catalog.place.size(self.name).map_err(at(self.name))?;
+        let stored_size = self.catalog.store.size(self.name).map_err(at(self.name))?;
         if stored_size != Some(size) {
             let got = stored_size.map_or("no such object".into(), |got| format!("{got} bytes"));
             return Err(self.mismatch_error(format!("{size} bytes"), got));
@@ -273,7 +273,7 @@ impl<'a> Content<'a> {
     }
 
     fn range(&self, range: Range<u64>) -> Result<Vec<u8>, StepError> {
-        let bytes = self.catalog.place.get_range(self.name, range);
+        let bytes = self.catalog.store.get_range(self.name, range);
         bytes.map_err(at(self.name))
     }
 }

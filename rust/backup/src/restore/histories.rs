@@ -35,7 +35,7 @@ pub(super) fn find(
     {
         catalogs.retain(|it| begun_us(it) <= *time_us);
     }
-    let (catalog, mut found, others) = first_with(catalogs, to, now_us)?;
+    let (catalog, mut found, others) = first_containing(catalogs, to, now_us)?;
     let differs = |other: &Catalog| {
         let theirs = other.find(to, now_us);
         theirs.is_ok_and(|theirs| theirs.time_us != found.time_us)
@@ -58,7 +58,7 @@ pub(super) fn find(
 }
 
 /// Returns the first catalog that contains the target, the resolved target, and the remaining catalogs.
-fn first_with(
+fn first_containing(
     mut catalogs: Vec<Catalog>,
     to: &RestoreAt,
     now_us: i64,
@@ -82,7 +82,7 @@ fn first_with(
 
 /// Opens the catalog of the chosen cluster, or else all catalogs, most recently changed first. Never empty.
 fn open(from: &BackupOptions) -> Result<Vec<Catalog>, Error> {
-    let root = from.place(false)?;
+    let root = from.open_store(false)?;
     let names = root.list(CLUSTERS);
     let names = names.map_err(|error| at(CLUSTERS)(error).of(from))?;
     let ids = names.iter().filter_map(|name| history_of_manifest(name));

@@ -11,12 +11,12 @@ use aurora_redo::{BlobId, History};
 use aurora_store::{CommitPoint, NodeFile};
 
 use super::catalog::{BackupList, Catalog, RestoreAt, RestorePlan, Wanted};
-use super::download::{Content, Copies, download, for_each};
+use super::download::{Content, DownloadTarget, download, for_each};
 use super::histories;
 use crate::error::Error;
 use crate::lazy_restore::{Destination, LazyRestore, RequiredObject};
 use crate::options::BackupOptions;
-use crate::task::{RestoreProgress, Task, watched};
+use crate::task::{RestoreProgress, Task, run_with_progress};
 
 /// Lists the window and the snapshots that a backup can restore.
 pub fn list_backup(
@@ -66,7 +66,11 @@ pub fn restore<T: Send>(
                 Err(failed @ Error::Backup { .. }) => failed,
                 created => return Ok((created?, plan)),
             };
-            catalog = catalog.renewed(&plan).ok().flatten().ok_or(failed)?;
+            catalog = catalog
+                .reload_if_objects_deleted(&plan)
+                .ok()
+                .flatten()
+                .ok_or(failed)?;
         }
     })
 }
@@ -77,9 +81,9 @@ fn as_task<T: Send>(
     watch: &dyn Fn(RestoreProgress) -> bool,
     work: impl FnOnce(&BackupOptions, &Task) -> Result<T, Error> + Send,
 ) -> Result<T, Error> {
-    let place = from.patient_place(false)?;
-    let from = from.bound_to(&place);
-    watched(&[&place], watch, |task| work(&from, task))
+    let store = from.open_store_with_long_retries(false)?;
+    let from = from.bound_to(&store);
+    run_with_progress(&[&store], watch, |task| work(&from, task))
 }
 
 /// A callback that receives downloaded data: the target file, the offset in it and the bytes.
@@ -150,11 +154,11 @@ impl Restore<'_> {
     pub fn download(&self, to: &Destination, hard_links: bool) -> Result<(), Error> {
         let (parts, dirs) = (self.prepare(to)?, to.page_dirs());
         let own = if hard_links { 1 } else { dirs.len() };
-        let copies = |(part, name): &(NodeFile, String)| Copies {
+        let copies = |(part, name): &(NodeFile, String)| DownloadTarget {
             object: name.clone(),
             files: dirs[..own].iter().map(|dir| part.path(dir)).collect(),
         };
-        let copies: Vec<Copies> = parts.iter().map(copies).collect();
+        let copies: Vec<DownloadTarget> = parts.iter().map(copies).collect();
         self.expect(&parts)?;
         download(&to.disk, self.catalog, &copies, self.task)?;
         for (part, _) in &parts {

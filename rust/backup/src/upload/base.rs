@@ -13,14 +13,14 @@ use super::driver::{ClusterDriver, Node};
 use crate::error::Error;
 use crate::format::manifest::ObjectEntry;
 use crate::format::pack::{CHUNK_BYTES, Packed, Packer};
-use crate::object_store::{PlaceError, PlaceFault};
+use crate::object_store::{ObjectStoreError, ObjectStoreFault};
 use crate::objects::{StepError, at, run};
 
 const THREAD: &str = "aurora-base";
 /// The thread's nice value. A low priority is safe, because the thread holds no lock that a commit needs.
 const NICE: i32 = 10;
 /// How often a throttled upload checks for cancellation.
-const STOP_EVERY: Duration = Duration::from_millis(50);
+const CANCEL_POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// The upload of a base. Dropping it stops the upload, and the next base reuses the objects already uploaded.
 pub(super) struct BaseJob {
@@ -37,7 +37,7 @@ impl BaseJob {
         files: Vec<BaseFile<Node, SealedFile>>,
     ) -> Result<BaseJob, Error> {
         let (stop, is_done) = (Arc::default(), Arc::<AtomicBool>::default());
-        let mut driver = ClusterDriver::new(&of.source, &of.options, &of.place);
+        let mut driver = ClusterDriver::new(&of.source, &of.options, &of.store);
         driver.stop = Some(Arc::clone(&stop));
         let ended = is_done.clone();
         let upload = move || {
@@ -112,7 +112,7 @@ impl<'a> FilePieces<'a> {
 
     /// Packs the whole file into memory. A blob is uploaded in one create-only request, so that it cannot overwrite the
     /// same blob uploaded concurrently with the log.
-    pub(super) fn gather(&mut self, object: &mut Vec<u8>) -> Result<(), PlaceError> {
+    pub(super) fn gather(&mut self, object: &mut Vec<u8>) -> Result<(), ObjectStoreError> {
         while let Some(piece) = self.next()? {
             object.extend_from_slice(&piece);
         }
@@ -124,7 +124,7 @@ impl<'a> FilePieces<'a> {
         self,
         name: &str,
         node: &Node,
-        upload_result: Result<(), PlaceError>,
+        upload_result: Result<(), ObjectStoreError>,
     ) -> Result<ObjectEntry, StepError> {
         self.driver.count(self.sent);
         if let Some(error) = self.damage {
@@ -135,21 +135,21 @@ impl<'a> FilePieces<'a> {
         upload_result.map_err(at(name))?;
         self.packed.map(Into::into).ok_or_else(|| {
             let detail = "the upload ended before the end of the object";
-            at(name)(PlaceError::new(PlaceFault::Unreachable, detail))
+            at(name)(ObjectStoreError::new(ObjectStoreFault::Unreachable, detail))
         })
     }
 
-    pub(super) fn next(&mut self) -> Result<Option<Vec<u8>>, PlaceError> {
+    pub(super) fn next(&mut self) -> Result<Option<Vec<u8>>, ObjectStoreError> {
         let piece = self.piece()?;
         self.sent += piece.as_ref().map_or(0, Vec::len) as u64;
         self.throttle()?;
         Ok(piece)
     }
 
-    fn piece(&mut self) -> Result<Option<Vec<u8>>, PlaceError> {
+    fn piece(&mut self) -> Result<Option<Vec<u8>>, ObjectStoreError> {
         let failed = |error: std::io::Error| {
-            PlaceError::new(
-                PlaceFault::Unreachable,
+            ObjectStoreError::new(
+                ObjectStoreFault::Unreachable,
                 format!("cannot read the file: {error}"),
             )
         };
@@ -178,7 +178,7 @@ impl<'a> FilePieces<'a> {
         };
         // A fenced writer must not overwrite objects that the cluster's new owner has uploaded.
         let owns = self.driver.source.check_writable();
-        owns.map_err(|error| PlaceError::new(PlaceFault::Stopped, error.to_string()))?;
+        owns.map_err(|error| ObjectStoreError::new(ObjectStoreFault::Stopped, error.to_string()))?;
         let (end, packed) = packer.finish();
         self.packed = Some(packed);
         Ok(Some(end))
@@ -188,10 +188,10 @@ impl<'a> FilePieces<'a> {
     fn abort_if_corrupt(
         &mut self,
         checked: Option<Result<(), StoreError>>,
-    ) -> Result<(), PlaceError> {
+    ) -> Result<(), ObjectStoreError> {
         match checked {
             Some(Err(error)) => {
-                let stopped = PlaceError::new(PlaceFault::Stopped, error.to_string());
+                let stopped = ObjectStoreError::new(ObjectStoreFault::Stopped, error.to_string());
                 self.damage = Some(error);
                 Err(stopped)
             }
@@ -200,7 +200,7 @@ impl<'a> FilePieces<'a> {
     }
 
     /// Sleeps as long as the rate limit requires.
-    fn throttle(&self) -> Result<(), PlaceError> {
+    fn throttle(&self) -> Result<(), ObjectStoreError> {
         let bytes_per_s = self.driver.options.bytes_per_s();
         let due = Duration::from_secs_f64(self.sent as f64 / bytes_per_s as f64);
         while let Some(left) = due
@@ -208,16 +208,16 @@ impl<'a> FilePieces<'a> {
             .filter(|left| !left.is_zero())
         {
             self.check_stop()?;
-            std::thread::sleep(left.min(STOP_EVERY));
+            std::thread::sleep(left.min(CANCEL_POLL_INTERVAL));
         }
         self.check_stop()
     }
 
-    fn check_stop(&self) -> Result<(), PlaceError> {
+    fn check_stop(&self) -> Result<(), ObjectStoreError> {
         let stop = self.driver.stop.as_ref();
         match stop.is_some_and(|stop| stop.load(Ordering::Acquire)) {
-            true => Err(PlaceError::new(
-                PlaceFault::Stopped,
+            true => Err(ObjectStoreError::new(
+                ObjectStoreFault::Stopped,
                 "the cluster is closing",
             )),
             false => Ok(()),

@@ -12,7 +12,7 @@ use aurora_proto::Manifest;
 
 use crate::format::manifest::{CLUSTERS, FORMAT_NAME, FormatObject, history_prefix};
 use crate::object_store::prefixed::below;
-use crate::object_store::{ObjectPlace, PlaceFault};
+use crate::object_store::{BackupStore, ObjectStoreFault};
 use crate::objects::{
     StepError, at, begin, check_format, check_key, disappeared, format_object, newest,
     of_another_cluster, read_format,
@@ -36,11 +36,11 @@ pub fn record_restore(manifest: &mut Manifest, now_us: i64) {
 
 /// Returns a view of the store for this cluster's history (its own backup), and creates that history if there is none.
 pub(super) fn claim(
-    root: Arc<dyn ObjectPlace>,
+    root: Arc<dyn BackupStore>,
     manifest: &Manifest,
     options: &BackupOptions,
     now_us: i64,
-) -> Result<Arc<dyn ObjectPlace>, StepError> {
+) -> Result<Arc<dyn BackupStore>, StepError> {
     let wanted = format_object(manifest, options, now_us);
     let own = below(root.clone(), &history_prefix(&wanted.cluster));
     // Only a restored cluster may add its history to another cluster's location. A clone may not, because a later
@@ -80,15 +80,15 @@ pub(super) fn claim(
 }
 
 /// The `format` object and the store of one history.
-type StoredHistory = (FormatObject, Arc<dyn ObjectPlace>);
+type StoredHistory = (FormatObject, Arc<dyn BackupStore>);
 
 /// The histories below `clusters/`, including those that have no manifest yet.
-fn restored_histories(root: &Arc<dyn ObjectPlace>) -> Result<Vec<StoredHistory>, StepError> {
+fn restored_histories(root: &Arc<dyn BackupStore>) -> Result<Vec<StoredHistory>, StepError> {
     let names = root.list(CLUSTERS).map_err(at(CLUSTERS))?;
     let mut histories = Vec::new();
     for prefix in names.iter().filter_map(|it| it.strip_suffix(FORMAT_NAME)) {
-        let place = below(root.clone(), prefix);
-        histories.extend(format_in(&*place)?.map(|format| (format, place)));
+        let store = below(root.clone(), prefix);
+        histories.extend(format_in(&*store)?.map(|format| (format, store)));
     }
     Ok(histories)
 }
@@ -106,8 +106,8 @@ fn descends_from(
         check_key(format, wanted.key_check.as_deref(), "backup_key").map_err(StepError::Refused)?;
     }
     let intervals = manifest.history.intervals();
-    for (_, place) in histories {
-        let source = newest(&**place, options)?.map(|(source, _)| source.volume.origin);
+    for (_, store) in histories {
+        let source = newest(&**store, options)?.map(|(source, _)| source.volume.origin);
         if intervals.iter().any(|it| Some(it.origin.0) == source) {
             return Ok(true);
         }
@@ -115,10 +115,10 @@ fn descends_from(
     Ok(false)
 }
 
-fn format_in(place: &dyn ObjectPlace) -> Result<Option<FormatObject>, StepError> {
-    match place.get(FORMAT_NAME) {
+fn format_in(store: &dyn BackupStore) -> Result<Option<FormatObject>, StepError> {
+    match store.get(FORMAT_NAME) {
         Ok(bytes) => read_format(&bytes).map(Some),
-        Err(error) if error.what == PlaceFault::NotFound => Ok(None),
+        Err(error) if error.what == ObjectStoreFault::NotFound => Ok(None),
         Err(error) => Err(at(FORMAT_NAME)(error)),
     }
 }

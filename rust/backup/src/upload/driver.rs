@@ -23,7 +23,7 @@ use super::source::{BackupSource, SourceNode};
 use crate::error::Error;
 use crate::format::manifest::{BackupManifest, ObjectEntry, TableProof};
 use crate::format::pack::{CHUNK_BYTES, Packer, pack, random_id};
-use crate::object_store::ObjectPlace;
+use crate::object_store::BackupStore;
 use crate::objects::{Objects, StepError, at, check_arrived, check_present, existing_entry};
 use crate::options::BackupOptions;
 
@@ -34,29 +34,29 @@ type Step<T> = Result<T, StepError>;
 pub(super) struct ClusterDriver {
     pub(super) source: Arc<dyn BackupSource>,
     pub(super) options: BackupOptions,
-    pub(super) place: Arc<dyn ObjectPlace>,
+    pub(super) store: Arc<dyn BackupStore>,
     /// Cancels a base upload. `None` on the backup thread.
     pub(super) stop: Option<Arc<AtomicBool>>,
     base: Option<BaseJob>,
     begun: Instant,
     /// Whether the event about missing conditional puts has been recorded.
-    has_reported_unfenced: Cell<bool>,
+    has_reported_no_conditional_puts: Cell<bool>,
 }
 
 impl ClusterDriver {
     pub(super) fn new(
         source: &Arc<dyn BackupSource>,
         options: &BackupOptions,
-        place: &Arc<dyn ObjectPlace>,
+        store: &Arc<dyn BackupStore>,
     ) -> ClusterDriver {
         ClusterDriver {
             source: source.clone(),
             options: options.clone(),
-            place: place.clone(),
+            store: store.clone(),
             stop: None,
             base: None,
             begun: Instant::now(),
-            has_reported_unfenced: Cell::new(false),
+            has_reported_no_conditional_puts: Cell::new(false),
         }
     }
 
@@ -65,8 +65,10 @@ impl ClusterDriver {
         uploaded.fetch_add(bytes, Ordering::Relaxed);
     }
 
-    fn report_unfenced(&self) {
-        if self.place.lacks_conditional_puts() && !self.has_reported_unfenced.replace(true) {
+    fn report_no_conditional_puts(&self) {
+        if self.store.lacks_conditional_puts()
+            && !self.has_reported_no_conditional_puts.replace(true)
+        {
             let detail = "the store has no conditional puts, so two clusters that write here at the same moment may not notice each other";
             self.source
                 .event("backup not fenced", &self.options.url, Some(detail.into()));
@@ -101,7 +103,7 @@ impl Driver for ClusterDriver {
         match event {
             Event::Behind => state.wake(),
             Event::Gap(..) => state.progress.want_base(),
-            Event::BaseLost(is_wanted) => state.progress.lose_base(is_wanted),
+            Event::BaseLost(is_wanted) => state.progress.record_base_failure(is_wanted),
             Event::CorruptSource(cause) => {
                 source.event("backup found damage", url, Some(cause));
                 source.wake_repair();
@@ -119,7 +121,7 @@ impl Driver for ClusterDriver {
 
     fn show(&self, status: &Status<'_>) {
         if status.cluster.is_some() {
-            self.report_unfenced();
+            self.report_no_conditional_puts();
         }
         let known = status.known;
         let usable = !known.bases.is_empty();
@@ -127,21 +129,22 @@ impl Driver for ClusterDriver {
         let era = known.eras().unwrap_or_default().pop();
         let snapshots = known.snapshots.iter();
         let available = snapshots.filter(|it| usable && Lsn(it.lsn) <= covered);
-        self.source.state().progress.update(|reached| {
-            reached.covered = covered;
-            reached.whole = status.is_whole;
-            reached.history = era.map(|era| era.history);
-            reached.metadata = status.cluster.map(metadata_of).unwrap_or_default();
-            reached.pinned = status.pinned;
-            if status.is_caught_up || reached.caught_up.is_none() {
-                reached.caught_up = Some(self.begun + Duration::from_micros(status.begun_us));
+        self.source.state().progress.update(|upload_state| {
+            upload_state.covered = covered;
+            upload_state.whole = status.is_whole;
+            upload_state.history = era.map(|era| era.history);
+            upload_state.metadata = status.cluster.map(metadata_of).unwrap_or_default();
+            upload_state.pinned = status.pinned;
+            if status.is_caught_up || upload_state.caught_up.is_none() {
+                upload_state.caught_up = Some(self.begun + Duration::from_micros(status.begun_us));
             }
-            reached.restorable = usable.then_some((Lsn(restorable.lsn), restorable.time_us));
-            reached.earliest = usable.then_some((Lsn(restorable.from_lsn), restorable.from_us));
-            reached.stored_bytes = known.objects.values().map(|object| object.bytes).sum();
-            reached.manifest = known.number;
-            reached.base_in_progress = status.base_in_progress;
-            reached.snapshots = available.map(|it| it.name.clone()).collect();
+            upload_state.restorable = usable.then_some((Lsn(restorable.lsn), restorable.time_us));
+            upload_state.earliest =
+                usable.then_some((Lsn(restorable.from_lsn), restorable.from_us));
+            upload_state.stored_bytes = known.objects.values().map(|object| object.bytes).sum();
+            upload_state.manifest = known.number;
+            upload_state.base_in_progress = status.base_in_progress;
+            upload_state.snapshots = available.map(|it| it.name.clone()).collect();
         });
     }
 
@@ -264,15 +267,15 @@ impl Driver for ClusterDriver {
     }
 
     fn objects(&self) -> impl ObjectReader<Error = StepError> {
-        Objects(&*self.place, &self.options)
+        Objects(&*self.store, &self.options)
     }
 
     async fn exists(&self, name: &str) -> Step<bool> {
-        Ok(self.place.size(name).map_err(at(name))?.is_some())
+        Ok(self.store.size(name).map_err(at(name))?.is_some())
     }
 
     async fn there(&self, name: &str, raw_bytes: u64) -> Step<Option<ObjectEntry>> {
-        existing_entry(&*self.place, name, raw_bytes)
+        existing_entry(&*self.store, name, raw_bytes)
     }
 
     fn pack_range(&self, name: &str, raw: &[u8]) -> Step<(Vec<u8>, ObjectEntry)> {
@@ -317,36 +320,36 @@ impl Driver for ClusterDriver {
         let put = match mode {
             PutMode::Large => {
                 let mut object = Some(object);
-                self.place.put_pieces(name, &mut || Ok(object.take()))
+                self.store.put_pieces(name, &mut || Ok(object.take()))
             }
-            _ => self.place.put(name, object, mode == PutMode::CreateOnly),
+            _ => self.store.put(name, object, mode == PutMode::CreateOnly),
         };
         put.map_err(at(name))
     }
 
     async fn put_layer(&self, name: &str, node: &Node, file: &SealedFile) -> Step<ObjectEntry> {
         let mut pieces = FilePieces::new(self, name, file);
-        let put = self.place.put_pieces(name, &mut || pieces.next());
+        let put = self.store.put_pieces(name, &mut || pieces.next());
         pieces.finish(name, node, put)
     }
 
     async fn delete(&self, name: &str) -> Step<()> {
-        self.place.delete(name).map_err(at(name))
+        self.store.delete(name).map_err(at(name))
     }
 
     fn check_present(&self) -> Step<()> {
-        check_present(&*self.place)
+        check_present(&*self.store)
     }
 
     fn check_arrived<'a>(
         &self,
         uploaded: impl Iterator<Item = (&'a String, &'a ObjectEntry)>,
     ) -> Step<()> {
-        check_arrived(&*self.place, &self.options.url, uploaded)
+        check_arrived(&*self.store, &self.options.url, uploaded)
     }
 
     fn clear_unfinished(&self) -> Step<()> {
-        let cleared = self.place.clear_unfinished("");
+        let cleared = self.store.clear_unfinished("");
         cleared.map_err(at("unfinished uploads"))
     }
 }

@@ -9,11 +9,11 @@ use std::time::Duration;
 use aurora_page::Lsn;
 use aurora_redo::History;
 
-use crate::object_store::ObjectPlace;
+use crate::object_store::BackupStore;
 use crate::sync::{Condvar, Instant, Mutex, planted};
 
 /// How often a waiting thread checks for signals.
-pub(crate) const SIGNALS_EVERY: Duration = Duration::from_millis(50);
+pub(crate) const INTERRUPT_POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// The version of the cluster's metadata that a backup stores besides commits. Both numbers only increase.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -106,83 +106,87 @@ pub(super) enum WaitError {
 pub(super) struct Progress {
     /// Starts the uploader's next round at once.
     pub(super) wake: Box<dyn Fn() + Send + Sync>,
-    reached: Mutex<UploadState>,
+    upload_state: Mutex<UploadState>,
     changed: Condvar,
-    place: Mutex<Option<Arc<dyn ObjectPlace>>>,
+    store: Mutex<Option<Arc<dyn BackupStore>>>,
 }
 
 impl Progress {
     pub(super) fn new(wake: impl Fn() + Send + Sync + 'static) -> Progress {
         Progress {
             wake: Box::new(wake),
-            reached: Mutex::default(),
+            upload_state: Mutex::default(),
             changed: Condvar::default(),
-            place: Mutex::default(),
+            store: Mutex::default(),
         }
     }
 
     pub(super) fn read<T>(&self, read: impl FnOnce(&UploadState) -> T) -> T {
-        read(&self.reached.lock())
+        read(&self.upload_state.lock())
     }
 
     pub(super) fn update(&self, change: impl FnOnce(&mut UploadState)) {
-        change(&mut self.reached.lock());
+        change(&mut self.upload_state.lock());
         self.changed.notify_all();
     }
 
     /// Registers the object store whose requests [`Progress::stop`] cancels.
-    pub(super) fn work_at(&self, place: &Arc<dyn ObjectPlace>, is_closed: impl Fn() -> bool) {
+    pub(super) fn register_store(
+        &self,
+        store: &Arc<dyn BackupStore>,
+        is_closed: impl Fn() -> bool,
+    ) {
         if planted("a close is looked for before the place is known") && !is_closed() {
-            *self.place.lock() = Some(place.clone());
+            *self.store.lock() = Some(store.clone());
             return;
         }
-        *self.place.lock() = Some(place.clone());
+        *self.store.lock() = Some(store.clone());
         // If the cluster closed before the store was registered, `stop` could not cancel its requests, so do that here.
         if is_closed() {
-            place.stop();
+            store.stop();
         }
     }
 
     /// Cancels the object store requests and ends every wait, after the cluster has closed.
     pub(super) fn stop(&self) {
-        if let Some(place) = self.place.lock().as_ref() {
-            place.stop();
+        if let Some(store) = self.store.lock().as_ref() {
+            store.stop();
         }
         (self.wake)();
         if !planted("a close is told between a look and a wait") {
             // Taking the lock prevents a lost wake-up: a waiter that saw the cluster open is blocked by now.
-            drop(self.reached.lock());
+            drop(self.upload_state.lock());
         }
         self.changed.notify_all();
     }
 
     /// Requests another base backup.
     pub(super) fn want_base(&self) {
-        self.reached.lock().base_wanted = true;
+        self.upload_state.lock().base_wanted = true;
     }
 
     pub(super) fn is_base_wanted(&self) -> bool {
-        self.reached.lock().base_wanted
+        self.upload_state.lock().base_wanted
     }
 
     /// Marks a base as started, and returns whether it had been requested. A later request needs another base, because
     /// this one may lack the requester's data.
     pub(super) fn begin_base(&self) -> bool {
         if planted("a base begins in two steps") {
-            let wanted = std::mem::take(&mut self.reached.lock().base_wanted);
-            self.reached.lock().base_in_progress = true;
+            let wanted = std::mem::take(&mut self.upload_state.lock().base_wanted);
+            self.upload_state.lock().base_in_progress = true;
             return wanted;
         }
-        let mut reached = self.reached.lock();
-        reached.base_in_progress = true;
-        std::mem::take(&mut reached.base_wanted)
+        let mut upload_state = self.upload_state.lock();
+        upload_state.base_in_progress = true;
+        std::mem::take(&mut upload_state.base_wanted)
     }
 
     /// Records that a base failed or could not start. `is_wanted` requests another.
-    pub(super) fn lose_base(&self, is_wanted: bool) {
-        self.update(|reached| {
-            reached.base_in_progress = false;
-            reached.base_wanted |= is_wanted;
+    pub(super) fn record_base_failure(&self, is_wanted: bool) {
+        self.update(|upload_state| {
+            upload_state.base_in_progress = false;
+            upload_state.base_wanted |= is_wanted;
         });
     }
 
@@ -197,26 +201,28 @@ impl Progress {
     ) -> Result<(), WaitError> {
         let begun = Instant::now();
         (self.wake)();
-        let mut reached = self.reached.lock();
+        let mut upload_state = self.upload_state.lock();
         loop {
-            if done(&reached) {
+            if done(&upload_state) {
                 return Ok(());
             }
             if is_closed() {
                 return Err(WaitError::Closed);
             }
             let left = limit.saturating_sub(begun.elapsed());
-            if left.is_zero() || reached.state == State::Refused {
-                return Err(WaitError::Late(reached.last_error.clone()));
+            if left.is_zero() || upload_state.state == State::Refused {
+                return Err(WaitError::Late(upload_state.last_error.clone()));
             }
-            let waited = self.changed.wait_for(&mut reached, left.min(SIGNALS_EVERY));
+            let waited = self
+                .changed
+                .wait_for(&mut upload_state, left.min(INTERRUPT_POLL_INTERVAL));
             if waited.timed_out() {
                 // Unlock first: the callback may read the progress, or wait for a thread that does.
-                drop(reached);
+                drop(upload_state);
                 if interrupt() {
                     return Err(WaitError::Interrupted);
                 }
-                reached = self.reached.lock();
+                upload_state = self.upload_state.lock();
             }
         }
     }
@@ -230,7 +236,7 @@ mod tests {
     #[test]
     fn the_interrupt_callback_may_read_the_progress() {
         let progress = Progress::new(|| {});
-        let interrupt = || progress.read(|reached| reached.rounds == 0);
+        let interrupt = || progress.read(|upload_state| upload_state.rounds == 0);
         let waited = progress.wait(Duration::from_secs(10), &|| false, &interrupt, |_| false);
         assert!(matches!(waited, Err(WaitError::Interrupted)));
     }

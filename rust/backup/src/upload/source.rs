@@ -44,7 +44,7 @@ pub trait BackupSource: Send + Sync {
     ) -> Result<Vec<Arc<dyn SourceNode>>, Error>;
     /// Flushes a set of nodes that together hold the whole volume, and pins their layer files for a base backup.
     /// Maintenance is paused meanwhile.
-    fn seal(&self) -> Result<SealedBase, Error>;
+    fn seal(&self) -> Result<PinnedBase, Error>;
     /// Starts the repair of corruption that was reported to a node's store.
     fn wake_repair(&self);
     /// Records an event.
@@ -81,7 +81,7 @@ pub trait SourceNode: Send + Sync {
 }
 
 /// The input of a base backup.
-pub struct SealedBase {
+pub struct PinnedBase {
     /// The cluster's manifest at the time when the files were pinned.
     pub manifest: Manifest,
     /// The files hold every commit up to this LSN.

@@ -71,14 +71,14 @@ impl BackupState {
     /// The LSN above which garbage collection should keep all records, because they are not uploaded yet.
     pub fn pinned(&self) -> Lsn {
         self.progress
-            .read(|reached| reached.pinned)
+            .read(|upload_state| upload_state.pinned)
             .unwrap_or(Lsn::NONE)
     }
 
     /// The last LSN in the backup, once a manifest has been read or written.
     pub fn covered(&self) -> Option<Lsn> {
         self.progress
-            .read(|reached| (reached.manifest > 0).then_some(reached.covered))
+            .read(|upload_state| (upload_state.manifest > 0).then_some(upload_state.covered))
     }
 
     /// Starts the uploader's next round at once.
@@ -100,28 +100,28 @@ impl BackupState {
 
     /// The status of the backup, given the cluster's VDL and timeline.
     pub fn status(&self, options: &BackupOptions, vdl: Lsn, history: &History) -> BackupStatus {
-        self.progress.read(|reached| BackupStatus {
+        self.progress.read(|upload_state| BackupStatus {
             url: redact(&options.url),
-            state: match reached.state {
+            state: match upload_state.state {
                 State::Starting => "starting",
                 State::Running => "running",
                 State::Failing => "failing",
                 State::Refused => "refused",
             },
-            last_error: reached.last_error.clone(),
-            restorable: reached.restorable,
-            earliest: reached.earliest,
-            lag: match reached.covers(vdl, history) {
+            last_error: upload_state.last_error.clone(),
+            restorable: upload_state.restorable,
+            earliest: upload_state.earliest,
+            lag: match upload_state.covers(vdl, history) {
                 true => Duration::ZERO,
-                false => reached.caught_up.unwrap_or(self.opened).elapsed(),
+                false => upload_state.caught_up.unwrap_or(self.opened).elapsed(),
             },
             uploaded_bytes: self.uploaded.load(Ordering::Relaxed),
-            stored_bytes: reached.stored_bytes,
-            manifest: reached.manifest,
+            stored_bytes: upload_state.stored_bytes,
+            manifest: upload_state.manifest,
             retention_days: options.retention_days(),
             interval: options.interval(),
-            base_in_progress: reached.base_in_progress,
-            snapshots: reached.snapshots.clone(),
+            base_in_progress: upload_state.base_in_progress,
+            snapshots: upload_state.snapshots.clone(),
         })
     }
 }

@@ -82,13 +82,13 @@ impl<'a> UploadLoop<'a> {
         self.failures = error
             .as_ref()
             .map_or(0, |_| self.failures.saturating_add(1));
-        self.source.state().progress.update(|reached| {
-            reached.state = state;
-            reached.last_error = error;
-            reached.rounds += 1;
+        self.source.state().progress.update(|upload_state| {
+            upload_state.state = state;
+            upload_state.last_error = error;
+            upload_state.rounds += 1;
             // A rejected uploader never uploads again, so stop holding back garbage collection for it.
             if state == State::Refused {
-                reached.pinned = Some(Lsn::MAX);
+                upload_state.pinned = Some(Lsn::MAX);
             }
         });
     }
@@ -103,11 +103,11 @@ fn connect(
     if options.must_exist && directory(&options.url).is_some_and(is_gone) {
         return Err(disappeared());
     }
-    let root = options.place(!options.must_exist)?;
+    let root = options.open_store(!options.must_exist)?;
     let progress = &source.state().progress;
-    progress.work_at(&root, || source.is_closed());
+    progress.register_store(&root, || source.is_closed());
     let cluster = cluster_state(&**source);
-    let place = claim(root, &cluster.manifest, options, source.now_us())?;
+    let store = claim(root, &cluster.manifest, options, source.now_us())?;
     let rules = Rules {
         fan_in: aurora_control::backup::FAN_IN,
         retention_days: options.retention_days(),
@@ -119,6 +119,6 @@ fn connect(
         delete_pause_us: SECOND_US,
         delete_pause_us_max: 3600 * SECOND_US,
     };
-    let driver = ClusterDriver::new(source, options, &place);
+    let driver = ClusterDriver::new(source, options, &store);
     run(Uploader::connect(driver, rules, &cluster))
 }

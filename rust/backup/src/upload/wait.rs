@@ -33,7 +33,7 @@ impl BackupWait<'_> {
             || self.current_position(),
             |lsn| (lsn, MetadataVersion::default()),
         );
-        self.until(|reached| reached.has_all(wanted, &self.source.history()))?;
+        self.until(|upload_state| upload_state.has_all(wanted, &self.source.history()))?;
         Ok(wanted.0)
     }
 
@@ -49,29 +49,34 @@ impl BackupWait<'_> {
         // Wait for the current metadata version as well as the name. Otherwise the backup might hold an older snapshot
         // of that name, or lack the snapshot's table digests.
         let (_, metadata) = self.current_position();
-        self.until(|reached| {
-            reached.metadata.has(metadata) && reached.snapshots.iter().any(|s| s == name)
+        self.until(|upload_state| {
+            upload_state.metadata.has(metadata) && upload_state.snapshots.iter().any(|s| s == name)
         })
     }
 
     /// Waits for all current commits before a close, but only until an upload round fails.
     pub fn last_commits(&self) -> Result<(), Error> {
         let wanted = self.current_position();
-        let first = self.source.state().progress.read(|reached| reached.rounds);
-        self.until(|reached| {
-            let healthy = matches!(reached.state, State::Running | State::Starting);
-            reached.has_all(wanted, &self.source.history()) || (!healthy && reached.rounds > first)
+        let first = self
+            .source
+            .state()
+            .progress
+            .read(|upload_state| upload_state.rounds);
+        self.until(|upload_state| {
+            let healthy = matches!(upload_state.state, State::Running | State::Starting);
+            upload_state.has_all(wanted, &self.source.history())
+                || (!healthy && upload_state.rounds > first)
         })
     }
 
     /// Waits until the uploader has read the backup, or has failed to.
     pub fn contact(&self) -> Result<(), Error> {
-        self.until(|reached| reached.caught_up.is_some() || reached.rounds > 0)
+        self.until(|upload_state| upload_state.caught_up.is_some() || upload_state.rounds > 0)
     }
 
     /// Waits for the end of the first upload round, whatever its outcome.
     pub fn first_round(&self) -> Result<(), Error> {
-        self.until(|reached| reached.rounds > 0)
+        self.until(|upload_state| upload_state.rounds > 0)
     }
 
     fn current_position(&self) -> (Lsn, MetadataVersion) {

@@ -104,7 +104,7 @@ pub fn restore(
 ) -> PyResult<(Cluster, RestorePlan)> {
     let (from, to) = (history(py, from)?, moment(at)?);
     watched(py, report, |watch| match at_once {
-        true => Cluster::restore_at_once(options, &from, &to, watch),
+        true => Cluster::restore_lazily(options, &from, &to, watch),
         false => Cluster::restore_watched(options, &from, &to, watch),
     })
 }
@@ -117,7 +117,7 @@ pub fn restore_status<'py>(
     let dict = PyDict::new(py);
     dict.set_item("url", &status.url)?;
     dict.set_item("bytes", status.bytes)?;
-    dict.set_item("bytes_in_all", status.bytes_in_all)?;
+    dict.set_item("bytes_in_all", status.total_bytes)?;
     dict.set_item("complete", status.complete)?;
     dict.set_item("last_error", &status.last_error)?;
     Ok(dict)
@@ -141,7 +141,7 @@ pub fn restore_wait(
             watch(
                 status.map_or_else(RestoreProgress::default, |status| RestoreProgress {
                     bytes: status.bytes,
-                    bytes_in_all: status.bytes_in_all,
+                    total_bytes: status.total_bytes,
                 }),
             )
         };
@@ -159,7 +159,7 @@ fn watched<T: Send>(
     let pending = Mutex::new(None);
     let watch = |progress: RestoreProgress| {
         let told = |report: &Py<PyAny>| {
-            let done = (progress.bytes, progress.bytes_in_all);
+            let done = (progress.bytes, progress.total_bytes);
             attached(|py| report.call1(py, done).map(drop))
         };
         let told = report.as_ref().map_or(Ok(()), told);

@@ -1,7 +1,7 @@
 //! Derives the memory budget of the process from the options of its open clusters.
 
 use aurora_memory::address_space;
-use aurora_runtime::{OpenOptions, available_memory, lasting_memory};
+use aurora_runtime::{OpenOptions, available_memory, long_term_available_memory};
 use parking_lot::Mutex;
 use pyo3::prelude::*;
 
@@ -97,7 +97,7 @@ fn enforce(wishes: &[Wish]) -> Option<u64> {
 /// The memory that the engine has and can still get, within the limits of the process's cgroups and address space.
 #[pyfunction]
 pub fn default_memory_bytes() -> u64 {
-    budget_for(lasting_memory())
+    budget_for(long_term_available_memory())
 }
 
 fn budget_for(available: Option<u64>) -> u64 {

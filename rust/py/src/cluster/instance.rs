@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use aurora_runtime::{Choose, Connection};
+use aurora_runtime::{Connection, WriterChooser};
 use pyo3::prelude::*;
 use pyo3::types::{PyDict, PyList};
 
@@ -176,7 +176,7 @@ impl Instance {
 }
 
 /// A Python function as the policy that chooses among candidates. Whatever it raises, the built-in rule decides.
-pub fn policy(choose: Py<PyAny>) -> Choose {
+pub fn policy(choose: Py<PyAny>) -> WriterChooser {
     Arc::new(move |candidates| {
         attached(|py| {
             let list = PyList::empty(py);

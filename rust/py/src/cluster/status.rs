@@ -133,7 +133,7 @@ fn background<'py>(py: Python<'py>, status: &Status) -> PyResult<Bound<'py, PyDi
     out.set_item("compacted_bytes", status.background.compacted_bytes)?;
     out.set_item("scrubbed_bytes", status.background.scrubbed_bytes)?;
     out.set_item("repaired_records", status.background.repaired_records)?;
-    out.set_item("mended_parts", status.background.mended_parts)?;
+    out.set_item("mended_parts", status.background.repaired_parts)?;
     out.set_item("budget_bytes_per_s", status.background.budget_bytes_per_s)?;
     out.set_item("repair_bytes_per_s", status.background.repair_bytes_per_s)?;
     out.set_item("repairs_pending", status.background.repairs_pending)?;

@@ -12,7 +12,7 @@ use aurora_store::{NodeFile, SealedFile};
 
 use crate::backup::Backups;
 use crate::error::Error;
-use crate::timeline::lookup::{Place, Target, history_of};
+use crate::timeline::lookup::{Target, TimelineRef, history_of};
 use crate::util::clock::wall_us;
 
 const PIECE_BYTES: u64 = 4 << 20;
@@ -75,7 +75,7 @@ impl Image for Restore<'_> {
 
 /// The files of a running cluster, for a clone that cannot hard-link them. The layer files are *sealed*: pinned, so
 /// that they stay readable until this value is dropped.
-pub(crate) struct SealedImage<'i> {
+pub(crate) struct PinnedImage<'i> {
     parent: Manifest,
     history: History,
     seed: Seed,
@@ -90,21 +90,21 @@ impl Backups {
         &self,
         at: Option<&Target>,
         interrupt: &'i dyn Fn() -> bool,
-    ) -> Result<SealedImage<'i>, Error> {
+    ) -> Result<PinnedImage<'i>, Error> {
         // Reject a read-only cluster, because taking an image flushes the nodes' records to new layer files.
         self.storage.check_not_read_only()?;
         self.timeline.check_clock();
         let _work = self.storage.begin_work()?;
-        let (place, lsn) = match at {
+        let (timeline_ref, lsn) = match at {
             Some(target) => self
                 .timeline
                 .resolve(&self.storage.manifest(), target, false)?,
-            None => (Place::Present, self.volume.vdl()),
+            None => (TimelineRef::Current, self.volume.vdl()),
         };
-        let base = self.seal_files()?;
+        let base = self.flush_and_pin_files()?;
         let mut parent = base.manifest;
-        if let Place::Abandoned(past) = place {
-            let known = self.timeline.complete_nodes_of(&parent, &place);
+        if let TimelineRef::Abandoned(past) = timeline_ref {
+            let known = self.timeline.complete_nodes_of(&parent, &timeline_ref);
             if !(base.files.iter()).all(|(_, node)| known.contains(&node.info().id)) {
                 return Err(self
                     .volume
@@ -132,8 +132,8 @@ impl Backups {
                 (floor_commit.into_iter().chain(sealed.floor_commit)).max_by_key(|it| it.lsn);
         }
         parent.collection_floor = parent.collection_floor.max(floor);
-        Ok(SealedImage {
-            history: history_of(&parent, &place).clone(),
+        Ok(PinnedImage {
+            history: history_of(&parent, &timeline_ref).clone(),
             seed: Seed {
                 at: lsn,
                 layers: layers.keys().copied().collect::<BTreeSet<u64>>(),
@@ -148,7 +148,7 @@ impl Backups {
     }
 }
 
-impl SealedImage<'_> {
+impl PinnedImage<'_> {
     /// Passes one file to `put` in chunks. Verifies its checksums on the way, so that corruption is not copied.
     fn copy(
         &self,
@@ -169,7 +169,7 @@ impl SealedImage<'_> {
     }
 }
 
-impl Image for SealedImage<'_> {
+impl Image for PinnedImage<'_> {
     fn parent(&self) -> Result<Manifest, Error> {
         Ok(self.parent.clone())
     }

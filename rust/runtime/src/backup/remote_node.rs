@@ -16,13 +16,13 @@ use aurora_store::{DiskFile, Sealed, SealedFile, SealedKind, StoreError};
 use crate::error::Error;
 use crate::remote::Remote;
 use crate::remote::client::Route;
-use crate::remote::work::{Bytes, Needs, SealedLayers, Work};
+use crate::remote::work::{Bytes, PinnedLayerList, RequiredState, Work};
 use crate::util::random::random_u64;
 use crate::volume::EmbeddedVolume;
 
 /// How long to wait for slightly lagging nodes before choosing the source nodes. Without the wait, the choice would
 /// change with each base backup, and every layer file would be uploaded again.
-const CATCH_UP: Duration = Duration::from_millis(200);
+const CATCH_UP_TIMEOUT: Duration = Duration::from_millis(200);
 
 /// Reads a storage server's records and files over the network.
 #[derive(Clone)]
@@ -31,7 +31,7 @@ struct RemoteNode {
     route: Route,
     info: NodeInfo,
     /// The epoch, and the protection groups to read from this node, each with the SCL that the node must have reached.
-    state: Needs,
+    state: RequiredState,
 }
 
 /// Returns the candidate sets of source nodes. The nodes of each set together hold every log record up to `vdl`. Nodes
@@ -43,7 +43,7 @@ pub(super) fn covers(
 ) -> Vec<Vec<Arc<dyn SourceNode>>> {
     let (begun, responsive) = (
         Instant::now(),
-        remote.responsive().difference(volume.mute()),
+        remote.responsive().difference(volume.unavailable_nodes()),
     );
     let writer = volume.writer.lock();
     let groups = (0..manifest.pgs.len() as u32).map(PgId);
@@ -67,8 +67,8 @@ pub(super) fn covers(
             .iter()
             .any(|it| holds(route, it.0) && !is_complete(route, *it))
     };
-    while routes.iter().any(lags) && begun.elapsed() < CATCH_UP {
-        std::thread::sleep(CATCH_UP / 100);
+    while routes.iter().any(lags) && begun.elapsed() < CATCH_UP_TIMEOUT {
+        std::thread::sleep(CATCH_UP_TIMEOUT / 100);
     }
     let held_by = |route| needs.iter().map(|need| is_complete(route, *need)).collect();
     let held: Vec<Vec<bool>> = routes.iter().map(held_by).collect();
@@ -80,7 +80,7 @@ pub(super) fn covers(
             info: info
                 .filter(|it| it.incarnation == route.identity.incarnation)?
                 .clone(),
-            state: Needs {
+            state: RequiredState {
                 epoch: manifest.epoch,
                 groups: groups
                     .filter(|(_, is_complete)| **is_complete)
@@ -120,16 +120,13 @@ impl SourceNode for RemoteNode {
     }
 
     fn sealed(&self) -> Result<Sealed, BackupError> {
-        let (state, number) = (self.state.clone(), random_u64()?);
-        let seal = Arc::new(Seal(self.clone(), number));
-        let work = Work::Seal {
-            state,
-            seal: number,
-        };
-        let found: SealedLayers = self.remote.work(&self.route, &work)?;
+        let (state, pin_id) = (self.state.clone(), random_u64()?);
+        let pin = Arc::new(LayerPin(self.clone(), pin_id));
+        let work = Work::PinLayers { state, pin: pin_id };
+        let found: PinnedLayerList = self.remote.work(&self.route, &work)?;
         let layer = |(layer, (name, bytes))| {
             let file = Arc::new(RemoteFile::Layer {
-                seal: seal.clone(),
+                pin: pin.clone(),
                 layer,
                 bytes,
             });
@@ -161,7 +158,7 @@ impl SourceNode for RemoteNode {
                 .into_owned();
             let offset = *offset;
             self.remote
-                .tell(&self.route, &Work::ReportCorruption { layer, offset });
+                .send_without_reply(&self.route, &Work::ReportCorruption { layer, offset });
         }
     }
 
@@ -183,18 +180,20 @@ impl SourceNode for RemoteNode {
 }
 
 /// Pins a node's layer files, so that they stay readable until this is dropped. Holds the node and the pin's id.
-struct Seal(RemoteNode, u64);
+struct LayerPin(RemoteNode, u64);
 
-impl Drop for Seal {
+impl Drop for LayerPin {
     fn drop(&mut self) {
-        self.0.remote.tell(&self.0.route, &Work::Unseal(self.1));
+        self.0
+            .remote
+            .send_without_reply(&self.0.route, &Work::UnpinLayers(self.1));
     }
 }
 
 /// A read-only file of a storage server: a layer file that is read on demand, or a blob that was fetched whole.
 enum RemoteFile {
     Layer {
-        seal: Arc<Seal>,
+        pin: Arc<LayerPin>,
         layer: usize,
         bytes: u64,
     },
@@ -214,11 +213,11 @@ impl DiskFile for RemoteFile {
                 let mut rest = bytes.get(offset as usize..).unwrap_or_default();
                 io::Read::read_exact(&mut rest, buf)
             }
-            RemoteFile::Layer { seal, layer, .. } => {
-                let Seal(node, seal) = &**seal;
-                let (seal, layer, length) = (*seal, *layer, buf.len() as u32);
+            RemoteFile::Layer { pin, layer, .. } => {
+                let LayerPin(node, pin) = &**pin;
+                let (pin, layer, length) = (*pin, *layer, buf.len() as u32);
                 let work = Work::Read {
-                    seal,
+                    pin,
                     layer,
                     offset,
                     length,

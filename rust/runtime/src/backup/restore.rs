@@ -215,8 +215,8 @@ fn create_nodes(
 
 /// Removes the files of a failed restore, so that the directory can be used again.
 fn abandon(disk: &dyn Disk, dir: &Path, before: &OriginalDir) -> io::Result<()> {
-    if let Some(places) = create_cleanup::marked(disk, dir)? {
-        create_cleanup::clear(disk, dir, &places)?;
+    if let Some(listed_dirs) = create_cleanup::marked(disk, dir)? {
+        create_cleanup::clear(disk, dir, &listed_dirs)?;
     }
     for name in disk.list(dir)? {
         if !before.names.contains(&name) && name != LOCK_FILE {

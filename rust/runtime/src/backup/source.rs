@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use aurora_backup::{BackupSource, BackupState, Error, SealedBase, SourceNode, known_as, redact};
+use aurora_backup::{BackupSource, BackupState, Error, PinnedBase, SourceNode, known_as, redact};
 use aurora_control::backup::has_abandoned_timelines;
 use aurora_page::Lsn;
 use aurora_proto::{Manifest, NodeInfo, Snapshot, Volume};
@@ -77,11 +77,11 @@ impl BackupSource for Backups {
         Ok(best.ok_or_else(|| self.volume.quorum_lost())?)
     }
 
-    fn seal(&self) -> Result<SealedBase, Error> {
+    fn seal(&self) -> Result<PinnedBase, Error> {
         // Pause maintenance, so that no layer file is added or removed, and the volume neither changes timeline nor
         // grows.
         let _work = self.storage.lock_maintenance()?;
-        self.seal_files()
+        self.flush_and_pin_files()
     }
 
     fn wake_repair(&self) {
@@ -126,7 +126,7 @@ impl Backups {
 
     /// Flushes the source nodes and pins their layer files, for a base backup or a clone. Unlike
     /// [`BackupSource::seal`], this expects the caller to have paused maintenance.
-    pub(super) fn seal_files(&self) -> Result<SealedBase, Error> {
+    pub(super) fn flush_and_pin_files(&self) -> Result<PinnedBase, Error> {
         let (manifest, vdl) = self.manifest_and_vdl();
         let nodes = self.covering_nodes(&manifest, vdl, Lsn::NONE)?;
         for device in self.volume.devices().iter() {
@@ -138,7 +138,7 @@ impl Backups {
         let time_us = self.timeline.time_of(vdl, &manifest.history)?;
         let seal = |node: Arc<dyn SourceNode>| Ok((node.sealed()?, node));
         let files = nodes.into_iter().map(seal).collect::<Result<_, Error>>()?;
-        Ok(SealedBase {
+        Ok(PinnedBase {
             manifest,
             vdl,
             time_us,

@@ -79,7 +79,12 @@ impl Cluster {
     ///
     /// # Errors
     /// [`Error::Closed`]; [`Error::Unavailable`] without a backup.
-    pub fn note_drill(&self, held: bool, detail: String, took: Duration) -> Result<(), Error> {
+    pub fn record_restore_drill(
+        &self,
+        held: bool,
+        detail: String,
+        took: Duration,
+    ) -> Result<(), Error> {
         let options = self.backup_options()?;
         let what = match held {
             true => "restore drill",
@@ -189,7 +194,7 @@ impl Cluster {
     ///
     /// # Errors
     /// As [`Cluster::restore_watched`]; reads, the status and waits report objects found missing or corrupt later.
-    pub fn restore_at_once(
+    pub fn restore_lazily(
         options: OpenOptions,
         from: &BackupOptions,
         to: &RestoreAt,
@@ -205,8 +210,8 @@ impl Cluster {
     /// A lazy restore onto the given disk, for tests: see [`Cluster::open_on`].
     ///
     /// # Errors
-    /// As [`Cluster::restore_at_once`].
-    pub fn restore_at_once_on(
+    /// As [`Cluster::restore_lazily`].
+    pub fn restore_lazily_on(
         options: OpenOptions,
         disk: Arc<dyn Disk>,
         from: &BackupOptions,

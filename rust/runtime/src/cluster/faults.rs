@@ -89,7 +89,7 @@ impl Cluster {
         self.parts().supervisor.crash_writer("on request")
     }
 
-    /// Arms a writer crash for the next transaction's commit. Returns its id for [`Cluster::call_off_crash`], or `None`
+    /// Arms a writer crash for the next transaction's commit. Returns its id for [`Cluster::cancel_armed_crash`], or `None`
     /// if a commit has already triggered another.
     ///
     /// # Errors
@@ -101,8 +101,8 @@ impl Cluster {
     }
 
     /// Cancels the armed crash with this id, unless a commit has already triggered it.
-    pub fn call_off_crash(&self, number: u64) {
-        self.parts().supervisor.call_off_crash(number);
+    pub fn cancel_armed_crash(&self, crash_id: u64) {
+        self.parts().supervisor.cancel_armed_crash(crash_id);
     }
 
     /// Whether an injected writer crash is armed for the next commit.

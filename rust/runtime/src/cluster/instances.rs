@@ -11,7 +11,7 @@ use crate::cluster::Cluster;
 use crate::error::Error;
 use crate::failover::Failover;
 use crate::instance::registry::EndpointRule;
-use crate::instance::set::{Choose, ReplicaSpec, unknown_instance};
+use crate::instance::set::{ReplicaSpec, WriterChooser, unknown_instance};
 use crate::instance::{Instance, InstanceSpec};
 use crate::telemetry::events::Event;
 
@@ -104,7 +104,7 @@ impl Cluster {
     }
 
     /// The cluster's persistent replicas. A read-only open lists them, although they do not run.
-    pub fn kept_replicas(&self) -> Vec<InstanceSpec> {
+    pub fn persistent_replicas(&self) -> Vec<InstanceSpec> {
         self.parts().instances.registry.replicas()
     }
 
@@ -182,7 +182,7 @@ impl Cluster {
     }
 
     /// Sets the hook that picks the next writer. `None` selects the built-in rule.
-    pub fn set_choose(&self, choose: Option<Choose>) {
+    pub fn set_choose(&self, choose: Option<WriterChooser>) {
         *self.parts().instances.choose.lock() = choose;
     }
 

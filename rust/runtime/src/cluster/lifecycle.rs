@@ -25,7 +25,7 @@ use crate::link::NodeLink;
 use crate::maintenance::Maintenance;
 use crate::meta::clean_shutdown;
 use crate::meta::manifest_store::Meta;
-use crate::meta::placement::ALL_HOLD;
+use crate::meta::placement::COPIES_PER_GROUP;
 use crate::options::{OpenOptions, RemoteOptions};
 use crate::query::Query;
 use crate::remote::Remote;
@@ -36,7 +36,7 @@ use crate::storage::abandoned_blobs::AbandonedBlobs;
 use crate::storage::disk_cache::DiskCache;
 use crate::storage::fetch::Fetcher;
 use crate::storage::growth::{Growth, segments_max};
-use crate::storage::site::Finding;
+use crate::storage::site::StartupEvent;
 use crate::storage::{Background, Storage};
 use crate::telemetry::events::Events;
 use crate::timeline::Timeline;
@@ -61,7 +61,7 @@ impl Cluster {
             return Err(Error::embedded_only("read_only", fault));
         }
         let remote = Remote::connect(&at, &options)?;
-        options.path = Some(remote.scratch.clone());
+        options.path = Some(remote.temp_dir.clone());
         let started = open(&remote, &options)
             .and_then(|opened| Cluster::start_on(options, opened, Some(remote.clone()), prepare));
         started.inspect_err(|_| remote.close())
@@ -188,9 +188,9 @@ impl Cluster {
             growth: Growth::default(),
             abandoned_blobs: AbandonedBlobs::default(),
         });
-        storage.fit_disk_cache();
+        storage.resize_disk_cache();
         let instances = Arc::new(Instances::new(storage.clone(), writer, registry));
-        let parts = Parts::new(storage, instances, opened.jobs, opened.borrowed, backup);
+        let parts = Parts::new(storage, instances, opened.jobs, opened.parent_links, backup);
         parts.backups.store_setting()?;
         parts.instances.prefetcher.serve(&parts.instances.writer());
         if !parts.storage.in_memory {
@@ -198,9 +198,9 @@ impl Cluster {
             parts
                 .storage
                 .events
-                .keep_in(parts.storage.disk.clone(), &parts.storage.dir, writes);
+                .persist_in(parts.storage.disk.clone(), &parts.storage.dir, writes);
         }
-        for Finding { what, who, detail } in site.findings {
+        for StartupEvent { what, who, detail } in site.findings {
             parts.storage.events.note(what, &who, Some(detail), None);
         }
         parts.storage.report_absent_nodes();
@@ -234,7 +234,7 @@ impl Cluster {
             }
             let parts = cluster.parts();
             parts.timeline.check_clock();
-            parts.instances.start_kept_replicas();
+            parts.instances.start_persistent_replicas();
             for _ in parts.instances.replicas().len()..replicas {
                 parts.instances.add_replica(ReplicaSpec::default(), false)?;
             }
@@ -261,7 +261,7 @@ impl Handle {
         if self.closing.swap(true, Ordering::AcqRel) {
             return Ok(());
         }
-        parts.return_unused_numbers();
+        parts.return_unused_auto_values();
         volume.flush_pending();
         parts.timeline.check_clock();
         let finished = parts.backups.finish_backup(interrupt);
@@ -331,7 +331,7 @@ impl Handle {
         *self.lock.lock() = None;
         storage.remote.iter().for_each(|remote| remote.close());
         // Release the hard links to the parent cluster's blobs. Clones of this cluster have their own links by now.
-        drop(parts.timeline.borrowed.lock().take());
+        drop(parts.timeline.parent_links.lock().take());
         match finished {
             true => closed,
             false => closed.and(Err(Error::Interrupted)),
@@ -351,7 +351,7 @@ impl Parts {
         storage: Arc<Storage>,
         instances: Arc<Instances>,
         jobs: Vec<Job>,
-        borrowed: Option<CloneLinks>,
+        parent_links: Option<CloneLinks>,
         backup: BackupSetup,
     ) -> Parts {
         let query = Arc::new(Query::new(storage.clone(), instances.clone()));
@@ -362,7 +362,7 @@ impl Parts {
             instances.clone(),
             faults.clone(),
             repair.clone(),
-            borrowed,
+            parent_links,
         ));
         let supervisor = Arc::new(Supervisor::new(
             storage.clone(),
@@ -401,8 +401,8 @@ impl Parts {
     /// Records a clean shutdown. The next open recovers in any case, so a failure here loses nothing.
     fn mark_closed(&self) -> Result<(), Error> {
         let remote = self.storage.remote.as_ref();
-        let lacks_etcd = remote.is_some_and(|remote| !remote.etcd_answers());
-        if self.storage.read_only.is_some() || self.storage.in_memory || lacks_etcd {
+        let is_etcd_down = remote.is_some_and(|remote| !remote.is_etcd_reachable());
+        if self.storage.read_only.is_some() || self.storage.in_memory || is_etcd_down {
             return Ok(());
         }
         let backup = self.backups.status();
@@ -444,7 +444,7 @@ impl Parts {
     /// Whether so many node directories are lost that a majority of the manifest's replicas may be missing.
     fn may_lack_manifest_quorum(&self) -> bool {
         let lost = self.volume.lost();
-        lost.len() > ALL_HOLD / 2 && self.volume.is_blocked_without(lost)
+        lost.len() > COPIES_PER_GROUP / 2 && self.volume.is_blocked_without(lost)
     }
 
     /// Ends every injected fault, including a crash that is armed for the next commit.

@@ -355,7 +355,7 @@ impl Cluster {
     /// be durable.
     pub fn whole(&self, at: Lsn, interrupt: &dyn Fn() -> bool) -> Result<Lsn, Error> {
         let parts = self.parts();
-        parts.timeline.check_kept(at)?;
+        parts.timeline.check_not_abandoned(at)?;
         if at > self.vdl() {
             // Wait for durability before the lookup, because the nodes may not have received that commit yet.
             parts.volume.wait(at, interrupt)?;
@@ -383,7 +383,7 @@ impl Cluster {
         interrupt: &dyn Fn() -> bool,
     ) -> Result<Txn, Error> {
         let (vdl, numbered) = (self.vdl(), self.parts().volume.numbered());
-        self.parts().timeline.check_kept(at)?;
+        self.parts().timeline.check_not_abandoned(at)?;
         if at > numbered {
             return Err(Error::lsn_outside(at, self.floor(), vdl));
         }

@@ -18,17 +18,17 @@ impl Cluster {
     /// # Errors
     /// [`Error::InvalidOption`] for an unknown zone or a directory in use, or a failure to write the directory or the
     /// manifest.
-    pub fn add_node(&self, place: &NodePlacement) -> Result<NodeId, Error> {
+    pub fn add_node(&self, node_placement: &NodePlacement) -> Result<NodeId, Error> {
         self.check_writable()?;
         let parts = self.parts();
         if let Some(remote) = &parts.storage.remote {
-            remote.find_server(&place.path.to_string_lossy())?;
+            remote.find_server(&node_placement.path.to_string_lossy())?;
         }
         let _work = parts.storage.lock_maintenance()?;
         let mut meta = parts.repair.open_meta("add_node")?;
         let id = parts
             .repair
-            .add_node(&mut meta, place, &|device| self.run_device(device))?;
+            .add_node(&mut meta, node_placement, &|device| self.run_device(device))?;
         drop(meta);
         parts.faults.apply_faults();
         parts.storage.background.wake();

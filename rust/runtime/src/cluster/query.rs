@@ -12,7 +12,7 @@ use crate::error::Error;
 use crate::instance::Instance;
 use crate::query::on_servers::Gather;
 use crate::query::ordered::{OrderedScan, Walk};
-use crate::query::pushdown::{Estimate, Returns};
+use crate::query::pushdown::{Estimate, ResultKind};
 use crate::query::spill::Scanned;
 use crate::query::stats::{PqStatus, ScanReport};
 
@@ -66,7 +66,7 @@ impl Cluster {
         &self,
         instance: &Instance,
         walk: (LeafWalk, Walk<'_>),
-        returns: Returns,
+        returns: ResultKind,
         interrupt: &dyn Fn() -> bool,
     ) -> Result<Estimate, Error> {
         Estimate::of(&*self.parts().query, instance, walk, returns, interrupt)

@@ -10,11 +10,11 @@ use crate::error::Error;
 use crate::util::clock::wall_us;
 
 /// The timeout for returning or looking up reserved auto-increment values. Both operations are best-effort.
-const NUMBERS_TIMEOUT: Duration = Duration::from_secs(2);
+const SEQUENCE_CALL_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// Returns an interrupt callback that fires after [`NUMBERS_TIMEOUT`].
-pub(crate) fn numbers_deadline() -> impl Fn() -> bool {
-    let deadline = Instant::now() + NUMBERS_TIMEOUT;
+/// Returns an interrupt callback that fires after [`SEQUENCE_CALL_TIMEOUT`].
+pub(crate) fn sequence_call_deadline() -> impl Fn() -> bool {
+    let deadline = Instant::now() + SEQUENCE_CALL_TIMEOUT;
     move || Instant::now() > deadline
 }
 
@@ -26,7 +26,8 @@ impl Cluster {
     /// Any error that prevents a write. The values are then never used, which leaves a gap.
     pub fn take_back_numbers(&self, unused: &UnusedNumbers) -> Result<Lsn, Error> {
         self.check_writable()?;
-        self.parts().take_back_numbers(unused, &numbers_deadline())
+        self.parts()
+            .take_back_numbers(unused, &sequence_call_deadline())
     }
 }
 
@@ -44,8 +45,8 @@ impl Parts {
 
     /// Commits the next unused value of each sequence at the close. If that fails, the next writer skips the reserved
     /// values.
-    pub(super) fn return_unused_numbers(&self) {
-        let is_late = numbers_deadline();
+    pub(super) fn return_unused_auto_values(&self) {
+        let is_late = sequence_call_deadline();
         if self.volume.failure().is_none()
             && let Some(unused) = self.instances.writer().give_up_numbers()
             && let Ok(lsn) = self.take_back_numbers(&unused, &is_late)

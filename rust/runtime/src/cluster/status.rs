@@ -108,7 +108,7 @@ pub struct BackgroundStatus {
     /// Log records that were copied from peers to lagging copies.
     pub repaired_records: u64,
     /// Corrupt layer parts, pages and blobs that were repaired from a peer.
-    pub mended_parts: u64,
+    pub repaired_parts: u64,
     /// The rate limit of compaction and scrub, over all nodes.
     pub budget_bytes_per_s: u64,
     /// The rate limit of repairs and moves of copies.
@@ -293,7 +293,9 @@ impl Cluster {
         let unresponsive = remote
             .as_ref()
             .map(|it| members.difference(it.responsive()));
-        let absent = volume.mute().union(unresponsive.unwrap_or(NodeSet::EMPTY));
+        let absent = volume
+            .unavailable_nodes()
+            .union(unresponsive.unwrap_or(NodeSet::EMPTY));
         volume.is_blocked_without(absent).then(|| {
             let paths: Vec<String> = absent.iter().map(|node| volume.path_of(node)).collect();
             format!("no write quorum: {} do not answer", paths.join(", "))
@@ -309,7 +311,9 @@ impl Cluster {
         let parts = self.parts();
         let volume = &parts.volume;
         let uptos = volume.durable_by_group(vdl);
-        let away = parts.repair.away_for(parts.storage.options.replace_after);
+        let long_unavailable = parts
+            .repair
+            .unavailable_for(parts.storage.options.replace_after);
         let segment_bytes = parts.storage.segment_bytes();
         let draining = manifest.draining();
         let groups = groups_by_node(manifest);
@@ -345,11 +349,11 @@ impl Cluster {
             copies: copies(parts, &uptos),
             devices: devices.len(),
             zone_out: volume
-                .out()
+                .excluded()
                 .first()
                 .and_then(|node| manifest.node(node))
                 .map(|info| info.az.clone()),
-            without_spare: without_spare(manifest, away)
+            without_spare: without_spare(manifest, long_unavailable)
                 .intersection(manifest.members())
                 .iter()
                 .collect(),
@@ -382,7 +386,7 @@ impl Cluster {
                 compacted_bytes: count(&parts.maintenance.compacted_bytes),
                 scrubbed_bytes: count(&parts.maintenance.scrubbed_bytes),
                 repaired_records: count(&parts.repair.repaired_records),
-                mended_parts: count(&parts.repair.mended_parts),
+                repaired_parts: count(&parts.repair.repaired_parts),
                 repairs_pending: parts.repair.pending(),
                 last_error: parts.storage.background.last_error(),
             },
@@ -555,10 +559,10 @@ fn node_status(parts: &Parts, info: &NodeInfo, vdl: Lsn, uptos: &[Lsn]) -> NodeS
     }
     let repairing = parts.repair.repairs(info.id)
         || parts.repair.rebuilds.is_hydrating(info.id)
-        || !node.counts()
+        || !node.counts_for_quorum()
         || vdl.0 - complete_to.0 > LAG_MAX
         || !node.store.damage().is_empty();
-    let state = if node.reach.is_cut() {
+    let state = if node.reach.is_unreachable() {
         NodeState::Unreachable
     } else if repairing {
         NodeState::Repairing

@@ -44,8 +44,8 @@ impl Supervisor {
     /// Crashes the writer, discarding its in-memory state. The failure detector starts the failover later.
     pub(crate) fn crash_writer(&self, how: &'static str) -> Result<(), Error> {
         let begun = Instant::now();
-        let stopped = self.timeline.stop_numbering();
-        // Look the writer up only now, because `stop_numbering` may have waited for a failover.
+        let stopped = self.timeline.pause_lsn_assignment();
+        // Look the writer up only now, because `pause_lsn_assignment` may have waited for a failover.
         let writer = self.instances.writer();
         let (held, crashed) = match stopped {
             Ok(mut branching) => {
@@ -135,10 +135,10 @@ impl Supervisor {
         Ok(is_armed.is_ok().then_some(*times_armed))
     }
 
-    pub(crate) fn call_off_crash(&self, number: u64) {
+    pub(crate) fn cancel_armed_crash(&self, crash_id: u64) {
         // The lock keeps another crash from being armed meanwhile.
         let times_armed = self.times_armed.lock();
-        if *times_armed == number {
+        if *times_armed == crash_id {
             self.disarm_crash();
         }
     }
@@ -176,9 +176,9 @@ impl Supervisor {
         if !is_claimed {
             return commit(engine);
         }
-        let made = self
-            .volume
-            .crash_within(armed == LOST, || commit(engine), |commit| commit.lsn);
+        let made =
+            self.volume
+                .commit_before_crash(armed == LOST, || commit(engine), |commit| commit.lsn);
         // If the commit wrote nothing, the crash stays armed for the next one, unless it was cancelled.
         let next = match &made {
             Ok((_, true)) => armed | DUE,

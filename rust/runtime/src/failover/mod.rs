@@ -29,7 +29,7 @@ use parking_lot::{Mutex, MutexGuard};
 
 use crate::error::Error;
 use crate::instance::Instance;
-use crate::instance::set::{Choose, Instances};
+use crate::instance::set::{Instances, WriterChooser};
 use crate::instance::volume::InstanceVolume;
 use crate::repair::Repair;
 use crate::storage::Storage;
@@ -76,9 +76,9 @@ struct Cause<'a> {
     /// Whether to fence the old writer instead of letting it hand over.
     forced: bool,
     /// How long writes have been unavailable already.
-    silence: Duration,
+    downtime: Duration,
     /// The id of the unresponsive writer. No other writer may be replaced for this cause.
-    silent: Option<u64>,
+    unresponsive_writer: Option<u64>,
 }
 
 impl Supervisor {
@@ -113,7 +113,7 @@ impl Supervisor {
     }
 
     /// Picks the next writer: the hook's answer if it comes in time and names a candidate, else the built-in rule's.
-    fn chosen(&self) -> Option<String> {
+    fn choose_target(&self) -> Option<String> {
         let candidates = self.candidates();
         let hook = self.instances.choose.lock().clone();
         let ignored = |who: &str, why: String| {
@@ -143,12 +143,15 @@ impl Supervisor {
         loop {
             let changing = self.changing(interrupt)?;
             let writer = self.instances.writer();
-            if cause.silent.is_some_and(|silent| silent != writer.id) {
+            if cause
+                .unresponsive_writer
+                .is_some_and(|unresponsive_writer| unresponsive_writer != writer.id)
+            {
                 // A concurrent failover has already replaced the unresponsive writer.
                 return Ok(Failover {
                     from: old.name().to_owned(),
                     to: writer.name().to_owned(),
-                    gap: cause.silence,
+                    gap: cause.downtime,
                 });
             }
             match self.change_writer(to, cause, interrupt) {
@@ -199,7 +202,7 @@ impl Supervisor {
         self.storage.check_open()?;
         self.volume.check()?;
         let old = self.instances.writer();
-        let named = to.map(str::to_owned).or_else(|| self.chosen());
+        let named = to.map(str::to_owned).or_else(|| self.choose_target());
         let target = named.map(|name| self.instances.find(&name)).transpose()?;
         if let Some(target) = &target {
             check_target(&old, target)?;
@@ -279,7 +282,7 @@ impl Supervisor {
         let done = Failover {
             from: old.name().to_owned(),
             to: target.name().to_owned(),
-            gap: cause.silence + begun.elapsed(),
+            gap: cause.downtime + begun.elapsed(),
         };
         let detail = format!(
             "{}: {} replaced {} as the writer",
@@ -302,8 +305,8 @@ impl Supervisor {
         let cause = Cause {
             text: if forced { "forced" } else { "planned" },
             forced,
-            silence: Duration::ZERO,
-            silent: None,
+            downtime: Duration::ZERO,
+            unresponsive_writer: None,
         };
         // Run the failover on a different thread from the interrupt callback. The callback may close the cluster, which
         // needs the `changing` lock that the failover holds.
@@ -357,7 +360,7 @@ fn check_target(old: &Instance, target: &Instance) -> Result<(), Error> {
 }
 
 /// Runs the hook on a separate thread, so that a hung one cannot block the failover. Returns `None` on a timeout.
-fn ask(hook: Choose, candidates: Vec<Candidate>) -> Option<Option<String>> {
+fn ask(hook: WriterChooser, candidates: Vec<Candidate>) -> Option<Option<String>> {
     let (answer, answered) = sync_channel(1);
     let body = move || {
         let _ = answer.send(hook(&candidates));
@@ -383,8 +386,8 @@ mod tests {
         let cause = Cause {
             text: "it was silent",
             forced: true,
-            silence: Duration::ZERO,
-            silent: Some(cluster.writer().id),
+            downtime: Duration::ZERO,
+            unresponsive_writer: Some(cluster.writer().id),
         };
         let writer_after_failover = || {
             cluster
@@ -395,7 +398,7 @@ mod tests {
             cluster.writer().id
         };
         let successor = writer_after_failover();
-        assert_ne!(Some(successor), cause.silent);
+        assert_ne!(Some(successor), cause.unresponsive_writer);
         assert_eq!(writer_after_failover(), successor);
     }
 }

@@ -65,8 +65,8 @@ impl Supervisor {
                     silence_us / 1000
                 ),
                 forced: true,
-                silence: Duration::from_micros(silence_us.unsigned_abs()),
-                silent: Some(writer.id),
+                downtime: Duration::from_micros(silence_us.unsigned_abs()),
+                unresponsive_writer: Some(writer.id),
             };
             let _ = self.failover(None, cause, &|| self.storage.is_closed());
         }

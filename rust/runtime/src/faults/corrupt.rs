@@ -41,7 +41,7 @@ impl Faults {
     }
 
     fn corrupt_directory(&self, targets: NodeSet) -> Result<Option<Corruption>, Error> {
-        let mut nodes = self.storage.living();
+        let mut nodes = self.storage.live_nodes();
         nodes.retain(|node| targets.contains(node.id()));
         self.storage.flush_all()?;
         // Block compaction, so that the chosen layer is complete and is not deleted meanwhile.

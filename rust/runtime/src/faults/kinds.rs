@@ -160,7 +160,7 @@ impl Fault {
     /// Adds the fault's effect to a node's condition.
     pub(super) fn add_to(&self, condition: &mut Condition) {
         match self {
-            Fault::NodeDown { .. } | Fault::Partition { .. } => condition.away = true,
+            Fault::NodeDown { .. } | Fault::Partition { .. } => condition.is_down = true,
             Fault::Pause { .. } => condition.stalled = true,
             Fault::DiskCongestion {
                 least,

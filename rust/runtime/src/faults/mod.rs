@@ -113,7 +113,7 @@ impl Faults {
         let unwritten = std::mem::replace(&mut *self.unwritten.lock(), NodeSet::EMPTY);
         for node in self
             .storage
-            .living()
+            .live_nodes()
             .into_iter()
             .filter(|node| unwritten.contains(node.id()))
         {
@@ -125,7 +125,7 @@ impl Faults {
                     self.write_states_later(&node);
                 }
                 Err(error) => {
-                    self.volume.lose(&node, &error.to_string());
+                    self.volume.mark_lost(&node, &error.to_string());
                     self.storage.background.note(error);
                 }
             }
@@ -142,7 +142,7 @@ impl Faults {
         let mut missed = false;
         for node in self
             .storage
-            .living()
+            .live_nodes()
             .into_iter()
             .filter(|node| node.acknowledges())
         {
@@ -349,7 +349,7 @@ impl Faults {
         }
         for replica in self.instances.replicas() {
             let failing = |active: &Active| active.replicas.iter().any(|n| n == replica.name());
-            replica.set_cut(inner.active.iter().any(failing));
+            replica.set_redo_blocked(inner.active.iter().any(failing));
         }
         if let Some(remote) = self.remote() {
             let names = inner.active.iter().flat_map(|active| &active.replicas);
@@ -370,8 +370,8 @@ impl Faults {
 
     /// Resends missed batches and wakes waiters after a fault has started or ended.
     fn after_change(&self) {
-        let is_reached = |node: &&Arc<Node>| node.acknowledges() && node.reach.is_steady();
-        for node in self.storage.living().iter().filter(is_reached) {
+        let is_reached = |node: &&Arc<Node>| node.acknowledges() && node.reach.is_fault_free();
+        for node in self.storage.live_nodes().iter().filter(is_reached) {
             self.volume.send_missed(node);
         }
         if !self.storage.is_closed() {

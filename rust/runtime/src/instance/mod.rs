@@ -26,7 +26,7 @@ use crate::util::waiters::{Parker, Waiters};
 /// How often a waiting thread polls its interrupt.
 const INTERRUPT_EVERY: Duration = Duration::from_millis(50);
 /// The number of lag samples kept.
-const LAGS: usize = 4096;
+const LAG_SAMPLES: usize = 4096;
 
 /// An instance's name, promotion tier and class. The field names are part of the manifest's format.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -42,18 +42,18 @@ pub struct InstanceSpec {
 
 /// Recent replica lags: the time from a commit's LSN assignment until it is visible on the replica.
 #[derive(Default)]
-struct Lags {
+struct LagSamples {
     us: Vec<u32>,
     next: usize,
 }
 
-impl Lags {
+impl LagSamples {
     fn add(&mut self, us: u32) {
-        if self.us.len() < LAGS {
+        if self.us.len() < LAG_SAMPLES {
             self.us.push(us);
         } else {
             self.us[self.next] = us;
-            self.next = (self.next + 1) % LAGS;
+            self.next = (self.next + 1) % LAG_SAMPLES;
         }
     }
 
@@ -87,7 +87,7 @@ pub struct Instance {
     /// Held by whoever applies redo: the instance's thread, or a failover that cannot wait for it.
     pub(crate) applying: Mutex<()>,
     waiters: Waiters,
-    lags: Mutex<Lags>,
+    lags: Mutex<LagSamples>,
     mtrs: AtomicU64,
     pages: AtomicU64,
     rejoins: AtomicU64,
@@ -96,7 +96,7 @@ pub struct Instance {
     has_thread: AtomicBool,
     paused: AtomicBool,
     /// An injected fault that blocks redo from the writer.
-    cut: AtomicBool,
+    redo_blocked: AtomicBool,
 }
 
 impl Deref for Instance {
@@ -129,7 +129,7 @@ impl Instance {
             removed: AtomicBool::new(false),
             has_thread: AtomicBool::new(false),
             paused: AtomicBool::new(false),
-            cut: AtomicBool::new(false),
+            redo_blocked: AtomicBool::new(false),
         }
     }
 
@@ -182,11 +182,11 @@ impl Instance {
     }
 
     pub(crate) fn is_paused(&self) -> bool {
-        self.paused.load(Ordering::Acquire) || self.cut.load(Ordering::Acquire)
+        self.paused.load(Ordering::Acquire) || self.redo_blocked.load(Ordering::Acquire)
     }
 
-    pub(crate) fn set_cut(&self, cut: bool) {
-        self.cut.store(cut, Ordering::Release);
+    pub(crate) fn set_redo_blocked(&self, redo_blocked: bool) {
+        self.redo_blocked.store(redo_blocked, Ordering::Release);
     }
 
     /// The position in the redo stream.
@@ -254,7 +254,7 @@ impl Instance {
                 return Ok(());
             }
             if self.is_removed() {
-                return Err(self.gone());
+                return Err(self.removed_error());
             }
             let left = limit.map_or(INTERRUPT_EVERY, |limit| {
                 limit.saturating_sub(begun.elapsed())
@@ -279,7 +279,7 @@ impl Instance {
         }
     }
 
-    fn gone(&self) -> Error {
+    fn removed_error(&self) -> Error {
         Error::InstanceGone {
             instance: self.name().to_owned(),
         }

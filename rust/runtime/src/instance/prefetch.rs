@@ -27,7 +27,7 @@ const THREADS_MAX: usize = 4;
 /// The most queued pages. Readers fetch further ones themselves.
 const QUEUE_MAX: usize = 256;
 /// An idle thread exits after this long.
-const IDLE: Duration = Duration::from_secs(2);
+const IDLE_TIMEOUT: Duration = Duration::from_secs(2);
 /// How long a reader waits for a page that is being fetched before it fetches it itself.
 const FETCH_WAIT_MAX: Duration = Duration::from_millis(500);
 
@@ -169,7 +169,7 @@ impl Prefetcher {
             if let Some(next) = queue.waiting.pop_front() {
                 return Some(next);
             }
-            let left = IDLE.saturating_sub(since.elapsed());
+            let left = IDLE_TIMEOUT.saturating_sub(since.elapsed());
             if left.is_zero() {
                 queue.running -= 1;
                 return None;

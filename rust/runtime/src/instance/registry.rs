@@ -34,33 +34,34 @@ const AFTER_FAILOVER: Duration = Duration::from_secs(1);
 pub type EndpointRule = (String, String, Option<Vec<String>>, Vec<String>);
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-struct Lists {
+struct RegistryEntries {
     /// Never empty. The writer comes first.
     instances: Vec<InstanceSpec>,
     endpoints: Vec<EndpointRule>,
 }
 
-impl Default for Lists {
-    fn default() -> Lists {
+impl Default for RegistryEntries {
+    fn default() -> RegistryEntries {
         let writer = InstanceSpec {
             name: "instance-1".into(),
             tier: TIER_DEFAULT,
             class: CLASS_DEFAULT.into(),
         };
-        Lists {
+        RegistryEntries {
             instances: vec![writer],
             endpoints: Vec::new(),
         }
     }
 }
 
-impl Lists {
+impl RegistryEntries {
     /// Parses the lists in a manifest.
-    fn of(manifest: &Manifest) -> Result<Lists, String> {
+    fn of(manifest: &Manifest) -> Result<RegistryEntries, String> {
         let Some(text) = manifest.config.get(REGISTRY_KEY) else {
-            return Ok(Lists::default());
+            return Ok(RegistryEntries::default());
         };
-        let lists: Lists = serde_json::from_str(text).map_err(|error| error.to_string())?;
+        let lists: RegistryEntries =
+            serde_json::from_str(text).map_err(|error| error.to_string())?;
         match lists.instances.is_empty() {
             true => Err("the list of instances has no writer".into()),
             false => Ok(lists),
@@ -70,7 +71,7 @@ impl Lists {
 
 /// The persistent instances and endpoints of an open cluster.
 pub(crate) struct Registry {
-    lists: Mutex<Lists>,
+    lists: Mutex<RegistryEntries>,
     /// Whether a thread is scheduled to persist the lists.
     is_due: AtomicBool,
 }
@@ -78,9 +79,9 @@ pub(crate) struct Registry {
 impl Registry {
     /// Reads the registry from a manifest. If it is unreadable, returns a default with only a writer, and the error.
     pub(crate) fn read(manifest: &Manifest) -> (Registry, Option<String>) {
-        let (lists, unread) = match Lists::of(manifest) {
+        let (lists, unread) = match RegistryEntries::of(manifest) {
             Ok(lists) => (lists, None),
-            Err(error) => (Lists::default(), Some(error)),
+            Err(error) => (RegistryEntries::default(), Some(error)),
         };
         let registry = Registry {
             lists: Mutex::new(lists),
@@ -128,7 +129,7 @@ impl Registry {
     /// Whether a manifest already stores the current instances and endpoints. An unparsable setting is compared as the
     /// default, so it is not overwritten until an instance or endpoint changes.
     pub(crate) fn is_in(&self, manifest: &Manifest) -> bool {
-        Lists::of(manifest).unwrap_or_default() == *self.lists.lock()
+        RegistryEntries::of(manifest).unwrap_or_default() == *self.lists.lock()
     }
 
     /// Returns a copy of `manifest` that stores the current instances and endpoints.
@@ -148,7 +149,7 @@ impl Registry {
 
 impl Instances {
     /// Starts the replicas that belong to the cluster. One that cannot be started is missing until the next open.
-    pub(crate) fn start_kept_replicas(self: &Arc<Self>) {
+    pub(crate) fn start_persistent_replicas(self: &Arc<Self>) {
         let _changing = self.changing.lock();
         for spec in self.registry.replicas() {
             let name = spec.name.clone();

@@ -15,7 +15,7 @@ impl Instances {
     }
 
     /// Shrinks the scan cache as the buffer pool grows.
-    pub(crate) fn fit_scan_cache(&self) {
+    pub(crate) fn resize_scan_cache(&self) {
         if self.storage.options.scan_cache_bytes.is_none() && self.scans.bytes() > BUDGET_BYTES_MIN
         {
             self.scans.fit(self.scan_budget());

@@ -42,12 +42,12 @@ pub const TIER_DEFAULT: u8 = 1;
 /// The maximum number of MTRs that a replica reads from the redo stream in one batch.
 const REDO_BATCH_MTRS: usize = 64;
 /// How often a waiting thread checks whether it should stop.
-const IDLE: Duration = Duration::from_millis(50);
+const STOP_POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// How long an operation waits for a new writer during a failover.
 const WRITER_WAIT: Duration = Duration::from_secs(60);
 
 /// A callback that picks the next writer. If it returns `None`, the built-in rule decides.
-pub type Choose = Arc<dyn Fn(&[Candidate]) -> Option<String> + Send + Sync>;
+pub type WriterChooser = Arc<dyn Fn(&[Candidate]) -> Option<String> + Send + Sync>;
 
 /// A cluster's instances and the state that they share.
 pub(crate) struct Instances {
@@ -64,7 +64,7 @@ pub(crate) struct Instances {
     /// The threads that wait for a writer.
     waiters: Waiters,
     threads: Mutex<Vec<JoinHandle<()>>>,
-    pub(crate) choose: Mutex<Option<Choose>>,
+    pub(crate) choose: Mutex<Option<WriterChooser>>,
     /// The persisted list of instances and endpoints.
     pub(crate) registry: Registry,
     pub(crate) locks: Arc<LockWaiters>,
@@ -199,7 +199,7 @@ impl Instances {
         let parker = Parker::current();
         while !holds() {
             self.waiters.register(Lsn::MAX, &parker);
-            let woken = holds() || parker.park(IDLE);
+            let woken = holds() || parker.park(STOP_POLL_INTERVAL);
             self.waiters.unregister(&parker);
             if !woken && interrupt() {
                 return Err(Error::Interrupted);
@@ -413,7 +413,7 @@ impl Instances {
     fn run_instance(&self, instance: &Arc<Instance>) {
         self.volume.stream.run(Follower {
             vdl: &|| self.volume.vdl(),
-            goes_on: &|| {
+            should_continue: &|| {
                 !self.storage.is_closed() && !instance.is_removed() && instance.is_responsive()
             },
             follow: &|| !instance.is_paused() && self.follow(instance, REDO_BATCH_MTRS),

@@ -99,7 +99,7 @@ impl Instances {
                 // Read the timeline before the fetch. If it changes meanwhile, the page is dropped and requested again.
                 let branch = instance.branch();
                 let found = self.fetch(page, at, interrupt)?;
-                self.fit_scan_cache();
+                self.resize_scan_cache();
                 Ok(instance.install_of(branch, page, found, at)?)
             }
             Stop::NeedSegment => self.grow(seen, interrupt),

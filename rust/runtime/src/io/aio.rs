@@ -23,7 +23,7 @@ const IOCB_CMD_PWRITE: u16 = 1;
 
 /// The pool of AIO contexts that no thread is using. Destroying one takes milliseconds, so they live as long as the
 /// process.
-static IDLE: PerProcess<Mutex<Vec<Context>>> = PerProcess::new(Mutex::default);
+static IDLE_CONTEXTS: PerProcess<Mutex<Vec<Context>>> = PerProcess::new(Mutex::default);
 
 /// The kernel's `struct iocb`.
 #[derive(Default)]
@@ -58,7 +58,7 @@ struct Context {
 
 /// Performs durable writes as one batch if the kernel and the file system allow it, and otherwise one by one. Each
 /// result says whether the file still exists (has not been unlinked).
-pub(crate) fn write_together(writes: &[DurableWrite<'_>]) -> Vec<io::Result<bool>> {
+pub(crate) fn write_durable_batch(writes: &[DurableWrite<'_>]) -> Vec<io::Result<bool>> {
     let is_fit = |w: &DurableWrite<'_>| is_direct(w.bytes, w.offset) && w.file.direct().is_some();
     let is_batch = (2..=BATCH_MAX).contains(&writes.len()) && writes.iter().all(is_fit);
     let Some(mut context) = is_batch.then(Context::take).flatten() else {
@@ -76,7 +76,7 @@ pub(crate) fn write_together(writes: &[DurableWrite<'_>]) -> Vec<io::Result<bool
             return writes.iter().map(|_| Err(error.kind().into())).collect();
         }
     };
-    IDLE.lock().push(context);
+    IDLE_CONTEXTS.lock().push(context);
     let finish = |((write, result), is_linked): ((&DurableWrite<'_>, i64), _)| match result {
         _ if result == write.bytes.len() as i64 => is_linked,
         // The write was not submitted, was partial, or was rejected by the file system. No sync has failed, so it is
@@ -90,7 +90,7 @@ pub(crate) fn write_together(writes: &[DurableWrite<'_>]) -> Vec<io::Result<bool
 impl Context {
     /// Takes an idle AIO context or creates one. Returns `None` if the kernel cannot provide one.
     fn take() -> Option<Context> {
-        let idle = IDLE.lock().pop();
+        let idle = IDLE_CONTEXTS.lock().pop();
         idle.or_else(|| {
             let mut id: libc::c_ulong = 0;
             // SAFETY: `id` is zero and writable, as io_setup(2) requires.

@@ -151,7 +151,7 @@ impl DirectoryLock {
             if !takeover || pid == Some(std::process::id()) {
                 return Err(already_open(dir));
             }
-            end_owner(&file, dir, pid)?;
+            take_over_from_owner(&file, dir, pid)?;
         }
         write_owner(&file).map_err(|source| Error::io(&path, source))?;
         Ok(DirectoryLock::hold(file, dir, mode))
@@ -262,7 +262,7 @@ fn has_open(process: Pid, file: &File) -> bool {
         .any(|entry| metadata(entry.path()).is_ok_and(|data| file_id(&data) == ours))
 }
 
-fn end_owner(file: &File, dir: &Path, pid: Option<u32>) -> Result<(), Error> {
+fn take_over_from_owner(file: &File, dir: &Path, pid: Option<u32>) -> Result<(), Error> {
     let still_held = || already_open(dir);
     let target = pid
         .and_then(|pid| Pid::from_raw(pid as i32))

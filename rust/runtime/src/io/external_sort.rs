@@ -27,7 +27,7 @@ pub(crate) struct SortedRow {
     pub(crate) key: KeyBuf,
     pub(crate) row: Vec<u8>,
     /// The row's position in the input.
-    pub(crate) number: u64,
+    pub(crate) input_index: u64,
 }
 
 /// Locates a key, and the row that follows it, in the arena or in a block.
@@ -38,7 +38,7 @@ struct Entry {
     at: usize,
     row_len: u32,
     key_len: u32,
-    number: u64,
+    input_index: u64,
 }
 
 impl Entry {
@@ -114,7 +114,7 @@ impl Sorter {
             at: self.arena.len(),
             row_len: row.len() as u32,
             key_len: key.len() as u32,
-            number: self.rows,
+            input_index: self.rows,
         };
         if let Some(last) = self.entries.last() {
             self.in_order &= last.key(&self.arena) < key;
@@ -136,7 +136,7 @@ impl Sorter {
             a.prefix
                 .cmp(&b.prefix)
                 .then_with(by_key)
-                .then(a.number.cmp(&b.number))
+                .then(a.input_index.cmp(&b.input_index))
         });
         self.in_order = true;
     }
@@ -225,7 +225,7 @@ impl RunWriter {
         let block = &mut self.block;
         block.extend_from_slice(&entry.key_len.to_le_bytes());
         block.extend_from_slice(&entry.row_len.to_le_bytes());
-        block.extend_from_slice(&entry.number.to_le_bytes());
+        block.extend_from_slice(&entry.input_index.to_le_bytes());
         block.extend_from_slice(&bytes[entry.at..entry.end()]);
         if block.len() >= self.block_bytes {
             self.write()?;
@@ -251,14 +251,14 @@ impl RunWriter {
 fn parse_row(block: &[u8], offset: usize) -> Option<Entry> {
     let (key_len, rest) = block[offset..].split_first_chunk::<4>()?;
     let (row_len, rest) = rest.split_first_chunk::<4>()?;
-    let (number, rest) = rest.split_first_chunk::<8>()?;
+    let (input_index, rest) = rest.split_first_chunk::<8>()?;
     let key_len = u32::from_le_bytes(*key_len);
     let entry = Entry {
         prefix: prefix(rest.get(..key_len as usize)?),
         at: offset + ROW_HEADER_BYTES,
         row_len: u32::from_le_bytes(*row_len),
         key_len,
-        number: u64::from_le_bytes(*number),
+        input_index: u64::from_le_bytes(*input_index),
     };
     (entry.end() <= block.len()).then_some(entry)
 }
@@ -339,7 +339,7 @@ impl Merge<'_> {
         let row = self.peek().map(|cursor| SortedRow {
             key: KeyBuf::from_slice(cursor.entry.key(cursor.bytes())),
             row: cursor.entry.row(cursor.bytes()).to_vec(),
-            number: cursor.entry.number,
+            input_index: cursor.entry.input_index,
         });
         self.advance()?;
         Ok(row)
@@ -357,9 +357,9 @@ mod tests {
             seed >> 33
         };
         (0..count)
-            .map(|number| {
+            .map(|input_index| {
                 let key = (next() % keys).to_be_bytes()[3..].to_vec();
-                (key, vec![number as u8; (next() % 200) as usize])
+                (key, vec![input_index as u8; (next() % 200) as usize])
             })
             .collect()
     }
@@ -384,22 +384,22 @@ mod tests {
             let mut model: Vec<(Vec<u8>, u64)> = input
                 .iter()
                 .zip(0..)
-                .map(|((key, _), number)| (key.clone(), number))
+                .map(|((key, _), input_index)| (key.clone(), input_index))
                 .collect();
             model.sort();
             for _ in 0..2 {
                 let mut merge = sorter.sorted().unwrap();
-                for (key, number) in &model {
+                for (key, input_index) in &model {
                     let row = merge.next().unwrap().unwrap();
-                    assert_eq!((&row.key[..], row.number), (&key[..], *number));
-                    assert_eq!(row.row, input[*number as usize].1);
+                    assert_eq!((&row.key[..], row.input_index), (&key[..], *input_index));
+                    assert_eq!(row.row, input[*input_index as usize].1);
                 }
                 assert_eq!(merge.next().unwrap(), None);
             }
             let mut merge = sorter.into_sorted().unwrap();
-            for (key, number) in &model {
+            for (key, input_index) in &model {
                 let row = merge.next().unwrap().unwrap();
-                assert_eq!((&row.key[..], row.number), (&key[..], *number));
+                assert_eq!((&row.key[..], row.input_index), (&key[..], *input_index));
             }
             assert_eq!(merge.next().unwrap(), None);
         }

@@ -14,13 +14,13 @@ use std::ops::RangeInclusive;
 use std::time::Duration;
 
 /// The range of step sizes. Per-request overhead dominates smaller steps, and larger ones gain nothing.
-const BYTES: RangeInclusive<usize> = 96 << 10..=1 << 20;
+const STEP_BYTES_RANGE: RangeInclusive<usize> = 96 << 10..=1 << 20;
 /// The step size until there are enough samples for a p99.
-const FIRST_BYTES: usize = 256 << 10;
+const INITIAL_STEP_BYTES: usize = 256 << 10;
 /// The minimum number of latency samples needed to compute a p99, and the maximum number retained.
-const WRITES: RangeInclusive<usize> = 100..=2048;
-/// Each step changes the size by `1 / CHANGE_PART`, so a single stall has little effect.
-const CHANGE_PART: usize = 16;
+const SAMPLE_COUNT_RANGE: RangeInclusive<usize> = 100..=2048;
+/// Each step changes the size by `1 / CHANGE_DIVISOR`, so a single stall has little effect.
+const CHANGE_DIVISOR: usize = 16;
 
 /// The controller of the step size. Its caller measures the times.
 #[derive(Debug)]
@@ -35,7 +35,7 @@ pub(crate) struct StepSize {
 impl StepSize {
     pub(crate) const fn new() -> StepSize {
         StepSize {
-            bytes: FIRST_BYTES,
+            bytes: INITIAL_STEP_BYTES,
             undisturbed: VecDeque::new(),
             target_latency: None,
         }
@@ -48,7 +48,7 @@ impl StepSize {
 
     /// Records the latency of a WAL write that overlapped no background step.
     pub(crate) fn record_wal_write(&mut self, took: Duration) {
-        if self.undisturbed.len() == *WRITES.end() {
+        if self.undisturbed.len() == *SAMPLE_COUNT_RANGE.end() {
             self.undisturbed.pop_front();
         }
         self.undisturbed.push_back(took);
@@ -60,18 +60,18 @@ impl StepSize {
         let Some(target_latency) = self.target_latency() else {
             return;
         };
-        let change = self.bytes / CHANGE_PART;
+        let change = self.bytes / CHANGE_DIVISOR;
         if took > target_latency {
-            self.bytes = (self.bytes - change).max(*BYTES.start());
+            self.bytes = (self.bytes - change).max(*STEP_BYTES_RANGE.start());
         } else if bytes >= self.bytes {
             // Only a full-size step shows that the size can grow.
-            self.bytes = (self.bytes + change).min(*BYTES.end());
+            self.bytes = (self.bytes + change).min(*STEP_BYTES_RANGE.end());
         }
     }
 
     fn target_latency(&mut self) -> Option<Duration> {
         let writes = self.undisturbed.len();
-        if self.target_latency.is_none() && writes >= *WRITES.start() {
+        if self.target_latency.is_none() && writes >= *SAMPLE_COUNT_RANGE.start() {
             let mut all = Vec::from(self.undisturbed.clone());
             self.target_latency = Some(*all.select_nth_unstable(writes - 1 - writes / 100).1);
         }
@@ -123,6 +123,6 @@ mod tests {
         let mut size = StepSize::new();
         write(&mut size, 100, 1_000);
         (0..100).for_each(|_| size.record_step(4 << 10, Duration::from_micros(100)));
-        assert_eq!(size.bytes(), FIRST_BYTES);
+        assert_eq!(size.bytes(), INITIAL_STEP_BYTES);
     }
 }

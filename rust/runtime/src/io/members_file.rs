@@ -85,7 +85,7 @@ impl MembersFile {
 
     /// Allocates an id for a new member.
     pub(crate) fn next_member(&self) -> u32 {
-        member_number(self.words()[MEMBERS].fetch_add(1, Ordering::AcqRel))
+        member_id_for(self.words()[MEMBERS].fetch_add(1, Ordering::AcqRel))
     }
 
     /// Publishes the lease, so that joining members know how long the owner may be unresponsive.
@@ -116,7 +116,7 @@ impl Drop for MembersFile {
 }
 
 /// Converts the count of earlier members to a member id. Ids run from 1 to 2^24 - 1, and then wrap around.
-pub(crate) fn member_number(count: u64) -> u32 {
+pub(crate) fn member_id_for(count: u64) -> u32 {
     (count % ((1 << 24) - 1)) as u32 + 1
 }
 

@@ -6,7 +6,7 @@ use std::path::Path;
 use crate::io::mount_table::{self, MountEntry};
 
 /// The names of a cgroup's files in one version of the interface.
-struct Interface {
+struct CgroupFiles {
     limits: &'static [&'static str],
     usage: &'static str,
     /// The lines of `memory.stat` that count the page cache, which the kernel reclaims before it invokes the OOM
@@ -14,12 +14,12 @@ struct Interface {
     cache: [&'static str; 2],
 }
 
-const V1: Interface = Interface {
+const V1: CgroupFiles = CgroupFiles {
     limits: &["memory.limit_in_bytes"],
     usage: "memory.usage_in_bytes",
     cache: ["total_inactive_file", "total_active_file"],
 };
-const V2: Interface = Interface {
+const V2: CgroupFiles = CgroupFiles {
     limits: &["memory.max", "memory.high"],
     usage: "memory.current",
     cache: ["inactive_file", "active_file"],
@@ -32,7 +32,7 @@ pub fn available_memory() -> Option<u64> {
 
 /// Like [`available_memory`], but assumes that at least half of the host's memory and of each cgroup limit is
 /// available, because other processes may be using memory only briefly.
-pub fn lasting_memory() -> Option<u64> {
+pub fn long_term_available_memory() -> Option<u64> {
     least_bytes(Path::new("/"), lasting)
 }
 
@@ -91,7 +91,7 @@ fn available_in_hierarchy(
 }
 
 /// Returns the usable bytes of one cgroup, or `None` if it has no limit.
-fn available_in(dir: &Path, interface: &Interface, measure: Measure) -> Option<u64> {
+fn available_in(dir: &Path, interface: &CgroupFiles, measure: Measure) -> Option<u64> {
     let read = |name: &str| read_to_string(dir.join(name)).unwrap_or_default();
     let number = |name: &str| read(name).trim().parse::<u64>().ok();
     let limits = interface.limits.iter();

@@ -3,7 +3,7 @@
 use std::panic::resume_unwind;
 use std::thread::{Builder, scope};
 
-use crate::io::watchdog_disk::as_this_thread;
+use crate::io::watchdog_disk::with_current_io_class;
 
 /// Runs `work` on each item in parallel, and returns the results in order. The calling thread takes the first item, and
 /// any item whose thread cannot be started.
@@ -20,7 +20,7 @@ pub(crate) fn parallel_map<I: Sync, T: Send>(
         let start = |item| {
             Builder::new()
                 .name(name.into())
-                .spawn_scoped(scope, as_this_thread(move || work(item)))
+                .spawn_scoped(scope, with_current_io_class(move || work(item)))
                 .map_err(|_| item)
         };
         let threads: Vec<_> = others.iter().map(start).collect();

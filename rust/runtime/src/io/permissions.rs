@@ -11,7 +11,7 @@ use aurora_store::{Disk, DiskFile, OpenMode, forward, is_placeholder};
 use crate::io::os_disk::OsDisk;
 
 /// The permission bits of the group and of other users.
-const NOT_OWNER: u32 = 0o077;
+const GROUP_AND_OTHER_BITS: u32 = 0o077;
 /// Marks a directory that several users share, such as `/tmp`.
 const STICKY: u32 = 0o1000;
 
@@ -51,9 +51,9 @@ impl ModeDisk {
     /// what is created in it is still private.
     fn restrict_if_empty(&self, dir: &Path) -> io::Result<()> {
         let mode = fs::metadata(dir)?.permissions().mode();
-        let is_open = mode & NOT_OWNER != 0 && mode & STICKY == 0;
+        let is_open = mode & GROUP_AND_OTHER_BITS != 0 && mode & STICKY == 0;
         if is_open && self.list(dir)?.iter().all(|name| is_placeholder(name)) {
-            fs::set_permissions(dir, Permissions::from_mode(mode & !NOT_OWNER))?;
+            fs::set_permissions(dir, Permissions::from_mode(mode & !GROUP_AND_OTHER_BITS))?;
         }
         Ok(())
     }

@@ -32,7 +32,7 @@ pub(crate) struct LogWrites {
 struct State {
     under_way: usize,
     last_began: Option<Instant>,
-    brisk: StepSize,
+    adaptive_step: StepSize,
     last_step: Option<Instant>,
 }
 
@@ -42,7 +42,7 @@ impl LogWrites {
             state: Mutex::new(State {
                 under_way: 0,
                 last_began: None,
-                brisk: StepSize::new(),
+                adaptive_step: StepSize::new(),
                 last_step: None,
             }),
             ended: Condvar::new(),
@@ -61,7 +61,7 @@ impl LogWrites {
             .last_step
             .is_none_or(|step| step + STEPS_END_AFTER < began)
         {
-            state.brisk.record_wal_write(took);
+            state.adaptive_step.record_wal_write(took);
         }
         drop(state);
         self.ended.notify_all();
@@ -69,16 +69,16 @@ impl LogWrites {
     }
 
     /// Returns the size in bytes of a repair's next background write.
-    pub(crate) fn brisk_step_bytes(&self) -> usize {
-        self.state.lock().brisk.bytes()
+    pub(crate) fn adaptive_step_bytes(&self) -> usize {
+        self.state.lock().adaptive_step.bytes()
     }
 
     /// Records that a background step of `bytes` has just ended.
     pub(crate) fn note_step(&self, pace: Pace, bytes: usize, began: Instant) {
         let (now, mut state) = (Instant::now(), self.state.lock());
         state.last_step = Some(now);
-        if pace == Pace::Brisk {
-            state.brisk.record_step(bytes, now - began);
+        if pace == Pace::Adaptive {
+            state.adaptive_step.record_step(bytes, now - began);
         }
     }
 

@@ -13,41 +13,41 @@ use crate::io::priority::LOG_WRITES;
 /// commits a second.
 const HIGH_INFLOW_BYTES_PER_S: f64 = 1e6;
 /// The step size of low-priority work while commits are running. Such a step takes about as long as a commit.
-const UNHURRIED_STEP_BYTES: usize = 64 << 10;
+const THROTTLED_STEP_BYTES: usize = 64 << 10;
 /// The throughput that the smallest steps can reach. Work with a higher rate limit needs larger steps.
-const UNHURRIED_BYTES_PER_S_MAX: u64 = 128 << 20;
+const THROTTLED_BYTES_PER_S_MAX: u64 = 128 << 20;
 
 /// A maintenance tick that takes this long is falling behind, so throttling is turned off. A tick writes at most one
 /// second's worth of its rate limit, so it has achieved at most half of the allowed rate.
 const TICK_OVERDUE: Duration = Duration::from_secs(2);
 
-/// A thread's trade-off between its own write throughput and commit latency. `Hurried` is not throttled, and
-/// `Unhurried` uses the smallest steps.
+/// A thread's trade-off between its own write throughput and commit latency. `Unthrottled` is not throttled, and
+/// `Throttled` uses the smallest steps.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Pace {
-    Hurried,
+    Unthrottled,
     /// Adaptive steps for repairs, which must be fast without hurting commits much: see [`crate::io::io_size`].
-    Brisk,
-    Unhurried,
+    Adaptive,
+    Throttled,
 }
 
 thread_local! {
-    static PACE: Cell<Pace> = const { Cell::new(Pace::Hurried) };
+    static PACE: Cell<Pace> = const { Cell::new(Pace::Unthrottled) };
 }
 
 impl Pace {
     /// Returns the pace of a maintenance tick, given its rate limit and the duration of the previous tick.
     pub(crate) fn within(bytes_per_s: u64, last_tick: Duration) -> Pace {
-        match bytes_per_s <= UNHURRIED_BYTES_PER_S_MAX && last_tick < TICK_OVERDUE {
-            true => Pace::Unhurried,
-            false => Pace::Hurried,
+        match bytes_per_s <= THROTTLED_BYTES_PER_S_MAX && last_tick < TICK_OVERDUE {
+            true => Pace::Throttled,
+            false => Pace::Unthrottled,
         }
     }
 
     /// Like [`Pace::within`] for repairs, which use adaptive steps when their rate limit is high.
     pub(crate) fn of_repairs(bytes_per_s: u64, last_tick: Duration) -> Pace {
         match Pace::within(bytes_per_s, last_tick) {
-            Pace::Hurried if last_tick < TICK_OVERDUE => Pace::Brisk,
+            Pace::Unthrottled if last_tick < TICK_OVERDUE => Pace::Adaptive,
             pace => pace,
         }
     }
@@ -68,9 +68,9 @@ impl Pace {
     /// Returns the bytes after which a write-back is forced, or `None` if writes are not throttled.
     pub(crate) fn step_bytes(self) -> Option<usize> {
         let bytes = match self {
-            Pace::Hurried => return None,
-            Pace::Brisk => LOG_WRITES.brisk_step_bytes(),
-            Pace::Unhurried => UNHURRIED_STEP_BYTES,
+            Pace::Unthrottled => return None,
+            Pace::Adaptive => LOG_WRITES.adaptive_step_bytes(),
+            Pace::Throttled => THROTTLED_STEP_BYTES,
         };
         (!LOG_WRITES.are_idle()).then_some(bytes)
     }
@@ -80,7 +80,7 @@ impl Pace {
 pub(crate) struct Inflow {
     unflushed_bytes: Option<u64>,
     seen: Instant,
-    presses: bool,
+    is_high: bool,
 }
 
 impl Inflow {
@@ -88,22 +88,22 @@ impl Inflow {
         Inflow {
             unflushed_bytes: None,
             seen: now,
-            presses: false,
+            is_high: false,
         }
     }
 
     /// Records the unflushed bytes, and returns whether they grow fast. If a flush has reduced them, repeats the last
     /// result.
-    pub(crate) fn presses(&mut self, unflushed_bytes: u64, now: Instant) -> bool {
+    pub(crate) fn is_high(&mut self, unflushed_bytes: u64, now: Instant) -> bool {
         let seconds = (now - std::mem::replace(&mut self.seen, now)).as_secs_f64();
         let before = self
             .unflushed_bytes
             .replace(unflushed_bytes)
             .unwrap_or(unflushed_bytes);
         if let Some(grown) = unflushed_bytes.checked_sub(before) {
-            self.presses = grown as f64 > HIGH_INFLOW_BYTES_PER_S * seconds;
+            self.is_high = grown as f64 > HIGH_INFLOW_BYTES_PER_S * seconds;
         }
-        self.presses
+        self.is_high
     }
 }
 
@@ -115,30 +115,30 @@ mod tests {
     fn high_inflow_is_detected_and_outlasts_a_flush() {
         let mut now = Instant::now();
         let mut inflow = Inflow::new(now);
-        let presses = [3_000, 3_010, 4_000, 5, 10].map(|kilobytes| {
+        let is_high = [3_000, 3_010, 4_000, 5, 10].map(|kilobytes| {
             now += Duration::from_millis(100);
-            inflow.presses(kilobytes * 1_000, now)
+            inflow.is_high(kilobytes * 1_000, now)
         });
-        assert_eq!(presses, [false, false, true, true, false]);
+        assert_eq!(is_high, [false, false, true, true, false]);
     }
 
     /// With 5 ms syncs, small steps and one commit a second would hold repairs to a fifth of their budget.
     #[test]
     fn work_hurries_that_has_a_large_budget_or_cannot_spend_it() {
         let look = Duration::from_millis(100);
-        assert_eq!(Pace::within(64 << 20, look), Pace::Unhurried);
-        assert_eq!(Pace::within(64 << 20, look * 50), Pace::Hurried);
-        assert_eq!(Pace::within(1 << 30, look), Pace::Hurried);
-        assert_eq!(Pace::of_repairs(64 << 20, look), Pace::Unhurried);
-        assert_eq!(Pace::of_repairs(1 << 30, look), Pace::Brisk);
-        assert_eq!(Pace::of_repairs(1 << 30, look * 50), Pace::Hurried);
+        assert_eq!(Pace::within(64 << 20, look), Pace::Throttled);
+        assert_eq!(Pace::within(64 << 20, look * 50), Pace::Unthrottled);
+        assert_eq!(Pace::within(1 << 30, look), Pace::Unthrottled);
+        assert_eq!(Pace::of_repairs(64 << 20, look), Pace::Throttled);
+        assert_eq!(Pace::of_repairs(1 << 30, look), Pace::Adaptive);
+        assert_eq!(Pace::of_repairs(1 << 30, look * 50), Pace::Unthrottled);
     }
 
     #[test]
     fn only_hurried_work_is_unthrottled_during_commits() {
         let step = || LOG_WRITES.run(|| Pace::current().step_bytes());
-        assert_eq!(Pace::Unhurried.runs(step), Some(UNHURRIED_STEP_BYTES));
-        assert!(Pace::Brisk.runs(step) > Some(UNHURRIED_STEP_BYTES));
-        assert_eq!((step(), Pace::Hurried.runs(step)), (None, None));
+        assert_eq!(Pace::Throttled.runs(step), Some(THROTTLED_STEP_BYTES));
+        assert!(Pace::Adaptive.runs(step) > Some(THROTTLED_STEP_BYTES));
+        assert_eq!((step(), Pace::Unthrottled.runs(step)), (None, None));
     }
 }

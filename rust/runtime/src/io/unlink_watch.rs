@@ -45,7 +45,7 @@ impl UnlinkWatch {
 
     /// Returns true if no watched file can have been removed, because inotify has reported no event. Otherwise the
     /// caller must check the files directly.
-    pub(crate) fn none(&self) -> bool {
+    pub(crate) fn none_removed(&self) -> bool {
         let mut watch = self.0.lock();
         let quiet = watch
             .as_ref()
@@ -71,18 +71,21 @@ mod tests {
             fs::write(file, "x").expect("written");
         }
         let unlinks = UnlinkWatch::default();
-        assert!(!unlinks.none(), "nothing is watched yet");
+        assert!(!unlinks.none_removed(), "nothing is watched yet");
         unlinks.watch(files.iter().cloned(), &dir, || false);
-        assert!(!unlinks.none(), "something was removed before");
+        assert!(!unlinks.none_removed(), "something was removed before");
         unlinks.watch(files.iter().cloned(), &dir, || true);
-        assert!(unlinks.none());
+        assert!(unlinks.none_removed());
         // A handle that is still open does not hide the removal of the name.
         let _open = fs::File::open(&files[1]).expect("opened");
         fs::remove_file(&files[1]).expect("removed");
-        assert!(!unlinks.none());
-        assert!(!unlinks.none());
+        assert!(!unlinks.none_removed());
+        assert!(!unlinks.none_removed());
         unlinks.watch(files.iter().cloned(), &dir, || true);
-        assert!(!unlinks.none(), "a file that is gone cannot be watched");
+        assert!(
+            !unlinks.none_removed(),
+            "a file that is gone cannot be watched"
+        );
         fs::remove_dir_all(dir).expect("removed");
     }
 }

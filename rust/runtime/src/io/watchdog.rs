@@ -122,7 +122,7 @@ impl Watchdog {
     }
 
     /// Marks the disk as hung, so that callers abandon their pending calls.
-    pub(crate) fn give_up(&self) {
+    pub(crate) fn mark_hung(&self) {
         self.state.lock().is_hung = true;
     }
 
@@ -149,7 +149,7 @@ mod tests {
         let (release, released) = channel::<()>();
         let inside = watchdog.clone();
         let hung = watchdog.run(move || {
-            inside.give_up();
+            inside.mark_hung();
             released.recv().map_err(io::Error::other)
         });
         assert_eq!(hung.unwrap_err().kind(), io::ErrorKind::TimedOut);

@@ -47,7 +47,7 @@ impl Caller {
 }
 
 /// Wraps `work` so that another thread runs it with this thread's [`Caller`] and [`Pace`].
-pub(crate) fn as_this_thread<T>(work: impl FnOnce() -> T) -> impl FnOnce() -> T {
+pub(crate) fn with_current_io_class<T>(work: impl FnOnce() -> T) -> impl FnOnce() -> T {
     let (caller, pace) = (Caller::current(), Pace::current());
     move || caller.runs(|| pace.runs(work))
 }
@@ -99,7 +99,7 @@ impl Watchdogs {
             return make(on, with);
         }
         let (on, with) = (on.clone(), with.to_owned());
-        watchdog.run(as_this_thread(move || make(&on, with.borrow())))
+        watchdog.run(with_current_io_class(move || make(&on, with.borrow())))
     }
 }
 
@@ -257,8 +257,8 @@ mod tests {
         watchdogs.watch(dir);
         let who = |_: &(), _: &()| Ok((Caller::current(), Pace::current()));
         let ask = || watchdogs.call(dir, (&Arc::new(()), &()), who).unwrap();
-        let background = Caller::Background.runs(|| Pace::Unhurried.runs(ask));
-        assert!(background == (Caller::Background, Pace::Unhurried));
-        assert!(Caller::Other.runs(ask) == (Caller::Other, Pace::Hurried));
+        let background = Caller::Background.runs(|| Pace::Throttled.runs(ask));
+        assert!(background == (Caller::Background, Pace::Throttled));
+        assert!(Caller::Other.runs(ask) == (Caller::Other, Pace::Unthrottled));
     }
 }

@@ -13,12 +13,12 @@ use crate::link::{NodeLink, Nodes};
 use crate::node::Node;
 
 /// A blob that is being stored.
-pub(crate) struct Storing {
+pub(crate) struct BlobUpload {
     blob: BlobId,
     pg: PgId,
     layout: BlobLayout,
     /// The local nodes that have stored every part so far.
-    copies: Vec<Copy>,
+    copies: Vec<NodeUpload>,
     /// In a distributed cluster: the pages buffered so far. They are sent to the servers together with the last part.
     unsent: Vec<Bytes>,
     /// Set once the blob has lost its write quorum and the load has received the error.
@@ -36,7 +36,7 @@ pub(crate) struct LastPart {
 }
 
 /// The state of a blob's upload to one local node.
-struct Copy {
+struct NodeUpload {
     node: Arc<Node>,
     /// The open blob file. `None` before the first part and after the last.
     writer: Option<BlobWriter>,
@@ -44,19 +44,19 @@ struct Copy {
 
 /// The parameters for finishing a blob.
 #[derive(Clone, Copy)]
-struct Ending {
+struct FinishOptions {
     epoch: u64,
     stays_cached: bool,
 }
 
-impl Copy {
+impl NodeUpload {
     /// Writes a part. The last part also records the epoch and makes the blob durable on this node.
     fn take(
         mut self,
         (blob, layout): (BlobId, &BlobLayout),
         part: &BlobPart,
-        last: Option<Ending>,
-    ) -> Result<Copy, StoreError> {
+        last: Option<FinishOptions>,
+    ) -> Result<NodeUpload, StoreError> {
         let writer = match self.writer.take() {
             Some(writer) => writer,
             None => self.node.store.begin_blob(blob)?,
@@ -71,13 +71,13 @@ impl Copy {
     }
 }
 
-impl Storing {
+impl BlobUpload {
     /// Writes a part to all live copies in parallel. A copy that fails is dropped from the upload. Returns the last
     /// failure.
-    fn write(&mut self, part: &BlobPart, last: Option<Ending>) -> Option<Error> {
+    fn write(&mut self, part: &BlobPart, last: Option<FinishOptions>) -> Option<Error> {
         let mut failed = None;
         let mut copies = std::mem::take(&mut self.copies);
-        copies.retain(|copy| copy.node.answers() && copy.node.is_alive());
+        copies.retain(|copy| copy.node.is_readable() && copy.node.is_alive());
         let storing = (self.blob, &self.layout);
         std::thread::scope(|scope| {
             let taking = copies.into_iter().map(|copy| {
@@ -101,14 +101,16 @@ impl Storing {
 
 impl NodeLink {
     /// Starts the upload of a blob.
-    pub(crate) fn begin_blob(&self, blob: BlobId, pg: PgId) -> Storing {
+    pub(crate) fn begin_blob(&self, blob: BlobId, pg: PgId) -> BlobUpload {
         let nodes = self.volume.nodes();
         let copies = nodes.iter().filter(|node| node.holds(pg)).cloned();
-        Storing {
+        BlobUpload {
             blob,
             pg,
             layout: BlobLayout::default(),
-            copies: copies.map(|node| Copy { node, writer: None }).collect(),
+            copies: copies
+                .map(|node| NodeUpload { node, writer: None })
+                .collect(),
             unsent: Vec::new(),
             is_aborted: false,
         }
@@ -121,7 +123,7 @@ impl NodeLink {
         }
         let mut is_done = true;
         for node in self.volume.nodes().iter().filter(|node| node.is_alive()) {
-            is_done &= node.answers() && node.store.discard_blobs(blobs).is_ok();
+            is_done &= node.is_readable() && node.store.discard_blobs(blobs).is_ok();
         }
         is_done
     }
@@ -131,7 +133,7 @@ impl NodeLink {
     /// accepts such a record.
     pub(crate) fn store_pages(
         &self,
-        storing: &mut Storing,
+        storing: &mut BlobUpload,
         sealed: Vec<Bytes>,
         last: Option<LastPart>,
     ) -> Result<Option<BlobId>, Error> {
@@ -149,7 +151,7 @@ impl NodeLink {
         }
         let part = storing.layout.add(&sealed);
         drop(sealed);
-        let ending = last.map(|LastPart { stays_cached, .. }| Ending {
+        let ending = last.map(|LastPart { stays_cached, .. }| FinishOptions {
             // Use the current epoch. Under an older one, a copy could garbage-collect the blob before a record refers
             // to it.
             epoch: self.volume.epoch(),

@@ -53,7 +53,7 @@ impl LocalNodes {
                 .or_insert_with(|| free(&node.dir));
             (String::new(), DiskUsage::of(&node.store, node.device, free))
         };
-        let nodes = self.volume.living().into_iter();
+        let nodes = self.volume.live_nodes().into_iter();
         let full = nodes.filter(|node| !self.volume.is_tail(node.id()));
         full.map(usage).collect()
     }
@@ -111,7 +111,7 @@ impl LocalNodes {
                 Err(error) => {
                     self.router.lock().on_error(id);
                     if is_fatal(&error) && !node.is_alive() {
-                        volume.lose(&node, &error.to_string());
+                        volume.mark_lost(&node, &error.to_string());
                     }
                     let is_not_restored = error.is_away();
                     failures.push((id, error));
@@ -161,7 +161,7 @@ impl LocalNodes {
     ) -> Result<Option<CommitPoint>, Error> {
         let (mut best, mut answered, mut failed) = (None, false, None);
         let full = |node: &Arc<Node>| !self.volume.is_tail(node.id());
-        for node in self.volume.living().into_iter().filter(full) {
+        for node in self.volume.live_nodes().into_iter().filter(full) {
             match query.ask(&node.store, history) {
                 Ok(found) => {
                     answered = true;

@@ -121,8 +121,11 @@ impl NodeLink {
         match &self.nodes {
             Nodes::Local(local) => local.acknowledging(),
             Nodes::Remote(_) => {
-                let mute: NodeSet = self.volume.mute();
-                let available = manifest.nodes.iter().filter(|it| !mute.contains(it.id));
+                let unavailable: NodeSet = self.volume.unavailable_nodes();
+                let available = manifest
+                    .nodes
+                    .iter()
+                    .filter(|it| !unavailable.contains(it.id));
                 available.map(|it| (it.id, it.incarnation)).collect()
             }
         }

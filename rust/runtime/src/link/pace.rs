@@ -3,20 +3,20 @@
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-/// A node is slow if a page takes over `SLOW_US`, and over `SLOW_TIMES` times the mean of the fastest other node.
+/// A node is slow if a page takes over `SLOW_US`, and over `SLOW_FACTOR` times the mean of the fastest other node.
 const SLOW_US: u64 = 5_000;
-const SLOW_TIMES: u64 = 8;
+const SLOW_FACTOR: u64 = 8;
 
 /// The indexes of the nodes that store a group's pages, and a round-robin position among them.
 #[derive(Clone, Copy)]
-pub(crate) struct Turn<'h> {
+pub(crate) struct RoundRobin<'h> {
     pub(crate) holders: &'h [usize],
-    pub(crate) number: usize,
+    pub(crate) position: usize,
 }
 
 /// How fast a node has been in this scan.
 #[derive(Default)]
-struct Pace {
+struct NodeLatency {
     pages: AtomicU64,
     took_us: AtomicU64,
     /// The node's slowness score: zero until its first slow read, then [`SLOW_US`]. Further stalls raise it to the
@@ -25,17 +25,17 @@ struct Pace {
 }
 
 /// The speed of each node, by index.
-pub(super) struct Paces(Vec<Pace>);
+pub(super) struct NodeLatencies(Vec<NodeLatency>);
 
-impl Paces {
-    pub(super) fn new(nodes: usize) -> Paces {
-        Paces((0..nodes).map(|_| Pace::default()).collect())
+impl NodeLatencies {
+    pub(super) fn new(nodes: usize) -> NodeLatencies {
+        NodeLatencies((0..nodes).map(|_| NodeLatency::default()).collect())
     }
 
     /// Returns the index of the next node in round-robin order, skipping nodes that are avoided as slow.
-    pub(super) fn choose(&self, turn: Turn<'_>) -> usize {
+    pub(super) fn choose(&self, turn: RoundRobin<'_>) -> usize {
         let count = turn.holders.len();
-        let mut turns = (0..count).map(|step| turn.holders[(turn.number + step) % count]);
+        let mut turns = (0..count).map(|step| turn.holders[(turn.position + step) % count]);
         let fast = turns
             .clone()
             .find(|node_index| !self.avoids(*node_index, turn));
@@ -57,7 +57,7 @@ impl Paces {
         &self,
         node_index: usize,
         waited: Duration,
-        turn: Turn<'_>,
+        turn: RoundRobin<'_>,
     ) -> bool {
         let (delay_us, us) = (&self.0[node_index].delay_us, micros(waited));
         // A node's first stall only marks it as slow, since one stall may be chance. Later stalls record their full
@@ -76,10 +76,10 @@ impl Paces {
 
     /// Whether to avoid a node. On a busy machine every node is slow at times, so only those much slower than the best
     /// are avoided.
-    fn avoids(&self, node_index: usize, turn: Turn<'_>) -> bool {
+    fn avoids(&self, node_index: usize, turn: RoundRobin<'_>) -> bool {
         let delay = |node_index: &usize| self.0[*node_index].delay_us.load(Ordering::Relaxed);
         let least = turn.holders.iter().map(delay).min();
-        least.is_some_and(|least| delay(&node_index) > least.saturating_mul(SLOW_TIMES))
+        least.is_some_and(|least| delay(&node_index) > least.saturating_mul(SLOW_FACTOR))
     }
 
     fn is_slow(&self, node_index: usize, us: u64) -> bool {
@@ -92,7 +92,7 @@ impl Paces {
             .filter(|(of, _)| *of != node_index);
         let means = others.filter_map(|(_, (pages, took_us))| took_us.checked_div(pages));
         // If no other node has been measured, assume that one of them is faster.
-        us > means.min().unwrap_or(0).saturating_mul(SLOW_TIMES)
+        us > means.min().unwrap_or(0).saturating_mul(SLOW_FACTOR)
     }
 }
 
@@ -104,9 +104,9 @@ pub(crate) fn micros(time: Duration) -> u64 {
 mod tests {
     use super::*;
 
-    const TURN: Turn<'_> = Turn {
+    const TURN: RoundRobin<'_> = RoundRobin {
         holders: &[0, 1, 2],
-        number: 0,
+        position: 0,
     };
 
     fn millis(count: u64) -> Duration {
@@ -115,7 +115,7 @@ mod tests {
 
     #[test]
     fn a_slow_node_is_avoided_while_others_are_fast() {
-        let paces = Paces::new(3);
+        let paces = NodeLatencies::new(3);
         assert!(!paces.should_abandon(0, millis(4), TURN));
         assert_eq!(paces.choose(TURN), 0);
         assert!(paces.should_abandon(0, millis(6), TURN));
@@ -124,7 +124,7 @@ mod tests {
 
     #[test]
     fn a_hung_node_is_avoided_although_every_node_was_slow_once() {
-        let paces = Paces::new(3);
+        let paces = NodeLatencies::new(3);
         for node_index in 0..3 {
             paces.should_abandon(node_index, millis(10), TURN);
         }
@@ -135,21 +135,21 @@ mod tests {
 
     #[test]
     fn nodes_that_stalled_once_share_the_reads_with_a_slow_one() {
-        let paces = Paces::new(3);
+        let paces = NodeLatencies::new(3);
         paces.note(0, 1, millis(10));
         for node_index in [1, 2] {
             paces.should_abandon(node_index, millis(500), TURN);
         }
-        let chosen = [0, 1, 2].map(|number| paces.choose(Turn { number, ..TURN }));
+        let chosen = [0, 1, 2].map(|position| paces.choose(RoundRobin { position, ..TURN }));
         assert_eq!(chosen, [0, 1, 2]);
     }
 
     #[test]
     fn the_only_node_is_waited_for() {
-        let alone = Turn {
+        let alone = RoundRobin {
             holders: &[1],
-            number: 0,
+            position: 0,
         };
-        assert!(!Paces::new(3).should_abandon(1, millis(60_000), alone));
+        assert!(!NodeLatencies::new(3).should_abandon(1, millis(60_000), alone));
     }
 }

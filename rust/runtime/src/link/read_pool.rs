@@ -80,7 +80,7 @@ impl Reading {
             let took = began.elapsed();
             {
                 let mut progress = self.progress.lock();
-                if progress.is_abandoned || !node.answers() {
+                if progress.is_abandoned || !node.is_readable() {
                     return ControlFlow::Break(());
                 }
                 progress.read.push(PageRead { found, took });

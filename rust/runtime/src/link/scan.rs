@@ -10,7 +10,7 @@ use aurora_redo::{History, PgId};
 use aurora_store::{ColumnChoice, ScanPage, Scanned};
 
 use crate::error::Error;
-use crate::link::pace::{Paces, Turn};
+use crate::link::pace::{NodeLatencies, RoundRobin};
 use crate::link::read_pool::{Batch, PageRead};
 use crate::link::{NodeLink, Nodes};
 use crate::node::Node;
@@ -30,8 +30,8 @@ pub(crate) struct ScanReads {
     link: Arc<NodeLink>,
     /// The nodes in this process. A node index is a position in this list.
     nodes: Arc<[Arc<Node>]>,
-    paces: Paces,
-    pages_elsewhere: AtomicU64,
+    paces: NodeLatencies,
+    fallback_pages: AtomicU64,
     pub(crate) history: Arc<History>,
     pub(crate) at: Lsn,
 }
@@ -42,8 +42,8 @@ impl ScanReads {
         ScanReads {
             volume: link.volume.clone(),
             link,
-            paces: Paces::new(nodes.len()),
-            pages_elsewhere: AtomicU64::new(0),
+            paces: NodeLatencies::new(nodes.len()),
+            fallback_pages: AtomicU64::new(0),
             nodes,
             history,
             at,
@@ -61,7 +61,7 @@ impl ScanReads {
     }
 
     /// The index of the node that should read next.
-    pub(crate) fn place(&self, turn: Turn<'_>) -> usize {
+    pub(crate) fn choose_node(&self, turn: RoundRobin<'_>) -> usize {
         self.paces.choose(turn)
     }
 
@@ -71,7 +71,7 @@ impl ScanReads {
         &self,
         pages: &[PageId],
         choice: Option<Arc<dyn ColumnChoice>>,
-        turn: Turn<'_>,
+        turn: RoundRobin<'_>,
         check_cancelled: &dyn Fn() -> Result<(), Error>,
     ) -> Result<Vec<NodePage>, Error> {
         let helpers = match &self.link.nodes {
@@ -80,8 +80,8 @@ impl ScanReads {
         };
         let (mut read, mut missing) = (Vec::new(), pages.to_vec());
         while let Some(next) = missing.first() {
-            let place = self.place(turn);
-            if let Some(node) = self.node_if_readable(place, *next) {
+            let node_index = self.choose_node(turn);
+            if let Some(node) = self.node_if_readable(node_index, *next) {
                 let batch = Batch {
                     node: node.clone(),
                     pages: missing.clone(),
@@ -90,14 +90,14 @@ impl ScanReads {
                     choice: choice.clone(),
                 };
                 let should_abandon = |waited| {
-                    check_cancelled().map(|()| self.paces.should_abandon(place, waited, turn))
+                    check_cancelled().map(|()| self.paces.should_abandon(node_index, waited, turn))
                 };
                 let (received, is_finished) = helpers.read(batch, should_abandon)?;
                 for PageRead { found, took } in received {
                     let pages = found.pages();
-                    self.paces.note(place, pages.len(), took);
+                    self.paces.note(node_index, pages.len(), took);
                     missing.retain(|page| !pages.contains(page));
-                    let from = Some(place);
+                    let from = Some(node_index);
                     read.push(NodePage { found, from });
                 }
                 if !is_finished {
@@ -132,14 +132,17 @@ impl ScanReads {
     }
 
     /// The number of pages that had to be read from a node other than the chosen one.
-    pub(crate) fn pages_elsewhere(&self) -> u64 {
-        self.pages_elsewhere.load(Ordering::Relaxed)
+    pub(crate) fn fallback_pages(&self) -> u64 {
+        self.fallback_pages.load(Ordering::Relaxed)
     }
 
-    /// Returns the node at index `place`, if it is reachable and has all records needed to serve the page.
-    fn node_if_readable(&self, place: usize, page: PageId) -> Option<&Arc<Node>> {
+    /// Returns the node at index `node_index`, if it is reachable and has all records needed to serve the page.
+    fn node_if_readable(&self, node_index: usize, page: PageId) -> Option<&Arc<Node>> {
         let pg = PgId(self.volume.geometry().segment_of(page) as u32);
-        let node = self.nodes.get(place).filter(|node| node.answers())?;
+        let node = self
+            .nodes
+            .get(node_index)
+            .filter(|node| node.is_readable())?;
         let readable = self.volume.readable(pg, self.at);
         readable.contains(node.id()).then_some(node)
     }
@@ -147,7 +150,7 @@ impl ScanReads {
     /// Reads a page from any copy, through the ordinary read path.
     fn read_from_any_copy(&self, page: PageId) -> Result<NodePage, Error> {
         let plain = self.link.page(page, (self.at, &self.history), None)?.page;
-        self.pages_elsewhere.fetch_add(1, Ordering::Relaxed);
+        self.fallback_pages.fetch_add(1, Ordering::Relaxed);
         Ok(NodePage {
             found: Scanned::Page(page, ScanPage::Plain(plain)),
             from: None,

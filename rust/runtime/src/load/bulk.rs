@@ -140,26 +140,26 @@ impl BulkLoad {
     /// # Errors
     /// `LoadOrder`, `LoadDuplicate`, an invalid value or an I/O error. The load cannot continue after an error.
     pub fn push(&mut self, row: &[Value], interrupt: &dyn Fn() -> bool) -> Result<(), Error> {
-        let number = self.pushed;
+        let input_index = self.pushed;
         self.pushed += 1;
-        self.push_row(row, Some(number), interrupt)?;
+        self.push_row(row, Some(input_index), interrupt)?;
         self.fail_if_invalid(interrupt)
     }
 
-    /// Adds a row. `number` is its position in the input, or `None` for an existing row of the table. An invalid input
+    /// Adds a row. `input_index` is its position in the input, or `None` for an existing row of the table. An invalid input
     /// row is only recorded.
     pub(crate) fn push_row(
         &mut self,
         row: &[Value],
-        number: Option<u64>,
+        input_index: Option<u64>,
         interrupt: &dyn Fn() -> bool,
     ) -> Result<(), Error> {
-        self.step_of_row(number, interrupt, |engine, load| {
+        self.step_of_row(input_index, interrupt, |engine, load| {
             engine.load_push(load, row, wall_us())
         })?;
         if let (Some(index_builder), Some(load)) = (&mut self.index_builder, &self.load) {
             let values: Vec<ValueRef<'_>> = row.iter().map(Value::as_ref).collect();
-            index_builder.take(load, &values, number, &mut self.first_bad)?;
+            index_builder.take(load, &values, input_index, &mut self.first_bad)?;
         }
         self.submit_parts(interrupt)
     }
@@ -169,12 +169,12 @@ impl BulkLoad {
         &mut self,
         key: &KeyBuf,
         row: &[u8],
-        number: Option<u64>,
+        input_index: Option<u64>,
         interrupt: &dyn Fn() -> bool,
     ) -> Result<(), Error> {
         let load = self.load.as_mut().filter(|_| self.first_bad.is_empty());
         if !load.is_some_and(|load| load.push_within_leaf(key, row)) {
-            self.step_of_row(number, interrupt, |engine, load| {
+            self.step_of_row(input_index, interrupt, |engine, load| {
                 engine.load_push_encoded(load, key, row, wall_us())
             })?;
             self.submit_parts(interrupt)?;
@@ -188,7 +188,7 @@ impl BulkLoad {
             let values = read_row(&table.schema, row)
                 .collect::<Result<Vec<_>, _>>()
                 .map_err(|source| EngineError::from(named(source)))?;
-            index_builder.take(load, &values, number, &mut self.first_bad)?;
+            index_builder.take(load, &values, input_index, &mut self.first_bad)?;
         }
         Ok(())
     }
@@ -200,7 +200,7 @@ impl BulkLoad {
         row: &SortedRow,
         interrupt: &dyn Fn() -> bool,
     ) -> Result<(), Error> {
-        self.push_encoded_row(&row.key, &row.row, Some(row.number), interrupt)
+        self.push_encoded_row(&row.key, &row.row, Some(row.input_index), interrupt)
     }
 
     /// Adds an entry to the secondary index at position `index`. Keys must arrive in ascending order.
@@ -220,17 +220,17 @@ impl BulkLoad {
         self.submit_parts(interrupt)
     }
 
-    /// Records an invalid input row. An invalid existing row (`number` is `None`) fails the load at once.
+    /// Records an invalid input row. An invalid existing row (`input_index` is `None`) fails the load at once.
     pub(crate) fn refuse(
         &mut self,
-        number: Option<u64>,
+        input_index: Option<u64>,
         error: impl FnOnce(&Load) -> EngineError,
     ) -> Result<(), Error> {
         let load = self.load.as_ref().ok_or(Error::Closed)?;
-        let Some(number) = number else {
+        let Some(input_index) = input_index else {
             return Err(error(load).into());
         };
-        self.first_bad.note(number, || error(load));
+        self.first_bad.note(input_index, || error(load));
         Ok(())
     }
 
@@ -313,14 +313,14 @@ impl BulkLoad {
     /// Runs an engine step for one row, and records the row if it is invalid.
     fn step_of_row(
         &mut self,
-        number: Option<u64>,
+        input_index: Option<u64>,
         interrupt: &dyn Fn() -> bool,
         step: impl FnMut(&Engine<InstanceVolume>, &mut Load) -> Result<(), Stop>,
     ) -> Result<(), Error> {
         if let Some(load) = self.load.as_mut().filter(|_| !self.first_bad.is_empty()) {
             load.only_check();
         }
-        match (self.step(interrupt, step), number) {
+        match (self.step(interrupt, step), input_index) {
             // A repeated key gets here only if the input bypassed the sort, which removes duplicates. The conflicting
             // row is therefore the previous input row.
             (Err(Error::Engine(EngineError::LoadRepeat { table, key })), Some(row)) => {
@@ -331,11 +331,11 @@ impl BulkLoad {
                     row,
                     other,
                 };
-                self.first_bad.note_numbered(row, || duplicate);
+                self.first_bad.note_with_position(row, || duplicate);
                 Ok(())
             }
             (Err(Error::Engine(error)), _) if is_row_error(&error) => {
-                self.refuse(number, |_| error)
+                self.refuse(input_index, |_| error)
             }
             (done, _) => done,
         }

@@ -12,7 +12,7 @@ pub(crate) struct FirstBadRow(Option<(u64, EngineError)>);
 impl FirstBadRow {
     /// Records an invalid row, adding its position to the error.
     pub(crate) fn note(&mut self, row: u64, error: impl FnOnce() -> EngineError) {
-        self.note_numbered(row, || EngineError::LoadRow {
+        self.note_with_position(row, || EngineError::LoadRow {
             row,
             source: Box::new(error()),
         });
@@ -20,7 +20,7 @@ impl FirstBadRow {
 
     /// Records an invalid row whose error already has its position. Every row may be invalid, so the error is built
     /// only for the earliest.
-    pub(crate) fn note_numbered(&mut self, row: u64, error: impl FnOnce() -> EngineError) {
+    pub(crate) fn note_with_position(&mut self, row: u64, error: impl FnOnce() -> EngineError) {
         if self.is_earliest(row) {
             self.0 = Some((row, error()));
         }
@@ -29,7 +29,7 @@ impl FirstBadRow {
     /// Moves the invalid row recorded in `other` into `self`, keeping whichever comes first in the input.
     pub(crate) fn take_from(&mut self, other: &mut FirstBadRow) {
         if let Some((row, error)) = other.0.take() {
-            self.note_numbered(row, || error);
+            self.note_with_position(row, || error);
         }
     }
 

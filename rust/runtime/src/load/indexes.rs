@@ -74,12 +74,12 @@ impl IndexBuilder {
         }))
     }
 
-    /// Collects a row's index entries and parent keys. `number` is its input position, or `None` for an existing row.
+    /// Collects a row's index entries and parent keys. `input_index` is its input position, or `None` for an existing row.
     pub(crate) fn take(
         &mut self,
         load: &Load,
         row: &[ValueRef<'_>],
-        number: Option<u64>,
+        input_index: Option<u64>,
         first_bad: &mut FirstBadRow,
     ) -> Result<(), Error> {
         for (position, sorter) in self.entries.iter_mut().enumerate() {
@@ -90,29 +90,29 @@ impl IndexBuilder {
                 // reports that error itself.
                 Err(error)
                     if error.leaves_no_entry()
-                        && number.is_none()
+                        && input_index.is_none()
                         && !load.indexes()[position].is_ready() =>
                 {
                     continue;
                 }
                 Err(error) => {
-                    let Some(number) = number else {
+                    let Some(input_index) = input_index else {
                         return Err(error.into());
                     };
-                    first_bad.note(number, || error);
+                    first_bad.note(input_index, || error);
                     continue;
                 }
             };
-            pack(&mut self.scratch, &entry, number);
+            pack(&mut self.scratch, &entry, input_index);
             sorter.push(&entry.key, &self.scratch)?;
         }
         // Check the foreign keys of input rows only. Existing rows already satisfy them.
-        if let Some(number) = number {
+        if let Some(input_index) = input_index {
             for (position, sorter) in self.parents.iter_mut().enumerate() {
                 match load.parent_key(position, row) {
-                    Ok(Some(key)) => sorter.push(&key, &number.to_le_bytes())?,
+                    Ok(Some(key)) => sorter.push(&key, &input_index.to_le_bytes())?,
                     Ok(None) => {}
-                    Err(error) => first_bad.note(number, || error),
+                    Err(error) => first_bad.note(input_index, || error),
                 }
             }
         }
@@ -158,22 +158,22 @@ impl IndexBuilder {
     }
 }
 
-fn pack(into: &mut Vec<u8>, entry: &LoadEntry, number: Option<u64>) {
+fn pack(into: &mut Vec<u8>, entry: &LoadEntry, input_index: Option<u64>) {
     // The length of a key fits 16 bits.
     let unique = entry.unique.map_or(NOT_UNIQUE, |len| len as u16);
     into.clear();
     into.extend_from_slice(&unique.to_le_bytes());
-    into.extend_from_slice(&number.unwrap_or(EXISTING_ROW).to_le_bytes());
+    into.extend_from_slice(&input_index.unwrap_or(EXISTING_ROW).to_le_bytes());
     into.extend_from_slice(&entry.row);
 }
 
 /// Reverses [`pack`]: returns the length of the unique prefix, the input position and the entry.
 fn unpack(row: &[u8]) -> Option<(Option<usize>, u64, &[u8])> {
     let (unique, rest) = row.split_first_chunk::<2>()?;
-    let (number, entry) = rest.split_first_chunk::<{ HEAD_BYTES - 2 }>()?;
+    let (input_index, entry) = rest.split_first_chunk::<{ HEAD_BYTES - 2 }>()?;
     let unique = u16::from_le_bytes(*unique);
     let unique = (unique != NOT_UNIQUE).then_some(usize::from(unique));
-    Some((unique, u64::from_le_bytes(*number), entry))
+    Some((unique, u64::from_le_bytes(*input_index), entry))
 }
 
 /// Builds the B-tree of one index from its sorted entries, and records any violation of uniqueness.
@@ -193,16 +193,16 @@ fn build(
         if seen.is_multiple_of(INTERRUPT_EVERY_ENTRIES) && interrupt() {
             return Err(Error::Interrupted);
         }
-        let (unique, number, entry) = unpack(&row).ok_or_else(damaged)?;
+        let (unique, input_index, entry) = unpack(&row).ok_or_else(damaged)?;
         let prefix = unique.and_then(|len| key.get(..len));
-        let number = (number != EXISTING_ROW).then_some(number);
+        let input_index = (input_index != EXISTING_ROW).then_some(input_index);
         match (prefix, &mut holder) {
             (Some(prefix), Some((held, first))) if prefix == &held[..] => {
                 let duplicate = |load: &Load| load.duplicate_entry(position, &key);
-                bulk.refuse(number.max(*first), duplicate)?;
-                *first = number.min(*first);
+                bulk.refuse(input_index.max(*first), duplicate)?;
+                *first = input_index.min(*first);
             }
-            _ => holder = prefix.map(|prefix| (KeyBuf::from_slice(prefix), number)),
+            _ => holder = prefix.map(|prefix| (KeyBuf::from_slice(prefix), input_index)),
         }
         bulk.push_entry(position, &key, entry, interrupt)?;
     }
@@ -223,13 +223,13 @@ impl<'s> ParentKeys<'s> {
 
     fn next(&mut self) -> Result<Option<(KeyBuf, u64)>, Error> {
         while let Some(SortedRow { key, row, .. }) = self.rows.next()? {
-            let number = row
+            let input_index = row
                 .first_chunk()
-                .map_or(EXISTING_ROW, |number| u64::from_le_bytes(*number));
+                .map_or(EXISTING_ROW, |input_index| u64::from_le_bytes(*input_index));
             match &mut self.open {
-                Some((parent, first)) if *parent == key => *first = number.min(*first),
-                Some(_) => return Ok(self.open.replace((key, number))),
-                None => self.open = Some((key, number)),
+                Some((parent, first)) if *parent == key => *first = input_index.min(*first),
+                Some(_) => return Ok(self.open.replace((key, input_index))),
+                None => self.open = Some((key, input_index)),
             }
         }
         Ok(self.open.take())
@@ -245,12 +245,14 @@ fn check_self_reference(
     mut keys: Merge<'_>,
 ) -> Result<(), Error> {
     let mut candidate = keys.next()?;
-    while let Some((key, number)) = wanted.next()? {
+    while let Some((key, input_index)) = wanted.next()? {
         while candidate.as_ref().is_some_and(|row| row.key < key) {
             candidate = keys.next()?;
         }
         if candidate.as_ref().is_none_or(|row| row.key != key) {
-            bulk.refuse(Some(number), |load| load.parent_missing(position, &key))?;
+            bulk.refuse(Some(input_index), |load| {
+                load.parent_missing(position, &key)
+            })?;
         }
         bulk.note_parent(position, &key)?;
     }
@@ -271,15 +273,15 @@ fn check_parent_table(
     };
     let cluster = bulk.cluster().clone();
     loop {
-        let (mut keys, mut numbers) = (
+        let (mut keys, mut input_indexes) = (
             Vec::with_capacity(LOOKUP_BATCH_KEYS),
             Vec::with_capacity(LOOKUP_BATCH_KEYS),
         );
         while keys.len() < LOOKUP_BATCH_KEYS
-            && let Some((key, number)) = wanted.next()?
+            && let Some((key, input_index)) = wanted.next()?
         {
             keys.push(key);
-            numbers.push(number);
+            input_indexes.push(input_index);
         }
         if keys.is_empty() {
             return Ok(());
@@ -288,9 +290,9 @@ fn check_parent_table(
         cluster.run(interrupt, |engine| {
             engine.get_many(txn, &parent, &keys, &mut found)
         })?;
-        for ((key, number), found) in keys.iter().zip(numbers).zip(found) {
+        for ((key, input_index), found) in keys.iter().zip(input_indexes).zip(found) {
             if found.is_none() {
-                bulk.refuse(Some(number), |load| load.parent_missing(position, key))?;
+                bulk.refuse(Some(input_index), |load| load.parent_missing(position, key))?;
             }
             bulk.note_parent(position, key)?;
         }

@@ -217,10 +217,13 @@ impl Ingest {
     ///
     /// # Errors
     /// Any failure that prevents writes, or an exhausted sequence.
-    pub fn number(&self, row: &mut [Value], interrupt: &dyn Fn() -> bool) -> Result<(), Error> {
-        let number =
-            |engine: &Engine<InstanceVolume>| engine.number_row(&self.table, row, wall_us());
-        self.cluster.run(interrupt, number)?;
+    pub fn fill_generated_columns(
+        &self,
+        row: &mut [Value],
+        interrupt: &dyn Fn() -> bool,
+    ) -> Result<(), Error> {
+        let fill = |engine: &Engine<InstanceVolume>| engine.number_row(&self.table, row, wall_us());
+        self.cluster.run(interrupt, fill)?;
         Ok(self.table.generate(row)?)
     }
 
@@ -234,7 +237,7 @@ impl Ingest {
         row: &[u8],
         interrupt: &dyn Fn() -> bool,
     ) -> Result<(), Error> {
-        let number = self.rows;
+        let input_index = self.rows;
         self.rows += 1;
         self.bytes += (key.len() + row.len()) as u64;
         match &mut self.state {
@@ -245,7 +248,7 @@ impl Ingest {
                 &mut self.counts,
                 key,
                 row,
-                number,
+                input_index,
                 interrupt,
             ),
             State::Sampling(sorter) => {
@@ -275,13 +278,18 @@ impl Ingest {
             last: None,
         };
         let mut rows = sorter.sorted()?;
-        while let Some(SortedRow { key, row, number }) = rows.next()? {
+        while let Some(SortedRow {
+            key,
+            row,
+            input_index,
+        }) = rows.next()?
+        {
             building.push(
                 self.options.on_conflict,
                 &mut self.counts,
                 &key,
                 &row,
-                number,
+                input_index,
                 interrupt,
             )?;
         }
@@ -436,19 +444,19 @@ impl Building {
         counts: &mut Counts,
         key: &KeyBuf,
         row: &[u8],
-        number: u64,
+        input_index: u64,
         interrupt: &dyn Fn() -> bool,
     ) -> Result<(), Error> {
         if on_conflict == OnConflict::Error {
             counts.rows += 1;
             self.load
-                .push_encoded_row(key, row, Some(number), interrupt)?;
+                .push_encoded_row(key, row, Some(input_index), interrupt)?;
             return self.load.fail_if_invalid(interrupt);
         }
         let row = || SortedRow {
             key: key.clone(),
             row: row.to_vec(),
-            number,
+            input_index,
         };
         match &mut self.last {
             Some(last) if last.key == *key && on_conflict == OnConflict::Skip => {

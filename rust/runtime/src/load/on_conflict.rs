@@ -42,7 +42,7 @@ impl<'s> Unique<'s> {
             let Some(twin) = self.next.take_if(|next| next.key == row.key) else {
                 return Ok(Some(row));
             };
-            if self.replaces(&twin, Some(row.number), counts) {
+            if self.replaces(&twin, Some(row.input_index), counts) {
                 row = twin;
             }
         }
@@ -59,13 +59,15 @@ impl<'s> Unique<'s> {
         let duplicate = || EngineError::LoadDuplicate {
             table: self.table.name.clone(),
             key: self.table.show_key(&row.key),
-            row: row.number,
+            row: row.input_index,
             other,
         };
         match self.on_conflict {
             OnConflict::Replace => counts.replaced += 1,
             OnConflict::Skip => counts.skipped += 1,
-            OnConflict::Error => self.first_bad.note_numbered(row.number, duplicate),
+            OnConflict::Error => self
+                .first_bad
+                .note_with_position(row.input_index, duplicate),
         }
         self.on_conflict == OnConflict::Replace
     }

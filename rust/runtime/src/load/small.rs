@@ -69,7 +69,7 @@ impl Ingest {
                 }
             }
         }
-        kept.sort_unstable_by_key(|row| row.number);
+        kept.sort_unstable_by_key(|row| row.input_index);
         self.counts.rows = kept.len() as u64;
         Ok((kept, rows.first_bad))
     }
@@ -128,17 +128,17 @@ impl Ingest {
             if prefix.len() < rows.len() && may_be_resolved(&error) {
                 break;
             }
-            first_bad.note(rows[index].number, || broken(&rows[index], error));
+            first_bad.note(rows[index].input_index, || broken(&rows[index], error));
             prefix = &rows[..index];
         }
         txn.rollback_to(start)?;
         for row in &rows {
-            if !first_bad.is_earliest(row.number) {
+            if !first_bad.is_earliest(row.input_index) {
                 break;
             }
             let refused = self.upsert(vec![row.clone()], txn, interrupt)?;
             if let Some((_, error)) = refused.filter(|(_, error)| !may_be_resolved(error)) {
-                first_bad.note(row.number, || broken(row, error));
+                first_bad.note(row.input_index, || broken(row, error));
             }
         }
         Ok(first_bad)

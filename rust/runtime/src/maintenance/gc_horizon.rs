@@ -14,7 +14,7 @@ use aurora_redo::History;
 
 use crate::error::Error;
 use crate::maintenance::Maintenance;
-use crate::timeline::space_budget::{FOR_CHOSEN, SpaceBudget};
+use crate::timeline::space_budget::{CONFIGURED_WINDOW_DIVISOR, SpaceBudget};
 use crate::util::clock::retention_clock_us;
 
 /// The effects of low disk space that have been reported, so that each is reported once.
@@ -53,7 +53,7 @@ impl Maintenance {
     pub(crate) fn is_tight(&self) -> bool {
         self.timeline
             .space(self.storage.floor())
-            .is_tight(self.timeline.window_share())
+            .is_tight(self.timeline.window_space_divisor())
     }
 
     /// Advances the horizon in the manifest. Nodes follow later, because they may collect only below a recorded
@@ -88,7 +88,8 @@ impl Maintenance {
             return Ok(());
         };
         let not_uploaded = self.backups.pinned();
-        let kept = not_uploaded.map(|not_uploaded| not_uploaded.max(space.lowest(FOR_CHOSEN)));
+        let kept = not_uploaded
+            .map(|not_uploaded| not_uploaded.max(space.lowest(CONFIGURED_WINDOW_DIVISOR)));
         let roots = retention::Roots {
             vdl: self.volume.vdl(),
             open_reads: vec![oldest],
@@ -100,7 +101,7 @@ impl Maintenance {
             meta.advance(next)?;
         }
         drop(meta);
-        shortage.expired = Some((uncollected + space.given_up(floor), Instant::now()));
+        shortage.expired = Some((uncollected + space.expiring_bytes(floor), Instant::now()));
         let is_gap = not_uploaded.is_some_and(|not_uploaded| floor > not_uploaded);
         // Report a backup gap only if low disk space caused it, not if the cluster was earlier opened without its
         // backup.
@@ -119,7 +120,7 @@ impl Maintenance {
     fn window_start_us(&self, manifest: &Manifest, space: &SpaceBudget) -> Result<i64, Error> {
         let window_us = i64::try_from(self.timeline.window().as_micros()).unwrap_or(i64::MAX);
         let start_us = retention_clock_us().saturating_sub(window_us);
-        let lowest = space.lowest(self.timeline.window_share());
+        let lowest = space.lowest(self.timeline.window_space_divisor());
         if lowest.is_none() {
             return Ok(start_us);
         }
@@ -145,7 +146,7 @@ impl Maintenance {
         shortage: &mut SpaceShortage,
     ) -> Result<(), Error> {
         let target = self.timeline.window();
-        let allowed = match space.is_tight(self.timeline.window_share()) {
+        let allowed = match space.is_tight(self.timeline.window_space_divisor()) {
             true => self
                 .timeline
                 .window_in(space, self.timeline.earliest(manifest)?.1),
@@ -159,7 +160,7 @@ impl Maintenance {
                 .note_event("window shrinks", "backtrack", detail);
         }
         // The shortage ends only with ample free space, so that the warning does not repeat after each collection.
-        let is_over = !space.is_tight(2 * self.timeline.window_share());
+        let is_over = !space.is_tight(2 * self.timeline.window_space_divisor());
         shortage.window = allowed < target || shortage.window && !is_over;
         Ok(())
     }

@@ -32,7 +32,7 @@ use crate::faults::Faults;
 use crate::instance::set::Instances;
 use crate::io::throttle::{Inflow, Pace};
 use crate::maintenance::gc_horizon::SpaceShortage;
-use crate::maintenance::shrink::Survey;
+use crate::maintenance::shrink::CheckedGroups;
 use crate::remote::rebuild::Absences;
 use crate::repair::Repair;
 use crate::repair::corruption::REPAIR_TIME_MAX;
@@ -47,7 +47,7 @@ const REWRITE_SLICES: u64 = 5;
 /// interval.
 const GC_EVERY: Duration = Duration::from_secs(5);
 /// How often the GC horizon advances when old page versions take up much of a disk.
-const GC_EVERY_TIGHT: Duration = Duration::from_secs(1);
+const GC_EVERY_LOW_SPACE: Duration = Duration::from_secs(1);
 /// The shortest interval between two advances of the GC horizon.
 const GC_EVERY_MIN: Duration = Duration::from_millis(200);
 /// How often the engine's housekeeping runs.
@@ -55,7 +55,7 @@ const UPKEEP_EVERY: Duration = Duration::from_secs(5);
 /// The time limit per round for freeing extents, because that competes with transactions for the commit lock.
 const SWEEP_MAX: Duration = Duration::from_millis(10);
 /// How long a commit's idempotency token is retained: one day.
-const TOKEN_KEPT_US: i64 = 24 * 3600 * 1_000_000;
+const TOKEN_RETENTION_US: i64 = 24 * 3600 * 1_000_000;
 
 /// The components that the maintenance thread drives, and its counters.
 pub(crate) struct Maintenance {
@@ -92,15 +92,15 @@ struct RoundState {
     scrub_next: usize,
     repairs: Budget,
     /// The nodes that were unavailable in the previous round.
-    mute: NodeSet,
+    unavailable: NodeSet,
     short: SpaceShortage,
-    survey: Survey,
+    checked_groups: CheckedGroups,
     tail_trim: TailTrim,
     absences: Absences,
     /// How many corrupt parts each storage server had repaired as of the previous round.
     repaired: BTreeMap<NodeId, u64>,
     /// Whether etcd was unreachable in the previous round.
-    lacks_etcd: bool,
+    is_etcd_down: bool,
     lacks_manifest: bool,
 }
 
@@ -135,7 +135,8 @@ impl Maintenance {
         {
             // Make the full copies persist the new VDL first. During the recovery, a log-only copy may have skipped a
             // range of records before they could do so.
-            self.storage.note_failure(self.storage.settle_full());
+            self.storage
+                .note_failure(self.storage.persist_vdl_on_full_copies());
         }
         let mut state = RoundState {
             gc_advanced: now,
@@ -151,13 +152,13 @@ impl Maintenance {
             last_round: Duration::ZERO,
             scrub_next: 0,
             repairs: Budget::default(),
-            mute: NodeSet::EMPTY,
+            unavailable: NodeSet::EMPTY,
             short: SpaceShortage::default(),
-            survey: Survey::default(),
+            checked_groups: CheckedGroups::default(),
             tail_trim: TailTrim::default(),
             absences: Absences::default(),
             repaired: BTreeMap::new(),
-            lacks_etcd: false,
+            is_etcd_down: false,
             lacks_manifest: false,
         };
         self.storage.background.rounds.make(|| {
@@ -187,7 +188,7 @@ impl Maintenance {
         // Growth comes first: it is quick, and a commit may need the new group before a long round ends.
         self.storage.note_failure(self.storage.grow_ahead());
         self.storage.events.write();
-        self.instances.fit_scan_cache();
+        self.instances.resize_scan_cache();
         self.instances.scans.redo.collect(&self.volume);
         self.storage.find_lost();
         let pace = self.pace(state);
@@ -201,12 +202,14 @@ impl Maintenance {
         self.timeline.check_clock();
         self.repair.rebuild_lost(false);
         self.storage.note_discarded();
-        let away = self.repair.away_for(self.storage.options.narrow_after);
-        let adjusted = self.repair.adjust_quorum(away);
+        let long_unavailable = self
+            .repair
+            .unavailable_for(self.storage.options.narrow_after);
+        let adjusted = self.repair.adjust_quorum(long_unavailable);
         let rebalanced = adjusted.and_then(|()| self.repair.rebalance());
         self.storage.note_failure(rebalanced);
-        let mute = self.volume.mute();
-        if std::mem::replace(&mut state.mute, mute) != mute {
+        let unavailable = self.volume.unavailable_nodes();
+        if std::mem::replace(&mut state.unavailable, unavailable) != unavailable {
             // Reorder the repair queue, because group priorities may have changed and a repair's source may be back.
             self.repair.reschedule();
         }
@@ -214,7 +217,7 @@ impl Maintenance {
             .repairs
             .grant(earned(self.storage.options.repair_bytes_per_s));
         let repair_pace = match state.is_backlogged {
-            true => Pace::Hurried,
+            true => Pace::Unthrottled,
             false => Pace::of_repairs(self.storage.options.repair_bytes_per_s, state.last_round),
         };
         let repaired = repair_pace.runs(|| self.repair.repair_some(granted));
@@ -237,7 +240,7 @@ impl Maintenance {
             self.flush_for_space();
         }
         self.storage
-            .note_failure(self.release_groups(&mut state.survey));
+            .note_failure(self.release_groups(&mut state.checked_groups));
         // Repairs take their bytes from the budget first, but compaction keeps at least half of it.
         self.rewrite_in_slices(budget.saturating_sub(repaired).max(budget / 2), pace, state);
         if repaired == 0 && !state.is_backlogged {
@@ -255,10 +258,10 @@ impl Maintenance {
 
     /// Resizes the disk cache to the free disk space. If `may_collect`, also advances the GC horizon when that is due.
     fn watch_space(&self, state: &mut RoundState, may_collect: bool) {
-        let is_check_due = state.space_checked.elapsed() >= GC_EVERY_TIGHT;
+        let is_check_due = state.space_checked.elapsed() >= GC_EVERY_LOW_SPACE;
         if is_check_due {
             state.space_checked = Instant::now();
-            self.storage.fit_disk_cache();
+            self.storage.resize_disk_cache();
         }
         let every = (self.timeline.window() / 4).clamp(GC_EVERY_MIN, GC_EVERY);
         if may_collect && (state.gc_advanced.elapsed() >= every || is_check_due && self.is_tight())
@@ -273,15 +276,15 @@ impl Maintenance {
     fn pace(&self, state: &mut RoundState) -> Pace {
         let bytes = self
             .storage
-            .living()
+            .live_nodes()
             .iter()
             .map(|node| node.store.unflushed_bytes())
             .max();
         let bytes = bytes.unwrap_or(0);
         state.is_backlogged =
-            state.inflow.presses(bytes, Instant::now()) || bytes >= 2 * FLUSH_AT_MEMORY_BYTES;
+            state.inflow.is_high(bytes, Instant::now()) || bytes >= 2 * FLUSH_AT_MEMORY_BYTES;
         match state.is_backlogged {
-            true => Pace::Hurried,
+            true => Pace::Unthrottled,
             false => Pace::within(
                 self.storage.options.background_bytes_per_s,
                 state.last_round,
@@ -330,7 +333,7 @@ impl Maintenance {
     }
 
     fn scrub(&self, budget: u64, state: &mut RoundState) {
-        let mut nodes = self.storage.living();
+        let mut nodes = self.storage.live_nodes();
         nodes.retain(|node| !node.reach.is_hung());
         let Some(node) = nodes.get(state.scrub_next % nodes.len().max(1)) else {
             return;
@@ -346,14 +349,17 @@ impl Maintenance {
     }
 
     /// Whether this process may write, and every node answers.
-    fn is_sound(&self) -> bool {
-        let is_steady = self
+    fn is_writable_and_healthy(&self) -> bool {
+        let is_fault_free = self
             .storage
-            .living()
+            .live_nodes()
             .iter()
-            .all(|node| node.reach.is_steady());
+            .all(|node| node.reach.is_fault_free());
         let may_write = self.storage.read_only.is_none() && self.volume.check_owner().is_ok();
-        may_write && is_steady && self.volume.check().is_ok() && self.volume.mute().is_empty()
+        may_write
+            && is_fault_free
+            && self.volume.check().is_ok()
+            && self.volume.unavailable_nodes().is_empty()
     }
 
     /// Whether a housekeeping commit should abort. Waiting for the next writer would deadlock, because the recovery
@@ -372,7 +378,7 @@ impl Maintenance {
     /// Purges old commit tokens and change log entries, and frees unused extents. Returns whether more work is left.
     fn engine_upkeep(&self) -> bool {
         self.storage.discard_abandoned_blobs();
-        let before_us = retention_clock_us() - TOKEN_KEPT_US;
+        let before_us = retention_clock_us() - TOKEN_RETENTION_US;
         let purged = self
             .instances
             .run(&|| self.must_postpone_upkeep(), |engine| {
@@ -413,7 +419,7 @@ mod tests {
         let cluster = Cluster::open(OpenOptions::memory()).unwrap();
         let parts = cluster.parts();
         let _work = parts.storage.lock_maintenance().unwrap();
-        let (group, node) = (PgId(0), parts.storage.living().swap_remove(5));
+        let (group, node) = (PgId(0), parts.storage.live_nodes().swap_remove(5));
         let complete = parts.volume.pgcl(group);
         let job = parts
             .repair

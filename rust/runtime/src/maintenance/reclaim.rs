@@ -46,7 +46,7 @@ impl Maintenance {
     pub(super) fn measure_history(&self, meter: &mut HistoryMeter) {
         let mut full = self.storage.full().into_iter();
         let Some(node) = full.find(|node| {
-            node.acknowledges() && node.reach.is_steady() && !node.groups().is_empty()
+            node.acknowledges() && node.reach.is_fault_free() && !node.groups().is_empty()
         }) else {
             return;
         };
@@ -118,7 +118,7 @@ impl Maintenance {
         let Some(_work) = storage.background.work.begin_within(CLOSE_MAX / 2) else {
             return;
         };
-        if self.is_sound() {
+        if self.is_writable_and_healthy() {
             // Ignore a failure or timeout: the remaining space is freed after the next open.
             let _ = self.reclaim(deadline);
         }

@@ -16,12 +16,12 @@ use crate::remote::rebuild::NodeChange;
 impl Maintenance {
     pub(super) fn maintain_remote(&self, remote: &Remote, state: &mut RoundState) {
         self.storage.events.write();
-        self.instances.fit_scan_cache();
+        self.instances.resize_scan_cache();
         self.instances.warm_some();
         if self.volume.failure().is_some() {
             return;
         }
-        let (left, back) = state.absences.update(self.volume.mute());
+        let (left, back) = state.absences.update(self.volume.unavailable_nodes());
         for (nodes, what) in [(left, "node unreachable"), (back, "node is back")] {
             for node in nodes {
                 self.storage
@@ -34,27 +34,32 @@ impl Maintenance {
         if self.storage.has_tails() {
             remote.trim_tails(&self.volume, self.is_loading());
         }
-        let lacks_etcd = !remote.etcd_answers();
-        if std::mem::replace(&mut state.lacks_etcd, lacks_etcd) != lacks_etcd {
-            let what = if lacks_etcd {
+        let is_etcd_down = !remote.is_etcd_reachable();
+        if std::mem::replace(&mut state.is_etcd_down, is_etcd_down) != is_etcd_down {
+            let what = if is_etcd_down {
                 "etcd unreachable"
             } else {
                 "etcd is back"
             };
             self.storage.events.note(what, &remote.url(), None, None);
         }
-        let lacks_etcd = self.report_manifest(remote, state) || lacks_etcd;
+        let is_etcd_down = self.report_manifest(remote, state) || is_etcd_down;
         // Skip manifest changes while etcd is unavailable. They would hold the manifest lock, which statements need,
         // until the request timed out.
-        if !lacks_etcd {
+        if !is_etcd_down {
             self.storage.note_failure(self.storage.grow_ahead());
             self.storage.note_failure(self.change_nodes(remote, state));
             // With more than six nodes, never exclude a zone from the quorum. That would block the moves of copies to
             // other nodes, which the zone may need in order to recover.
             let is_spread = self.storage.meta.lock().manifest.is_spread();
-            let away = state.absences.at_least(self.storage.options.narrow_after);
-            let away = if is_spread { NodeSet::EMPTY } else { away };
-            self.storage.note_failure(self.repair.adjust_quorum(away));
+            let long_unavailable = state.absences.at_least(self.storage.options.narrow_after);
+            let long_unavailable = if is_spread {
+                NodeSet::EMPTY
+            } else {
+                long_unavailable
+            };
+            self.storage
+                .note_failure(self.repair.adjust_quorum(long_unavailable));
             let absent = || {
                 (
                     remote.wiped(),
@@ -66,12 +71,14 @@ impl Maintenance {
             self.repack_some(&mut state.next_repack);
             self.timeline.check_clock();
         }
-        let may_collect = !lacks_etcd && !self.volume.lacks_quorum();
+        let may_collect = !is_etcd_down && !self.volume.lacks_quorum();
         self.watch_space(state, may_collect);
         // After a server has failed to answer, pause these checks, so that not every round waits for its timeout.
-        if may_collect && (state.survey.unanswered).is_none_or(|at| at.elapsed() >= UPKEEP_EVERY) {
+        if may_collect
+            && (state.checked_groups.unanswered).is_none_or(|at| at.elapsed() >= UPKEEP_EVERY)
+        {
             self.storage
-                .note_failure(self.release_groups(&mut state.survey));
+                .note_failure(self.release_groups(&mut state.checked_groups));
         }
         *self.history_share.lock() = remote.history_share(&self.volume);
         remote.adopt(&self.storage.meta.lock().manifest);
@@ -127,7 +134,7 @@ impl Maintenance {
                         .note_event("node moved", &node.path, format!("it was at {was}"));
                 }
                 NodeChange::Replaced(spare, node, why) => {
-                    let mut on_spare = OnSpare {
+                    let mut on_spare = SpareRebuild {
                         maintenance: self,
                         remote,
                         spare: *spare,
@@ -155,7 +162,7 @@ impl Maintenance {
 
 /// Rebuilds a lost node on a spare storage server. The manifest stays unlocked while the spare is erased, because
 /// statements need that lock.
-struct OnSpare<'a> {
+struct SpareRebuild<'a> {
     maintenance: &'a Maintenance,
     remote: &'a Remote,
     spare: Spare,
@@ -163,7 +170,7 @@ struct OnSpare<'a> {
     has_joined: bool,
 }
 
-impl Rebuilder for OnSpare<'_> {
+impl Rebuilder for SpareRebuild<'_> {
     /// The node's address.
     type Node = String;
     type Error = Error;

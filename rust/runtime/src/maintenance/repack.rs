@@ -26,7 +26,7 @@ impl Maintenance {
         let (loose, now) = (&self.instances.scans.loose, Instant::now());
         if now < *next
             || loose.is_empty()
-            || !self.is_sound()
+            || !self.is_writable_and_healthy()
             || self.is_tight()
             || self.must_postpone_upkeep()
         {

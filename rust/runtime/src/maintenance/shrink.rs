@@ -38,7 +38,7 @@ struct GroupState {
 
 /// Remembers the groups that were checked, so that an idle volume reads no map twice.
 #[derive(Default)]
-pub(crate) struct Survey {
+pub(crate) struct CheckedGroups {
     histories: Vec<Arc<History>>,
     seen: BTreeMap<PgId, GroupState>,
     /// The next round resumes after this group, so that unreadable groups do not starve the others.
@@ -49,24 +49,24 @@ pub(crate) struct Survey {
 
 impl Maintenance {
     /// Releases groups that nobody needs any more, and notices those that are in use again.
-    pub(crate) fn release_groups(&self, survey: &mut Survey) -> Result<(), Error> {
+    pub(crate) fn release_groups(&self, checked_groups: &mut CheckedGroups) -> Result<(), Error> {
         let roots = self.storage.roots();
-        if survey.histories != roots.histories {
-            survey.histories.clone_from(&roots.histories);
-            survey.seen.clear();
+        if checked_groups.histories != roots.histories {
+            checked_groups.histories.clone_from(&roots.histories);
+            checked_groups.seen.clear();
         }
         let before = self.storage.released();
         let (mut released, mut seen) = (before.clone(), Vec::new());
         let (due, begun) = (
-            self.groups_due(survey, &before, roots.floor),
+            self.groups_due(checked_groups, &before, roots.floor),
             Instant::now(),
         );
         // Stop after one tick, so that a slow node does not hold up the rest of the maintenance.
         for (pg, group_state) in due.into_iter().take_while(|_| begun.elapsed() < TICK) {
-            survey.last = pg.0;
+            checked_groups.last = pg.0;
             let (is_unused, is_final) = self.vacate(pg, group_state.complete, &roots);
             if !is_final {
-                survey.unanswered = Some(Instant::now());
+                checked_groups.unanswered = Some(Instant::now());
             }
             match is_unused {
                 Some(true) => released.insert(pg),
@@ -88,14 +88,14 @@ impl Maintenance {
             let flush_soon = &self.storage.background.flush_soon;
             flush_soon.fetch_or(!released.is_subset(&before), Ordering::Relaxed);
         }
-        survey.seen.extend(seen);
+        checked_groups.seen.extend(seen);
         Ok(())
     }
 
     /// The next groups whose use may have changed. The first group holds the catalog, and is always in use.
     fn groups_due(
         &self,
-        survey: &Survey,
+        checked_groups: &CheckedGroups,
         released: &BTreeSet<PgId>,
         floor: Lsn,
     ) -> Vec<(PgId, GroupState)> {
@@ -108,11 +108,12 @@ impl Maintenance {
             let complete = self
                 .volume
                 .readable(pg, pgcl)
-                .difference(self.volume.mute());
+                .difference(self.volume.unavailable_nodes());
             let group_state = GroupState { pgcl, complete };
-            (survey.seen.get(&pg) != Some(&group_state)).then_some((pg, group_state))
+            (checked_groups.seen.get(&pg) != Some(&group_state)).then_some((pg, group_state))
         };
-        let groups = (survey.last + 1..self.volume.segments() as u32).chain(1..=survey.last);
+        let groups =
+            (checked_groups.last + 1..self.volume.segments() as u32).chain(1..=checked_groups.last);
         groups
             .map(PgId)
             .filter_map(due)

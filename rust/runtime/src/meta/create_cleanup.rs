@@ -23,16 +23,16 @@ pub(crate) const TEMP: &str = "creating.new";
 /// The marker's header line.
 const HEADER: &str = "aurora-engine: a cluster is being made in these directories";
 
-/// Writes the marker for `places`: empty or missing directories, either absolute or relative to `dir`.
+/// Writes the marker for `listed_dirs`: empty or missing directories, either absolute or relative to `dir`.
 pub(crate) fn mark<'a>(
     disk: &dyn Disk,
     dir: &Path,
-    places: impl Iterator<Item = &'a str>,
+    listed_dirs: impl Iterator<Item = &'a str>,
 ) -> io::Result<()> {
     let mut text = HEADER.to_owned();
-    for place in places {
+    for listed_dir in listed_dirs {
         text.push('\0');
-        text.push_str(place);
+        text.push_str(listed_dir);
     }
     atomic_file::replace(disk, dir, (TEMP, MARKER), text.as_bytes()).map(drop)
 }
@@ -63,24 +63,29 @@ pub(crate) fn marked(disk: &dyn Disk, dir: &Path) -> io::Result<Option<Vec<Strin
 }
 
 /// Finds a listed directory that another cluster now uses. It holds a manifest, which an unfinished creation never has.
-pub(crate) fn taken(disk: &dyn Disk, dir: &Path, places: &[String]) -> io::Result<Option<PathBuf>> {
-    for place in places.iter().map(|place| dir.join(place)) {
-        if disk.exists(&place) && disk.list(&place)?.iter().any(|name| is_manifest(name)) {
-            return Ok(Some(place));
+pub(crate) fn taken(
+    disk: &dyn Disk,
+    dir: &Path,
+    listed_dirs: &[String],
+) -> io::Result<Option<PathBuf>> {
+    for listed_dir in listed_dirs.iter().map(|listed_dir| dir.join(listed_dir)) {
+        if disk.exists(&listed_dir) && disk.list(&listed_dir)?.iter().any(|name| is_manifest(name))
+        {
+            return Ok(Some(listed_dir));
         }
     }
     Ok(None)
 }
 
 /// Empties the listed directories but keeps them, because they may be mount points or the user's symlinks.
-pub(crate) fn clear(disk: &dyn Disk, dir: &Path, places: &[String]) -> io::Result<()> {
-    for place in places
+pub(crate) fn clear(disk: &dyn Disk, dir: &Path, listed_dirs: &[String]) -> io::Result<()> {
+    for listed_dir in listed_dirs
         .iter()
-        .map(|place| dir.join(place))
-        .filter(|place| disk.exists(place))
+        .map(|listed_dir| dir.join(listed_dir))
+        .filter(|listed_dir| disk.exists(listed_dir))
     {
-        for name in layout::contents(disk, &place)? {
-            let entry = place.join(name);
+        for name in layout::contents(disk, &listed_dir)? {
+            let entry = listed_dir.join(name);
             disk.remove_file(&entry)
                 .or_else(|_| disk.remove_dir_all(&entry))?;
         }

@@ -16,8 +16,8 @@ const REQUEST_BYTES_MAX: usize = 3 << 19;
 /// The headroom below etcd's size limit, as a divisor of the manifest's size. A new snapshot must leave space for the
 /// manifest to grow by a half, and a backtrack by a quarter. A cluster that can take no more snapshots can then still
 /// backtrack, and one that can do neither can still record a recovery.
-const ROOM_AFTER_SNAPSHOT: usize = 2;
-const ROOM_AFTER_BACKTRACK: usize = 4;
+const SNAPSHOT_HEADROOM_DIVISOR: usize = 2;
+const BACKTRACK_HEADROOM_DIVISOR: usize = 4;
 
 /// A callback that receives each manifest after it is written to etcd, and before the writer acts on it.
 type OnWritten = Box<dyn Fn(&Manifest) + Send + Sync>;
@@ -75,21 +75,25 @@ impl EtcdMetaStore {
 
     /// Rejects a snapshot or backtrack that would bring the manifest too close to etcd's size limit. Every open needs
     /// space to record its recovery.
-    pub(crate) fn check_room(&self, now: &Manifest, next: &Manifest) -> Result<(), Error> {
+    pub(crate) fn check_size_headroom(&self, now: &Manifest, next: &Manifest) -> Result<(), Error> {
         let (part, what, remedy) = if next.snapshots.len() > now.snapshots.len() {
-            (ROOM_AFTER_SNAPSHOT, "snapshot", "delete some snapshots")
+            (
+                SNAPSHOT_HEADROOM_DIVISOR,
+                "snapshot",
+                "delete some snapshots",
+            )
         } else if next.abandoned.len() > now.abandoned.len() {
             let remedy = "delete some snapshots, or shorten the backtrack window";
-            (ROOM_AFTER_BACKTRACK, "backtrack", remedy)
+            (BACKTRACK_HEADROOM_DIVISOR, "backtrack", remedy)
         } else {
             return Ok(());
         };
-        let (bytes, with_room) = (next.encode().len(), |size: usize| size + size / part);
+        let (bytes, with_headroom) = (next.encode().len(), |size: usize| size + size / part);
         // Limit the number of LSN intervals too. Those that timelines share are encoded once, but each takes memory
         // when decoded.
-        if with_room(bytes.max(next.intervals())) <= REQUEST_BYTES_MAX {
+        if with_headroom(bytes.max(next.intervals())) <= REQUEST_BYTES_MAX {
             // Also ask etcd, which may be configured with a lower limit than the default.
-            match self.etcd.check_write(MANIFEST_KEY, with_room(bytes)) {
+            match self.etcd.check_write(MANIFEST_KEY, with_headroom(bytes)) {
                 Err(NetError::Refused {
                     refusal: Refusal::TooLarge,
                     ..

@@ -27,7 +27,7 @@ use serde::{Deserialize, Serialize};
 pub(crate) const LOG_DIR: &str = "log";
 
 /// The entries of a cluster's directory, apart from manifests and nodes.
-pub(crate) const OF_CLUSTER: [&str; 9] = [
+pub(crate) const CLUSTER_ENTRIES: [&str; 9] = [
     LOG_DIR,
     "sort",
     "owner.lock",
@@ -40,7 +40,7 @@ pub(crate) const OF_CLUSTER: [&str; 9] = [
 ];
 
 /// The entries of a node's directory, apart from manifests.
-const OF_NODE: [&str; 11] = [
+const NODE_ENTRIES: [&str; 11] = [
     IDENTITY_FILE,
     "identity.new",
     "state",
@@ -56,10 +56,10 @@ const OF_NODE: [&str; 11] = [
 
 /// Whether an entry with this name in a node's directory belongs to the node. Python's `drop_cluster` has the same list
 /// of names.
-pub(crate) fn is_of_node(name: &str) -> bool {
+pub(crate) fn is_node_entry(name: &str) -> bool {
     let number = name.strip_prefix("manifest-");
     let is_manifest = number.is_some_and(|number| number.bytes().all(|b| b.is_ascii_digit()));
-    is_manifest || OF_NODE.contains(&name)
+    is_manifest || NODE_ENTRIES.contains(&name)
 }
 
 /// Creates a directory durably: syncs its entry and those of all new ancestors. If a crash lost one of these entries,
@@ -73,7 +73,7 @@ pub(crate) fn make_dir(disk: &dyn Disk, dir: &Path) -> io::Result<()> {
     let unsynced = if made.is_empty() { vec![dir] } else { made };
     unsynced
         .into_iter()
-        .try_for_each(|path| sync_name(disk, path))
+        .try_for_each(|path| sync_dir_entry(disk, path))
 }
 
 /// Lists a directory, ignoring entries such as `lost+found` that a freshly created file system has.
@@ -86,7 +86,7 @@ pub(crate) fn contents(disk: &dyn Disk, dir: &Path) -> io::Result<Vec<String>> {
 /// Removes a node's files but keeps the directory, which may be a mount point or hold unrelated files.
 pub(crate) fn clear_node(disk: &dyn Disk, dir: &Path) -> io::Result<()> {
     let mut names = disk.list(dir)?;
-    names.retain(|name| is_of_node(name));
+    names.retain(|name| is_node_entry(name));
     for entry in names.into_iter().map(|name| dir.join(name)) {
         disk.remove_file(&entry)
             .or_else(|_| disk.remove_dir_all(&entry))?;
@@ -95,7 +95,7 @@ pub(crate) fn clear_node(disk: &dyn Disk, dir: &Path) -> io::Result<()> {
 }
 
 /// Makes a directory's entry durable by syncing its parent, if that is readable.
-pub(crate) fn sync_name(disk: &dyn Disk, dir: &Path) -> io::Result<()> {
+pub(crate) fn sync_dir_entry(disk: &dyn Disk, dir: &Path) -> io::Result<()> {
     let Some(parent) = dir.parent() else {
         return Ok(());
     };
@@ -117,14 +117,14 @@ pub(crate) fn sync_readable(disk: &dyn Disk, dir: &Path) -> io::Result<()> {
 
 /// Returns the default placement: two nodes in each of three zones, below the cluster's directory.
 pub(crate) fn default_nodes() -> Vec<NodePlacement> {
-    let place = |n: usize| {
+    let placement = |n: usize| {
         let az = format!("az{}", n / 2 + 1);
         NodePlacement {
             path: PathBuf::from(format!("{az}/node{}", n + 1)),
             az,
         }
     };
-    (0..6).map(place).collect()
+    (0..6).map(placement).collect()
 }
 
 /// A node's directory.
@@ -134,23 +134,23 @@ pub(crate) fn node_dir(cluster: &Path, info: &NodeInfo) -> PathBuf {
 
 /// The seven directories that replicate the manifest: the cluster's, and those of the first two nodes of each zone.
 /// Four survive the loss of a zone and one more node. More replicas would only slow each change.
-pub(crate) fn places(cluster: &Path, nodes: &[NodeInfo]) -> Vec<PathBuf> {
-    let is_place = |(at, info): &(usize, &NodeInfo)| {
+pub(crate) fn manifest_replica_dirs(cluster: &Path, nodes: &[NodeInfo]) -> Vec<PathBuf> {
+    let is_replica = |(at, info): &(usize, &NodeInfo)| {
         let before = nodes[..*at].iter();
         before.filter(|other| other.az == info.az).count() < COPIES_PER_ZONE
     };
-    let places = nodes.iter().enumerate().filter(is_place);
+    let replicas = nodes.iter().enumerate().filter(is_replica);
     std::iter::once(cluster.to_path_buf())
-        .chain(places.map(|(_, info)| node_dir(cluster, info)))
+        .chain(replicas.map(|(_, info)| node_dir(cluster, info)))
         .collect()
 }
 
 /// The node directories that do not replicate the manifest. Each keeps the version from its creation, which identifies
 /// the cluster and lists the replicas.
-pub(crate) fn other_dirs(cluster: &Path, nodes: &[NodeInfo]) -> Vec<PathBuf> {
-    let places = places(cluster, nodes);
+pub(crate) fn non_replica_dirs(cluster: &Path, nodes: &[NodeInfo]) -> Vec<PathBuf> {
+    let replicas = manifest_replica_dirs(cluster, nodes);
     let dirs = nodes.iter().map(|info| node_dir(cluster, info));
-    dirs.filter(|dir| !places.contains(dir)).collect()
+    dirs.filter(|dir| !replicas.contains(dir)).collect()
 }
 
 /// The Availability Zone and directory of one storage node.

@@ -76,7 +76,7 @@ impl Meta {
         match &self.store {
             ManifestStore::Dir(store) => store.cas(self.manifest.version, &next)?,
             ManifestStore::Etcd(store) => {
-                let room = store.check_room(&self.manifest, &next);
+                let room = store.check_size_headroom(&self.manifest, &next);
                 room.map_err(|error| MetaError::Store(error.into()))?;
                 store.cas(self.manifest.version, &next)?;
             }
@@ -85,7 +85,7 @@ impl Meta {
         Ok(())
     }
 
-    /// Like [`Meta::advance`], but also changes the set of replicas to `places`. The new replicas are written first, so
+    /// Like [`Meta::advance`], but also changes the set of replicas to `replicas`. The new replicas are written first, so
     /// the old ones never point to a replica without a manifest.
     ///
     /// # Errors
@@ -93,26 +93,28 @@ impl Meta {
     pub(crate) fn advance_to(
         &mut self,
         next: Manifest,
-        places: Vec<PathBuf>,
+        replicas: Vec<PathBuf>,
     ) -> Result<(), MetaError> {
         let ManifestStore::Dir(store) = &mut self.store else {
             return self.advance(next);
         };
-        let added = places.iter().filter(|place| !store.places.contains(place));
+        let added = replicas
+            .iter()
+            .filter(|replica| !store.replicas.contains(replica));
         let added: Vec<PathBuf> = added.cloned().collect();
         let bytes = next.encode();
-        let written = added.iter().try_for_each(|place| {
-            let written = store.write_one(place, next.version, &bytes);
-            written.map_err(|failure| failed_at(place, failure.error))
+        let written = added.iter().try_for_each(|replica| {
+            let written = store.write_one(replica, next.version, &bytes);
+            written.map_err(|failure| failed_at(replica, failure.error))
         });
         let swapped = written.and_then(|()| store.cas(self.manifest.version, &next));
         if let Err(error) = swapped {
-            for place in &added {
-                store.roll_back(place, next.version);
+            for replica in &added {
+                store.roll_back(replica, next.version);
             }
             return Err(error);
         }
-        store.places = places;
+        store.replicas = replicas;
         self.manifest = next;
         Ok(())
     }
@@ -129,7 +131,7 @@ impl Meta {
 /// The manifest store of an embedded cluster.
 pub(crate) struct DirMetaStore {
     disk: Arc<dyn Disk>,
-    places: Vec<PathBuf>,
+    replicas: Vec<PathBuf>,
     /// Replicas whose disks were not mounted at the open. They are not written until they hold a node again.
     unmounted: Vec<PathBuf>,
     /// The cached state of the replicas. It stays valid, because the directory lock excludes other writers.
@@ -180,10 +182,10 @@ struct WriteOutcome {
 
 impl DirMetaStore {
     /// A store in the cluster's directory and its nodes' directories.
-    pub(crate) fn new(disk: Arc<dyn Disk>, places: Vec<PathBuf>) -> DirMetaStore {
+    pub(crate) fn new(disk: Arc<dyn Disk>, replicas: Vec<PathBuf>) -> DirMetaStore {
         DirMetaStore {
             disk,
-            places,
+            replicas,
             unmounted: Vec::new(),
             known: Mutex::default(),
         }
@@ -200,7 +202,7 @@ impl DirMetaStore {
         disk: &Arc<dyn Disk>,
         dir: &Path,
     ) -> Result<Option<Manifest>, Unreadable> {
-        let has = |place: &Path, name: &str| disk.exists(&place.join(name));
+        let has = |replica: &Path, name: &str| disk.exists(&replica.join(name));
         if has(dir, IDENTITY_FILE) && has(dir, "layers") {
             // `dir` is a storage node's directory. It holds manifests too, but must not be opened as a cluster.
             return Ok(None);
@@ -213,19 +215,19 @@ impl DirMetaStore {
         let nodes = zones.flat_map(|zone| below(&zone));
         let mut held = versions_in(disk, dir)?;
         let own = held.iter().flatten().next().map(|newest| newest.cluster);
-        for place in nodes {
+        for replica in nodes {
             // Accept only manifests that list this directory as a node, because another cluster's nodes may be stored
             // here too.
             let is_this_node = |info: &NodeInfo| {
-                layout::node_dir(dir, info) == place
+                layout::node_dir(dir, info) == replica
                     && (Path::new(&info.path).is_relative() || has(dir, LOCK_FILE))
             };
-            let mut versions = versions_in(disk, &place).unwrap_or_default();
+            let mut versions = versions_in(disk, &replica).unwrap_or_default();
             versions.retain(|held| match held {
                 Ok(found) => {
                     own.is_none_or(|id| id == found.cluster) && found.nodes.iter().any(is_this_node)
                 }
-                Err(_) => has(&place, IDENTITY_FILE),
+                Err(_) => has(&replica, IDENTITY_FILE),
             });
             held.append(&mut versions);
         }
@@ -256,18 +258,18 @@ impl DirMetaStore {
     /// The newest version and the number of replicas that hold it. A failed change may have left different content
     /// under the same number. The later epoch then wins, or else the content on more replicas.
     fn newest(&self) -> Result<Option<(Manifest, usize)>, MetaError> {
-        let read = |place: &PathBuf| versions_in(&self.disk, place);
-        let versions: Vec<_> = self.places.iter().map(read).collect::<Result<_, _>>()?;
+        let read = |replica: &PathBuf| versions_in(&self.disk, replica);
+        let versions: Vec<_> = self.replicas.iter().map(read).collect::<Result<_, _>>()?;
         let readable = self
-            .places
+            .replicas
             .iter()
-            .filter(|place| self.disk.list(place).is_ok())
+            .filter(|replica| self.disk.list(replica).is_ok())
             .count();
-        if readable < self.needed() {
+        if readable < self.quorum_size() {
             return Err(MetaError::TooFew {
                 got: readable,
-                needed: self.needed(),
-                of: self.places.len(),
+                needed: self.quorum_size(),
+                of: self.replicas.len(),
             });
         }
         let mut newest: Vec<(Manifest, usize)> = Vec::new();
@@ -303,33 +305,33 @@ impl DirMetaStore {
     }
 
     /// The replicas that exist and lack an intact copy of this version.
-    pub(crate) fn places_without(&self, manifest: &Manifest) -> Vec<PathBuf> {
-        let lacks = |place: &&PathBuf| {
-            let mut held = versions_in(&self.disk, place)
+    pub(crate) fn replicas_missing(&self, manifest: &Manifest) -> Vec<PathBuf> {
+        let lacks = |replica: &&PathBuf| {
+            let mut held = versions_in(&self.disk, replica)
                 .into_iter()
                 .flatten()
                 .flatten();
-            self.disk.exists(place) && !held.any(|held| held == *manifest)
+            self.disk.exists(replica) && !held.any(|held| held == *manifest)
         };
-        self.places.iter().filter(lacks).cloned().collect()
+        self.replicas.iter().filter(lacks).cloned().collect()
     }
 
     /// How many replicas must hold a version: four of seven.
-    fn needed(&self) -> usize {
-        self.places.len() / 2 + 1
+    fn quorum_size(&self) -> usize {
+        self.replicas.len() / 2 + 1
     }
 
     /// Writes a version to every replica: first the cluster's directory, then the nodes' in parallel, so that a file
     /// system can merge their syncs.
     fn write_everywhere(&self, manifest: &Manifest) -> WriteOutcome {
         let bytes = manifest.encode();
-        let write = |place: &PathBuf| self.write_one(place, manifest.version, &bytes);
-        let (home, nodes) = self.places.split_at(1);
+        let write = |replica: &PathBuf| self.write_one(replica, manifest.version, &bytes);
+        let (home, nodes) = self.replicas.split_at(1);
         let mut results: Vec<_> = home.iter().map(write).collect();
         std::thread::scope(|scope| {
             let threads: Vec<_> = nodes
                 .iter()
-                .map(|place| scope.spawn(move || write(place)))
+                .map(|replica| scope.spawn(move || write(replica)))
                 .collect();
             let panicked = |_| WriteFailure {
                 error: io::Error::other("the writing thread panicked"),
@@ -345,26 +347,26 @@ impl DirMetaStore {
             in_doubt: BTreeSet::new(),
             failed: None,
         };
-        for (place, result) in results.into_iter().enumerate() {
+        for (replica, result) in results.into_iter().enumerate() {
             match result {
-                Ok(()) => drop(outcome.held.insert(place)),
+                Ok(()) => drop(outcome.held.insert(replica)),
                 Err(failure) => {
                     if failure.in_doubt {
-                        outcome.in_doubt.insert(place);
+                        outcome.in_doubt.insert(replica);
                     }
-                    outcome.failed.get_or_insert((place, failure.error));
+                    outcome.failed.get_or_insert((replica, failure.error));
                 }
             }
         }
         outcome
     }
 
-    fn write_one(&self, place: &Path, version: u64, bytes: &[u8]) -> Result<(), WriteFailure> {
-        let (temp, target) = (place.join(TEMP), place.join(name_of(version)));
+    fn write_one(&self, replica: &Path, version: u64, bytes: &[u8]) -> Result<(), WriteFailure> {
+        let (temp, target) = (replica.join(TEMP), replica.join(name_of(version)));
         let prepared = || {
-            let was_unmounted = self.unmounted.iter().any(|dir| dir == place);
-            if was_unmounted && !self.disk.exists(&place.join(IDENTITY_FILE)) {
-                let fault = format!("the disk of {} is not mounted", place.display());
+            let was_unmounted = self.unmounted.iter().any(|dir| dir == replica);
+            if was_unmounted && !self.disk.exists(&replica.join(IDENTITY_FILE)) {
+                let fault = format!("the disk of {} is not mounted", replica.display());
                 return Err(io::Error::new(io::ErrorKind::NotFound, fault));
             }
             if self.disk.exists(&target) {
@@ -385,34 +387,34 @@ impl DirMetaStore {
                 Err(error) if is_unlinkable(&error) => self.disk.rename(&temp, &target)?,
                 linked => linked.and_then(|()| self.disk.remove_file(&temp))?,
             }
-            self.disk.sync_dir(place)
+            self.disk.sync_dir(replica)
         };
         named().map_err(|error| WriteFailure {
             error,
             in_doubt: true,
         })?;
-        self.drop_old(place);
+        self.drop_old(replica);
         Ok(())
     }
 
     /// Removes a failed version from a replica. Returns whether the removal is durable.
-    fn roll_back(&self, place: &Path, version: u64) -> bool {
-        let target = place.join(name_of(version));
+    fn roll_back(&self, replica: &Path, version: u64) -> bool {
+        let target = replica.join(name_of(version));
         let taken = || {
             match self.disk.remove_file(&target) {
                 Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
                 _ => {}
             }
-            self.disk.sync_dir(place)
+            self.disk.sync_dir(replica)
         };
         (0..ROLLBACK_TRIES).any(|_| taken().is_ok())
     }
 
     /// Removes all but the newest versions. A failed removal is retried at the next change.
-    fn drop_old(&self, place: &Path) {
-        let versions = version_numbers(&self.disk.list(place).unwrap_or_default());
+    fn drop_old(&self, replica: &Path) {
+        let versions = version_numbers(&self.disk.list(replica).unwrap_or_default());
         for &version in versions.iter().rev().skip(VERSIONS_KEPT) {
-            let _ = self.disk.remove_file(&place.join(name_of(version)));
+            let _ = self.disk.remove_file(&replica.join(name_of(version)));
         }
     }
 }
@@ -422,13 +424,13 @@ impl MetaStore for DirMetaStore {
         let Some((manifest, copies)) = self.newest()? else {
             return Ok(None);
         };
-        if copies < self.needed() {
+        if copies < self.quorum_size() {
             let written = self.write_everywhere(&manifest).held.len();
-            if written < self.needed() {
+            if written < self.quorum_size() {
                 return Err(MetaError::TooFew {
                     got: written,
-                    needed: self.needed(),
-                    of: self.places.len(),
+                    needed: self.quorum_size(),
+                    of: self.replicas.len(),
                 });
             }
         }
@@ -445,7 +447,7 @@ impl MetaStore for DirMetaStore {
             });
         }
         let outcome = self.write_everywhere(next);
-        if outcome.held.len() >= self.needed() {
+        if outcome.held.len() >= self.quorum_size() {
             *known = ReplicaState {
                 latest: next.version,
                 in_doubt: BTreeSet::new(),
@@ -457,13 +459,13 @@ impl MetaStore for DirMetaStore {
         known.in_doubt.extend(outcome.in_doubt);
         known
             .in_doubt
-            .retain(|place| !self.roll_back(&self.places[*place], next.version));
+            .retain(|replica| !self.roll_back(&self.replicas[*replica], next.version));
         Err(match outcome.failed {
-            Some((place, error)) => failed_at(&self.places[place], error),
+            Some((replica, error)) => failed_at(&self.replicas[replica], error),
             None => MetaError::TooFew {
                 got,
-                needed: self.needed(),
-                of: self.places.len(),
+                needed: self.quorum_size(),
+                of: self.replicas.len(),
             },
         })
     }
@@ -495,24 +497,24 @@ fn version_numbers(names: &[String]) -> Vec<u64> {
 /// the access or resources to open one, because that one might be the newest.
 fn versions_in(
     disk: &Arc<dyn Disk>,
-    place: &Path,
+    replica: &Path,
 ) -> Result<Vec<Result<Manifest, ManifestError>>, Unreadable> {
-    let names = unless_refused(place, disk.list(place))?.unwrap_or_default();
+    let names = unless_inaccessible(replica, disk.list(replica))?.unwrap_or_default();
     let mut versions = Vec::new();
     for version in version_numbers(&names)
         .into_iter()
         .rev()
         .take(VERSIONS_KEPT + 1)
     {
-        let path = place.join(name_of(version));
-        let bytes = unless_refused(&path, atomic_file::read(&**disk, &path, u64::MAX))?;
+        let path = replica.join(name_of(version));
+        let bytes = unless_inaccessible(&path, atomic_file::read(&**disk, &path, u64::MAX))?;
         versions.extend(bytes.map(|bytes| Manifest::decode(&bytes)));
     }
     Ok(versions)
 }
 
 /// The result of a read, or `None` if the path is missing or corrupt. Fails if the process lacks access or resources.
-fn unless_refused<T>(path: &Path, read: io::Result<T>) -> Result<Option<T>, Unreadable> {
+fn unless_inaccessible<T>(path: &Path, read: io::Result<T>) -> Result<Option<T>, Unreadable> {
     match read {
         Err(error) if is_refusal(&error) => Err(Unreadable::Refused(path.into(), error)),
         read => Ok(read.ok()),
@@ -526,17 +528,17 @@ mod tests {
     use aurora_proto::{ClusterId, NewCluster, NodeId, NodeInfo};
     use aurora_store::{MemDisk, OpenMode};
 
-    fn places() -> Vec<PathBuf> {
+    fn replicas() -> Vec<PathBuf> {
         std::iter::once(PathBuf::from("/c"))
             .chain((1..=6).map(|n| PathBuf::from(format!("/c/az/node{n}"))))
             .collect()
     }
 
     fn store(disk: &Arc<dyn Disk>) -> DirMetaStore {
-        for place in places() {
-            disk.create_dir_all(&place).unwrap();
+        for replica in replicas() {
+            disk.create_dir_all(&replica).unwrap();
         }
-        DirMetaStore::new(disk.clone(), places())
+        DirMetaStore::new(disk.clone(), replicas())
     }
 
     fn first() -> Manifest {
@@ -568,13 +570,15 @@ mod tests {
         meta.cas(0, &first()).unwrap();
         let second = first().recovering();
         meta.cas(1, &second).unwrap();
-        for gone in ["/c/az/node1", "/c/az/node2", "/c/az/node3"] {
-            disk.remove_dir_all(Path::new(gone)).unwrap();
+        for removed in ["/c/az/node1", "/c/az/node2", "/c/az/node3"] {
+            disk.remove_dir_all(Path::new(removed)).unwrap();
         }
-        let again = DirMetaStore::new(disk.clone(), places());
+        let again = DirMetaStore::new(disk.clone(), replicas());
         assert_eq!(again.read_latest().unwrap(), Some(second));
         disk.remove_dir_all(Path::new("/c/az/node4")).unwrap();
-        let error = DirMetaStore::new(disk, places()).read_latest().unwrap_err();
+        let error = DirMetaStore::new(disk, replicas())
+            .read_latest()
+            .unwrap_err();
         assert!(
             matches!(
                 error,
@@ -603,11 +607,11 @@ mod tests {
         let meta = store(&disk);
         meta.cas(0, &first()).unwrap();
         let second = first().recovering();
-        meta.write_one(&places()[3], second.version, &second.encode())
+        meta.write_one(&replicas()[3], second.version, &second.encode())
             .unwrap();
-        let next = DirMetaStore::new(disk.clone(), places());
+        let next = DirMetaStore::new(disk.clone(), replicas());
         assert_eq!(next.read_latest().unwrap(), Some(second.clone()));
-        let copies = places()
+        let copies = replicas()
             .iter()
             .filter(|p| disk.exists(&p.join(name_of(second.version))))
             .count();
@@ -627,13 +631,13 @@ mod tests {
         let meta = store(&disk);
         meta.cas(0, &first()).unwrap();
         let (failed, second) = (first().with_config("a", "1"), first().recovering());
-        for (n, place) in places().iter().enumerate() {
+        for (n, replica) in replicas().iter().enumerate() {
             let content = if n < 3 { &failed } else { &second };
-            meta.write_one(place, content.version, &content.encode())
+            meta.write_one(replica, content.version, &content.encode())
                 .unwrap();
         }
         assert_eq!(
-            DirMetaStore::new(disk, places()).read_latest().unwrap(),
+            DirMetaStore::new(disk, replicas()).read_latest().unwrap(),
             Some(second)
         );
     }
@@ -646,13 +650,13 @@ mod tests {
         meta.cas(0, &first()).unwrap();
         let (failed, second) = (first().with_config("a", "1"), first().recovering());
         assert!(failed.epoch < second.epoch && failed.version == second.version);
-        for (n, place) in places().iter().enumerate().skip(3) {
+        for (n, replica) in replicas().iter().enumerate().skip(3) {
             let content = if n < 6 { &failed } else { &second };
-            meta.write_one(place, content.version, &content.encode())
+            meta.write_one(replica, content.version, &content.encode())
                 .unwrap();
         }
         assert_eq!(
-            DirMetaStore::new(disk, places()).read_latest().unwrap(),
+            DirMetaStore::new(disk, replicas()).read_latest().unwrap(),
             Some(second)
         );
     }
@@ -660,15 +664,15 @@ mod tests {
     #[test]
     fn a_node_of_another_cluster_does_not_pass_for_the_directorys_own() {
         let disk: Arc<dyn Disk> = Arc::new(MemDisk::new());
-        let (home, place) = (Path::new("/c"), Path::new("/c/guests/node"));
+        let (home, replica) = (Path::new("/c"), Path::new("/c/guests/node"));
         let meta = store(&disk);
         meta.cas(0, &first()).unwrap();
         disk.open(&home.join(LOCK_FILE), OpenMode::Create).unwrap();
         let mut guest = first().recovering();
         guest.cluster = ClusterId(8);
-        guest.nodes[0].path = place.to_str().unwrap().into();
-        disk.create_dir_all(place).unwrap();
-        meta.write_one(place, guest.version, &guest.encode())
+        guest.nodes[0].path = replica.to_str().unwrap().into();
+        disk.create_dir_all(replica).unwrap();
+        meta.write_one(replica, guest.version, &guest.encode())
             .unwrap();
         assert_eq!(DirMetaStore::discover(&disk, home).unwrap(), Some(first()));
     }
@@ -677,14 +681,14 @@ mod tests {
     fn damaged_copies_do_not_count_and_do_not_hide_the_others() {
         let disk: Arc<dyn Disk> = Arc::new(MemDisk::new());
         store(&disk).cas(0, &first()).unwrap();
-        for place in &places()[..3] {
+        for replica in &replicas()[..3] {
             let file = disk
-                .open(&place.join(name_of(1)), OpenMode::ReadWrite)
+                .open(&replica.join(name_of(1)), OpenMode::ReadWrite)
                 .unwrap();
             file.write_all_at(b"x", 30).unwrap();
         }
         assert_eq!(
-            DirMetaStore::new(disk.clone(), places())
+            DirMetaStore::new(disk.clone(), replicas())
                 .read_latest()
                 .unwrap(),
             Some(first())

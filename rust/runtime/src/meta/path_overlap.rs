@@ -7,20 +7,20 @@ use std::path::{Component, Path, PathBuf};
 
 use crate::error::Error;
 use crate::io::dir_lock::LOCK_FILE;
-use crate::meta::layout::OF_CLUSTER;
+use crate::meta::layout::CLUSTER_ENTRIES;
 
-/// Fails with an error for `option` if the node directory `place` overlaps `others` or the cluster's files. Relative
+/// Fails with an error for `option` if the node directory `node_path` overlaps `others` or the cluster's files. Relative
 /// paths start at `home`.
 pub(crate) fn check_no_overlap<'p>(
     option: &'static str,
     home: &Path,
-    place: &Path,
+    node_path: &Path,
     others: impl Iterator<Item = &'p Path>,
 ) -> Result<(), Error> {
     let locate = |path: &Path| resolved(&home.join(path));
     let (new, mut taken) = (
-        locate(place),
-        others.chain(OF_CLUSTER.map(Path::new)).map(locate),
+        locate(node_path),
+        others.chain(CLUSTER_ENTRIES.map(Path::new)).map(locate),
     );
     match taken.find(|other| new.starts_with(other) || other.starts_with(&new)) {
         None => Ok(()),
@@ -30,7 +30,7 @@ pub(crate) fn check_no_overlap<'p>(
                 "an empty directory that does not overlap {}",
                 other.display()
             ),
-            got: place.display().to_string(),
+            got: node_path.display().to_string(),
         }),
     }
 }

@@ -8,11 +8,11 @@ use aurora_redo::PgId;
 use crate::error::Error;
 
 /// With this many nodes, every node is a member of every group.
-pub(crate) const ALL_HOLD: usize = 6;
+pub(crate) const COPIES_PER_GROUP: usize = 6;
 
 /// Assigns the members of `groups` protection groups in a new volume's manifest.
 pub(crate) fn placed(mut manifest: Manifest, groups: usize) -> Result<Manifest, Error> {
-    if manifest.nodes.len() <= ALL_HOLD {
+    if manifest.nodes.len() <= COPIES_PER_GROUP {
         let members = manifest.pgs[0].clone();
         manifest.pgs.resize(groups, members);
         return Ok(manifest);

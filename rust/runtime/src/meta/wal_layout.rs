@@ -24,7 +24,7 @@ use crate::meta::layout::LOG_DIR;
 
 const ZONE_KEY: &str = Manifest::ZONE_WAL_KEY;
 const LOG_KEY: &str = "log:";
-const ALSO_KEY: &str = "also:";
+const EXTRA_NODES_KEY: &str = "also:";
 /// Set while the user wants one shared WAL, so that a later open does not convert it.
 const SHARED_KEY: &str = "shared_wal";
 
@@ -66,7 +66,7 @@ pub(crate) fn devices(dir: &Path, manifest: &Manifest) -> Vec<DeviceWals> {
     let mut devices: Vec<DeviceWals> = Vec::new();
     for (key, list) in &manifest.config {
         let Some(path) = path_in(key) else { continue };
-        let also = manifest.config.get(&format!("{ALSO_KEY}{path}"));
+        let also = manifest.config.get(&format!("{EXTRA_NODES_KEY}{path}"));
         let blocks = parse(list);
         let nodes = blocks.union(also.map(|list| parse(list)).unwrap_or_default());
         let nodes = nodes.intersection(members);
@@ -74,18 +74,18 @@ pub(crate) fn devices(dir: &Path, manifest: &Manifest) -> Vec<DeviceWals> {
         let mut config = LogConfig::default();
         // Use smaller files for per-zone WALs, so that together they take the space of one shared WAL.
         config.file_bytes /= if is_zone { ZONES as u64 } else { 1 };
-        let place = WalPlace {
+        let location = WalPlace {
             dir: dir.join(path),
             blocks,
             config,
         };
         match devices.iter_mut().find(|device| is_zone && device.is_home) {
             Some(home) => {
-                home.places.push(place);
+                home.places.push(location);
                 home.nodes.push(nodes);
             }
             None => devices.push(DeviceWals {
-                places: vec![place],
+                places: vec![location],
                 nodes: vec![nodes],
                 is_home: is_zone || path == LOG_DIR,
             }),
@@ -137,8 +137,10 @@ pub(crate) fn with_mode(manifest: &Manifest, mode: WalMode) -> Manifest {
     let is_home = |key: &&String| key.starts_with(ZONE_KEY) || path_in(key) == Some(LOG_DIR);
     for key in manifest.config.keys().filter(is_home) {
         next.config.remove(key);
-        next.config
-            .remove(&format!("{ALSO_KEY}{}", path_in(key).unwrap_or_default()));
+        next.config.remove(&format!(
+            "{EXTRA_NODES_KEY}{}",
+            path_in(key).unwrap_or_default()
+        ));
     }
     let ids = home.all_nodes().into_iter();
     let at_home: Vec<&NodeInfo> = ids.filter_map(|id| manifest.node(id)).collect();
@@ -160,7 +162,7 @@ fn home_settings(
     // Each block of a WAL stripe holds all of the stripe's records, so more blocks than copies would only add writes.
     let mut add = |key: &str, path: &str, nodes: &[&NodeInfo], blocks_max: usize| {
         let (named, also) = nodes.split_at(nodes.len().min(blocks_max));
-        for (key, nodes) in [(key, named), (ALSO_KEY, also)] {
+        for (key, nodes) in [(key, named), (EXTRA_NODES_KEY, also)] {
             if !nodes.is_empty() {
                 let ids = nodes.iter().map(|node| node.id).collect();
                 settings.insert(format!("{key}{path}"), format_ids(ids));
@@ -183,7 +185,7 @@ fn home_settings(
             .chunks(nodes.len().div_ceil(suffixes.len()))
             .zip(suffixes)
         {
-            let path = beside_nodes(nodes[0], all, &format!("{LOG_DIR}{suffix}"));
+            let path = zone_wal_path(nodes[0], all, &format!("{LOG_DIR}{suffix}"));
             let path =
                 path.unwrap_or_else(|| Path::new(LOG_DIR).join(format!("zone{number}{suffix}")));
             add(ZONE_KEY, &path.to_string_lossy(), nodes, COPIES_PER_ZONE);
@@ -194,7 +196,7 @@ fn home_settings(
 
 /// Returns a WAL path next to a node's directory (`az1/<name>` for `az1/node1`), if only that zone uses the parent
 /// directory. Moving or losing the zone's directory then affects its nodes and its WAL together.
-fn beside_nodes(node: &NodeInfo, all: &[NodeInfo], name: &str) -> Option<PathBuf> {
+fn zone_wal_path(node: &NodeInfo, all: &[NodeInfo], name: &str) -> Option<PathBuf> {
     let parts: Vec<Component<'_>> = Path::new(&node.path).components().collect();
     let [Component::Normal(zone), Component::Normal(_)] = parts[..] else {
         return None;
@@ -216,14 +218,14 @@ pub(crate) fn to_join(manifest: &Manifest, az: &str) -> Option<PathBuf> {
     let home = home(Path::new(""), manifest)?;
     let is_of_zone = |id| manifest.node(id).is_some_and(|node| node.az == az);
     let fits = |nodes: &NodeSet| !manifest.has_zone_wals() || nodes.iter().any(is_of_zone);
-    let place = &home.places[home.nodes.iter().position(fits)?];
-    let is_for_several = place.blocks.len() > 1 || chosen_mode(manifest).is_some();
-    is_for_several.then(|| place.dir.clone())
+    let location = &home.places[home.nodes.iter().position(fits)?];
+    let is_for_several = location.blocks.len() > 1 || chosen_mode(manifest).is_some();
+    is_for_several.then(|| location.dir.clone())
 }
 
 /// Returns the lowest node id that neither a node nor a WAL setting uses.
 pub(crate) fn free_id(manifest: &Manifest) -> Option<NodeId> {
-    let is_wal = |key: &String| path_in(key).is_some() || key.starts_with(ALSO_KEY);
+    let is_wal = |key: &String| path_in(key).is_some() || key.starts_with(EXTRA_NODES_KEY);
     let lists = manifest.config.iter().filter(|(key, _)| is_wal(key));
     let named: NodeSet = lists.flat_map(|(_, list)| parse(list)).collect();
     let free = |id: &NodeId| !named.contains(*id) && manifest.node(*id).is_none();
@@ -234,7 +236,7 @@ pub(crate) fn free_id(manifest: &Manifest) -> Option<NodeId> {
 pub(crate) fn with_node(mut manifest: Manifest, info: &NodeInfo, joins: Option<&Path>) -> Manifest {
     let key = joins.map_or_else(
         || own_key(info),
-        |path| format!("{ALSO_KEY}{}", path.display()),
+        |path| format!("{EXTRA_NODES_KEY}{}", path.display()),
     );
     let list = manifest.config.entry(key).or_default();
     *list = format_ids(parse(list).with(info.id));
@@ -246,10 +248,10 @@ pub(crate) fn with_node(mut manifest: Manifest, info: &NodeInfo, joins: Option<&
 pub(crate) fn without_node(mut manifest: Manifest, info: &NodeInfo) -> Manifest {
     manifest.config.remove(&own_key(info));
     manifest.config.retain(|key, list| {
-        if key.starts_with(ALSO_KEY) {
+        if key.starts_with(EXTRA_NODES_KEY) {
             *list = format_ids(parse(list).without(info.id));
         }
-        !key.starts_with(ALSO_KEY) || !list.is_empty()
+        !key.starts_with(EXTRA_NODES_KEY) || !list.is_empty()
     });
     manifest
 }

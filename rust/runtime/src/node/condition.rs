@@ -7,7 +7,7 @@ use crate::util::rng::Delay;
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Condition {
     /// The node is down or partitioned.
-    pub(crate) away: bool,
+    pub(crate) is_down: bool,
     /// The node is paused.
     pub(crate) stalled: bool,
     /// The node's disk is full.
@@ -40,7 +40,7 @@ impl Condition {
     /// The link state that these faults cause.
     pub(crate) fn of_link(&self) -> LinkReport {
         LinkReport {
-            is_down: self.away,
+            is_down: self.is_down,
             is_paused: self.stalled,
             is_refusing: self.full || self.percent >= 100,
             is_lossy: self.percent > 0 || self.delay.is_some(),

@@ -16,7 +16,7 @@ use aurora_proto::{Ack, Copy, NodeId, NodeInfo};
 use aurora_redo::{BlobId, PgId};
 use aurora_store::{NodeStore, StoreError};
 
-use crate::node::reach::Reach;
+use crate::node::reach::Reachability;
 use crate::sync::atomic::{AtomicBool, Ordering};
 use crate::sync::{Instant, Mutex};
 
@@ -51,7 +51,7 @@ pub(crate) struct Node {
     failing_repairs: Mutex<BTreeSet<PgId>>,
     /// Missing blobs that batches referred to. The node skipped those batches.
     missing_blobs: Mutex<BTreeSet<BlobId>>,
-    pub(crate) reach: Arc<Reach>,
+    pub(crate) reach: Arc<Reachability>,
 }
 
 impl Node {
@@ -87,11 +87,11 @@ impl Node {
 
     /// Whether the node takes part in commits: it is not lost, its WAL works, its link is up and its disk is not hung.
     pub(crate) fn acknowledges(&self) -> bool {
-        self.counts() && !self.reach.is_closed()
+        self.counts_for_quorum() && !self.reach.is_unwritable()
     }
 
     /// Whether the node's acknowledgements count towards a quorum.
-    pub(crate) fn counts(&self) -> bool {
+    pub(crate) fn counts_for_quorum(&self) -> bool {
         self.has_log() && !self.wal_faulty.load(Ordering::Acquire)
     }
 
@@ -119,8 +119,8 @@ impl Node {
     }
 
     /// True while the node can be read.
-    pub(crate) fn answers(&self) -> bool {
-        !self.is_lost() && !self.reach.is_cut()
+    pub(crate) fn is_readable(&self) -> bool {
+        !self.is_lost() && !self.reach.is_unreachable()
     }
 
     /// Whether a write that failed may succeed later, because the node's disk hangs or is busy.
@@ -137,13 +137,13 @@ impl Node {
     }
 
     /// Marks the node's WAL as failed. The node still serves reads, but receives no more records.
-    pub(crate) fn silence(&self, why: &str) {
+    pub(crate) fn mark_wal_failed(&self, why: &str) {
         self.record_loss(why);
         self.wal_failed.store(true, Ordering::Release);
     }
 
     /// Marks the node as lost. Returns true if it was not lost before.
-    pub(crate) fn lose(&self, why: &str) -> bool {
+    pub(crate) fn mark_lost(&self, why: &str) -> bool {
         self.record_loss(why);
         !self.lost.swap(true, Ordering::AcqRel)
     }

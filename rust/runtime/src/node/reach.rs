@@ -23,9 +23,9 @@ pub(crate) struct LinkReport {
 
 /// The state of a node's link, and whether its disk is hung. A node that is rebuilt in place inherits it.
 #[derive(Default)]
-pub(crate) struct Reach(AtomicU8);
+pub(crate) struct Reachability(AtomicU8);
 
-impl Reach {
+impl Reachability {
     pub(crate) fn set_link(&self, link: LinkReport) {
         let flag = |on: bool, flag: u8| if on { flag } else { 0 };
         let flags = flag(link.is_down, DOWN)
@@ -54,17 +54,17 @@ impl Reach {
     }
 
     /// Whether the node is unreachable and counts as missing.
-    pub(crate) fn is_away(&self) -> bool {
+    pub(crate) fn is_down_or_hung(&self) -> bool {
         self.has(DOWN | HUNG)
     }
 
     /// Whether the node is unreachable, even briefly.
-    pub(crate) fn is_cut(&self) -> bool {
+    pub(crate) fn is_unreachable(&self) -> bool {
         self.has(DOWN | HUNG | PAUSED)
     }
 
     /// Whether the node cannot contribute to a write quorum, because it is down, hung or rejecting batches.
-    pub(crate) fn is_closed(&self) -> bool {
+    pub(crate) fn is_unwritable(&self) -> bool {
         self.has(DOWN | HUNG | REFUSING)
     }
 
@@ -74,7 +74,7 @@ impl Reach {
     }
 
     /// Whether the link and the disk have no fault, so that every batch is delivered at once.
-    pub(crate) fn is_steady(&self) -> bool {
+    pub(crate) fn is_fault_free(&self) -> bool {
         !self.has(u8::MAX)
     }
 }
@@ -85,18 +85,18 @@ mod tests {
 
     #[test]
     fn the_link_and_the_disk_change_independently() {
-        let reach = Reach::default();
-        assert!(reach.is_steady());
+        let reach = Reachability::default();
+        assert!(reach.is_fault_free());
         reach.set_hung(true);
         reach.set_link(LinkReport {
             is_paused: true,
             ..LinkReport::default()
         });
-        assert!(reach.is_hung() && reach.is_away() && reach.is_closed());
+        assert!(reach.is_hung() && reach.is_down_or_hung() && reach.is_unwritable());
         reach.set_hung(false);
-        assert!(reach.is_cut() && !reach.takes_batches());
-        assert!(!reach.is_away() && !reach.is_closed());
+        assert!(reach.is_unreachable() && !reach.takes_batches());
+        assert!(!reach.is_down_or_hung() && !reach.is_unwritable());
         reach.set_link(LinkReport::default());
-        assert!(reach.is_steady());
+        assert!(reach.is_fault_free());
     }
 }

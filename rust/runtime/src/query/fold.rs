@@ -16,26 +16,26 @@ use crate::util::interrupt::Interrupt;
 
 /// A query failure: either a cluster error, or an error in evaluating the plan.
 #[derive(Debug, thiserror::Error)]
-pub(crate) enum Failed {
+pub(crate) enum QueryError {
     #[error(transparent)]
     Cluster(#[from] Error),
     #[error(transparent)]
     Scan(#[from] ScanError),
 }
 
-impl Failed {
+impl QueryError {
     /// Splits a result: cluster errors go in the outer `Result`, and row evaluation errors in the inner one.
-    pub(crate) fn split<T>(result: Result<T, Failed>) -> Result<Result<T, ScanError>, Error> {
+    pub(crate) fn split<T>(result: Result<T, QueryError>) -> Result<Result<T, ScanError>, Error> {
         match result {
             Ok(done) => Ok(Ok(done)),
-            Err(Failed::Scan(error)) => Ok(Err(error)),
-            Err(Failed::Cluster(error)) => Err(error),
+            Err(QueryError::Scan(error)) => Ok(Err(error)),
+            Err(QueryError::Cluster(error)) => Err(error),
         }
     }
 }
 
 /// Runs a query's plan over cached extents.
-pub(crate) struct Folder<'f> {
+pub(crate) struct ExtentEvaluator<'f> {
     pub(crate) cache: &'f ScanCache,
     pub(crate) job: &'f Job,
     pub(crate) table: ObjectId,
@@ -46,14 +46,14 @@ fn plain_leaf(page: &Page) -> Result<LeafRef<'_>, Error> {
     LeafRef::new(page).map_err(Error::corrupt)
 }
 
-impl Folder<'_> {
+impl ExtentEvaluator<'_> {
     /// Adds an extent's rows to `partial`, and returns the bytes scanned.
     pub(crate) fn fold(
         &self,
-        (number, extent): (u64, &Arc<CachedExtent>),
+        (extent_index, extent): (u64, &Arc<CachedExtent>),
         partial: &mut Partial,
         long: ReadLong<'_>,
-    ) -> Result<u64, Failed> {
+    ) -> Result<u64, QueryError> {
         let mut bytes = 0;
         for columns in (extent.column_runs.iter()).filter(|run| run.head.object() == self.table) {
             self.pause()?;
@@ -73,7 +73,7 @@ impl Folder<'_> {
             partial.skip(zones);
         }
         if skipped.is_none() {
-            self.cache.make_columns(number, extent, self.job);
+            self.cache.extract_columns(extent_index, extent, self.job);
             let is_own = |run: &&Arc<CachedRun>| run.table == self.table;
             for run in extent.runs().iter().filter(is_own) {
                 self.pause()?;
@@ -100,7 +100,7 @@ impl Folder<'_> {
         leaves: &[Arc<ScanPage>],
         partial: &mut Partial,
         long: ReadLong<'_>,
-    ) -> Result<(), Failed> {
+    ) -> Result<(), QueryError> {
         for (at, leaf) in leaves.iter().enumerate() {
             self.look_ahead(&leaves[at + 1..]);
             match &**leaf {

@@ -39,8 +39,8 @@ pub(crate) trait Head {
         let (mut maps, mut found) = (BTreeMap::new(), Vec::new());
         for extent in all.filter(|extent| wanted.is_none_or(|it| it.contains(extent))) {
             let (map, index) = geometry.map_place(extent);
-            if let Entry::Vacant(place) = maps.entry(map) {
-                place.insert(self.map_at(map, at, interrupt)?);
+            if let Entry::Vacant(slot) = maps.entry(map) {
+                slot.insert(self.map_at(map, at, interrupt)?);
             }
             let first = PageId(geometry.page_range(extent).start);
             let bits = used_of(&maps[&map], index, table.id)?;

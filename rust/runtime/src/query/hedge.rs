@@ -5,10 +5,10 @@ use std::time::Duration;
 use aurora_proto::{NodeId, NodeSet};
 
 /// A task is late after this multiple of its expected duration.
-const LATE_TIMES: u32 = 3;
+const LATE_FACTOR: u32 = 3;
 const LATE_MIN: Duration = Duration::from_millis(50);
 /// A task without an expected duration is late after this long.
-const LATE_UNKNOWN: Duration = Duration::from_secs(2);
+const LATE_WITHOUT_ESTIMATE: Duration = Duration::from_secs(2);
 /// A task fails if the last available copy has not answered for this long.
 const TASK_LIMIT: Duration = Duration::from_secs(30);
 
@@ -21,7 +21,7 @@ pub(super) enum NextCopy {
 
 /// Returns the time after which a task is late.
 pub(super) fn late_after(expected: Option<Duration>) -> Duration {
-    expected.map_or(LATE_UNKNOWN, |it| (it * LATE_TIMES).max(LATE_MIN))
+    expected.map_or(LATE_WITHOUT_ESTIMATE, |it| (it * LATE_FACTOR).max(LATE_MIN))
 }
 
 /// Chooses the copy that gets a task next, preferring nodes that are not `slow`. `waited` is the age of the task's
@@ -34,7 +34,7 @@ pub(super) fn next_copy(
 ) -> NextCopy {
     let has_any = unasked.len() > 0;
     // Hedge to a slow node only after a long wait. If every node is slow, a second request just adds load.
-    let is_stuck = waited.is_none_or(|it| it >= late_after(expected).max(LATE_UNKNOWN));
+    let is_stuck = waited.is_none_or(|it| it >= late_after(expected).max(LATE_WITHOUT_ESTIMATE));
     match unasked.position(|node| !slow.contains(node)) {
         Some(at) => NextCopy::At(at),
         None if has_any && is_stuck => NextCopy::At(0),

@@ -52,30 +52,30 @@ impl From<PageRowsError<Error>> for OrderedError {
 }
 
 /// A leaf that the scan is reading, which comes from the scan cache, storage or the buffer pool.
-pub(crate) enum Held {
+pub(crate) enum LoadedLeaf {
     Scanned(Arc<ScanPage>),
     Pooled(Arc<Page>),
     /// A plain leaf, rebuilt by decompressing a sealed leaf and applying its later row changes (patches).
     Unsealed(Arc<Page>),
 }
 
-impl Held {
+impl LoadedLeaf {
     /// Wraps a page so that its rows can be read in key order. A compressed leaf with later changes (a patched leaf)
     /// stores those separately, so it is first rebuilt as a plain leaf.
-    pub(crate) fn of(page: Arc<ScanPage>) -> Result<Held, Error> {
+    pub(crate) fn of(page: Arc<ScanPage>) -> Result<LoadedLeaf, Error> {
         match &*page {
             ScanPage::Patched(leaf) => {
                 let plain = leaf.unseal().map_err(Error::corrupt)?;
-                Ok(Held::Unsealed(Arc::new(plain)))
+                Ok(LoadedLeaf::Unsealed(Arc::new(plain)))
             }
-            ScanPage::Sealed { .. } | ScanPage::Plain(_) => Ok(Held::Scanned(page)),
+            ScanPage::Sealed { .. } | ScanPage::Plain(_) => Ok(LoadedLeaf::Scanned(page)),
         }
     }
 
     fn bytes(&self) -> usize {
         match self {
-            Held::Scanned(page) => leaf_bytes(page),
-            Held::Pooled(page) | Held::Unsealed(page) => page.bytes().len(),
+            LoadedLeaf::Scanned(page) => leaf_bytes(page),
+            LoadedLeaf::Pooled(page) | LoadedLeaf::Unsealed(page) => page.bytes().len(),
         }
     }
 }
@@ -86,11 +86,11 @@ pub(crate) trait Leaves: Send + Sync {
     /// returned uncompressed, because its rows are searched by key.
     fn get(
         &self,
-        place: LeafPlace,
+        leaf_ref: LeafPlace,
         next: &VecDeque<LeafPlace>,
         last: &mut Option<LastExtent>,
         is_cancelled: Interrupt<'_>,
-    ) -> Result<Held, Error>;
+    ) -> Result<LoadedLeaf, Error>;
 
     /// Reads a value from overflow pages.
     fn long(&self, reference: OverflowRef, is_cancelled: Interrupt<'_>) -> Result<Vec<u8>, Error>;
@@ -99,7 +99,7 @@ pub(crate) trait Leaves: Send + Sync {
 /// A unit of work: consecutive leaves that should fill about one batch, and the progress through them.
 pub(crate) struct Part {
     pub(crate) leaves: VecDeque<LeafPlace>,
-    open: Option<(Held, PageRows)>,
+    open: Option<(LoadedLeaf, PageRows)>,
     /// The initial number of leaves.
     len: usize,
 }
@@ -126,7 +126,7 @@ impl Part {
 }
 
 /// The result of processing a part.
-pub(crate) struct Made {
+pub(crate) struct PartOutput {
     pub(crate) batches: Vec<RecordBatch>,
     /// The rest of the part, which did not fit in the batches.
     pub(crate) rest: Option<Part>,
@@ -194,7 +194,7 @@ impl BatchMaker {
         source: &dyn Leaves,
         mut part: Part,
         is_cancelled: &dyn Fn() -> bool,
-    ) -> Result<Made, OrderedError> {
+    ) -> Result<PartOutput, OrderedError> {
         let (size, known) = (self.size(), self.builders.lock().pop());
         let mut builder = known.map_or_else(|| self.reader.builder(size.rows), Ok)?;
         builder.set_limits(size.rows, size.var_bytes);
@@ -207,22 +207,22 @@ impl BatchMaker {
             let (held, mut rows) = match part.open.take() {
                 Some(open) => open,
                 None => {
-                    let Some(place) = part.leaves.pop_front() else {
+                    let Some(leaf_ref) = part.leaves.pop_front() else {
                         break;
                     };
                     if is_cancelled() {
                         return Err(Error::Interrupted.into());
                     }
-                    let held = source.get(place, &part.leaves, &mut extent, is_cancelled)?;
+                    let held = source.get(leaf_ref, &part.leaves, &mut extent, is_cancelled)?;
                     extent
                         .iter()
-                        .for_each(|last| last.look_ahead(place.page, &self.reader));
+                        .for_each(|last| last.look_ahead(leaf_ref.page, &self.reader));
                     let rows = self.with_page(&held, |page| {
-                        let rows = self.begin_page(page, place, &long)?;
+                        let rows = self.begin_page(page, leaf_ref, &long)?;
                         self.reader.count(page, &rows, &mut counters);
                         Ok(rows)
                     })?;
-                    counters.pages_patched += u64::from(matches!(held, Held::Unsealed(_)));
+                    counters.pages_patched += u64::from(matches!(held, LoadedLeaf::Unsealed(_)));
                     bytes_scanned += held.bytes() as u64;
                     yield_cpu();
                     (held, rows)
@@ -244,7 +244,7 @@ impl BatchMaker {
         let left = part.leaves.len() + usize::from(part.open.is_some());
         let leaves = part.len - left.min(part.len);
         part.len = left;
-        Ok(Made {
+        Ok(PartOutput {
             batches,
             rest: (left > 0).then_some(part),
             leaves,
@@ -257,11 +257,11 @@ impl BatchMaker {
     fn begin_page(
         &self,
         page: &PageView<'_>,
-        place: LeafPlace,
+        leaf_ref: LeafPlace,
         mut long: &dyn Fn(OverflowRef) -> Result<Vec<u8>, Error>,
     ) -> Result<PageRows, ScanError> {
         let ranks = match page {
-            PageView::Leaf(leaf) if place.is_cut => {
+            PageView::Leaf(leaf) if leaf_ref.is_cut => {
                 let bound = |key: &KeyBuf| leaf.lower_bound(key);
                 let start = self.low.as_ref().map_or(0, bound);
                 let end = self.high.as_ref().map_or(leaf.len(), bound);
@@ -274,12 +274,12 @@ impl BatchMaker {
 
     fn with_page<T>(
         &self,
-        held: &Held,
+        held: &LoadedLeaf,
         work: impl FnOnce(&PageView<'_>) -> Result<T, OrderedError>,
     ) -> Result<T, OrderedError> {
         let page = match held {
-            Held::Pooled(page) | Held::Unsealed(page) => page,
-            Held::Scanned(scanned) => match &**scanned {
+            LoadedLeaf::Pooled(page) | LoadedLeaf::Unsealed(page) => page,
+            LoadedLeaf::Scanned(scanned) => match &**scanned {
                 ScanPage::Sealed { leaf, .. } if leaf.header().object == self.table => {
                     return work(&PageView::Sealed(leaf));
                 }

@@ -9,7 +9,7 @@ use aurora_page::OverflowRef;
 use aurora_scan::{ScanError, check_room_with};
 
 use crate::error::Error;
-use crate::query::fold::Failed;
+use crate::query::fold::QueryError;
 
 /// Accounts for the overflow values that this thread reads for some pages.
 pub struct LongReads<'a> {
@@ -17,13 +17,13 @@ pub struct LongReads<'a> {
     /// The thread's memory use, excluding these values and results computed from them.
     held_before: Cell<usize>,
     /// The error that stopped the query. It is saved here because the evaluator propagates only an error's text.
-    failed: Cell<Option<Failed>>,
+    failed: Cell<Option<QueryError>>,
 }
 
 impl<'a> LongReads<'a> {
     /// Starts the accounting. Long strings that the query computes are checked against the budget too.
     pub fn new(interrupt: &'a dyn Fn() -> bool) -> LongReads<'a> {
-        check_room_with(|kept| find_room(kept, 0, &|| false));
+        check_room_with(|kept| wait_for_memory(kept, 0, &|| false));
         LongReads {
             interrupt,
             held_before: Cell::new(held()),
@@ -53,9 +53,9 @@ impl<'a> LongReads<'a> {
         fetched.map_err(|error| error.to_string())
     }
 
-    fn admit(&self, bytes: usize) -> Result<(), Failed> {
+    fn admit(&self, bytes: usize) -> Result<(), QueryError> {
         let kept = held().saturating_sub(self.held_before.get());
-        let room = find_room(kept, bytes, self.interrupt);
+        let room = wait_for_memory(kept, bytes, self.interrupt);
         match (self.interrupt)() {
             true => Err(Error::Interrupted.into()),
             false => Ok(room?),
@@ -67,13 +67,17 @@ impl<'a> LongReads<'a> {
     /// # Errors
     /// [`Error::Interrupted`] in the outer `Result`, and a lack of memory in the inner one.
     pub fn finish(&self) -> Result<Result<(), ScanError>, Error> {
-        Failed::split(self.failed.take().map_or(Ok(()), Err))
+        QueryError::split(self.failed.take().map_or(Ok(()), Err))
     }
 }
 
 /// Waits until the memory budget allows `bytes` more. `kept` is the size of the long values that the thread still
 /// holds.
-fn find_room(kept: usize, bytes: usize, interrupt: &dyn Fn() -> bool) -> Result<(), ScanError> {
+fn wait_for_memory(
+    kept: usize,
+    bytes: usize,
+    interrupt: &dyn Fn() -> bool,
+) -> Result<(), ScanError> {
     // Also require space for two copies of the retained values, which a grouped query makes. A filter drops each value
     // at once, and so retains none.
     let room = Claim::new(kept, 2 * kept + bytes, interrupt);

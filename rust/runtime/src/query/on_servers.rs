@@ -21,13 +21,13 @@ use aurora_scan::{Job, Partial};
 use crate::error::Error;
 use crate::link::pace::micros;
 use crate::query::Query;
-use crate::query::fold::Failed;
+use crate::query::fold::QueryError;
 use crate::query::head::Head;
 use crate::query::hedge::{NextCopy, late_after, next_copy};
 use crate::query::spill::{Scanned, Spill, spill_share};
 use crate::query::stats::{NodeReport, ScanReport};
 use crate::remote::client::{Exchange, NodeClient, Route};
-use crate::remote::work::{Bytes, Extent, Fold, Folded, Lane, Needs, Work, result_of};
+use crate::remote::work::{Bytes, Extent, Fold, Folded, Lane, RequiredState, Work, result_of};
 use crate::scan_cache::extent::UsedPages;
 use crate::volume::change_clock::ChangeClock;
 
@@ -45,7 +45,7 @@ const FEW_ROWS: (u64, u64) = (16 << 10, 16);
 pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(10);
 
 pub(crate) type Caller<'c> = (&'c dyn Fn() -> bool, &'c (dyn Fn(u64, u64) + Sync));
-pub(crate) type Outcome = Result<Option<(Scanned, ScanReport)>, Failed>;
+pub(crate) type Outcome = Result<Option<(Scanned, ScanReport)>, QueryError>;
 /// The statistics and partial result from one replica, for a query that is split among replicas.
 pub(crate) type Share = (NodeReport, Folded);
 
@@ -145,7 +145,7 @@ impl Servers<'_> {
         into: &mut Merged,
         folded: &Folded,
         (job, gather): (&Arc<Job>, Gather),
-    ) -> Result<bool, Failed> {
+    ) -> Result<bool, QueryError> {
         let Merged {
             total,
             spill,
@@ -314,7 +314,7 @@ impl Run<'_> {
             *load.entry(node).or_default() += 1;
         }
         let (window, mut due) = (self.window(), Vec::new());
-        for (number, task) in self.tasks.iter_mut().take(window) {
+        for (task_id, task) in self.tasks.iter_mut().take(window) {
             task.awaited = task.awaited.intersection(up);
             task.unasked.retain(|node| up.contains(*node));
             if !task.awaited.is_empty() && task.sent.elapsed() < late {
@@ -338,11 +338,11 @@ impl Run<'_> {
             {
                 *load += 1;
                 (task.awaited, task.sent) = (task.awaited.with(node), Instant::now());
-                due.push((*number, node));
+                due.push((*task_id, node));
             }
         }
         due.into_iter()
-            .try_for_each(|(number, node)| self.send(number, node))?;
+            .try_for_each(|(task_id, node)| self.send(task_id, node))?;
         Ok(true)
     }
 
@@ -352,8 +352,8 @@ impl Run<'_> {
         4 * IN_FLIGHT_MAX * self.routes.len().max(1)
     }
 
-    fn send(&mut self, number: usize, node: NodeId) -> Result<(), Error> {
-        let (task, servers) = (&self.tasks[&number], self.servers);
+    fn send(&mut self, task_id: usize, node: NodeId) -> Result<(), Error> {
+        let (task, servers) = (&self.tasks[&task_id], self.servers);
         let earlier = self
             .groups
             .range(..=task.pg)
@@ -366,7 +366,7 @@ impl Run<'_> {
             .take(OTHER_GROUPS_MAX / 2);
         let groups = earlier.chain(later).map(|(pg, (_, need))| (*pg, *need));
         let work = Work::Fold(Fold {
-            state: Needs {
+            state: RequiredState {
                 epoch: servers.epoch,
                 groups: groups.collect(),
             },
@@ -375,14 +375,14 @@ impl Run<'_> {
             job: self.job.clone(),
             extents: task.extents.clone(),
         });
-        let attempt = (number, task.extents.len(), node, Instant::now());
+        let attempt = (task_id, task.extents.len(), node, Instant::now());
         (self.exchange).send_query(&self.routes[&node], work.encode()?, attempt);
         Ok(())
     }
 
     /// Handles a node's response. Returns its partial result, or `None` if the request failed or another node has
     /// already answered for these extents.
-    fn take(&mut self, (number, extents, node, sent): Attempt, called: &Called) -> Option<Folded> {
+    fn take(&mut self, (task_id, extents, node, sent): Attempt, called: &Called) -> Option<Folded> {
         let result = result_of::<Folded>(called).and_then(Result::ok);
         if result.is_some() {
             self.slow.remove(node);
@@ -390,7 +390,7 @@ impl Run<'_> {
         }
         let task = self
             .tasks
-            .get_mut(&number)
+            .get_mut(&task_id)
             .filter(|it| it.extents.len() == extents)?;
         task.awaited.remove(node);
         let folded = result.filter(|it| (1..=extents).contains(&it.extents))?;
@@ -399,7 +399,7 @@ impl Run<'_> {
         let others = self.groups[&task.pg].0.without(node);
         (task.unasked, task.awaited) = ([node].into_iter().chain(others).collect(), NodeSet::EMPTY);
         if task.extents.is_empty() {
-            self.tasks.remove(&number);
+            self.tasks.remove(&task_id);
         }
         Some(folded)
     }

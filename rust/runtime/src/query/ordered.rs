@@ -18,7 +18,7 @@ use aurora_scan::Job;
 use crate::error::Error;
 use crate::link::pace::micros;
 use crate::query::Query;
-use crate::query::leaf_batches::{BatchMaker, Leaves, Made, OrderedError, Part};
+use crate::query::leaf_batches::{BatchMaker, Leaves, OrderedError, Part, PartOutput};
 use crate::query::ordered_pages::LeafPages;
 use crate::query::rows_on_servers::{ReachesServers, ServerRows};
 use crate::query::stats::{PqRequest, ScanReport};
@@ -53,7 +53,7 @@ pub(crate) trait ScanHead: Leaves + ReachesServers {
         _: &BatchMaker,
         _: &Part,
         _: Interrupt<'_>,
-    ) -> Result<Option<Made>, OrderedError> {
+    ) -> Result<Option<PartOutput>, OrderedError> {
         Ok(None)
     }
 }
@@ -69,7 +69,7 @@ struct Work {
 /// A stream of record batches in key order. Dropping it cancels the helper threads and waits for them. They check for
 /// cancellation after each leaf.
 pub struct OrderedScan {
-    parts: Parts<Part, Result<Made, OrderedError>>,
+    parts: Parts<Part, Result<PartOutput, OrderedError>>,
     walk: LeafWalk,
     /// Leaves that the traversal has found, and that are not assigned to a part yet.
     leaves: VecDeque<LeafPlace>,
@@ -168,7 +168,7 @@ impl OrderedScan {
         };
         self.work.head.report(&mut report);
         (report.nodes).extend(self.work.servers.iter().flat_map(ServerRows::by_node));
-        let read = report.pages_elsewhere + report.nodes.iter().map(|it| it.pages).sum::<u64>();
+        let read = report.fallback_pages + report.nodes.iter().map(|it| it.pages).sum::<u64>();
         report.pages_cached = report.counters.pages.saturating_sub(read);
         if let Some(request) = self.request {
             request.executed(&report);
@@ -176,7 +176,7 @@ impl OrderedScan {
         report
     }
 
-    fn count(&mut self, made: &Made) {
+    fn count(&mut self, made: &PartOutput) {
         let columns = made.batches.iter().flat_map(RecordBatch::columns);
         let bytes = columns.filter_map(|column| column.to_data().get_slice_memory_size().ok());
         self.report.parts += 1;
@@ -204,7 +204,7 @@ impl OrderedScan {
     }
 
     /// Adapts the size of later parts to this part's output.
-    fn adapt_part_size(&mut self, made: &Made) {
+    fn adapt_part_size(&mut self, made: &PartOutput) {
         let wanted = match made.rest {
             Some(_) => made.leaves / 2,
             None => self
@@ -221,7 +221,7 @@ impl OrderedScan {
 impl Work {
     /// Builds the batches of a part: on a storage server or in the owner's process if possible, and otherwise locally.
     /// Stops early if the scan is cancelled.
-    fn make(&self, part: Part, is_cancelled: Interrupt<'_>) -> Result<Made, OrderedError> {
+    fn make(&self, part: Part, is_cancelled: Interrupt<'_>) -> Result<PartOutput, OrderedError> {
         let head = &*self.head;
         if let Some(servers) = &self.servers
             && let Some(made) = servers.make(head, &self.maker, &part, is_cancelled)?
@@ -256,11 +256,11 @@ impl Query {
     ) -> Result<(LeafPages, Option<PqRequest>), Error> {
         let request = is_first.then(|| PqRequest::begin(self));
         self.volume.wait(at, interrupt)?;
-        let number = match is_first {
+        let scan_id = match is_first {
             true => self.instances.begin_scan(),
             false => self.instances.scans.newest(),
         };
-        let pages = LeafPages::new(self.clone(), table, (at, self.volume.history()), number);
+        let pages = LeafPages::new(self.clone(), table, (at, self.volume.history()), scan_id);
         Ok((pages, request))
     }
 }

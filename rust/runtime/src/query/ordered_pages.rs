@@ -16,11 +16,11 @@ use parking_lot::Mutex;
 use rustc_hash::FxHashMap;
 
 use crate::error::Error;
-use crate::link::pace::Turn;
+use crate::link::pace::RoundRobin;
 use crate::link::scan::ScanReads;
 use crate::query::Query;
 use crate::query::head::used_of;
-use crate::query::leaf_batches::{Held, Leaves};
+use crate::query::leaf_batches::{Leaves, LoadedLeaf};
 use crate::query::on_servers::Servers;
 use crate::query::ordered::ScanHead;
 use crate::query::rows_on_servers::{Answer, ReachesServers};
@@ -147,9 +147,9 @@ impl LeafPages {
     fn read(&self, extent: u64, pages: &[PageId]) -> Result<Vec<Scanned>, Error> {
         let geometry = self.query.volume.geometry();
         let segment = geometry.segment_of(PageId(geometry.page_range(extent).start));
-        let turn = Turn {
+        let turn = RoundRobin {
             holders: &self.reads.holders(PgId(segment as u32)),
-            number: extent as usize,
+            position: extent as usize,
         };
         let check_cancelled = || self.query.storage.check_open();
         let read = self.reads.pages(pages, None, turn, &check_cancelled)?;
@@ -160,17 +160,17 @@ impl LeafPages {
 impl Leaves for LeafPages {
     fn get(
         &self,
-        place: LeafPlace,
+        leaf_ref: LeafPlace,
         next: &VecDeque<LeafPlace>,
         last: &mut Option<LastExtent>,
         _: Interrupt<'_>,
-    ) -> Result<Held, Error> {
+    ) -> Result<LoadedLeaf, Error> {
         self.query.storage.check_open()?;
-        let id = place.page;
+        let id = leaf_ref.page;
         let geometry = self.query.volume.geometry();
-        let Some(number) = geometry.extent_of(id).filter(|_| !place.is_cut) else {
+        let Some(number) = geometry.extent_of(id).filter(|_| !leaf_ref.is_cut) else {
             // A leaf at a range bound is searched by key, which needs the uncompressed form.
-            return self.resident_or_read(id).map(Held::Pooled);
+            return self.resident_or_read(id).map(LoadedLeaf::Pooled);
         };
         if last.as_ref().is_none_or(|last| last.number != number) {
             let extent = self.query.instances.scans.get(number, self.number);
@@ -178,25 +178,27 @@ impl Leaves for LeafPages {
         }
         let kept = last.as_ref().map(|last| &last.extent);
         if let Some(page) = kept.and_then(|kept| kept.page(id, &self.point())) {
-            return Held::of(page);
+            return LoadedLeaf::of(page);
         }
         if let Some(page) = self.query.instances.writer().resident(id, self.reads.at) {
-            return Ok(Held::Pooled(page));
+            return Ok(LoadedLeaf::Pooled(page));
         }
         let wanted = next
             .iter()
-            .take_while(|place| geometry.extent_of(place.page) == Some(number));
+            .take_while(|leaf_ref| geometry.extent_of(leaf_ref.page) == Some(number));
         if wanted.count() as u64 >= geometry.page_range(number).count() as u64 / 2
             && let Some(extent) = self.extent(number, kept)?
         {
             let found = extent.page(id, &self.point());
             *last = Some(LastExtent { number, extent });
             if let Some(page) = found {
-                return Held::of(page);
+                return LoadedLeaf::of(page);
             }
         }
         match self.read(number, &[id])?.pop() {
-            Some(Scanned::Page(_, page) | Scanned::LeafOfRun(_, page)) => Held::of(Arc::new(page)),
+            Some(Scanned::Page(_, page) | Scanned::LeafOfRun(_, page)) => {
+                LoadedLeaf::of(Arc::new(page))
+            }
             _ => unreachable!("a read without a choice of columns gives each page"),
         }
     }
@@ -220,6 +222,6 @@ impl ReachesServers for LeafPages {
 impl ScanHead for LeafPages {
     fn report(&self, report: &mut ScanReport) {
         report.nodes = NodeReport::of_all(self.reads.names().zip(self.reads.totals()));
-        report.pages_elsewhere = self.reads.pages_elsewhere();
+        report.fallback_pages = self.reads.fallback_pages();
     }
 }

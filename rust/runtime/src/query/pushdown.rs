@@ -92,7 +92,7 @@ impl NotChosen {
 
 /// The kind of result that the nodes would return.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Returns {
+pub enum ResultKind {
     /// An aggregate state for each group.
     Groups,
     /// The rows that pass a filter, or the top rows of a sort.
@@ -103,15 +103,15 @@ pub enum Returns {
     AllRows,
 }
 
-impl Returns {
+impl ResultKind {
     /// Classifies a plan, given its row limit.
-    pub fn of(job: &Job, limit: Option<usize>) -> Returns {
+    pub fn of(job: &Job, limit: Option<usize>) -> ResultKind {
         match limit {
-            _ if job.plan().is_grouped() => Returns::Groups,
-            _ if job.plan().drops_rows() => Returns::SomeRows,
-            Some(_) if job.order().is_some() => Returns::SomeRows,
-            Some(..ROWS_MIN) => Returns::FirstRows,
-            _ => Returns::AllRows,
+            _ if job.plan().is_grouped() => ResultKind::Groups,
+            _ if job.plan().drops_rows() => ResultKind::SomeRows,
+            Some(_) if job.order().is_some() => ResultKind::SomeRows,
+            Some(..ROWS_MIN) => ResultKind::FirstRows,
+            _ => ResultKind::AllRows,
         }
     }
 }
@@ -125,12 +125,12 @@ pub struct Estimate {
     pub extents: Option<BTreeSet<u64>>,
     /// The percentage of the leaves that are in the buffer pool, sampled from roughly the first thousand.
     pooled_percent: u64,
-    returns: Returns,
+    returns: ResultKind,
 }
 
 impl Estimate {
     /// Returns the reason why pushdown is not worthwhile, or `None` if it is.
-    pub fn objection(&self) -> Option<NotChosen> {
+    pub fn reason_to_skip_pushdown(&self) -> Option<NotChosen> {
         if self.pages < PAGES_MIN {
             return Some(match self.extents {
                 Some(_) => NotChosen::KeyLookup,
@@ -138,17 +138,17 @@ impl Estimate {
             });
         }
         let is_pooled = self.pages <= PAGES_POOLED_MAX && self.pooled_percent >= POOLED_PERCENT_MIN;
-        (is_pooled && self.returns == Returns::AllRows).then_some(NotChosen::Pooled)
+        (is_pooled && self.returns == ResultKind::AllRows).then_some(NotChosen::Pooled)
     }
 }
 
 impl fmt::Display for Estimate {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let returns = match self.returns {
-            Returns::Groups => "groups",
-            Returns::SomeRows => "some rows",
-            Returns::FirstRows => "the first rows",
-            Returns::AllRows => "all rows",
+            ResultKind::Groups => "groups",
+            ResultKind::SomeRows => "some rows",
+            ResultKind::FirstRows => "the first rows",
+            ResultKind::AllRows => "all rows",
         };
         let Estimate {
             pages,
@@ -168,7 +168,7 @@ impl Estimate {
         head: &impl Head,
         instance: &Instance,
         (mut walk, step): (LeafWalk, Walk<'_>),
-        returns: Returns,
+        returns: ResultKind,
         interrupt: &dyn Fn() -> bool,
     ) -> Result<Estimate, Error> {
         let geometry = head.geometry();

@@ -17,15 +17,15 @@ use parking_lot::Mutex;
 use crate::error::Error;
 use crate::link::pace::micros;
 use crate::query::hedge::{NextCopy, late_after, next_copy};
-use crate::query::leaf_batches::{BatchMaker, Made, OrderedError, Part};
+use crate::query::leaf_batches::{BatchMaker, OrderedError, Part, PartOutput};
 use crate::query::on_servers::{OTHER_GROUPS_MAX, POLL_INTERVAL, Servers, encode_job};
 use crate::query::stats::NodeReport;
 use crate::remote::client::Route;
-use crate::remote::work::{Bytes, Lane, Needs, Rows, RowsMade, Work, result_of};
+use crate::remote::work::{Bytes, Lane, RequiredState, Rows, RowsResult, Work, result_of};
 use crate::util::interrupt::Interrupt;
 
 /// The rows of a part, and the address of the node that returned them. `None` if no copy returned them.
-pub(crate) type Answer = Result<Option<(RowsMade, String)>, Error>;
+pub(crate) type Answer = Result<Option<(RowsResult, String)>, Error>;
 
 /// An instance that may send plans to storage servers.
 pub(crate) trait ReachesServers {
@@ -45,11 +45,11 @@ pub(crate) struct ServerRows {
     job: Bytes,
     turn: AtomicUsize,
     prefers_pages: AtomicBool,
-    seen: Mutex<Seen>,
+    seen: Mutex<NodeStats>,
 }
 
 #[derive(Default)]
-struct Seen {
+struct NodeStats {
     /// Nodes that were late, and are asked last.
     slow: NodeSet,
     /// The longest response time so far, per leaf.
@@ -81,7 +81,7 @@ impl ServerRows {
         maker: &BatchMaker,
         part: &Part,
         is_cancelled: Interrupt<'_>,
-    ) -> Result<Option<Made>, OrderedError> {
+    ) -> Result<Option<PartOutput>, OrderedError> {
         let is_wanted = !part.is_within_leaf() && !self.prefers_pages.load(Ordering::Relaxed);
         let last = part.leaves.iter().map(|leaf| leaf.page).max();
         let Some(last) = last.filter(|_| is_wanted) else {
@@ -91,7 +91,8 @@ impl ServerRows {
         let answer = head.ask(last, is_cancelled, &|it| {
             self.request(it, (maker, part), is_cancelled)
         })?;
-        let is_whole = |(rows, _): &(RowsMade, _)| rows.counters.pages == part.leaves.len() as u64;
+        let is_whole =
+            |(rows, _): &(RowsResult, _)| rows.counters.pages == part.leaves.len() as u64;
         let Some((rows, node)) = answer.filter(is_whole) else {
             return Ok(None);
         };
@@ -110,7 +111,7 @@ impl ServerRows {
             *pages + rows.counters.pages,
             *took_us + micros(begun.elapsed()),
         );
-        Ok(Some(Made {
+        Ok(Some(PartOutput {
             batches,
             rest: None,
             leaves: part.leaves.len(),
@@ -142,7 +143,7 @@ impl ServerRows {
             .map(|pg| (pg, (servers.locate)(pg)))
             .filter(|(_, (copies, _))| !copies.is_empty());
         let work = Work::Rows(Rows {
-            state: Needs {
+            state: RequiredState {
                 epoch: servers.epoch,
                 groups: needs.map(|(pg, (_, need))| (pg, need)).collect(),
             },
@@ -185,7 +186,7 @@ impl ServerRows {
                 continue;
             };
             awaited.retain(|it| it.identity != from.identity);
-            match result_of::<RowsMade>(&called) {
+            match result_of::<RowsResult>(&called) {
                 Some(Ok(rows)) => {
                     let mut seen = self.seen.lock();
                     seen.slow.remove(from.identity.node);

@@ -20,10 +20,10 @@ use aurora_scan::{Job, Partial, ScanError};
 use parking_lot::Mutex;
 
 use crate::error::Error;
-use crate::link::pace::{Turn, micros};
+use crate::link::pace::{RoundRobin, micros};
 use crate::link::scan::ScanReads;
 use crate::query::Query;
-use crate::query::fold::{Failed, Folder};
+use crate::query::fold::{ExtentEvaluator, QueryError};
 use crate::query::head::Head;
 use crate::query::long_reads::LongReads;
 use crate::query::on_servers::{Caller, Gather};
@@ -92,8 +92,8 @@ struct Scan<'s> {
     when_full: WhenFull,
     /// Stops new parts from starting. Unlike `stop`, it lets running parts finish.
     is_full: AtomicBool,
-    failed: Mutex<Option<Failed>>,
-    number: u64,
+    failed: Mutex<Option<QueryError>>,
+    scan_id: u64,
     /// Bytes that the partial result of a thread may take.
     share: usize,
     /// Receives the partial results that exceed their memory budget.
@@ -126,7 +126,7 @@ impl Scan<'_> {
         workers.into_inner()
     }
 
-    fn fail(&self, failed: Failed) {
+    fn fail(&self, failed: QueryError) {
         // Record the error first, because the threads that `stop` interrupts fail too.
         self.failed.lock().get_or_insert(failed);
         self.stop.store(true, Ordering::Release);
@@ -152,9 +152,9 @@ impl Scan<'_> {
             };
             on_progress(index as u64, self.parts.len() as u64);
             let done = if interrupt() {
-                Err(Failed::Cluster(Error::Interrupted))
+                Err(QueryError::Cluster(Error::Interrupted))
             } else if self.query.storage.is_closed() {
-                Err(Failed::Cluster(Error::Closed))
+                Err(QueryError::Cluster(Error::Closed))
             } else {
                 self.part(index, part, &mut worker, interrupt)
             };
@@ -171,13 +171,13 @@ impl Scan<'_> {
         part: &Part,
         worker: &mut Worker,
         interrupt: &dyn Fn() -> bool,
-    ) -> Result<(), Failed> {
+    ) -> Result<(), QueryError> {
         let began = Instant::now();
-        let turn = Turn {
+        let turn = RoundRobin {
             holders: &part.nodes,
-            number: index / (self.parts.len() / TURNS_MIN).clamp(1, STRIDE_MAX),
+            position: index / (self.parts.len() / TURNS_MIN).clamp(1, STRIDE_MAX),
         };
-        let node = self.reads.place(turn);
+        let node = self.reads.choose_node(turn);
         let extent = self.read(part, turn, worker, interrupt)?;
         worker.has_column_runs |= !extent.column_runs.is_empty();
         let loose = extent.loose_leaves(self.table);
@@ -189,13 +189,13 @@ impl Scan<'_> {
                 self.query.instances.read_long(reference, self.reads.at)
             })
         };
-        let folder = Folder {
+        let evaluator = ExtentEvaluator {
             cache: &self.query.instances.scans,
             job: self.job,
             table: self.table,
             interrupt,
         };
-        let folded = folder.fold((part.used.extent, &extent), &mut worker.partial, &mut long);
+        let folded = evaluator.fold((part.used.extent, &extent), &mut worker.partial, &mut long);
         long_reads.finish()??;
         worker.bytes += folded?;
         if worker.partial.is_over(self.share) {
@@ -222,7 +222,7 @@ impl Scan<'_> {
     fn read(
         &self,
         part: &Part,
-        turn: Turn<'_>,
+        turn: RoundRobin<'_>,
         worker: &mut Worker,
         interrupt: &dyn Fn() -> bool,
     ) -> Result<Arc<CachedExtent>, Error> {
@@ -231,14 +231,14 @@ impl Scan<'_> {
             volume: &*self.query.volume,
             history: &self.reads.history,
             at: self.reads.at,
-            scan: self.number,
+            scan: self.scan_id,
             job: Some(self.job),
         };
         let (node, used) = (
-            self.reads.place(turn),
+            self.reads.choose_node(turn),
             u64::from(part.used.bits.count_ones()),
         );
-        let kept = cache.get(part.used.extent, self.number);
+        let kept = cache.get(part.used.extent, self.scan_id);
         if let Some(kept) = kept.as_ref().filter(|kept| kept.serves(part.used, &point)) {
             worker.cached += used;
             worker.nodes[node].0 += used;
@@ -286,7 +286,7 @@ impl Query {
                 .unwrap_or_else(|| PqRequest::begin(self))
                 .executed(report);
         }
-        Failed::split(result)
+        QueryError::split(result)
     }
 
     fn scan_parts(
@@ -295,7 +295,7 @@ impl Query {
         job: &Arc<Job>,
         at: Lsn,
         caller: Caller<'_>,
-    ) -> Result<(Scanned, ScanReport), Failed> {
+    ) -> Result<(Scanned, ScanReport), QueryError> {
         self.volume.wait(at, caller.0)?;
         let (began, history) = (Instant::now(), self.volume.history());
         let parts = (source.0.id, self.used_pages(source, at, caller.0)?);
@@ -330,7 +330,7 @@ impl Query {
         (job, when_full): (&Arc<Job>, WhenFull),
         (at, history): (Lsn, Arc<History>),
         (interrupt, on_progress): Caller<'_>,
-    ) -> Result<Folds, Failed> {
+    ) -> Result<Folds, QueryError> {
         self.instances.scans.redo.collect(&self.volume);
         let mut scan = Scan {
             query: self,
@@ -343,7 +343,7 @@ impl Query {
             when_full,
             is_full: AtomicBool::new(false),
             failed: Mutex::new(None),
-            number: self.instances.begin_scan(),
+            scan_id: self.instances.begin_scan(),
             share: 0,
             spill: Mutex::new(None),
             on_progress,
@@ -381,7 +381,7 @@ impl Query {
             at,
             parts: scan.next.into_inner().min(scan.parts.len()) as u64,
             threads: workers.len() as u64,
-            pages_elsewhere: scan.reads.pages_elsewhere(),
+            fallback_pages: scan.reads.fallback_pages(),
             ..ScanReport::default()
         };
         let (spill, mut partials) = (scan.spill.into_inner(), Vec::new());

@@ -44,7 +44,7 @@ pub struct ScanReport {
     /// The number of pages that came from the scan cache.
     pub pages_cached: u64,
     /// Pages that were read from another copy because the chosen node failed.
-    pub pages_elsewhere: u64,
+    pub fallback_pages: u64,
     /// The in-memory size of the scanned pages.
     pub bytes_scanned: u64,
     /// The bytes of partial results or rows returned to the instance.
@@ -68,7 +68,7 @@ impl ScanReport {
     pub(crate) fn add(&mut self, other: ScanReport) {
         self.parts += other.parts;
         self.pages_cached += other.pages_cached;
-        self.pages_elsewhere += other.pages_elsewhere;
+        self.fallback_pages += other.fallback_pages;
         self.bytes_scanned += other.bytes_scanned;
         self.bytes_returned += other.bytes_returned;
         self.threads = self.threads.max(other.threads);

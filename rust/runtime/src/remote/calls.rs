@@ -115,7 +115,7 @@ impl Remote {
         take: impl Fn(ToInstance) -> Result<T, NoPage>,
     ) -> Result<T, Error> {
         let pg = PgId(volume.geometry().segment_of(page) as u32);
-        let ((number, call), mut read) = (self.client.calls.begin_read(), Read::default());
+        let ((read_id, call), mut read) = (self.client.calls.begin_read(), Read::default());
         let router = &self.client.router;
         loop {
             let (point, complete) = read_point(&volume.writer.lock(), pg, at);
@@ -124,7 +124,7 @@ impl Remote {
             let next = read.next(&mut router.lock(), complete, call.now_us());
             let timeout = match next {
                 Next::Ask(node, hedge_us) => {
-                    let body = Body::new(&request(number, point)).map_err(Error::corrupt)?;
+                    let body = Body::new(&request(read_id, point)).map_err(Error::corrupt)?;
                     self.client.ask(NodeSet::one(node), (lane, false), &body);
                     match lane {
                         Lane::Bulk => BULK_RETRY_AFTER,
@@ -221,7 +221,7 @@ impl Remote {
         let (call, pg) = (self.client.calls.begin(Key::Blob(blob.id)), blob.pg);
         // Send the blob only if a write quorum reports enough free space. Otherwise it would only waste space on the
         // remaining nodes.
-        while let Err(full) = self.check_room(volume, &blob, volume.members_of(pg)) {
+        while let Err(full) = self.check_free_space(volume, &blob, volume.members_of(pg)) {
             volume.check()?;
             if call.begun.elapsed() >= FREE_SPACE_WAIT {
                 return Err(full);
@@ -238,7 +238,7 @@ impl Remote {
             message: message.clone(),
         };
         self.client
-            .deliver(&self.couriers.give(courier, vec![first]));
+            .deliver(&self.couriers.try_enqueue(courier, vec![first]));
         let (mut sent, mut is_repeated) = (Instant::now(), false);
         loop {
             let lacking = self.with_roster(|it| upload.lacking(it, &volume.writer.lock()));
@@ -252,7 +252,7 @@ impl Remote {
                 // Skip the space check on the first resend. A node whose reply was lost already has the blob, and needs
                 // no more space.
                 if std::mem::replace(&mut is_repeated, true) {
-                    self.check_room(volume, &blob, lacking)?;
+                    self.check_free_space(volume, &blob, lacking)?;
                 }
                 self.couriers.dismiss(courier);
                 let body = Body::new(&message).map_err(Error::corrupt)?;

@@ -40,7 +40,7 @@ pub(super) struct Routes {
     pub(super) caller: Caller,
     pub(super) members: Arc<[Route]>,
     /// The members that do not answer, or are being replaced.
-    pub(super) mute: NodeSet,
+    pub(super) unavailable: NodeSet,
 }
 
 /// Sends requests to the storage nodes, and matches their replies to calls.
@@ -155,7 +155,7 @@ impl Calls {
         }
     }
 
-    pub(super) fn deliver_called(&self, id: u64, called: Called) {
+    pub(super) fn deliver_work_reply(&self, id: u64, called: Called) {
         if let Some(exchange) = self.exchanges.lock().remove(&id) {
             let _ = exchange.send((id, called));
         }

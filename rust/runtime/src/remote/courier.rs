@@ -76,7 +76,7 @@ impl Couriers {
 
     /// Splits the batches of one group commit, and queues for each courier the records of its own commits. Returns the
     /// parcels that the writer must send itself.
-    pub(super) fn hand_out(&self, round: Vec<Parcel>) -> Vec<Parcel> {
+    pub(super) fn assign_to_couriers(&self, round: Vec<Parcel>) -> Vec<Parcel> {
         let mut commits = self.commits.lock();
         if commits.is_empty() {
             return round;
@@ -107,7 +107,7 @@ impl Couriers {
         let sent = round.iter().filter_map(Parcel::last_lsn).max();
         commits.retain(|last, _| Some(*last) > sent);
         drop(commits);
-        let refused = |(ticket, parcels)| self.give(ticket, parcels);
+        let refused = |(ticket, parcels)| self.try_enqueue(ticket, parcels);
         shares.into_iter().flat_map(refused).collect()
     }
 
@@ -117,7 +117,7 @@ impl Couriers {
     }
 
     /// Queues parcels for a courier. Returns them if there is no such courier, or if its queue is full.
-    pub(super) fn give(&self, ticket: Option<u64>, parcels: Vec<Parcel>) -> Vec<Parcel> {
+    pub(super) fn try_enqueue(&self, ticket: Option<u64>, parcels: Vec<Parcel>) -> Vec<Parcel> {
         let queues = self.queues.lock();
         let Some(queue) = ticket.and_then(|ticket| queues.get(&ticket)) else {
             return parcels;

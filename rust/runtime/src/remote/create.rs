@@ -16,7 +16,7 @@ use crate::error::Error;
 use crate::meta::etcd_store::EtcdMetaStore;
 use crate::remote::Remote;
 use crate::remote::placement::Spare;
-use crate::remote::recover::{ANSWER_LIMIT, STRAGGLERS};
+use crate::remote::recover::{ANSWER_LIMIT, STRAGGLER_WAIT};
 use crate::remote::work::{Bytes, Work};
 
 /// The manifest setting that flags a volume as partly created or partly dropped. Such a volume has no commits that must
@@ -141,7 +141,7 @@ impl Remote {
                 }
                 return Err(self.too_few_spares(&zones));
             }
-            std::thread::sleep(STRAGGLERS);
+            std::thread::sleep(STRAGGLER_WAIT);
         }
     }
 

@@ -149,7 +149,7 @@ fn receive(calls: &Calls, last_report: &Mutex<LastReport>, responses: Vec<Respon
                 | ToInstance::Promised { .. } => calls.deliver(reply),
                 _ => replies.push(reply),
             },
-            Response::Called(id, called) => calls.deliver_called(id, called),
+            Response::Called(id, called) => calls.deliver_work_reply(id, called),
             Response::Report(report) => {
                 let (report, age) = (Some(report), Duration::ZERO);
                 *last_report.lock() = LastReport { report, age };

@@ -12,11 +12,11 @@ use crate::remote::{Remote, TICK};
 use crate::volume::remote::RemoteNodes;
 
 /// A server ends a disk fault that was not renewed for this long, so that it does not outlive its writer.
-pub(crate) const DISK_FAULT_LASTS: Duration = Duration::from_secs(3);
+pub(crate) const DISK_FAULT_TTL: Duration = Duration::from_secs(3);
 
 /// The active injected faults.
 #[derive(Default)]
-pub(super) struct Injected {
+pub(super) struct InjectedFaults {
     pub(super) links: BTreeMap<NodeId, LinkFault>,
     disks: BTreeMap<NodeId, DiskFault>,
     /// A version that rises with each change of the faults, so that a server can ignore a request that it handles out
@@ -35,7 +35,7 @@ impl Remote {
         let known = faults.disks.keys().chain(disks.keys()).copied();
         let changed = known.filter(|node| faults.disks.get(node) != disks.get(node));
         let (changed, changes) = (changed.collect(), faults.changes + 1);
-        *faults = Injected {
+        *faults = InjectedFaults {
             links,
             disks,
             changes,
@@ -46,7 +46,7 @@ impl Remote {
         let (mut unconfirmed, begun): (NodeSet, _) = (changed, Instant::now());
         while !unconfirmed.is_empty() && begun.elapsed() < self.silent_after && !self.is_closing() {
             let confirmed = self.send_disk_faults(unconfirmed, TICK * 5);
-            unconfirmed = unconfirmed.difference(confirmed.union(self.mute()));
+            unconfirmed = unconfirmed.difference(confirmed.union(self.unavailable_nodes()));
         }
     }
 

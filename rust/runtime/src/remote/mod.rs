@@ -70,9 +70,9 @@ use crate::options::{OpenOptions, RemoteOptions};
 use crate::remote::client::NodeClient;
 use crate::remote::courier::Couriers;
 use crate::remote::endpoint::Endpoint;
-use crate::remote::faults::Injected;
+use crate::remote::faults::InjectedFaults;
 use crate::remote::manifest_copies::StoredManifest;
-use crate::remote::writing::Watch;
+use crate::remote::writing::HeartbeatState;
 use crate::util::random::random_u64;
 use crate::volume::{EmbeddedVolume, Failure};
 
@@ -96,16 +96,16 @@ pub(crate) struct Remote {
     background_bytes_per_s: u64,
     repair_bytes_per_s: u64,
     /// The local directory for sorts and caches. It is removed on close.
-    pub(crate) scratch: PathBuf,
+    pub(crate) temp_dir: PathBuf,
     claim: Mutex<Claim>,
     /// Whether the last request to etcd was answered.
-    etcd_answers: AtomicBool,
+    is_etcd_reachable: AtomicBool,
     stored: StoredManifest,
     /// By address: the servers that are registered or in the manifest.
     endpoints: RwLock<BTreeMap<String, Arc<Endpoint>>>,
     pub(crate) client: NodeClient,
     pub(crate) couriers: Couriers,
-    faults: Mutex<Injected>,
+    faults: Mutex<InjectedFaults>,
     tail_trim: Mutex<TailTrim>,
     phase: Mutex<Phase>,
     /// Wakes the threads that wait on `phase` when replies from nodes have been handled.
@@ -153,9 +153,9 @@ impl Remote {
             recovery_wait: options.recovery_wait,
             background_bytes_per_s: options.background_bytes_per_s,
             repair_bytes_per_s: options.repair_bytes_per_s,
-            scratch: temp_dir.join(format!("aurora-{instance:016x}")),
+            temp_dir: temp_dir.join(format!("aurora-{instance:016x}")),
             claim: Mutex::new(claim),
-            etcd_answers: AtomicBool::new(true),
+            is_etcd_reachable: AtomicBool::new(true),
             stored: StoredManifest::default(),
             endpoints: RwLock::default(),
             client: NodeClient::default(),
@@ -173,9 +173,9 @@ impl Remote {
     }
 
     fn start(&self) -> Result<(), Error> {
-        let made = ModeDisk::new(FileMode::PRIVATE).create_dir_all(&self.scratch);
-        made.map_err(|source| Error::io(&self.scratch, source))?;
-        let mut watch = Watch::default();
+        let made = ModeDisk::new(FileMode::PRIVATE).create_dir_all(&self.temp_dir);
+        made.map_err(|source| Error::io(&self.temp_dir, source))?;
+        let mut watch = HeartbeatState::default();
         self.every("aurora-nodes", TICK, move |it| it.tick(&mut watch))?;
         self.every(
             "aurora-lease",
@@ -222,8 +222,8 @@ impl Remote {
     }
 
     /// Whether etcd answered the last request. If not, background work skips the steps that need etcd.
-    pub(crate) fn etcd_answers(&self) -> bool {
-        self.etcd_answers.load(Ordering::Relaxed)
+    pub(crate) fn is_etcd_reachable(&self) -> bool {
+        self.is_etcd_reachable.load(Ordering::Relaxed)
     }
 
     fn volume(&self) -> Option<Arc<EmbeddedVolume>> {
@@ -271,13 +271,13 @@ impl Remote {
         }
         self.endpoints.write().clear();
         self.client.routes.write().members = Arc::default();
-        if self.etcd_answers() {
+        if self.is_etcd_reachable() {
             self.claim.lock().release();
         }
         // Close the listener only after releasing the lease. Other instances assume that a lease holder with a closed
         // port has died.
         self.inlet.close();
         // Ignore a failure, because the directory holds only temporary files.
-        let _ = std::fs::remove_dir_all(&self.scratch);
+        let _ = std::fs::remove_dir_all(&self.temp_dir);
     }
 }

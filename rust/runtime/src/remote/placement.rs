@@ -134,7 +134,7 @@ impl Remote {
 
     /// Sends messages that the caller retries periodically. Skips a link that is still busy, so that retries do not
     /// pile up.
-    pub(super) fn remind(&self, sends: Vec<(NodeId, ToNode)>) {
+    pub(super) fn send_if_idle(&self, sends: Vec<(NodeId, ToNode)>) {
         let (caller, members) = self.client.members();
         let mut frames: BTreeMap<NodeId, Vec<Frame>> = BTreeMap::new();
         for route in members

@@ -103,7 +103,7 @@ impl NodeClient {
         point: ReadPoint,
         copies: NodeSet,
     ) -> Vec<Page> {
-        let (members, (number, call)) = (self.members().1, self.calls.begin_read());
+        let (members, (read_id, call)) = (self.members().1, self.calls.begin_read());
         let connected = members.iter().filter(|it| it.is_up(Lane::Read));
         let copies = copies.intersection(connected.map(|it| it.identity.node).collect());
         let (mut found, mut read) = (vec![None::<Page>; pages.len()], Read::default());
@@ -113,7 +113,7 @@ impl NodeClient {
             let timeout = match next {
                 Next::Ask(node, hedge_us) => {
                     for (&page, _) in pages.iter().zip(&found).filter(|(_, it)| it.is_none()) {
-                        let read = number;
+                        let read = read_id;
                         if let Ok(body) = Body::new(&ToNode::Read { read, page, point }) {
                             self.ask(NodeSet::one(node), (Lane::Read, false), &body);
                         }

@@ -37,13 +37,16 @@ impl Absences {
 
     /// Records which nodes are unavailable now. Returns those that have become unavailable since the last call, and
     /// those that have become available.
-    pub(crate) fn update(&mut self, mute: NodeSet) -> (NodeSet, NodeSet) {
+    pub(crate) fn update(&mut self, unavailable: NodeSet) -> (NodeSet, NodeSet) {
         let before: NodeSet = self.0.keys().copied().collect();
-        self.0.retain(|node, _| mute.contains(*node));
-        for node in mute {
+        self.0.retain(|node, _| unavailable.contains(*node));
+        for node in unavailable {
             self.0.entry(node).or_insert_with(Instant::now);
         }
-        (mute.difference(before), before.difference(mute))
+        (
+            unavailable.difference(before),
+            before.difference(unavailable),
+        )
     }
 }
 

@@ -23,7 +23,7 @@ use crate::remote::{Phase, Remote};
 /// How long an open waits for the servers that it needs.
 pub(super) const ANSWER_LIMIT: Duration = Duration::from_secs(10);
 /// How long an open waits for the remaining servers once it has enough.
-pub(super) const STRAGGLERS: Duration = Duration::from_millis(100);
+pub(super) const STRAGGLER_WAIT: Duration = Duration::from_millis(100);
 /// Unanswered messages of a recovery are repeated this often.
 const REPEAT_EVERY: Duration = Duration::from_millis(50);
 /// The timeout for fencing the nodes, and for copying records between them in the first attempt. The copying timeout
@@ -31,14 +31,14 @@ const REPEAT_EVERY: Duration = Duration::from_millis(50);
 const ATTEMPT_LIMIT: Duration = Duration::from_secs(30);
 const ATTEMPTS_MAX: u32 = 10;
 /// A recovery fails after this many attempts in which no node has stored anything.
-const FRUITLESS_ATTEMPTS_MAX: u32 = 2;
+const STALLED_ATTEMPTS_MAX: u32 = 2;
 
 /// The remedies when too few nodes answer.
-const START_NODES: &str = "start these nodes; if half of all nodes are left, an empty node in the zone of a missing one will do";
-const START_OR_SALVAGE: &str = "start these nodes, or restore a backup; as a last resort, start an empty node in the zone of \
+const START_NODES_HINT: &str = "start these nodes; if half of all nodes are left, an empty node in the zone of a missing one will do";
+const START_OR_SALVAGE_HINT: &str = "start these nodes, or restore a backup; as a last resort, start an empty node in the zone of \
                                 each and open with salvage=True, which may lose the newest commits";
-const START_OR_ACCEPT: &str = "start these nodes, or restore a backup; as a last resort, open with salvage=True, which loses commits";
-const START_OR_RESTORE: &str =
+const START_OR_ACCEPT_HINT: &str = "start these nodes, or restore a backup; as a last resort, open with salvage=True, which loses commits";
+const START_OR_RESTORE_HINT: &str =
     "no node with the pages answers; start these nodes, or restore a backup";
 
 /// The nodes to rebuild, the spare server for each, and the quorum error that a salvage has overridden, if any.
@@ -62,7 +62,7 @@ impl Remote {
             unresponsive.is_empty()
         };
         self.wait_for(ANSWER_LIMIT, |phase| is_complete(phase) || is_enough(self));
-        self.wait_for(STRAGGLERS, is_complete);
+        self.wait_for(STRAGGLER_WAIT, is_complete);
     }
 
     /// Fences the last writer and opens the volume under a new epoch, rebuilding lost nodes as needed.
@@ -127,10 +127,10 @@ impl Remote {
                     stamp: 0,
                 },
                 members: self.routes_of(&opening).into(),
-                mute: NodeSet::EMPTY,
+                unavailable: NodeSet::EMPTY,
             };
             let patience = Patience {
-                stragglers_us: STRAGGLERS.as_micros() as u64,
+                stragglers_us: STRAGGLER_WAIT.as_micros() as u64,
                 write_quorum_us: u64::MAX,
                 copying_us: (ATTEMPT_LIMIT.as_micros() as u64) << attempt,
             };
@@ -161,7 +161,7 @@ impl Remote {
                 return Ok(plan.writer_start(&meta.manifest, in_flight_max));
             }
             fruitless += u32::from(self.stored_bytes() == stored);
-            if fruitless == FRUITLESS_ATTEMPTS_MAX {
+            if fruitless == STALLED_ATTEMPTS_MAX {
                 break;
             }
         }
@@ -179,7 +179,7 @@ impl Remote {
     fn refusal(&self, manifest: &Manifest, error: RecoveryError) -> Error {
         match error {
             RecoveryError::Lacking { missing, .. } if !missing.is_empty() => {
-                let hint = format!("{error}; {START_OR_ACCEPT}");
+                let hint = format!("{error}; {START_OR_ACCEPT_HINT}");
                 let mut refusal =
                     self.quorum_error(manifest, manifest.members().difference(missing), &hint);
                 if let Error::QuorumLost { have, need, .. } = &mut refusal {
@@ -287,9 +287,9 @@ impl Remote {
             return Ok((replace, chosen, None));
         }
         let hint = match (can_read, has_copies) {
-            (true, _) => START_NODES,
-            (false, true) => START_OR_SALVAGE,
-            (false, false) => START_OR_RESTORE,
+            (true, _) => START_NODES_HINT,
+            (false, true) => START_OR_SALVAGE_HINT,
+            (false, false) => START_OR_RESTORE_HINT,
         };
         let loss = self.quorum_error(manifest, alive, hint);
         // A salvage must replace every missing node. If one rejoined, it could hold different records at the LSNs that
@@ -355,7 +355,7 @@ impl Remote {
                     break Err(self.quorum_error(
                         manifest,
                         manifest.members().difference(unresponsive),
-                        START_NODES,
+                        START_NODES_HINT,
                     ));
                 }
                 Ok(progress) => break Ok(progress == Progress::Ready),
@@ -363,7 +363,7 @@ impl Remote {
             }
             drop(phase);
             self.configure(manifest);
-            self.remind(sends);
+            self.send_if_idle(sends);
             self.wait_for(REPEAT_EVERY, |phase| match phase {
                 Phase::Recovering(it, None) => it
                     .plan()

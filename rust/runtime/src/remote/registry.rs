@@ -57,7 +57,8 @@ impl Remote {
     /// use.
     pub(super) fn list_servers(&self) -> Result<(), Error> {
         let listed = self.etcd.list(NODES_KEY);
-        self.etcd_answers.store(listed.is_ok(), Ordering::Relaxed);
+        self.is_etcd_reachable
+            .store(listed.is_ok(), Ordering::Relaxed);
         let listed = listed?;
         let addresses = listed
             .iter()
@@ -90,14 +91,14 @@ impl Remote {
                 .iter()
                 .map(|it| it.identity.node)
                 .collect();
-            volume.is_blocked_without(members.difference(self.heard_within(self.lease)))
+            volume.is_blocked_without(members.difference(self.responsive_within(self.lease)))
         });
-        // Errors are ignored: `etcd_answers` records them, and a process that has taken the lease fences this one.
+        // Errors are ignored: `is_etcd_reachable` records them, and a process that has taken the lease fences this one.
         if self.list_servers().is_ok() && !is_cut_off {
             let mut claim = self.claim.lock();
             let _ = (!self.is_closed()).then(|| claim.hold(&|_| false));
         }
-        if self.etcd_answers() {
+        if self.is_etcd_reachable() {
             let _ = self.watch_manifest();
         }
     }

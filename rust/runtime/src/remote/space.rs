@@ -12,7 +12,7 @@ use aurora_store::{Roots, Shortage};
 use crate::error::Error;
 use crate::remote::Remote;
 use crate::remote::client::Route;
-use crate::remote::work::{Needs, Work, result_of};
+use crate::remote::work::{RequiredState, Work, result_of};
 use crate::volume::EmbeddedVolume;
 
 /// Maintenance waits this long for the servers to free space. A later round asks again.
@@ -45,7 +45,7 @@ impl Remote {
 
     /// Fails with `DiskFull` if full disks keep a blob from reaching a write quorum. `lacking` holds the nodes that
     /// have not stored it yet.
-    pub(super) fn check_room(
+    pub(super) fn check_free_space(
         &self,
         volume: &EmbeddedVolume,
         blob: &Blob,
@@ -57,12 +57,14 @@ impl Remote {
             lacking.contains(route.identity.node) && free.is_some_and(|free| !blob.fits_in(free))
         };
         let members = self.client.members().1;
-        let mut able = volume.members_of(blob.pg).difference(volume.mute());
+        let mut able = volume
+            .members_of(blob.pg)
+            .difference(volume.unavailable_nodes());
         let full: Vec<&Route> = members.iter().filter(is_full).collect();
         // Check whether a quorum would exist if the full nodes had space. Include unavailable ones, since the full disk
         // may be the cause.
-        let with_room = able.union(full.iter().map(|it| it.identity.node).collect());
-        if !volume.is_write_quorum(blob.pg, with_room) {
+        let with_free_space = able.union(full.iter().map(|it| it.identity.node).collect());
+        if !volume.is_write_quorum(blob.pg, with_free_space) {
             // The quorum is missing for another reason, so do not report a full disk.
             return Ok(());
         }
@@ -119,7 +121,7 @@ impl Remote {
         on_answer: &mut dyn FnMut(Result<bool, Error>) -> ControlFlow<()>,
     ) -> ControlFlow<()> {
         let work = Work::Vacate {
-            state: Needs {
+            state: RequiredState {
                 epoch: volume.epoch(),
                 groups: vec![(pg, volume.pgcl(pg))],
             },

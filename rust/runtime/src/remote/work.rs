@@ -29,27 +29,27 @@ const WORK_LIMIT: Duration = Duration::from_secs(300);
 pub(crate) enum Work {
     /// Runs a query plan over some extents. Returns the partial result as [`Folded`].
     Fold(Fold),
-    /// Runs a query plan over some leaves, in the given order. Returns [`RowsMade`].
+    /// Runs a query plan over some leaves, in the given order. Returns [`RowsResult`].
     Rows(Rows),
     /// Reads the log records in an LSN range, for a backup. Returns them, and the LSN up to which they are complete.
     Records {
-        state: Needs,
+        state: RequiredState,
         range: (Lsn, Lsn),
         histories: Vec<History>,
         max_bytes: u64,
     },
-    /// Flushes the node and pins its current layer files, so that they stay readable despite compaction. `seal` is the
-    /// id of the pinned set. Returns [`SealedLayers`].
-    Seal { state: Needs, seal: u64 },
-    /// Reads a byte range of a layer file in the pinned set `seal`. Returns [`Bytes`].
+    /// Flushes the node and pins its current layer files, so that they stay readable despite compaction. `pin` is the
+    /// id of the pinned set. Returns [`PinnedLayerList`].
+    PinLayers { state: RequiredState, pin: u64 },
+    /// Reads a byte range of a layer file in the pinned set `pin`. Returns [`Bytes`].
     Read {
-        seal: u64,
+        pin: u64,
         layer: usize,
         offset: u64,
         length: u32,
     },
     /// Releases the pinned set of layer files with this id.
-    Unseal(u64),
+    UnpinLayers(u64),
     /// Verifies a blob's digest, and returns its file as [`Bytes`].
     Blob { blob: BlobId },
     /// Notifies the node that a block of one of its layers has failed its checksum.
@@ -75,7 +75,7 @@ pub(crate) enum Work {
     /// Drops the pages of the one protection group in `state`, if no retained version uses it. Returns whether it is
     /// unused.
     Vacate {
-        state: Needs,
+        state: RequiredState,
         histories: Vec<History>,
         floor: Lsn,
     },
@@ -91,7 +91,7 @@ pub(crate) enum Work {
 /// The preconditions of a request: the epoch that the node must have installed, and its minimum SCL in some groups
 /// [21].
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub(crate) struct Needs {
+pub(crate) struct RequiredState {
     pub(crate) epoch: u64,
     pub(crate) groups: Vec<(PgId, Lsn)>,
 }
@@ -101,7 +101,7 @@ pub(crate) struct Needs {
 pub(crate) struct Fold {
     /// The epoch and SCLs that the node must have. The first group holds the extents. The others may hold overflow
     /// values of their rows.
-    pub(crate) state: Needs,
+    pub(crate) state: RequiredState,
     pub(crate) at: Lsn,
     pub(crate) table: ObjectId,
     pub(crate) job: Bytes,
@@ -136,7 +136,7 @@ pub(crate) struct Folded {
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct Rows {
     /// The epoch and SCLs that the node must have, for the leaves' groups and for those that may hold overflow values.
-    pub(crate) state: Needs,
+    pub(crate) state: RequiredState,
     pub(crate) at: Lsn,
     pub(crate) table: ObjectId,
     pub(crate) job: Bytes,
@@ -148,15 +148,15 @@ pub(crate) struct Rows {
 
 /// The result of a [`Rows`].
 #[derive(Debug, Default, Serialize, Deserialize)]
-pub(crate) struct RowsMade {
+pub(crate) struct RowsResult {
     pub(crate) batches: Vec<WireBatch>,
     pub(crate) counters: Counters,
     pub(crate) bytes_scanned: u64,
 }
 
-/// Describes the files that [`Work::Seal`] has pinned. `layers` holds each layer's file name and length.
+/// Describes the files that [`Work::PinLayers`] has pinned. `layers` holds each layer's file name and length.
 #[derive(Debug, Serialize, Deserialize)]
-pub(crate) struct SealedLayers {
+pub(crate) struct PinnedLayerList {
     pub(crate) layers: Vec<(String, u64)>,
     pub(crate) blobs: Vec<BlobId>,
     pub(crate) floor: Lsn,
@@ -236,7 +236,7 @@ impl Remote {
     }
 
     /// Sends a request without waiting for its reply.
-    pub(crate) fn tell(&self, node: &Route, work: &Work) {
+    pub(crate) fn send_without_reply(&self, node: &Route, work: &Work) {
         if let Ok(call) = work.encode() {
             self.client.exchange().send(node, call, ());
         }
@@ -255,11 +255,11 @@ mod tests {
         let decode = |bytes: &[u8]| {
             let _ = wire::decode::<Work>(bytes);
             let _ = wire::decode::<Result<Folded, String>>(bytes);
-            let _ = wire::decode::<Result<RowsMade, String>>(bytes);
-            let _ = wire::decode::<Result<SealedLayers, String>>(bytes);
+            let _ = wire::decode::<Result<RowsResult, String>>(bytes);
+            let _ = wire::decode::<Result<PinnedLayerList, String>>(bytes);
         };
         let (at, bytes) = (Lsn(300), Bytes(vec![7; 20]));
-        let state = Needs {
+        let state = RequiredState {
             epoch: 2,
             groups: vec![(PgId(0), at), (PgId(9), at)],
         };
@@ -296,7 +296,7 @@ mod tests {
                 histories: vec![History::default()],
                 floor: at,
             },
-            Work::Seal { state, seal: 3 },
+            Work::PinLayers { state, pin: 3 },
             Work::Put {
                 file: NodeFile::Blob(BlobId(8)),
                 offset: 4096,
@@ -310,7 +310,7 @@ mod tests {
             }),
         ];
         requests.iter().for_each(|work| damage(work, decode));
-        let sealed = SealedLayers {
+        let sealed = PinnedLayerList {
             layers: vec![("layer-1".into(), 4096)],
             blobs: vec![BlobId(8)],
             floor: at,

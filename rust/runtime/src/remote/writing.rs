@@ -32,7 +32,7 @@ const EXTRA_TICKS_MAX: u64 = 20;
 
 /// The state that the heartbeat thread keeps between ticks.
 #[derive(Default)]
-pub(super) struct Watch {
+pub(super) struct HeartbeatState {
     /// The VDL and the newest assigned LSN.
     points: (Lsn, Lsn),
     /// For each group, the LSN up to which a write quorum is complete.
@@ -41,7 +41,7 @@ pub(super) struct Watch {
     stalled_ticks: u64,
 }
 
-impl Watch {
+impl HeartbeatState {
     /// Counts a heartbeat, and returns whether to send the batches in flight again. A large batch takes long to write,
     /// and a second copy of it would delay every later commit.
     fn is_resend_due(&mut self, is_stalled: bool, bytes_in_flight: u64) -> bool {
@@ -76,12 +76,12 @@ impl RemoteNodes for Remote {
         };
         let own = self
             .couriers
-            .hand_out(batches.into_iter().map(parcel).collect());
+            .assign_to_couriers(batches.into_iter().map(parcel).collect());
         self.client.deliver(&own);
     }
 
-    fn mute(&self) -> NodeSet {
-        self.client.routes.read().mute
+    fn unavailable_nodes(&self) -> NodeSet {
+        self.client.routes.read().unavailable
     }
 }
 
@@ -107,12 +107,12 @@ impl Remote {
         self.configure(&roster.manifest);
         *self.phase.lock() = Phase::Writing(Box::new(roster));
         volume.update_lost();
-        self.remind(sends);
+        self.send_if_idle(sends);
         let is_readable = |pg| !volume.readable(PgId(pg), Lsn::MAX).is_empty();
         let is_ready = |phase: &Phase| {
             // Also wait for status reports. A restarted node may install the epoch before it reports, and commits are
             // rejected while too many nodes count as unavailable.
-            let unready = |roster: &Roster| roster.uninstalled.union(self.mute());
+            let unready = |roster: &Roster| roster.uninstalled.union(self.unavailable_nodes());
             let has_quorum =
                 matches!(phase, Phase::Writing(it) if !volume.is_blocked_without(unready(it)));
             volume.failure().is_some()
@@ -143,8 +143,8 @@ impl Remote {
         let members = self.routes_of(&roster.manifest);
         let serving = Remote::serving(&members, self.silent_after);
         let all = roster.manifest.nodes.iter().map(|info| info.id);
-        let mute = all.filter(|id| !serving.contains(*id) || roster.is_retired(*id));
-        let mute = mute.collect();
+        let unavailable = all.filter(|id| !serving.contains(*id) || roster.is_retired(*id));
+        let unavailable = unavailable.collect();
         let faults = self.faults.lock().links.clone();
         for route in &members {
             let fault = faults.get(&route.identity.node).copied();
@@ -152,11 +152,11 @@ impl Remote {
         }
         let routes = Routes {
             caller: roster.caller(self.instance),
-            mute,
+            unavailable,
             members: members.into(),
         };
         let before = std::mem::replace(&mut *self.client.routes.write(), routes);
-        if let Some(volume) = self.volume().filter(|_| before.mute != mute) {
+        if let Some(volume) = self.volume().filter(|_| before.unavailable != unavailable) {
             volume.update_lost();
         }
     }
@@ -207,7 +207,7 @@ impl Remote {
     }
 
     /// Runs one heartbeat tick: resends lost messages, renews injected disk faults, and sends each server a heartbeat.
-    pub(super) fn tick(&self, watch: &mut Watch) {
+    pub(super) fn tick(&self, watch: &mut HeartbeatState) {
         let writer = self.volume().and_then(|volume| self.watch(&volume, watch));
         writer.inspect(|it| self.send_refill_limit(it.epoch));
         self.renew_disk_faults();
@@ -233,7 +233,7 @@ impl Remote {
     }
 
     /// Checks the reports, and resends what the nodes lack. Returns the payload of the next heartbeat.
-    fn watch(&self, volume: &EmbeddedVolume, watch: &mut Watch) -> Option<WriterState> {
+    fn watch(&self, volume: &EmbeddedVolume, watch: &mut HeartbeatState) -> Option<WriterState> {
         let phase = self.phase.lock();
         let (Phase::Writing(roster), None) = (&*phase, volume.failure()) else {
             return None;
@@ -298,7 +298,7 @@ impl Remote {
         };
         drop(phase);
         sends.retain(|(node, _)| self.responsive().contains(*node));
-        self.remind(sends);
+        self.send_if_idle(sends);
         for (endpoint, voucher) in vouchers {
             if endpoint.link(Lane::Log).is_idle() {
                 endpoint.request(&voucher);
@@ -314,13 +314,13 @@ impl Remote {
     }
 
     /// The nodes that have answered a heartbeat within `limit`.
-    pub(super) fn heard_within(&self, limit: Duration) -> NodeSet {
+    pub(super) fn responsive_within(&self, limit: Duration) -> NodeSet {
         Remote::serving(&self.client.members().1, limit)
     }
 
     /// The nodes that have answered one of the last few heartbeats.
     pub(crate) fn responsive(&self) -> NodeSet {
-        self.heard_within(TICK * 5)
+        self.responsive_within(TICK * 5)
     }
 
     pub(super) fn with_roster<T>(&self, read: impl FnOnce(&Roster) -> T) -> Option<T> {
@@ -355,7 +355,7 @@ impl Remote {
             };
             let informed: NodeSet = manifest.members().iter().filter(had_all).collect();
             // If some group has no such node left, fall back to all nodes.
-            let available = informed.difference(self.mute().union(manifest.tails()));
+            let available = informed.difference(self.unavailable_nodes().union(manifest.tails()));
             let is_covered = manifest
                 .pgs
                 .iter()
@@ -407,7 +407,7 @@ impl Remote {
         Some(RemoteNode {
             address: route.endpoint.address.clone(),
             is_lost: (report.as_ref()).is_some_and(|it| it.identity != Some(route.identity)),
-            report: report.filter(|_| !self.mute().contains(id)),
+            report: report.filter(|_| !self.unavailable_nodes().contains(id)),
             scls: scls.unwrap_or_default(),
         })
     }
@@ -419,7 +419,7 @@ mod tests {
 
     #[test]
     fn a_large_batch_is_sent_again_only_after_the_time_to_write_it() {
-        let mut watch = Watch::default();
+        let mut watch = HeartbeatState::default();
         assert!(watch.is_resend_due(true, 1000));
         let mut due = |is_stalled| watch.is_resend_due(is_stalled, 2 * BYTES_PER_TICK);
         let ticks = [true, true, false, true, true, true, true].map(&mut due);

@@ -36,7 +36,7 @@ impl Repair {
                 node.corruption.lock().add_page(&node.store, page);
             }
         }
-        for node in self.storage.living() {
+        for node in self.storage.live_nodes() {
             let mut repair = node.corruption.lock();
             if limit.is_none() {
                 repair.restart_pass();
@@ -102,7 +102,7 @@ impl Repair {
         part: CorruptPart,
         (obstacle, error): Failure,
     ) -> Result<(), Error> {
-        let is_busy = !node.reach.is_steady() || node.may_retry(&error);
+        let is_busy = !node.reach.is_fault_free() || node.may_retry(&error);
         self.storage.background.note(&error);
         if matches!(error, Error::DiskFull { .. }) || obstacle == Obstacle::Disk && is_busy {
             repair.postpone(part, Obstacle::Transient);
@@ -110,10 +110,10 @@ impl Repair {
         }
         let is_layer = matches!(part, CorruptPart::Layer(_));
         repair.postpone(part, obstacle);
-        let is_dispensable = self.volume.mute().without(node.id()).len() <= LOST_MAX;
+        let is_dispensable = self.volume.unavailable_nodes().without(node.id()).len() <= LOST_MAX;
         if obstacle == Obstacle::Disk && repair.has_failing_disk() && is_dispensable {
             let why = format!("its corruption cannot be repaired: {error}");
-            self.volume.lose(node, &why);
+            self.volume.mark_lost(node, &why);
         } else if obstacle == Obstacle::Peers && is_layer && repair.lacks_source() {
             // No eligible peer can supply the layer. Record in the manifest that this node no longer holds its
             // abandoned timelines in full, so that peers without them become eligible.
@@ -155,13 +155,13 @@ impl Repair {
     /// Records an event, because operators should know of a failing disk even if its data is repaired.
     pub(crate) fn report_corruption(&self, node: &str, what: &dyn Display) {
         let events = &self.storage.events;
-        events.note_rarely("damage found", node, format!("in {what}"));
+        events.note_rate_limited("damage found", node, format!("in {what}"));
     }
 
     pub(crate) fn report_repaired(&self, node: &str, what: &dyn Display) {
-        self.mended_parts.fetch_add(1, Ordering::Relaxed);
+        self.repaired_parts.fetch_add(1, Ordering::Relaxed);
         let events = &self.storage.events;
-        events.note_rarely("damage mended", node, format!("{what}, from a peer"));
+        events.note_rate_limited("damage mended", node, format!("{what}, from a peer"));
     }
 
     /// Opens a verified blob for a backup. If the node's file is corrupt, returns a peer's and repairs the node's.
@@ -207,7 +207,7 @@ impl Repair {
     pub(crate) fn fetch_missing_blobs(&self) {
         for node in self
             .storage
-            .living()
+            .live_nodes()
             .iter()
             .filter(|node| node.acknowledges())
         {
@@ -314,7 +314,7 @@ mod tests {
                 .iter()
                 .for_each(|device| parts.storage.flush(device).unwrap());
         };
-        let nodes = parts.storage.living();
+        let nodes = parts.storage.live_nodes();
         let node = &nodes[3];
         write(0);
         for node in &nodes {
@@ -379,7 +379,7 @@ mod tests {
                 .iter()
                 .for_each(|device| parts.storage.flush(device).unwrap());
         }
-        let node = parts.storage.living().swap_remove(3);
+        let node = parts.storage.live_nodes().swap_remove(3);
         let dir = node.dir.join("layers");
         for name in parts.storage.disk.list(&dir).unwrap() {
             let layer = parts

@@ -9,9 +9,9 @@ use crate::error::Error;
 use crate::repair::Repair;
 
 impl Repair {
-    /// Runs the next step of excluding a zone from the quorum, or of readmitting it. `away` holds the nodes that have
+    /// Runs the next step of excluding a zone from the quorum, or of readmitting it. `long_unavailable` holds the nodes that have
     /// been unavailable for a long time. The caller holds the maintenance lock, so the timeline cannot change.
-    pub(crate) fn adjust_quorum(&self, away: NodeSet) -> Result<(), Error> {
+    pub(crate) fn adjust_quorum(&self, long_unavailable: NodeSet) -> Result<(), Error> {
         if self.volume.failure().is_some() {
             return Ok(());
         }
@@ -20,11 +20,11 @@ impl Repair {
         if meta.manifest.state != VolumeState::Open {
             return Ok(());
         }
-        let may_change = !away.is_empty() || !self.volume.out().is_empty();
+        let may_change = !long_unavailable.is_empty() || !self.volume.excluded().is_empty();
         let plan = |manifest: &Manifest| {
             let has_all = |pg, node| self.has_all(pg, node);
             may_change
-                .then(|| geometry(manifest, away, has_all))?
+                .then(|| geometry(manifest, long_unavailable, has_all))?
                 .map(Change::Zones)
         };
         self.change_members(&mut meta, |it| matches!(it, Change::Zones(_)), plan)

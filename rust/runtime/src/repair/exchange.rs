@@ -44,7 +44,10 @@ impl Exchange {
 
     /// Returns a node and its device, or an error if the node is lost or unreachable.
     pub(crate) fn reach(&self, id: NodeId) -> Result<(&Node, &Device), Error> {
-        let node = self.nodes.iter().find(|it| it.id() == id && it.answers());
+        let node = self
+            .nodes
+            .iter()
+            .find(|it| it.id() == id && it.is_readable());
         match node.zip(device_of(&self.devices, id)) {
             Some((node, device)) => Ok((node, device)),
             None => Err(Error::corrupt(format!(
@@ -122,7 +125,7 @@ impl Exchange {
 
     /// The reachable nodes, other than `of`, that have a blob.
     pub(crate) fn peers_with(&self, of: NodeId, blob: BlobId) -> Vec<&Node> {
-        let has = |node: &&Node| node.id() != of && node.answers() && node.store.has_blob(blob);
+        let has = |node: &&Node| node.id() != of && node.is_readable() && node.store.has_blob(blob);
         self.nodes.iter().map(|node| &**node).filter(has).collect()
     }
 }

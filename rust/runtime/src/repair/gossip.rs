@@ -21,7 +21,7 @@ impl Repair {
         for (pg, behind) in self.behind() {
             for node in behind
                 .iter()
-                .filter(|node| !self.is_left_to_queue(node, pg))
+                .filter(|node| !self.is_handled_by_repair_queue(node, pg))
             {
                 let whole =
                     (self.storage.scl(node, pg) < floor).then(|| self.whole_group(node, pg, floor));
@@ -49,8 +49,8 @@ impl Repair {
         let groups = (0..self.volume.segments() as u32).map(PgId);
         let upto = |pg| (pg, self.volume.pgcl(pg).min(vdl), Vec::new());
         let mut groups: Vec<(PgId, Lsn, Vec<Arc<Node>>)> = groups.map(upto).collect();
-        let is_available = |node: &Arc<Node>| node.acknowledges() && node.answers();
-        for node in self.storage.living().into_iter().filter(is_available) {
+        let is_available = |node: &Arc<Node>| node.acknowledges() && node.is_readable();
+        for node in self.storage.live_nodes().into_iter().filter(is_available) {
             for (pg, scl) in node.scls() {
                 let group = groups.get_mut(pg.0 as usize);
                 if let Some((_, _, behind)) = group.filter(|(_, upto, _)| scl < *upto) {
@@ -66,7 +66,7 @@ impl Repair {
     }
 
     /// Whether the repair queue is filling a copy, or is about to.
-    fn is_left_to_queue(&self, node: &Node, pg: PgId) -> bool {
+    fn is_handled_by_repair_queue(&self, node: &Node, pg: PgId) -> bool {
         let waits = || self.rebuilds.lacks_pages(node.id());
         self.repairs_group(node.id(), pg) || waits()
     }

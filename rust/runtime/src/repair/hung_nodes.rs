@@ -41,7 +41,7 @@ impl Repair {
             }
         }
         let ids: NodeSet = overdue.iter().map(|(node, _)| node.id()).collect();
-        let hung = newly_hung(ids, self.volume.mute(), |it| {
+        let hung = newly_hung(ids, self.volume.unavailable_nodes(), |it| {
             self.volume.is_blocked_without(it)
         });
         for (node, watchdog) in overdue.iter().filter(|(node, _)| hung.contains(node.id())) {
@@ -71,7 +71,7 @@ impl Repair {
         // Set before the watchdog aborts the calls, because their callers then ask `Node::may_retry`.
         node.reach.set_hung(true);
         self.volume.update_lost();
-        watchdog.give_up();
+        watchdog.mark_hung();
     }
 
     fn mark_responsive(&self, node: &Node) {
@@ -86,9 +86,9 @@ impl Repair {
 
     fn note_hung_nodes(&self, elapsed: Duration) {
         let nodes = self.volume.nodes();
-        let away = nodes.iter().filter(|node| node.reach.is_away());
-        let away: NodeSet = away.map(|node| node.id()).collect();
-        self.hung_nodes.0.lock().tick(elapsed, away);
+        let unreachable = nodes.iter().filter(|node| node.reach.is_down_or_hung());
+        let unreachable: NodeSet = unreachable.map(|node| node.id()).collect();
+        self.hung_nodes.0.lock().tick(elapsed, unreachable);
     }
 
     /// Waits for abandoned disk calls when the cluster closes, so that none reaches the directory under its next owner.
@@ -100,7 +100,7 @@ impl Repair {
     }
 
     /// The nodes that have been lost, hung or unreachable for at least `long`.
-    pub(crate) fn away_for(&self, long: Duration) -> NodeSet {
+    pub(crate) fn unavailable_for(&self, long: Duration) -> NodeSet {
         let lost = self.rebuilds.lost_for(long);
         lost.union(self.hung_nodes.0.lock().at_least(long))
     }

@@ -144,7 +144,7 @@ impl Repair {
     fn skip(&self, exchange: &Exchange, job: &Job) -> Result<(), Error> {
         let Job { pg, to, upto, .. } = *job;
         let (epoch, vdl) = (exchange.epoch, self.volume.vdl());
-        self.storage.settle_full()?;
+        self.storage.persist_vdl_on_full_copies()?;
         let full = self.storage.full().into_iter();
         let full = full
             .filter(|it| it.has_log() && it.has_upto(pg, upto))
@@ -174,7 +174,10 @@ impl Repair {
         }
         let (history, mut unread) = (self.volume.history(), None);
         let nodes = self.volume.nodes();
-        for node in nodes.iter().filter(|it| it.answers() && it.holds(job.pg)) {
+        for node in nodes
+            .iter()
+            .filter(|it| it.is_readable() && it.holds(job.pg))
+        {
             match node.store.last_upto(job.pg, job.upto, &history) {
                 Ok(Some(last)) => return Ok(last),
                 Ok(None) => {}

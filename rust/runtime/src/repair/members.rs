@@ -9,7 +9,7 @@ use aurora_redo::PgId;
 use crate::error::Error;
 use crate::meta::manifest_store::Meta;
 use crate::repair::Repair;
-use crate::volume::out_of;
+use crate::volume::excluded_nodes_of;
 
 /// Gives [`MemberChange`] access to the cluster while the manifest is locked.
 struct LockedCluster<'a> {
@@ -66,7 +66,8 @@ impl Repair {
                 .volume
                 .pgcl(pg)
                 .min(remote.recent_pgcl(pg).unwrap_or(Lsn::MAX));
-            return !self.volume.mute().contains(node) && remote.has_upto(pg, node, upto);
+            return !self.volume.unavailable_nodes().contains(node)
+                && remote.has_upto(pg, node, upto);
         }
         let node = self.volume.node(node).filter(|node| node.acknowledges());
         node.is_some_and(|node| {
@@ -97,9 +98,9 @@ impl Members for LockedCluster<'_> {
             for (pg, members) in members {
                 writer.set_membership(*pg, members.clone());
             }
-            out_of(&writer)
+            excluded_nodes_of(&writer)
         };
-        *volume.out.write() = out;
+        *volume.excluded.write() = out;
         // Under the new membership, more records may have reached a quorum.
         volume.publish_vdl();
         volume.update_lost();

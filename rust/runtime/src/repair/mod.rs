@@ -55,7 +55,7 @@ pub(crate) struct Repair {
     hung_nodes: HungNodes,
     rebalancer: Rebalancer,
     pub(crate) repaired_records: AtomicU64,
-    pub(crate) mended_parts: AtomicU64,
+    pub(crate) repaired_parts: AtomicU64,
 }
 
 impl Repair {
@@ -73,7 +73,7 @@ impl Repair {
             hung_nodes: HungNodes::default(),
             rebalancer: Rebalancer::default(),
             repaired_records: AtomicU64::new(0),
-            mended_parts: AtomicU64::new(0),
+            repaired_parts: AtomicU64::new(0),
         }
     }
 

@@ -45,13 +45,13 @@ fn check_zone_keeps_enough(manifest: &Manifest, id: NodeId, leaving: NodeSet) ->
 }
 
 /// Validates the zone and the node count, and chooses the id of a new node.
-fn new_id(manifest: &Manifest, place: &NodePlacement) -> Result<NodeId, Error> {
+fn new_id(manifest: &Manifest, node_placement: &NodePlacement) -> Result<NodeId, Error> {
     let mut zones: Vec<&str> = manifest.nodes.iter().map(|info| info.az.as_str()).collect();
     zones.sort_unstable();
     zones.dedup();
-    if !zones.contains(&place.az.as_str()) {
+    if !zones.contains(&node_placement.az.as_str()) {
         let expected = format!("one of {}", zones.join(", "));
-        return Err(Error::invalid("az", &expected, place.az.clone()));
+        return Err(Error::invalid("az", &expected, node_placement.az.clone()));
     }
     let id = wal_layout::free_id(manifest).filter(|_| manifest.nodes.len() < NODES_MAX);
     let Some(id) = id else {
@@ -87,21 +87,24 @@ impl Repair {
     pub(crate) fn add_node(
         &self,
         meta: &mut Meta,
-        place: &NodePlacement,
+        node_placement: &NodePlacement,
         run: &dyn Fn(&Arc<Device>) -> Result<(), Error>,
     ) -> Result<NodeId, Error> {
         if let Some(remote) = &self.storage.remote {
-            let (id, address) = (new_id(&meta.manifest, place)?, place.path.to_string_lossy());
-            meta.advance(remote.add_node(&meta.manifest, id, (&place.az, &address))?)?;
+            let (id, address) = (
+                new_id(&meta.manifest, node_placement)?,
+                node_placement.path.to_string_lossy(),
+            );
+            meta.advance(remote.add_node(&meta.manifest, id, (&node_placement.az, &address))?)?;
             *self.volume.tails.write() = meta.manifest.tails();
             *self.volume.members.write() = meta.manifest.nodes.clone().into();
             remote.adopt(&meta.manifest);
             self.storage
-                .note_event("node added", &address, format!("to {}", place.az));
+                .note_event("node added", &address, format!("to {}", node_placement.az));
             return Ok(id);
         }
         let site = self.storage.site();
-        let info = self.new_info(&site, &meta.manifest, place)?;
+        let info = self.new_info(&site, &meta.manifest, node_placement)?;
         let dir = layout::node_dir(&site.dir, &info);
         let joins = self.wal_to_join(&meta.manifest, &info)?;
         let next = with_node(&meta.manifest, info.clone());
@@ -167,10 +170,10 @@ impl Repair {
         &self,
         site: &Site,
         manifest: &Manifest,
-        place: &NodePlacement,
+        node_placement: &NodePlacement,
     ) -> Result<NodeInfo, Error> {
-        let id = new_id(manifest, place)?;
-        let path = place
+        let id = new_id(manifest, node_placement)?;
+        let path = node_placement
             .path
             .to_str()
             .filter(|path| !path.is_empty() && !path.contains('\0'));
@@ -178,7 +181,7 @@ impl Repair {
             return Err(Error::invalid(
                 "path",
                 "a path in UTF-8",
-                format!("{:?}", place.path),
+                format!("{:?}", node_placement.path),
             ));
         };
         let dir = site.dir.join(path);
@@ -186,7 +189,7 @@ impl Repair {
         let members = manifest.nodes.iter().map(|info| Path::new(&info.path));
         let wals = wal_layout::home(&site.dir, manifest).map_or(Vec::new(), |home| home.places);
         let taken = members.chain(wals.iter().map(|wal| wal.dir.as_path()));
-        check_no_overlap("path", &site.dir, &place.path, taken)?;
+        check_no_overlap("path", &site.dir, &node_placement.path, taken)?;
         layout::make_dir(&*site.disk, &dir).map_err(io)?;
         // Clears the remains of an interrupted add. Members are recognised by their identity files, because several
         // paths may lead to one directory.
@@ -209,7 +212,7 @@ impl Repair {
         }
         Ok(NodeInfo {
             id,
-            az: place.az.clone(),
+            az: node_placement.az.clone(),
             path: path.into(),
             device: site.disk.device_of(&dir).map_err(io)?,
             incarnation: 1,
@@ -227,8 +230,8 @@ impl Repair {
         match &self.storage.remote {
             Some(remote) => meta.advance(next).map(|()| remote.adopt(&meta.manifest))?,
             None => {
-                let places = layout::places(&site.dir, &next.nodes);
-                meta.advance_to(next, places)?;
+                let dirs = layout::manifest_replica_dirs(&site.dir, &next.nodes);
+                meta.advance_to(next, dirs)?;
             }
         }
         self.volume.remove_member(id);

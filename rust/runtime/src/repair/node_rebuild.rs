@@ -110,10 +110,10 @@ impl Rebuilds {
     /// The nodes that have been lost for at least `long`.
     pub(crate) fn lost_for(&self, long: Duration) -> NodeSet {
         let known = self.0.lock();
-        let away = known.iter().filter(|(_, known)| {
+        let long_unavailable = known.iter().filter(|(_, known)| {
             matches!(known.stage, Stage::Lost) && known.since.elapsed() >= long
         });
-        away.map(|(id, _)| *id).collect()
+        long_unavailable.map(|(id, _)| *id).collect()
     }
 
     fn filling(&self) -> Vec<NodeId> {
@@ -137,7 +137,7 @@ impl Repair {
     /// skipped. The caller holds the maintenance lock, so the timeline cannot change.
     pub(crate) fn rebuild_lost(&self, now: bool) {
         self.repair_wals(now);
-        let lost = self.volume.gone();
+        let lost = self.volume.permanently_lost();
         self.note_losses(lost);
         if self.volume.failure().is_some() {
             // The quorum is lost or writes fail, so the rebuild is left to the next open.
@@ -211,16 +211,16 @@ impl Repair {
         if manifest.state != VolumeState::Open {
             return Ok(());
         }
-        let living = self.storage.living();
-        let gone = manifest.nodes.iter().filter(|info| lost.contains(info.id));
-        let seen: Vec<_> = gone
+        let living = self.storage.live_nodes();
+        let lost_infos = manifest.nodes.iter().filter(|info| lost.contains(info.id));
+        let seen: Vec<_> = lost_infos
             .map(|info| (info.id, self.probe_lost(&site, &manifest, info, &living)))
             .collect();
         let successors = renewals(&manifest, &seen).into_iter().map(|it| it.with);
         let successors: Vec<_> = successors.filter(|it| ready.contains(it.id)).collect();
         let (repair, meta) = (self, &mut *meta);
         // This does nothing while the other nodes lack durable records. Gossip catches them up before a later attempt.
-        rebuild(&mut InPlace { repair, site, meta }, &successors)
+        rebuild(&mut InPlaceRebuild { repair, site, meta }, &successors)
     }
 
     fn rebuild_failed(&self, id: NodeId, error: &Error) {
@@ -335,7 +335,7 @@ impl Repair {
         // Resend the in-flight batches, which went to the previous incarnation, and reapply its injected faults.
         self.faults.request_resend();
         self.faults.apply_faults();
-        let peers = self.storage.living();
+        let peers = self.storage.live_nodes();
         let has = |node: &Arc<Node>| node.store.used_bytes() + node.store.unflushed_bytes();
         let total_bytes = peers.iter().map(has).max().unwrap_or(0);
         if let Some(rebuild) = self.rebuilds.0.lock().get_mut(&id) {
@@ -350,13 +350,13 @@ impl Repair {
 }
 
 /// Rebuilds lost nodes in their own directories, while the manifest is locked.
-struct InPlace<'a> {
+struct InPlaceRebuild<'a> {
     repair: &'a Repair,
     site: Site,
     meta: &'a mut Meta,
 }
 
-impl Rebuilder for InPlace<'_> {
+impl Rebuilder for InPlaceRebuild<'_> {
     type Node = Arc<Node>;
     type Error = Error;
 

@@ -24,8 +24,8 @@ impl Repair {
     pub(crate) fn rebalance(&self) -> Result<(), Error> {
         self.rebalance_around(&|| {
             (
-                self.volume.gone(),
-                self.away_for(self.storage.options.replace_after),
+                self.volume.permanently_lost(),
+                self.unavailable_for(self.storage.options.replace_after),
             )
         })
     }
@@ -57,7 +57,7 @@ impl Repair {
         };
         for (pg, from, to) in steps.iter().filter_map(paths) {
             let events = &self.storage.events;
-            events.note_rarely("copy moved", from, format!("{pg} moved to {to}"));
+            events.note_rate_limited("copy moved", from, format!("{pg} moved to {to}"));
         }
         let drained = before.members().difference(after.members());
         (drained.intersection(before.draining()).iter()).for_each(|id| self.report_drained(id));
@@ -92,7 +92,7 @@ impl Repair {
 
     fn next_steps(&self, manifest: &Manifest, (lost, away): (NodeSet, NodeSet)) -> Vec<Step> {
         let nodes = Presence {
-            mute: self.volume.mute(),
+            mute: self.volume.unavailable_nodes(),
             lost,
             away,
             across_zones: self.storage.options.repair_across_zones,
@@ -168,7 +168,7 @@ mod tests {
         parts.storage.flush_all().unwrap();
         cluster.add_node(&spare).unwrap();
         let _work = parts.storage.lock_maintenance().unwrap();
-        let mut nodes = parts.storage.living();
+        let mut nodes = parts.storage.live_nodes();
         nodes.retain(|node| node.info.az == "az1" && node.holds(GROUP));
         let node = &nodes[0];
         drain_until(parts, &node.info.path, |group| !group.holds(node.id()));
@@ -189,7 +189,7 @@ mod tests {
         let parts = cluster.parts();
         let (_work, node) = (
             parts.storage.lock_maintenance().unwrap(),
-            parts.storage.living().swap_remove(5),
+            parts.storage.live_nodes().swap_remove(5),
         );
         let late = node.acks()[0];
         let counts = || parts.volume.readable(GROUP, late.scl).contains(node.id());
@@ -207,7 +207,7 @@ mod tests {
         let parts = cluster.parts();
         let (_work, node) = (
             parts.storage.lock_maintenance().unwrap(),
-            parts.storage.living().swap_remove(5),
+            parts.storage.live_nodes().swap_remove(5),
         );
         begin_again(parts, &node);
         parts.repair.queue(parts.repair.jobs_for(&node));

@@ -29,7 +29,7 @@ impl Repair {
                 node: node.id(),
                 scl: node.scl(pg)?,
                 released: self.storage.records_from(node, pg, Lsn::NONE),
-                answers: node.answers(),
+                answers: node.is_readable(),
                 has_log: node.has_log(),
                 acknowledges: node.acknowledges(),
             })
@@ -37,7 +37,12 @@ impl Repair {
         let full = self.volume.full_members(pg).iter();
         Group {
             pg,
-            copies: self.storage.living().iter().filter_map(status).collect(),
+            copies: self
+                .storage
+                .live_nodes()
+                .iter()
+                .filter_map(status)
+                .collect(),
             tails,
             awaited: full.filter(|id| !self.rebuilds.is_hydrating(*id)).collect(),
             vdl,

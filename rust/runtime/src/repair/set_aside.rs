@@ -19,9 +19,9 @@ pub(crate) fn set_aside(disk: &dyn Disk, dir: &Path) -> io::Result<()> {
     if layout::contents(disk, dir).is_ok_and(|names| names.is_empty()) {
         return Ok(());
     }
-    let number = set_aside_count(disk, dir) + 1;
-    if !must_stay(disk, dir) {
-        match disk.rename(dir, &beside(dir, number)) {
+    let suffix = set_aside_count(disk, dir) + 1;
+    if !is_mount_or_symlink(disk, dir) {
+        match disk.rename(dir, &sibling_path(dir, suffix)) {
             // The directory cannot be renamed if it is a bind mount, or its parent belongs to another user. Move its
             // files instead.
             Err(error)
@@ -31,13 +31,13 @@ pub(crate) fn set_aside(disk: &dyn Disk, dir: &Path) -> io::Result<()> {
         }
     }
     let mut names = disk.list(dir)?;
-    names.retain(|name| layout::is_of_node(name));
+    names.retain(|name| layout::is_node_entry(name));
     if names.is_empty() {
         return Ok(());
     }
     // Move the identity file first, so that a crash cannot leave what looks like a valid node with half of its files.
     names.sort_by_key(|name| name != IDENTITY_FILE);
-    let kept = within(dir, number);
+    let kept = nested_path(dir, suffix);
     layout::make_dir(disk, &kept)?;
     for name in names {
         disk.rename(&dir.join(&name), &kept.join(&name))?;
@@ -49,24 +49,25 @@ pub(crate) fn set_aside(disk: &dyn Disk, dir: &Path) -> io::Result<()> {
 
 /// How many times the node's files have been set aside.
 pub(crate) fn set_aside_count(disk: &dyn Disk, dir: &Path) -> usize {
-    let is_taken = |n: &usize| disk.exists(&beside(dir, *n)) || disk.exists(&within(dir, *n));
+    let is_taken =
+        |n: &usize| disk.exists(&sibling_path(dir, *n)) || disk.exists(&nested_path(dir, *n));
     (1..).take_while(is_taken).count()
 }
 
 /// Whether `dir` is a mount point or a symlink. It must not be renamed then, because a new directory of that name could
 /// be on another disk.
-fn must_stay(disk: &dyn Disk, dir: &Path) -> bool {
+fn is_mount_or_symlink(disk: &dyn Disk, dir: &Path) -> bool {
     let device = |path| disk.device_of(path).ok();
     dir.is_symlink() || dir.parent().and_then(device) != device(dir)
 }
 
-fn beside(dir: &Path, number: usize) -> PathBuf {
+fn sibling_path(dir: &Path, suffix: usize) -> PathBuf {
     // Strip any trailing slash, which would put the new name inside the directory.
     let mut name = dir.components().as_path().as_os_str().to_owned();
-    name.push(format!(".damaged-{number}"));
+    name.push(format!(".damaged-{suffix}"));
     PathBuf::from(name)
 }
 
-fn within(dir: &Path, number: usize) -> PathBuf {
-    dir.join(format!(".damaged-{number}"))
+fn nested_path(dir: &Path, suffix: usize) -> PathBuf {
+    dir.join(format!(".damaged-{suffix}"))
 }

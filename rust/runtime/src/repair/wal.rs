@@ -57,7 +57,7 @@ impl Repair {
                 }
                 Err(error) => {
                     *failed = Some(Instant::now());
-                    events.note_rarely("WAL repair failed", &who, error.to_string());
+                    events.note_rate_limited("WAL repair failed", &who, error.to_string());
                 }
             }
         }

@@ -256,7 +256,7 @@ impl CachedExtent {
     }
 
     /// Returns a copy of this entry without the columns that were extracted from its leaves, to save memory.
-    pub(super) fn bare(&self) -> CachedExtent {
+    pub(super) fn without_extracted_columns(&self) -> CachedExtent {
         self.with(self.pages.clone(), self.column_runs.clone())
     }
 

@@ -13,7 +13,7 @@ const LEAVES_MIN: u32 = 256;
 /// The minimum number of loose leaves in an extent for a column run to be worthwhile.
 const EXTENT_LEAVES_MIN: u32 = 4;
 /// Leaves are repacked only if they stay unchanged for this long after the query.
-const QUIET: Duration = Duration::from_secs(5);
+const UNCHANGED_FOR: Duration = Duration::from_secs(5);
 /// The most extents to track. A later query reports the rest again.
 const EXTENTS_MAX: usize = 1 << 16;
 
@@ -55,7 +55,7 @@ impl LooseLeaves {
         self.0.lock().is_empty()
     }
 
-    /// Dequeues about `count` leaves to repack, in page order, from extents that have waited for `QUIET`. Drops the
+    /// Dequeues about `count` leaves to repack, in page order, from extents that have waited for `UNCHANGED_FOR`. Drops the
     /// leaves that have changed since the query.
     pub(crate) fn take(
         &self,
@@ -65,7 +65,7 @@ impl LooseLeaves {
     ) -> Vec<PageId> {
         let mut found = Vec::new();
         self.0.lock().retain(|_, waiting| {
-            let stays = found.len() >= count || now < waiting.since + QUIET;
+            let stays = found.len() >= count || now < waiting.since + UNCHANGED_FOR;
             if !stays {
                 let leaves = waiting.leaves.among(u64::MAX);
                 let quiet: Vec<PageId> = leaves
@@ -101,10 +101,14 @@ mod tests {
         assert!(loose.is_empty());
         loose.offer(extents(4), Lsn(10), start);
         let changed_at = |leaf: PageId| Lsn(if leaf.0 < 126 { 11 } else { 10 });
-        assert!(loose.take(64, start + QUIET / 2, changed_at).is_empty());
-        let taken = loose.take(64, start + QUIET, changed_at);
+        assert!(
+            loose
+                .take(64, start + UNCHANGED_FOR / 2, changed_at)
+                .is_empty()
+        );
+        let taken = loose.take(64, start + UNCHANGED_FOR, changed_at);
         assert_eq!(taken, (128..192).map(PageId).collect::<Vec<_>>());
-        assert_eq!(loose.take(64, start + QUIET, changed_at).len(), 64);
+        assert_eq!(loose.take(64, start + UNCHANGED_FOR, changed_at).len(), 64);
         assert!(loose.is_empty());
     }
 }

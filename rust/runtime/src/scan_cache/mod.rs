@@ -116,7 +116,7 @@ impl Extents {
             if over == 0 {
                 break;
             }
-            *entry = Arc::new(entry.bare());
+            *entry = Arc::new(entry.without_extracted_columns());
             self.column_bytes -= bytes;
             over = over.saturating_sub(bytes);
         }
@@ -223,7 +223,7 @@ impl ScanCache {
 
     /// Extracts the columns that a plan reads from an extent's runs, if the extent is cached, the runs were scanned
     /// before, and the budget allows.
-    pub(crate) fn make_columns(&self, extent: u64, entry: &Arc<CachedExtent>, job: &Job) {
+    pub(crate) fn extract_columns(&self, extent: u64, entry: &Arc<CachedExtent>, job: &Job) {
         let runs = entry.runs().iter().filter(|run| run.lacks(job));
         let runs: Vec<&Arc<CachedRun>> = runs.collect();
         if runs.is_empty() {

@@ -27,7 +27,7 @@ struct Extent {
 }
 
 /// All records of `history` in `(after, upto]`, except those already consumed.
-struct Followed {
+struct BufferedRedo {
     history: Arc<History>,
     after: Lsn,
     upto: Lsn,
@@ -35,7 +35,7 @@ struct Followed {
     bytes: usize,
 }
 
-impl Followed {
+impl BufferedRedo {
     /// Appends the newly durable records. Returns false if they exceed the limit or leave a gap.
     fn extend(&mut self, volume: &EmbeddedVolume) -> bool {
         let mtrs = match volume.stream.next(self.upto, volume.vdl(), usize::MAX) {
@@ -67,14 +67,14 @@ impl Followed {
 
 /// The buffered redo. `None` while the cache is not following the stream.
 #[derive(Default)]
-pub(crate) struct RecentRedo(Mutex<Option<Followed>>);
+pub(crate) struct RecentRedo(Mutex<Option<BufferedRedo>>);
 
 impl RecentRedo {
     /// Joins the redo stream, unless already following it.
     pub(crate) fn follow(&self, volume: &EmbeddedVolume) {
         self.0.lock().get_or_insert_with(|| {
             let (history, tip) = (volume.history(), volume.join_stream(FOLLOWER));
-            Followed {
+            BufferedRedo {
                 history,
                 after: tip,
                 upto: tip,
@@ -88,7 +88,7 @@ impl RecentRedo {
     /// the buffer is full, or there is a gap.
     pub(crate) fn collect(&self, volume: &EmbeddedVolume) {
         let mut followed = self.0.lock();
-        let ends = |followed: &mut Followed| {
+        let ends = |followed: &mut BufferedRedo| {
             !Arc::ptr_eq(&followed.history, &volume.history()) || !followed.extend(volume)
         };
         if followed.take_if(ends).is_some() {

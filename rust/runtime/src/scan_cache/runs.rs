@@ -33,8 +33,8 @@ pub(crate) fn runs_of<'p>(
         let own: Vec<Arc<ScanPage>> = own.iter().map(|(_, leaf)| leaf.clone()).collect();
         // If a leaf is unreadable, keep the leaves separate and let the scan report it.
         let alone = || (0..own.len()).map(|at| at..at + 1).collect();
-        for places in with_views(&own, LeafRun::cut).unwrap_or_else(alone) {
-            let leaves = &own[places];
+        for range in with_views(&own, LeafRun::cut).unwrap_or_else(alone) {
+            let leaves = &own[range];
             let known = earlier.iter().find(|known| known.is_of(leaves)).cloned();
             runs.push(known.unwrap_or_else(|| Arc::new(CachedRun::new(table, leaves))));
         }

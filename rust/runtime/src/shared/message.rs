@@ -161,7 +161,7 @@ pub(super) enum Call {
     Service(Bytes),
     /// A part of a query, for the storage nodes in the owner's process.
     Scan(ScanCall),
-    TakeBackNumbers(UnusedNumbers),
+    ReclaimAutoValues(UnusedNumbers),
     /// The next auto-increment value of a table, as the owner's process knows it.
     PeekNumber(ObjectId),
 }

@@ -3,7 +3,7 @@
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use crate::io::members_file::{MembersFile, member_number};
+use crate::io::members_file::{MembersFile, member_id_for};
 
 /// Where the owner's counters are stored.
 pub(super) enum Presence {
@@ -42,7 +42,7 @@ impl Presence {
         match self {
             Presence::File(file) => file.next_member(),
             Presence::Local { members, .. } => {
-                member_number(members.fetch_add(1, Ordering::AcqRel))
+                member_id_for(members.fetch_add(1, Ordering::AcqRel))
             }
         }
     }

@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::error::Error;
 use crate::query::stats::ScanReport;
-use crate::remote::work::RowsMade;
+use crate::remote::work::RowsResult;
 use crate::scan_cache::extent::UsedPages;
 use crate::shared::message::{Bytes, sendable};
 
@@ -63,7 +63,7 @@ pub(super) struct FoldedParts {
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) struct LeafRows {
     pub leaves: usize,
-    pub rows: RowsMade,
+    pub rows: RowsResult,
 }
 
 /// The reason why a scan request failed at the owner.

@@ -88,7 +88,7 @@ impl Settings {
             ),
             repair_across_zones: options.repair_across_zones.then_some(true),
             writers: shared.writers,
-            lease: options.given_lease(),
+            lease: options.configured_lease(),
         }
     }
 

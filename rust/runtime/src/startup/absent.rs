@@ -16,7 +16,11 @@ const POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// Returns the nodes that may have lost the end of their WAL undetected, because their disk has no second WAL to
 /// compare it with. Returns none if waiting for the `absent` nodes cannot help: after a clean close, or when none of
 /// them has its own WAL.
-pub(crate) fn doubtful(site: &Site, manifest: &Manifest, absent: NodeSet) -> NodeSet {
+pub(crate) fn possibly_truncated_nodes(
+    site: &Site,
+    manifest: &Manifest,
+    absent: NodeSet,
+) -> NodeSet {
     let devices = wal_layout::devices(&site.dir, manifest);
     let mut elsewhere = devices.iter().filter(|wals| !wals.is_home);
     let is_absent = elsewhere.any(|wals| !wals.all_nodes().intersection(absent).is_empty());
@@ -40,7 +44,7 @@ pub(crate) fn await_disks(
     }
     let all: NodeSet = manifest.nodes.iter().map(|info| info.id).collect();
     // Skip the mount checks in the common case that all WALs are on the disk of the cluster's directory.
-    if doubtful(site, manifest, all).is_empty() {
+    if possibly_truncated_nodes(site, manifest, all).is_empty() {
         return Ok(());
     }
     // Do not wait if member processes are still running. This is then a failover on a machine that has not crashed.
@@ -53,10 +57,10 @@ pub(crate) fn await_disks(
         let is_absent = |info: &&NodeInfo| unmounted.contains(&layout::node_dir(&site.dir, info));
         let absent = manifest.nodes.iter().filter(is_absent);
         let absent: NodeSet = absent.map(|info| info.id).collect();
-        let doubtful = doubtful(site, manifest, absent);
-        if doubtful.is_empty()
+        let possibly_truncated_nodes = possibly_truncated_nodes(site, manifest, absent);
+        if possibly_truncated_nodes.is_empty()
             || manifest
-                .unheard(all.difference(absent), doubtful)
+                .unheard(all.difference(absent), possibly_truncated_nodes)
                 .is_empty()
         {
             break;

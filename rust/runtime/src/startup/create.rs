@@ -59,7 +59,7 @@ pub(crate) fn create(mut site: Site, options: &OpenOptions) -> Result<Opened, Er
         devices,
         jobs: Vec::new(),
         read_only: None,
-        borrowed: None,
+        parent_links: None,
     })
 }
 
@@ -97,10 +97,10 @@ pub(crate) fn begin(site: &Site, manifest: &Manifest) -> Result<ManifestStore, E
             .finish()
             .map_err(|source| Error::io(&site.dir, source))?;
     }
-    let places = layout::places(&site.dir, &manifest.nodes);
-    let meta = DirMetaStore::new(site.disk.clone(), places);
+    let dirs = layout::manifest_replica_dirs(&site.dir, &manifest.nodes);
+    let meta = DirMetaStore::new(site.disk.clone(), dirs);
     meta.cas(0, manifest)?;
-    let others = layout::other_dirs(&site.dir, &manifest.nodes);
+    let others = layout::non_replica_dirs(&site.dir, &manifest.nodes);
     if !others.is_empty() {
         DirMetaStore::new(site.disk.clone(), others).cas(0, manifest)?;
     }
@@ -113,13 +113,13 @@ pub(crate) fn begin(site: &Site, manifest: &Manifest) -> Result<ManifestStore, E
 /// missing.
 pub(crate) fn write_creation_marker(site: &Site, options: &OpenOptions) -> Result<(), Error> {
     let nodes = options.nodes.clone().unwrap_or_else(layout::default_nodes);
-    for (at, place) in nodes.iter().enumerate() {
+    for (at, node_placement) in nodes.iter().enumerate() {
         let before = nodes[..at].iter().map(|other| other.path.as_path());
-        check_no_overlap("nodes", &site.dir, &place.path, before)?;
+        check_no_overlap("nodes", &site.dir, &node_placement.path, before)?;
     }
     for dir in nodes
         .iter()
-        .map(|place| site.dir.join(&place.path))
+        .map(|node_placement| site.dir.join(&node_placement.path))
         .filter(|dir| site.disk.exists(dir))
     {
         if !layout::contents(&*site.disk, &dir)
@@ -129,13 +129,13 @@ pub(crate) fn write_creation_marker(site: &Site, options: &OpenOptions) -> Resul
             return Err(not_empty(dir));
         }
     }
-    let places = nodes
+    let dirs = nodes
         .iter()
-        .filter_map(|place| place.path.to_str())
+        .filter_map(|node_placement| node_placement.path.to_str())
         .chain([layout::LOG_DIR]);
-    create_cleanup::mark(&*site.disk, &site.dir, places)
+    create_cleanup::mark(&*site.disk, &site.dir, dirs)
         // Sync the cluster directory's own entry too, because whoever created it may not have done so.
-        .and_then(|()| layout::sync_name(&*site.disk, &site.dir))
+        .and_then(|()| layout::sync_dir_entry(&*site.disk, &site.dir))
         .map_err(|source| Error::io(&site.dir, source))
 }
 
@@ -183,13 +183,12 @@ fn first_manifest(site: &Site, options: &OpenOptions) -> Result<Manifest, Error>
 }
 
 pub(crate) fn make_directories(site: &Site, options: &OpenOptions) -> Result<Vec<NodeInfo>, Error> {
-    let places = options.nodes.clone().unwrap_or_else(layout::default_nodes);
-    let mut nodes = Vec::with_capacity(places.len());
-    for (index, place) in places.into_iter().enumerate() {
-        let path = place
-            .path
-            .to_str()
-            .ok_or_else(|| Error::invalid("nodes", "paths in UTF-8", place.path.display()))?;
+    let dirs = options.nodes.clone().unwrap_or_else(layout::default_nodes);
+    let mut nodes = Vec::with_capacity(dirs.len());
+    for (index, node_placement) in dirs.into_iter().enumerate() {
+        let path = node_placement.path.to_str().ok_or_else(|| {
+            Error::invalid("nodes", "paths in UTF-8", node_placement.path.display())
+        })?;
         let dir = site.dir.join(path);
         let make = || {
             layout::make_dir(&*site.disk, &dir)?;
@@ -203,7 +202,7 @@ pub(crate) fn make_directories(site: &Site, options: &OpenOptions) -> Result<Vec
             .ok_or_else(|| not_empty(dir.clone()))?;
         nodes.push(NodeInfo {
             id: NodeId(index as u16),
-            az: place.az,
+            az: node_placement.az,
             path: path.into(),
             device,
             incarnation: 1,

@@ -98,7 +98,7 @@ impl Recovering<'_> {
                 Err(error) if self.devices.len() == 1 => return Err(error),
                 Err(error) => {
                     let on_device = self.nodes.iter().filter(|node| ids.contains(node.id()));
-                    on_device.for_each(|node| node.silence(&error.to_string()));
+                    on_device.for_each(|node| node.mark_wal_failed(&error.to_string()));
                 }
             }
         }
@@ -125,7 +125,7 @@ impl Recovering<'_> {
                 // A node that cannot persist its state would lose its SCL in a crash. Mark it as lost, so that its
                 // answers are ignored and it is rebuilt.
                 Err(error) => {
-                    node.lose(&error.to_string());
+                    node.mark_lost(&error.to_string());
                     self.failed = Some(error.into());
                 }
             }

@@ -14,14 +14,14 @@ const SALVAGE: &str = "or pass salvage=True to open what is left, which may lack
 
 /// The losses that the user has accepted.
 #[derive(Clone, Copy)]
-pub(crate) struct Consent {
+pub(crate) struct AcceptedLosses {
     /// The remaining copies need not form a read quorum.
     pub(crate) too_few_copies: bool,
     /// The recovered log may end below the LSN at which the cluster was last closed.
     pub(crate) fewer_commits: bool,
 }
 
-impl Consent {
+impl AcceptedLosses {
     /// Fails if `vdl` is below the VDL of the last clean shutdown, unless the user accepts that. Returns whether it is
     /// below.
     pub(crate) fn check_closed(
@@ -56,7 +56,7 @@ pub(crate) fn is_read_quorum(manifest: &Manifest, nodes: NodeSet) -> bool {
 }
 
 /// The error for `living` nodes that do not form a read quorum. It names the WALs if they are to blame.
-pub(crate) fn too_much_lost(
+pub(crate) fn no_read_quorum_error(
     site: &Site,
     manifest: &Manifest,
     logs: &[OpenWals],

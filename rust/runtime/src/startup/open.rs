@@ -43,7 +43,7 @@ pub(crate) struct Opened {
     /// The reason why the volume is read-only, or `None` if it is writable.
     pub(crate) read_only: Option<String>,
     /// An in-memory clone's links to its parent's files.
-    pub(crate) borrowed: Option<crate::startup::clone_links::CloneLinks>,
+    pub(crate) parent_links: Option<crate::startup::clone_links::CloneLinks>,
 }
 
 /// Opens the cluster that the options name, making it if there is none and they allow it.
@@ -145,7 +145,7 @@ pub(crate) fn prepare_site(options: &OpenOptions) -> Result<Site, Error> {
         .canonicalize()
         .map_err(|source| Error::io(path, source))?;
     if !dir.join(crate::io::dir_lock::LOCK_FILE).exists() {
-        refuse_foreign(&disk, &dir, options)?;
+        reject_unrelated_files(&disk, &dir, options)?;
         // The directory already exists. This call sets the permissions of a new cluster on it.
         disk.create_dir_all(&dir)
             .map_err(|source| Error::io(&dir, source))?;
@@ -208,7 +208,11 @@ fn manifest_error(dir: &Path, error: Unreadable) -> Error {
 }
 
 /// Rejects a directory with unrelated contents, before even a lock file is created in it.
-fn refuse_foreign(disk: &Arc<dyn Disk>, dir: &Path, options: &OpenOptions) -> Result<(), Error> {
+fn reject_unrelated_files(
+    disk: &Arc<dyn Disk>,
+    dir: &Path,
+    options: &OpenOptions,
+) -> Result<(), Error> {
     match DirMetaStore::discover(disk, dir).map_err(|error| manifest_error(dir, error))? {
         Some(_) => Ok(()),
         None => check_empty(disk, dir, options),
@@ -252,20 +256,18 @@ pub(crate) fn check_empty(
 pub(crate) fn clear_unfinished(site: &Site) -> Result<(), Error> {
     let io = |source| Error::io(&site.dir, source);
     match create_cleanup::marked(&*site.disk, &site.dir).map_err(io)? {
-        Some(places) => {
-            if let Some(place) =
-                create_cleanup::taken(&*site.disk, &site.dir, &places).map_err(io)?
-            {
+        Some(dirs) => {
+            if let Some(path) = create_cleanup::taken(&*site.disk, &site.dir, &dirs).map_err(io)? {
                 return Err(Error::NotACluster {
                     path: site.dir.clone(),
                     expected: "another directory".into(),
                     got: format!(
                         "an unfinished cluster that refers to {}, which now belongs to another cluster",
-                        place.display()
+                        path.display()
                     ),
                 });
             }
-            create_cleanup::clear(&*site.disk, &site.dir, &places).map_err(io)?;
+            create_cleanup::clear(&*site.disk, &site.dir, &dirs).map_err(io)?;
             remove_restore_plan(&*site.disk, &site.dir).map_err(io)
         }
         None => Ok(()),
@@ -284,7 +286,7 @@ fn open_existing(
     let (meta, manifest) = match options.salvage {
         true => salvage_manifest(&site, known, options)?,
         false => {
-            refuse_copy(&site, &known, options)?;
+            reject_stale_copy(&site, &known, options)?;
             newest(&site, known, options.read_only)?
         }
     };
@@ -298,7 +300,7 @@ fn open_existing(
 }
 
 /// Rejects a stale copy of the cluster's directory that shares nodes with the original. Writes nothing.
-fn refuse_copy(site: &Site, known: &Manifest, options: &OpenOptions) -> Result<(), Error> {
+fn reject_stale_copy(site: &Site, known: &Manifest, options: &OpenOptions) -> Result<(), Error> {
     if !stale_copy::is_spread(&site.dir, known) {
         return Ok(());
     }
@@ -323,9 +325,9 @@ fn newest(
     read_only: bool,
 ) -> Result<(DirMetaStore, Manifest), Error> {
     loop {
-        let places = layout::places(&site.dir, &known.nodes);
+        let dirs = layout::manifest_replica_dirs(&site.dir, &known.nodes);
         let unmounted = mounts::unmounted(&*site.disk, &known, &site.dir);
-        let meta = DirMetaStore::new(site.disk.clone(), places.clone()).avoiding(unmounted);
+        let meta = DirMetaStore::new(site.disk.clone(), dirs.clone()).avoiding(unmounted);
         let latest = match read_only {
             true => meta.peek_latest(),
             false => meta.read_latest(),
@@ -334,7 +336,7 @@ fn newest(
         let Some(latest) = latest else {
             return Ok((meta, known));
         };
-        let same = layout::places(&site.dir, &latest.nodes) == places;
+        let same = layout::manifest_replica_dirs(&site.dir, &latest.nodes) == dirs;
         if same || latest.version <= known.version {
             return Ok((meta, latest));
         }
@@ -350,18 +352,20 @@ fn salvage_manifest(
     options: &OpenOptions,
 ) -> Result<(DirMetaStore, Manifest), Error> {
     let read_only = options.read_only;
-    match refuse_copy(site, &known, options).and_then(|()| newest(site, known.clone(), read_only)) {
+    match reject_stale_copy(site, &known, options)
+        .and_then(|()| newest(site, known.clone(), read_only))
+    {
         Err(Error::QuorumLost { .. }) => {}
         outcome => return outcome,
     }
-    let places = layout::places(&site.dir, &known.nodes);
+    let dirs = layout::manifest_replica_dirs(&site.dir, &known.nodes);
     if read_only {
-        return Ok((DirMetaStore::new(site.disk.clone(), places), known));
+        return Ok((DirMetaStore::new(site.disk.clone(), dirs), known));
     }
-    for place in places.iter().filter(|place| place.starts_with(&site.dir)) {
-        layout::make_dir(&*site.disk, place).map_err(|source| Error::io(place, source))?;
+    for path in dirs.iter().filter(|path| path.starts_with(&site.dir)) {
+        layout::make_dir(&*site.disk, path).map_err(|source| Error::io(path, source))?;
     }
-    refuse_copy(site, &known, options)?;
+    reject_stale_copy(site, &known, options)?;
     newest(site, known, read_only)
 }
 

@@ -32,7 +32,7 @@ use crate::repair::exchange::Exchange;
 use crate::startup::absent;
 use crate::startup::fence::{Recovering, replicate};
 use crate::startup::loss::{
-    Consent, is_read_quorum, note_salvage, refused, too_few, too_much_lost,
+    AcceptedLosses, is_read_quorum, no_read_quorum_error, note_salvage, refused, too_few,
 };
 use crate::startup::open::Opened;
 use crate::startup::wals::{self, OpenWals};
@@ -52,7 +52,7 @@ pub(crate) fn recover(
     wals::check_write_errors(&mut logs, &manifest, ids(&found))?;
     let accept_loss = !is_read_quorum(&manifest, ids(&found));
     if accept_loss {
-        let loss = too_much_lost(&site, &manifest, &logs, ids(&found));
+        let loss = no_read_quorum_error(&site, &manifest, &logs, ids(&found));
         if !options.salvage {
             return Err(loss);
         }
@@ -61,7 +61,7 @@ pub(crate) fn recover(
         found = survey(&site, &manifest, &logs)?;
         note_salvage(&mut site, &loss);
     }
-    let consent = Consent {
+    let consent = AcceptedLosses {
         too_few_copies: accept_loss,
         fewer_commits: options.salvage,
     };
@@ -70,7 +70,11 @@ pub(crate) fn recover(
         return open_for_reading(site, (meta, manifest), found, logs, reason, consent);
     }
     let found = review(&site, &manifest, found)?;
-    let doubtful = absent::doubtful(&site, &manifest, manifest.members().difference(ids(&found)));
+    let doubtful = absent::possibly_truncated_nodes(
+        &site,
+        &manifest,
+        manifest.members().difference(ids(&found)),
+    );
     // Rebuild lost nodes as soon as a read quorum is present. Waiting would not bring local directories back.
     let policy = Policy {
         rebuild_from_read_quorum: true,
@@ -92,10 +96,10 @@ pub(crate) fn recover(
     };
     check_pages(&manifest, &found)?;
     let mut recovering = manifest.recovering();
-    for place in meta.places_without(&manifest) {
+    for location in meta.replicas_missing(&manifest) {
         site.note(
             "manifest repaired",
-            &place,
+            &location,
             "its copy of the manifest was missing or damaged",
         );
     }
@@ -119,7 +123,7 @@ pub(crate) fn recover(
     nodes
         .iter()
         .filter(|node| device_of(&devices, node.id()).is_none())
-        .for_each(|node| _ = node.lose("its WAL is missing"));
+        .for_each(|node| _ = node.mark_lost("its WAL is missing"));
     join_hosts(&nodes, &devices);
     let exchange = Exchange::new(&recovering, nodes.clone().into(), devices.clone().into());
     let rebuilt: NodeSet = replace.iter().map(|made| made.with.id).collect();
@@ -155,7 +159,7 @@ pub(crate) fn recover(
             devices,
             jobs: vec![],
             read_only: Some(reason),
-            borrowed: None,
+            parent_links: None,
         });
     }
     replicate(&mut opener, &exchange)?;
@@ -185,7 +189,7 @@ pub(crate) fn recover(
         devices,
         jobs,
         read_only: None,
-        borrowed: None,
+        parent_links: None,
     })
 }
 
@@ -209,8 +213,8 @@ fn review(
 ) -> Result<Vec<Arc<Node>>, Error> {
     let mut usable = Vec::new();
     for node in found {
-        let place = (&site.disk, node.dir.as_path());
-        let loss = node.with_state(|state| discarded::review(place, state, manifest))?;
+        let location = (&site.disk, node.dir.as_path());
+        let loss = node.with_state(|state| discarded::review(location, state, manifest))?;
         // A node with conflicting records counts as lost. Its rebuild leaves the preserved records in place.
         if loss.is_none_or(|it| !it.conflicts) {
             usable.push(node);
@@ -337,7 +341,7 @@ fn open_for_reading(
     nodes: Vec<Arc<Node>>,
     logs: Vec<OpenWals>,
     reason: String,
-    consent: Consent,
+    consent: AcceptedLosses,
 ) -> Result<Opened, Error> {
     let plan = dry_run(&manifest.recovering(), &nodes, consent.too_few_copies)
         .map_err(|error| refused(&manifest, ids(&nodes), error))?;
@@ -353,6 +357,6 @@ fn open_for_reading(
         devices,
         jobs: Vec::new(),
         read_only: Some(reason),
-        borrowed: None,
+        parent_links: None,
     })
 }

@@ -101,7 +101,7 @@ pub(crate) fn recover(
     let accept: &mut dyn FnMut(Error) = &mut |error| loss = Some(error);
     let salvage = may_salvage.then_some(accept);
     let writer = remote.recover(&mut meta, BYTES_IN_FLIGHT_MAX, salvage)?;
-    let mut site = Site::new(disk, remote.scratch.clone(), None);
+    let mut site = Site::new(disk, remote.temp_dir.clone(), None);
     loss.inspect(|loss| note_salvage(&mut site, loss));
     if let Some(raised) = remote.raised_lease() {
         site.note("lease raised", Path::new(&remote.url()), &raised);
@@ -115,6 +115,6 @@ pub(crate) fn recover(
         devices: Vec::new(),
         jobs: Vec::new(),
         read_only: None,
-        borrowed: None,
+        parent_links: None,
     })
 }

@@ -33,8 +33,8 @@ pub(crate) fn open_all(site: &mut Site, manifest: &Manifest) -> Result<Vec<OpenW
             true => stale_copy::known_end(manifest),
             false => KnownEnd::default(),
         };
-        for place in &wals.places {
-            check_access(&*site.disk, &place.dir)?;
+        for location in &wals.places {
+            check_access(&*site.disk, &location.dir)?;
         }
         let mut found = WalSet::inspect(site.wal_layout(manifest, &wals), known)?;
         // Repair a node's own WAL now, because the node is lost if its disk takes no writes. The home WALs are not
@@ -216,9 +216,9 @@ impl OpenWals {
     fn heal(&mut self, site: &mut Site) -> Result<(), Error> {
         self.found.heal()?;
         let healed = self.wals.places.iter().zip(&self.found.healed_blocks);
-        for (place, blocks) in healed.filter(|(_, blocks)| **blocks > 0) {
+        for (location, blocks) in healed.filter(|(_, blocks)| **blocks > 0) {
             let detail = format!("damaged blocks, replaced by other nodes' blocks: {blocks}");
-            site.note("WAL repaired", &place.dir, detail);
+            site.note("WAL repaired", &location.dir, detail);
         }
         Ok(())
     }

@@ -5,7 +5,7 @@
 //!                                                 ▼
 //!   part 1 ── seal ─────────────────────────▶ write to every copy ──▶ … ──▶ last part: sync on a write quorum
 //! ```
-//! Parts are sealed (compressed) in parallel. The upload's state, `Storing`, passes from each part to the next, so the
+//! Parts are sealed (compressed) in parallel. The upload's state, `BlobUpload`, passes from each part to the next, so the
 //! pages are written in order.
 
 use std::collections::BTreeMap;
@@ -17,7 +17,7 @@ use aurora_redo::{BlobId, PgId};
 use bytes::Bytes;
 
 use crate::error::Error;
-use crate::link::blob::{LastPart, Storing};
+use crate::link::blob::{BlobUpload, LastPart};
 use crate::storage::Storage;
 
 /// Only this many blobs of a load stay in the OS page cache. Six copies of a large load would evict everything else.
@@ -26,15 +26,15 @@ const CACHED_BLOBS: usize = 4;
 /// A part to upload, with the channels that pass the upload's state from the previous part and to the next.
 pub(crate) struct PendingPart {
     part: LoadPart,
-    before: Option<Receiver<Storing>>,
-    next: Option<SyncSender<Storing>>,
+    before: Option<Receiver<BlobUpload>>,
+    next: Option<SyncSender<BlobUpload>>,
     last: Option<LastPart>,
 }
 
 /// The blobs whose last part has not arrived.
 #[derive(Default)]
 pub(crate) struct OpenBlobs {
-    open: BTreeMap<BlobId, Receiver<Storing>>,
+    open: BTreeMap<BlobId, Receiver<BlobUpload>>,
     ended: usize,
     /// The member process that sends the blobs to the storage servers on the owner's behalf, if any
     /// ([`crate::LoadOptions::courier`]).

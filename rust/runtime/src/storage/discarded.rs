@@ -24,12 +24,12 @@ const REMEDY: &str = "a recovery has missed these records, and they may hold ack
 
 /// Preserves the node's records that the manifest's timeline would discard, if they may have been acknowledged.
 pub(crate) fn review(
-    place: (&Arc<dyn Disk>, &Path),
+    location: (&Arc<dyn Disk>, &Path),
     node: &Node,
     manifest: &Manifest,
 ) -> Result<Option<SuspectedLoss>, Error> {
     let loss = node.suspected_loss(manifest);
-    loss.map_or(Ok(()), |loss| keep(place, node, manifest, &loss))?;
+    loss.map_or(Ok(()), |loss| keep(location, node, manifest, &loss))?;
     Ok(loss)
 }
 
@@ -79,7 +79,7 @@ pub(crate) fn keep(
 /// refer to the live cluster or its backup.
 fn manifest_of(cluster: &Manifest, (node, store): (&Node, &NodeStore), device: u64) -> Manifest {
     let NodeIdentity { incarnation, .. } = store.identity();
-    let place = |info: &NodeInfo| NodeInfo {
+    let location = |info: &NodeInfo| NodeInfo {
         path: format!("node{}", info.id.0 + 1),
         device,
         incarnation: match info.id == node.id {
@@ -98,7 +98,7 @@ fn manifest_of(cluster: &Manifest, (node, store): (&Node, &NodeStore), device: u
         history_since_us: cluster.created_us,
         abandoned: Vec::new(),
         snapshots: Vec::new(),
-        nodes: cluster.nodes.iter().map(place).collect(),
+        nodes: cluster.nodes.iter().map(location).collect(),
         collection_floor: store.floor(),
         config,
         ..cluster.with_all_zones().unwrap_or_else(|_| cluster.clone())

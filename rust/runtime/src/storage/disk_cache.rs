@@ -18,8 +18,8 @@ use rustix::buffer::spare_capacity;
 
 use crate::io::temp_file::create_unnamed;
 
-/// The cache takes at most `1 / FREE_SPACE_PART` of the disk's free space.
-const FREE_SPACE_PART: u64 = 10;
+/// The cache takes at most `1 / FREE_SPACE_DIVISOR` of the disk's free space.
+const FREE_SPACE_DIVISOR: u64 = 10;
 /// The most pages for which a first miss is remembered. A page is cached on its second miss.
 const MISSED_MAX: usize = 1 << 18;
 
@@ -177,7 +177,7 @@ impl DiskCache {
 
     /// Sets the size from the disk's free bytes. A cache that is too large for them is cleared.
     pub(crate) fn fit(&self, free_bytes: u64) {
-        let room = free_bytes.saturating_add(self.bytes()) / FREE_SPACE_PART;
+        let room = free_bytes.saturating_add(self.bytes()) / FREE_SPACE_DIVISOR;
         // Allow some slack, or a full cache would be cleared whenever the data grows.
         if self.bytes() > room.saturating_mul(2) {
             self.clear();

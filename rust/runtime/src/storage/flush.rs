@@ -56,13 +56,13 @@ impl Storage {
             }
         }
         // Retry any failed write of a node's copy states.
-        for node in self.living().iter().filter(|it| !it.reach.is_hung()) {
+        for node in self.live_nodes().iter().filter(|it| !it.reach.is_hung()) {
             self.note_failure(self.volume.acknowledge_waiting(node));
         }
     }
 
     fn is_flush_due(&self, device: &Device) -> bool {
-        let living = self.living();
+        let living = self.live_nodes();
         let nodes = living.iter().filter(|it| device.nodes().contains(it.id()));
         policy::is_flush_due(&device.log(), nodes.map(|node| &*node.store))
     }
@@ -87,7 +87,7 @@ impl Storage {
     /// timelines, because the trim drops their unflushed records. If such a node's directory returned at the next open,
     /// a backtrack to an abandoned timeline would otherwise rely on it.
     fn mark_abandoned_incomplete(&self, device: &Device) -> Result<(), Error> {
-        let living: NodeSet = self.living().iter().map(|node| node.id()).collect();
+        let living: NodeSet = self.live_nodes().iter().map(|node| node.id()).collect();
         let lost = device.nodes().difference(living);
         let abandoned = self.manifest().abandoned;
         let known = abandoned.iter().flat_map(|past| &past.complete);

@@ -86,7 +86,7 @@ impl Storage {
         if !self.volume.can_grow() {
             return Ok(false);
         }
-        let members = placement::of_next(&meta.manifest, self.volume.gone())?;
+        let members = placement::of_next(&meta.manifest, self.volume.permanently_lost())?;
         let next = meta
             .manifest
             .add_segment(members.clone())

@@ -239,7 +239,7 @@ impl Storage {
     }
 
     /// Sizes the disk cache for the free space. A cluster in memory or open for reading has none.
-    pub(crate) fn fit_disk_cache(&self) {
+    pub(crate) fn resize_disk_cache(&self) {
         if !self.in_memory && self.read_only.is_none() {
             let free = self.disk.free_bytes(&self.dir);
             self.fetcher.disk_cache.fit(free.unwrap_or(0));

@@ -11,11 +11,11 @@ use serde::{Deserialize, Serialize};
 use crate::error::Error;
 use crate::node::Node;
 use crate::storage::Storage;
-use crate::volume::GONE;
+use crate::volume::DIRECTORY_MISSING;
 use crate::volume::log_device::device_of;
 
 /// A set of nodes that together hold every group. In a six-node cluster, one node is enough.
-pub(crate) type Cover = Vec<Arc<Node>>;
+pub(crate) type CoveringSet = Vec<Arc<Node>>;
 
 /// The names of a storage node.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -30,8 +30,8 @@ pub struct NodeName {
 
 impl Storage {
     /// The nodes that can be read.
-    pub(crate) fn living(&self) -> Vec<Arc<Node>> {
-        self.volume.living()
+    pub(crate) fn live_nodes(&self) -> Vec<Arc<Node>> {
+        self.volume.live_nodes()
     }
 
     /// Directories of the nodes that are lost.
@@ -43,9 +43,9 @@ impl Storage {
 
     /// Detects removed node directories even when no commits are running.
     pub(crate) fn find_lost(&self) {
-        for node in self.living() {
+        for node in self.live_nodes() {
             if !node.is_alive() {
-                self.volume.lose(&node, GONE);
+                self.volume.mark_lost(&node, DIRECTORY_MISSING);
             }
         }
     }
@@ -57,9 +57,9 @@ impl Storage {
 
     /// The other readable nodes, from which a node can catch up. Empty while the node is unreachable.
     pub(crate) fn peers(&self, node: &Node) -> Vec<Arc<Node>> {
-        let reaches = !node.reach.is_cut();
-        let mut peers = self.living();
-        peers.retain(|peer| reaches && peer.answers() && peer.id() != node.id());
+        let reaches = !node.reach.is_unreachable();
+        let mut peers = self.live_nodes();
+        peers.retain(|peer| reaches && peer.is_readable() && peer.id() != node.id());
         peers
     }
 
@@ -101,7 +101,7 @@ impl Storage {
         nodes: &[Arc<Node>],
         groups: usize,
         has: impl Fn(&Arc<Node>, PgId) -> bool,
-    ) -> Vec<Cover> {
+    ) -> Vec<CoveringSet> {
         let groups_of = |node| (0..groups as u32).map(|pg| has(node, PgId(pg))).collect();
         let held: Vec<Vec<bool>> = nodes.iter().map(groups_of).collect();
         let sets = aurora_control::covers(&held).into_iter();

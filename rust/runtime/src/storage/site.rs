@@ -7,7 +7,7 @@ use aurora_backup::{Destination, LazyRestore, NodeDir};
 use aurora_proto::{Manifest, NodeInfo};
 use aurora_store::{Disk, LogError, NodeConfig, NodeIdentity, WalLayout, WalSet};
 
-use crate::io::aio::write_together;
+use crate::io::aio::write_durable_batch;
 use crate::io::dir_lock::DirectoryLock;
 use crate::meta::deferred_sync::DeferredSyncDisk;
 use crate::meta::layout;
@@ -21,7 +21,7 @@ use crate::volume::log_device::Device;
 pub(crate) const BYTES_IN_FLIGHT_MAX: u64 = 64 << 20;
 
 /// Something that an open has found or repaired. It is added to the event log once the cluster has started.
-pub(crate) struct Finding {
+pub(crate) struct StartupEvent {
     pub(crate) what: &'static str,
     pub(crate) who: String,
     pub(crate) detail: String,
@@ -38,7 +38,7 @@ pub(crate) struct Site {
     pub(crate) lazy_restore: Option<Arc<LazyRestore>>,
     /// Defers syncs while a cluster is being created. It is then the same disk as `disk`.
     pub(crate) deferred_sync: Option<Arc<DeferredSyncDisk>>,
-    pub(crate) findings: Vec<Finding>,
+    pub(crate) findings: Vec<StartupEvent>,
 }
 
 impl Site {
@@ -69,7 +69,7 @@ impl Site {
     /// Notes an event about a file or directory.
     pub(crate) fn note(&mut self, what: &'static str, path: &Path, detail: impl ToString) {
         let (who, detail) = (name_in(&self.dir, path), detail.to_string());
-        self.findings.push(Finding { what, who, detail });
+        self.findings.push(StartupEvent { what, who, detail });
     }
 
     /// The layout with which a device's WALs are opened or created.
@@ -79,7 +79,7 @@ impl Site {
             places: wals.places.clone(),
             // Salt the checksums with the cluster id, so that another cluster's WAL blocks are rejected.
             salt: manifest.cluster.0 as u64,
-            submit: write_together,
+            submit: write_durable_batch,
         }
     }
 

@@ -15,14 +15,14 @@ use crate::volume::log_device::device_of;
 impl Storage {
     /// The nodes that can be read and keep pages.
     pub(crate) fn full(&self) -> Vec<Arc<Node>> {
-        let mut full = self.living();
+        let mut full = self.live_nodes();
         full.retain(|node| !self.volume.is_tail(node.id()));
         full
     }
 
     /// The live nodes with log-only copies.
     pub(crate) fn tails(&self) -> Vec<Arc<Node>> {
-        let mut tails = self.living();
+        let mut tails = self.live_nodes();
         tails.retain(|node| self.volume.is_tail(node.id()));
         tails
     }
@@ -52,7 +52,7 @@ impl Storage {
 
     /// Makes the full copies persist the VDL. That must precede any trimming of log-only copies, so that no full copy
     /// can later fall back to before the trimmed records (see `proto::tails`).
-    pub(crate) fn settle_full(&self) -> Result<(), Error> {
+    pub(crate) fn persist_vdl_on_full_copies(&self) -> Result<(), Error> {
         let mut full = self.full();
         full.retain(|node| node.acknowledges());
         let (epoch, vdl) = (self.volume.epoch(), self.volume.vdl());

@@ -10,7 +10,7 @@ use parking_lot::Mutex;
 use crate::error::Error;
 use crate::faults::corrupt::{Corruption, corrupt_one, layers_of};
 use crate::node::condition::DiskFault;
-use crate::remote::faults::DISK_FAULT_LASTS;
+use crate::remote::faults::DISK_FAULT_TTL;
 use crate::storage::fault_disk::{DiskFaults, DiskRule};
 
 /// The injected disk fault of one server.
@@ -45,7 +45,7 @@ impl ServerFaults {
         let rule = |fault| DiskRule {
             dir: self.directory.path().into(),
             fault,
-            until: Some(Instant::now() + DISK_FAULT_LASTS),
+            until: Some(Instant::now() + DISK_FAULT_TTL),
         };
         self.faults.set(fault.map(rule).into_iter().collect());
     }

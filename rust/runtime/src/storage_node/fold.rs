@@ -11,7 +11,7 @@ use aurora_store::ColumnChoice;
 use parking_lot::Mutex;
 
 use crate::error::Error;
-use crate::query::fold::{Failed, Folder};
+use crate::query::fold::{ExtentEvaluator, QueryError};
 use crate::remote::work::{Extent, Fold, Folded};
 use crate::scan_cache::ScanCache;
 use crate::scan_cache::extent::{Changes, ScanPoint, UsedPages};
@@ -86,9 +86,9 @@ impl Scanner {
         task: &Fold,
         (job, scan): (&Arc<Job>, u64),
         canceled: Interrupt<'_>,
-    ) -> Result<Folded, Failed> {
+    ) -> Result<Folded, QueryError> {
         let (cache, table, at) = (&self.cache, task.table, task.at);
-        let folder = Folder {
+        let evaluator = ExtentEvaluator {
             cache,
             job,
             table,
@@ -144,7 +144,7 @@ impl Scanner {
                 true => Err(Error::Interrupted.to_string()),
                 false => read_long(view, reference, at),
             };
-            bytes_scanned += folder.fold((number, &cached), &mut partial, &mut long)?;
+            bytes_scanned += evaluator.fold((number, &cached), &mut partial, &mut long)?;
             (extents, pages) = (extents + 1, pages + u64::from(bits.count_ones()));
             if partial.is_over(RESULT_BYTES) {
                 break;

@@ -90,7 +90,7 @@ impl StorageNode {
         }
         disk.create_dir_all(dir).map_err(io)?;
         let dir = dir.canonicalize().map_err(io)?;
-        crate::meta::layout::sync_name(&disk, &dir).map_err(io)?;
+        crate::meta::layout::sync_dir_entry(&disk, &dir).map_err(io)?;
         let lock = DirectoryLock::take(&dir, false, FileMode::PRIVATE)?;
         let disk = FaultDisk::over(Arc::new(disk));
         let location = (disk.0.clone(), dir.clone());
@@ -181,7 +181,7 @@ pub struct ClusterState {
 }
 
 /// A warning for the operator about a running server.
-fn remark(report: &Report) -> Option<String> {
+fn server_warning(report: &Report) -> Option<String> {
     match &report.discarded[..] {
         [] => (report.crashed).map(|_| "has crashed; no writer has checked its log yet".into()),
         folders => Some(format!("possible data loss: see {}", folders.join(", "))),
@@ -232,7 +232,7 @@ pub fn survey(url: &str, tls: &Path) -> Result<ClusterState, Error> {
             }
             Ok(_) => (if expected.is_some() { "lost" } else { "spare" }, None),
         };
-        let detail = detail.or_else(|| report.as_ref().ok().and_then(remark));
+        let detail = detail.or_else(|| report.as_ref().ok().and_then(server_warning));
         let zone = report
             .as_ref()
             .ok()

@@ -13,9 +13,9 @@ use parking_lot::Mutex;
 use rustc_hash::FxHashMap;
 
 use crate::error::Error;
-use crate::query::leaf_batches::{BatchMaker, Held, Leaves, Part};
+use crate::query::leaf_batches::{BatchMaker, Leaves, LoadedLeaf, Part};
 use crate::query::ordered_pages::LastExtent;
-use crate::remote::work::{Rows, RowsMade};
+use crate::remote::work::{Rows, RowsResult};
 use crate::storage_node::fold::read_long;
 use crate::storage_node::worker::text;
 use crate::util::interrupt::Interrupt;
@@ -30,7 +30,7 @@ pub(super) fn rows(
     view: &NodeView,
     task: &Rows,
     canceled: Interrupt<'_>,
-) -> Option<Result<RowsMade, String>> {
+) -> Option<Result<RowsResult, String>> {
     let has = |(page, _): &(PageId, _)| view.complete.contains(&view.store.group_of(*page));
     let job = Job::decode(&task.job.0).filter(|it| !it.plan().is_grouped())?;
     (task.leaves.iter().all(has)).then(|| make(view, task, Arc::new(job), canceled))
@@ -41,7 +41,7 @@ fn make(
     task: &Rows,
     job: Arc<Job>,
     canceled: Interrupt<'_>,
-) -> Result<RowsMade, String> {
+) -> Result<RowsResult, String> {
     let [low, high] = (task.bounds.each_ref()).map(|key| key.as_deref().map(KeyBuf::from_slice));
     let table = (task.table, job.plan().input());
     let maker = BatchMaker::new(table, Some(job.clone()), (low, high), task.at);
@@ -50,9 +50,9 @@ fn make(
         at: task.at,
         read: Mutex::default(),
     };
-    let place = |&(page, is_cut)| LeafPlace { page, is_cut };
-    let mut rest = Some(Part::new(task.leaves.iter().map(place).collect()));
-    let mut all = RowsMade::default();
+    let leaf_ref = |&(page, is_cut)| LeafPlace { page, is_cut };
+    let mut rest = Some(Part::new(task.leaves.iter().map(leaf_ref).collect()));
+    let mut all = RowsResult::default();
     while let Some(part) = rest {
         let made = text(maker.make(&source, part, canceled))?;
         all.batches.extend(made.batches.iter().map(WireBatch::of));
@@ -76,18 +76,18 @@ struct StoredLeaves<'v> {
 impl Leaves for StoredLeaves<'_> {
     fn get(
         &self,
-        place: LeafPlace,
+        leaf_ref: LeafPlace,
         next: &VecDeque<LeafPlace>,
         _: &mut Option<LastExtent>,
         _: Interrupt<'_>,
-    ) -> Result<Held, Error> {
+    ) -> Result<LoadedLeaf, Error> {
         let NodeView { store, history, .. } = self.view;
         let (mut read, geometry) = (self.read.lock(), store.geometry());
-        let extent = geometry.extent_of(place.page);
-        if !place.is_cut && !read.contains_key(&place.page) {
+        let extent = geometry.extent_of(leaf_ref.page);
+        if !leaf_ref.is_cut && !read.contains_key(&leaf_ref.page) {
             let is_near = |it: &&LeafPlace| !it.is_cut && geometry.extent_of(it.page) == extent;
             let near = next.iter().take_while(is_near).map(|it| it.page);
-            let mut pages: Vec<PageId> = near.chain([place.page]).collect();
+            let mut pages: Vec<PageId> = near.chain([leaf_ref.page]).collect();
             pages.sort_unstable();
             pages.dedup();
             store.scan_pages(&pages, (self.at, history), None, &mut |found| {
@@ -97,11 +97,13 @@ impl Leaves for StoredLeaves<'_> {
                 ControlFlow::Continue(())
             })?;
         }
-        match read.remove(&place.page) {
-            Some(page) => Held::of(Arc::new(page)),
-            None => Ok(Held::Pooled(Arc::new(
-                store.materialise(place.page, self.at, history)?,
-            ))),
+        match read.remove(&leaf_ref.page) {
+            Some(page) => LoadedLeaf::of(Arc::new(page)),
+            None => Ok(LoadedLeaf::Pooled(Arc::new(store.materialise(
+                leaf_ref.page,
+                self.at,
+                history,
+            )?))),
         }
     }
 

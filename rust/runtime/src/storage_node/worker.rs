@@ -13,7 +13,7 @@ use aurora_store::{Disk, Roots, Sealed, SealedFile};
 use parking_lot::Mutex;
 use serde::Serialize;
 
-use crate::remote::work::{Bytes, Needs, SealedLayers, Work};
+use crate::remote::work::{Bytes, PinnedLayerList, RequiredState, Work};
 use crate::storage::discarded;
 use crate::storage_node::faults::ServerFaults;
 use crate::storage_node::fold::Scanner;
@@ -21,7 +21,7 @@ use crate::storage_node::rows::rows;
 
 /// The most pinned sets of layer files (*seals*), each of which keeps deleted layers on disk. A set that the writer
 /// never releases is dropped when the epoch changes, or after this many newer ones.
-const SEALS_MAX: usize = 8;
+const PINS_MAX: usize = 8;
 const READ_BYTES_MAX: u32 = 64 << 20;
 
 /// The outcome of a request. `None` declines it, so that another node can be asked. An `Err` is reported to the caller.
@@ -33,7 +33,7 @@ pub(super) struct NodeWorker {
     location: (Arc<dyn Disk>, PathBuf),
     faults: ServerFaults,
     /// The pinned sets of layer files, oldest first, as (epoch, id, files).
-    seals: Mutex<VecDeque<(u64, u64, Arc<Sealed>)>>,
+    pins: Mutex<VecDeque<(u64, u64, Arc<Sealed>)>>,
 }
 
 impl Worker for NodeWorker {
@@ -61,29 +61,29 @@ impl Worker for NodeWorker {
                         .records_in(range.0, range.1, &histories, max_bytes),
                 ))
             })),
-            Work::Seal { state, seal } => encode(self.read(node, &state, |view| {
+            Work::PinLayers { state, pin } => encode(self.read(node, &state, |view| {
                 node.flush()?;
-                Some(self.seal(view, (state.epoch, seal)))
+                Some(self.pin(view, (state.epoch, pin)))
             })),
             Work::Read {
-                seal,
+                pin,
                 layer,
                 offset,
                 length,
             } => {
-                let seals = self.seals.lock();
-                let file = seals
+                let pins = self.pins.lock();
+                let file = pins
                     .iter()
-                    .find(|it| it.1 == seal)?
+                    .find(|it| it.1 == pin)?
                     .2
                     .layers
                     .get(layer)?
                     .clone();
-                drop(seals);
+                drop(pins);
                 encode((length <= READ_BYTES_MAX).then(|| read_at(&file, offset, length.into())))
             }
-            Work::Unseal(seal) => {
-                self.seals.lock().retain(|it| it.1 != seal);
+            Work::UnpinLayers(pin) => {
+                self.pins.lock().retain(|it| it.1 != pin);
                 encode(Some(Ok(())))
             }
             Work::Blob { blob } => encode(read_blob(node, blob)),
@@ -116,7 +116,7 @@ impl Worker for NodeWorker {
             Work::StoreManifest(manifest) => encode(node.keep(&manifest).map(text)),
             Work::ReportManifest { promise } => encode(node.testify(promise).map(Ok)),
             Work::Erase => {
-                self.seals.lock().clear();
+                self.pins.lock().clear();
                 encode(node.erase().map(text))
             }
         }
@@ -133,13 +133,13 @@ impl NodeWorker {
             scanner: Scanner::new(cache_bytes),
             location,
             faults,
-            seals: Mutex::default(),
+            pins: Mutex::default(),
         }
     }
 
-    fn view(&self, node: &LocalNode<'_>, state: &Needs) -> Option<NodeView> {
+    fn view(&self, node: &LocalNode<'_>, state: &RequiredState) -> Option<NodeView> {
         let view = node.view(state.epoch, &state.groups)?;
-        self.seals.lock().retain(|it| it.0 == state.epoch);
+        self.pins.lock().retain(|it| it.0 == state.epoch);
         Some(view)
     }
 
@@ -148,7 +148,7 @@ impl NodeWorker {
     fn read<T>(
         &self,
         node: &LocalNode<'_>,
-        state: &Needs,
+        state: &RequiredState,
         read: impl FnOnce(&NodeView) -> Outcome<T>,
     ) -> Outcome<T> {
         let complete = || {
@@ -159,21 +159,21 @@ impl NodeWorker {
         complete().and(done)
     }
 
-    fn seal(&self, view: &NodeView, (epoch, seal_id): (u64, u64)) -> Result<SealedLayers, String> {
-        let mut seals = self.seals.lock();
+    fn pin(&self, view: &NodeView, (epoch, pin_id): (u64, u64)) -> Result<PinnedLayerList, String> {
+        let mut pins = self.pins.lock();
         // A repeated request must get the same layers.
-        let sealed = match seals.iter().find(|it| it.1 == seal_id) {
+        let sealed = match pins.iter().find(|it| it.1 == pin_id) {
             Some((.., sealed)) => sealed.clone(),
             None => {
                 let sealed = Arc::new(text(view.store.sealed())?);
-                if seals.len() == SEALS_MAX {
-                    seals.pop_front();
+                if pins.len() == PINS_MAX {
+                    pins.pop_front();
                 }
-                seals.push_back((epoch, seal_id, sealed.clone()));
+                pins.push_back((epoch, pin_id, sealed.clone()));
                 sealed
             }
         };
-        Ok(SealedLayers {
+        Ok(PinnedLayerList {
             layers: sealed
                 .layers
                 .iter()

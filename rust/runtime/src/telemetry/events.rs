@@ -19,8 +19,8 @@ use crate::util::clock::wall_us;
 
 /// The maximum number of retained events. The oldest are dropped first.
 pub(crate) const EVENTS_MAX: usize = 1000;
-/// The minimum interval between two like events of [`Events::note_rarely`]: one minute.
-const RARELY_US: i64 = 60_000_000;
+/// The minimum interval between two like events of [`Events::note_rate_limited`]: one minute.
+const RATE_LIMIT_US: i64 = 60_000_000;
 
 /// One entry of the event log.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -70,7 +70,7 @@ impl Retained {
 
 impl Events {
     /// Loads the readable events of earlier owners from `dir`. If `writes` is set, new events are persisted there.
-    pub(crate) fn keep_in(&self, disk: Arc<dyn Disk>, dir: &Path, writes: bool) {
+    pub(crate) fn persist_in(&self, disk: Arc<dyn Disk>, dir: &Path, writes: bool) {
         let (file, before) = EventFile::open(disk, dir);
         let mut retained = self.retained.lock();
         let since = std::mem::take(&mut retained.events);
@@ -106,8 +106,8 @@ impl Events {
     }
 
     /// Records an event at most once a minute for each `what` and `who`, so that a flood cannot evict all other events.
-    pub(crate) fn note_rarely(&self, what: &'static str, who: &str, detail: String) {
-        let since_us = wall_us() - RARELY_US;
+    pub(crate) fn note_rate_limited(&self, what: &'static str, who: &str, detail: String) {
+        let since_us = wall_us() - RATE_LIMIT_US;
         let retained = self.retained.lock();
         let latest = retained.events.iter().rev();
         let mut latest = latest.take_while(|event| event.time_us > since_us);

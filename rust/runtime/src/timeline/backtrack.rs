@@ -22,8 +22,10 @@ use crate::meta::manifest_store::WINDOW_KEY;
 use crate::options::check_window;
 use crate::storage::edit_error;
 use crate::timeline::Timeline;
-use crate::timeline::lookup::{Place, Target, history_of, unknown};
-use crate::timeline::space_budget::{FOR_CHOSEN, FOR_DEFAULT, SpaceBudget};
+use crate::timeline::lookup::{Target, TimelineRef, history_of, unknown};
+use crate::timeline::space_budget::{
+    CONFIGURED_WINDOW_DIVISOR, DEFAULT_WINDOW_DIVISOR, SpaceBudget,
+};
 use crate::util::clock::{retention_clock_us, wall_us};
 
 /// The default backtrack window, if the disk has space for it.
@@ -88,9 +90,9 @@ impl Timeline {
         self.resolve(&self.storage.manifest(), to, use_earliest)?;
         let branching = self.begin_branch(interrupt)?;
         let manifest = branching.manifest();
-        let (place, lsn) = self.resolve(manifest, to, use_earliest)?;
+        let (timeline_ref, lsn) = self.resolve(manifest, to, use_earliest)?;
         let from = self.volume.vdl();
-        let to_us = self.time_in(manifest, lsn, history_of(manifest, &place))?;
+        let to_us = self.time_in(manifest, lsn, history_of(manifest, &timeline_ref))?;
         let from_us = self.time_of(from, &manifest.history)?;
         let done = |epoch| Backtracked {
             epoch,
@@ -101,7 +103,7 @@ impl Timeline {
             requested_us,
             took: begun.elapsed(),
         };
-        if place == Place::Present && lsn == from {
+        if timeline_ref == TimelineRef::Current && lsn == from {
             return Ok(done(manifest.epoch));
         }
         // Start the new timeline after the last abandoned commit, even if the clock is behind, so that each time
@@ -109,16 +111,16 @@ impl Timeline {
         let now_us = wall_us()
             .max(from_us + 1)
             .max(manifest.history_since_us + 1);
-        let edited = match &place {
-            Place::Present => manifest.backtracked(lsn, from, now_us),
-            Place::Abandoned(past) => manifest.forwarded(*past, lsn, from, now_us),
-            Place::Snapshot(name) => manifest.backtracked_to(name, from, now_us),
+        let edited = match &timeline_ref {
+            TimelineRef::Current => manifest.backtracked(lsn, from, now_us),
+            TimelineRef::Abandoned(past) => manifest.forwarded(*past, lsn, from, now_us),
+            TimelineRef::Snapshot(name) => manifest.backtracked_to(name, from, now_us),
         };
         let next = edited
             .map_err(edit_error)?
             .with_complete(branching.complete());
-        let known = self.complete_nodes_of(manifest, &place);
-        if let (Place::Abandoned(past), []) = (&place, &known[..]) {
+        let known = self.complete_nodes_of(manifest, &timeline_ref);
+        if let (TimelineRef::Abandoned(past), []) = (&timeline_ref, &known[..]) {
             return Err(self
                 .volume
                 .abandoned_timeline_unavailable(&manifest.abandoned[*past]));
@@ -140,11 +142,11 @@ impl Timeline {
 
     /// The configured window for historical reads and backtracks.
     pub(crate) fn window(&self) -> Duration {
-        self.window_chosen().unwrap_or(WINDOW_DEFAULT)
+        self.configured_window().unwrap_or(WINDOW_DEFAULT)
     }
 
-    fn window_chosen(&self) -> Option<Duration> {
-        let set = *self.window_set.lock();
+    fn configured_window(&self) -> Option<Duration> {
+        let set = *self.window_override.lock();
         let kept = |manifest: &Manifest| manifest.config.get(WINDOW_KEY)?.parse().ok();
         set.or_else(|| {
             self.storage
@@ -154,25 +156,25 @@ impl Timeline {
     }
 
     /// Returns `n` such that old versions kept for the backtrack window may use `1 / n` of the disk space.
-    pub(crate) fn window_share(&self) -> u64 {
-        match self.window_chosen() {
-            Some(_) => FOR_CHOSEN,
-            None => FOR_DEFAULT,
+    pub(crate) fn window_space_divisor(&self) -> u64 {
+        match self.configured_window() {
+            Some(_) => CONFIGURED_WINDOW_DIVISOR,
+            None => DEFAULT_WINDOW_DIVISOR,
         }
     }
 
     /// The window that the disk space allows. `earliest_us` is the earliest time that is reachable now.
     pub(crate) fn window_in(&self, space: &SpaceBudget, earliest_us: i64) -> Duration {
         let reach_us = u64::try_from(retention_clock_us() - earliest_us).unwrap_or_default();
-        let reach = space.reach(self.window_share(), Duration::from_micros(reach_us));
+        let reach = space.reach(self.window_space_divisor(), Duration::from_micros(reach_us));
         self.window().min(reach)
     }
 
     pub(crate) fn find(&self, target: &Target) -> Result<(Lsn, i64), Error> {
         self.check_clock();
         let manifest = self.storage.manifest();
-        let (place, lsn) = self.resolve(&manifest, target, false)?;
-        let history = history_of(&manifest, &place);
+        let (timeline_ref, lsn) = self.resolve(&manifest, target, false)?;
+        let history = history_of(&manifest, &timeline_ref);
         Ok((lsn, self.time_in(&manifest, lsn, history)?))
     }
 
@@ -193,7 +195,7 @@ impl Timeline {
         let micros = window.as_micros().to_string();
         self.storage
             .edit(|m| Ok(m.with_config(WINDOW_KEY, &micros)))?;
-        *self.window_set.lock() = Some(window);
+        *self.window_override.lock() = Some(window);
         Ok(())
     }
 

@@ -58,7 +58,7 @@ impl Timeline {
         let begun = Instant::now();
         let late = || begun.elapsed() > DRAIN_MAX;
         self.drain(&late, interrupt)?;
-        let branching = self.stop_numbering()?;
+        let branching = self.pause_lsn_assignment()?;
         // Few commits remain after the drain. The interrupt must not be polled under the manifest lock: see
         // `util::interrupt`.
         let ends = || self.storage.is_closed() || late();
@@ -97,7 +97,7 @@ impl Timeline {
     ///
     /// # Errors
     /// The volume's failure, if it has one.
-    pub(crate) fn stop_numbering(&self) -> Result<Branching<'_>, Error> {
+    pub(crate) fn pause_lsn_assignment(&self) -> Result<Branching<'_>, Error> {
         let changing = self.instances.changing.lock();
         let work = self.storage.lock_maintenance()?;
         let meta = self.storage.meta.lock();
@@ -189,7 +189,7 @@ impl Branching<'_> {
                 wal_failed = wal_failed.union(device.nodes());
             }
         }
-        self.silence(wal_failed);
+        self.mark_wal_failed(wal_failed);
         let prepared = self.prepare((&next, &history), at, known, in_flight);
         let is_kept = at <= timeline.volume.history().common_prefix(&history);
         let groups = (0..next.pgs.len() as u32).map(PgId);
@@ -231,7 +231,7 @@ impl Branching<'_> {
             });
         // Stop the volume if the recovery failed. The manifest already has the new timeline, so commits cannot continue
         // on the old one.
-        recovered.inspect_err(|error| volume.end_in_doubt(format!("recovery: {error}")))
+        recovered.inspect_err(|error| volume.fail_in_doubt(format!("recovery: {error}")))
     }
 
     /// Moves the instances and the volume to a timeline that continues after `at`.
@@ -266,15 +266,15 @@ impl Branching<'_> {
         let error = Error::from(error);
         if self.meta.is_in_doubt() {
             let volume = &self.timeline.volume;
-            volume.end_in_doubt(format!("the manifest: {error}"));
+            volume.fail_in_doubt(format!("the manifest: {error}"));
         }
         Err(error)
     }
 
-    fn silence(&self, nodes: NodeSet) {
+    fn mark_wal_failed(&self, nodes: NodeSet) {
         for id in nodes {
             if let Some(node) = self.timeline.volume.node(id) {
-                node.silence("its WAL failed");
+                node.mark_wal_failed("its WAL failed");
             }
         }
     }
@@ -353,10 +353,12 @@ impl Branching<'_> {
                         timeline.faults.write_states_later(node);
                     }
                     Ok(Err(error)) => {
-                        timeline.volume.lose(node, &error.to_string());
+                        timeline.volume.mark_lost(node, &error.to_string());
                         timeline.storage.background.note(error);
                     }
-                    Err(_) => timeline.volume.lose(node, "writing its state panicked"),
+                    Err(_) => timeline
+                        .volume
+                        .mark_lost(node, "writing its state panicked"),
                 }
             }
         });
@@ -446,7 +448,7 @@ mod tests {
         cluster.crash_writer().unwrap();
         cluster.failover(None, true, &|| false).unwrap();
         let (first, parts) = (make_table(&cluster, "first"), cluster.parts());
-        for node in &parts.storage.living()[..3] {
+        for node in &parts.storage.live_nodes()[..3] {
             node.with_state(|state| state.hear_vdl(first));
         }
         cluster

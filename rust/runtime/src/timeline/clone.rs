@@ -26,10 +26,10 @@ use crate::startup::create::{
     assign_wals, begin, make_directories, make_logs, write_creation_marker,
 };
 use crate::startup::open::{Opened, check_empty, clear_unfinished};
-use crate::storage::nodes::Cover;
+use crate::storage::nodes::CoveringSet;
 use crate::storage::site::{BYTES_IN_FLIGHT_MAX, Site, identity, node_config};
 use crate::timeline::Timeline;
-use crate::timeline::lookup::{Place, Target, history_of};
+use crate::timeline::lookup::{Target, TimelineRef, history_of};
 use crate::util::random::random_u64;
 
 /// A parent with this many unflushed bytes is flushed before it is cloned on disk.
@@ -42,7 +42,7 @@ pub(crate) struct Seed {
     /// For each group, its last record in the clone, or a higher LSN with no record in between.
     pub(crate) tails: Vec<Lsn>,
     /// Alternative sets of nodes, each of which holds everything up to `at`.
-    pub(crate) sources: Vec<Cover>,
+    pub(crate) sources: Vec<CoveringSet>,
 }
 
 impl Timeline {
@@ -74,13 +74,13 @@ impl Timeline {
         site.defer_syncs(options);
         let mut manifest = clone_manifest(&site, options, parent, &seed)?;
         aurora_backup::record_clone(&mut manifest);
-        let borrowed = match &options.path {
+        let parent_links = match &options.path {
             Some(_) => None,
             None => self.prepare_links(&mut seed.sources)?,
         };
         let in_memory = options.path.is_none();
-        let nodes = fork_nodes(&site, &manifest, &seed, in_memory, borrowed.as_ref())?;
-        begin_branch(site, manifest, nodes, &seed, borrowed)
+        let nodes = fork_nodes(&site, &manifest, &seed, in_memory, parent_links.as_ref())?;
+        begin_branch(site, manifest, nodes, &seed, parent_links)
     }
 
     /// Rejects a clone inside its parent's directory, where it would be deleted with the parent.
@@ -100,7 +100,7 @@ impl Timeline {
     /// Flushes a parent with many unflushed records, which every clone on disk would otherwise write for itself.
     fn flush_if_large(&self) {
         let is_large = |node: &Arc<Node>| node.store.unflushed_bytes() >= FLUSHED_FIRST_BYTES;
-        if self.storage.read_only.is_some() || !self.storage.living().iter().any(is_large) {
+        if self.storage.read_only.is_some() || !self.storage.live_nodes().iter().any(is_large) {
             return;
         }
         for device in self.volume.devices().iter() {
@@ -111,7 +111,7 @@ impl Timeline {
 
     /// Chooses the directory for an in-memory clone's hard links, if the sources have blobs. A clone of such a clone
     /// shares its link directory. All links must be on one device, so sources on other devices are removed.
-    fn prepare_links(&self, sources: &mut Vec<Cover>) -> Result<Option<CloneLinks>, Error> {
+    fn prepare_links(&self, sources: &mut Vec<CoveringSet>) -> Result<Option<CloneLinks>, Error> {
         let mut has_blobs = false;
         for source in sources.iter().flatten() {
             has_blobs |= source.store.has_blobs()?;
@@ -119,8 +119,8 @@ impl Timeline {
         if !has_blobs {
             return Ok(None);
         }
-        if let Some(borrowed) = &*self.borrowed.lock() {
-            return borrowed.next().map(Some);
+        if let Some(parent_links) = &*self.parent_links.lock() {
+            return parent_links.next().map(Some);
         }
         if self.volume.owner.get().is_none() {
             return CloneLinks::within(&self.storage.disk, &self.storage.dir).map(Some);
@@ -128,7 +128,8 @@ impl Timeline {
         for (device, home) in
             clone_links::homes(&*self.storage.disk, &self.storage.dir, &sources.concat())?
         {
-            let is_on_device = |source: &Cover| source.iter().all(|node| node.device == device);
+            let is_on_device =
+                |source: &CoveringSet| source.iter().all(|node| node.device == device);
             if sources.iter().any(is_on_device) {
                 sources.retain(is_on_device);
                 return CloneLinks::beside(&self.storage.disk, &home).map(Some);
@@ -143,34 +144,37 @@ impl Timeline {
     }
 
     fn seed(&self, parent: &Manifest, at: Option<&Target>) -> Result<Seed, Error> {
-        let (place, lsn) = match at {
+        let (timeline_ref, lsn) = match at {
             Some(target) => self.resolve(parent, target, false)?,
-            None => (Place::Present, aurora_proto::Volume::vdl(&*self.volume)),
+            None => (
+                TimelineRef::Current,
+                aurora_proto::Volume::vdl(&*self.volume),
+            ),
         };
-        let known = self.complete_nodes_of(parent, &place);
+        let known = self.complete_nodes_of(parent, &timeline_ref);
         let mut tails = Vec::with_capacity(parent.pgs.len());
         for pg in (0..parent.pgs.len() as u32).map(PgId) {
             let tail = self.volume.tail(pg);
-            tails.push(match place {
-                Place::Abandoned(_) => lsn,
+            tails.push(match timeline_ref {
+                TimelineRef::Abandoned(_) => lsn,
                 _ => tail.min(lsn),
             });
         }
-        let has = |node: &Arc<Node>, pg: PgId| match place {
-            Place::Abandoned(_) => known.contains(&node.id()) && node.holds(pg),
+        let has = |node: &Arc<Node>, pg: PgId| match timeline_ref {
+            TimelineRef::Abandoned(_) => known.contains(&node.id()) && node.holds(pg),
             _ => self.storage.scl(node, pg) >= tails[pg.0 as usize],
         };
         let sources = self.storage.covers(&self.storage.full(), tails.len(), has);
         if sources.is_empty() {
-            return Err(match place {
-                Place::Abandoned(past) => self
+            return Err(match timeline_ref {
+                TimelineRef::Abandoned(past) => self
                     .volume
                     .abandoned_timeline_unavailable(&parent.abandoned[past]),
                 _ => self.volume.quorum_lost(),
             });
         }
         Ok(Seed {
-            history: history_of(parent, &place).clone(),
+            history: history_of(parent, &timeline_ref).clone(),
             at: lsn,
             tails,
             sources,
@@ -180,7 +184,7 @@ impl Timeline {
 
 /// Checks that a clone can be created in the directory without hiding or destroying other files.
 pub(crate) fn check_new(site: &Site, options: &OpenOptions) -> Result<(), Error> {
-    options.check_six()?;
+    options.check_at_most_six_nodes()?;
     let known = DirMetaStore::discover(&site.disk, &site.dir);
     if !matches!(known, Ok(None)) {
         return Err(Error::NotACluster {
@@ -275,9 +279,11 @@ fn fork_nodes(
     manifest: &Manifest,
     seed: &Seed,
     in_memory: bool,
-    borrowed: Option<&CloneLinks>,
+    parent_links: Option<&CloneLinks>,
 ) -> Result<Vec<Arc<Node>>, Error> {
-    let blobs = |info: &NodeInfo| borrowed.map(|borrowed| borrowed.dir.join(info.id.0.to_string()));
+    let blobs = |info: &NodeInfo| {
+        parent_links.map(|parent_links| parent_links.dir.join(info.id.0.to_string()))
+    };
     let (infos, tails) = (manifest.nodes.iter(), manifest.tails());
     let (log_only, branches): (Vec<Branch<'_>>, Vec<Branch<'_>>) = infos
         .map(|info| Branch::new(site, manifest, info, seed, blobs(info)))
@@ -375,7 +381,7 @@ pub(crate) fn begin_branch(
     manifest: Manifest,
     nodes: Vec<Arc<Node>>,
     seed: &Seed,
-    borrowed: Option<CloneLinks>,
+    parent_links: Option<CloneLinks>,
 ) -> Result<Opened, Error> {
     let devices = make_logs(&site, &manifest)?;
     let meta = begin(&site, &manifest)?;
@@ -389,6 +395,6 @@ pub(crate) fn begin_branch(
         devices,
         jobs: Vec::new(),
         read_only: None,
-        borrowed,
+        parent_links,
     })
 }

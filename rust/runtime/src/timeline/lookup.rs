@@ -24,8 +24,8 @@ pub enum Target {
 
 /// The timeline that holds a point in time.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Place {
-    Present,
+pub(crate) enum TimelineRef {
+    Current,
     Abandoned(usize),
     /// Only the named snapshot retains the point.
     Snapshot(String),
@@ -38,14 +38,14 @@ impl Timeline {
         manifest: &Manifest,
         target: &Target,
         use_earliest: bool,
-    ) -> Result<(Place, Lsn), Error> {
+    ) -> Result<(TimelineRef, Lsn), Error> {
         match target {
             Target::Time(time_us) => self.resolve_time(manifest, *time_us, use_earliest),
             Target::Lsn(lsn) => self.resolve_lsn(manifest, *lsn, use_earliest),
             Target::Snapshot(name) => {
                 let found = manifest.snapshot(name).ok_or_else(|| unknown(name))?;
                 Ok((
-                    place_of(manifest, &found.history, found.lsn, name),
+                    timeline_of_snapshot(manifest, &found.history, found.lsn, name),
                     found.lsn,
                 ))
             }
@@ -57,15 +57,17 @@ impl Timeline {
         manifest: &Manifest,
         time_us: i64,
         use_earliest: bool,
-    ) -> Result<(Place, Lsn), Error> {
+    ) -> Result<(TimelineRef, Lsn), Error> {
         let found = self.newest_at_time(manifest, time_us, use_earliest);
         let Err(doubtful) = self.check_reliable(manifest, time_us) else {
             return found;
         };
         // Even in a period of unreliable timestamps, accept a time that exactly matches a commit's timestamp.
         match found {
-            Ok((place, lsn)) if self.time_of(lsn, history_of(manifest, &place))? == time_us => {
-                Ok((place, lsn))
+            Ok((timeline_ref, lsn))
+                if self.time_of(lsn, history_of(manifest, &timeline_ref))? == time_us =>
+            {
+                Ok((timeline_ref, lsn))
             }
             _ => Err(doubtful),
         }
@@ -76,7 +78,7 @@ impl Timeline {
         manifest: &Manifest,
         time_us: i64,
         use_earliest: bool,
-    ) -> Result<(Place, Lsn), Error> {
+    ) -> Result<(TimelineRef, Lsn), Error> {
         let now_us = wall_us();
         let (earliest, earliest_us) = self.earliest(manifest)?;
         let outside = || Error::OutsideWindow {
@@ -89,7 +91,7 @@ impl Timeline {
         }
         if time_us < earliest_us {
             return match use_earliest {
-                true => Ok((Place::Present, earliest)),
+                true => Ok((TimelineRef::Current, earliest)),
                 false => Err(outside()),
             };
         }
@@ -110,10 +112,10 @@ impl Timeline {
         let lsn = found.map_or(earliest, |commit| commit.lsn);
         match past {
             Some((index, past)) if past.history.common_prefix(&manifest.history) < lsn => {
-                Ok((Place::Abandoned(index), lsn))
+                Ok((TimelineRef::Abandoned(index), lsn))
             }
             _ if lsn < manifest.collection_floor => Err(outside()),
-            _ => Ok((Place::Present, lsn.min(vdl))),
+            _ => Ok((TimelineRef::Current, lsn.min(vdl))),
         }
     }
 
@@ -122,7 +124,7 @@ impl Timeline {
         manifest: &Manifest,
         lsn: Lsn,
         use_earliest: bool,
-    ) -> Result<(Place, Lsn), Error> {
+    ) -> Result<(TimelineRef, Lsn), Error> {
         let (earliest, _) = self.earliest(manifest)?;
         let vdl = self.volume.vdl();
         let outside = || Error::OutsideWindow {
@@ -132,35 +134,39 @@ impl Timeline {
         };
         if lsn < earliest {
             return match use_earliest {
-                true => Ok((Place::Present, earliest)),
+                true => Ok((TimelineRef::Current, earliest)),
                 false => Err(outside()),
             };
         }
         let in_history = |history: &History| history.origin_of(lsn).is_some();
-        let (place, history) = if lsn <= vdl && in_history(&manifest.history) {
-            (Place::Present, &manifest.history)
+        let (timeline_ref, history) = if lsn <= vdl && in_history(&manifest.history) {
+            (TimelineRef::Current, &manifest.history)
         } else {
             let past = manifest.abandoned.iter().enumerate().rev();
             let (index, past) = past
                 .into_iter()
                 .find(|(_, past)| in_history(&past.history))
                 .ok_or_else(outside)?;
-            (Place::Abandoned(index), &past.history)
+            (TimelineRef::Abandoned(index), &past.history)
         };
         let commit = self.commit_at(lsn, history)?;
         let lsn = commit.map_or(earliest, |commit| commit.lsn).max(earliest);
-        match &place {
-            Place::Abandoned(_) if history.common_prefix(&manifest.history) >= lsn => {
-                Ok((Place::Present, lsn))
+        match &timeline_ref {
+            TimelineRef::Abandoned(_) if history.common_prefix(&manifest.history) >= lsn => {
+                Ok((TimelineRef::Current, lsn))
             }
-            _ => Ok((place, lsn)),
+            _ => Ok((timeline_ref, lsn)),
         }
     }
 
     /// The nodes that hold all of an abandoned timeline: those that were complete at the backtrack and have not been
     /// rebuilt since. Empty unless they cover every group.
-    pub(crate) fn complete_nodes_of(&self, manifest: &Manifest, place: &Place) -> Vec<NodeId> {
-        let Place::Abandoned(past) = place else {
+    pub(crate) fn complete_nodes_of(
+        &self,
+        manifest: &Manifest,
+        timeline_ref: &TimelineRef,
+    ) -> Vec<NodeId> {
+        let TimelineRef::Abandoned(past) = timeline_ref else {
             return Vec::new();
         };
         let complete = &manifest.abandoned[*past].complete;
@@ -181,13 +187,13 @@ impl Timeline {
         self.check_clock();
         let manifest = self.storage.manifest();
         match self.resolve_time(&manifest, time_us, false)? {
-            (Place::Present, lsn) => Ok(lsn),
+            (TimelineRef::Current, lsn) => Ok(lsn),
             (_, lsn) => Err(abandoned_error("time", lsn, utc(time_us))),
         }
     }
 
     /// Rejects an LSN that exists only on an abandoned timeline.
-    pub(crate) fn check_kept(&self, at: Lsn) -> Result<(), Error> {
+    pub(crate) fn check_not_abandoned(&self, at: Lsn) -> Result<(), Error> {
         if self.volume.history().origin_of(at).is_some() {
             return Ok(());
         }
@@ -269,24 +275,29 @@ impl Timeline {
 }
 
 /// The current or abandoned timeline that still holds a snapshot's LSN, or else the snapshot itself.
-fn place_of(manifest: &Manifest, history: &History, lsn: Lsn, name: &str) -> Place {
+fn timeline_of_snapshot(
+    manifest: &Manifest,
+    history: &History,
+    lsn: Lsn,
+    name: &str,
+) -> TimelineRef {
     let on = |other: &History| other.common_prefix(history) >= lsn;
     if on(&manifest.history) && lsn >= manifest.collection_floor {
-        return Place::Present;
+        return TimelineRef::Current;
     }
     let past = manifest.abandoned.iter().position(|past| on(&past.history));
     match past.filter(|_| !on(&manifest.history) && lsn >= manifest.collection_floor) {
-        Some(index) => Place::Abandoned(index),
-        None => Place::Snapshot(name.into()),
+        Some(index) => TimelineRef::Abandoned(index),
+        None => TimelineRef::Snapshot(name.into()),
     }
 }
 
-/// The timeline that `place` refers to.
-pub(crate) fn history_of<'m>(manifest: &'m Manifest, place: &Place) -> &'m History {
-    match place {
-        Place::Present => &manifest.history,
-        Place::Abandoned(past) => &manifest.abandoned[*past].history,
-        Place::Snapshot(name) => manifest
+/// The timeline that `timeline_ref` refers to.
+pub(crate) fn history_of<'m>(manifest: &'m Manifest, timeline_ref: &TimelineRef) -> &'m History {
+    match timeline_ref {
+        TimelineRef::Current => &manifest.history,
+        TimelineRef::Abandoned(past) => &manifest.abandoned[*past].history,
+        TimelineRef::Snapshot(name) => manifest
             .snapshot(name)
             .map_or(&manifest.history, |snapshot| &snapshot.history),
     }

@@ -28,10 +28,10 @@ pub(crate) struct Timeline {
     faults: Arc<Faults>,
     repair: Arc<Repair>,
     /// The backtrack window that the caller chose, which overrides the manifest's.
-    window_set: Mutex<Option<Duration>>,
+    window_override: Mutex<Option<Duration>>,
     clocks: Mutex<Clocks>,
     /// In an in-memory clone: the hard links to its parent's files, until it is closed.
-    pub(crate) borrowed: Mutex<Option<CloneLinks>>,
+    pub(crate) parent_links: Mutex<Option<CloneLinks>>,
 }
 
 impl Timeline {
@@ -40,17 +40,17 @@ impl Timeline {
         instances: Arc<Instances>,
         faults: Arc<Faults>,
         repair: Arc<Repair>,
-        borrowed: Option<CloneLinks>,
+        parent_links: Option<CloneLinks>,
     ) -> Timeline {
         Timeline {
             volume: storage.volume.clone(),
-            window_set: Mutex::new(storage.options.window),
+            window_override: Mutex::new(storage.options.window),
             clocks: Mutex::new(Clocks::new()),
             storage,
             instances,
             faults,
             repair,
-            borrowed: Mutex::new(borrowed),
+            parent_links: Mutex::new(parent_links),
         }
     }
 }

@@ -19,11 +19,11 @@ use aurora_page::Lsn;
 use crate::io::memory;
 use crate::timeline::Timeline;
 
-/// The default window may use `1 / FOR_DEFAULT` of the space.
-pub(crate) const FOR_DEFAULT: u64 = 5;
-/// A configured window, or history awaiting backup, may use `1 / FOR_CHOSEN` of the space. Compaction temporarily needs
+/// The default window may use `1 / DEFAULT_WINDOW_DIVISOR` of the space.
+pub(crate) const DEFAULT_WINDOW_DIVISOR: u64 = 5;
+/// A configured window, or history awaiting backup, may use `1 / CONFIGURED_WINDOW_DIVISOR` of the space. Compaction temporarily needs
 /// as much again.
-pub(crate) const FOR_CHOSEN: u64 = 3;
+pub(crate) const CONFIGURED_WINDOW_DIVISOR: u64 = 3;
 
 /// The history and the free space on one disk.
 #[derive(Debug)]
@@ -96,10 +96,10 @@ impl SpaceBudget {
     }
 
     /// The bytes that expire if the GC horizon rises to `floor`.
-    pub(crate) fn given_up(&self, floor: Lsn) -> u64 {
-        let given_up =
+    pub(crate) fn expiring_bytes(&self, floor: Lsn) -> u64 {
+        let expiring_bytes =
             |room: &DiskSpace| room.after(self.floor) - room.after(floor.max(self.floor));
-        self.space.iter().map(given_up).sum()
+        self.space.iter().map(expiring_bytes).sum()
     }
 
     /// The lowest GC horizon at which the history fits on every disk, or [`Lsn::NONE`] if it already fits.
@@ -181,7 +181,7 @@ mod tests {
         assert_eq!(lowest, Lsn(150));
         let mut next = at(lowest);
         assert_eq!(next.lowest(2), Lsn(225));
-        next.count_free(at(Lsn::NONE).given_up(lowest));
+        next.count_free(at(Lsn::NONE).expiring_bytes(lowest));
         assert_eq!(next.lowest(2), Lsn::NONE);
     }
 

@@ -85,7 +85,7 @@ mod tests {
             Err::<Lsn, ()>(())
         };
         let volume = &cluster.parts().volume;
-        let crashes = volume.crash_within(false, nothing_is_sent, |lsn| *lsn);
+        let crashes = volume.commit_before_crash(false, nothing_is_sent, |lsn| *lsn);
         assert!(crashes.is_err());
         let lsn = create(&cluster, "after");
         cluster.wait_durable(lsn, &|| false).unwrap();

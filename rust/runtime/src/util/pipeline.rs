@@ -132,10 +132,10 @@ impl<P: Send + 'static, M: Send + 'static> Parts<P, M> {
                 Some(slot) => queue.slots.push_front(slot),
             }
             let works = !queue.only_waits || queue.helpers == 0;
-            if let Some((number, part)) = works.then(|| queue.begin()).flatten() {
+            if let Some((sequence, part)) = works.then(|| queue.begin()).flatten() {
                 drop(queue);
                 let made = (shared.make)(part, &interrupt);
-                shared.end(number, Ok(made));
+                shared.end(sequence, Ok(made));
             } else {
                 shared.ready.wait_for(&mut queue, INTERRUPT_EVERY);
                 // Unlock, so that helpers continue while the interrupt is polled.
@@ -163,9 +163,9 @@ impl<P, M> Shared<P, M> {
     /// The body of a helper thread.
     fn run(&self) {
         let is_stopped = || self.stop.load(Ordering::Acquire);
-        while let Some((number, part)) = self.begin() {
+        while let Some((sequence, part)) = self.begin() {
             let made = catch_unwind(AssertUnwindSafe(|| (self.make)(part, &is_stopped)));
-            self.end(number, made);
+            self.end(sequence, made);
         }
     }
 
@@ -182,9 +182,9 @@ impl<P, M> Shared<P, M> {
         begun
     }
 
-    fn end(&self, number: u64, made: std::thread::Result<M>) {
+    fn end(&self, sequence: u64, made: std::thread::Result<M>) {
         let mut queue = self.queue.lock();
-        let index = number.checked_sub(queue.first);
+        let index = sequence.checked_sub(queue.first);
         // The slot is missing if the reader was dropped.
         if let Some(slot) = index.and_then(|index| queue.slots.get_mut(index as usize)) {
             *slot = Slot::Done(made);

@@ -41,9 +41,9 @@ impl Parker {
 
     /// The calling thread's cached parker, for waits within a call.
     pub(crate) fn current() -> Arc<Parker> {
-        PARKER.with(|place| {
-            let mut place = place.borrow_mut();
-            place.get_or_insert_with(Parker::new).clone()
+        PARKER.with(|parker| {
+            let mut parker = parker.borrow_mut();
+            parker.get_or_insert_with(Parker::new).clone()
         })
     }
 
@@ -104,17 +104,17 @@ impl Waiters {
     /// lock.
     pub(crate) fn gather(&self, wanted: usize, limit: Duration) -> usize {
         let until = Instant::now() + limit;
-        let place = Parker::new();
+        let parker = Parker::new();
         {
             let mut parked = self.parked.lock();
             if parked.threads.len() >= wanted {
                 return parked.threads.len();
             }
-            parked.gatherer = Some((wanted, place.clone()));
+            parked.gatherer = Some((wanted, parker.clone()));
         }
         loop {
             let left = until - Instant::now();
-            if left.is_zero() || place.park(left) {
+            if left.is_zero() || parker.park(left) {
                 break;
             }
         }
@@ -169,12 +169,12 @@ mod tests {
     #[test]
     fn a_leader_gathers_until_enough_are_there_or_the_time_is_over() {
         let waiters = Waiters::default();
-        let place = Parker::new();
-        waiters.register(Lsn(1), &place);
+        let parker = Parker::new();
+        waiters.register(Lsn(1), &parker);
         assert_eq!(waiters.gather(1, Duration::from_secs(60)), 1);
         assert_eq!(waiters.gather(2, Duration::from_millis(1)), 1);
         std::thread::scope(|scope| {
-            scope.spawn(|| waiters.register(Lsn(2), &place));
+            scope.spawn(|| waiters.register(Lsn(2), &parker));
             assert_eq!(waiters.gather(2, Duration::from_secs(60)), 2);
         });
     }
@@ -182,23 +182,23 @@ mod tests {
     #[test]
     fn an_advance_wakes_the_durable_ones_and_one_leader() {
         let waiters = Waiters::default();
-        let places: Vec<_> = (0..4)
+        let parkers: Vec<_> = (0..4)
             .map(|_| {
                 std::thread::spawn(Parker::current)
                     .join()
                     .expect("the thread only makes its place")
             })
             .collect();
-        for (place, lsn) in places.iter().zip([5, 9, 7, 10]) {
-            waiters.register(Lsn(lsn), place);
+        for (parker, lsn) in parkers.iter().zip([5, 9, 7, 10]) {
+            waiters.register(Lsn(lsn), parker);
         }
         waiters.advance(Lsn(4), false);
         assert!(
-            places.iter().all(|p| !p.woken.load(Ordering::Acquire)),
+            parkers.iter().all(|p| !p.woken.load(Ordering::Acquire)),
             "nothing is durable, and nothing is to be sent"
         );
         waiters.advance(Lsn(7), true);
-        let woken: Vec<bool> = places
+        let woken: Vec<bool> = parkers
             .iter()
             .map(|p| p.woken.load(Ordering::Acquire))
             .collect();

@@ -89,10 +89,10 @@ impl EmbeddedVolume {
 
     /// Stops the volume because a timeline switch may or may not be in the manifest. The next owner may discard any
     /// later commit, so none may be acknowledged.
-    pub(crate) fn end_in_doubt(&self, detail: String) {
+    pub(crate) fn fail_in_doubt(&self, detail: String) {
         {
             let _writer = self.writer.lock();
-            self.counting.store(IN_DOUBT, Ordering::Release);
+            self.ack_state.store(IN_DOUBT, Ordering::Release);
         }
         self.fail(Failure::LogFailed { detail });
     }
@@ -107,7 +107,7 @@ impl EmbeddedVolume {
 
     /// Handles a full disk on one of several WAL devices. Stops commits only if the others cannot form a write quorum.
     pub(crate) fn device_full(&self, path: std::path::PathBuf, shortage: Shortage) {
-        if self.is_blocked_without(self.mute().union(self.full())) {
+        if self.is_blocked_without(self.unavailable_nodes().union(self.full())) {
             self.fail(Failure::DiskFull { path, shortage });
         }
     }

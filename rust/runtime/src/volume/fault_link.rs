@@ -22,7 +22,7 @@ use crate::volume::EmbeddedVolume;
 use crate::volume::log_device::device_of;
 
 /// How often the delivery thread checks its stop flag.
-const IDLE: Duration = Duration::from_millis(50);
+const STOP_POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// The most delayed batches. Beyond it the earliest are dropped, and gossip fills the gap.
 const DELAYED_MAX: usize = 4096;
 
@@ -50,7 +50,7 @@ impl FaultLink {
     /// delivery.
     #[inline]
     pub(super) fn passes(&self, node: &Node, batch: &Arc<PgBatch>) -> bool {
-        node.reach.is_steady() || self.passes_fault(node, batch)
+        node.reach.is_fault_free() || self.passes_fault(node, batch)
     }
 
     #[cold]
@@ -77,9 +77,9 @@ impl FaultLink {
     /// Queues a batch for delayed delivery.
     fn put(&self, node: NodeId, batch: Arc<PgBatch>, after: Duration) {
         {
-            let (number, due) = &mut *self.due.lock();
-            *number += 1;
-            due.insert((Instant::now() + after, *number), (node, batch));
+            let (sequence, due) = &mut *self.due.lock();
+            *sequence += 1;
+            due.insert((Instant::now() + after, *sequence), (node, batch));
             if due.len() > DELAYED_MAX {
                 due.pop_first();
             }
@@ -111,7 +111,7 @@ impl FaultLink {
             ready.push(first.remove());
         }
         if ready.is_empty() {
-            Err(IDLE)
+            Err(STOP_POLL_INTERVAL)
         } else {
             Ok(ready)
         }
@@ -194,7 +194,7 @@ impl EmbeddedVolume {
                     }
                     self.wake_waiters();
                 }
-                Err(wait) => drop(parker.park(wait.min(IDLE))),
+                Err(wait) => drop(parker.park(wait.min(STOP_POLL_INTERVAL))),
             }
         }
     }

@@ -42,7 +42,7 @@ impl EmbeddedVolume {
         device: &Device,
         on_flushed: &dyn Fn(Result<u64, StoreError>),
     ) -> Result<Option<Position>, Error> {
-        let mut nodes = self.living();
+        let mut nodes = self.live_nodes();
         nodes.retain(|node| device.nodes().contains(node.id()));
         let (position, (nodes, frozen)): (_, (Vec<_>, Vec<_>)) = {
             // Holding `io` guarantees that every entry before the WAL position is in the page stores. It also blocks
@@ -77,9 +77,9 @@ impl EmbeddedVolume {
             }
         }
         let unwritten = device.nodes().difference(written);
-        device.set_unflushed(self.is_blocked_without(self.gone().union(unwritten)));
+        device.set_unflushed(self.is_blocked_without(self.permanently_lost().union(unwritten)));
         let lost: NodeSet = failed.iter().map(|(node, _)| node.id()).collect();
-        if self.is_blocked_without(self.gone().union(lost)) {
+        if self.is_blocked_without(self.permanently_lost().union(lost)) {
             // Do not trim the WAL, because too few nodes have its records in layers.
             return failed
                 .pop()
@@ -87,7 +87,7 @@ impl EmbeddedVolume {
         }
         for (node, error) in failed {
             // A node that cannot write its layers is lost. Its peers have the data.
-            self.lose(node, &error.to_string());
+            self.mark_lost(node, &error.to_string());
             on_flushed(Err(error));
         }
         if let Some(error) = blocked {

@@ -28,9 +28,9 @@ const QUEUE_MAX: usize = 4096;
 const UNFLUSHED_BYTES_MAX: u64 = 1 << 30;
 
 /// Background work treats a disk as stalled if a write takes longer than this.
-const STALLED: Duration = Duration::from_secs(1);
+const STALL_TIMEOUT: Duration = Duration::from_secs(1);
 /// How often a device's thread checks its stop flag.
-const IDLE: Duration = Duration::from_millis(200);
+const STOP_POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 /// The size limit of the records or pages in one message between nodes. It is tiny in unit tests, so that a repair
 /// takes many steps.
@@ -153,7 +153,7 @@ impl Device {
     pub(crate) fn add(&self, node: NodeId, dir: &Path) {
         let (log, mut nodes) = (self.log(), self.nodes.write());
         let wals = log.layout().places.iter().zip(nodes.iter_mut());
-        for (_, nodes) in wals.filter(|(place, _)| place.dir == dir) {
+        for (_, nodes) in wals.filter(|(location, _)| location.dir == dir) {
             nodes.insert(node);
         }
     }
@@ -195,10 +195,10 @@ impl Device {
 
     /// Takes `io` with a timeout, so that background work can skip a stalled disk.
     pub(crate) fn io_unless_stalled(&self) -> Result<MutexGuard<'_, ()>, Error> {
-        self.io.try_lock_for(STALLED).ok_or_else(|| {
+        self.io.try_lock_for(STALL_TIMEOUT).ok_or_else(|| {
             let source = io::Error::new(
                 io::ErrorKind::TimedOut,
-                format!("a write has taken longer than {STALLED:?}"),
+                format!("a write has taken longer than {STALL_TIMEOUT:?}"),
             );
             Error::io(self.log().dir(), source)
         })
@@ -269,7 +269,7 @@ impl Device {
                 self.queue.lock().drain(..).collect()
             };
             if batches.is_empty() && !held {
-                parker.park(IDLE);
+                parker.park(STOP_POLL_INTERVAL);
                 continue;
             }
             // Only a full disk needs handling here, because `write` records any other failure in the volume.
@@ -277,7 +277,7 @@ impl Device {
             volume.wake_waiters();
             if let Err(LogError::Full { path, source, .. }) = written {
                 volume.device_full(path, Shortage::of(&source));
-                parker.park(IDLE);
+                parker.park(STOP_POLL_INTERVAL);
             }
         }
     }

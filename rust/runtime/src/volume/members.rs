@@ -19,10 +19,10 @@ use crate::volume::{EmbeddedVolume, Failure};
 const COPIES: usize = 6;
 
 /// The (available, voting) member counts of the group with the fewest available members.
-fn fewest(writer: &Writer, mute: NodeSet) -> (usize, usize) {
+fn weakest_group_counts(writer: &Writer, unavailable: NodeSet) -> (usize, usize) {
     let groups = (0..writer.pgs() as u32).map(PgId);
     let counts = groups.filter_map(|pg| writer.membership(pg)).map(|pg| {
-        let take_part = pg.nodes().difference(pg.out()).difference(mute);
+        let take_part = pg.nodes().difference(pg.out()).difference(unavailable);
         (take_part.len().min(pg.counted()), pg.counted())
     });
     counts.min().unwrap_or_default()
@@ -51,16 +51,16 @@ impl Outage {
 impl EmbeddedVolume {
     /// The members that cannot be read, because they are absent, lost or unreachable.
     pub(crate) fn lost(&self) -> NodeSet {
-        self.without(Node::answers)
+        self.without(Node::is_readable)
     }
 
     /// The members that take no part in commits, because they are lost, their WAL has failed, or a fault blocks them.
-    pub(crate) fn mute(&self) -> NodeSet {
+    pub(crate) fn unavailable_nodes(&self) -> NodeSet {
         self.without(Node::acknowledges)
     }
 
     /// Members that are lost, and those whose log has failed: they do not come back by themselves.
-    pub(crate) fn gone(&self) -> NodeSet {
+    pub(crate) fn permanently_lost(&self) -> NodeSet {
         match self.remote {
             // No remote node counts as permanently lost, because its server may always come back.
             Some(_) => NodeSet::EMPTY,
@@ -70,7 +70,7 @@ impl EmbeddedVolume {
 
     fn without(&self, holds: impl Fn(&Node) -> bool) -> NodeSet {
         if let Some(remote) = &self.remote {
-            return remote.mute();
+            return remote.unavailable_nodes();
         }
         let nodes = self.nodes();
         let qualifies = |id: NodeId| nodes.iter().any(|node| node.id() == id && holds(node));
@@ -80,8 +80,8 @@ impl EmbeddedVolume {
     }
 
     /// The members that are excluded from quorums after a long outage of their zone. They still receive all records.
-    pub(crate) fn out(&self) -> NodeSet {
-        *self.out.read()
+    pub(crate) fn excluded(&self) -> NodeSet {
+        *self.excluded.read()
     }
 
     /// Builds a `QuorumLost` error that lists the unavailable nodes.
@@ -91,11 +91,11 @@ impl EmbeddedVolume {
 
     /// Describes the outage caused by the nodes that take no part in commits.
     pub(super) fn quorum_outage(&self) -> Outage {
-        let (have, of) = *self.fewest.read();
+        let (have, of) = *self.weakest_group_counts.read();
         Outage {
             have,
             of,
-            missing: self.paths_of(self.mute()),
+            missing: self.paths_of(self.unavailable_nodes()),
             hint: self.rejoin_hint(),
         }
     }
@@ -112,13 +112,13 @@ impl EmbeddedVolume {
         if failing.is_empty() {
             return None;
         }
-        let (mute, writer) = (self.mute(), self.writer.lock());
+        let (unavailable, writer) = (self.unavailable_nodes(), self.writer.lock());
         let unable = failing.into_iter().find_map(|(pg, failing)| {
-            let unable = mute.union(failing.difference(writer.readable(pg, Lsn::MAX)));
+            let unable = unavailable.union(failing.difference(writer.readable(pg, Lsn::MAX)));
             let is_waiting = writer.pgcl(pg) < writer.tail(pg);
             (is_waiting && writer.membership(pg)?.write_quorum().blocked(unable)).then_some(unable)
         })?;
-        let (have, of) = fewest(&writer, unable);
+        let (have, of) = weakest_group_counts(&writer, unable);
         drop(writer);
         Some(Outage {
             have,
@@ -157,10 +157,10 @@ impl EmbeddedVolume {
             .filter(held_timeline)
             .map(|info| info.id)
             .collect();
-        let away = held_timeline
-            .intersection(self.mute())
+        let unreachable = held_timeline
+            .intersection(self.unavailable_nodes())
             .difference(self.tails());
-        let remedy = match away.is_empty() {
+        let remedy = match unreachable.is_empty() {
             true => {
                 "those copies have since been rebuilt or replaced, so restore from a backup instead"
             }
@@ -170,7 +170,7 @@ impl EmbeddedVolume {
             have: 0,
             of: self.copies_with_pages(),
             need: 1,
-            missing: self.paths_of(away),
+            missing: self.paths_of(unreachable),
             hint: format!(
                 "an abandoned timeline needs, in each protection group, a full copy that existed at the time of the backtrack; {remedy}"
             ),
@@ -192,7 +192,7 @@ impl EmbeddedVolume {
             "start these nodes, or check the network; they rejoin when they answer"
         } else if self.nodes().iter().any(|node| node.reach.is_hung()) {
             "the disks of some nodes are unresponsive, and the nodes rejoin when they respond"
-        } else if self.nodes().iter().any(|node| !node.reach.is_steady()) {
+        } else if self.nodes().iter().any(|node| !node.reach.is_fault_free()) {
             "injected faults make nodes unreachable, and the nodes rejoin when the faults end"
         } else {
             "bring the directories back, or reopen the cluster to rebuild them from the remaining copies"
@@ -228,7 +228,7 @@ impl EmbeddedVolume {
             .iter()
             .filter(|node| device.nodes().contains(node.id()))
         {
-            node.silence(&error.to_string());
+            node.mark_wal_failed(&error.to_string());
         }
         if self.update_lost() {
             self.fail(Failure::LogFailed {
@@ -250,8 +250,8 @@ impl EmbeddedVolume {
     }
 
     /// Marks a node as lost, and stops the volume if no write quorum is left.
-    pub(crate) fn lose(&self, node: &Node, why: &str) {
-        if node.lose(why) && self.update_lost() {
+    pub(crate) fn mark_lost(&self, node: &Node, why: &str) {
+        if node.mark_lost(why) && self.update_lost() {
             self.fail(Failure::QuorumLost);
         }
     }
@@ -262,11 +262,11 @@ impl EmbeddedVolume {
         {
             let mut writer = self.writer.lock();
             // Read and set under the lock, so that a stale set cannot overwrite a newer one.
-            let mute = self.mute();
-            writer.set_lost(mute);
-            *self.fewest.write() = fewest(&writer, mute);
+            let unavailable = self.unavailable_nodes();
+            writer.set_lost(unavailable);
+            *self.weakest_group_counts.write() = weakest_group_counts(&writer, unavailable);
         }
-        self.is_blocked_without(self.gone())
+        self.is_blocked_without(self.permanently_lost())
     }
 
     /// The directory of a member, as the manifest names it.
@@ -287,7 +287,7 @@ impl EmbeddedVolume {
     }
 
     /// The open nodes that are not lost.
-    pub(crate) fn living(&self) -> Vec<Arc<Node>> {
+    pub(crate) fn live_nodes(&self) -> Vec<Arc<Node>> {
         let nodes = self.nodes();
         let living = nodes.iter().filter(|node| !node.is_lost());
         living.cloned().collect()
@@ -411,7 +411,7 @@ impl EmbeddedVolume {
 
 /// Gives a new writer the current acknowledgement of every copy, so that it can route reads.
 pub(crate) fn first_acks(writer: &mut Writer, nodes: &[Arc<Node>]) {
-    for node in nodes.iter().filter(|node| node.counts()) {
+    for node in nodes.iter().filter(|node| node.counts_for_quorum()) {
         for ack in node.acks() {
             writer.on_ack(
                 ack.node,

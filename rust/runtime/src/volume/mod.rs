@@ -71,15 +71,15 @@ pub(crate) use failure::Failure;
 /// How often a waiting thread polls its interrupt.
 pub(crate) const INTERRUPT_EVERY: Duration = Duration::from_millis(50);
 
-/// The normal state of `counting`: the nodes' acknowledgements advance the VDL.
-const COUNTS: u8 = 0;
+/// The normal state of `ack_state`: the nodes' acknowledgements advance the VDL.
+const ACKS_ACCEPTED: u8 = 0;
 /// The writer has crashed. Acknowledgements are ignored until the next writer takes over.
 const HALTED: u8 = 1;
 /// A timeline switch may or may not be in the manifest. Acknowledgements are ignored permanently.
 const IN_DOUBT: u8 = 2;
 
 /// The reason recorded for a node whose directory or identity file was removed.
-pub(crate) const GONE: &str = "its directory is gone";
+pub(crate) const DIRECTORY_MISSING: &str = "its directory is gone";
 
 /// The volume: the protocol's state machines and the WAL devices.
 pub struct EmbeddedVolume {
@@ -105,8 +105,8 @@ pub struct EmbeddedVolume {
     /// A write to this page or a later one means that the last segment is nearly full.
     ahead_from: AtomicU64,
     nearly_full: AtomicBool,
-    /// Whether acknowledgements are applied: `COUNTS`, `HALTED` or `IN_DOUBT`. Changed under the writer's lock.
-    counting: AtomicU8,
+    /// Whether acknowledgements are applied: `ACKS_ACCEPTED`, `HALTED` or `IN_DOUBT`. Changed under the writer's lock.
+    ack_state: AtomicU8,
     /// The outcomes of commits that were in flight at a writer crash.
     pub(crate) outcomes: CommitOutcomes,
     /// Injects loss and delay into the links to the nodes.
@@ -119,9 +119,9 @@ pub struct EmbeddedVolume {
     /// The members that hold log-only copies.
     pub(crate) tails: RwLock<NodeSet>,
     /// The members that are excluded from quorums. A leaf lock.
-    pub(crate) out: RwLock<NodeSet>,
+    pub(crate) excluded: RwLock<NodeSet>,
     /// The (available, voting) member counts of the group with the fewest available members. A leaf lock.
-    pub(crate) fewest: RwLock<(usize, usize)>,
+    pub(crate) weakest_group_counts: RwLock<(usize, usize)>,
     /// The start of the current loss of the write quorum. A leaf lock.
     outage_since: Mutex<Option<Instant>>,
     pub(crate) devices: RwLock<Arc<[Arc<Device>]>>,
@@ -160,7 +160,7 @@ impl EmbeddedVolume {
         let completions =
             CompletionQueue::new().map_err(|source| Error::io("eventfd".as_ref(), source))?;
         let since = writer.vdl().max(writer.numbered());
-        let out = out_of(&writer);
+        let excluded = excluded_nodes_of(&writer);
         join_hosts(&nodes, &devices);
         Ok(EmbeddedVolume {
             origin: writer.origin(),
@@ -178,15 +178,15 @@ impl EmbeddedVolume {
             nearly_full: AtomicBool::new(false),
             stream: Stream::new(writer.numbered()),
             writer: Mutex::new(writer),
-            counting: AtomicU8::new(COUNTS),
+            ack_state: AtomicU8::new(ACKS_ACCEPTED),
             outcomes: CommitOutcomes::default(),
             fault_link: FaultLink::default(),
             history: RwLock::new(history),
             nodes: RwLock::new(nodes.into()),
             members: RwLock::new(members.into()),
             tails: RwLock::default(),
-            out: RwLock::new(out),
-            fewest: RwLock::new((0, 0)),
+            excluded: RwLock::new(excluded),
+            weakest_group_counts: RwLock::new((0, 0)),
             outage_since: Mutex::new(None),
             devices: RwLock::new(devices.into()),
             remote: None,
@@ -241,27 +241,30 @@ impl EmbeddedVolume {
     pub(crate) fn halt(&self) -> Lsn {
         let writer = self.writer.lock();
         self.branching.store(true, Ordering::Release);
-        self.counting.fetch_max(HALTED, Ordering::AcqRel);
+        self.ack_state.fetch_max(HALTED, Ordering::AcqRel);
         writer.vdl()
     }
 
     /// Accepts acknowledgements again after `halt`, and returns whether the volume was halted. The caller holds the
     /// writer's lock.
     fn end_halt(&self) -> bool {
-        let ended =
-            self.counting
-                .compare_exchange(HALTED, COUNTS, Ordering::AcqRel, Ordering::Acquire);
+        let ended = self.ack_state.compare_exchange(
+            HALTED,
+            ACKS_ACCEPTED,
+            Ordering::AcqRel,
+            Ordering::Acquire,
+        );
         ended.is_ok()
     }
 
     /// Whether the writer is crashing.
     pub(crate) fn is_halted(&self) -> bool {
-        self.counting.load(Ordering::Acquire) == HALTED
+        self.ack_state.load(Ordering::Acquire) == HALTED
     }
 
     /// Runs a commit and withholds its acknowledgement, ahead of an injected writer crash. With `lost`, the commit does
     /// not become durable either. The returned flag is false if the commit wrote nothing.
-    pub(crate) fn crash_within<T, E>(
+    pub(crate) fn commit_before_crash<T, E>(
         &self,
         lost: bool,
         commit: impl FnOnce() -> Result<T, E>,
@@ -293,7 +296,7 @@ impl EmbeddedVolume {
             self.meter.cut();
             self.in_flight.store(0, Ordering::Release);
             // Read and set under the lock, so that a stale set cannot overwrite a newer one.
-            writer.set_lost(self.mute());
+            writer.set_lost(self.unavailable_nodes());
             if self.end_halt() {
                 // Mark these LSNs as lost before the VDL can pass them.
                 self.outcomes.forget(writer.vdl().next(), was_numbered);
@@ -381,7 +384,7 @@ impl EmbeddedVolume {
 }
 
 /// The members that are excluded from some group's quorum.
-pub(crate) fn out_of(writer: &Writer) -> NodeSet {
+pub(crate) fn excluded_nodes_of(writer: &Writer) -> NodeSet {
     let groups = (0..writer.pgs() as u32).map(PgId);
     let members = groups.filter_map(|pg| writer.membership(pg));
     members

@@ -18,8 +18,8 @@ const OUTAGE_MAX: Duration = Duration::from_secs(10);
 impl EmbeddedVolume {
     /// Whether too many nodes are unreachable for a commit to become durable.
     pub(crate) fn lacks_quorum(&self) -> bool {
-        let mute = self.mute();
-        !mute.is_empty() && self.is_blocked_without(mute)
+        let unavailable = self.unavailable_nodes();
+        !unavailable.is_empty() && self.is_blocked_without(unavailable)
     }
 
     /// Returns the reason why commits cannot become durable, if any. Waiting for a copy's repair is not an outage,

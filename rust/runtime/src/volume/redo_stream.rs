@@ -16,7 +16,7 @@ use crate::sync::{Mutex, planted};
 use crate::util::waiters::Parker;
 
 /// How often a sleeping follower checks whether it should exit.
-const IDLE: Duration = Duration::from_millis(50);
+const STOP_POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// Bytes of MTRs that are kept for replicas that are behind, unless the memory budget is small.
 const STREAM_BYTES_MAX: usize = 64 << 20;
 
@@ -30,7 +30,7 @@ struct Inner {
 pub(crate) struct Follower<'a> {
     pub(crate) vdl: &'a dyn Fn() -> Lsn,
     /// Whether the thread should keep following.
-    pub(crate) goes_on: &'a dyn Fn() -> bool,
+    pub(crate) should_continue: &'a dyn Fn() -> bool,
     /// Applies pending redo. Returns false if there was none.
     pub(crate) follow: &'a dyn Fn() -> bool,
     /// Whether no redo is pending. Checked after the thread has registered for a wake-up.
@@ -150,7 +150,7 @@ impl Stream {
     /// ```
     pub(crate) fn run(&self, follower: Follower<'_>) {
         let (parker, mut passed_on) = (Parker::current(), None);
-        while (follower.goes_on)() {
+        while (follower.should_continue)() {
             let vdl = Some((follower.vdl)());
             if passed_on != vdl || planted("every wake-up is passed on") {
                 passed_on = vdl;
@@ -161,7 +161,7 @@ impl Stream {
             }
             self.register(&parker);
             if planted("sleeps without a look") || (follower.may_sleep)() {
-                parker.park(IDLE);
+                parker.park(STOP_POLL_INTERVAL);
             }
             self.unregister(&parker);
         }

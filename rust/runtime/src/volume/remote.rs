@@ -21,7 +21,7 @@ pub(crate) trait RemoteNodes: Send + Sync {
     /// Sends each batch to its nodes, without waiting.
     fn send(&self, batches: Vec<(Arc<PgBatch>, NodeSet)>);
     /// The members that do not answer. It may be called under the writer's lock.
-    fn mute(&self) -> NodeSet;
+    fn unavailable_nodes(&self) -> NodeSet;
 }
 
 /// Counts the commits of each round. Counting waiters would be wrong, because one thread waits for all commits of a

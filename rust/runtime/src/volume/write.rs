@@ -10,7 +10,7 @@ use aurora_redo::PgBatch;
 use aurora_store::{LogError, Shortage};
 use smallvec::SmallVec;
 
-use super::{COUNTS, EmbeddedVolume, Failure, GONE};
+use super::{ACKS_ACCEPTED, DIRECTORY_MISSING, EmbeddedVolume, Failure};
 use crate::error::Error;
 use crate::io::dir_lock::LOCK_FILE;
 use crate::node::Node;
@@ -33,7 +33,7 @@ impl EmbeddedVolume {
         batches: &[Arc<PgBatch>],
         only: Option<NodeId>,
     ) -> Result<(), LogError> {
-        if !self.unlinks.none() && !self.is_owner() {
+        if !self.unlinks.none_removed() && !self.is_owner() {
             return Ok(());
         }
         let io = match only {
@@ -68,7 +68,7 @@ impl EmbeddedVolume {
         }
         self.recovered();
         // Check again: removing the lock file during the write may have let a second owner in.
-        let complete = self.unlinks.none();
+        let complete = self.unlinks.none_removed();
         if !complete && !self.is_owner() {
             return Ok(());
         }
@@ -103,7 +103,7 @@ impl EmbeddedVolume {
 
     /// Fails if another process may own the directory now.
     pub(crate) fn check_owner(&self) -> Result<(), Error> {
-        match self.unlinks.none() || self.is_owner() {
+        match self.unlinks.none_removed() || self.is_owner() {
             true => Ok(()),
             false => self.check(),
         }
@@ -167,8 +167,8 @@ impl EmbeddedVolume {
                         self.fenced(epoch);
                     }
                 }
-                Out::Violation(why) => self.lose(node, &why),
-                _ => self.lose(
+                Out::Violation(why) => self.mark_lost(node, &why),
+                _ => self.mark_lost(
                     node,
                     &format!("it rejected {pg}: it lacks the writer's epoch"),
                 ),
@@ -201,7 +201,7 @@ impl EmbeddedVolume {
         nodes_with_wal(nodes, device).filter(|node| {
             let alive = node.is_alive();
             if !alive {
-                self.lose(node, GONE);
+                self.mark_lost(node, DIRECTORY_MISSING);
             }
             alive
         })
@@ -210,7 +210,9 @@ impl EmbeddedVolume {
     fn acknowledge(&self, acks: &[(&Node, Ack)]) {
         // This filter runs under the writer's lock. An acknowledgement from a lost node or a dropped copy must not
         // count for its replacement.
-        let holds = |(node, ack): &&(&Node, Ack)| node.counts() && node.has_upto(ack.pg, ack.scl);
+        let holds = |(node, ack): &&(&Node, Ack)| {
+            node.counts_for_quorum() && node.has_upto(ack.pg, ack.scl)
+        };
         self.count(acks.iter().filter(holds).map(|(_, ack)| *ack));
     }
 
@@ -218,7 +220,7 @@ impl EmbeddedVolume {
     /// has moved.
     pub(super) fn count(&self, acks: impl Iterator<Item = Ack>) -> bool {
         let mut writer = self.writer.lock();
-        if self.counting.load(Ordering::Acquire) != COUNTS {
+        if self.ack_state.load(Ordering::Acquire) != ACKS_ACCEPTED {
             return false;
         }
         for ack in acks {

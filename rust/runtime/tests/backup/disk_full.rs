@@ -16,7 +16,7 @@ use versions::{IDS, ROW_BYTES, Versions, node_bytes};
 
 fn from(objects: &Arc<Objects>) -> BackupOptions {
     BackupOptions {
-        place: Some(objects.clone()),
+        store: Some(objects.clone()),
         ..BackupOptions::new("/objects")
     }
 }

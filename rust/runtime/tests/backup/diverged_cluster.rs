@@ -14,7 +14,7 @@ fn open(disk: &MemDisk, objects: Option<&Arc<Objects>>) -> Cluster {
     let options = OpenOptions {
         segment_bytes: Some(4 << 20),
         backup: objects.map(|objects| BackupOptions {
-            place: Some(objects.clone()),
+            store: Some(objects.clone()),
             ..BackupOptions::new("/objects")
         }),
         ..OpenOptions::at("/db")

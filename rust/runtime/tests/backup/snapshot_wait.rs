@@ -14,7 +14,7 @@ use common::{TempDir, accounts, never, put, small};
 
 fn at(objects: &Arc<Objects>) -> BackupOptions {
     BackupOptions {
-        place: Some(objects.clone()),
+        store: Some(objects.clone()),
         ..BackupOptions::new("/objects")
     }
 }
@@ -31,7 +31,7 @@ fn a_backup_that_was_waited_for_has_snapshots_and_their_proofs() {
     let gate = Gated::shut(objects.clone());
     gate.open();
     let backup = BackupOptions {
-        place: Some(gate.clone()),
+        store: Some(gate.clone()),
         ..at(&objects)
     };
     let cluster = Cluster::open(OpenOptions {

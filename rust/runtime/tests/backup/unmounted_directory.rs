@@ -7,7 +7,7 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use aurora_runtime::{
-    BackupOptions, Cluster, ObjectPlace, OpenOptions, Pieces, PlaceError, RestoreAt,
+    BackupOptions, BackupStore, Cluster, ObjectStoreError, OpenOptions, Pieces, RestoreAt,
 };
 
 use crate::common::{TempDir, WITHIN, accounts, balance, never, put, small};
@@ -30,32 +30,32 @@ impl Away {
     }
 }
 
-impl ObjectPlace for Away {
-    fn put(&self, name: &str, bytes: Vec<u8>, create_only: bool) -> Result<(), PlaceError> {
+impl BackupStore for Away {
+    fn put(&self, name: &str, bytes: Vec<u8>, create_only: bool) -> Result<(), ObjectStoreError> {
         self.target(name).put(name, bytes, create_only)
     }
 
-    fn put_pieces(&self, name: &str, pieces: &mut Pieces<'_>) -> Result<(), PlaceError> {
+    fn put_pieces(&self, name: &str, pieces: &mut Pieces<'_>) -> Result<(), ObjectStoreError> {
         self.target(name).put_pieces(name, pieces)
     }
 
-    fn get(&self, name: &str) -> Result<Vec<u8>, PlaceError> {
+    fn get(&self, name: &str) -> Result<Vec<u8>, ObjectStoreError> {
         self.mounted.get(name)
     }
 
-    fn get_range(&self, name: &str, range: Range<u64>) -> Result<Vec<u8>, PlaceError> {
+    fn get_range(&self, name: &str, range: Range<u64>) -> Result<Vec<u8>, ObjectStoreError> {
         self.mounted.get_range(name, range)
     }
 
-    fn size(&self, name: &str) -> Result<Option<u64>, PlaceError> {
+    fn size(&self, name: &str) -> Result<Option<u64>, ObjectStoreError> {
         self.mounted.size(name)
     }
 
-    fn list(&self, prefix: &str) -> Result<Vec<String>, PlaceError> {
+    fn list(&self, prefix: &str) -> Result<Vec<String>, ObjectStoreError> {
         self.mounted.list(prefix)
     }
 
-    fn delete(&self, name: &str) -> Result<(), PlaceError> {
+    fn delete(&self, name: &str) -> Result<(), ObjectStoreError> {
         self.mounted.delete(name)
     }
 }
@@ -64,12 +64,12 @@ fn is_restored_after_losing(prefix: &'static str) {
     let dir = TempDir::new();
     // So that the first base has a layer.
     accounts(&Cluster::open(small(&dir)).unwrap());
-    let place = Arc::new(Away {
+    let store = Arc::new(Away {
         prefix,
         ..Away::default()
     });
     let backup = BackupOptions {
-        place: Some(place.clone()),
+        store: Some(store.clone()),
         ..BackupOptions::new("/objects")
     };
     let options = OpenOptions {
@@ -82,7 +82,7 @@ fn is_restored_after_losing(prefix: &'static str) {
         cluster.backup_wait(None, WITHIN, &never).unwrap();
     }
     cluster.close().unwrap();
-    assert_eq!(place.beneath.names("").len(), 1);
+    assert_eq!(store.beneath.names("").len(), 1);
     let (restored, _) =
         Cluster::restore(OpenOptions::memory(), &backup, &RestoreAt::Latest).unwrap();
     assert_eq!(

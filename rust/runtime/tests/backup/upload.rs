@@ -12,7 +12,7 @@ use std::time::Duration;
 
 use aurora_page::{Lsn, Value};
 use aurora_runtime::{
-    BackupKey, BackupOptions, Cluster, Error, ObjectPlace, OpenOptions, Pieces, PlaceError,
+    BackupKey, BackupOptions, BackupStore, Cluster, Error, ObjectStoreError, OpenOptions, Pieces,
     RestoreAt, Target,
 };
 use parking_lot::{Condvar, Mutex};
@@ -24,7 +24,7 @@ use objects::{FailureMode, Fault, Objects};
 
 fn at(objects: &Arc<Objects>) -> BackupOptions {
     BackupOptions {
-        place: Some(objects.clone()),
+        store: Some(objects.clone()),
         delete_after: Duration::ZERO,
         ..BackupOptions::new("/objects")
     }
@@ -366,8 +366,8 @@ impl LogAfterBase {
     fn pass(
         &self,
         name: &str,
-        put: impl FnOnce() -> Result<(), PlaceError>,
-    ) -> Result<(), PlaceError> {
+        put: impl FnOnce() -> Result<(), ObjectStoreError>,
+    ) -> Result<(), ObjectStoreError> {
         let done = put();
         if !name.starts_with("blob/") {
             return done;
@@ -396,32 +396,32 @@ impl LogAfterBase {
     }
 }
 
-impl ObjectPlace for LogAfterBase {
-    fn put(&self, name: &str, bytes: Vec<u8>, create_only: bool) -> Result<(), PlaceError> {
+impl BackupStore for LogAfterBase {
+    fn put(&self, name: &str, bytes: Vec<u8>, create_only: bool) -> Result<(), ObjectStoreError> {
         self.pass(name, || self.objects.put(name, bytes, create_only))
     }
 
-    fn put_pieces(&self, name: &str, pieces: &mut Pieces<'_>) -> Result<(), PlaceError> {
+    fn put_pieces(&self, name: &str, pieces: &mut Pieces<'_>) -> Result<(), ObjectStoreError> {
         self.pass(name, || self.objects.put_pieces(name, pieces))
     }
 
-    fn get(&self, name: &str) -> Result<Vec<u8>, PlaceError> {
+    fn get(&self, name: &str) -> Result<Vec<u8>, ObjectStoreError> {
         self.objects.get(name)
     }
 
-    fn get_range(&self, name: &str, range: Range<u64>) -> Result<Vec<u8>, PlaceError> {
+    fn get_range(&self, name: &str, range: Range<u64>) -> Result<Vec<u8>, ObjectStoreError> {
         self.objects.get_range(name, range)
     }
 
-    fn size(&self, name: &str) -> Result<Option<u64>, PlaceError> {
+    fn size(&self, name: &str) -> Result<Option<u64>, ObjectStoreError> {
         self.objects.size(name)
     }
 
-    fn list(&self, prefix: &str) -> Result<Vec<String>, PlaceError> {
+    fn list(&self, prefix: &str) -> Result<Vec<String>, ObjectStoreError> {
         self.objects.list(prefix)
     }
 
-    fn delete(&self, name: &str) -> Result<(), PlaceError> {
+    fn delete(&self, name: &str) -> Result<(), ObjectStoreError> {
         self.objects.delete(name)
     }
 }
@@ -431,10 +431,10 @@ impl ObjectPlace for LogAfterBase {
 #[test]
 fn a_base_and_the_log_that_upload_the_same_blob_leave_one_that_the_manifest_knows() {
     const ROWS: i64 = 12_000;
-    let (dir, place) = (TempDir::new(), Arc::new(LogAfterBase::default()));
+    let (dir, store) = (TempDir::new(), Arc::new(LogAfterBase::default()));
     let backup = BackupOptions {
         key: Some(BackupKey::new(&[7; 32]).unwrap()),
-        place: Some(place.clone()),
+        store: Some(store.clone()),
         ..BackupOptions::new("/objects")
     };
     let cluster = Cluster::open(OpenOptions {
@@ -476,10 +476,10 @@ fn a_base_and_the_log_that_upload_the_same_blob_leave_one_that_the_manifest_know
         scope.spawn(|| {
             eventually("a base uploads the blob", || {
                 cluster.backup_base(WITHIN, &never).unwrap();
-                place.blobs.lock().base_waits
+                store.blobs.lock().base_waits
             });
         });
-        place.wait_for_base();
+        store.wait_for_base();
         ids.for_each(|id| load.push(&row(id), &never).unwrap());
         load.finish(&never).unwrap();
     });

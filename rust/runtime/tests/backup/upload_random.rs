@@ -14,8 +14,8 @@ use std::time::Duration;
 
 use aurora_page::Lsn;
 use aurora_runtime::{
-    BackupOptions, Cluster, Error, ObjectPlace, OpenOptions, Pieces, PlaceError, PlaceFault,
-    RestoreAt, Target,
+    BackupOptions, BackupStore, Cluster, Error, ObjectStoreError, ObjectStoreFault, OpenOptions,
+    Pieces, RestoreAt, Target,
 };
 use aurora_store::MemDisk;
 use parking_lot::Mutex;
@@ -57,8 +57,8 @@ struct FaultyStore {
     dead: AtomicBool,
 }
 
-fn refused(detail: &str) -> PlaceError {
-    PlaceError::new(PlaceFault::Unreachable, detail)
+fn refused(detail: &str) -> ObjectStoreError {
+    ObjectStoreError::new(ObjectStoreFault::Unreachable, detail)
 }
 
 impl FaultyStore {
@@ -77,7 +77,7 @@ impl FaultyStore {
         self.dead.store(true, Ordering::Release);
     }
 
-    fn fate(&self) -> Result<Fate, PlaceError> {
+    fn fate(&self) -> Result<Fate, ObjectStoreError> {
         if self.dead.load(Ordering::Acquire) {
             return Err(refused("whoever asks is dead"));
         }
@@ -117,7 +117,7 @@ impl FaultyStore {
         name: &str,
         bytes: Vec<u8>,
         create: bool,
-    ) -> Result<(), PlaceError> {
+    ) -> Result<(), ObjectStoreError> {
         match fate {
             Fate::Torn => return Err(refused("half of it arrived: there is no such object")),
             Fate::TwiceLater => self.late.lock().push((name.into(), bytes.clone(), create)),
@@ -135,7 +135,10 @@ impl FaultyStore {
         }
     }
 
-    fn read<T>(&self, read: impl FnOnce() -> Result<T, PlaceError>) -> Result<T, PlaceError> {
+    fn read<T>(
+        &self,
+        read: impl FnOnce() -> Result<T, ObjectStoreError>,
+    ) -> Result<T, ObjectStoreError> {
         match self.fate()? {
             Fate::Unanswered => Err(refused("the answer is lost")),
             _ => read(),
@@ -143,12 +146,12 @@ impl FaultyStore {
     }
 }
 
-impl ObjectPlace for FaultyStore {
-    fn put(&self, name: &str, bytes: Vec<u8>, create_only: bool) -> Result<(), PlaceError> {
+impl BackupStore for FaultyStore {
+    fn put(&self, name: &str, bytes: Vec<u8>, create_only: bool) -> Result<(), ObjectStoreError> {
         self.write(self.fate()?, name, bytes, create_only)
     }
 
-    fn put_pieces(&self, name: &str, pieces: &mut Pieces<'_>) -> Result<(), PlaceError> {
+    fn put_pieces(&self, name: &str, pieces: &mut Pieces<'_>) -> Result<(), ObjectStoreError> {
         let fate = self.fate()?;
         let mut bytes = Vec::new();
         while let Some(piece) = pieces()? {
@@ -157,7 +160,7 @@ impl ObjectPlace for FaultyStore {
         self.write(fate, name, bytes, false)
     }
 
-    fn get(&self, name: &str) -> Result<Vec<u8>, PlaceError> {
+    fn get(&self, name: &str) -> Result<Vec<u8>, ObjectStoreError> {
         let fate = self.fate()?;
         let mut bytes = self.objects.get(name)?;
         match fate {
@@ -168,19 +171,19 @@ impl ObjectPlace for FaultyStore {
         Ok(bytes)
     }
 
-    fn get_range(&self, name: &str, range: Range<u64>) -> Result<Vec<u8>, PlaceError> {
+    fn get_range(&self, name: &str, range: Range<u64>) -> Result<Vec<u8>, ObjectStoreError> {
         self.read(|| self.objects.get_range(name, range))
     }
 
-    fn size(&self, name: &str) -> Result<Option<u64>, PlaceError> {
+    fn size(&self, name: &str) -> Result<Option<u64>, ObjectStoreError> {
         self.read(|| self.objects.size(name))
     }
 
-    fn list(&self, prefix: &str) -> Result<Vec<String>, PlaceError> {
+    fn list(&self, prefix: &str) -> Result<Vec<String>, ObjectStoreError> {
         self.read(|| self.objects.list(prefix))
     }
 
-    fn delete(&self, name: &str) -> Result<(), PlaceError> {
+    fn delete(&self, name: &str) -> Result<(), ObjectStoreError> {
         let fate = self.fate()?;
         self.objects.delete(name)?;
         match fate {
@@ -190,9 +193,9 @@ impl ObjectPlace for FaultyStore {
     }
 }
 
-fn from(place: Arc<dyn ObjectPlace>) -> BackupOptions {
+fn from(store: Arc<dyn BackupStore>) -> BackupOptions {
     BackupOptions {
-        place: Some(place),
+        store: Some(store),
         delete_after: Duration::ZERO,
         ..BackupOptions::new("/objects")
     }

@@ -6,7 +6,7 @@ use std::ops::Range;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use aurora_runtime::{ObjectPlace, Pieces, PlaceError, PlaceFault};
+use aurora_runtime::{BackupStore, ObjectStoreError, ObjectStoreFault, Pieces};
 use parking_lot::{Condvar, Mutex};
 
 use crate::objects::Objects;
@@ -51,7 +51,7 @@ impl Gated {
         self.asked.load(Ordering::Relaxed)
     }
 
-    fn pass(&self) -> Result<(), PlaceError> {
+    fn pass(&self) -> Result<(), ObjectStoreError> {
         self.asked.fetch_add(1, Ordering::Relaxed);
         let is_background = std::thread::current().name() == Some("aurora-fill");
         let mut gate = self.gate.lock();
@@ -62,7 +62,7 @@ impl Gated {
                 Shut::All => true,
             };
             if gate.1 {
-                return Err(PlaceError::new(PlaceFault::Stopped, "stopped"));
+                return Err(ObjectStoreError::new(ObjectStoreFault::Stopped, "stopped"));
             }
             if !waits {
                 return Ok(());
@@ -72,38 +72,38 @@ impl Gated {
     }
 }
 
-impl ObjectPlace for Gated {
-    fn put(&self, name: &str, bytes: Vec<u8>, create_only: bool) -> Result<(), PlaceError> {
+impl BackupStore for Gated {
+    fn put(&self, name: &str, bytes: Vec<u8>, create_only: bool) -> Result<(), ObjectStoreError> {
         self.pass()?;
         self.objects.put(name, bytes, create_only)
     }
 
-    fn put_pieces(&self, name: &str, pieces: &mut Pieces<'_>) -> Result<(), PlaceError> {
+    fn put_pieces(&self, name: &str, pieces: &mut Pieces<'_>) -> Result<(), ObjectStoreError> {
         self.pass()?;
         self.objects.put_pieces(name, pieces)
     }
 
-    fn get(&self, name: &str) -> Result<Vec<u8>, PlaceError> {
+    fn get(&self, name: &str) -> Result<Vec<u8>, ObjectStoreError> {
         self.pass()?;
         self.objects.get(name)
     }
 
-    fn get_range(&self, name: &str, range: Range<u64>) -> Result<Vec<u8>, PlaceError> {
+    fn get_range(&self, name: &str, range: Range<u64>) -> Result<Vec<u8>, ObjectStoreError> {
         self.pass()?;
         self.objects.get_range(name, range)
     }
 
-    fn size(&self, name: &str) -> Result<Option<u64>, PlaceError> {
+    fn size(&self, name: &str) -> Result<Option<u64>, ObjectStoreError> {
         self.pass()?;
         self.objects.size(name)
     }
 
-    fn list(&self, prefix: &str) -> Result<Vec<String>, PlaceError> {
+    fn list(&self, prefix: &str) -> Result<Vec<String>, ObjectStoreError> {
         self.pass()?;
         self.objects.list(prefix)
     }
 
-    fn delete(&self, name: &str) -> Result<(), PlaceError> {
+    fn delete(&self, name: &str) -> Result<(), ObjectStoreError> {
         self.pass()?;
         self.objects.delete(name)
     }

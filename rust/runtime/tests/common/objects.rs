@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 use std::sync::Mutex;
 
-use aurora_runtime::{ObjectPlace, Pieces, PlaceError, PlaceFault};
+use aurora_runtime::{BackupStore, ObjectStoreError, ObjectStoreFault, Pieces};
 
 /// The store's current failure mode.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -56,21 +56,24 @@ impl Objects {
             .collect()
     }
 
-    fn check(&self) -> Result<(), PlaceError> {
-        let refused = |what| Err(PlaceError::new(what, "as it was told"));
+    fn check(&self) -> Result<(), ObjectStoreError> {
+        let refused = |what| Err(ObjectStoreError::new(what, "as it was told"));
         match *self.mood.lock().unwrap() {
-            FailureMode::Refuses(Fault::Full) => refused(PlaceFault::Full),
-            FailureMode::Refuses(Fault::Denied) => refused(PlaceFault::Denied),
-            FailureMode::Refuses(Fault::Unreachable) => refused(PlaceFault::Unreachable),
+            FailureMode::Refuses(Fault::Full) => refused(ObjectStoreFault::Full),
+            FailureMode::Refuses(Fault::Denied) => refused(ObjectStoreFault::Denied),
+            FailureMode::Refuses(Fault::Unreachable) => refused(ObjectStoreFault::Unreachable),
             FailureMode::Working | FailureMode::LosesAnswers | FailureMode::DeniesDeletes => Ok(()),
         }
     }
 
-    fn count(&self) -> Result<(), PlaceError> {
+    fn count(&self) -> Result<(), ObjectStoreError> {
         self.check()?;
         let mut left = self.left.lock().unwrap();
         match &mut *left {
-            Some(0) => Err(PlaceError::new(PlaceFault::Unreachable, "as it was told")),
+            Some(0) => Err(ObjectStoreError::new(
+                ObjectStoreFault::Unreachable,
+                "as it was told",
+            )),
             Some(writes) => {
                 *writes -= 1;
                 Ok(())
@@ -79,10 +82,10 @@ impl Objects {
         }
     }
 
-    fn answer(&self) -> Result<(), PlaceError> {
+    fn answer(&self) -> Result<(), ObjectStoreError> {
         match *self.mood.lock().unwrap() {
-            FailureMode::LosesAnswers => Err(PlaceError::new(
-                PlaceFault::Unreachable,
+            FailureMode::LosesAnswers => Err(ObjectStoreError::new(
+                ObjectStoreFault::Unreachable,
                 "the answer is lost",
             )),
             _ => Ok(()),
@@ -90,18 +93,18 @@ impl Objects {
     }
 }
 
-impl ObjectPlace for Objects {
-    fn put(&self, name: &str, bytes: Vec<u8>, create_only: bool) -> Result<(), PlaceError> {
+impl BackupStore for Objects {
+    fn put(&self, name: &str, bytes: Vec<u8>, create_only: bool) -> Result<(), ObjectStoreError> {
         self.count()?;
         let mut objects = self.objects.lock().unwrap();
         if create_only && objects.contains_key(name) {
-            return Err(PlaceError::new(PlaceFault::Exists, name));
+            return Err(ObjectStoreError::new(ObjectStoreFault::Exists, name));
         }
         objects.insert(name.into(), bytes);
         self.answer()
     }
 
-    fn put_pieces(&self, name: &str, pieces: &mut Pieces<'_>) -> Result<(), PlaceError> {
+    fn put_pieces(&self, name: &str, pieces: &mut Pieces<'_>) -> Result<(), ObjectStoreError> {
         let mut bytes = Vec::new();
         while let Some(piece) = pieces()? {
             bytes.extend_from_slice(&piece);
@@ -109,37 +112,41 @@ impl ObjectPlace for Objects {
         self.put(name, bytes, false)
     }
 
-    fn get(&self, name: &str) -> Result<Vec<u8>, PlaceError> {
+    fn get(&self, name: &str) -> Result<Vec<u8>, ObjectStoreError> {
         self.check()?;
         let objects = self.objects.lock().unwrap();
         objects
             .get(name)
             .cloned()
-            .ok_or_else(|| PlaceError::new(PlaceFault::NotFound, name))
+            .ok_or_else(|| ObjectStoreError::new(ObjectStoreFault::NotFound, name))
     }
 
-    fn get_range(&self, name: &str, range: Range<u64>) -> Result<Vec<u8>, PlaceError> {
+    fn get_range(&self, name: &str, range: Range<u64>) -> Result<Vec<u8>, ObjectStoreError> {
         let bytes = self.get(name)?;
         let part = bytes.get(range.start as usize..range.end as usize);
-        part.map(<[u8]>::to_vec)
-            .ok_or_else(|| PlaceError::new(PlaceFault::Unreachable, "a range beyond the end"))
+        part.map(<[u8]>::to_vec).ok_or_else(|| {
+            ObjectStoreError::new(ObjectStoreFault::Unreachable, "a range beyond the end")
+        })
     }
 
-    fn size(&self, name: &str) -> Result<Option<u64>, PlaceError> {
+    fn size(&self, name: &str) -> Result<Option<u64>, ObjectStoreError> {
         self.check()?;
         let objects = self.objects.lock().unwrap();
         Ok(objects.get(name).map(|bytes| bytes.len() as u64))
     }
 
-    fn list(&self, prefix: &str) -> Result<Vec<String>, PlaceError> {
+    fn list(&self, prefix: &str) -> Result<Vec<String>, ObjectStoreError> {
         self.check()?;
         Ok(self.names(&format!("{prefix}/")))
     }
 
-    fn delete(&self, name: &str) -> Result<(), PlaceError> {
+    fn delete(&self, name: &str) -> Result<(), ObjectStoreError> {
         self.check()?;
         if *self.mood.lock().unwrap() == FailureMode::DeniesDeletes {
-            return Err(PlaceError::new(PlaceFault::Denied, "as it was told"));
+            return Err(ObjectStoreError::new(
+                ObjectStoreFault::Denied,
+                "as it was told",
+            ));
         }
         self.objects.lock().unwrap().remove(name);
         Ok(())

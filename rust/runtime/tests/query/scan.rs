@@ -139,10 +139,10 @@ fn nodes_that_die_in_the_middle_cost_nothing_and_nothing_counts_twice() {
     // On a busy machine a node may be late, and then the others read its parts.
     common::eventually("all copies work", || {
         let (_, report) = scan(&loaded, &job, &quiet).unwrap();
-        (report.nodes.len(), report.pages_elsewhere) == (6, 0)
+        (report.nodes.len(), report.fallback_pages) == (6, 0)
     });
     for down in ["az1", "az2", "az3", "az1/node1", "az3/node6"] {
-        let pages_elsewhere = |when| {
+        let fallback_pages = |when| {
             let begun = AtomicU64::new(0);
             let kill = |_: u64, _: u64| {
                 if begun.fetch_add(1, Ordering::Relaxed) == when {
@@ -154,12 +154,12 @@ fn nodes_that_die_in_the_middle_cost_nothing_and_nothing_counts_twice() {
             assert_eq!(found, expected, "{down} at part {when}");
             assert_eq!(report.counters.rows_scanned, ROWS as u64);
             loaded.0.end_faults();
-            report.pages_elsewhere
+            report.fallback_pages
         };
         // On a busy machine the other threads may have read most parts before this one starts the fault.
-        common::eventually("other nodes step in", || pages_elsewhere(0) > 0);
-        pages_elsewhere(1);
-        pages_elsewhere(2);
+        common::eventually("other nodes step in", || fallback_pages(0) > 0);
+        fallback_pages(1);
+        fallback_pages(2);
     }
     // With every copy down, the scan fails instead of returning a partial result.
     let all = |_: u64, _: u64| {

@@ -10,7 +10,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use aurora_runtime::{
-    BackupOptions, Cluster, ObjectPlace, OpenOptions, Pieces, PlaceError, RestoreAt,
+    BackupOptions, BackupStore, Cluster, ObjectStoreError, OpenOptions, Pieces, RestoreAt,
 };
 
 use common::{TempDir, accounts, balance, eventually, never, put, small};
@@ -26,13 +26,13 @@ struct Aging {
 
 impl Aging {
     fn new(before: &BTreeMap<String, Vec<u8>>, now: &Arc<Objects>) -> Arc<Aging> {
-        let place = Aging {
+        let store = Aging {
             before: Objects::default(),
             now: now.clone(),
             is_now: AtomicBool::new(false),
         };
-        place.before.objects.lock().unwrap().clone_from(before);
-        Arc::new(place)
+        store.before.objects.lock().unwrap().clone_from(before);
+        Arc::new(store)
     }
 
     fn at(&self, name: &str) -> &Objects {
@@ -46,32 +46,32 @@ impl Aging {
     }
 }
 
-impl ObjectPlace for Aging {
-    fn put(&self, name: &str, bytes: Vec<u8>, create_only: bool) -> Result<(), PlaceError> {
+impl BackupStore for Aging {
+    fn put(&self, name: &str, bytes: Vec<u8>, create_only: bool) -> Result<(), ObjectStoreError> {
         self.at(name).put(name, bytes, create_only)
     }
 
-    fn put_pieces(&self, name: &str, pieces: &mut Pieces<'_>) -> Result<(), PlaceError> {
+    fn put_pieces(&self, name: &str, pieces: &mut Pieces<'_>) -> Result<(), ObjectStoreError> {
         self.at(name).put_pieces(name, pieces)
     }
 
-    fn get(&self, name: &str) -> Result<Vec<u8>, PlaceError> {
+    fn get(&self, name: &str) -> Result<Vec<u8>, ObjectStoreError> {
         self.at(name).get(name)
     }
 
-    fn get_range(&self, name: &str, range: Range<u64>) -> Result<Vec<u8>, PlaceError> {
+    fn get_range(&self, name: &str, range: Range<u64>) -> Result<Vec<u8>, ObjectStoreError> {
         self.at(name).get_range(name, range)
     }
 
-    fn size(&self, name: &str) -> Result<Option<u64>, PlaceError> {
+    fn size(&self, name: &str) -> Result<Option<u64>, ObjectStoreError> {
         self.at(name).size(name)
     }
 
-    fn list(&self, prefix: &str) -> Result<Vec<String>, PlaceError> {
+    fn list(&self, prefix: &str) -> Result<Vec<String>, ObjectStoreError> {
         self.at(prefix).list(prefix)
     }
 
-    fn delete(&self, name: &str) -> Result<(), PlaceError> {
+    fn delete(&self, name: &str) -> Result<(), ObjectStoreError> {
         self.at(name).delete(name)
     }
 }
@@ -80,8 +80,8 @@ impl ObjectPlace for Aging {
 #[test]
 fn a_restore_goes_on_with_what_has_taken_the_place_of_deleted_objects() {
     let (dir, objects) = (TempDir::new(), Arc::new(Objects::default()));
-    let at = |place: Arc<dyn ObjectPlace>| BackupOptions {
-        place: Some(place),
+    let at = |store: Arc<dyn BackupStore>| BackupOptions {
+        store: Some(store),
         delete_after: Duration::ZERO,
         ..BackupOptions::new("/objects")
     };
@@ -109,10 +109,10 @@ fn a_restore_goes_on_with_what_has_taken_the_place_of_deleted_objects() {
     cluster.close().unwrap();
 
     let (to, target) = (RestoreAt::Latest, TempDir::new());
-    let place = || at(Aging::new(&before, &objects));
-    let (whole, _) = Cluster::restore(OpenOptions::memory(), &place(), &to).unwrap();
+    let store = || at(Aging::new(&before, &objects));
+    let (whole, _) = Cluster::restore(OpenOptions::memory(), &store(), &to).unwrap();
     let options = OpenOptions::at(&target.0);
-    let (at_once, _) = Cluster::restore_at_once(options, &place(), &to, &|_| false).unwrap();
+    let (at_once, _) = Cluster::restore_lazily(options, &store(), &to, &|_| false).unwrap();
     for restored in [whole, at_once] {
         let table = accounts(&restored);
         assert_eq!(balance(&restored, &table, 1).unwrap(), Some(8));

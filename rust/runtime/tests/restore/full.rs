@@ -11,8 +11,8 @@ use std::sync::Arc;
 
 use aurora_engine::Table;
 use aurora_runtime::{
-    BackupOptions, Cluster, Error, NodeState, ObjectPlace, OpenOptions, Pieces, PlaceError,
-    PlaceFault, RestoreAt, copy_snapshot,
+    BackupOptions, BackupStore, Cluster, Error, NodeState, ObjectStoreError, ObjectStoreFault,
+    OpenOptions, Pieces, RestoreAt, copy_snapshot,
 };
 use parking_lot::{Condvar, Mutex};
 
@@ -21,9 +21,9 @@ use objects::Objects;
 
 const ROWS: i64 = 300;
 
-fn from(place: Arc<dyn ObjectPlace>) -> BackupOptions {
+fn from(store: Arc<dyn BackupStore>) -> BackupOptions {
     BackupOptions {
-        place: Some(place),
+        store: Some(store),
         ..BackupOptions::new("/objects")
     }
 }
@@ -140,7 +140,7 @@ impl Silent {
         *self.left.lock() = Some(0);
     }
 
-    fn ask(&self) -> Result<(), PlaceError> {
+    fn ask(&self) -> Result<(), ObjectStoreError> {
         if let Some(left) = &mut *self.left.lock()
             && *left > 0
         {
@@ -154,42 +154,42 @@ impl Silent {
         while !*given_up {
             self.told.wait(&mut given_up);
         }
-        Err(PlaceError::new(PlaceFault::Stopped, "given up"))
+        Err(ObjectStoreError::new(ObjectStoreFault::Stopped, "given up"))
     }
 }
 
-impl ObjectPlace for Silent {
-    fn put(&self, name: &str, bytes: Vec<u8>, create_only: bool) -> Result<(), PlaceError> {
+impl BackupStore for Silent {
+    fn put(&self, name: &str, bytes: Vec<u8>, create_only: bool) -> Result<(), ObjectStoreError> {
         self.ask()?;
         self.objects.put(name, bytes, create_only)
     }
 
-    fn put_pieces(&self, name: &str, pieces: &mut Pieces<'_>) -> Result<(), PlaceError> {
+    fn put_pieces(&self, name: &str, pieces: &mut Pieces<'_>) -> Result<(), ObjectStoreError> {
         self.ask()?;
         self.objects.put_pieces(name, pieces)
     }
 
-    fn get(&self, name: &str) -> Result<Vec<u8>, PlaceError> {
+    fn get(&self, name: &str) -> Result<Vec<u8>, ObjectStoreError> {
         self.ask()?;
         self.objects.get(name)
     }
 
-    fn get_range(&self, name: &str, range: Range<u64>) -> Result<Vec<u8>, PlaceError> {
+    fn get_range(&self, name: &str, range: Range<u64>) -> Result<Vec<u8>, ObjectStoreError> {
         self.ask()?;
         self.objects.get_range(name, range)
     }
 
-    fn size(&self, name: &str) -> Result<Option<u64>, PlaceError> {
+    fn size(&self, name: &str) -> Result<Option<u64>, ObjectStoreError> {
         self.ask()?;
         self.objects.size(name)
     }
 
-    fn list(&self, prefix: &str) -> Result<Vec<String>, PlaceError> {
+    fn list(&self, prefix: &str) -> Result<Vec<String>, ObjectStoreError> {
         self.ask()?;
         self.objects.list(prefix)
     }
 
-    fn delete(&self, name: &str) -> Result<(), PlaceError> {
+    fn delete(&self, name: &str) -> Result<(), ObjectStoreError> {
         self.ask()?;
         self.objects.delete(name)
     }
@@ -355,9 +355,9 @@ fn a_copied_snapshot_is_a_backup_of_its_own() {
 
     // An interrupted copy is not a valid backup, and can be repeated. A finished copy is never overwritten.
     let copy = Arc::new(Objects::default());
-    let keyed = |place: Arc<Objects>| BackupOptions {
+    let keyed = |store: Arc<Objects>| BackupOptions {
         key: Some(aurora_runtime::BackupKey::new(&[3; 32]).unwrap()),
-        ..from(place)
+        ..from(store)
     };
     for writes in 0..3 {
         copy.refuse_after(writes);

@@ -12,7 +12,7 @@ use std::time::Duration;
 use aurora_engine::Table;
 use aurora_page::Value;
 use aurora_runtime::{
-    BackupKey, BackupOptions, Cluster, Error, NodeState, ObjectPlace, OpenOptions, RestoreAt,
+    BackupKey, BackupOptions, BackupStore, Cluster, Error, NodeState, OpenOptions, RestoreAt,
     Target,
 };
 
@@ -32,9 +32,9 @@ const LARGE: i64 = 60;
 const LOADED: i64 = 3000;
 const ROWS: i64 = 300;
 
-fn from(place: Arc<dyn ObjectPlace>) -> BackupOptions {
+fn from(store: Arc<dyn BackupStore>) -> BackupOptions {
     BackupOptions {
-        place: Some(place),
+        store: Some(store),
         ..BackupOptions::new("/objects")
     }
 }
@@ -96,13 +96,13 @@ fn opened(dir: &TempDir, objects: &Arc<Objects>) -> (Cluster, Arc<Gated>) {
     let options = OpenOptions::at(&dir.0);
     let to = RestoreAt::Latest;
     let (cluster, _) =
-        Cluster::restore_at_once(options, &from(gated.clone()), &to, &|_| false).unwrap();
+        Cluster::restore_lazily(options, &from(gated.clone()), &to, &|_| false).unwrap();
     (cluster, gated)
 }
 
-fn reopen(dir: &Path, place: Arc<dyn ObjectPlace>) -> Result<Cluster, Error> {
+fn reopen(dir: &Path, store: Arc<dyn BackupStore>) -> Result<Cluster, Error> {
     Cluster::open(OpenOptions {
-        restore: Some(from(place)),
+        restore: Some(from(store)),
         ..OpenOptions::at(dir)
     })
 }
@@ -136,7 +136,7 @@ fn the_first_query_does_not_wait_for_the_rest() {
     assert!(read(&cluster, &large, LARGE / 2).unwrap());
     let status = cluster.restore_status().unwrap();
     assert!(!status.complete);
-    assert!(status.bytes < status.bytes_in_all / 2, "{status:?}");
+    assert!(status.bytes < status.total_bytes / 2, "{status:?}");
     // Operations that read the whole volume, or would copy sparse files, fail until the restore is complete.
     let incomplete = |done: Result<(), Error>| {
         let error = done.unwrap_err();
@@ -157,7 +157,7 @@ fn the_first_query_does_not_wait_for_the_rest() {
     cluster.restore_wait(Some(WITHIN), &never).unwrap();
     let status = cluster.restore_status().unwrap();
     assert!(
-        status.complete && status.bytes == status.bytes_in_all,
+        status.complete && status.bytes == status.total_bytes,
         "{status:?}"
     );
     // From here on the store receives no requests.
@@ -340,7 +340,7 @@ fn a_changed_or_missing_object_is_named_and_others_come() {
         Cluster::explain_restore(&from(objects.clone()), &RestoreAt::Latest, &never).unwrap();
     let of = |name: &String| plan.objects.iter().find(|o| o.name == *name).unwrap().raw;
     assert!(
-        status.bytes >= status.bytes_in_all - of(missing) - of(changed),
+        status.bytes >= status.total_bytes - of(missing) - of(changed),
         "{status:?}"
     );
     assert_eq!(states(&cluster), [NodeState::Healthy; 6]);
@@ -409,13 +409,13 @@ fn writes_meanwhile_stay_and_the_cluster_is_backed_up_when_it_is_whole() {
     let second = Arc::new(Objects::default());
     let options = OpenOptions {
         backup: Some(BackupOptions {
-            place: Some(second.clone()),
+            store: Some(second.clone()),
             ..BackupOptions::new("/second")
         }),
         ..OpenOptions::at(&dir.0)
     };
     let (cluster, _) =
-        Cluster::restore_at_once(options, &from(gated.clone()), &RestoreAt::Latest, &|_| {
+        Cluster::restore_lazily(options, &from(gated.clone()), &RestoreAt::Latest, &|_| {
             false
         })
         .unwrap();
@@ -452,7 +452,7 @@ fn writes_meanwhile_stay_and_the_cluster_is_backed_up_when_it_is_whole() {
     cluster.backup_wait(None, WITHIN, &never).unwrap();
     cluster.close().unwrap();
     let again = TempDir::new();
-    let (restored, _) = Cluster::restore_at_once(
+    let (restored, _) = Cluster::restore_lazily(
         OpenOptions::at(&again.0),
         &from(second),
         &RestoreAt::Latest,
@@ -467,13 +467,13 @@ fn writes_meanwhile_stay_and_the_cluster_is_backed_up_when_it_is_whole() {
 #[test]
 fn the_key_is_asked_for_again() {
     let (dir, objects) = (TempDir::new(), Arc::new(Objects::default()));
-    let keyed = |place: Arc<dyn ObjectPlace>| BackupOptions {
+    let keyed = |store: Arc<dyn BackupStore>| BackupOptions {
         key: Some(BackupKey::new(&[3; 32]).unwrap()),
-        ..from(place)
+        ..from(store)
     };
     backed_up(keyed(objects.clone()));
     let gated = Gated::shut(objects.clone());
-    let (cluster, _) = Cluster::restore_at_once(
+    let (cluster, _) = Cluster::restore_lazily(
         OpenOptions::at(&dir.0),
         &keyed(gated),
         &RestoreAt::Latest,
@@ -515,7 +515,7 @@ fn a_restore_that_fails_before_it_opens_leaves_nothing() {
     let sound = objects.objects.lock().unwrap().remove(&layer.name).unwrap();
     let dir = TempDir::new();
     let restore = || {
-        Cluster::restore_at_once(
+        Cluster::restore_lazily(
             OpenOptions::at(&dir.0),
             &from(objects.clone()),
             &RestoreAt::Latest,
@@ -538,9 +538,9 @@ fn a_restore_that_fails_before_it_opens_leaves_nothing() {
 #[test]
 fn a_full_disk_is_reported_before_and_during_a_restore() {
     let (objects, disk) = (plain(), MemDisk::faulty());
-    let restore = |place: Arc<dyn ObjectPlace>| {
+    let restore = |store: Arc<dyn BackupStore>| {
         let (options, to) = (OpenOptions::at("/c"), RestoreAt::Latest);
-        Cluster::restore_at_once_on(options, Arc::new(disk.clone()), &from(place), &to)
+        Cluster::restore_lazily_on(options, Arc::new(disk.clone()), &from(store), &to)
     };
     disk.set_capacity(Some(8 << 20));
     let error = restore(objects.clone()).map(drop).unwrap_err();
@@ -581,7 +581,7 @@ fn a_node_without_room_gets_its_files_from_the_others() {
     };
     let to = RestoreAt::Latest;
     let (cluster, _) =
-        Cluster::restore_at_once_on(options, disk.clone(), &from(gated.clone()), &to).unwrap();
+        Cluster::restore_lazily_on(options, disk.clone(), &from(gated.clone()), &to).unwrap();
     disk.full.store(true, std::sync::atomic::Ordering::Release);
     check(&cluster);
     gated.open();
@@ -594,10 +594,7 @@ fn a_node_without_room_gets_its_files_from_the_others() {
         error.contains("no space left") && error.contains("node5"),
         "{error}"
     );
-    assert_eq!(
-        (status.complete, status.bytes),
-        (false, status.bytes_in_all)
-    );
+    assert_eq!((status.complete, status.bytes), (false, status.total_bytes));
     disk.full.store(false, std::sync::atomic::Ordering::Release);
     objects.objects.lock().unwrap().clear();
     cluster.restore_wait(Some(WITHIN), &never).unwrap();

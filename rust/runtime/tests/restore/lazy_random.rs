@@ -15,8 +15,8 @@ use std::sync::OnceLock;
 use aurora_engine::Table;
 use aurora_page::Lsn;
 use aurora_runtime::{
-    BackupOptions, Cluster, Error, NodeState, ObjectPlace, OpenOptions, Pieces, PlaceError,
-    PlaceFault, RestoreAt,
+    BackupOptions, BackupStore, Cluster, Error, NodeState, ObjectStoreError, ObjectStoreFault,
+    OpenOptions, Pieces, RestoreAt,
 };
 use aurora_store::MemDisk;
 use parking_lot::Mutex;
@@ -51,9 +51,15 @@ impl FlakyStore {
         })
     }
 
-    fn read<T>(&self, read: impl FnOnce() -> Result<T, PlaceError>) -> Result<T, PlaceError> {
+    fn read<T>(
+        &self,
+        read: impl FnOnce() -> Result<T, ObjectStoreError>,
+    ) -> Result<T, ObjectStoreError> {
         match self.dice.lock().below(100) < self.refuses {
-            true => Err(PlaceError::new(PlaceFault::Unreachable, "refused")),
+            true => Err(ObjectStoreError::new(
+                ObjectStoreFault::Unreachable,
+                "refused",
+            )),
             false => read(),
         }
     }
@@ -69,41 +75,41 @@ impl FlakyStore {
     }
 }
 
-impl ObjectPlace for FlakyStore {
-    fn put(&self, _: &str, _: Vec<u8>, _: bool) -> Result<(), PlaceError> {
+impl BackupStore for FlakyStore {
+    fn put(&self, _: &str, _: Vec<u8>, _: bool) -> Result<(), ObjectStoreError> {
         panic!("a restore writes nothing into its backup");
     }
 
-    fn put_pieces(&self, _: &str, _: &mut Pieces<'_>) -> Result<(), PlaceError> {
+    fn put_pieces(&self, _: &str, _: &mut Pieces<'_>) -> Result<(), ObjectStoreError> {
         panic!("a restore writes nothing into its backup");
     }
 
-    fn get(&self, name: &str) -> Result<Vec<u8>, PlaceError> {
+    fn get(&self, name: &str) -> Result<Vec<u8>, ObjectStoreError> {
         self.read(|| self.objects.get(name))
             .map(|bytes| self.torn(bytes))
     }
 
-    fn get_range(&self, name: &str, range: Range<u64>) -> Result<Vec<u8>, PlaceError> {
+    fn get_range(&self, name: &str, range: Range<u64>) -> Result<Vec<u8>, ObjectStoreError> {
         self.read(|| self.objects.get_range(name, range))
             .map(|bytes| self.torn(bytes))
     }
 
-    fn size(&self, name: &str) -> Result<Option<u64>, PlaceError> {
+    fn size(&self, name: &str) -> Result<Option<u64>, ObjectStoreError> {
         self.read(|| self.objects.size(name))
     }
 
-    fn list(&self, prefix: &str) -> Result<Vec<String>, PlaceError> {
+    fn list(&self, prefix: &str) -> Result<Vec<String>, ObjectStoreError> {
         self.read(|| self.objects.list(prefix))
     }
 
-    fn delete(&self, _: &str) -> Result<(), PlaceError> {
+    fn delete(&self, _: &str) -> Result<(), ObjectStoreError> {
         panic!("a restore deletes nothing of its backup");
     }
 }
 
-fn from(place: Arc<dyn ObjectPlace>) -> BackupOptions {
+fn from(store: Arc<dyn BackupStore>) -> BackupOptions {
     BackupOptions {
-        place: Some(place),
+        store: Some(store),
         ..BackupOptions::new("/objects")
     }
 }
@@ -174,7 +180,7 @@ impl Scenario {
         }
     }
 
-    fn place(&mut self, refuses: u64) -> Arc<FlakyStore> {
+    fn store(&mut self, refuses: u64) -> Arc<FlakyStore> {
         FlakyStore::over(&self.objects, self.dice.below(u64::MAX), refuses)
     }
 
@@ -190,9 +196,9 @@ impl Scenario {
                 self.disk.stop_after(self.dice.below(300));
             }
             let options = OpenOptions::at(DIR);
-            let (place, disk) = (self.place(15), Arc::new(self.disk.clone()));
+            let (store, disk) = (self.store(15), Arc::new(self.disk.clone()));
             let to = RestoreAt::Lsn(lsn);
-            match Cluster::restore_at_once_on(options, disk, &from(place), &to) {
+            match Cluster::restore_lazily_on(options, disk, &from(store), &to) {
                 Ok((cluster, plan)) => {
                     assert_eq!(plan.lsn, lsn);
                     if !stops {
@@ -225,7 +231,7 @@ impl Scenario {
     fn open(&mut self, refuses: u64) -> Cluster {
         for _ in 0..200 {
             let options = OpenOptions {
-                restore: Some(from(self.place(refuses))),
+                restore: Some(from(self.store(refuses))),
                 ..OpenOptions::at(DIR)
             };
             match Cluster::open_on(options, Arc::new(self.disk.clone())) {

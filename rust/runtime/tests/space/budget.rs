@@ -72,7 +72,7 @@ fn the_window_shrinks_before_the_disk_is_full() {
 fn log_that_waits_for_a_store_that_is_away_gives_way_to_commits() {
     let (disk, objects) = (MemDisk::faulty(), Arc::new(Objects::default()));
     let from = || BackupOptions {
-        place: Some(objects.clone()),
+        store: Some(objects.clone()),
         ..BackupOptions::new("/objects")
     };
     let options = OpenOptions {

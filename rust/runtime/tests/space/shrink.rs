@@ -223,7 +223,7 @@ fn nodes_that_were_away_or_lost_follow_and_can_stand_alone() {
 #[test]
 fn a_backup_gives_back_what_was_before_the_release_and_after_it() {
     let backup = BackupOptions {
-        place: Some(Arc::new(Objects::default())),
+        store: Some(Arc::new(Objects::default())),
         ..BackupOptions::new("/objects")
     };
     let disk = MemDisk::faulty();

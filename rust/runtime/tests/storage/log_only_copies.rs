@@ -483,7 +483,7 @@ fn clones_have_tails_too() {
 fn a_backup_and_what_is_restored_from_it() {
     let (home, objects) = (TempDir::new(), Arc::new(Objects::default()));
     let from = BackupOptions {
-        place: Some(objects.clone()),
+        store: Some(objects.clone()),
         delete_after: Duration::ZERO,
         ..BackupOptions::new("/objects")
     };
@@ -505,7 +505,7 @@ fn a_backup_and_what_is_restored_from_it() {
     for at_once in [false, true] {
         let place = TempDir::new();
         let (restored, _) = match at_once {
-            true => Cluster::restore_at_once(
+            true => Cluster::restore_lazily(
                 OpenOptions::at(&place.0),
                 &from,
                 &RestoreAt::Latest,

@@ -4,7 +4,7 @@ use std::ops::Bound::Unbounded;
 use std::sync::Arc;
 
 use aurora_engine::{Attempt, LeafWalk, RangeSpec};
-use aurora_runtime::{Estimate, NotChosen, PqMode, Returns};
+use aurora_runtime::{Estimate, NotChosen, PqMode, ResultKind};
 use aurora_scan::Job;
 
 use crate::backend::Backend;
@@ -114,12 +114,12 @@ impl Scan {
     pub(super) fn choose(&self, waiter: impl Waiter, prepared: &Prepared) -> Result<Choice> {
         let (mode, ruled_out) = self.setting()?;
         let source = self.open(waiter, &prepared.job)?;
-        let returns = Returns::of(&prepared.job, prepared.limit);
+        let returns = ResultKind::of(&prepared.job, prepared.limit);
         let walk = match ruled_out {
             Some(why) => Err(why),
             // The nodes fold whole extents, and the plan does not contain the range.
             None if self.query.is_collected() && !self.is_whole() => Err(NotChosen::RangeScan),
-            None if mode == PqMode::Auto && returns == Returns::FirstRows => {
+            None if mode == PqMode::Auto && returns == ResultKind::FirstRows => {
                 Err(NotChosen::FewRows)
             }
             None => source.leaf_walk(),
@@ -128,7 +128,9 @@ impl Scan {
             Err(why) => (Some(why), None),
             Ok(walk) => {
                 let estimate = self.estimate(waiter, walk, returns)?;
-                let objection = estimate.objection().filter(|_| mode == PqMode::Auto);
+                let objection = estimate
+                    .reason_to_skip_pushdown()
+                    .filter(|_| mode == PqMode::Auto);
                 (objection, Some(estimate))
             }
         };
@@ -160,7 +162,12 @@ impl Scan {
         })
     }
 
-    fn estimate(&self, waiter: impl Waiter, walk: LeafWalk, returns: Returns) -> Result<Estimate> {
+    fn estimate(
+        &self,
+        waiter: impl Waiter,
+        walk: LeafWalk,
+        returns: ResultKind,
+    ) -> Result<Estimate> {
         let (txn, cluster) = (&self.txn, self.txn.database().cluster()?);
         waiter.block(|interrupt| {
             let mut step =

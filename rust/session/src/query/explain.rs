@@ -90,7 +90,7 @@ fn describe_nodes(report: &ScanReport, out: &mut String) {
         out,
         "    {} from the scan cache, {} from another copy",
         plural(report.pages_cached, "page"),
-        report.pages_elsewhere
+        report.fallback_pages
     );
     for (kind, reports) in [("node", &report.nodes), ("replica", &report.replicas)] {
         for it in reports {

@@ -8,7 +8,7 @@ use parking_lot::Mutex;
 
 use super::credentials::Credentials;
 use super::environment::Environment;
-use crate::object_store::PlaceError;
+use crate::object_store::ObjectStoreError;
 use crate::object_store::address::BucketAddress;
 
 /// How long a request may go without receiving a byte. A download has no other time limit.
@@ -35,7 +35,7 @@ impl Clients {
         address: &BucketAddress,
         env: &Environment,
         credentials: &Credentials,
-    ) -> Result<Clients, PlaceError> {
+    ) -> Result<Clients, ObjectStoreError> {
         // Installing the TLS crypto provider fails harmlessly if the program has already installed one.
         let _ = rustls::crypto::ring::default_provider().install_default();
         let (mut builder, mut options) = configure(env)?;
@@ -80,7 +80,7 @@ impl Clients {
     }
 
     /// Adds a checksum to all later uploads. Object Lock requires one, but some stores reject it.
-    pub(super) fn send_checksums(&self) -> Result<(), PlaceError> {
+    pub(super) fn send_checksums(&self) -> Result<(), ObjectStoreError> {
         let builder = self.writer_builder.clone();
         *self.writer.lock() = Writer {
             client: build(builder.with_checksum_algorithm(Checksum::SHA256))?,
@@ -91,7 +91,7 @@ impl Clients {
 }
 
 /// Applies the environment on top of this crate's defaults.
-fn configure(env: &Environment) -> Result<(AmazonS3Builder, ClientOptions), PlaceError> {
+fn configure(env: &Environment) -> Result<(AmazonS3Builder, ClientOptions), ObjectStoreError> {
     let no_retries = RetryConfig {
         max_retries: 0,
         ..RetryConfig::default()
@@ -121,7 +121,7 @@ fn configure(env: &Environment) -> Result<(AmazonS3Builder, ClientOptions), Plac
     }
     if let Some(path) = env.setting(&["AWS_CA_BUNDLE"], "ca_bundle") {
         let certificates = read_certificates(&path).map_err(|fault| {
-            PlaceError::unsupported(format!(
+            ObjectStoreError::unsupported(format!(
                 "cannot read the CA bundle {path}: {fault}; correct or unset AWS_CA_BUNDLE"
             ))
         })?;
@@ -152,7 +152,7 @@ fn endpoint(address: &BucketAddress, env: &Environment) -> Option<String> {
 }
 
 /// Validates an HTTP or HTTPS URL and returns its scheme. The S3 client would panic on a URL that it cannot parse.
-fn check_url(what: &str, url: &str) -> Result<String, PlaceError> {
+fn check_url(what: &str, url: &str) -> Result<String, ObjectStoreError> {
     let is_plain = |c: char| c.is_ascii_graphic() && !"\"#<>?\\^`{|}".contains(c);
     let parsed = reqwest::Url::parse(url).ok();
     let scheme = parsed.map(|parsed| parsed.scheme().to_owned());
@@ -160,25 +160,25 @@ fn check_url(what: &str, url: &str) -> Result<String, PlaceError> {
         Some(scheme @ ("http" | "https")) if url.contains("://") && url.chars().all(is_plain) => {
             Ok(scheme.into())
         }
-        _ => Err(PlaceError::unsupported(format!(
+        _ => Err(ObjectStoreError::unsupported(format!(
             "invalid {what} {url:?}; use http://host:port or https://host"
         ))),
     }
 }
 
 /// Rejects a name that cannot be part of a URL.
-fn check_name(what: &str, name: &str) -> Result<(), PlaceError> {
+fn check_name(what: &str, name: &str) -> Result<(), ObjectStoreError> {
     let is_plain = |c: char| c.is_ascii_alphanumeric() || "-._:".contains(c);
     match name.chars().all(is_plain) {
         true => Ok(()),
-        false => Err(PlaceError::unsupported(format!(
+        false => Err(ObjectStoreError::unsupported(format!(
             "invalid {what} {name:?}; use only ASCII letters, digits, dots and hyphens"
         ))),
     }
 }
 
-fn build(builder: AmazonS3Builder) -> Result<AmazonS3, PlaceError> {
+fn build(builder: AmazonS3Builder) -> Result<AmazonS3, ObjectStoreError> {
     builder.build().map_err(|error| {
-        PlaceError::unsupported(format!("{error}; check the AWS_ environment variables"))
+        ObjectStoreError::unsupported(format!("{error}; check the AWS_ environment variables"))
     })
 }

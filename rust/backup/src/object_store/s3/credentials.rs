@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 
 use super::environment::Environment;
 use super::profile::Profile;
-use crate::object_store::{PlaceError, PlaceFault};
+use crate::object_store::{ObjectStoreError, ObjectStoreFault};
 
 /// Profile settings that are not supported, because they need an STS or SSO client or an external program.
 const UNSUPPORTED: [&str; 5] = [
@@ -75,7 +75,7 @@ pub(super) enum Credentials {
 }
 
 impl Credentials {
-    pub(super) fn find(env: &Environment) -> Result<Credentials, PlaceError> {
+    pub(super) fn find(env: &Environment) -> Result<Credentials, ObjectStoreError> {
         if env.is_true("AWS_SKIP_SIGNATURE") {
             return Ok(Credentials::Unsigned);
         }
@@ -91,7 +91,10 @@ impl Credentials {
         if env.has("AWS_WEB_IDENTITY_TOKEN_FILE") && env.has("AWS_ROLE_ARN") {
             return Ok(Credentials::Fetched(CredentialKind::WebIdentity));
         }
-        let profile = env.profile.as_ref().map_err(PlaceError::unsupported)?;
+        let profile = env
+            .profile
+            .as_ref()
+            .map_err(ObjectStoreError::unsupported)?;
         if let Some(keys) = keys_of_profile(profile)? {
             return Ok(keys);
         }
@@ -102,13 +105,13 @@ impl Credentials {
             return Ok(Credentials::Fetched(CredentialKind::Container));
         }
         if full_uri {
-            return Err(PlaceError::unsupported(
+            return Err(ObjectStoreError::unsupported(
                 "AWS_CONTAINER_CREDENTIALS_FULL_URI is set without AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE; set both",
             ));
         }
         if env.is_true("AWS_EC2_METADATA_DISABLED") {
-            return Err(PlaceError::new(
-                PlaceFault::Denied,
+            return Err(ObjectStoreError::new(
+                ObjectStoreFault::Denied,
                 "no credentials were found, and AWS_EC2_METADATA_DISABLED is set; set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or AWS_PROFILE",
             ));
         }
@@ -116,7 +119,7 @@ impl Credentials {
     }
 }
 
-fn keys_of_profile(profile: &Profile) -> Result<Option<Credentials>, PlaceError> {
+fn keys_of_profile(profile: &Profile) -> Result<Option<Credentials>, ObjectStoreError> {
     let found = keys(
         CredentialKind::Profile,
         profile.get("aws_access_key_id"),
@@ -129,7 +132,7 @@ fn keys_of_profile(profile: &Profile) -> Result<Option<Credentials>, PlaceError>
     let mut unsupported = UNSUPPORTED.into_iter().filter(applies);
     match unsupported.find(|setting| profile.get(setting).is_some()) {
         None => Ok(found),
-        Some(setting) => Err(PlaceError::unsupported(format!(
+        Some(setting) => Err(ObjectStoreError::unsupported(format!(
             "AWS profile {:?} uses {setting}, which is not supported; use a profile with keys, or set the variables that `aws configure export-credentials --format env` prints",
             profile.name
         ))),
@@ -141,8 +144,8 @@ fn keys(
     key_id: Option<String>,
     secret_key: Option<String>,
     token: Option<String>,
-) -> Result<Option<Credentials>, PlaceError> {
-    let invalid = |fault: &str| Err(PlaceError::unsupported(format!("the {kind} {fault}")));
+) -> Result<Option<Credentials>, ObjectStoreError> {
+    let invalid = |fault: &str| Err(ObjectStoreError::unsupported(format!("the {kind} {fault}")));
     // Reject control characters, because the S3 client panics on a value that is invalid in an HTTP header.
     let headers = [&key_id, &token];
     let has_control = headers
@@ -203,7 +206,7 @@ impl CredentialProvider for Keys {
 mod tests {
     use super::*;
 
-    fn kind(variables: &[&str]) -> Result<CredentialKind, PlaceFault> {
+    fn kind(variables: &[&str]) -> Result<CredentialKind, ObjectStoreFault> {
         let pairs = variables.iter().chain(&["HOME=/nonexistent"]);
         let pairs = pairs.filter_map(|pair| pair.split_once('='));
         let env = Environment::of(pairs.map(|(name, value)| (name.into(), value.into())));
@@ -225,10 +228,10 @@ mod tests {
             "AWS_EC2_METADATA_DISABLED=True",
         ];
         assert_eq!(kind(&all), Ok(CredentialKind::Keys));
-        assert_eq!(kind(&all[1..]), Err(PlaceFault::Unsupported));
+        assert_eq!(kind(&all[1..]), Err(ObjectStoreFault::Unsupported));
         assert_eq!(kind(&all[2..]), Ok(CredentialKind::WebIdentity));
         assert_eq!(kind(&all[3..]), Ok(CredentialKind::Container));
-        assert_eq!(kind(&all[5..]), Err(PlaceFault::Denied));
+        assert_eq!(kind(&all[5..]), Err(ObjectStoreFault::Denied));
         let empty = ["AWS_ACCESS_KEY_ID="];
         assert_eq!(kind(&empty), Ok(CredentialKind::InstanceMetadata));
     }

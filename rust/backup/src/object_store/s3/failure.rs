@@ -6,7 +6,7 @@ use object_store::client::HttpError;
 
 use super::credentials::CredentialKind;
 use crate::object_store::transfer::causes;
-use crate::object_store::{PlaceError, PlaceFault};
+use crate::object_store::{ObjectStoreError, ObjectStoreFault};
 
 // The `object_store` crate keeps the type of these errors private, so only their messages tell them apart.
 const STATUS: &str = "Server returned non-2xx status code: ";
@@ -42,7 +42,7 @@ pub(super) enum Cause {
 #[derive(Debug)]
 pub(super) struct Failure {
     pub(super) cause: Cause,
-    pub(super) error: PlaceError,
+    pub(super) error: ObjectStoreError,
 }
 
 impl Failure {
@@ -50,7 +50,7 @@ impl Failure {
         let detail = format!("the upload did not end within {} s", limit.as_secs());
         Failure {
             cause: Cause::Network,
-            error: PlaceError::new(PlaceFault::Unreachable, detail),
+            error: ObjectStoreError::new(ObjectStoreFault::Unreachable, detail),
         }
     }
 
@@ -62,20 +62,20 @@ impl Failure {
                 Cause::Network | Cause::Busy => Cause::Network,
                 _ => Cause::Final,
             },
-            error: PlaceError::new(PlaceFault::Denied, detail),
+            error: ObjectStoreError::new(ObjectStoreFault::Denied, detail),
         }
     }
 }
 
-impl From<PlaceError> for Failure {
-    fn from(error: PlaceError) -> Failure {
+impl From<ObjectStoreError> for Failure {
+    fn from(error: ObjectStoreError) -> Failure {
         let cause = Cause::Final;
         Failure { cause, error }
     }
 }
 
-impl From<Failure> for PlaceError {
-    fn from(failure: Failure) -> PlaceError {
+impl From<Failure> for ObjectStoreError {
+    fn from(failure: Failure) -> ObjectStoreError {
         failure.error
     }
 }
@@ -86,32 +86,32 @@ impl From<object_store::Error> for Failure {
         let root = causes(&error).last().map(ToString::to_string);
         let root = root.unwrap_or_default();
         let (cause, what) = if let Some(answer) = root.strip_prefix(STATUS) {
-            of_answer(answer)
+            from_response(answer)
         } else if root.starts_with(ERROR_IN_BODY) {
-            (Cause::Busy, PlaceFault::Unreachable)
+            (Cause::Busy, ObjectStoreFault::Unreachable)
         } else if root.starts_with(REDIRECT) {
             detail = "the bucket is in another region; add ?region= to the URL, or set AWS_REGION"
                 .into();
-            (Cause::Final, PlaceFault::Unsupported)
+            (Cause::Final, ObjectStoreFault::Unsupported)
         } else if causes(&error).any(<dyn std::error::Error>::is::<HttpError>) {
             // Append the innermost error, because only it names the cause, such as "connection refused" or "invalid
             // certificate".
             if !detail.contains(&root) {
                 detail = format!("{detail}: {root}");
             }
-            (Cause::Network, PlaceFault::Unreachable)
+            (Cause::Network, ObjectStoreFault::Unreachable)
         } else if let object_store::Error::NotImplemented { .. } = error {
-            (Cause::Final, PlaceFault::Unsupported)
+            (Cause::Final, ObjectStoreFault::Unsupported)
         } else {
-            (Cause::Final, PlaceFault::Unreachable)
+            (Cause::Final, ObjectStoreFault::Unreachable)
         };
-        let error = PlaceError::new(what, detail);
+        let error = ObjectStoreError::new(what, detail);
         Failure { cause, error }
     }
 }
 
 /// Classifies an answer such as `503 Service Unavailable: <Error><Code>SlowDown</Code>...`.
-fn of_answer(answer: &str) -> (Cause, PlaceFault) {
+fn from_response(answer: &str) -> (Cause, ObjectStoreFault) {
     let element = |name: &str| {
         let (_, rest) = answer.split_once(&format!("<{name}>"))?;
         rest.split('<').next()
@@ -121,22 +121,22 @@ fn of_answer(answer: &str) -> (Cause, PlaceFault) {
     let words = format!("{code} {}", element("Message").unwrap_or_default()).to_lowercase();
     let mentions = |terms: &[&str]| terms.iter().any(|term| words.contains(term));
     match status.unwrap_or_default() {
-        _ if code == "NoSuchBucket" => (Cause::Final, PlaceFault::NoPlace),
-        404 => (Cause::Final, PlaceFault::NotFound),
-        409 if code == "ConditionalRequestConflict" => (Cause::Busy, PlaceFault::Exists),
-        304 | 409 | 412 => (Cause::Final, PlaceFault::Exists),
-        401 | 403 => (Cause::Credentials, PlaceFault::Denied),
-        405 | 501 => (Cause::Final, PlaceFault::Unsupported),
-        507 => (Cause::Final, PlaceFault::Full),
-        408 | 429 | 500.. => (Cause::Busy, PlaceFault::Unreachable),
-        400 if BAD_CREDENTIALS.contains(&code) => (Cause::Credentials, PlaceFault::Denied),
-        400 if BAD_TRANSFER.contains(&code) => (Cause::Busy, PlaceFault::Unreachable),
+        _ if code == "NoSuchBucket" => (Cause::Final, ObjectStoreFault::NoSuchLocation),
+        404 => (Cause::Final, ObjectStoreFault::NotFound),
+        409 if code == "ConditionalRequestConflict" => (Cause::Busy, ObjectStoreFault::Exists),
+        304 | 409 | 412 => (Cause::Final, ObjectStoreFault::Exists),
+        401 | 403 => (Cause::Credentials, ObjectStoreFault::Denied),
+        405 | 501 => (Cause::Final, ObjectStoreFault::Unsupported),
+        507 => (Cause::Final, ObjectStoreFault::Full),
+        408 | 429 | 500.. => (Cause::Busy, ObjectStoreFault::Unreachable),
+        400 if BAD_CREDENTIALS.contains(&code) => (Cause::Credentials, ObjectStoreFault::Denied),
+        400 if BAD_TRANSFER.contains(&code) => (Cause::Busy, ObjectStoreFault::Unreachable),
         // A HEAD response has no body and thus no error code, so a bare 400 may mean an expired token.
-        400 if code.is_empty() => (Cause::Credentials, PlaceFault::Unreachable),
-        400 if mentions(&["throttl"]) => (Cause::Busy, PlaceFault::Unreachable),
-        400 if mentions(&["quota"]) => (Cause::Final, PlaceFault::Full),
-        400 if mentions(&["md5", "checksum"]) => (Cause::Checksum, PlaceFault::Unsupported),
-        400 => (Cause::Final, PlaceFault::Unsupported),
-        _ => (Cause::Final, PlaceFault::Unreachable),
+        400 if code.is_empty() => (Cause::Credentials, ObjectStoreFault::Unreachable),
+        400 if mentions(&["throttl"]) => (Cause::Busy, ObjectStoreFault::Unreachable),
+        400 if mentions(&["quota"]) => (Cause::Final, ObjectStoreFault::Full),
+        400 if mentions(&["md5", "checksum"]) => (Cause::Checksum, ObjectStoreFault::Unsupported),
+        400 => (Cause::Final, ObjectStoreFault::Unsupported),
+        _ => (Cause::Final, ObjectStoreFault::Unreachable),
     }
 }

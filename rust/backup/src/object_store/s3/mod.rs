@@ -1,4 +1,4 @@
-//! [`ObjectPlace`] for an S3 bucket, or a store that speaks its protocol.
+//! [`BackupStore`] for an S3 bucket, or a store that speaks its protocol.
 //!
 //! | Module | Purpose |
 //! |---|---|
@@ -26,7 +26,7 @@ use parking_lot::Mutex;
 
 use super::address::BucketAddress;
 use super::transfer::{self, Parts, check_length, if_found};
-use super::{ObjectPlace, Pieces, PlaceError, PlaceFault, Retries};
+use super::{BackupStore, ObjectStoreError, ObjectStoreFault, Pieces, Retries};
 use crate::format::manifest::FORMAT_NAME;
 pub(crate) use clients::configured_endpoint;
 pub use credentials::CredentialKind;
@@ -64,7 +64,10 @@ impl fmt::Debug for Bucket {
 
 impl Bucket {
     /// Reads the configuration. Makes no request.
-    pub(super) fn open(address: &BucketAddress, retries: Retries) -> Result<Bucket, PlaceError> {
+    pub(super) fn open(
+        address: &BucketAddress,
+        retries: Retries,
+    ) -> Result<Bucket, ObjectStoreError> {
         Bucket::open_in(&Environment::current(), address, retries)
     }
 
@@ -72,7 +75,7 @@ impl Bucket {
         env: &Environment,
         address: &BucketAddress,
         retries: Retries,
-    ) -> Result<Bucket, PlaceError> {
+    ) -> Result<Bucket, ObjectStoreError> {
         Ok(Bucket {
             session: Session::new(address, env, retries)?,
             address: address.clone(),
@@ -81,7 +84,7 @@ impl Bucket {
         })
     }
 
-    fn root(&self) -> Result<&Path, PlaceError> {
+    fn root(&self) -> Result<&Path, ObjectStoreError> {
         if let Some(root) = self.root.get() {
             return Ok(root);
         }
@@ -91,7 +94,7 @@ impl Bucket {
 
     /// Determines the backup's key prefix. It is the prefix as the user typed it, unless a backup exists only under the
     /// percent-encoded form, which the first release used.
-    fn find_root(&self) -> Result<Path, PlaceError> {
+    fn find_root(&self) -> Result<Path, ObjectStoreError> {
         let encoded = Path::from(&*self.address.prefix);
         let typed = match Path::parse(&self.address.prefix) {
             Ok(typed) if typed != encoded => typed,
@@ -99,7 +102,7 @@ impl Bucket {
             _ => return Ok(encoded),
         };
         // Try both prefixes even if access to one is denied, because a bucket policy may allow only one of them.
-        let is_denied = |error: &PlaceError| error.what == PlaceFault::Denied;
+        let is_denied = |error: &ObjectStoreError| error.what == ObjectStoreFault::Denied;
         let format = |root| if_found(self.read(&transfer::path(root, FORMAT_NAME), None));
         let at_typed = match format(&typed) {
             Ok(Some(_)) => return Ok(typed),
@@ -113,12 +116,12 @@ impl Bucket {
         }
     }
 
-    fn path(&self, name: &str) -> Result<Path, PlaceError> {
+    fn path(&self, name: &str) -> Result<Path, ObjectStoreError> {
         Ok(transfer::path(self.root()?, name))
     }
 
     /// Downloads an object or a range. An interrupted download continues where it stopped.
-    fn read(&self, path: &Path, range: Option<Range<u64>>) -> Result<Vec<u8>, PlaceError> {
+    fn read(&self, path: &Path, range: Option<Range<u64>>) -> Result<Vec<u8>, ObjectStoreError> {
         let mut bytes = Vec::new();
         let mut options = GetOptions {
             range: range.map(GetRange::Bounded),
@@ -160,20 +163,23 @@ impl Bucket {
     }
 
     /// Writes an object unless it exists. Without conditional puts, the check and the write are two requests.
-    fn create(&self, name: &str, payload: &PutPayload) -> Result<(), PlaceError> {
+    fn create(&self, name: &str, payload: &PutPayload) -> Result<(), ObjectStoreError> {
         let path = self.path(name)?;
         let known = *self.conditional_puts.lock();
         if known == ConditionalPuts::Honoured {
             return Ok(self.write(&path, payload, &PutMode::Create)?);
         }
         if self.size(name)?.is_some() {
-            return Err(PlaceError::new(PlaceFault::Exists, path.to_string()));
+            return Err(ObjectStoreError::new(
+                ObjectStoreFault::Exists,
+                path.to_string(),
+            ));
         }
         if known == ConditionalPuts::Unavailable {
             return Ok(self.write(&path, payload, &PutMode::Overwrite)?);
         }
         let learned = match self.write(&path, payload, &PutMode::Create) {
-            Err(failure) if failure.error.what == PlaceFault::Unsupported => {
+            Err(failure) if failure.error.what == ObjectStoreFault::Unsupported => {
                 self.write(&path, payload, &PutMode::Overwrite)?;
                 ConditionalPuts::Unavailable
             }
@@ -182,7 +188,7 @@ impl Bucket {
             // Test the store by repeating the write, which must fail. If it succeeds, it only rewrote the same bytes.
             Ok(()) => match self.write(&path, payload, &PutMode::Create) {
                 Ok(()) => ConditionalPuts::Unavailable,
-                Err(failure) if failure.error.what == PlaceFault::Exists => {
+                Err(failure) if failure.error.what == ObjectStoreFault::Exists => {
                     ConditionalPuts::Honoured
                 }
                 Err(_) => return Ok(()),
@@ -193,22 +199,22 @@ impl Bucket {
     }
 }
 
-impl ObjectPlace for Bucket {
-    fn put(&self, name: &str, bytes: Vec<u8>, create_only: bool) -> Result<(), PlaceError> {
+impl BackupStore for Bucket {
+    fn put(&self, name: &str, bytes: Vec<u8>, create_only: bool) -> Result<(), ObjectStoreError> {
         match create_only {
             true => self.create(name, &bytes.into()),
             false => Ok(self.write(&self.path(name)?, &bytes.into(), &PutMode::Overwrite)?),
         }
     }
 
-    fn put_pieces(&self, name: &str, pieces: &mut Pieces<'_>) -> Result<(), PlaceError> {
+    fn put_pieces(&self, name: &str, pieces: &mut Pieces<'_>) -> Result<(), ObjectStoreError> {
         let mut parts = Parts::new(pieces);
         if let Some(bytes) = parts.take_small()? {
             return self.put(name, bytes, false);
         }
         let (session, path) = (&self.session, self.path(name)?);
         let id = session.upload(0, async |client| client.create_multipart(&path).await)?;
-        let mut all = || -> Result<(), PlaceError> {
+        let mut all = || -> Result<(), ObjectStoreError> {
             let (mut sent, mut bytes) = (Vec::new(), 0);
             while let Some(part) = parts.take()? {
                 let (index, part) = (sent.len(), PutPayload::from(part));
@@ -230,11 +236,11 @@ impl ObjectPlace for Bucket {
         })
     }
 
-    fn get(&self, name: &str) -> Result<Vec<u8>, PlaceError> {
+    fn get(&self, name: &str) -> Result<Vec<u8>, ObjectStoreError> {
         self.read(&self.path(name)?, None)
     }
 
-    fn get_range(&self, name: &str, range: Range<u64>) -> Result<Vec<u8>, PlaceError> {
+    fn get_range(&self, name: &str, range: Range<u64>) -> Result<Vec<u8>, ObjectStoreError> {
         if range.is_empty() {
             return Ok(Vec::new());
         }
@@ -242,17 +248,17 @@ impl ObjectPlace for Bucket {
         check_length(name, bytes, range.end - range.start)
     }
 
-    fn size(&self, name: &str) -> Result<Option<u64>, PlaceError> {
+    fn size(&self, name: &str) -> Result<Option<u64>, ObjectStoreError> {
         let (session, path) = (&self.session, self.path(name)?);
         if_found(session.request(async || Ok(session.reader().head(&path).await?.size)))
     }
 
-    fn list(&self, prefix: &str) -> Result<Vec<String>, PlaceError> {
+    fn list(&self, prefix: &str) -> Result<Vec<String>, ObjectStoreError> {
         let (session, root) = (&self.session, self.root()?);
         session.request(async || transfer::list(session.reader(), root, prefix).await)
     }
 
-    fn delete(&self, name: &str) -> Result<(), PlaceError> {
+    fn delete(&self, name: &str) -> Result<(), ObjectStoreError> {
         let (session, path) = (&self.session, self.path(name)?);
         if_found(session.request(async || session.reader().delete(&path).await)).map(drop)
     }
@@ -325,16 +331,19 @@ mod tests {
             endpoint: Some(url),
             ..BucketAddress::default()
         };
-        let place = Bucket::open_in(&env, &address, Retries::Brief).expect("a bucket");
+        let store = Bucket::open_in(&env, &address, Retries::Brief).expect("a bucket");
         let mut parts = 0;
-        let put = place.put_pieces("a", &mut || {
+        let put = store.put_pieces("a", &mut || {
             parts += 1;
             if parts == 2 {
-                place.stop();
+                store.stop();
             }
             Ok(Some(vec![0; PART_BYTES]))
         });
-        assert_eq!(put.map_err(|error| error.what), Err(PlaceFault::Stopped));
+        assert_eq!(
+            put.map_err(|error| error.what),
+            Err(ObjectStoreFault::Stopped)
+        );
         for expected in ["POST", "PUT", "DELETE"] {
             let method = methods
                 .recv_timeout(Duration::from_secs(60))

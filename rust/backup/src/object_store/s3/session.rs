@@ -13,7 +13,7 @@ use super::environment::Environment;
 use super::failure::{Cause, Failure};
 use crate::object_store::address::BucketAddress;
 use crate::object_store::runner::Runner;
-use crate::object_store::{PlaceError, Retries};
+use crate::object_store::{ObjectStoreError, Retries};
 
 /// The limits of [`Retries::Brief`]: the maximum number of retries, and the time after which retrying stops.
 const BRIEF_RETRIES: u32 = 2;
@@ -42,7 +42,7 @@ impl Session {
         address: &BucketAddress,
         env: &Environment,
         retries: Retries,
-    ) -> Result<Session, PlaceError> {
+    ) -> Result<Session, ObjectStoreError> {
         let credentials = Credentials::find(env)?;
         Ok(Session {
             clients: Clients::new(address, env, &credentials)?,
@@ -63,7 +63,7 @@ impl Session {
     pub(super) fn request<T>(
         &self,
         mut request: impl AsyncFnMut() -> object_store::Result<T>,
-    ) -> Result<T, PlaceError> {
+    ) -> Result<T, ObjectStoreError> {
         Ok(self.retry(|| self.attempt(async { Ok(request().await?) }))?)
     }
 
@@ -109,7 +109,7 @@ impl Session {
         self.reports_network_errors.store(true, Ordering::Relaxed);
     }
 
-    fn waits_out(&self, cause: Cause) -> bool {
+    fn retries_through_outage(&self, cause: Cause) -> bool {
         let waits_for_network = self.answered.load(Ordering::Relaxed)
             && !self.reports_network_errors.load(Ordering::Relaxed);
         self.retries == Retries::Patient && (cause == Cause::Busy || waits_for_network)
@@ -134,7 +134,7 @@ impl Session {
                 Cause::Network | Cause::Busy => failures += 1,
                 _ => return Err(failure),
             }
-            if self.waits_out(failure.cause) {
+            if self.retries_through_outage(failure.cause) {
                 if failing_since.get_or_insert_with(Instant::now).elapsed() >= PATIENT_FOR {
                     let detail = &mut failure.error.detail;
                     *detail = format!("gave up after {} s: {detail}", PATIENT_FOR.as_secs());

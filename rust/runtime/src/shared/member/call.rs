@@ -29,7 +29,7 @@ const IDLE_MAX: usize = 4;
 const CANCEL_MAX: Duration = Duration::from_secs(5);
 
 /// A message from the owner during a call.
-pub enum Heard<T> {
+pub enum CallEvent<T> {
     /// The units of work done, and their total.
     Progress(u64, u64),
     /// The call has ended.
@@ -80,7 +80,7 @@ enum Fetched {
 }
 
 /// A call that the owner has accepted, and to which the caller may send more. Dropping it cancels the call.
-pub struct Conversation {
+pub struct OpenCall {
     core: Arc<Core>,
     channel: Option<Channel>,
 }
@@ -106,11 +106,11 @@ impl Member {
         interrupt: &dyn Fn() -> bool,
     ) -> Result<T, Error> {
         loop {
-            let mut conversation = self.converse(request, interrupt)?;
+            let mut conversation = self.open_call(request, interrupt)?;
             let done = loop {
                 match conversation.read_reply(interrupt) {
-                    Ok(Heard::Progress(..)) => {}
-                    Ok(Heard::Done(done)) => break Ok(done),
+                    Ok(CallEvent::Progress(..)) => {}
+                    Ok(CallEvent::Done(done)) => break Ok(done),
                     Err(failure) => break Err(failure),
                 }
             };
@@ -134,17 +134,17 @@ impl Member {
     ///
     /// # Errors
     /// As [`Member::sync`].
-    pub fn converse(
+    pub fn open_call(
         &self,
         request: &impl Serialize,
         interrupt: &dyn Fn() -> bool,
-    ) -> Result<Conversation, Error> {
+    ) -> Result<OpenCall, Error> {
         let (core, call) = (self.core.clone(), Call::Service(Bytes::of(request)?));
         let (channel, _) = core.until_answered(&call, interrupt, |channel| {
             core.receive::<Reply>(channel, interrupt)
         })?;
         let channel = Some(channel);
-        Ok(Conversation { core, channel })
+        Ok(OpenCall { core, channel })
     }
 
     /// Starts a call that the current thread runs directly on the owner's cluster. Returns `None` if this process is
@@ -178,7 +178,7 @@ impl Member {
     }
 }
 
-impl Conversation {
+impl OpenCall {
     /// Sends the next message of the call.
     ///
     /// # Errors
@@ -195,7 +195,7 @@ impl Conversation {
             Err(Failure::Aborted(error)) => Err(error),
             // Try to read a reply: the service may have sent an error before it closed the connection.
             Err(Failure::Lost) => match self.read_reply::<()>(interrupt) {
-                Ok(Heard::Done(Err(error))) => Err(error),
+                Ok(CallEvent::Done(Err(error))) => Err(error),
                 _ => Err(Error::WriterCrashed),
             },
         }
@@ -208,26 +208,26 @@ impl Conversation {
     pub fn next<T: DeserializeOwned>(
         &mut self,
         interrupt: &dyn Fn() -> bool,
-    ) -> Result<Heard<T>, Error> {
+    ) -> Result<CallEvent<T>, Error> {
         match self
             .read_reply(interrupt)
             .map_err(Failure::with_unknown_outcome)?
         {
-            Heard::Progress(done, total) => Ok(Heard::Progress(done, total)),
-            Heard::Done(done) => done.map(Heard::Done),
+            CallEvent::Progress(done, total) => Ok(CallEvent::Progress(done, total)),
+            CallEvent::Done(done) => done.map(CallEvent::Done),
         }
     }
 
     fn read_reply<T: DeserializeOwned>(
         &mut self,
         interrupt: &dyn Fn() -> bool,
-    ) -> Result<Heard<Result<T, Error>>, Failure> {
+    ) -> Result<CallEvent<Result<T, Error>>, Failure> {
         let channel = self.channel.as_mut().ok_or(Failure::Lost)?;
         self.core.reply(channel, interrupt)
     }
 }
 
-impl Drop for Conversation {
+impl Drop for OpenCall {
     /// Cancels the call and waits for the owner to close its end, so that the caller finds no half-built index or load.
     fn drop(&mut self) {
         let Some(Channel { socket, inbox, .. }) = &mut self.channel else {
@@ -358,8 +358,8 @@ impl Core {
     ) -> Result<T, Error> {
         let (channel, reply) = self.until_answered(call, interrupt, |channel| {
             match self.reply(channel, interrupt)? {
-                Heard::Done(reply) => Ok(reply),
-                Heard::Progress(..) => Err(Failure::Lost),
+                CallEvent::Done(reply) => Ok(reply),
+                CallEvent::Progress(..) => Err(Failure::Lost),
             }
         })?;
         self.keep(channel);
@@ -497,14 +497,14 @@ impl Core {
         &self,
         channel: &mut Channel,
         interrupt: &dyn Fn() -> bool,
-    ) -> Result<Heard<Result<T, Error>>, Failure> {
+    ) -> Result<CallEvent<Result<T, Error>>, Failure> {
         match self.receive(channel, interrupt)? {
             Reply::Done(done) => {
-                Ok(Heard::Done(done.and_then(|bytes| {
+                Ok(CallEvent::Done(done.and_then(|bytes| {
                     decode(&bytes.0).map_err(Error::corrupt)
                 })))
             }
-            Reply::Progress(done, total) => Ok(Heard::Progress(done, total)),
+            Reply::Progress(done, total) => Ok(CallEvent::Progress(done, total)),
             Reply::Accepted => Err(Failure::Lost),
         }
     }

@@ -287,7 +287,7 @@ impl Member {
             return Ok(());
         };
         core.finish_commits();
-        self.return_unused_numbers();
+        self.return_unused_auto_values();
         core.closed.store(true, Ordering::Release);
         core.link_down();
         thread.thread().unpark();

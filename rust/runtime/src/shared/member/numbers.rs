@@ -3,7 +3,7 @@
 use aurora_engine::UnusedNumbers;
 use aurora_page::{Lsn, ObjectId};
 
-use crate::cluster::sequences::numbers_deadline;
+use crate::cluster::sequences::sequence_call_deadline;
 use crate::error::Error;
 use crate::shared::member::Member;
 use crate::shared::message::Call;
@@ -14,13 +14,13 @@ impl Member {
     /// # Errors
     /// An error from the owner, or [`Error::Interrupted`] if the owner does not answer in time.
     pub fn take_back_numbers(&self, unused: &UnusedNumbers) -> Result<Lsn, Error> {
-        let call = Call::TakeBackNumbers(unused.clone());
-        self.core.ask(&call, &numbers_deadline())
+        let call = Call::ReclaimAutoValues(unused.clone());
+        self.core.ask(&call, &sequence_call_deadline())
     }
 
     /// Releases the member's unused auto-increment values to the owner. If that fails, the next writer skips them.
-    pub(super) fn return_unused_numbers(&self) {
-        let is_late = numbers_deadline();
+    pub(super) fn return_unused_auto_values(&self) {
+        let is_late = sequence_call_deadline();
         if let Some(unused) = self.core.instance.give_up_numbers()
             && let Ok(lsn) = self.take_back_numbers(&unused)
         {
@@ -34,7 +34,7 @@ impl Member {
     /// # Errors
     /// As [`Member::run`].
     pub fn peek_number(&self, table: ObjectId, interrupt: &dyn Fn() -> bool) -> Result<i64, Error> {
-        let (core, is_late) = (&self.core, numbers_deadline());
+        let (core, is_late) = (&self.core, sequence_call_deadline());
         let is_known_locally =
             core.instance.reserved_range(table).is_some() || core.own_cluster().is_some();
         let asks = !is_known_locally && core.link.lock().is_up;

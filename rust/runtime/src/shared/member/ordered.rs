@@ -8,7 +8,7 @@ use aurora_page::{Lsn, OverflowRef, PageId};
 use aurora_scan::Job;
 
 use crate::error::Error;
-use crate::query::leaf_batches::{BatchMaker, Held, Leaves, Made, OrderedError, Part};
+use crate::query::leaf_batches::{BatchMaker, Leaves, LoadedLeaf, OrderedError, Part, PartOutput};
 use crate::query::on_servers::Servers;
 use crate::query::ordered::{OrderedScan, ScanHead};
 use crate::query::ordered_pages::{LastExtent, LeafPages};
@@ -76,7 +76,7 @@ impl Leaves for MemberHead {
         next: &VecDeque<LeafPlace>,
         last: &mut Option<LastExtent>,
         is_cancelled: Interrupt<'_>,
-    ) -> Result<Held, Error> {
+    ) -> Result<LoadedLeaf, Error> {
         if let Some(read) = self.read_own(|pages| pages.get(place, next, last, is_cancelled)) {
             return read;
         }
@@ -89,7 +89,7 @@ impl Leaves for MemberHead {
             self.core.hints.prefetch(&ahead, at);
         }
         let page = self.read(is_cancelled, || instance.page_at(place.page, at));
-        page.map(Held::Pooled)
+        page.map(LoadedLeaf::Pooled)
     }
 
     fn long(&self, reference: OverflowRef, is_cancelled: Interrupt<'_>) -> Result<Vec<u8>, Error> {
@@ -139,7 +139,7 @@ impl ScanHead for MemberHead {
         maker: &BatchMaker,
         part: &Part,
         is_cancelled: Interrupt<'_>,
-    ) -> Result<Option<Made>, OrderedError> {
+    ) -> Result<Option<PartOutput>, OrderedError> {
         match &self.nodes {
             Nodes::Owner(rows) => rows.make(&self.core, maker, part, is_cancelled),
             Nodes::Own(_) | Nodes::Elsewhere => Ok(None),

@@ -10,7 +10,7 @@ use parking_lot::Mutex;
 use serde::de::DeserializeOwned;
 
 use crate::error::Error;
-use crate::query::leaf_batches::{BatchMaker, Made, OrderedError, Part};
+use crate::query::leaf_batches::{BatchMaker, OrderedError, Part, PartOutput};
 use crate::query::stats::ScanReport;
 use crate::shared::member::Core;
 use crate::shared::member::call::{Channel, Failure};
@@ -70,7 +70,7 @@ impl OwnerRows {
         maker: &BatchMaker,
         part: &Part,
         is_cancelled: Interrupt<'_>,
-    ) -> Result<Option<Made>, OrderedError> {
+    ) -> Result<Option<PartOutput>, OrderedError> {
         core.check_open()?;
         if part.is_within_leaf() {
             return Ok(None);
@@ -98,7 +98,7 @@ impl OwnerRows {
         let builder = maker.reader.builder(1)?;
         let batches = rows.batches.iter().map(|it| it.decode(builder.schema()));
         let rest = || Part::new(part.leaves.iter().skip(leaves).copied().collect());
-        Ok(batches.collect::<Option<_>>().map(|batches| Made {
+        Ok(batches.collect::<Option<_>>().map(|batches| PartOutput {
             batches,
             rest: (leaves < part.leaves.len()).then(rest),
             leaves,

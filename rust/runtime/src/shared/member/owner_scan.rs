@@ -12,7 +12,7 @@ use serde::de::DeserializeOwned;
 
 use crate::error::Error;
 use crate::link::pace::micros;
-use crate::query::fold::Failed;
+use crate::query::fold::QueryError;
 use crate::query::head::Head;
 use crate::query::on_servers::{Caller, Gather, Outcome};
 use crate::query::spill::{Scanned, Spill, spill_share};
@@ -50,7 +50,7 @@ impl Member {
                 return done;
             }
         }
-        Failed::split(self.scan_by_calls(source, job, at, caller))
+        QueryError::split(self.scan_by_calls(source, job, at, caller))
     }
 
     fn scan_by_calls(

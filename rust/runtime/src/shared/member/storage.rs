@@ -21,11 +21,11 @@ use rustc_hash::FxHashMap;
 use crate::error::Error;
 use crate::io::temp_file::TempLocation;
 use crate::link::pace::micros;
-use crate::query::fold::Failed;
+use crate::query::fold::QueryError;
 use crate::query::head::Head;
 use crate::query::on_servers::{Caller, Gather, Outcome, Servers, Share, groups_of};
 use crate::query::ordered::Walk;
-use crate::query::pushdown::{Estimate, Returns};
+use crate::query::pushdown::{Estimate, ResultKind};
 use crate::query::spill::{Scanned, Spill};
 use crate::query::stats::ScanReport;
 use crate::remote::client::NodeClient;
@@ -261,7 +261,7 @@ impl Member {
     pub fn estimate(
         &self,
         walk: (LeafWalk, Walk<'_>),
-        returns: Returns,
+        returns: ResultKind,
         interrupt: Interrupt<'_>,
     ) -> Result<Estimate, Error> {
         Estimate::of(self, &self.core.instance, walk, returns, interrupt)
@@ -300,6 +300,6 @@ impl Member {
         if let Ok(Some((_, report))) = &mut done {
             report.took_us = micros(begun.elapsed());
         }
-        Failed::split(done)
+        QueryError::split(done)
     }
 }

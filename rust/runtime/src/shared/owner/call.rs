@@ -26,10 +26,10 @@ use crate::util::interrupt::Interrupt;
 pub(in crate::shared) const PAGES_MAX: usize = 32;
 
 /// Runs an encoded request of a member in the owner's process, and returns the encoded reply.
-pub type Service = fn(&Served<'_>, &[u8]) -> Result<Vec<u8>, Error>;
+pub type Service = fn(&ServedCall<'_>, &[u8]) -> Result<Vec<u8>, Error>;
 
 /// A member's call that a [`Service`] is running.
-pub struct Served<'a> {
+pub struct ServedCall<'a> {
     server: &'a Server,
     socket: &'a Socket,
     inbox: RefCell<Inbox>,
@@ -38,7 +38,7 @@ pub struct Served<'a> {
     has_received: Cell<bool>,
 }
 
-impl Served<'_> {
+impl ServedCall<'_> {
     /// Returns the owner's cluster.
     pub fn cluster(&self) -> &Cluster {
         &self.server.cluster
@@ -215,7 +215,7 @@ impl Server {
                 } => self
                     .numbers(table, (least, count))
                     .and_then(|range| Bytes::of(&range)),
-                Call::TakeBackNumbers(unused) => {
+                Call::ReclaimAutoValues(unused) => {
                     (self.cluster.take_back_numbers(&unused)).and_then(|lsn| Bytes::of(&lsn))
                 }
                 Call::PeekNumber(table) => {
@@ -338,7 +338,7 @@ impl Server {
         }
         let _running = Running(self);
         self.send(socket, &Reply::Accepted)?;
-        let served = Served {
+        let served = ServedCall {
             server: self,
             socket,
             inbox: RefCell::new(std::mem::take(inbox)),

@@ -15,14 +15,14 @@ use aurora_page::{KeyBuf, Lsn, ObjectId, PageId};
 use aurora_scan::{Job, Partial, WireBatch};
 use serde::Serialize;
 
-use crate::query::fold::Failed;
+use crate::query::fold::QueryError;
 use crate::query::leaf_batches::{BatchMaker, OrderedError, Part};
 use crate::query::on_servers::Caller;
 use crate::query::ordered::ScanHead;
 use crate::query::ordered_pages::LeafPages;
 use crate::query::scan::WhenFull;
 use crate::query::stats::{PqRequest, ScanReport};
-use crate::remote::work::RowsMade;
+use crate::remote::work::RowsResult;
 use crate::scan_cache::extent::UsedPages;
 use crate::shared::message::Bytes;
 use crate::shared::owner::call::check_read_point;
@@ -122,8 +122,8 @@ impl Server {
         let all_parts = parts.1.len() as u64;
         let folds = query.fold_parts(parts, (&job, when_full), (at, history), caller);
         let folds = folds.map_err(|failed| match failed {
-            Failed::Cluster(error) => ScanFault::from(error),
-            Failed::Scan(error) => ScanFault::from(error),
+            QueryError::Cluster(error) => ScanFault::from(error),
+            QueryError::Scan(error) => ScanFault::from(error),
         })?;
         let (mut partials, mut report) = (folds.partials.into_iter(), folds.report);
         let partials = match having.filter(|_| report.parts == all_parts) {
@@ -171,7 +171,7 @@ impl OpenRows {
     ) -> Result<LeafRows, ScanFault> {
         let place = |&(page, is_cut): &(PageId, bool)| LeafPlace { page, is_cut };
         let mut next = Some(Part::new(leaves.iter().map(place).collect()));
-        let (mut rows, mut unread) = (RowsMade::default(), 0);
+        let (mut rows, mut unread) = (RowsResult::default(), 0);
         while let Some(part) = next {
             let made = self.maker.make(&self.pages, part, is_cancelled);
             let made = made.map_err(|error| match error {

@@ -53,7 +53,7 @@ impl Scenario {
 
     fn backup(&self) -> BackupOptions {
         BackupOptions {
-            place: Some(self.objects.clone()),
+            store: Some(self.objects.clone()),
             ..BackupOptions::new("/objects")
         }
     }

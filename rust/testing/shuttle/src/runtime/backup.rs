@@ -13,7 +13,7 @@ use crate::sync::{Condvar, Mutex, thread};
 use crate::util::worker::Rounds;
 use crate::volume::EmbeddedVolume;
 use crate::world::{Commits, body, never, together, volume};
-use object_store::ObjectPlace;
+use object_store::BackupStore;
 use progress::{Progress, UploadState, WaitError};
 
 #[path = "../../../../backup/src/upload/progress.rs"]
@@ -21,7 +21,7 @@ mod progress;
 
 pub(crate) mod object_store {
     /// Of an object store only how it is stopped.
-    pub(crate) trait ObjectPlace: Send + Sync {
+    pub(crate) trait BackupStore: Send + Sync {
         fn stop(&self);
     }
 }
@@ -73,7 +73,7 @@ impl Backup {
         if let Some(lsn) = base.take() {
             // The manifest that would name it may not get there.
             match one_in(4) {
-                true => self.progress.lose_base(true),
+                true => self.progress.record_base_failure(true),
                 false => self.store.lock().bases.push(lsn),
             }
         }
@@ -207,7 +207,7 @@ impl Silent {
     }
 }
 
-impl ObjectPlace for Silent {
+impl BackupStore for Silent {
     fn stop(&self) {
         *self.is_stopped.lock() = true;
         self.stopped.notify_all();
@@ -217,8 +217,8 @@ impl ObjectPlace for Silent {
 fn close_beside_upload() {
     close_beside(|progress, is_closed| {
         let silent = Arc::new(Silent::default());
-        let place: Arc<dyn ObjectPlace> = silent.clone();
-        progress.work_at(&place, is_closed);
+        let place: Arc<dyn BackupStore> = silent.clone();
+        progress.register_store(&place, is_closed);
         silent.put();
     });
 }

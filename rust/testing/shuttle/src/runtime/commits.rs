@@ -116,7 +116,7 @@ fn fail_under_committers() {
     let (volume, commits) = (volume(1), Arc::new(Commits::default()));
     // No acknowledgement counts any more: the failure alone ends the waits.
     for node in volume.nodes().iter() {
-        node.lose("a fault");
+        node.mark_lost("a fault");
     }
     let closed = volume.clone();
     let committer = |page: u64| -> Box<dyn FnOnce() + Send> {
@@ -160,7 +160,7 @@ impl Replica {
     fn run(&self, volume: &EmbeddedVolume, stop: &AtomicBool) {
         volume.stream.run(Follower {
             vdl: &|| volume.vdl(),
-            goes_on: &|| !stop.load(Ordering::Acquire),
+            should_continue: &|| !stop.load(Ordering::Acquire),
             follow: &|| self.follow(volume),
             may_sleep: &|| {
                 let seen = Lsn(self.applied.load(Ordering::Acquire));
