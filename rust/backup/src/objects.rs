@@ -256,7 +256,7 @@ pub(crate) fn check_arrived<'a>(
     Ok(())
 }
 
-/// The objects of a backup, for the procedures of `aurora_control::backup`.
+/// An adapter through which `aurora_control::backup` lists and reads a backup's objects.
 pub(crate) struct Objects<'a>(pub(crate) &'a dyn BackupStore, pub(crate) &'a BackupOptions);
 
 impl ObjectReader for Objects<'_> {
@@ -292,7 +292,8 @@ pub(crate) fn newest(
     run(driver::newest(Objects(store, options)))
 }
 
-/// Runs a procedure of `aurora_control::backup` over the drivers of this crate, whose calls block.
+/// Runs an async function of `aurora_control::backup` to completion. It needs no executor, because this crate's I/O
+/// calls block instead of yielding.
 pub(crate) fn run<T>(procedure: impl Future<Output = T>) -> T {
     match pin!(procedure).poll(&mut Context::from_waker(Waker::noop())) {
         Poll::Ready(done) => done,

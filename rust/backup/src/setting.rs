@@ -60,7 +60,7 @@ struct StatusAtClose {
     snapshots: Vec<String>,
 }
 
-/// The cluster that is being opened.
+/// The facts about a cluster that decide, while it opens, whether its backup resumes.
 pub struct Opening<'a> {
     /// Its manifest.
     pub manifest: &'a Manifest,

@@ -29,8 +29,8 @@
 //! | `floor` | the GC horizon |
 //! | tail | a log-only node or copy; of a protection group, its newest record |
 //! | incarnation | a node's generation, which rises with each rebuild |
-//! | mute | a node that currently takes no part in commits |
-//! | out | a node that is excluded from quorums after a long outage of its zone |
+//! | unavailable | a node that currently takes no part in commits |
+//! | excluded | a node that does not count towards quorums after a long outage of its zone |
 //! | spare | a storage server that may be erased to become a node |
 //! | column run | consecutive leaves that a bulk load or a repack stored column by column |
 //!

@@ -194,7 +194,7 @@ pub enum MemberRole {
 }
 
 impl MemberRole {
-    /// The role as a status shows it.
+    /// Returns the role's name for status reports.
     pub(crate) fn name(self) -> &'static str {
         match self {
             MemberRole::Writer => "writer",
@@ -337,7 +337,7 @@ impl OpenOptions {
         }
     }
 
-    /// Checks what can be checked without looking at a disk.
+    /// Validates the options, without any disk access.
     ///
     /// # Errors
     /// [`Error::InvalidOption`] naming the option, what it accepts and what it got.

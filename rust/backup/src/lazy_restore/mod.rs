@@ -52,7 +52,7 @@ const SYNC_NAME: &str = "aurora-fill-sync";
 
 /// The directories of the cluster that a restore creates.
 pub struct Destination {
-    /// The disk that holds them.
+    /// The disk that holds the directories.
     pub disk: Arc<dyn Disk>,
     /// The cluster's directory.
     pub dir: PathBuf,
@@ -89,7 +89,7 @@ impl NodeDir {
     }
 }
 
-/// An object that a restore needs, and the file below a node's directory that it becomes.
+/// An object that a restore needs, and the file to which it is restored, relative to a node's directory.
 pub(crate) struct RequiredObject {
     pub(crate) name: String,
     pub(crate) entry: ObjectEntry,
@@ -440,7 +440,7 @@ impl LazyRestore {
         Ok(file)
     }
 
-    /// [`LazyRestore::ensure_downloaded`] for a file read, with failures converted to I/O errors.
+    /// Downloads the range that a file read needs, and converts a failure to an I/O error.
     fn ensure_for_read(&self, pending: &PendingObject, wanted: Range<u64>) -> io::Result<()> {
         self.ensure_downloaded(pending, wanted)
             .map_err(|error| match error {

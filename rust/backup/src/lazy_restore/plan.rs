@@ -41,7 +41,7 @@ pub(super) struct Plan {
     pub(super) objects: Vec<PlanObject>,
 }
 
-/// One object and its file.
+/// One backup object, and the node file to which it is restored.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct PlanObject {
     pub(super) name: String,

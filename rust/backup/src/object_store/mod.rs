@@ -60,7 +60,7 @@ pub enum ObjectStoreFault {
     Exists,
     /// The bucket or directory does not exist.
     NoSuchLocation,
-    /// The credentials are missing, wrong, or do not allow it.
+    /// The credentials are missing, wrong, or do not permit the request.
     Denied,
     /// The store is out of space.
     Full,

@@ -11,7 +11,7 @@ struct Prefixed {
     prefix: String,
 }
 
-/// Returns a view of the store `store` in which names are relative to `prefix`. The prefix is empty or ends with a
+/// Returns a view of `store` in which names are relative to `prefix`. The prefix is empty or ends with a
 /// slash.
 pub(crate) fn below(store: Arc<dyn BackupStore>, prefix: &str) -> Arc<dyn BackupStore> {
     if prefix.is_empty() {

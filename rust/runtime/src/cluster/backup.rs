@@ -179,7 +179,7 @@ impl Cluster {
     /// the restore is cancelled and its files are removed.
     ///
     /// # Errors
-    /// As [`Cluster::restore`]; [`Error::Interrupted`] when it was ended.
+    /// As [`Cluster::restore`]; [`Error::Interrupted`] if `watch` cancelled the restore.
     pub fn restore_watched(
         options: OpenOptions,
         from: &BackupOptions,

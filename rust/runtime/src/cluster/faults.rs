@@ -89,8 +89,8 @@ impl Cluster {
         self.parts().supervisor.crash_writer("on request")
     }
 
-    /// Arms a writer crash for the next transaction's commit. Returns its id for [`Cluster::cancel_armed_crash`], or `None`
-    /// if a commit has already triggered another.
+    /// Arms a writer crash for the next transaction's commit. Returns its id for [`Cluster::cancel_armed_crash`], or
+    /// `None` if a commit has already triggered another.
     ///
     /// # Errors
     /// [`Error::Closed`], [`Error::ReadOnly`].

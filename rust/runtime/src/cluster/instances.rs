@@ -168,7 +168,8 @@ impl Cluster {
     ///
     /// # Errors
     /// [`Error::UnknownInstance`], [`Error::InvalidOption`] for the writer itself, [`Error::ReplicaLag`] when the
-    /// target does not catch up, the volume's failure, [`Error::Interrupted`]. The old writer goes on then.
+    /// target does not catch up, the volume's failure, [`Error::Interrupted`]. After an error, the old writer stays in
+    /// service.
     pub fn failover(
         &self,
         to: Option<&str>,

@@ -454,7 +454,7 @@ impl Parts {
     }
 }
 
-/// The newest commit time on any copy. All are asked, because a corrupt one may miss commits.
+/// Returns the newest commit timestamp on any copy. Every copy is queried, because a corrupt one may miss commits.
 fn last_commit_us(
     volume: &EmbeddedVolume,
     remote: Option<&Remote>,

@@ -72,7 +72,7 @@ pub struct Cluster {
 }
 
 impl Cluster {
-    /// Opens a cluster, or makes it; see [`OpenOptions`].
+    /// Opens or creates a cluster; see [`OpenOptions`].
     ///
     /// # Errors
     /// [`Error::NotACluster`], [`Error::AlreadyOpen`], [`Error::NewerFormat`], [`Error::QuorumLost`],
@@ -170,14 +170,15 @@ impl Cluster {
         self.parts().storage.record_feature(key)
     }
 
-    /// Raises the volume's feature level to 8, before it gets a change log or something else that needs that level.
+    /// Raises the volume's feature level to 8, before a change log or another feature of that on-disk format is first
+    /// stored.
     pub fn allow_format_8(&self) -> Result<(), Error> {
         self.check_writable()?;
         let key = aurora_proto::Manifest::CHANGE_LOG_KEY;
         self.parts().storage.record_feature(key)
     }
 
-    /// Raises the volume's feature level to 10, before it gets something that needs that level.
+    /// Raises the volume's feature level to 10, before a feature of that on-disk format is first stored.
     pub fn allow_format_10(&self) -> Result<(), Error> {
         self.check_writable()?;
         let key = aurora_proto::Manifest::SQL_CALLS_KEY;

@@ -117,9 +117,9 @@ pub struct BackgroundStatus {
     pub repairs_pending: usize,
     /// Running and planned moves of copies between nodes.
     pub moves_pending: usize,
-    /// Segments that were added in advance.
+    /// The number of segments that were preallocated before a commit needed them.
     pub segments_ahead: u64,
-    /// The last thing that went wrong in the background, if anything did.
+    /// The most recent error of background work, if any.
     pub last_error: Option<String>,
 }
 

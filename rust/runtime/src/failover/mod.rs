@@ -10,7 +10,8 @@
 //! cases, the old writer's records are durable before the new one writes, because the log writer belongs to the volume
 //! and not to the engine. The new writer has applied them all, and keeps its cache.
 //!
-//! [`Succession`] has the procedure. This module chooses the target, waits, and keeps the threads and the registry.
+//! [`Succession`] has the procedure. This module chooses the target, waits for it to catch up, and updates the replica
+//! threads and the stored list of instances.
 
 pub(crate) mod crash;
 pub(crate) mod monitor;
@@ -58,7 +59,7 @@ pub(crate) struct Supervisor {
     times_armed: Mutex<u64>,
 }
 
-/// A failover that has happened.
+/// The result of a completed failover.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Failover {
     /// The old writer.

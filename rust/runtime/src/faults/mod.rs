@@ -399,7 +399,7 @@ fn condition_of(node: NodeId, faults: &[Active]) -> Condition {
     condition
 }
 
-/// The worst delay and loss of each node's link.
+/// Returns the highest injected delay and message loss for each node's network link.
 fn link_faults(faults: &[Active]) -> BTreeMap<NodeId, LinkFault> {
     let mut links = BTreeMap::<NodeId, LinkFault>::new();
     for active in faults {

@@ -44,7 +44,7 @@ struct Queue {
     running: usize,
 }
 
-/// Fetches pages ahead for all instances of a cluster.
+/// Prefetches pages for all instances of a cluster.
 pub(crate) struct Prefetcher {
     volume: Arc<EmbeddedVolume>,
     fetcher: Arc<Fetcher>,
@@ -99,7 +99,7 @@ impl Prefetcher {
         self.enqueue(&Arc::downgrade(instance), instance.id, pages, at);
     }
 
-    /// Pages that were fetched ahead since the cluster was opened.
+    /// Returns the number of pages prefetched since the cluster was opened.
     pub(crate) fn fetched(&self) -> u64 {
         self.fetched.load(Ordering::Relaxed)
     }

@@ -35,7 +35,7 @@ use crate::util::waiters::{Parker, Waiters};
 use crate::volume::EmbeddedVolume;
 use crate::volume::redo_stream::Follower;
 
-/// The class that gets the configured cache size.
+/// The default instance class. Its buffer pool has the configured size, from which the other classes are scaled.
 pub const CLASS_DEFAULT: &str = "large";
 /// The tier of an instance unless the caller says otherwise.
 pub const TIER_DEFAULT: u8 = 1;
@@ -71,7 +71,7 @@ pub(crate) struct Instances {
     pub(crate) prefetcher: Arc<Prefetcher>,
     /// Pages to load into the caches after a restart.
     pub(crate) warmup: Warmup,
-    /// Leaves that scans have read. It borrows the memory that the writer's cache does not use.
+    /// The cache of B+tree leaves that scans have read. It borrows the memory that the writer's cache does not use.
     pub(crate) scans: ScanCache,
     /// When a full volume last reclaimed dropped extents. Held while reclaiming, except during interrupt checks.
     pub(crate) last_reclaim: Mutex<Option<Instant>>,

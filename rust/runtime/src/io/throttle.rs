@@ -21,8 +21,7 @@ const THROTTLED_BYTES_PER_S_MAX: u64 = 128 << 20;
 /// second's worth of its rate limit, so it has achieved at most half of the allowed rate.
 const TICK_OVERDUE: Duration = Duration::from_secs(2);
 
-/// A thread's trade-off between its own write throughput and commit latency. `Unthrottled` is not throttled, and
-/// `Throttled` uses the smallest steps.
+/// A thread's trade-off between its own write throughput and commit latency. `Throttled` writes in the smallest steps.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Pace {
     Unthrottled,
@@ -57,7 +56,7 @@ impl Pace {
         PACE.get()
     }
 
-    /// Does work in the calling thread at this pace.
+    /// Runs a closure on the calling thread, with its writes throttled to this pace.
     pub(crate) fn runs<T>(self, work: impl FnOnce() -> T) -> T {
         let before = PACE.replace(self);
         let done = work();

@@ -45,7 +45,7 @@ enum Nodes {
 /// A page that was read.
 pub(crate) struct Fetched {
     pub(crate) page: Page,
-    /// Whether reading it again would cost more than keeping it in the disk cache.
+    /// Whether reading the page from storage again would cost more than keeping it in the disk cache.
     pub(crate) is_worth_keeping: bool,
 }
 

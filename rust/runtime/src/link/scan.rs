@@ -136,7 +136,7 @@ impl ScanReads {
         self.fallback_pages.load(Ordering::Relaxed)
     }
 
-    /// Returns the node at index `node_index`, if it is reachable and has all records needed to serve the page.
+    /// Returns the node at `node_index`, if it is reachable and has all records needed to serve the page.
     fn node_if_readable(&self, node_index: usize, page: PageId) -> Option<&Arc<Node>> {
         let pg = PgId(self.volume.geometry().segment_of(page) as u32);
         let node = self

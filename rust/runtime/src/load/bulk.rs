@@ -110,7 +110,7 @@ impl Cluster {
             let (to_store, done) = (to_store.clone(), done.clone());
             let store = move || {
                 loop {
-                    // A separate statement, so that the lock is released as soon as a part is received.
+                    // Receive in a separate statement, so that the lock is released as soon as a part is received.
                     let part = to_store.lock().recv();
                     let Ok(part) = part else { return };
                     if done.send(storage.store_part(part)).is_err() {
@@ -146,8 +146,8 @@ impl BulkLoad {
         self.fail_if_invalid(interrupt)
     }
 
-    /// Adds a row. `input_index` is its position in the input, or `None` for an existing row of the table. An invalid input
-    /// row is only recorded.
+    /// Adds a row. `input_index` is its position in the input, or `None` for an existing row of the table. An invalid
+    /// input row is only recorded.
     pub(crate) fn push_row(
         &mut self,
         row: &[Value],

@@ -74,7 +74,8 @@ impl IndexBuilder {
         }))
     }
 
-    /// Collects a row's index entries and parent keys. `input_index` is its input position, or `None` for an existing row.
+    /// Collects a row's index entries and parent keys. `input_index` is its input position, or `None` for an existing
+    /// row.
     pub(crate) fn take(
         &mut self,
         load: &Load,

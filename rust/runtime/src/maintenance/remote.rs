@@ -88,7 +88,7 @@ impl Maintenance {
         }
     }
 
-    /// Records that etcd has lost the manifest, or has it again. Returns whether it is lost.
+    /// Records an event when the manifest disappears from etcd or reappears. Returns whether it is missing.
     fn report_manifest(&self, remote: &Remote, state: &mut RoundState) -> bool {
         let fault = remote.manifest_fault();
         let is_lost = fault.is_some();

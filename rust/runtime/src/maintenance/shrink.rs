@@ -48,7 +48,7 @@ pub(crate) struct CheckedGroups {
 }
 
 impl Maintenance {
-    /// Releases groups that nobody needs any more, and notices those that are in use again.
+    /// Marks unused protection groups as released, and clears that mark on groups that are in use again.
     pub(crate) fn release_groups(&self, checked_groups: &mut CheckedGroups) -> Result<(), Error> {
         let roots = self.storage.roots();
         if checked_groups.histories != roots.histories {

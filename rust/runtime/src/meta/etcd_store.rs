@@ -117,7 +117,7 @@ impl EtcdMetaStore {
         self.writer.lock().is_in_doubt()
     }
 
-    /// Removes the manifest that was read or written last.
+    /// Deletes from etcd the manifest that this store last read or wrote.
     pub(crate) fn remove(&self) -> Result<(), Error> {
         self.etcd
             .remove(MANIFEST_KEY, self.writer.lock().revision())?;

@@ -1,9 +1,8 @@
-//! The manifest store: numbered files, replicated in the cluster's directory and six node directories. The code calls
-//! each of these replicas a *place*.
+//! The manifest store: numbered files, replicated in the cluster's directory and six node directories.
 //!
 //! ```text
-//!   <place>/manifest-00000000000000000042     one version, created by link(2), never changed
-//!   <place>/manifest.tmp                      a version being written
+//!   <replica>/manifest-00000000000000000042     one version, created by link(2), never changed
+//!   <replica>/manifest.tmp                      a version being written
 //! ```
 //! A version is committed when four of the seven replicas hold it, so it survives the loss of a zone and one more
 //! directory. Only the holder of the directory lock writes. If the next owner finds the newest version on fewer than
@@ -85,8 +84,8 @@ impl Meta {
         Ok(())
     }
 
-    /// Like [`Meta::advance`], but also changes the set of replicas to `replicas`. The new replicas are written first, so
-    /// the old ones never point to a replica without a manifest.
+    /// Like [`Meta::advance`], but also changes the set of directories that replicate the manifest. The new replicas
+    /// are written first, so the old ones never point to a replica without a manifest.
     ///
     /// # Errors
     /// As for [`Meta::advance`].

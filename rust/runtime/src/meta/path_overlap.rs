@@ -9,8 +9,8 @@ use crate::error::Error;
 use crate::io::dir_lock::LOCK_FILE;
 use crate::meta::layout::CLUSTER_ENTRIES;
 
-/// Fails with an error for `option` if the node directory `node_path` overlaps `others` or the cluster's files. Relative
-/// paths start at `home`.
+/// Fails with an error for `option` if the node directory `node_path` overlaps `others` or the cluster's files.
+/// Relative paths start at `home`.
 pub(crate) fn check_no_overlap<'p>(
     option: &'static str,
     home: &Path,

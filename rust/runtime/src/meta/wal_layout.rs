@@ -1,5 +1,5 @@
-//! Which nodes share which WAL. The manifest's settings record it, because device numbers change when disks are mounted
-//! again.
+//! Assigns storage nodes to WALs. The manifest's settings record the assignment, because device numbers change when
+//! disks are mounted again.
 //!
 //! A WAL writes each batch of entries as a *stripe* of redundant *blocks*, each labelled with a node id. A setting's
 //! key has the WAL's directory, and its value lists node ids:

@@ -55,7 +55,7 @@ pub(crate) struct Node {
 }
 
 impl Node {
-    /// A node without copies or an epoch.
+    /// Creates a node that has no copies and no epoch yet.
     pub(crate) fn new(info: NodeInfo, dir: PathBuf, device: u64, store: NodeStore) -> Node {
         let store = Arc::new(store);
         Node {
@@ -168,8 +168,8 @@ impl Node {
     }
 
     /// Whether the node lacks any of the blobs that a batch refers to. The node must then skip the batch, because its
-    /// SCL must not pass a reference to a missing blob. Repair copies the blobs that [`Node::take_lacking`] returns,
-    /// and resends the batch.
+    /// SCL must not pass a reference to a missing blob. Repair copies the blobs that [`Node::take_missing_blobs`]
+    /// returns, and resends the batch.
     pub(crate) fn lacks(&self, pg: PgId, blobs: &BTreeSet<BlobId>) -> bool {
         let mut lacks = false;
         if blobs.is_empty() || !self.holds(pg) {

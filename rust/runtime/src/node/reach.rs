@@ -53,7 +53,7 @@ impl Reachability {
         self.has(HUNG)
     }
 
-    /// Whether the node is unreachable and counts as missing.
+    /// Whether the node is down or its disk is hung. Unlike a paused node, it then counts as missing.
     pub(crate) fn is_down_or_hung(&self) -> bool {
         self.has(DOWN | HUNG)
     }

@@ -142,7 +142,7 @@ impl Calls {
         (read, self.begin(Key::Read(read)))
     }
 
-    /// Passes an answer to its call, if that still waits.
+    /// Passes a node's reply to the caller of the request, if the caller is still waiting.
     pub(super) fn deliver(&self, reply: Reply) {
         let key = match reply.message {
             ToInstance::BlobStored { blob } => Some(Key::Blob(blob)),

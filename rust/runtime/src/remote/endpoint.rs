@@ -1,4 +1,4 @@
-//! The links to one storage server, and its last report.
+//! The network connections (links) to one storage server, and its latest status report.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -110,7 +110,7 @@ impl Endpoint {
             .filter(|_| last_report.age < limit)
     }
 
-    /// Whether the server is healthy and answers as this node.
+    /// Whether the server is healthy and reports the given node identity.
     pub(super) fn serves(&self, identity: Identity, limit: Duration) -> bool {
         let report = self.report(limit);
         report.is_some_and(|it| it.identity == Some(identity) && it.failure.is_none())

@@ -1,4 +1,5 @@
-//! Injected faults: those of links act in this process, and those of disks in the storage servers.
+//! Fault injection in a distributed cluster. This process applies the network faults, and sends the disk faults to the
+//! storage servers.
 
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};

@@ -1,4 +1,4 @@
-//! Keeps the nodes' copies of the manifest current, and notices when etcd has lost its own.
+//! Keeps the nodes' copies of the manifest current, and detects when etcd has lost the manifest.
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::{Duration, Instant};

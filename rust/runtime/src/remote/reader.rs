@@ -23,7 +23,7 @@ const CONNECT_WAIT: Duration = Duration::from_millis(200);
 /// How long a read waits for outstanding replies once there is no other copy to try.
 const LAST_WAIT: Duration = Duration::from_millis(500);
 
-/// Where the copies of a volume are under one epoch.
+/// The placement of a volume's copies on storage servers, valid for one epoch.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct VolumeMap {
     pub(crate) epoch: u64,

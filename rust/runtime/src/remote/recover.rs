@@ -33,7 +33,7 @@ const ATTEMPTS_MAX: u32 = 10;
 /// A recovery fails after this many attempts in which no node has stored anything.
 const STALLED_ATTEMPTS_MAX: u32 = 2;
 
-/// The remedies when too few nodes answer.
+/// The advice that error messages give when too few nodes respond.
 const START_NODES_HINT: &str = "start these nodes; if half of all nodes are left, an empty node in the zone of a missing one will do";
 const START_OR_SALVAGE_HINT: &str = "start these nodes, or restore a backup; as a last resort, start an empty node in the zone of \
                                 each and open with salvage=True, which may lose the newest commits";

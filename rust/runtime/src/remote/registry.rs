@@ -13,7 +13,7 @@ use aurora_proto::NodeSet;
 use crate::error::Error;
 use crate::remote::Remote;
 
-/// How this process is named in etcd and in messages.
+/// Returns the name that identifies this process in etcd and in error messages.
 pub(crate) fn own_process() -> String {
     format!("process {} on {}", std::process::id(), host_name())
 }

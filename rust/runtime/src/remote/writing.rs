@@ -58,7 +58,7 @@ impl HeartbeatState {
 /// The writer's view of a node.
 pub(crate) struct RemoteNode {
     pub(crate) address: String,
-    /// The last report. `None` while the server does not answer as this node.
+    /// The server's latest status report. `None` while the server is unavailable or does not host this node.
     pub(crate) report: Option<Report>,
     /// Whether the server responds but no longer has the node's data.
     pub(crate) is_lost: bool,
@@ -86,7 +86,8 @@ impl RemoteNodes for Remote {
 }
 
 impl Remote {
-    /// Starts to write under a manifest that a recovery has opened. Returns when every group can be read and written.
+    /// Enters the writing phase, with the manifest that a recovery has just written. Returns when every group can be
+    /// read and written.
     pub(crate) fn attach(
         &self,
         volume: &Arc<EmbeddedVolume>,

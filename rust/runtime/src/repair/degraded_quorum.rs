@@ -9,8 +9,9 @@ use crate::error::Error;
 use crate::repair::Repair;
 
 impl Repair {
-    /// Runs the next step of excluding a zone from the quorum, or of readmitting it. `long_unavailable` holds the nodes that have
-    /// been unavailable for a long time. The caller holds the maintenance lock, so the timeline cannot change.
+    /// Runs the next step of excluding a zone from the quorum, or of readmitting it. `long_unavailable` holds the nodes
+    /// that have been unavailable for a long time. The caller holds the maintenance lock, so the timeline cannot
+    /// change.
     pub(crate) fn adjust_quorum(&self, long_unavailable: NodeSet) -> Result<(), Error> {
         if self.volume.failure().is_some() {
             return Ok(());

@@ -1,4 +1,5 @@
-//! Carries the messages of a transfer between the nodes of this process. They are passed as they are, without encoding.
+//! Delivers the messages with which one storage node in this process copies data from another. The messages are passed
+//! in memory, without serialization.
 
 use std::sync::Arc;
 

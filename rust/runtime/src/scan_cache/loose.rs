@@ -55,8 +55,8 @@ impl LooseLeaves {
         self.0.lock().is_empty()
     }
 
-    /// Dequeues about `count` leaves to repack, in page order, from extents that have waited for `UNCHANGED_FOR`. Drops the
-    /// leaves that have changed since the query.
+    /// Dequeues about `count` leaves to repack, in page order, from extents that have waited for `UNCHANGED_FOR`. Drops
+    /// the leaves that have changed since the query.
     pub(crate) fn take(
         &self,
         count: usize,

@@ -80,7 +80,7 @@ pub(crate) fn recover(
         rebuild_from_read_quorum: true,
         accept_loss,
     };
-    // Decided before anything is changed: a cluster that cannot open is left as it was found.
+    // Decide whether the cluster can open before changing any file, so that a rejected open leaves it untouched.
     let seen: Vec<_> = manifest
         .nodes
         .iter()

@@ -90,7 +90,7 @@ pub(crate) fn losses(all: &[OpenWals]) -> Vec<String> {
     faults.map(|(_, reason)| reason).collect()
 }
 
-/// Takes whatever can be read of the WALs that cannot be trusted. Changes nothing on disk.
+/// Recovers the readable entries of WALs that may have lost acknowledged records. Changes nothing on disk.
 pub(crate) fn salvage(all: &mut [OpenWals]) {
     for open in all.iter_mut().filter(|open| !open.found.is_complete) {
         open.found.entries = open.found.set.layout().readable_entries();

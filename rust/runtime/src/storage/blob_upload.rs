@@ -5,8 +5,8 @@
 //!                                                 ▼
 //!   part 1 ── seal ─────────────────────────▶ write to every copy ──▶ … ──▶ last part: sync on a write quorum
 //! ```
-//! Parts are sealed (compressed) in parallel. The upload's state, `BlobUpload`, passes from each part to the next, so the
-//! pages are written in order.
+//! Parts are sealed (compressed) in parallel. The upload's state, `BlobUpload`, passes from each part to the next, so
+//! the pages are written in order.
 
 use std::collections::BTreeMap;
 use std::sync::mpsc::{Receiver, SyncSender, sync_channel};

@@ -1,4 +1,4 @@
-//! Pages for the buffer pools: from the disk cache, or else from the storage nodes.
+//! Fetches pages for the buffer pools: from the disk cache, or else from the storage nodes.
 
 use std::sync::Arc;
 

@@ -73,7 +73,7 @@ impl Storage {
     pub(crate) fn add_segment(&self, seen: u64) -> Result<(), Error> {
         let mut meta = self.meta.lock();
         self.check_open()?;
-        // If another thread has added the segment, the step finds it when it tries again.
+        // If another thread has added the segment, return now: the engine finds it when it retries the operation.
         if self.volume.segments() > seen || self.has_just_grown() {
             return Ok(());
         }

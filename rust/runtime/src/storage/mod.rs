@@ -141,7 +141,7 @@ impl Storage {
         }
     }
 
-    /// The manifest as it is now.
+    /// Returns the current manifest.
     pub(crate) fn manifest(&self) -> Manifest {
         self.meta.lock().manifest.clone()
     }

@@ -129,7 +129,7 @@ pub(crate) fn identity(manifest: &Manifest, info: &NodeInfo) -> NodeIdentity {
     }
 }
 
-/// A path as events name it: relative to the cluster's directory, if it is inside.
+/// Formats a path for the event log: relative to the cluster's directory, if it is inside.
 pub(crate) fn name_in(dir: &Path, path: &Path) -> String {
     let inside = path
         .strip_prefix(dir)

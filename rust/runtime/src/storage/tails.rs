@@ -1,4 +1,4 @@
-//! Full copies and log-only copies (tails).
+//! Distinguishes full copies, which store pages, from log-only copies (tails), and prepares the trimming of the latter.
 
 use std::sync::Arc;
 

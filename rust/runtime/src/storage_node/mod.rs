@@ -163,7 +163,7 @@ pub struct ServerState {
     pub detail: Option<String>,
 }
 
-/// A distributed cluster as seen from outside.
+/// The state of a distributed cluster, as etcd and the storage servers report it.
 #[derive(Clone, Debug)]
 pub struct ClusterState {
     /// The process that holds the writer's lease.

@@ -19,7 +19,8 @@ use crate::util::clock::wall_us;
 
 /// The maximum number of retained events. The oldest are dropped first.
 pub(crate) const EVENTS_MAX: usize = 1000;
-/// The minimum interval between two like events of [`Events::note_rate_limited`]: one minute.
+/// The minimum interval between two events with the same kind and subject, in [`Events::note_rate_limited`]: one
+/// minute.
 const RATE_LIMIT_US: i64 = 60_000_000;
 
 /// One entry of the event log.

@@ -125,7 +125,7 @@ impl Branching<'_> {
             return remote.complete(volume);
         }
         let has_all = |node: &&Arc<Node>| {
-            // `tail` takes the writer's lock, so it must not be called under the host's.
+            // Lock order: `tail` takes the writer's lock, so call it before `has_upto` locks the node's protocol state.
             let is_complete = |pg: &PgId| node.has_upto(*pg, volume.tail(*pg));
             node.has_log() && node.groups().iter().all(is_complete)
         };

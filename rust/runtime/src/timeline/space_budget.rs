@@ -21,8 +21,8 @@ use crate::timeline::Timeline;
 
 /// The default window may use `1 / DEFAULT_WINDOW_DIVISOR` of the space.
 pub(crate) const DEFAULT_WINDOW_DIVISOR: u64 = 5;
-/// A configured window, or history awaiting backup, may use `1 / CONFIGURED_WINDOW_DIVISOR` of the space. Compaction temporarily needs
-/// as much again.
+/// A configured window, or history awaiting backup, may use `1 / CONFIGURED_WINDOW_DIVISOR` of the space. Compaction
+/// temporarily needs as much again.
 pub(crate) const CONFIGURED_WINDOW_DIVISOR: u64 = 3;
 
 /// The history and the free space on one disk.

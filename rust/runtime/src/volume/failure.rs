@@ -29,7 +29,7 @@ pub(crate) enum Failure {
 }
 
 impl EmbeddedVolume {
-    /// Why the volume takes no commits, if it does not.
+    /// Returns the failure that has stopped commits, if any.
     pub(crate) fn failure(&self) -> Option<Failure> {
         if self.failed.load(Ordering::Acquire) {
             self.failure.read().clone()

@@ -59,7 +59,8 @@ impl EmbeddedVolume {
         self.without(Node::acknowledges)
     }
 
-    /// Members that are lost, and those whose log has failed: they do not come back by themselves.
+    /// Returns the nodes that are lost or whose WAL has failed. Unlike unreachable nodes, they do not recover by
+    /// themselves.
     pub(crate) fn permanently_lost(&self) -> NodeSet {
         match self.remote {
             // No remote node counts as permanently lost, because its server may always come back.

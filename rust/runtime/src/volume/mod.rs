@@ -141,7 +141,7 @@ pub struct EmbeddedVolume {
     pub(crate) stream: Stream,
     failure: RwLock<Option<Failure>>,
     failed: AtomicBool,
-    /// When pages changed last, for caches of scans.
+    /// Tracks the LSN of each page's last change, to validate the scan cache.
     pub(crate) changes: ChangeClock,
     pub(crate) meter: Meter,
     /// Wakes the log thread, which leads group commits when only event loops are waiting.
@@ -230,7 +230,7 @@ impl EmbeddedVolume {
         let mut writer = self.writer.lock();
         self.branching.store(false, Ordering::Release);
         if self.end_halt() {
-            // The crash was called off, so apply the acknowledgements that were ignored meanwhile.
+            // The injected writer crash was cancelled, so apply the acknowledgements that were ignored meanwhile.
             first_acks(&mut writer, &self.nodes());
             self.vdl.fetch_max(writer.vdl().0, Ordering::AcqRel);
         }

@@ -1,8 +1,8 @@
 //! Group commit when the nodes are in other processes.
 //!
-//! One round is in flight at a time, and commits gather meanwhile. The thread that gets the acknowledgement which ends
-//! a round sends the next one, so no thread waits for the network while it leads. It first waits briefly for the last
-//! round's committers to commit again, by the rule of `commit_delay`.
+//! One group commit (a *round*) is in flight at a time, and commits gather meanwhile. The thread that gets the
+//! acknowledgement which ends a round sends the next one, so no thread waits for the network while it leads. It first
+//! waits briefly for the last round's committers to commit again, by the rule of `commit_delay`.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -75,7 +75,7 @@ impl Commits {
 }
 
 impl EmbeddedVolume {
-    /// Makes a new volume send its rounds to these nodes.
+    /// Directs a new volume's group commits to remote storage nodes.
     pub(crate) fn set_remote(&mut self, remote: Arc<dyn RemoteNodes>) {
         (self.remote, self.lead) = (Some(remote), Mutex::new(CommitDelay::patient()));
     }

@@ -16,9 +16,9 @@ pub(super) const STALL_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The clients of one bucket. They never retry.
 pub(super) struct Clients {
-    /// For requests without a body.
+    /// The client for requests without a body.
     pub(super) reader: AmazonS3,
-    /// For uploads. It has no read timeout, because that would also count the time spent sending.
+    /// The client for uploads. It has no read timeout, because that would also count the time spent sending.
     writer: Mutex<Writer>,
     writer_builder: AmazonS3Builder,
 }

@@ -36,7 +36,7 @@ pub enum CredentialKind {
     Container,
     /// The instance metadata service, which is the last resort.
     InstanceMetadata,
-    /// There are none, or their configuration is unusable.
+    /// No credentials were found, or their configuration is unusable.
     Missing,
 }
 
@@ -68,9 +68,9 @@ pub(crate) fn credential_kind() -> Option<CredentialKind> {
 pub(super) enum Credentials {
     /// `AWS_SKIP_SIGNATURE` is set.
     Unsigned,
-    /// With keys that the process holds.
+    /// Requests are signed with keys that the process holds.
     Keys(Arc<Keys>),
-    /// With keys from a service. The `object_store` crate fetches and renews them.
+    /// Requests are signed with keys from a service. The `object_store` crate fetches and renews them.
     Fetched(CredentialKind),
 }
 

@@ -8,7 +8,8 @@ use super::credentials::CredentialKind;
 use crate::object_store::transfer::causes;
 use crate::object_store::{ObjectStoreError, ObjectStoreFault};
 
-// The `object_store` crate keeps the type of these errors private, so only their messages tell them apart.
+// Fragments of error messages. The `object_store` crate keeps the type of these errors private, so only their messages
+// tell them apart.
 const STATUS: &str = "Server returned non-2xx status code: ";
 const ERROR_IN_BODY: &str = "Server returned error response: ";
 const REDIRECT: &str = "Received redirect without LOCATION";
