@@ -1,5 +1,6 @@
 """Transactions, variables and locks of a session. In the full tier, a real MySQL must give the same answers."""
 
+import asyncio
 import contextlib
 import itertools
 import random
@@ -411,6 +412,36 @@ def test_a_commit_that_stops_waiting_for_the_global_read_lock_is_rolled_back(con
         finally:
             ask(holder, "unlock tables")
     assert ask(holder, "select v from t where id = 1 for update") == [(0,)]
+
+
+@pytest.mark.parametrize("writing", [0, 1], ids=["owner", "member"])
+def test_an_asyncio_commit_at_the_global_read_lock_times_out_or_is_canceled(tmp_path, writing):
+    async def run(db, holder):
+        async with (
+            db.aio.transaction(lock_timeout=0.05) as hurried,
+            db.aio.transaction(lock_timeout=None) as canceled,
+            db.aio.transaction(lock_timeout=None) as patient,
+        ):
+            for key, tx in enumerate((hurried, canceled, patient)):
+                await tx.insert(db.table("t"), {"id": key})
+            ask(holder, "flush tables with read lock")
+            abandoned, awaited = canceled.commit(), patient.commit()
+            # The owner answers in order, so the other two commits are waiting by then.
+            with pytest.raises(au.LockTimeout):
+                await asyncio.wait_for(hurried.commit(), PATIENCE_S)
+            abandoned.cancel()
+            await asyncio.sleep(0)
+            ask(holder, "unlock tables")
+            await awaited
+
+    with contextlib.ExitStack() as stack:
+        enter = stack.enter_context
+        members = [enter(au.open(tmp_path, shared=True, lease=PATIENCE_S)) for _ in range(2)]
+        holder = enter(enter(serving(members[0])).connect())
+        ask(holder, "create table t (id int primary key)")
+        asyncio.run(run(members[writing], holder))
+        assert ask(holder, "select * from t") == [(2,)]
+        ask(holder, "insert into t values (0), (1)")
 
 
 def test_the_global_read_lock_outlasts_a_change_of_owner(tmp_path):

@@ -200,11 +200,13 @@ impl<C: CommitChannel> Forwarder<C> {
         }
     }
 
-    /// Returns the lock wait of a caller's commit that is blocked at the commit gate. Timing out that wait fails the
-    /// commit.
-    pub fn gate_wait(&self, is_caller: impl Fn(&C::Caller) -> bool) -> Option<LockWait> {
-        let txn = self.find_at_gate(is_caller)?.txn.id();
-        Some(LockWait { txn })
+    /// Returns the caller and the lock wait of each commit that is blocked at the commit gate. Timing out such a wait
+    /// fails the commit.
+    pub fn gate_waits(&self) -> impl Iterator<Item = (&C::Caller, LockWait)> {
+        self.commits_at_gate().map(|commit| {
+            let txn = commit.txn.id();
+            (&commit.caller, LockWait { txn })
+        })
     }
 
     /// Fails a caller's commit if it waits for the commit gate. This is safe because no sequencer holds the request.
@@ -214,17 +216,16 @@ impl<C: CommitChannel> Forwarder<C> {
         is_caller: impl Fn(&C::Caller) -> bool,
         error: C::Error,
     ) {
-        let slot = self.find_at_gate(is_caller).map(|commit| commit.id.slot);
+        let found = self.commits_at_gate().find(|it| is_caller(&it.caller));
+        let slot = found.map(|commit| commit.id.slot);
         if let Some(commit) = slot.and_then(|slot| self.in_flight.remove(&slot)) {
             self.at_gate.retain(|slot| *slot != commit.id.slot);
             self.finish(channel, commit, Err(error));
         }
     }
 
-    fn find_at_gate(&self, is_caller: impl Fn(&C::Caller) -> bool) -> Option<&InFlight<C::Caller>> {
-        (self.at_gate.iter())
-            .filter_map(|slot| self.in_flight.get(slot))
-            .find(|commit| is_caller(&commit.caller))
+    fn commits_at_gate(&self) -> impl Iterator<Item = &InFlight<C::Caller>> {
+        (self.at_gate.iter()).filter_map(|slot| self.in_flight.get(slot))
     }
 
     fn pass_gate(&mut self, channel: &C, mut commit: InFlight<C::Caller>) {

@@ -1,5 +1,7 @@
 //! A commit has two phases: `submit` assigns its LSN, and `acknowledge` follows once that is durable.
 
+use std::time::Duration;
+
 use aurora_engine::Txn;
 use aurora_page::Lsn;
 use aurora_runtime::ForwardedCommit;
@@ -45,7 +47,21 @@ impl Submitted {
         }
     }
 
-    /// Has `id` appear in the cluster's completions when the commit can be acknowledged.
+    /// After a completion from [`Submitted::notify`]: whether the commit has only reached the commit gate. Another
+    /// completion then follows.
+    pub fn is_pending(&self) -> bool {
+        matches!(&self.0, Stage::Forwarded(commit) if !commit.has_outcome())
+    }
+
+    /// Rolls the commit back if it waits for the commit gate. Any other commit continues.
+    pub fn cancel(&self, cluster: &Backend) {
+        if let (Stage::Forwarded(commit), Some(member)) = (&self.0, cluster.member()) {
+            member.cancel_forwarded(commit);
+        }
+    }
+
+    /// Has `id` appear in the cluster's completions when the commit can be acknowledged, or begins to wait for the
+    /// commit gate.
     pub fn notify(&self, cluster: &Backend, id: u64) {
         match (&self.0, cluster.member()) {
             (Stage::Numbered { commit, .. }, _) => cluster.notify_durable(durable_at(commit), id),
@@ -77,6 +93,8 @@ impl Transaction {
             })?;
         }
         self.check_deferred(waiter)?;
+        // The commit may wait for the commit gate.
+        let limit = self.lock_timeout(waiter);
         let mut ended = {
             let mut state = waiter.lock(&self.state);
             if matches!(*state, State::New) {
@@ -88,14 +106,12 @@ impl Transaction {
             if has_large_commit(&state) {
                 self.claim_commit_memory(waiter, &mut state)?;
             }
-            if let Some(forwarded) = self.forward(&mut state) {
+            if let Some(forwarded) = self.forward(&mut state, limit) {
                 return Ok(Submitted(Stage::Forwarded(forwarded)));
             }
             std::mem::replace(&mut *state, State::Ended)
         };
         let txn = ended.open(&self.db)?;
-        // It may wait for the commit gate.
-        let limit = waiter.lock_timeout().or(self.options.lock_timeout);
         self.db
             .step_within(waiter, None, limit, |engine| match engine.is_large(txn) {
                 // The caller's other threads run meanwhile.
@@ -119,7 +135,7 @@ impl Transaction {
         {
             return Ok(Progress::Blocked);
         }
-        if let Some(forwarded) = self.forward(&mut state) {
+        if let Some(forwarded) = self.forward(&mut state, self.options.lock_timeout) {
             forwarded.send();
             return Ok(Progress::Done(Submitted(Stage::Forwarded(forwarded))));
         }
@@ -156,7 +172,11 @@ impl Transaction {
 
     /// In a member, ends a transaction that has something to commit, and sends it to the owner.
     #[inline]
-    fn forward(&self, state: &mut State) -> Option<ForwardedCommit> {
+    fn forward(
+        &self,
+        state: &mut State,
+        lock_timeout: Option<Duration>,
+    ) -> Option<ForwardedCommit> {
         let member = self.db.cluster().ok()?.member()?;
         if state
             .open(&self.db)
@@ -168,7 +188,7 @@ impl Transaction {
         let State::Open(txn) = std::mem::replace(state, State::Ended) else {
             return None;
         };
-        Some(member.forward(txn.into_inner(), self.token.clone()))
+        Some(member.forward(txn.into_inner(), self.token.clone(), lock_timeout))
     }
 
     fn submit_at(&self, engine: &Engine, txn: &mut Txn) -> Tried<Submitted> {
@@ -185,14 +205,13 @@ impl Transaction {
     /// Waits until a submitted commit is durable, and acknowledges it.
     pub fn wait_committed(&self, waiter: impl Waiter, submitted: Submitted) -> Result<&Commit> {
         let cluster = self.db.cluster_even_if_closed()?;
-        let limit = waiter.lock_timeout().or(self.options.lock_timeout);
         let wait = |interrupt: &dyn Fn() -> bool| match &submitted.0 {
             Stage::Numbered { commit, .. } => {
                 cluster.wait_to_acknowledge(durable_at(commit), interrupt)
             }
-            Stage::Forwarded(commit) => (cluster.member()).map_or(Ok(()), |member| {
-                member.wait_forwarded(commit, limit, interrupt)
-            }),
+            Stage::Forwarded(commit) => {
+                (cluster.member()).map_or(Ok(()), |member| member.wait_forwarded(commit, interrupt))
+            }
         };
         let _waiting = Waiting::on(Awaited::Commit);
         let outcome = match submitted.is_durable(cluster) {

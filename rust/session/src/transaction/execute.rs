@@ -1,5 +1,7 @@
 //! Runs statements and steps within a transaction, with or without blocking.
 
+use std::time::Duration;
+
 use aurora_engine::{Attempt, EngineError, Isolation, Txn};
 
 use crate::error::Result;
@@ -163,11 +165,7 @@ impl Transaction {
         loop {
             match self.db.attempt(self.pinned(), |engine| step(engine, txn))? {
                 Ok(done) => return Ok(done),
-                Err(wait) => self.db.wait(
-                    waiter,
-                    wait,
-                    waiter.lock_timeout().or(self.options.lock_timeout),
-                )?,
+                Err(wait) => self.db.wait(waiter, wait, self.lock_timeout(waiter))?,
             }
         }
     }
@@ -197,6 +195,11 @@ impl Transaction {
             return Err(EngineError::TransactionClosed { operation: "scan" }.into());
         };
         self.scan_step(interrupt, |engine| step(engine, txn.get_mut()))
+    }
+
+    /// The limit of a lock wait: the caller's own, or else the transaction's.
+    pub(super) fn lock_timeout(&self, waiter: impl Waiter) -> Option<Duration> {
+        waiter.lock_timeout().or(self.options.lock_timeout)
     }
 
     /// Whether each statement must see the commits that were acknowledged before it.

@@ -33,6 +33,9 @@ pub(super) struct Progress {
     /// Whether the caller was interrupted. If so, the commit is aborted when it would wait for the commit gate (a lock
     /// that holds back commits).
     is_canceled: bool,
+    /// The limit of the wait for the commit gate, and when that wait began.
+    lock_timeout: Option<Duration>,
+    at_gate_since: Option<Instant>,
 }
 
 /// A commit request that the waiting thread will run itself. If it is dropped instead, it is sent to the owner over the
@@ -74,6 +77,11 @@ impl ForwardedCommit {
         self.progress.lock().outcome.take()
     }
 
+    /// Whether [`ForwardedCommit::take_outcome`] would return an outcome.
+    pub fn has_outcome(&self) -> bool {
+        self.progress.lock().outcome.is_some()
+    }
+
     /// Leaves the commit to the owner's threads, for a caller that will not block.
     pub fn send(&self) {
         *self.rows.lock() = None;
@@ -90,11 +98,21 @@ impl ForwardedCommit {
 }
 
 impl Member {
-    /// Sends a transaction that has changes or an idempotency token to the owner. It never blocks.
+    /// Sends a transaction that has changes or an idempotency token to the owner. It never blocks. `lock_timeout`
+    /// limits the commit's wait for the commit gate.
     ///
     /// In the owner's process the commit starts with [`Member::wait_forwarded`] or [`ForwardedCommit::send`].
-    pub fn forward(&self, mut txn: Txn, token: Option<String>) -> ForwardedCommit {
-        let (core, progress) = (&*self.core, Arc::<Mutex<Progress>>::default());
+    pub fn forward(
+        &self,
+        mut txn: Txn,
+        token: Option<String>,
+        lock_timeout: Option<Duration>,
+    ) -> ForwardedCommit {
+        let progress = Progress {
+            lock_timeout,
+            ..Progress::default()
+        };
+        let (core, progress) = (&*self.core, Arc::new(Mutex::new(progress)));
         let (mut commits, mut held) = (core.commits.lock(), None);
         let checked = self.check_writable();
         let checked = checked.and_then(|()| core.check_owner(&core.link.lock()));
@@ -121,42 +139,34 @@ impl Member {
         }
     }
 
-    /// Waits until a commit's outcome is known. `lock_timeout` limits only its wait for the commit gate.
+    /// Waits until a commit's outcome is known.
     ///
     /// # Errors
     /// [`Error::Interrupted`]. A commit that waits for the gate is then rolled back, and any other one continues.
     pub fn wait_forwarded(
         &self,
         commit: &ForwardedCommit,
-        lock_timeout: Option<Duration>,
         interrupt: &dyn Fn() -> bool,
     ) -> Result<(), Error> {
         let _rows = commit.rows.lock().take();
         let held = commit.held.lock().take();
         held.map_or(Ok(()), |held| held.serve(interrupt))?;
-        let (core, parker) = (&*self.core, Parker::current());
-        let is_caller = |caller: &Arc<Mutex<Progress>>| Arc::ptr_eq(caller, &commit.progress);
-        let mut at_gate_since = None;
+        let parker = Parker::current();
         while !commit.wake_later(Waiter::Thread(parker.clone())) {
-            if parker.park(POLL) {
-                continue;
-            }
-            if interrupt() {
-                commit.progress.lock().is_canceled = true;
-                core.commits
-                    .lock()
-                    .cancel_at_gate(core, is_caller, Error::Interrupted);
+            if !parker.park(POLL) && interrupt() {
+                self.cancel_forwarded(commit);
                 return Err(Error::Interrupted);
-            }
-            let wait = core.commits.lock().gate_wait(is_caller);
-            if let Some((wait, limit)) = wait.zip(lock_timeout) {
-                let waited = at_gate_since.get_or_insert_with(Instant::now).elapsed();
-                if waited >= limit {
-                    self.leave_lock(&wait, waited);
-                }
             }
         }
         Ok(())
+    }
+
+    /// Rolls a commit back if it waits for the commit gate, now or later. Any other commit continues.
+    pub fn cancel_forwarded(&self, commit: &ForwardedCommit) {
+        commit.progress.lock().is_canceled = true;
+        let core = &*self.core;
+        let is_caller = |caller: &Arc<Mutex<Progress>>| Arc::ptr_eq(caller, &commit.progress);
+        (core.commits.lock()).cancel_at_gate(core, is_caller, Error::Interrupted);
     }
 
     /// Waits until no commit with this idempotency token is in flight. A caller that was interrupted may have left one.
@@ -173,10 +183,11 @@ impl Member {
         Ok(())
     }
 
-    /// Arranges for `id` to be posted to [`Member::completions`] when the commit's outcome is known.
+    /// Arranges for `id` to be posted to [`Member::completions`] when the commit's outcome is known. It is also
+    /// posted earlier if the commit begins to wait for the commit gate, where the caller may cancel it.
     pub fn notify_forwarded(&self, commit: &ForwardedCommit, id: u64) {
         commit.send();
-        if commit.wake_later(Waiter::Event(id)) {
+        if commit.wake_later(Waiter::Event(id)) || commit.progress.lock().at_gate_since.is_some() {
             self.core.completions.push(vec![(id, Ok(()))]);
         }
     }
@@ -223,6 +234,29 @@ impl Core {
         commits.cancel_at_gate(self, |caller| caller.lock().is_canceled, Error::Interrupted);
         self.waits_at_gate
             .store(commits.waits_at_gate(), Ordering::Release);
+        drop(commits);
+        self.watch_gate();
+    }
+
+    /// Starts the clock of each commit that has reached the commit gate, and times out those that have waited too long.
+    /// The member's thread calls this at least once per [`POLL`].
+    pub(super) fn watch_gate(&self) {
+        if !self.waits_at_gate.load(Ordering::Acquire) {
+            return;
+        }
+        let (commits, now) = (self.commits.lock(), Instant::now());
+        for (caller, wait) in commits.gate_waits() {
+            let mut progress = caller.lock();
+            if let (None, Some(Waiter::Event(id))) = (progress.at_gate_since, &progress.waiter) {
+                self.completions.push(vec![(*id, Ok(()))]);
+            }
+            let waited = now - *progress.at_gate_since.get_or_insert(now);
+            let is_overdue = progress.lock_timeout.is_some_and(|limit| waited >= limit);
+            drop(progress);
+            if is_overdue {
+                self.leave_lock(&wait, waited);
+            }
+        }
     }
 
     /// Resumes the commits that wait for the commit gate. Called after each lock reply. Replies are applied one at a

@@ -71,6 +71,7 @@ impl Core {
                 self.report(is_replica);
                 reported = Some(Instant::now());
             }
+            self.watch_gate();
             if self.is_owner_replaced() {
                 return Err(io::ErrorKind::ConnectionAborted.into());
             }

@@ -172,9 +172,7 @@ impl Member {
 
     /// Asks the owner to time out a lock wait that has lasted for `waited`. The wait ends when the owner replies.
     pub fn leave_lock(&self, wait: &LockWait, waited: Duration) {
-        if let Some(remote) = self.core.instance.remote_locks() {
-            remote.time_out(wait, u64::try_from(waited.as_millis()).unwrap_or(u64::MAX));
-        }
+        self.core.leave_lock(wait, waited);
     }
 
     /// Abandons a lock wait without waiting for the owner's reply.
@@ -224,6 +222,12 @@ impl Core {
             let failed = || failed.map(|(_, error)| Err(error_of(error)));
             link.outcome(lsn, self.vdl()).or_else(failed)
         })
+    }
+
+    pub(super) fn leave_lock(&self, wait: &LockWait, waited: Duration) {
+        if let Some(remote) = self.instance.remote_locks() {
+            remote.time_out(wait, u64::try_from(waited.as_millis()).unwrap_or(u64::MAX));
+        }
     }
 
     pub(super) fn check_owner(&self, link: &Link) -> Result<(), Error> {
