@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import datetime as dt
 import os
 import threading
@@ -19,7 +20,8 @@ THREADS = 4
 HAND_OVERS = size(quick=4, full=20)
 
 
-def test_no_increment_is_lost_or_repeated_while_the_role_moves(cluster_dir: Path) -> None:
+@pytest.mark.parametrize("caller", ["thread", pytest.param("task", marks=pytest.mark.full_tier)])
+def test_no_increment_is_lost_or_repeated_while_the_role_moves(cluster_dir: Path, caller: str) -> None:
     options = {"shared": True, "lease": PATIENCE_S, "writers": 2}
     with au.open(cluster_dir, **options, name="a") as a, au.open(cluster_dir, **options, name="b") as b:
         a.insert_many(a.create_table("accounts", Account), [Account(1, 0)])
@@ -31,8 +33,14 @@ def test_no_increment_is_lost_or_repeated_while_the_role_moves(cluster_dir: Path
             def add_one(tx: au.Transaction) -> None:
                 tx.update(accounts, 1, balance=tx.get(accounts, 1, for_update=True).balance + 1)
 
+            async def add_one_in_task(tx: au.AsyncTransaction) -> None:
+                await tx.update(accounts, 1, balance=au.col("balance") + 1)
+
             while not ends.is_set():
-                db.run(add_one)
+                if caller == "thread":
+                    db.run(add_one)
+                else:
+                    asyncio.run(db.aio.run(add_one_in_task))
                 acknowledged.append(db)
 
         with ThreadPoolExecutor(THREADS) as pool:
@@ -47,6 +55,25 @@ def test_no_increment_is_lost_or_repeated_while_the_role_moves(cluster_dir: Path
             for counter in counters:
                 counter.result()
         assert a.get(a.table("accounts", Account), 1).balance == len(acknowledged)
+
+
+def test_a_small_commit_frees_its_row_before_the_caller_waits(cluster_dir: Path) -> None:
+    async def add_twice(db: au.Cluster) -> None:
+        commits = []
+        async with db.aio.transaction(lock_timeout=0) as first, db.aio.transaction(lock_timeout=0) as second:
+            for tx in (first, second):
+                update = tx.update(accounts, 1, balance=au.col("balance") + 1)
+                # Only an operation that must wait returns a future.
+                assert not asyncio.isfuture(update)
+                await update
+                commits.append(tx.commit())
+            await asyncio.gather(*commits)
+
+    with au.open(cluster_dir, shared=True, lease=PATIENCE_S) as db:
+        accounts = db.create_table("accounts", Account)
+        db.insert_many(accounts, [Account(1, 0)])
+        asyncio.run(add_twice(db))
+        assert db.get(accounts, 1).balance == 2
 
 
 def test_a_commit_whose_wait_is_interrupted_still_ends(cluster_dir: Path) -> None:

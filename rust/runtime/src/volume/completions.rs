@@ -74,7 +74,14 @@ impl CompletionQueue {
         if outcomes.is_empty() {
             return;
         }
-        self.inner.lock().ready.extend(outcomes);
+        let mut inner = self.inner.lock();
+        // Whoever posted the first of the undrained completions signals for all of them.
+        let is_signaled = !inner.ready.is_empty();
+        inner.ready.extend(outcomes);
+        drop(inner);
+        if is_signaled {
+            return;
+        }
         // Ignore EAGAIN: an eventfd whose counter is full is already readable.
         let _ = rustix::io::write(&self.event, &1_u64.to_ne_bytes());
     }

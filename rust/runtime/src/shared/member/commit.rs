@@ -14,13 +14,14 @@ use crate::shared::member::join::RETRY;
 use crate::shared::member::sender::Route;
 use crate::shared::member::{Core, Member};
 use crate::shared::message::ToOwner;
+use crate::shared::owner::replies::Batch;
 use crate::shared::socket::POLL;
 use crate::util::waiters::Parker;
 
 /// A commit that was forwarded to the owner, whose outcome may still be pending.
 pub struct ForwardedCommit {
     progress: Arc<Mutex<Progress>>,
-    /// The request, if this process is the owner. It is held back so that the thread that waits for it can run it.
+    /// The remaining work, if this process is the owner. It is held back for the thread that waits for the commit.
     held: Mutex<Option<Box<HeldCommit>>>,
     /// The rows of a large commit. Freeing them takes long, so the waiting thread does it, outside of the forwarder's lock.
     rows: Mutex<Option<Box<dyn Send>>>,
@@ -38,22 +39,38 @@ pub(super) struct Progress {
     at_gate_since: Option<Instant>,
 }
 
-/// A commit request that the waiting thread will run itself. If it is dropped instead, it is sent to the owner over the
-/// socket.
+/// A commit that the waiting thread will complete itself. If it is dropped instead, the owner's threads complete it.
 struct HeldCommit {
-    core: Arc<Core>,
     route: Arc<Route>,
+    /// Set until the sequencer has run the commit.
     request: Option<CommitRequest>,
+    /// Set from then until the commit is durable.
+    reply: Option<Batch>,
 }
 
 impl HeldCommit {
-    /// Runs the commit on the calling thread, bypassing the owner's and the member's threads. This saves four context
-    /// switches.
+    /// Runs the commit at once if it can. A Python thread then releases its row locks before it releases the GIL, so the
+    /// next thread finds them free.
+    fn start(route: Arc<Route>, mut request: Option<CommitRequest>) -> Box<HeldCommit> {
+        let reply = (route.own.as_ref()).and_then(|link| link.try_commit(&mut request));
+        Box::new(HeldCommit {
+            route,
+            request,
+            reply,
+        })
+    }
+
+    /// Completes the commit on the calling thread, bypassing the owner's and the member's threads. This saves four
+    /// context switches.
     fn serve(mut self, interrupt: &dyn Fn() -> bool) -> Result<(), Error> {
-        let Some((link, request)) = self.route.own.as_ref().zip(self.request.take()) else {
+        let Some(link) = &self.route.own else {
             return Ok(());
         };
-        link.commit(request, &|| self.core.take_own_feed(), interrupt)
+        let reply = match self.request.take() {
+            Some(request) => link.commit(request),
+            None => self.reply.take(),
+        };
+        reply.map_or(Ok(()), |reply| link.answer(reply, interrupt))
     }
 }
 
@@ -61,6 +78,9 @@ impl Drop for HeldCommit {
     fn drop(&mut self) {
         if let Some(request) = self.request.take() {
             self.route.send(&ToOwner::Commit(request));
+        }
+        if let Some((link, reply)) = self.route.own.as_ref().zip(self.reply.take()) {
+            link.answer_later(reply);
         }
     }
 }
@@ -101,7 +121,7 @@ impl Member {
     /// Sends a transaction that has changes or an idempotency token to the owner. It never blocks. `lock_timeout`
     /// limits the commit's wait for the commit gate.
     ///
-    /// In the owner's process the commit starts with [`Member::wait_forwarded`] or [`ForwardedCommit::send`].
+    /// In the owner's process the commit goes on with [`Member::wait_forwarded`] or [`ForwardedCommit::send`].
     pub fn forward(
         &self,
         mut txn: Txn,
@@ -122,16 +142,13 @@ impl Member {
             (Ok(()), Some(route)) => {
                 txn.share_writes();
                 let request = commits.prepare(core, txn, token, progress.clone());
-                held = Some(Box::new(HeldCommit {
-                    core: self.core.clone(),
-                    route,
-                    request,
-                }));
+                held = Some((route, request));
             }
             (Ok(()), None) => commits.forward(core, txn, token, progress.clone()),
             (Err(error), _) => core.finish(progress.clone(), Err(error)),
         }
-        let held = Mutex::new(held);
+        drop(commits);
+        let held = Mutex::new(held.map(|(route, request)| HeldCommit::start(route, request)));
         ForwardedCommit {
             progress,
             held,

@@ -245,7 +245,7 @@ impl Core {
 
     /// Joins the next owner, or takes over once the delay for `rank` has passed. Returns the new link, or `None` once
     /// the member is closed.
-    fn find_owner(&self, rank: u32, can_resume: bool) -> Option<Joined> {
+    fn find_owner(self: &Arc<Self>, rank: u32, can_resume: bool) -> Option<Joined> {
         let (begun, owner_finder) = (Instant::now(), &self.owner_finder);
         let settings = self.link.lock().settings.clone();
         let is_closed = || self.check_open().is_err();
@@ -357,7 +357,7 @@ impl Core {
     /// Starts to use a link. A rejoining member passes the applied LSN and the held locks that it reported to the
     /// owner.
     pub(super) fn link_up(
-        &self,
+        self: &Arc<Self>,
         joined: &Joined,
         reported_state: Option<(Lsn, &HeldLocks)>,
     ) -> Result<(), Error> {
@@ -396,7 +396,11 @@ impl Core {
             owner.note_own_engine(&self.instance);
             self.instance.share_pins_with(&owner.cluster().engine());
         }
-        let own_link = self.owner.lock().as_ref().and_then(|it| it.own_link());
+        let own_link = self
+            .owner
+            .lock()
+            .as_ref()
+            .and_then(|it| it.own_link(self.own_feed_follower()));
         let cache_bytes = self
             .owner_finder
             .options

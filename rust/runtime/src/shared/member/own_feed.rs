@@ -13,6 +13,7 @@ use crate::error::Error;
 use crate::shared::member::Core;
 use crate::shared::member::sender::Route;
 use crate::shared::message::ToMember;
+use crate::shared::owner::own_link::Follow;
 use crate::shared::socket::{DivertedMessage, Outbox, message_of};
 use crate::util::interrupt::Interrupt;
 
@@ -67,6 +68,12 @@ impl Core {
         };
         self.take_own_feed();
         Ok(self.position.load(Ordering::Acquire) >= position && self.vdl() >= durable)
+    }
+
+    /// Returns [`Core::take_own_feed`] as a callback. Its reference is weak, because the member's own link keeps it.
+    pub(super) fn own_feed_follower(self: &Arc<Self>) -> Follow {
+        let core = Arc::downgrade(self);
+        Arc::new(move || core.upgrade().iter().for_each(Core::take_own_feed))
     }
 
     /// Applies the queued messages.

@@ -7,7 +7,7 @@ mod hub;
 mod link;
 pub(crate) mod own_call;
 pub(super) mod own_link;
-mod replies;
+pub(super) mod replies;
 mod roster;
 mod scans;
 mod shares;
@@ -36,7 +36,7 @@ use crate::shared::message::{Opening, Welcome, sendable};
 use crate::shared::owner::call::Service;
 use crate::shared::owner::gate::Gate;
 use crate::shared::owner::hub::{GrantSender, Hub};
-use crate::shared::owner::own_link::OwnLink;
+use crate::shared::owner::own_link::{Follow, OwnLink};
 use crate::shared::presence::Presence;
 use crate::shared::settings::Settings;
 use crate::shared::socket::{Inbox, Listener, Outbox, Socket};
@@ -216,12 +216,12 @@ impl Owner {
     }
 
     /// Returns an in-process shortcut to this owner for the member in the same process, if that member is connected.
-    pub(super) fn own_link(&self) -> Option<OwnLink> {
+    pub(super) fn own_link(&self, follow: Follow) -> Option<OwnLink> {
         let peers = self.server.hub.peers();
         let own = peers
             .iter()
             .find(|peer| peer.session == self.server.own_session)?;
-        Some(OwnLink::new(&self.server, own))
+        Some(OwnLink::new(&self.server, own, follow))
     }
 
     /// Hands over to the members, if there are any, and closes the cluster.

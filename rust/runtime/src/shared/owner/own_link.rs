@@ -8,7 +8,7 @@
 use std::io;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Weak};
+use std::sync::{Arc, OnceLock, Weak};
 
 use aurora_engine::{CommitRequest, DirectRequest, EngineError, LockRequest, Stop, WriteSet};
 use aurora_page::Lsn;
@@ -18,10 +18,18 @@ use crate::error::Error;
 use crate::shared::message::{ToMember, ToOwner};
 use crate::shared::owner::Server;
 use crate::shared::owner::hub::Peer;
-use crate::shared::owner::replies::Batch;
+use crate::shared::owner::replies::{Batch, Replier};
 use crate::shared::owner::slow::{Forwarded, NEVER, is_long_wait};
 use crate::shared::socket::{Outbox, frame_of, without_notice};
+use crate::util::clock::wall_us;
 use crate::util::interrupt::Interrupt;
+
+/// [`OwnLink::try_commit`] leaves out a commit of this many rows, or as many KiB. It would hold up an event loop, and a
+/// cache miss would waste its work.
+const IMMEDIATE_SIZE_MAX: usize = 64;
+
+/// Applies the messages in the member's in-memory queue.
+pub(in crate::shared) type Follow = Arc<dyn Fn() + Send + Sync>;
 
 /// The in-process shortcut from a member to the owner. It does nothing once the link has ended.
 pub(in crate::shared) struct OwnLink {
@@ -32,15 +40,20 @@ pub(in crate::shared) struct OwnLink {
     serves_requests: bool,
     /// The number of lock requests and commits sent through the socket.
     sent: AtomicU64,
+    follow: Follow,
+    /// Answers the commits for which no thread waits. It starts with the first of them.
+    replier: OnceLock<Option<Replier>>,
 }
 
 impl OwnLink {
-    pub(super) fn new(server: &Arc<Server>, peer: &Arc<Peer>) -> OwnLink {
+    pub(super) fn new(server: &Arc<Server>, peer: &Arc<Peer>, follow: Follow) -> OwnLink {
         OwnLink {
             server: Arc::downgrade(server),
             peer: Arc::downgrade(peer),
             serves_requests: server.cluster.parts().storage.remote.is_none(),
             sent: AtomicU64::new(0),
+            follow,
+            replier: OnceLock::new(),
         }
     }
 
@@ -120,20 +133,53 @@ impl OwnLink {
         Ok(Some((feed.publisher.position(), feed.publisher.durable())))
     }
 
-    /// Runs a commit on the calling thread, and answers it once it is durable. [`OwnLink::is_direct`] must have
-    /// returned true. `follow` applies the messages in the member's in-memory queue.
+    /// Gives a small commit its LSN and releases its locks, if that needs no wait. Returns its reply, for
+    /// [`OwnLink::answer`] or [`OwnLink::answer_later`]. [`OwnLink::is_direct`] must have returned true.
     ///
-    /// # Errors
-    /// [`Error::Interrupted`]. The commit is answered all the same.
-    pub fn commit(
-        &self,
-        request: CommitRequest,
-        follow: &dyn Fn(),
-        interrupt: Interrupt<'_>,
-    ) -> Result<(), Error> {
-        let Some((server, peer)) = self.server.upgrade().zip(self.peer.upgrade()) else {
-            return Ok(());
+    /// The request stays in place if it must still be served: the attempt then had no effect.
+    pub fn try_commit(&self, request: &mut Option<CommitRequest>) -> Option<Batch> {
+        let Some(CommitRequest::Commit {
+            id,
+            branch,
+            token,
+            set,
+        }) = &*request
+        else {
+            return None;
         };
+        if !self.serves_requests || set.has_drafts() || set.reaches(IMMEDIATE_SIZE_MAX) {
+            return None;
+        }
+        let (server, peer) = self.server.upgrade().zip(self.peer.upgrade())?;
+        let (cluster, named) = (&server.cluster, (*id, server.hub.engine_branch(*branch)));
+        let attempt = |batch: &mut Batch| {
+            let engine = cluster.engine();
+            // Rule out a failure first, because `check_writable` would retry the writes to a full disk.
+            if cluster.check_open().is_ok()
+                && cluster.parts().volume.failure().is_none()
+                && cluster.check_writable().is_ok()
+                && let Ok(Ok(mut received)) = engine.receive(&peer.guest, named, set)
+                && let Ok(commit) = cluster.committing(&engine, |engine| {
+                    engine.commit_received(&peer.guest, &mut received, wall_us(), token.as_deref())
+                })
+            {
+                batch.commits.push((id.slot, Ok(Some(commit))));
+            }
+            Ok(())
+        };
+        let batch = without_notice(|| serve_own(&peer, attempt));
+        (self.follow)();
+        if batch.as_ref().is_some_and(|it| it.commits.is_empty()) {
+            return None;
+        }
+        *request = None;
+        batch
+    }
+
+    /// Runs a commit on the calling thread, and returns its reply as [`OwnLink::try_commit`] does. Returns `None` if
+    /// another thread or the next owner will answer it.
+    pub fn commit(&self, request: CommitRequest) -> Option<Batch> {
+        let (server, peer) = self.server.upgrade().zip(self.peer.upgrade())?;
         let mut waiting = None;
         let serve = |batch: &mut Batch| match request {
             CommitRequest::Commit {
@@ -153,27 +199,51 @@ impl OwnLink {
         };
         let batch = without_notice(|| serve_own(&peer, serve));
         // Apply the feed now, so that transactions waiting for this commit's locks need not wait for its fsync.
-        follow();
+        (self.follow)();
         if let Some(commit) = waiting {
             server.continue_own(peer, commit);
-            return Ok(());
+            return None;
         }
-        let Some(batch) = batch else {
+        batch
+    }
+
+    /// Waits until a commit is durable, and delivers its reply.
+    ///
+    /// # Errors
+    /// [`Error::Interrupted`]. The commit is answered all the same.
+    pub fn answer(&self, batch: Batch, interrupt: Interrupt<'_>) -> Result<(), Error> {
+        let Some((server, peer)) = self.server.upgrade().zip(self.peer.upgrade()) else {
             return Ok(());
         };
         if let [(_, Ok(Some(commit)))] = &batch.commits[..]
             && let Err(Error::Interrupted) = server.cluster.confirm(commit, interrupt)
         {
-            let outbox = peer.outbox.clone();
-            let reply = move |server: &Arc<Server>| server.reply_to_own(&peer, batch);
-            if server.spawn("aurora-reply", reply).is_err() {
-                outbox.close();
-            }
+            self.answer_later(batch);
             return Err(Error::Interrupted);
         }
         without_notice(|| server.reply_to_own(&peer, batch));
-        follow();
+        (self.follow)();
         Ok(())
+    }
+
+    /// As [`OwnLink::answer`], on the reply thread. It does not block.
+    pub fn answer_later(&self, batch: Batch) {
+        let start = || {
+            let (server, peer) = (self.server.clone(), self.peer.clone());
+            let follow = self.follow.clone();
+            Replier::start(move |batch| {
+                if let Some((server, peer)) = server.upgrade().zip(peer.upgrade()) {
+                    without_notice(|| server.reply_to_own(&peer, batch));
+                    follow();
+                }
+            })
+        };
+        if let Some(replier) = self.replier.get_or_init(start) {
+            replier.send(batch);
+        } else if let Some(peer) = self.peer.upgrade() {
+            // The member asks for the outcome on its next link.
+            peer.outbox.close();
+        }
     }
 }
 

@@ -20,7 +20,7 @@ use crate::shared::owner::hub::Peer;
 
 /// The replies that wait for durability.
 #[derive(Default)]
-pub(super) struct Batch {
+pub(in crate::shared) struct Batch {
     pub commits: Vec<(u32, Result<Option<Commit>, Error>)>,
     /// The member's requests to catch up (syncs), merged into one: the newest sequence number (ticket), and the highest
     /// LSN that must be durable.
@@ -54,6 +54,17 @@ impl Waiting {
         batch.confirms |= later.confirms;
         *count += 1;
     }
+
+    /// The body of a reply thread: answers the backlog after each wake-up.
+    fn answer_all(&self, woken: &Receiver<()>, answer: impl Fn(Batch)) {
+        for () in woken {
+            let (batch, count) = std::mem::take(&mut *self.merged.lock());
+            if count > 0 {
+                answer(batch);
+                self.pending.fetch_sub(count, Ordering::AcqRel);
+            }
+        }
+    }
 }
 
 /// A handle through which any thread can pass batches to the reply thread.
@@ -63,6 +74,17 @@ pub(super) struct Replier {
 }
 
 impl Replier {
+    /// Starts a reply thread that passes the batches to `answer`. It exits when the handle is dropped.
+    pub fn start(answer: impl Fn(Batch) + Send + 'static) -> Option<Replier> {
+        let ((wake, woken), waiting) = (sync_channel(1), Arc::<Waiting>::default());
+        let backlog = waiting.clone();
+        let thread = thread::Builder::new().name("aurora-reply".into());
+        thread
+            .spawn(move || backlog.answer_all(&woken, answer))
+            .ok()?;
+        Some(Replier { wake, waiting })
+    }
+
     pub fn send(&self, batch: Batch) {
         self.waiting.add(batch);
         // The send fails only if a wake-up is already pending, or the thread has closed the link.
@@ -140,7 +162,7 @@ impl<'scope, 'env> Replies<'scope, 'env> {
         let (wake, woken) = sync_channel(1);
         let answer = move || {
             if catch_unwind(AssertUnwindSafe(|| {
-                server.reply_to_all(peer, &woken, &waiting)
+                waiting.answer_all(&woken, |batch| server.reply(peer, batch));
             }))
             .is_err()
             {
@@ -153,16 +175,6 @@ impl<'scope, 'env> Replies<'scope, 'env> {
 }
 
 impl Server {
-    fn reply_to_all(&self, peer: &Peer, woken: &Receiver<()>, waiting: &Waiting) {
-        for () in woken {
-            let (batch, count) = std::mem::take(&mut *waiting.merged.lock());
-            if count > 0 {
-                self.reply(peer, batch);
-                waiting.pending.fetch_sub(count, Ordering::AcqRel);
-            }
-        }
-    }
-
     pub(super) fn reply(&self, peer: &Peer, batch: Batch) {
         let (cluster, should_abort) = (&self.cluster, || self.is_overdue());
         let confirm = |(slot, outcome): (u32, Result<Option<Commit>, Error>)| {
