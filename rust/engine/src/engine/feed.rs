@@ -5,12 +5,13 @@
 
 use std::sync::Arc;
 
-use aurora_page::{Lsn, ObjectId, Page, PageId, Schema, VolumeId, wire};
+use aurora_page::{Lsn, ObjectId, PageId, Schema, VolumeId, wire};
 use aurora_proto::{Numbered, Volume};
 use aurora_redo::{History, Mtr};
 use serde::{Deserialize, Serialize};
 
 use crate::engine::Engine;
+use crate::pool::Offered;
 use crate::schema::table::Table;
 use crate::sync::Mutex;
 use crate::sync::atomic::{AtomicBool, Ordering};
@@ -41,10 +42,10 @@ pub struct MtrUpdate {
     pub numbered: Numbered,
     pub(crate) origin: VolumeId,
     pub(crate) mtr: Mtr,
-    /// The resulting page versions of a large MTR. A follower in the sequencer's process installs them instead of
+    /// The resulting page versions of the MTR. A follower in the sequencer's process installs them instead of
     /// applying the redo.
     #[serde(skip)]
-    pub(crate) pages: Vec<Arc<Page>>,
+    pub(crate) pages: Offered,
     pub(crate) keys: ChangedKeys,
     pub(crate) catalog: Vec<CatalogChange>,
     /// The auto-increment values of the written rows, by table. Followers must skip them, because an explicit value may
@@ -190,13 +191,7 @@ impl Feed {
 
     /// Sends an MTR to the subscriber, with the keys, catalog changes and counter values recorded since the previous
     /// MTR.
-    pub fn publish_mtr(
-        &self,
-        numbered: Numbered,
-        origin: VolumeId,
-        mtr: Mtr,
-        pages: Vec<Arc<Page>>,
-    ) {
+    pub fn publish_mtr(&self, numbered: Numbered, origin: VolumeId, mtr: Mtr, pages: Offered) {
         let mut state = self.state.lock();
         if !state.catalog.is_empty() {
             state.catalog_changed = numbered.last;

@@ -579,7 +579,7 @@ impl<V: Volume> Engine<V> {
             }
             let mtr = self.feed.is_on().then(|| edit.work.mtr(time_us));
             let mtr = mtr.transpose()?;
-            let (numbered, pages) = edit.work.append(&*self.volume, time_us)?;
+            let (numbered, pages) = edit.work.append(&*self.volume, time_us, mtr.is_some())?;
             fed = mtr.map(|mtr| (numbered, mtr, pages));
             *last_time_us = time_us;
             counts.add(&edit.counted);

@@ -10,7 +10,7 @@
 
 use std::sync::Arc;
 
-use aurora_page::{KeyBuf, Lsn, Page, PageId, inject_bug, skip_if_bug};
+use aurora_page::{KeyBuf, Lsn, PageId, inject_bug, skip_if_bug};
 use aurora_proto::{Next, Redo, Volume};
 use aurora_redo::{History, Op, Record};
 use rustc_hash::FxHashMap;
@@ -18,6 +18,7 @@ use smallvec::SmallVec;
 
 use crate::engine::{CommitState, Engine};
 use crate::error::{Attempt, EngineError};
+use crate::pool::Offered;
 use crate::sync::RwLock;
 use crate::sync::atomic::{AtomicBool, Ordering};
 
@@ -241,14 +242,11 @@ impl<V: Volume> Engine<V> {
     /// Applies one MTR to the cached pages, and then makes it visible to readers. Returns the number of pages changed.
     /// The caller passes each MTR once, in order, and only after storage can serve its pages.
     pub fn apply(&self, redo: &Redo) -> usize {
-        self.apply_with(redo, Vec::new())
+        self.apply_with(redo, Offered::default())
     }
 
     /// As [`Engine::apply`], where `results` has the finished versions of some of the MTR's pages.
-    pub(crate) fn apply_with(&self, redo: &Redo, results: Vec<Arc<Page>>) -> usize {
-        let mut results: FxHashMap<_, _> = (results.into_iter())
-            .map(|page| (page.id(), page))
-            .collect();
+    pub(crate) fn apply_with(&self, redo: &Redo, mut results: Offered) -> usize {
         let mut by_page: SmallVec<[(PageId, SmallVec<[Record; 2]>); 4]> = SmallVec::new();
         let mut places = FxHashMap::default();
         for record in redo.records() {

@@ -227,6 +227,13 @@ impl Frame {
         self.unapplied = Tail::default();
     }
 
+    /// Makes `new` the head, without keeping the means to rebuild the versions before it.
+    pub fn replace_head(&mut self, new: Arc<Page>) {
+        self.begin_tail(None);
+        self.head = Some(new);
+        self.unapplied = Tail::default();
+    }
+
     fn begin_tail(&mut self, base: Option<Arc<Page>>) {
         (self.base, self.recent) = (base, None);
         self.tail = Tail::default();

@@ -35,7 +35,7 @@ use std::sync::{Arc, Weak};
 use aurora_page::{Lsn, Page, PageId};
 use aurora_redo::{History, Record, RedoError, apply};
 use frame::Lookup;
-use rustc_hash::FxHashSet;
+use rustc_hash::{FxHashMap, FxHashSet};
 use shard::{Base, RedoTarget, Shard};
 
 use crate::error::{Attempt, EngineError, Stop};
@@ -95,10 +95,15 @@ impl PageReads {
     }
 }
 
+/// The heads that an MTR has made, for a follower in the same process. The references are weak, so that a follower that
+/// lags neither keeps old versions in memory nor prevents their reuse as drafts.
+pub(crate) type Offered = FxHashMap<PageId, Weak<Page>>;
+
 /// Page versions, by page and read point.
 pub(crate) struct Pool {
     shards: Box<[Slot]>,
-    /// The pool of a sequencer in the same process, if any. Pages that are pinned here are pinned there too.
+    /// The pool of a sequencer in the same process, if any. It keeps the older versions of shared pages. Pages that are
+    /// pinned here are pinned there too.
     source: RwLock<Weak<Pool>>,
     page_bytes: usize,
 }
@@ -162,6 +167,12 @@ impl Pool {
             shard.check(at)?;
             shard.lookup(page, at)
         };
+        if matches!(found, Lookup::Miss)
+            && let Some(version) = self.older_in_source(page, at)
+        {
+            slot.hits.fetch_add(1, Ordering::Relaxed);
+            return Ok(version);
+        }
         PageReads::note(matches!(found, Lookup::Miss));
         match found {
             Lookup::Hit(version) => {
@@ -183,6 +194,15 @@ impl Pool {
                 Err(self.miss(page, at, vdl))
             }
         }
+    }
+
+    /// Returns the page as of `at` from the source pool, if that has a later version too. The later version proves that
+    /// the source has seen every change up to `at`, even if its sequencer has been replaced since.
+    #[cold]
+    fn older_in_source(&self, page: PageId, at: Lsn) -> Option<Arc<Page>> {
+        let source = self.source.read().upgrade()?;
+        let is_cached = source.newest_above(page, at).is_some() && source.has(page, at);
+        is_cached.then(|| source.at(page, at, at).ok())?
     }
 
     /// Builds the [`Stop`] for a page that is not cached as of `at`: a fetch, or a wait until storage can serve it.
@@ -320,8 +340,9 @@ impl Pool {
     /// result. The previous version stays for older read points. If the records do not apply, the page is evicted,
     /// because storage has the correct version.
     ///
-    /// `result` is the page after the records, if another pool has made it already.
-    pub fn apply(&self, page: PageId, records: Vec<Record>, result: Option<Arc<Page>>) -> bool {
+    /// `result` is the page after the records, if the source pool has made it. It replaces the previous version, which
+    /// the source can reuse for its next draft only if no other pool holds it.
+    pub fn apply(&self, page: PageId, records: Vec<Record>, result: Option<Weak<Page>>) -> bool {
         let Some((first, last)) = records
             .first()
             .zip(records.last())
@@ -336,17 +357,16 @@ impl Pool {
             RedoTarget::Absent => return false,
             RedoTarget::Change(head, base) => (head, base),
         };
-        let replayed = || match begins {
+        let result = result.filter(|_| self.source.read().strong_count() > 0);
+        if let Some(new) = result.and_then(|page| page.upgrade()) {
+            slot.shard.write().replace_head(new, last);
+            return true;
+        }
+        let replayed = match begins {
             Some(start) => replay(Page::empty(page, self.page_bytes), &records[start..]),
             None => replay(draft_of(&head, base), &records),
         };
-        // Use `result` only if the records apply directly to this pool's head, because older versions will be rebuilt
-        // from that head and these records.
-        let follows = begins.is_some() || records[0].prev_page == head.lsn();
-        match result
-            .filter(|_| follows)
-            .or_else(|| replayed().map(Arc::new))
-        {
+        match replayed.map(Arc::new) {
             Some(new) => {
                 slot.shard.write().publish(Some(head), new, records, last);
                 true

@@ -176,6 +176,11 @@ impl Shard {
         self.sweep(vdl);
     }
 
+    pub fn replace_head(&mut self, new: Arc<Page>, vdl: Lsn) {
+        self.change(new.id(), |frame| frame.replace_head(new));
+        self.sweep(vdl);
+    }
+
     pub fn supersede(&mut self, page: PageId, lsn: Lsn, vdl: Lsn) {
         if let Some(&at) = self.index.get(&page) {
             self.remove(at);

@@ -281,3 +281,25 @@ fn a_fetch_that_redo_overtakes_is_brought_up_to_date() {
         assert_eq!(*pool.at(ID, Lsn(at), Lsn(50)).unwrap(), version(ID, at));
     }
 }
+
+#[test]
+fn a_follower_shares_the_versions_of_its_source() {
+    let (source, follower) = (Arc::new(pool()), pool());
+    let read = |pool: &Pool, at: u64| pool.at(ID, Lsn(at), Lsn::MAX).unwrap();
+    follower.set_source(&source);
+    (source.install(ID, version(ID, 20), Lsn(20), Lsn(20), 0)).unwrap();
+    follower.adopt(vec![read(&source, 20)], Lsn(20), Lsn::MAX, 0);
+    commit(&source, ID, 30, 20);
+    let offered = Arc::downgrade(&read(&source, 30));
+    assert!(follower.apply(ID, history(ID)[2..3].to_vec(), Some(offered)));
+    for at in [25, 30] {
+        assert!(Arc::ptr_eq(&read(&follower, at), &read(&source, at)));
+    }
+    // Only the source holds the older version, so it can become the next draft.
+    assert_eq!(Arc::strong_count(&read(&source, 25)), 2);
+
+    // Another sequencer takes over, and the source's head becomes stale.
+    assert!(follower.apply(ID, history(ID)[3..4].to_vec(), None));
+    follower.evict_all(Lsn::MAX);
+    assert!(is_missing(&follower, 40, 40));
+}

@@ -77,9 +77,9 @@ impl<V: Volume> Engine<V> {
         self.pool.adopt(pages, at, self.volume.fetchable(), branch);
     }
 
-    /// Makes this follower's page pins also apply to the pool of a sequencer in the same process, so that the pages are
-    /// still cached there at commit.
-    pub fn share_pins_with(&self, sequencer: &Engine<V>) {
+    /// Connects this follower's pool to that of a sequencer in the same process. They then share their page versions,
+    /// and pins apply to both, so that a transaction's pages are still cached there at commit.
+    pub fn share_pages_with(&self, sequencer: &Engine<V>) {
         self.pool.set_source(&sequencer.pool);
     }
 

@@ -14,20 +14,13 @@ use rustc_hash::FxHashMap;
 use smallvec::SmallVec;
 
 use crate::error::{Attempt, EngineError, Stop};
-use crate::pool::Pool;
+use crate::pool::{Offered, Pool};
 use crate::storage::btree::Path;
 use crate::storage::combine::Combination;
 use crate::storage::deferred::Claimant;
 
 /// The base of provisional LSNs. Until the MTR is appended, record `i` has this LSN plus `i`. No real LSN is this high.
 const PROVISIONAL_LSN_BASE: u64 = 1 << 63;
-
-/// An MTR with this many pages shares them with an in-process follower. A small one does not, because a pool can
-/// recycle a hot page's older version only while nobody shares it.
-const OFFERED_PAGES_MIN: usize = 64;
-/// An MTR with this many bytes of redo also shares its pages: replaying would cost the follower more than a new page
-/// costs the pool.
-const OFFERED_BYTES_MIN: usize = 8 << 10;
 
 /// A page that this MTR changes.
 #[derive(Clone)]
@@ -414,21 +407,23 @@ impl<'p> MtrBuilder<'p> {
     }
 
     /// Appends the records to the volume, which assigns their LSNs, and publishes the drafts as heads. If the volume
-    /// rejects the MTR, nothing changes. A large MTR also returns the new heads.
+    /// rejects the MTR, nothing changes. With `offers`, it also returns the new heads.
     pub fn append<V: Volume + ?Sized>(
         &mut self,
         volume: &V,
         time_us: i64,
-    ) -> Attempt<(Numbered, Vec<Arc<Page>>)> {
+        offers: bool,
+    ) -> Attempt<(Numbered, Offered)> {
         let numbered = volume
             .append(self.mtr(time_us)?)
             .map_err(|refused| refusal(refused, volume))?;
-        Ok((numbered, self.publish(numbered, volume.vdl(), time_us)))
+        Ok((
+            numbered,
+            self.publish(numbered, volume.vdl(), time_us, offers),
+        ))
     }
 
-    fn publish(&mut self, numbered: Numbered, vdl: Lsn, time_us: i64) -> Vec<Arc<Page>> {
-        let bytes: usize = self.records.iter().map(|record| record.op.len()).sum();
-        let offers = self.drafts.len() >= OFFERED_PAGES_MIN || bytes >= OFFERED_BYTES_MIN;
+    fn publish(&mut self, numbered: Numbered, vdl: Lsn, time_us: i64, offers: bool) -> Offered {
         let mut by_page: SmallVec<[(PageId, Vec<Record>); 4]> = SmallVec::new();
         let mut place: FxHashMap<PageId, usize> = FxHashMap::default();
         for (index, record) in std::mem::take(&mut self.records).into_iter().enumerate() {
@@ -454,7 +449,7 @@ impl<'p> MtrBuilder<'p> {
             });
             by_page[at].1.push(record);
         }
-        let mut offered = Vec::new();
+        let mut offered = Offered::default();
         for (id, records) in by_page {
             match self.drafts.remove(&id) {
                 Some(mut draft) => {
@@ -462,7 +457,7 @@ impl<'p> MtrBuilder<'p> {
                         numbered.base.offset(index)
                     });
                     let head = Arc::new(draft.page);
-                    offered.extend(offers.then(|| head.clone()));
+                    offered.extend(offers.then(|| (id, Arc::downgrade(&head))));
                     self.pool.publish(draft.before, head, records, vdl);
                 }
                 // A page that now points to a blob, or was freed unread, has no new version in memory. Invalidate its

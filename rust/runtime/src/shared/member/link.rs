@@ -394,7 +394,7 @@ impl Core {
         }
         if let Some(owner) = &*self.owner.lock() {
             owner.note_own_engine(&self.instance);
-            self.instance.share_pins_with(&owner.cluster().engine());
+            self.instance.share_pages_with(&owner.cluster().engine());
         }
         let own_link = self
             .owner
