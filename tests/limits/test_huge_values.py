@@ -75,6 +75,16 @@ def test_a_gibibyte_is_refused_without_a_copy() -> None:
         assert list(db.scan(docs)) == [Doc(b"a")]
 
 
+def test_an_earlier_condition_guards_a_huge_result() -> None:
+    text = col("text")
+    with au.open(memory=True) as db:
+        docs = db.create_table("docs", Doc)
+        db.insert_many(docs, [Doc(b"a", "a" * (16 << 10), number=1), Doc(b"b", "b", number=1)])
+        is_short = text.str.len_bytes() + col("number") < 10
+        for huge in (text.str.replace_all("a", "b" * (64 << 10)), text + text.str.replace(".*", "$0" * (8 << 10))):
+            assert db.scan(docs, parallel_query="force").filter(is_short & (huge != "")).count() == 1
+
+
 @in_child
 def test_a_string_function_refuses_a_huge_result() -> None:
     text = col("text")

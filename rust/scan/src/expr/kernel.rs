@@ -87,6 +87,7 @@ impl Kernel {
         matches!(
             self,
             Kernel::Cast(_)
+                | Kernel::Concat
                 | Kernel::DatePart(DatePart::Year | DatePart::IsoYear)
                 | Kernel::LocalTime(_)
                 | Kernel::TruncateInZone(..)

@@ -157,6 +157,11 @@ impl PartialEq for Rewrite {
 }
 
 impl Rewrite {
+    /// Whether its result can be too long.
+    pub(crate) fn can_fail(&self) -> bool {
+        matches!(self.0.action, Action::Replaced { .. })
+    }
+
     /// Replaces the first match, or all matches. In `by`, `$1`, `${1}` and `${name}` refer to capture groups.
     ///
     /// # Errors
