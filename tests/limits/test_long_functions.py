@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import base64
 import random
 import re
 import time
@@ -18,7 +19,7 @@ from tests.interrupts import ctrl_c
 from tests.server.running import serving
 from tests.support import eventually, size
 
-# Each takes minutes, or at least many seconds.
+# Each takes seconds or minutes.
 ENDLESS = "SELECT length(regexp_replace(repeat('a', 300000), 'a*b|a', 'x', 'g'))"
 NESTED = "('[' || repeat('[1],', 30000) || '[2]]')::jsonb"
 WANTED = "('[' || repeat('[2],', 30000) || '[2]]')::jsonb"
@@ -37,6 +38,10 @@ POSTGRESQL = [
     "SELECT count(*) FROM generate_series(1, 250) n WHERE md5(repeat('a', 30000000) || n) = ''",
     "SELECT sum(length(factorial(32000 + n)::text)) FROM generate_series(1, 170) n",
     """SELECT repeat('Éa 1', 4000000) < 'a' COLLATE "und-x-icu" AS less""",
+    "SELECT unistr(repeat('é', 150000000)) IS NULL",
+    """SELECT ('"' || repeat('\\u00e9', 50000000) || '"')::json IS NULL""",
+    """SELECT quote_ident(repeat('"', 100000000)) IS NULL""",
+    "SELECT normalize(repeat(U&'\\0301\\0323', 30000000)) IS NULL",
     "CREATE TABLE made AS " + ENDLESS,
     f"CREATE TABLE defaulted (n int DEFAULT {ENDLESS.removeprefix('SELECT')})",
 ]
@@ -175,3 +180,26 @@ def test_long_strings_are_cut_between_characters(db: au.Cluster) -> None:
     query = "SELECT reverse($1), upper($1), btrim($1, 'x'), translate($1, 'éx', 'e'), to_json($1::text) #>> '{}'"
     upper = text.replace("x", "X").replace("é", "É")
     assert list(db.sql(query, [text])) == [(text[::-1], upper, text.strip("x"), "e😀ß " * 20_000, text)]
+
+
+CHUNK_BYTES = 1 << 20
+
+
+@pytest.mark.parametrize("before", [CHUNK_BYTES - 3, CHUNK_BYTES, CHUNK_BYTES + 1])
+def test_a_match_may_span_two_chunks(db: au.Cluster, before: int) -> None:
+    text = "a" * before + "😀é-😀é"
+    query = "SELECT strpos($1, '😀é'), replace($1, '😀é', '+'), split_part($1, '😀é', -2), substr($1, $2::int)"
+    expected = (before + 1, text.replace("😀é", "+"), "-", text[before + 3 :])
+    assert list(db.sql(query, [text, before + 4])) == [expected]
+
+
+def test_values_are_built_from_several_chunks(db: au.Cluster) -> None:
+    query = "SELECT repeat('é-', $1), lpad('x', $1 * 2, 'é-'), upper(repeat('ab', $1)), decode($2, 'base64')"
+    count, data = CHUNK_BYTES - 7, random.Random(0).randbytes(CHUNK_BYTES)
+    expected = ("é-" * count, ("é-" * count)[:-1] + "x", "AB" * count, data)
+    assert list(db.sql(query, [count, base64.encodebytes(data).decode()])) == [expected]
+
+
+def test_a_huge_text_is_not_read_as_a_small_value(db: au.Cluster) -> None:
+    with pytest.raises(ex.SqlError, match="limit of 64 MiB"):
+        db.sql("SELECT repeat('0', 70000000)::int")

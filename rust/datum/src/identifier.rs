@@ -15,14 +15,18 @@ const RESERVED: &str = "all analyse analyze and any array as asc asymmetric auth
     verbose when where window with xmlattributes xmlconcat xmlelement xmlexists xmlforest \
     xmlnamespaces xmlparse xmlpi xmlroot xmlserialize xmltable";
 
-/// A name, in double quotes if it needs them.
-pub fn quoted(name: &str) -> String {
-    let is_plain = name.starts_with(|c: char| !c.is_ascii_digit())
+/// Whether a name needs no quotes.
+pub(crate) fn is_plain(name: &str) -> bool {
+    name.starts_with(|c: char| !c.is_ascii_digit())
         && name
             .bytes()
             .all(|byte| matches!(byte, b'a'..=b'z' | b'0'..=b'9' | b'_'))
-        && !RESERVED.split(' ').any(|word| word == name);
-    if is_plain {
+        && !RESERVED.split(' ').any(|word| word == name)
+}
+
+/// A name, in double quotes if it needs them.
+pub fn quoted(name: &str) -> String {
+    if is_plain(name) {
         name.into()
     } else {
         format!("\"{}\"", name.replace('"', "\"\""))

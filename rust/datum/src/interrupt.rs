@@ -101,8 +101,9 @@ pub fn confirm() -> Result<()> {
     spend(0)
 }
 
+/// Fails if the statement should stop.
 #[cold]
-fn check() -> Result<()> {
+pub(crate) fn check() -> Result<()> {
     // The check may run a signal handler, whose own statements it does not apply to.
     let asked = Replaced::by(None).ask();
     LEFT.set(if asked.is_ok() { UNITS_PER_CHECK } else { 0 });

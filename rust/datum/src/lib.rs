@@ -26,6 +26,7 @@
 //! | `error` | errors and SQLSTATE codes |
 //! | `interrupt` | how a timeout or a cancel request stops a long function |
 //! | `identifier` | quotes around names |
+//! | `chunked` | copies and searches of long values that can be stopped |
 //! | `types` | types, enums and modifiers |
 //! | `scanner` | a cursor over text, for the input functions |
 //! | `encoding` | the encodings of clients and files |
@@ -50,6 +51,7 @@
 
 mod builtins;
 mod cast;
+mod chunked;
 pub mod custom;
 mod encoding;
 mod error;

@@ -1,5 +1,8 @@
 //! A cursor over text, for the input functions.
 
+use crate::chunked;
+use crate::error::Result;
+
 /// The white space that input functions skip.
 pub(crate) fn is_space(c: char) -> bool {
     matches!(c, ' ' | '\t'..='\r')
@@ -86,6 +89,11 @@ impl<'a> Scanner<'a> {
         self.advance(self.rest.find(|c| !test(c)).unwrap_or(self.rest.len()))
     }
 
+    /// As [`Scanner::take_while`], for a run that may be so long that a timeout must stop it.
+    pub fn take_long(&mut self, test: impl Fn(char) -> bool) -> Result<&'a str> {
+        chunked::span(self.rest, test).map(|bytes| self.advance(bytes))
+    }
+
     pub fn digits(&mut self) -> &'a str {
         self.take_while(|c| c.is_ascii_digit())
     }
@@ -96,7 +104,8 @@ impl<'a> Scanner<'a> {
 
     /// Skips white space and returns its length.
     pub fn skip_space(&mut self) -> usize {
-        self.take_while(is_space).len()
+        let bytes = self.rest.bytes().position(|byte| !is_space(byte.into()));
+        self.advance(bytes.unwrap_or(self.rest.len())).len()
     }
 
     /// Reads exactly `count` hexadecimal digits, or nothing.

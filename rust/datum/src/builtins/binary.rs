@@ -9,6 +9,7 @@ use md5::{Digest, Md5};
 use ring::digest;
 
 use super::strings::{overlay_ranges, substring_range};
+use crate::chunked;
 use crate::encoding::Encoding;
 use crate::error::{Error, Result, SqlState, check_size};
 use crate::function::{Declaration, scalar};
@@ -39,7 +40,7 @@ pub(super) const FUNCTIONS: &[Declaration] = &[
     }),
     scalar("position(bytea, bytea) int4", |_, a| {
         Ok(Datum::count(
-            memchr::memmem::find(a[0].bytes(), a[1].bytes()).map_or(0, |at| at + 1),
+            chunked::find(a[0].bytes(), a[1].bytes())?.map_or(0, |at| at + 1),
         ))
     }),
     scalar("btrim(bytea, bytea) bytea", |_, a| trim(a, true, true)),
@@ -66,14 +67,7 @@ pub(super) const FUNCTIONS: &[Declaration] = &[
         };
         concat(&[&bytes[..at], &[byte], &bytes[at + 1..]])
     }),
-    scalar("bit_count(bytea) int8", |_, a| {
-        Ok(Datum::Int(
-            a[0].bytes()
-                .iter()
-                .map(|byte| i64::from(byte.count_ones()))
-                .sum(),
-        ))
-    }),
+    scalar("bit_count(bytea) int8", |_, a| bit_count(a[0].bytes())),
     scalar("md5(T) text for text bytea", |_, a| md5(a[0].bytes())),
     scalar("sha224(bytea) bytea", |_, a| {
         concat(&[&hashed::<sha2::Sha224>(&[a[0].bytes()])?])
@@ -93,7 +87,7 @@ pub(super) const FUNCTIONS: &[Declaration] = &[
         encoded(a[0].str(), &a[1])
     }),
     scalar("convert_from(bytea, text) text", |_, a| {
-        Ok(Datum::text(&*decoded(a)?))
+        Datum::long_text(decoded(a)?)
     }),
     scalar("convert(bytea, text, text) bytea", |_, a| {
         encoded(&decoded(a)?, &a[2])
@@ -121,7 +115,33 @@ pub(super) const FUNCTIONS: &[Declaration] = &[
 
 fn concat(parts: &[&[u8]]) -> Result<Datum> {
     check_size(parts.iter().map(|part| part.len()).sum())?;
-    Ok(Datum::Bytes(parts.concat().into()))
+    chunked::concat_bytes(parts.iter().copied()).map(Datum::Bytes)
+}
+
+pub(crate) fn bit_count(bytes: &[u8]) -> Result<Datum> {
+    let mut count = 0;
+    for chunk in chunked::chunks(bytes) {
+        count += i64::from(chunk?.iter().map(|byte| byte.count_ones()).sum::<u32>());
+    }
+    Ok(Datum::Int(count))
+}
+
+/// Each byte as the character with its number, so that a function on characters works on bytes.
+pub(super) fn widened(bytes: &[u8]) -> Result<String> {
+    let mut out = String::with_capacity(bytes.len());
+    for chunk in chunked::chunks(bytes) {
+        out.extend(chunk?.iter().map(|byte| char::from(*byte)));
+    }
+    Ok(out)
+}
+
+/// The reverse of [`widened`].
+pub(super) fn narrowed(text: &str) -> Result<Datum> {
+    let mut out = Vec::with_capacity(text.len());
+    for chunk in chunked::text_chunks(text) {
+        out.extend(chunk?.chars().map(|c| c as u8));
+    }
+    Datum::long_bytes(out)
 }
 
 /// The binary form of a value, from which applications build their own identifiers.
@@ -138,20 +158,24 @@ fn slice(value: &Datum, range: Range<usize>) -> &[u8] {
 
 fn trim(a: &[Datum], from_start: bool, from_end: bool) -> Result<Datum> {
     let mut is_trimmed = [false; 256];
-    for &byte in a[1].bytes() {
-        is_trimmed[usize::from(byte)] = true;
+    for chunk in chunked::chunks(a[1].bytes()) {
+        for &byte in chunk? {
+            is_trimmed[usize::from(byte)] = true;
+        }
     }
     let mut bytes = a[0].bytes();
     while from_start
         && let [first, rest @ ..] = bytes
         && is_trimmed[usize::from(*first)]
     {
+        chunked::tick(bytes.len())?;
         bytes = rest;
     }
     while from_end
         && let [rest @ .., last] = bytes
         && is_trimmed[usize::from(*last)]
     {
+        chunked::tick(bytes.len())?;
         bytes = rest;
     }
     concat(&[bytes])
@@ -219,7 +243,7 @@ fn encode(_: &Context, a: &[Datum]) -> Result<Datum> {
         }
         _ => return Err(unknown_encoding(a[1].str())),
     };
-    check_size(text.len()).map(|()| Datum::text(text))
+    check_size(text.len()).and_then(|()| Datum::long_text(text))
 }
 
 fn decode(_: &Context, a: &[Datum]) -> Result<Datum> {
@@ -227,19 +251,28 @@ fn decode(_: &Context, a: &[Datum]) -> Result<Datum> {
     let bytes = match a[1].str().to_ascii_lowercase().as_str() {
         "hex" => from_hex(text)?,
         "escape" => from_escaped(text)?,
-        "base64" => BASE64
-            .decode(without_space(text)?)
-            .map_err(|_| Error::invalid_parameter("invalid base64 data"))?,
+        "base64" => from_base64(&BASE64, text)?
+            .ok_or_else(|| Error::invalid_parameter("invalid base64 data"))?,
         _ => return Err(unknown_encoding(a[1].str())),
     };
-    Ok(Datum::Bytes(bytes.into()))
+    Datum::long_bytes(bytes)
 }
 
-/// The text without the white space that Base64 allows.
-pub(super) fn without_space(text: &str) -> Result<String> {
-    Pieces(text)
+/// Decodes Base64, which may contain white space. Gives `None` if it is invalid.
+pub(super) fn from_base64(engine: &GeneralPurpose, text: &str) -> Result<Option<Vec<u8>>> {
+    let digits: String = Pieces(text)
         .map(|piece| Ok(piece?.replace([' ', '\t', '\n', '\r'], "")))
-        .collect()
+        .collect::<Result<_>>()?;
+    let (mut bytes, mut has_ended) = (Vec::with_capacity(digits.len() / 4 * 3), false);
+    // A full chunk has whole groups of four digits.
+    for chunk in chunked::chunks(digits.as_bytes()) {
+        let chunk = chunk?;
+        if has_ended || engine.decode_vec(chunk, &mut bytes).is_err() {
+            return Ok(None);
+        }
+        has_ended = chunk.ends_with(b"=");
+    }
+    Ok(Some(bytes))
 }
 
 /// The text of the first argument, in the encoding that the second names.
@@ -251,5 +284,5 @@ fn encoded(text: &str, encoding: &Datum) -> Result<Datum> {
     check_size(text.len())?;
     let mut bytes = Vec::new();
     Encoding::named(encoding.str())?.encode(text, &mut bytes)?;
-    Ok(Datum::Bytes(bytes.into()))
+    Datum::long_bytes(bytes)
 }

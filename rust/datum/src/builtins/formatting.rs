@@ -1,9 +1,12 @@
 //! `format`, quoting, and conversions by template.
 
+use std::sync::Arc;
+
 use super::strings::replaced;
+use crate::chunked;
 use crate::error::{Error, Result, SqlState, check_size};
 use crate::function::{Declaration, scalar};
-use crate::identifier::quoted;
+use crate::identifier::is_plain;
 use crate::interrupt::spend;
 use crate::numeric::Numeric;
 use crate::scanner::Scanner;
@@ -15,10 +18,10 @@ use crate::value::Datum;
 pub(super) const FUNCTIONS: &[Declaration] = &[
     scalar("format(text, any...?) text stable nulls", format),
     scalar("quote_ident(text) text", |_, a| {
-        quote_identifier(a[0].str()).map(Datum::text)
+        quote_identifier(a[0].str()).map(Datum::Text)
     }),
     scalar("quote_literal(text) text", |_, a| {
-        quote_literal(a[0].str()).map(Datum::text)
+        quote_literal(a[0].str()).map(Datum::Text)
     }),
     scalar("quote_literal(anyelement) text stable", quote_nullable),
     scalar("quote_nullable(text) text nulls", quote_nullable),
@@ -72,28 +75,29 @@ fn number_to_char(context: &Context, a: &[Datum]) -> Result<Datum> {
         Datum::Float8(value) => template.format_float(*value, f64::DIGITS as usize),
         value => template.format(value.numeric()),
     };
-    text.map(Datum::text)
+    text.and_then(Datum::long_text)
 }
 
-fn quote_identifier(name: &str) -> Result<String> {
+fn quote_identifier(name: &str) -> Result<Arc<str>> {
     check_size(name.len() * 2)?;
-    Ok(quoted(name))
+    match is_plain(name) {
+        true => chunked::shared(name),
+        false => chunked::concat(["\"", replaced(name, "\"", "\"\"")?.as_str(), "\""].into_iter()),
+    }
 }
 
-fn quote_literal(text: &str) -> Result<String> {
+fn quote_literal(text: &str) -> Result<Arc<str>> {
     check_size(text.len() * 2)?;
-    let prefix = if text.contains('\\') { "E" } else { "" };
-    Ok(format!(
-        "{prefix}'{}'",
-        replaced(&replaced(text, "'", "''")?, "\\", "\\\\")?
-    ))
+    let start = if text.contains('\\') { "E'" } else { "'" };
+    let body = replaced(&replaced(text, "'", "''")?, "\\", "\\\\")?;
+    chunked::concat([start, body.as_str(), "'"].into_iter())
 }
 
 fn quote_nullable(context: &Context, a: &[Datum]) -> Result<Datum> {
     if a[0].is_null() {
         Ok(Datum::text("NULL"))
     } else {
-        quote_literal(&a[0].cast_to_text(context)?).map(Datum::text)
+        quote_literal(&a[0].cast_to_text(context)?).map(Datum::Text)
     }
 }
 
@@ -110,13 +114,13 @@ fn format(context: &Context, a: &[Datum]) -> Result<Datum> {
     let mut out = String::new();
     loop {
         spend(16)?;
-        out.push_str(formatter.scanner.take_while(|c| c != '%'));
+        chunked::append(&mut out, formatter.scanner.take_long(|c| c != '%')?)?;
         if formatter.scanner.eat("%%") {
             out.push('%');
         } else if formatter.scanner.eat("%") {
             formatter.specifier(&mut out)?;
         } else {
-            return Ok(Datum::text(out));
+            return Datum::long_text(out);
         }
     }
 }
@@ -191,17 +195,19 @@ impl Formatter<'_> {
             ('I', Some(name)) => quote_identifier(&name)?,
             ('L', None) => "NULL".into(),
             ('L', Some(text)) => quote_literal(&text)?,
-            (_, text) => text.unwrap_or_default(),
+            (_, text) => chunked::shared(&text.unwrap_or_default())?,
         };
         let missing = (width.unsigned_abs() as usize).saturating_sub(text.chars().count());
         check_size(out.len() + text.len() + missing)?;
         spend(missing)?;
-        let padding = " ".repeat(missing);
-        out.extend(if has_minus || width < 0 {
-            [text, padding]
+        let padding = chunked::repeat(" ", missing)?;
+        let parts: [&str; 2] = if has_minus || width < 0 {
+            [&text, &padding]
         } else {
-            [padding, text]
-        });
-        Ok(())
+            [&padding, &text]
+        };
+        parts
+            .into_iter()
+            .try_for_each(|part| chunked::append(out, part))
     }
 }

@@ -4,7 +4,7 @@
 
 pub(crate) mod aggregate;
 mod arrays;
-mod binary;
+pub(crate) mod binary;
 pub(crate) mod datetime;
 mod degrees;
 mod extensions;

@@ -3,7 +3,9 @@
 use std::ops::Range;
 use std::rc::Rc;
 
-use super::strings::{count, lower, offset, push_bounded};
+use super::binary::{narrowed, widened};
+use super::strings::{count, lower, push_bounded};
+use crate::chunked::{self, offset};
 use crate::error::{Error, Result, check_size};
 use crate::function::{Declaration, RowIter, rows, scalar, set};
 use crate::interrupt::spend;
@@ -30,21 +32,17 @@ pub(super) const FUNCTIONS: &[Declaration] = &[
         Ok(Bool(!is_ilike(a)?))
     }),
     scalar("like_escape(text, text) text", |_, a| {
-        like::with_backslash(a[0].str(), a[1].str()).map(Datum::text)
+        like::with_backslash(a[0].str(), a[1].str()).and_then(Datum::long_text)
     }),
     scalar("like_escape(bytea, bytea) bytea", |_, a| {
-        // Each byte stands for the character with its number.
-        let [pattern, escape] =
-            [0, 1].map(|at| String::from_iter(a[at].bytes().iter().map(|byte| char::from(*byte))));
-        Ok(Datum::Bytes(
-            like::with_backslash(&pattern, &escape)?
-                .chars()
-                .map(|c| c as u8)
-                .collect(),
-        ))
+        narrowed(&like::with_backslash(
+            &widened(a[0].bytes())?,
+            &widened(a[1].bytes())?,
+        )?)
     }),
     scalar("similar_to_escape(text, text?) text", |_, a| {
-        like::similar_to_regex(a[0].str(), a.get(1).map_or("\\", Datum::str)).map(Datum::text)
+        like::similar_to_regex(a[0].str(), a.get(1).map_or("\\", Datum::str))
+            .and_then(Datum::long_text)
     }),
     scalar("~(T, text) bool for text bpchar", |_, a| {
         is_match(a, "").map(Bool)
@@ -153,7 +151,8 @@ fn start(a: &[Datum], at: usize) -> Result<Option<usize>> {
 
 fn compile(pattern: &str, flags: &str) -> Result<Rc<Regex>> {
     let mut options = Options::default();
-    for flag in flags.chars() {
+    for (round, flag) in flags.chars().enumerate() {
+        chunked::tick(round)?;
         if !options.set(flag)? {
             return Err(Error::invalid_parameter(format!(
                 "invalid regular expression option for this function: \"{flag}\""
@@ -262,14 +261,15 @@ pub(super) fn replace(
         if number < occurrence {
             continue;
         }
-        out.push_str(&text[copied..found.whole.start]);
+        chunked::append(&mut out, &text[copied..found.whole.start])?;
         copied = found.whole.end;
         expand(&mut out, a[2].str(), text, &found)?;
         if number == occurrence {
             break;
         }
     }
-    Ok(Datum::text(out + &text[copied..]))
+    chunked::append(&mut out, &text[copied..])?;
+    Datum::long_text(out)
 }
 
 /// Writes a replacement, in which `\1` to `\9` stand for the groups and `\&` for the match.

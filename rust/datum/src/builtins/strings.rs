@@ -4,6 +4,7 @@ use std::ops::Range;
 
 use rustc_hash::FxHashMap;
 
+use crate::chunked::{self, offset};
 use crate::error::{Error, Result, SqlState, check_size};
 use crate::function::{Declaration, rows, scalar, set};
 use crate::interrupt::{Pieces, paced, spend, step};
@@ -33,11 +34,7 @@ pub(super) const FUNCTIONS: &[Declaration] = &[
     }),
     scalar(
         "length char_length character_length(bpchar) int4",
-        |_, a| {
-            Ok(Datum::count(
-                a[0].str().trim_end_matches(' ').chars().count(),
-            ))
-        },
+        |_, a| Ok(Datum::count(chunked::unpadded(a[0].str()).chars().count())),
     ),
     scalar("octet_length(T) int4 for text bpchar bytea", |_, a| {
         Ok(Datum::count(a[0].bytes().len()))
@@ -46,33 +43,29 @@ pub(super) const FUNCTIONS: &[Declaration] = &[
         Ok(Datum::count(a[0].bytes().len() * 8))
     }),
     scalar("lower(text) text", |_, a| {
-        lower(a[0].str()).map(Datum::text)
+        lower(a[0].str()).and_then(Datum::long_text)
     }),
     scalar("upper(text) text", |_, a| {
-        upper(a[0].str()).map(Datum::text)
+        upper(a[0].str()).and_then(Datum::long_text)
     }),
     scalar("initcap(text) text", |_, a| {
-        initcap(a[0].str()).map(Datum::text)
+        initcap(a[0].str()).and_then(Datum::long_text)
     }),
     scalar("substr substring(text, int4, int4?) text", |_, a| {
-        Ok(Datum::text(slice(a[0].str(), substring_range(a)?)))
+        Datum::long_text(slice(a[0].str(), substring_range(a)?))
     }),
     scalar("left(text, int4) text", |_, a| {
-        Ok(Datum::text(
-            &a[0].str()[..cut(a[0].str(), a[1].int(), a[1].int() < 0)],
-        ))
+        Datum::long_text(&a[0].str()[..cut(a[0].str(), a[1].int(), a[1].int() < 0)])
     }),
     scalar("right(text, int4) text", |_, a| {
-        Ok(Datum::text(
-            &a[0].str()[cut(a[0].str(), a[1].int(), a[1].int() >= 0)..],
-        ))
+        Datum::long_text(&a[0].str()[cut(a[0].str(), a[1].int(), a[1].int() >= 0)..])
     }),
     scalar("overlay(text, text, int4, int4?) text", |_, a| {
         let (head, tail) = overlay_ranges(a, a[1].str().chars().count())?;
         concat(&[slice(a[0].str(), head), a[1].str(), slice(a[0].str(), tail)])
     }),
     scalar("strpos position(text, text) int4", |_, a| {
-        Ok(position(a[0].str(), a[1].str()))
+        position(a[0].str(), a[1].str())
     }),
     scalar("^@ starts_with(text, text) bool", |_, a| {
         Ok(Datum::Bool(a[0].str().starts_with(a[1].str())))
@@ -92,18 +85,14 @@ pub(super) const FUNCTIONS: &[Declaration] = &[
     scalar("btrim(text, text?) text", |_, a| trim(a, true, true)),
     scalar("ltrim(text, text?) text", |_, a| trim(a, true, false)),
     scalar("rtrim(text, text?) text", |_, a| trim(a, false, true)),
-    scalar("lpad(text, int4, text?) text", |_, a| {
-        pad(a).and_then(|(text, padding)| concat(&[&padding, text]))
-    }),
-    scalar("rpad(text, int4, text?) text", |_, a| {
-        pad(a).and_then(|(text, padding)| concat(&[text, &padding]))
-    }),
+    scalar("lpad(text, int4, text?) text", |_, a| pad(a, true)),
+    scalar("rpad(text, int4, text?) text", |_, a| pad(a, false)),
     scalar("repeat(text, int4) text", |_, a| {
         check_size(a[0].str().len().saturating_mul(count(a[1].int())))?;
-        Ok(Datum::text(a[0].str().repeat(count(a[1].int()))))
+        chunked::repeat(a[0].str(), count(a[1].int())).map(Datum::Text)
     }),
     scalar("reverse(text) text", |_, a| {
-        reversed(a[0].str()).map(Datum::text)
+        reversed(a[0].str()).and_then(Datum::long_text)
     }),
     scalar("replace(text, text, text) text", replace),
     scalar("translate(text, text, text) text", translate),
@@ -127,16 +116,16 @@ pub(super) fn count(value: i64) -> usize {
     value.try_into().unwrap_or(0)
 }
 
-pub(super) fn position(text: &str, wanted: &str) -> Datum {
-    Datum::count(
-        text.find(wanted)
-            .map_or(0, |at| text[..at].chars().count() + 1),
-    )
+pub(super) fn position(text: &str, wanted: &str) -> Result<Datum> {
+    let found = chunked::find(text.as_bytes(), wanted.as_bytes())?;
+    Ok(Datum::count(
+        found.map_or(0, |at| text[..at].chars().count() + 1),
+    ))
 }
 
 fn concat(parts: &[&str]) -> Result<Datum> {
     check_size(parts.iter().map(|part| part.len()).sum())?;
-    Ok(Datum::text(parts.concat()))
+    chunked::concat(parts.iter().copied()).map(Datum::Text)
 }
 
 /// Joins the texts of values. Nulls are left out, unless there is a text for them.
@@ -152,11 +141,12 @@ pub(super) fn join(
         if let Some(text) = text.as_deref().or(null) {
             check_size(out.len() + separator.len() + text.len())?;
             spend(gap.len() + text.len())?;
-            out.extend([gap, text]);
+            chunked::append(&mut out, gap)?;
+            chunked::append(&mut out, text)?;
             gap = separator;
         }
     }
-    Ok(Datum::text(out))
+    Datum::long_text(out)
 }
 
 /// Lets `write` turn each piece of a text into a part of the result.
@@ -194,9 +184,19 @@ fn upper_char(c: char) -> char {
     }
 }
 
+pub(super) fn ascii_mapped(text: &str, map: impl Fn(&mut str)) -> Result<String> {
+    let mut out = String::with_capacity(text.len());
+    for chunk in chunked::text_chunks(text) {
+        let start = out.len();
+        out.push_str(chunk?);
+        map(&mut out[start..]);
+    }
+    Ok(out)
+}
+
 pub(crate) fn lower(text: &str) -> Result<String> {
     if text.is_ascii() {
-        return Ok(text.to_ascii_lowercase());
+        return ascii_mapped(text, str::make_ascii_lowercase);
     }
     converted(Pieces(text), |piece, out| {
         out.extend(piece.chars().map(lower_char))
@@ -205,7 +205,7 @@ pub(crate) fn lower(text: &str) -> Result<String> {
 
 pub(super) fn upper(text: &str) -> Result<String> {
     if text.is_ascii() {
-        return Ok(text.to_ascii_uppercase());
+        return ascii_mapped(text, str::make_ascii_uppercase);
     }
     converted(Pieces(text), |piece, out| {
         out.extend(piece.chars().map(upper_char))
@@ -224,16 +224,6 @@ fn initcap(text: &str) -> Result<String> {
     converted(Pieces(text), |piece, out| {
         out.extend(piece.chars().map(&mut convert))
     })
-}
-
-/// The byte offset after `characters` characters, or the end.
-pub(super) fn offset(text: &str, characters: usize) -> usize {
-    if characters >= text.len() {
-        return text.len();
-    }
-    text.char_indices()
-        .nth(characters)
-        .map_or(text.len(), |(at, _)| at)
 }
 
 fn slice(text: &str, characters: Range<usize>) -> &str {
@@ -308,23 +298,27 @@ fn trim(a: &[Datum], from_start: bool, from_end: bool) -> Result<Datum> {
             break;
         }
     }
-    Ok(Datum::text(text))
+    Datum::long_text(text)
 }
 
-/// The text cut to the length, and the padding that it lacks.
-fn pad(a: &[Datum]) -> Result<(&str, String)> {
+/// Cuts or pads the text to the length.
+fn pad(a: &[Datum], is_left: bool) -> Result<Datum> {
     let (length, fill) = (count(a[1].int()), a.get(2).map_or(" ", Datum::str));
     let text = slice(a[0].str(), 0..length);
     if fill.is_empty() {
-        return Ok((text, String::new()));
+        return Datum::long_text(text);
     }
     // A character has up to four bytes.
     check_size(length.saturating_mul(4))?;
     let (missing, fill_length) = (length - text.chars().count(), fill.chars().count());
-    Ok((
-        text,
-        fill.repeat(missing / fill_length) + slice(fill, 0..missing % fill_length),
-    ))
+    let (whole, part) = (
+        chunked::repeat(fill, missing / fill_length)?,
+        slice(fill, 0..missing % fill_length),
+    );
+    match is_left {
+        true => concat(&[&whole, part, text]),
+        false => concat(&[text, &whole, part]),
+    }
 }
 
 fn replace(_: &Context, a: &[Datum]) -> Result<Datum> {
@@ -336,27 +330,29 @@ fn replace(_: &Context, a: &[Datum]) -> Result<Datum> {
         let added = occurrences(text, from)?.saturating_mul(to.len() - from.len());
         check_size(added.saturating_add(text.len()))?;
     }
-    replaced(text, from, to).map(Datum::text)
+    replaced(text, from, to).and_then(Datum::long_text)
 }
 
 pub(super) fn occurrences(text: &str, wanted: &str) -> Result<usize> {
-    paced(text.matches(wanted)).try_fold(0, |count, found| found.map(|_| count + 1))
+    chunked::matches(text.as_bytes(), wanted.as_bytes())
+        .try_fold(0, |count, found| found.map(|_| count + 1))
 }
 
 pub(crate) fn replaced(text: &str, from: &str, to: &str) -> Result<String> {
-    let (mut out, mut copied) = (String::new(), 0);
-    for found in paced(text.match_indices(from)) {
-        let (at, _) = found?;
-        out.extend([&text[copied..at], to]);
-        copied = at + from.len();
+    let (mut out, mut gap) = (String::new(), "");
+    for part in chunked::split(text, from) {
+        spend(gap.len())?;
+        chunked::append(&mut out, gap)?;
+        chunked::append(&mut out, part?)?;
+        gap = to;
     }
-    Ok(out + &text[copied..])
+    Ok(out)
 }
 
-/// [`Iterator::nth`] for the parts of a text, which may be very many.
-fn nth<T>(parts: impl Iterator<Item = T>, index: usize) -> Result<Option<T>> {
-    let found = (0..)
-        .zip(paced(parts))
+/// [`Iterator::nth`] that stops at an error.
+pub(super) fn nth<T>(parts: impl Iterator<Item = Result<T>>, index: usize) -> Result<Option<T>> {
+    let found = parts
+        .enumerate()
         .find(|(at, part)| *at == index || part.is_err());
     found.map(|(_, part)| part).transpose()
 }
@@ -370,7 +366,7 @@ pub(super) fn translate(_: &Context, a: &[Datum]) -> Result<Datum> {
     converted(Pieces(a[0].str()), |piece, out| {
         out.extend(piece.chars().filter_map(target))
     })
-    .map(Datum::text)
+    .and_then(Datum::long_text)
 }
 
 fn split_part(_: &Context, a: &[Datum]) -> Result<Datum> {
@@ -378,13 +374,13 @@ fn split_part(_: &Context, a: &[Datum]) -> Result<Datum> {
     let part = match a[2].int() {
         0 => return Err(Error::invalid_parameter("field position must not be zero")),
         position if separator.is_empty() => (position.abs() == 1).then_some(text),
-        position @ 1.. => nth(text.split(separator), count(position - 1))?,
+        position @ 1.. => nth(chunked::split(text, separator), count(position - 1))?,
         position => match (occurrences(text, separator)? + 1).checked_sub(count(-position)) {
-            Some(index) => nth(text.split(separator), index)?,
+            Some(index) => nth(chunked::split(text, separator), index)?,
             None => None,
         },
     };
-    Ok(Datum::text(part.unwrap_or("")))
+    Datum::long_text(part.unwrap_or(""))
 }
 
 /// A null separator splits the text into characters.
@@ -393,20 +389,21 @@ fn split(a: &[Datum]) -> Result<Option<Vec<Datum>>> {
         return Ok(None);
     };
     let null = a.get(2).and_then(Datum::non_null).map(Datum::str);
-    let parts: &mut dyn Iterator<Item = &str> = match a[1].non_null().map(Datum::str) {
+    let parts: &mut dyn Iterator<Item = Result<&str>> = match a[1].non_null().map(Datum::str) {
         _ if text.is_empty() => &mut std::iter::empty(),
-        None => &mut text.split_inclusive(|_| true),
-        Some("") => &mut std::iter::once(text),
-        Some(separator) => &mut text.split(separator),
+        None => &mut text.split_inclusive(|_| true).map(Ok),
+        Some("") => &mut std::iter::once(Ok(text)),
+        Some(separator) => &mut chunked::split(text, separator),
     };
     let mut values = Vec::new();
     for part in parts {
+        let part = part?;
         push_bounded(
             &mut values,
             if Some(part) == null {
                 Datum::Null
             } else {
-                Datum::text(part)
+                Datum::long_text(part)?
             },
         )?;
     }

@@ -2,23 +2,24 @@
 
 use unicode_normalization::UnicodeNormalization;
 
-use super::strings::push_bounded;
+use super::strings::{ascii_mapped, push_bounded, replaced};
+use crate::chunked;
 use crate::error::{Error, Result, SqlState, check_size};
 use crate::function::{Declaration, scalar};
 use crate::interrupt::{paced, spend};
-use crate::scanner::{Scanner, surrogate_pair};
+use crate::scanner::{Scanner, is_space, surrogate_pair};
 use crate::time::Context;
 use crate::value::Datum;
 
 pub(super) const FUNCTIONS: &[Declaration] = &[
     scalar("normalize(text, text?) text", |_, a| {
-        normalized(a).map(Datum::text)
+        normalized(a).and_then(Datum::long_text)
     }),
     scalar("is_normalized(text, text?) bool", |_, a| {
         Ok(Datum::Bool(normalized(a)? == a[0].str()))
     }),
     scalar("unistr(text) text", |_, a| {
-        unescaped(a[0].str()).map(Datum::text)
+        unescaped(a[0].str()).and_then(Datum::long_text)
     }),
     scalar(
         "parse_ident(str:text, strict:bool=true) text[]",
@@ -28,6 +29,19 @@ pub(super) const FUNCTIONS: &[Declaration] = &[
 
 fn normalized(a: &[Datum]) -> Result<String> {
     let (text, form) = (a[0].str(), a.get(1).map_or("NFC", Datum::str));
+    // The normalizer reads a whole run of combining marks before it yields one, so the input is watched too.
+    let mut watched = Ok(());
+    let text = text.chars().enumerate().map_while(|(round, c)| {
+        if watched.is_ok() {
+            watched = chunked::tick(round);
+        }
+        watched.is_ok().then_some(c)
+    });
+    let out = in_form(text, form)?;
+    watched.map(|()| out)
+}
+
+fn in_form(text: impl Iterator<Item = char>, form: &str) -> Result<String> {
     let characters: &mut dyn Iterator<Item = char> = match form.to_ascii_uppercase().as_str() {
         "NFC" => &mut text.nfc(),
         "NFD" => &mut text.nfd(),
@@ -52,7 +66,7 @@ fn unescaped(text: &str) -> Result<String> {
     let (mut scanner, mut out) = (Scanner::new(text), String::new());
     loop {
         spend(16)?;
-        out.push_str(scanner.take_while(|c| c != '\\'));
+        chunked::append(&mut out, scanner.take_long(|c| c != '\\')?)?;
         if !scanner.eat("\\") {
             return Ok(out);
         }
@@ -94,12 +108,12 @@ fn identifier_parts(_: &Context, a: &[Datum]) -> Result<Datum> {
     };
     let (mut scanner, mut parts) = (Scanner::new(a[0].str()), Vec::new());
     while parts.is_empty() || scanner.eat(".") {
-        scanner.skip_space();
+        scanner.take_long(is_space)?;
         push_bounded(
             &mut parts,
-            Datum::text(identifier(&mut scanner).ok_or_else(invalid)?),
+            Datum::long_text(identifier(&mut scanner)?.ok_or_else(invalid)?)?,
         )?;
-        scanner.skip_space();
+        scanner.take_long(is_space)?;
     }
     match !scanner.is_done() && a.get(1).is_none_or(Datum::bool) {
         true => Err(invalid()),
@@ -107,19 +121,21 @@ fn identifier_parts(_: &Context, a: &[Datum]) -> Result<Datum> {
     }
 }
 
-fn identifier(scanner: &mut Scanner) -> Option<String> {
+fn identifier(scanner: &mut Scanner) -> Result<Option<String>> {
     let is_letter = |c: char| c == '_' || c.is_ascii_alphabetic() || !c.is_ascii();
     if scanner.sees(is_letter) {
-        return Some(
-            scanner
-                .take_while(|c| is_letter(c) || c == '$' || c.is_ascii_digit())
-                .to_ascii_lowercase(),
-        );
+        let word = scanner.take_long(|c| is_letter(c) || c == '$' || c.is_ascii_digit())?;
+        return ascii_mapped(word, str::make_ascii_lowercase).map(Some);
     }
     let start = *scanner;
     while scanner.eat("\"") {
-        scanner.rest = scanner.rest.split_once('"')?.1;
+        spend(2 + scanner.take_long(|c| c != '"')?.len())?;
+        if !scanner.eat("\"") {
+            return Ok(None);
+        }
     }
-    let inner = scanner.since(start).strip_prefix('"')?.strip_suffix('"')?;
-    (!inner.is_empty()).then(|| inner.replace("\"\"", "\""))
+    let quoted = scanner.since(start);
+    (quoted.len() > 2)
+        .then(|| replaced(&quoted[1..quoted.len() - 1], "\"\"", "\""))
+        .transpose()
 }

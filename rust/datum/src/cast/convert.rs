@@ -1,5 +1,6 @@
 //! Converts values from one type to another.
 
+use crate::chunked;
 use crate::error::{Error, Result, SqlState};
 use crate::float;
 use crate::json::jsonb::{Jsonb, Node};
@@ -35,7 +36,7 @@ pub fn cast(context: &Context, value: Datum, from: Type, to: Type) -> Result<Dat
     let converted = match (&value, to) {
         (Datum::Null, _) | (Datum::Text(_), Type::Text | Type::Varchar) => return Ok(value),
         (Datum::Text(text) | Datum::Char(text), Type::Char) => Some(Datum::Char(text.clone())),
-        (_, Type::Text | Type::Varchar) => Some(Datum::text(value.cast_to_text(context)?)),
+        (_, Type::Text | Type::Varchar) => Some(Datum::long_text(value.cast_to_text(context)?)?),
         (Datum::Int(code), Type::Letter) if from == Type::Int4 => {
             let code = i8::try_from(*code)
                 .map_err(|_| SqlState::NUMERIC_VALUE_OUT_OF_RANGE.error("\"char\" out of range"))?;
@@ -47,7 +48,7 @@ pub fn cast(context: &Context, value: Datum, from: Type, to: Type) -> Result<Dat
         (_, Type::Name | Type::Letter) => {
             Some(Datum::parse(context, &value.cast_to_text(context)?, to)?)
         }
-        (_, Type::Char) => Some(Datum::Char(value.cast_to_text(context)?.into())),
+        (_, Type::Char) => Some(Datum::Char(chunked::shared(&value.cast_to_text(context)?)?)),
         (Datum::Custom(_), _) | (_, Type::Custom(_))
             if [from.category(), to.category()].contains(&Category::String) =>
         {
@@ -184,7 +185,7 @@ fn from_timestamp(us: i64, source: &Zone, target: &Zone, to: Type) -> Result<Opt
 
 fn from_jsonb(value: &Jsonb, to: Type) -> Result<Option<Datum>> {
     match (value.node(), to) {
-        (_, Type::Json) => Ok(Some(Datum::Json(value.text()?.into()))),
+        (_, Type::Json) => Ok(Some(Datum::Json(chunked::shared(&value.text()?)?))),
         (Node::Bool(value), Type::Bool) => Ok(Some(Datum::Bool(*value))),
         (Node::Number(number), _) if to != Type::Bool => from_numeric(number, to),
         _ => Err(Error::invalid_parameter(format!(

@@ -4,8 +4,10 @@ use std::iter::repeat_n;
 use std::ops::Range;
 
 use crate::builtins::aggregate::basic::fold;
+use crate::builtins::binary::bit_count;
 use crate::builtins::strings::{overlay_ranges, substring_range};
 use crate::cast::rules::Coercion::{Explicit, Implicit};
+use crate::chunked;
 use crate::error::{Error, Result, SqlState, check_size};
 use crate::function::{Declaration, aggregate, scalar};
 use crate::interrupt::{byte_pieces, paced};
@@ -75,14 +77,14 @@ const FUNCTIONS: &[Declaration] = &[
     scalar("bit(T, int4) bit for int4 int8", |_, a| of_integer(a[0].int(), a[1].int().max(1) as usize)),
     scalar("length bit_length(bit) int4", |_, a| Ok(Datum::count(bits(&a[0]).len()))),
     scalar("octet_length(bit) int4", |_, a| Ok(Datum::count(bits(&a[0]).len().div_ceil(8)))),
-    scalar("bit_count(bit) int8", |_, a| Ok(Datum::count(memchr::memchr_iter(1, bits(&a[0])).count()))),
+    scalar("bit_count(bit) int8", |_, a| bit_count(bits(&a[0]))),
     scalar("substring(bit, int4, int4?) bit", |_, a| fixed(slice(&a[0], substring_range(a)?).to_vec())),
     scalar("overlay(bit, bit, int4, int4?) bit", |_, a| {
         let (head, tail) = overlay_ranges(a, bits(&a[1]).len())?;
         concat(&[slice(&a[0], head), bits(&a[1]), slice(&a[0], tail)], BIT.ty())
     }),
     scalar("position(bit, bit) int4", |_, a| {
-        let found = memchr::memmem::find(bits(&a[0]), bits(&a[1])).filter(|_| !bits(&a[0]).is_empty());
+        let found = chunked::find(bits(&a[0]), bits(&a[1]))?.filter(|_| !bits(&a[0]).is_empty());
         Ok(Datum::count(found.map_or(0, |at| at + 1)))
     }),
     scalar("get_bit(bit, int4) int4", |_, a| Ok(Datum::Int(bits(&a[0])[index(a)?].into()))),
@@ -222,7 +224,10 @@ fn receive(_: &Context, input: &mut Input<'_>, ty: Type) -> Result<Datum> {
 
 fn of_integer(number: i64, count: usize) -> Result<Datum> {
     check_size(count)?;
-    fixed(unpacked(number, count).collect())
+    let mut bits = vec![u8::from(number < 0); count];
+    bits.truncate(count.saturating_sub(64));
+    bits.extend(unpacked(number, count.min(64)));
+    fixed(bits)
 }
 
 fn to_integer(value: &Datum, ty: Type) -> Result<i64> {

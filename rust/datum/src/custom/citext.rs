@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use crate::builtins::strings::lower;
 use crate::cast::rules::Coercion::Implicit;
+use crate::chunked;
 use crate::error::Result;
 use crate::time::Context;
 use crate::types::custom::{Cast, CustomType};
@@ -37,7 +38,7 @@ pub(crate) struct Citext {
 
 fn parse(_: &Context, text: &str, _: Type) -> Result<Datum> {
     Ok(Datum::custom(Citext {
-        text: text.into(),
+        text: chunked::shared(text)?,
         folded: lower(text)?,
     }))
 }
@@ -52,7 +53,7 @@ impl CustomValue for Citext {
     }
 
     fn text(&self, _: &Context) -> Result<String> {
-        Ok(self.text.to_string())
+        chunked::owned(&self.text)
     }
 
     fn sort_key(&self, out: &mut Vec<u8>) -> Result<()> {

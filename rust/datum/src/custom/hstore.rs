@@ -10,6 +10,7 @@ use crate::builtins::json_build::alternating;
 use crate::builtins::strings::replaced;
 use crate::builtins::user_types::TypeArgument;
 use crate::cast::rules::Coercion::Explicit;
+use crate::chunked;
 use crate::error::{Error, Result, SqlState, check_size};
 use crate::function::{Declaration, rows, scalar, set};
 use crate::interrupt::spend;
@@ -252,12 +253,12 @@ fn contains(whole: &Datum, part: &Datum) -> Datum {
 fn parse(_: &Context, text: &str, _: Type) -> Result<Datum> {
     let (mut scanner, mut pairs) = (Scanner::new(text), Vec::new());
     loop {
-        scanner.skip_space();
+        scanner.take_long(is_space)?;
         if scanner.is_done() {
             return from_pairs(pairs);
         }
         let start = scanner;
-        pairs.push(read_pair(&mut scanner).ok_or_else(|| {
+        pairs.push(read_pair(&mut scanner)?.ok_or_else(|| {
             let error = SqlState::SYNTAX_ERROR.error(format!(
                 "syntax error in hstore, near \"{:.20}\"",
                 start.rest
@@ -269,28 +270,39 @@ fn parse(_: &Context, text: &str, _: Type) -> Result<Datum> {
     }
 }
 
-fn read_pair(scanner: &mut Scanner) -> Option<Pair> {
-    scanner.sees(|c| c != '=').then_some(())?;
-    let key = read_string(scanner, '=')?;
-    scanner.eat("=>").then(|| scanner.skip_space())?;
-    let is_quoted = scanner.peek()? == '"';
-    let value = Some(read_string(scanner, ',')?)
-        .filter(|value| is_quoted || !value.eq_ignore_ascii_case("null"));
-    (scanner.eat(",") || scanner.is_done()).then_some((key, value))
+fn read_pair(scanner: &mut Scanner) -> Result<Option<Pair>> {
+    if !scanner.sees(|c| c != '=') {
+        return Ok(None);
+    }
+    let Some(key) = read_string(scanner, '=')?.filter(|_| scanner.eat("=>")) else {
+        return Ok(None);
+    };
+    scanner.take_long(is_space)?;
+    let is_quoted = scanner.sees(|c| c == '"');
+    let Some(value) = read_string(scanner, ',')? else {
+        return Ok(None);
+    };
+    let value = Some(value).filter(|value| is_quoted || !value.eq_ignore_ascii_case("null"));
+    Ok((scanner.eat(",") || scanner.is_done()).then_some((key, value)))
 }
 
 /// Reads a string and the space after it. Without quotes it has at least one character, and stops before `end`.
-fn read_string(scanner: &mut Scanner, end: char) -> Option<Arc<str>> {
-    let (is_quoted, mut out) = (scanner.eat("\""), String::new());
+fn read_string(scanner: &mut Scanner, end: char) -> Result<Option<Arc<str>>> {
+    let (is_quoted, mut out, mut round) = (scanner.eat("\""), String::new(), 0);
     while match is_quoted {
         true => !scanner.eat("\""),
         false => out.is_empty() || scanner.peek().is_some_and(|c| c != end && !is_space(c)),
     } {
+        round += 1;
+        chunked::tick(round)?;
         scanner.eat("\\");
-        out.push(scanner.take()?);
+        let Some(c) = scanner.take() else {
+            return Ok(None);
+        };
+        out.push(c);
     }
-    scanner.skip_space();
-    Some(out.into())
+    scanner.take_long(is_space)?;
+    chunked::shared(&out).map(Some)
 }
 
 fn receive(context: &Context, input: &mut Input<'_>, _: Type) -> Result<Datum> {

@@ -114,8 +114,8 @@ impl Encoding {
     pub(crate) fn number_of(name: &str) -> Option<u8> {
         let name: String = name
             .chars()
-            .filter(char::is_ascii_alphanumeric)
             .take(64)
+            .filter(char::is_ascii_alphanumeric)
             .collect();
         let is_it = |known: &str| known.replace('_', "").eq_ignore_ascii_case(&name);
         let at = ALL

@@ -4,6 +4,7 @@ use std::borrow::Cow;
 
 use super::jsonb::{Jsonb, Node};
 use super::{check_depth, descend, write_string};
+use crate::chunked;
 use crate::error::{Error, Result, SqlState, check_size};
 use crate::interrupt::spend;
 use crate::numeric::Numeric;
@@ -50,7 +51,7 @@ fn unexpected(rest: &str, expected: &str) -> Error {
     let is_word = |c: char| c.is_ascii_alphanumeric() || c == '_' || !c.is_ascii();
     let is_token = match scanner.peek() {
         None => return invalid().with_detail("The input string ended unexpectedly."),
-        Some('"') => skip_string(&mut scanner),
+        Some('"') => skip_string(&mut scanner).unwrap_or(false),
         Some('-' | '0'..='9') => {
             let is_number = skip_number(&mut scanner);
             scanner.take_while(is_word).is_empty() && is_number
@@ -118,7 +119,7 @@ pub(crate) fn unquote(token: &str) -> Result<Cow<'_, str>> {
     let (mut scanner, mut out) = (Scanner::new(body), String::new());
     loop {
         spend(8)?;
-        out.push_str(scanner.take_while(|c| c != '\\'));
+        chunked::append(&mut out, scanner.take_long(|c| c != '\\')?)?;
         if !scanner.eat("\\") {
             return Ok(out.into());
         }
@@ -240,7 +241,7 @@ impl<'a> Reader<'a> {
             Kind::Null => self.scanner.eat("null"),
             Kind::Boolean => self.scanner.eat("true") || self.scanner.eat("false"),
             Kind::Number => skip_number(&mut self.scanner),
-            Kind::String => skip_string(&mut self.scanner),
+            Kind::String => skip_string(&mut self.scanner)?,
             Kind::Array | Kind::Object => self
                 .container(&mut |reader, _| reader.value().map(drop))
                 .map(|()| true)?,
@@ -257,7 +258,7 @@ impl<'a> Reader<'a> {
             Kind::Null => self.value().map(|_| Node::Null)?,
             Kind::Boolean => Node::Bool(self.value()? == "true"),
             Kind::Number => Node::Number(Numeric::parse(self.value()?)?),
-            Kind::String => Node::String(unquote(self.value()?)?.into()),
+            Kind::String => Node::String(chunked::shared(&unquote(self.value()?)?)?),
             Kind::Array => {
                 let mut items = Vec::new();
                 self.container(&mut |reader, _| reader.jsonb().map(|item| items.push(item)))?;
@@ -318,19 +319,21 @@ fn skip_number(scanner: &mut Scanner) -> bool {
     true
 }
 
-fn skip_string(scanner: &mut Scanner) -> bool {
+fn skip_string(scanner: &mut Scanner) -> Result<bool> {
     if !scanner.eat("\"") {
-        return false;
+        return Ok(false);
     }
-    loop {
-        scanner.take_while(|c| c >= ' ' && c != '"' && c != '\\');
+    for round in 0.. {
+        chunked::tick(round)?;
+        scanner.take_long(|c| c >= ' ' && c != '"' && c != '\\')?;
         if !scanner.eat("\\") {
-            return scanner.eat("\"");
+            break;
         }
         match scanner.take() {
             Some('"' | '\\' | '/' | 'b' | 'f' | 'n' | 'r' | 't') => {}
             Some('u') if scanner.hex(4).is_some() => {}
-            _ => return false,
+            _ => return Ok(false),
         }
     }
+    Ok(scanner.eat("\""))
 }

@@ -48,7 +48,7 @@ pub(super) fn tokens(text: &str) -> Result<Vec<Token<'_>>> {
     let (mut scanner, mut tokens) = (Scanner::new(text), Vec::new());
     loop {
         spend(64)?;
-        scanner.take_while(is_blank);
+        scanner.take_long(is_blank)?;
         if scanner.eat("/*") {
             let after = scanner.rest.split_once("*/");
             scanner.rest = after
@@ -81,7 +81,7 @@ fn token(scanner: &mut Scanner) -> Result<Kind> {
         } else if scanner.eat("$\"") {
             Kind::Variable(quoted(scanner)?)
         } else if scanner.eat("$") {
-            match scanner.take_while(is_in_word) {
+            match scanner.take_long(is_in_word)? {
                 "" => Kind::Symbol("$"),
                 name => Kind::Variable(name.to_owned()),
             }
@@ -109,7 +109,7 @@ fn number(scanner: &mut Scanner) -> Result<Kind> {
         _ = scanner.eat("+") || scanner.eat("-");
         scanner.digits().is_empty()
     };
-    match lacks_exponent || !scanner.take_while(is_in_word).is_empty() {
+    match lacks_exponent || !scanner.take_long(is_in_word)?.is_empty() {
         true => Err(syntax_error(
             "trailing junk after numeric literal",
             scanner.since(start),
@@ -131,7 +131,7 @@ fn unescaped(scanner: &mut Scanner, is_plain: fn(char) -> bool) -> Result<String
     let mut out = String::new();
     loop {
         spend(8)?;
-        out.push_str(scanner.take_while(is_plain));
+        out.push_str(scanner.take_long(is_plain)?);
         if !scanner.eat("\\") {
             return Ok(out);
         }

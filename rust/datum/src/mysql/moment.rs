@@ -298,9 +298,10 @@ pub(crate) fn to_interval(c: &Context, value: &Datum, unit: &str) -> Result<Opti
             let text = value.to_mysql_text(0, c).unwrap_or_default();
             let mut parts: Vec<String> = text
                 .split(|gap: char| !gap.is_ascii_digit())
+                .filter(|part| !part.is_empty())
+                .take(fields.len() + 1)
                 .map(str::to_owned)
                 .collect();
-            parts.retain(|part| !part.is_empty());
             if let (Some(last), Some((_, 1))) = (parts.last_mut(), fields.last()) {
                 *last = format!("{last:0<6}");
             }

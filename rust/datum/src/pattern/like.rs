@@ -1,5 +1,6 @@
 //! `LIKE` patterns, and the translation of `SIMILAR TO`.
 
+use crate::chunked;
 use crate::error::{Result, SqlState};
 use crate::interrupt::spend;
 
@@ -20,7 +21,10 @@ pub(crate) fn matches(text: &[u8], pattern: &[u8], is_utf8: bool) -> Result<bool
     let (mut at, mut next, mut retried, mut reported) = (0, 0, 0, 0);
     // Only the latest `%` ever has to take more: where its text ends, and what follows it.
     let mut wildcard = None;
+    let mut round = 0;
     while let Some(&byte) = text.get(at) {
+        round += 1;
+        chunked::tick(round)?;
         match pattern[next..] {
             [b'%'] => return Ok(true),
             [b'%', ..] => {
@@ -48,10 +52,7 @@ pub(crate) fn matches(text: &[u8], pattern: &[u8], is_utf8: bool) -> Result<bool
                 }
                 (at, next) = (end + width(text[end]), after);
                 if !matches!(pattern[after], b'_' | b'\\') {
-                    at += text[at..]
-                        .iter()
-                        .take_while(|&&byte| byte != pattern[after])
-                        .count();
+                    at += memchr::memchr(pattern[after], &text[at..]).unwrap_or(text.len() - at);
                 }
                 wildcard = Some((at, after));
             }

@@ -11,6 +11,7 @@ use super::calendar::{
 use super::interval::Interval;
 use super::output::write_offset;
 use crate::error::{Error, Result};
+use crate::identifier::truncated;
 use crate::scanner::Scanner;
 use crate::style::IntervalStyle;
 
@@ -153,6 +154,8 @@ impl Zone {
 
     /// The zone of an abbreviation, an IANA name or a POSIX rule, as `AT TIME ZONE` takes them.
     pub(crate) fn lookup(name: &str) -> Result<Zone> {
+        // PostgreSQL reads no more of a name either.
+        let name = truncated(name, 255);
         // It may run for each row, so the usual names skip the tables.
         let zone = match name {
             "z" | "utc" | "UTC" => Some(Zone::utc()),

@@ -4,6 +4,7 @@ use std::iter::repeat_n;
 
 use super::array::{Array, Dimension, check_dimension_count, subscript_error};
 use super::{Datum, Record};
+use crate::chunked;
 use crate::error::{Error, Result, SqlState, check_size};
 use crate::interrupt::{Pieces, step};
 use crate::scanner::{Scanner, is_space};
@@ -145,7 +146,7 @@ impl Reader<'_> {
             } else {
                 self.depth = self.depth.or(Some(level));
                 let item = self
-                    .item()
+                    .item()?
                     .filter(|_| self.depth == Some(level))
                     .ok_or_else(|| self.malformed())?;
                 self.items.push(item);
@@ -165,33 +166,40 @@ impl Reader<'_> {
     }
 
     /// Reads an element, which may be null. Gives nothing if it is malformed.
-    fn item(&mut self) -> Option<Datum> {
+    fn item(&mut self) -> Result<Option<Datum>> {
         let is_quoted = self.scanner.eat("\"");
         let mut item = String::new();
         // Escaped white space is not trimmed, and an escaped `NULL` is a string.
         let mut escaped_end = 0;
-        loop {
-            item.push_str(self.scanner.take_while(|c| {
+        for round in 0.. {
+            chunked::tick(round)?;
+            let plain = self.scanner.take_long(|c| {
                 !matches!(c, '"' | '\\') && (is_quoted || !matches!(c, ',' | '{' | '}'))
-            }));
+            })?;
+            chunked::append(&mut item, plain)?;
             if !self.scanner.eat("\\") {
                 break;
             }
-            item.push(self.scanner.take()?);
+            let Some(escaped) = self.scanner.take() else {
+                return Ok(None);
+            };
+            item.push(escaped);
             escaped_end = item.len();
         }
         if is_quoted {
-            return self.scanner.eat("\"").then(|| Datum::text(item));
+            return self
+                .scanner
+                .eat("\"")
+                .then(|| Datum::long_text(item))
+                .transpose();
         }
         item.truncate(item.trim_end_matches(is_space).len().max(escaped_end));
-        let is_null = escaped_end == 0 && item.eq_ignore_ascii_case("null");
-        (!item.is_empty()).then(|| {
-            if is_null {
-                Datum::Null
-            } else {
-                Datum::text(item)
-            }
-        })
+        if escaped_end == 0 && item.eq_ignore_ascii_case("null") {
+            return Ok(Some(Datum::Null));
+        }
+        (!item.is_empty())
+            .then(|| Datum::long_text(item))
+            .transpose()
     }
 }
 
@@ -204,8 +212,7 @@ pub(crate) fn write_item(out: &mut String, text: &str, is_element: bool) -> Resu
         needs_quotes = needs_quotes || piece?.contains(|c| is_space(c) || special.contains(c));
     }
     if !needs_quotes {
-        out.push_str(text);
-        return Ok(());
+        return chunked::append(out, text);
     }
     write_quoted(out, text, is_element)
 }

@@ -5,7 +5,7 @@ use std::ops::RangeInclusive;
 
 use crate::error::{Error, Result, SqlState};
 use crate::interrupt::{byte_pieces, step};
-use crate::scanner::Scanner;
+use crate::scanner::{Scanner, is_space};
 
 pub(crate) fn to_hex(bytes: &[u8]) -> String {
     let digit = |nibble: u8| char::from(b"0123456789abcdef"[usize::from(nibble)]);
@@ -29,7 +29,7 @@ pub(crate) fn from_hex(text: &str) -> Result<Vec<u8>> {
     let (mut scanner, mut bytes) = (Scanner::new(text), Vec::with_capacity(text.len() / 2));
     loop {
         step(bytes.len())?;
-        scanner.skip_space();
+        scanner.take_long(is_space)?;
         if scanner.is_done() {
             return Ok(bytes);
         }

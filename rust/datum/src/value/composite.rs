@@ -5,6 +5,7 @@ use std::sync::Arc;
 use super::binary::Input;
 use super::modifier::apply_modifier;
 use super::{Datum, Record};
+use crate::chunked;
 use crate::error::{Result, SqlState};
 use crate::interrupt::spend;
 use crate::scanner::Scanner;
@@ -43,9 +44,9 @@ pub(crate) fn read_field(scanner: &mut Scanner<'_>, ends: &str) -> Result<Option
     let (start, mut text, mut is_quoted) = (*scanner, String::new(), false);
     loop {
         let plain =
-            scanner.take_while(|c| !matches!(c, '"' | '\\') && (is_quoted || !ends.contains(c)));
+            scanner.take_long(|c| !matches!(c, '"' | '\\') && (is_quoted || !ends.contains(c)))?;
         spend(8 + plain.len())?;
-        text.push_str(plain);
+        chunked::append(&mut text, plain)?;
         if scanner.eat("\\") {
             text.extend(scanner.take());
         } else if is_quoted && scanner.eat("\"\"") {
@@ -56,7 +57,7 @@ pub(crate) fn read_field(scanner: &mut Scanner<'_>, ends: &str) -> Result<Option
             let value = if scanner.since(start).is_empty() {
                 Datum::Null
             } else {
-                Datum::text(text)
+                Datum::long_text(text)?
             };
             return Ok((!scanner.is_done()).then_some(value));
         }

@@ -15,6 +15,7 @@ pub(crate) mod to_json;
 
 use std::sync::Arc;
 
+use crate::chunked;
 use crate::error::Result;
 use crate::interrupt::{paced, spend};
 use crate::json::jsonb::Jsonb;
@@ -97,6 +98,16 @@ impl Datum {
     /// A `text` value.
     pub fn text(text: impl Into<Arc<str>>) -> Datum {
         Datum::Text(text.into())
+    }
+
+    /// A `text` value that may be so long that a timeout must stop the copy.
+    pub(crate) fn long_text(text: impl AsRef<str>) -> Result<Datum> {
+        chunked::shared(text.as_ref()).map(Datum::Text)
+    }
+
+    /// As [`Datum::long_text`], for a `bytea` value.
+    pub(crate) fn long_bytes(bytes: impl AsRef<[u8]>) -> Result<Datum> {
+        chunked::concat_bytes(std::iter::once(bytes.as_ref())).map(Datum::Bytes)
     }
 
     /// A value of a type like `regclass`.

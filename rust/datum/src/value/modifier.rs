@@ -1,5 +1,6 @@
 //! Fits values to the length or precision of their type.
 
+use crate::chunked::unpadded;
 use crate::error::{Field, Result, SqlState};
 use crate::numeric::Numeric;
 use crate::time::calendar::{Civil, DAY_US, checked_timestamp, is_finite};
@@ -52,9 +53,7 @@ fn fit_string(value: Datum, length: u32, coercion: Coercion) -> Result<Datum> {
     let (text, is_padded) = (value.str(), matches!(value, Datum::Char(_)));
     let missing = (length as usize).saturating_sub(text.chars().count());
     let fitted = match text.char_indices().nth(length as usize) {
-        Some((end, _))
-            if coercion == Coercion::Explicit || text[end..].bytes().all(|byte| byte == b' ') =>
-        {
+        Some((end, _)) if coercion == Coercion::Explicit || unpadded(&text[end..]).is_empty() => {
             text[..end].into()
         }
         Some(_) => {

@@ -4,6 +4,7 @@ use std::cmp::Ordering;
 use std::hash::{Hash, Hasher};
 
 use super::Datum;
+use crate::chunked::unpadded;
 use crate::float;
 
 impl Datum {
@@ -41,9 +42,7 @@ impl Datum {
             (Datum::Float4(a), Datum::Float4(b)) => float::compare((*a).into(), (*b).into()),
             (Datum::Float8(a), Datum::Float8(b)) => float::compare(*a, *b),
             (Datum::Numeric(a), Datum::Numeric(b)) => a.cmp(b),
-            (Datum::Char(a), Datum::Char(b)) => {
-                a.trim_end_matches(' ').cmp(b.trim_end_matches(' '))
-            }
+            (Datum::Char(a), Datum::Char(b)) => unpadded(a).cmp(unpadded(b)),
             (Datum::Bytes(a), Datum::Bytes(b)) => a.cmp(b),
             (Datum::Time(a), Datum::Time(b))
             | (Datum::Timestamp(a), Datum::Timestamp(b))
@@ -112,7 +111,7 @@ impl Hash for Datum {
             }
             Datum::Numeric(value) => value.hash(state),
             Datum::Text(text) | Datum::Json(text) => text.hash(state),
-            Datum::Char(text) => text.trim_end_matches(' ').hash(state),
+            Datum::Char(text) => unpadded(text).hash(state),
             Datum::Bytes(bytes) => bytes.hash(state),
             Datum::Date(days) => days.hash(state),
             Datum::Interval(value) => value.hash(state),

@@ -1,6 +1,7 @@
 //! The input and output functions of the types.
 
 use super::{Datum, array_text, bytes, letter};
+use crate::chunked;
 use crate::error::{Error, Result, SqlState};
 use crate::float;
 use crate::interrupt::{paced, spend, unwatched};
@@ -9,15 +10,27 @@ use crate::numeric::Numeric;
 use crate::scanner::{all_digits, split_sign, trim};
 use crate::time::interval::Interval;
 use crate::time::{Context, input, output};
-use crate::types::Type;
+use crate::types::{Category, Type};
+
+/// The longest text that is read as a number, a date or another small value. A timeout cannot stop that pass.
+const SMALL_VALUE_TEXT_MAX: usize = 64 << 20;
 
 impl Datum {
     /// Reads a value of type `ty` from its text.
     pub fn parse(context: &Context, text: &str, ty: Type) -> Result<Datum> {
         let invalid = || Error::invalid_input(ty, text);
         Ok(match ty {
-            Type::Unknown | Type::Text | Type::Varchar | Type::Name => Datum::text(text),
+            Type::Unknown | Type::Text | Type::Varchar | Type::Name => Datum::long_text(text)?,
             Type::Letter => letter::parse(text),
+            _ if text.len() > SMALL_VALUE_TEXT_MAX
+                && (ty.length() > 0
+                    || ty == Type::Numeric
+                    || ty.category() == Category::Network) =>
+            {
+                return Err(SqlState::PROGRAM_LIMIT_EXCEEDED.error(format!(
+                    "the input for type {ty} exceeds the limit of 64 MiB"
+                )));
+            }
             Type::Enum(of) => match of.labels.iter().find(|label| label.text == text) {
                 Some(label) => Datum::Label(label.clone()),
                 None => {
@@ -35,7 +48,7 @@ impl Datum {
                 let numbers = numbers.iter().filter_map(|number| number.to_text(context));
                 Datum::text(numbers.collect::<Vec<_>>().join(" "))
             }
-            Type::Char => Datum::Char(text.into()),
+            Type::Char => Datum::Char(chunked::shared(text)?),
             Type::Bool => Datum::Bool(parse_bool(text).ok_or_else(invalid)?),
             Type::Int2 | Type::Int4 | Type::Int8 | Type::Oid => {
                 Datum::Int(parse_integer(text, ty)?)
@@ -43,18 +56,17 @@ impl Datum {
             Type::Float4 => Datum::Float4(float::parse(text, ty)? as f32),
             Type::Float8 => Datum::Float8(float::parse(text, ty)?),
             Type::Numeric => Datum::Numeric(Numeric::parse(text)?),
-            Type::Bytea => Datum::Bytes(
+            Type::Bytea => Datum::long_bytes(
                 text.strip_prefix("\\x")
-                    .map_or_else(|| bytes::from_escaped(text), bytes::from_hex)?
-                    .into(),
-            ),
+                    .map_or_else(|| bytes::from_escaped(text), bytes::from_hex)?,
+            )?,
             Type::Date => Datum::Date(input::date(context, text)?),
             Type::Time => Datum::Time(input::time(context, text)?),
             Type::Timestamp => Datum::Timestamp(input::timestamp(context, text, ty)?),
             Type::TimestampTz => Datum::TimestampTz(input::timestamp(context, text, ty)?),
             Type::Interval => Datum::Interval(Interval::parse(text, context.styles.interval)?),
             Type::Uuid => Datum::Uuid(bytes::parse_uuid(text).ok_or_else(invalid)?),
-            Type::Json => reader::validate(text).map(|()| Datum::Json(text.into()))?,
+            Type::Json => Datum::Json(reader::validate(text).and_then(|()| chunked::shared(text))?),
             Type::Jsonb => Datum::Jsonb(reader::parse(text)?),
             Type::Custom(of) => (of.parse)(context, text, ty)?,
             Type::User(_) if ty.base() != ty => Datum::parse(context, text, ty.base())?,
@@ -119,6 +131,9 @@ impl Datum {
                 bytes::escaping_all_but(b' '..=b'~', value)?
             }
             Datum::Bytes(value) => bytes::with_hex("\\x", value)?,
+            Datum::Text(text) | Datum::Char(text) | Datum::Json(text) => {
+                spend(32 + text.len()).and_then(|()| chunked::owned(text))?
+            }
             Datum::Jsonb(value) => value.text()?,
             Datum::Custom(value) => spend(32).and_then(|()| value.text(context))?,
             Datum::Array(array) => array_text::format_array(context, array)?,
@@ -131,7 +146,7 @@ impl Datum {
     pub(crate) fn cast_to_text(&self, context: &Context) -> Result<String> {
         Ok(match self {
             Datum::Bool(value) => value.to_string(),
-            Datum::Char(text) => text.trim_end_matches(' ').into(),
+            Datum::Char(text) => chunked::owned(chunked::unpadded(text))?,
             Datum::Custom(value) => value.cast_to_text(context)?,
             _ => self.try_text(context)?.unwrap_or_default(),
         })

@@ -52,10 +52,10 @@ pub(in crate::builtins) const FUNCTIONS: &[Declaration] = &[
         Ok(Datum::list(parts).array().get(&[a[2].int()]))
     }),
     scalar("strpos(citext, citext) int4", |c, a| {
-        Ok(position(
+        position(
             &lower(&a[0].cast_to_text(c)?)?,
             &lower(&a[1].cast_to_text(c)?)?,
-        ))
+        )
     }),
     scalar("translate(citext, citext, text) text", |c, a| {
         let a = texts(c, a)?;
@@ -70,7 +70,7 @@ pub(in crate::builtins) const FUNCTIONS: &[Declaration] = &[
 fn texts(context: &Context, arguments: &[Datum]) -> Result<Vec<Datum>> {
     arguments
         .iter()
-        .map(|value| value.cast_to_text(context).map(Datum::text))
+        .map(|value| value.cast_to_text(context).and_then(Datum::long_text))
         .collect()
 }
 

@@ -1,5 +1,6 @@
 //! Implicit conversions and `CAST`.
 
+use crate::builtins::binary::{narrowed, widened};
 use crate::error::{Result, SqlState};
 use crate::function::{Declaration, scalar};
 use crate::mysql::moment::{DATETIME_US, fraction_unit, time_value, to_datetime, to_time};
@@ -64,23 +65,12 @@ pub(super) const FUNCTIONS: &[Declaration] = &[
             }
         }
     }),
-    scalar("_bytes(text) bytea", |_, a| {
-        Ok(Datum::Bytes(a[0].bytes().into()))
-    }),
+    scalar("_bytes(text) bytea", |_, a| Datum::long_bytes(a[0].bytes())),
     // With these two, a function on characters works on bytes.
     scalar("_widen(bytea) text", |_, a| {
-        Ok(Datum::text(
-            a[0].bytes()
-                .iter()
-                .map(|byte| char::from(*byte))
-                .collect::<String>(),
-        ))
+        widened(a[0].bytes()).and_then(Datum::long_text)
     }),
-    scalar("_narrow(text) bytea", |_, a| {
-        Ok(Datum::Bytes(
-            a[0].str().chars().map(|char| char as u8).collect(),
-        ))
-    }),
+    scalar("_narrow(text) bytea", |_, a| narrowed(a[0].str())),
     scalar("_cut(text, int8, bool) text", cut),
     scalar("_bits_of(bytea) numeric", |_, a| {
         Ok(unsigned(

@@ -6,8 +6,9 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use ring::digest;
 
-use crate::builtins::binary::{digest_of, md5, without_space};
+use crate::builtins::binary::{digest_of, from_base64, md5};
 use crate::builtins::random::random_bytes;
+use crate::builtins::strings::upper;
 use crate::error::{Error, Result, SqlState, check_size};
 use crate::function::{Declaration, scalar};
 use crate::interrupt::{byte_pieces, paced};
@@ -19,9 +20,7 @@ use crate::value::bytes::{from_hex, to_hex, with_hex};
 pub(super) const FUNCTIONS: &[Declaration] = &[
     scalar("hex(bytea) text", |_, a| {
         check_size(2 * a[0].bytes().len())?;
-        Ok(Datum::text(
-            with_hex("", a[0].bytes())?.to_ascii_uppercase(),
-        ))
+        upper(&with_hex("", a[0].bytes())?).and_then(Datum::long_text)
     }),
     scalar("_hex(any) text", |c, a| {
         Ok(Datum::text(format!("{:X}", to_bits(c, &a[0])?)))
@@ -60,11 +59,11 @@ pub(super) const FUNCTIONS: &[Declaration] = &[
             out.extend((!out.is_empty()).then_some('\n'));
             STANDARD.encode_string(line?, &mut out);
         }
-        Ok(Datum::text(out))
+        Datum::long_text(out)
     }),
     scalar("from_base64(text) bytea", |_, a| {
-        let bytes = STANDARD.decode(without_space(a[0].str())?);
-        Ok(bytes.map_or(Datum::Null, |bytes| Datum::Bytes(bytes.into())))
+        let bytes = from_base64(&STANDARD, a[0].str())?;
+        bytes.map_or(Ok(Datum::Null), Datum::long_bytes)
     }),
     scalar("md5(bytea) text", |_, a| md5(a[0].bytes())),
     scalar("sha sha1(bytea) text", |_, a| {

@@ -1,8 +1,10 @@
 //! Functions on strings.
 
-use crate::builtins::strings::{occurrences, replaced, reversed};
+use crate::builtins::strings::{nth, occurrences, replaced, reversed};
+use crate::chunked;
 use crate::error::{Result, SqlState, check_size};
 use crate::function::{Declaration, scalar};
+use crate::interrupt::paced;
 use crate::mysql::number::to_decimal;
 use crate::numeric::Numeric;
 use crate::time::Context;
@@ -57,29 +59,24 @@ pub(super) const FUNCTIONS: &[Declaration] = &[
     scalar("substring_index(text, text, int8) text", |_, a| {
         let (text, gap) = (a[0].str(), a[1].str());
         // In text, the separators are found from the left even if they are counted from the right.
-        Ok(substring_index(a, |nth| {
-            let before = text.matches(gap).count().checked_sub(nth)?.checked_sub(1)?;
-            text.match_indices(gap).nth(before)
-        }))
+        substring_index(a, |after| {
+            match occurrences(text, gap)?.checked_sub(after + 1) {
+                Some(before) => nth(chunked::matches(text.as_bytes(), gap.as_bytes()), before),
+                None => Ok(None),
+            }
+        })
     }),
     scalar("_substring_index_bytes(text, text, int8) text", |_, a| {
-        Ok(substring_index(a, |nth| {
-            a[0].str().rmatch_indices(a[1].str()).nth(nth)
-        }))
+        substring_index(a, |after| {
+            nth(
+                paced(memchr::memmem::rfind_iter(a[0].bytes(), a[1].bytes())),
+                after,
+            )
+        })
     }),
-    scalar("trim(text, text?) text", |_, a| {
-        Ok(Datum::text(
-            a[0].str()
-                .trim_start_matches(trimmed(a))
-                .trim_end_matches(trimmed(a)),
-        ))
-    }),
-    scalar("ltrim(text, text?) text", |_, a| {
-        Ok(Datum::text(a[0].str().trim_start_matches(trimmed(a))))
-    }),
-    scalar("rtrim(text, text?) text", |_, a| {
-        Ok(Datum::text(a[0].str().trim_end_matches(trimmed(a))))
-    }),
+    scalar("trim(text, text?) text", |_, a| trim(a, true, true)),
+    scalar("ltrim(text, text?) text", |_, a| trim(a, true, false)),
+    scalar("rtrim(text, text?) text", |_, a| trim(a, false, true)),
     scalar("lpad(text, int8, text) text", |c, a| padded(c, a, true)),
     scalar("rpad(text, int8, text) text", |c, a| padded(c, a, false)),
     scalar("repeat(text, int8) text", |c, a| {
@@ -87,7 +84,7 @@ pub(super) const FUNCTIONS: &[Declaration] = &[
     }),
     scalar("space(int8) text", |c, a| repeated(c, " ", a[0].int())),
     scalar("reverse(text) text", |_, a| {
-        reversed(a[0].str()).map(Datum::text)
+        reversed(a[0].str()).and_then(Datum::long_text)
     }),
     scalar("replace(text, text, text) text", |c, a| {
         let (text, old, new) = (a[0].str(), a[1].str(), a[2].str());
@@ -96,7 +93,7 @@ pub(super) const FUNCTIONS: &[Declaration] = &[
         }
         let count = occurrences(text, old)?;
         match fits_packet(c, text.len() - count * old.len() + count * new.len())? {
-            true => replaced(text, old, new).map(Datum::text),
+            true => replaced(text, old, new).and_then(Datum::long_text),
             false => Ok(Datum::Null),
         }
     }),
@@ -122,17 +119,17 @@ pub(super) const FUNCTIONS: &[Declaration] = &[
         }
         let rest = skip(text, first - 1);
         Ok(Datum::Int(
-            rest.find(a[0].str())
+            chunked::find(rest.as_bytes(), a[0].bytes())?
                 .map_or(0, |at| first + length(&rest[..at])),
         ))
     }),
     scalar("_find_in_set(text, text) int8", |_, a| {
-        let found = a[1].str().split(',').position(|item| item == a[0].str());
-        Ok(Datum::count(
-            found
-                .filter(|_| !a[1].str().is_empty())
-                .map_or(0, |at| at + 1),
-        ))
+        for (at, item) in chunked::split(a[1].str(), ",").enumerate() {
+            if item? == a[0].str() && !a[1].str().is_empty() {
+                return Ok(Datum::count(at + 1));
+            }
+        }
+        Ok(Datum::Int(0))
     }),
     scalar("_field(any, any...) int8 nulls", |_, a| {
         let found = a[1..]
@@ -163,14 +160,16 @@ pub(super) const FUNCTIONS: &[Declaration] = &[
         let Some(text) = a[0].non_null() else {
             return Ok(Datum::text("NULL"));
         };
-        let text = text.str().replace('\\', "\\\\").replace('\'', "\\'");
-        Ok(Datum::text(format!(
-            "'{}'",
-            text.replace('\0', "\\0").replace('\x1a', "\\Z")
-        )))
+        check_size(2 * text.str().len())?;
+        let mut out = String::from("'");
+        for chunk in chunked::text_chunks(text.str()) {
+            let chunk = chunk?.replace('\\', "\\\\").replace('\'', "\\'");
+            out.push_str(&chunk.replace('\0', "\\0").replace('\x1a', "\\Z"));
+        }
+        Datum::long_text(out + "'")
     }),
     scalar("format(numeric, int8) text", |_, a| {
-        with_commas(a[0].numeric(), a[1].int()).map(Datum::text)
+        with_commas(a[0].numeric(), a[1].int()).and_then(Datum::long_text)
     }),
     // Unlike a decimal, a float keeps its sign when it is rounded to zero.
     scalar("_format_float(float8, int8) text", |c, a| {
@@ -230,30 +229,37 @@ pub(super) fn skip(text: &str, count: i64) -> &str {
 }
 
 fn take(text: &str, count: i64) -> &str {
-    text.char_indices()
-        .nth(count.max(0) as usize)
-        .map_or(text, |(end, _)| &text[..end])
+    &text[..chunked::offset(text, count.max(0) as usize)]
 }
 
 /// `from_right` finds the separator that has so many others after it.
-fn substring_index<'t>(
+fn substring_index(
     a: &[Datum],
-    from_right: impl Fn(usize) -> Option<(usize, &'t str)>,
-) -> Datum {
+    from_right: impl Fn(usize) -> Result<Option<usize>>,
+) -> Result<Datum> {
     let (text, gap, count) = (a[0].str(), a[1].str(), a[2].int());
-    let nth = (count.unsigned_abs() as usize).saturating_sub(1);
-    Datum::text(match count {
+    let skipped = (count.unsigned_abs() as usize).saturating_sub(1);
+    Datum::long_text(match count {
         _ if count == 0 || gap.is_empty() => "",
-        1.. => text
-            .match_indices(gap)
-            .nth(nth)
-            .map_or(text, |(at, _)| &text[..at]),
-        _ => from_right(nth).map_or(text, |(at, _)| &text[at + gap.len()..]),
+        1.. => nth(chunked::matches(text.as_bytes(), gap.as_bytes()), skipped)?
+            .map_or(text, |at| &text[..at]),
+        _ => from_right(skipped)?.map_or(text, |at| &text[at + gap.len()..]),
     })
 }
 
-fn trimmed(a: &[Datum]) -> &str {
-    a.get(1).map_or(" ", Datum::str)
+fn trim(a: &[Datum], from_start: bool, from_end: bool) -> Result<Datum> {
+    let (mut text, trimmed) = (a[0].str(), a.get(1).map_or(" ", Datum::str));
+    let mut round = 0;
+    while !trimmed.is_empty()
+        && let Some(rest) = text
+            .strip_prefix(trimmed)
+            .filter(|_| from_start)
+            .or_else(|| text.strip_suffix(trimmed).filter(|_| from_end))
+    {
+        (text, round) = (rest, round + 1);
+        chunked::tick(round)?;
+    }
+    Datum::long_text(text)
 }
 
 fn joined(c: &Context, parts: &[Datum], separator: &str) -> Result<Datum> {
@@ -272,7 +278,10 @@ fn repeated(c: &Context, text: &str, count: i64) -> Result<Datum> {
     } else {
         count.max(0) as usize
     };
-    within_packet(c, text.len().saturating_mul(count), || text.repeat(count))
+    match fits_packet(c, text.len().saturating_mul(count))? {
+        true => chunked::repeat(text, count).map(Datum::Text),
+        false => Ok(Datum::Null),
+    }
 }
 
 fn padded(c: &Context, a: &[Datum], is_left: bool) -> Result<Datum> {
