@@ -80,6 +80,8 @@ pub struct Shape {
     pub fixed_digits: Option<u8>,
     /// Whether a text is a computed date or time. As a number, it has all its digits.
     pub is_moment: bool,
+    /// Whether it is computed even if a slot holds it, as an aggregate is. A constant does not take its type.
+    pub is_computed: bool,
     /// The labels of an `ENUM`, which sorts by their positions.
     pub labels: Option<&'static EnumType>,
     /// In PostgreSQL's dialect, where the fields above mean nothing.

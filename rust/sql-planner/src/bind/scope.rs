@@ -31,7 +31,10 @@ pub(super) struct Column {
 impl Column {
     pub fn expr(&self) -> Expr {
         Expr::slot(self.slot, self.ty)
-            .with_shape(self.shape)
+            .with_shape(Shape {
+                is_computed: false,
+                ..self.shape
+            })
             .derived(self.shape.collation.as_column())
     }
 

@@ -398,7 +398,7 @@ impl Binder<'_> {
                     crate::bind::mysql::collated_with(operand.clone(), conditions.iter())?;
                 let tests = conditions
                     .into_iter()
-                    .map(|value| binder.compare(Comparison::Eq, operand.clone(), value));
+                    .map(|value| binder.equals_listed(&operand, value));
                 conditions = tests.collect::<Result<_>>()?;
             }
             refuse(&[(

@@ -42,7 +42,8 @@ impl Binder<'_> {
 
     pub(crate) fn scalar_subquery(&mut self, query: &ast::Query) -> Result<Expr> {
         let rows = self.subquery_rows(query)?;
-        let (ty, shape) = (only_type(&rows)?, rows.columns[0].expr().shape);
+        let (ty, mut shape) = (only_type(&rows)?, rows.columns[0].expr().shape);
+        shape.is_computed = self.is_mysql();
         Ok(subquery(SubqueryKind::Scalar, rows.into_query(), ty).with_shape(shape))
     }
 
@@ -72,7 +73,9 @@ impl Binder<'_> {
             (ExprKind::Record(..), [column]) if column.ty == Type::Record => column.clone(),
             (ExprKind::Record(..), _) => record(columns),
             (_, [column]) if self.dialect == Dialect::MySql => {
-                mysql::constant_number(&rows.plan).unwrap_or(column).clone()
+                mysql::constant_for(&value, &rows.plan)
+                    .unwrap_or(column)
+                    .clone()
             }
             (_, [column]) => column.clone(),
             _ => return wrong_width("subquery must return only one column"),

@@ -3,7 +3,7 @@
 use aurora_datum::{Datum, Result, Type};
 
 use super::convert::{cast, converted, converted_to, plain, rounded};
-use super::types::{Class, fixed_digits, is_bit, null, scale_of, wide};
+use super::types::{Class, bit_number, fixed_digits, is_bit, null, scale_of, wide};
 use crate::plan::{Expr, ExprKind, FieldType, Firmness, Shape};
 
 /// The collation of a text that is made of these values.
@@ -108,6 +108,11 @@ pub fn conformed(value: Expr, model: &Expr) -> Result<Expr> {
         None => value,
     };
     Ok(rounded(value)?.with_shape(model.shape))
+}
+
+/// As [`conformed`], for a column of a `UNION`. Among strings, a `BIT` gives its digits there.
+pub fn conformed_column(value: Expr, model: &Expr) -> Result<Expr> {
+    conformed(bit_number(value), model)
 }
 
 /// Converts the results of a `CASE` to one type. Decimals keep their own digits.

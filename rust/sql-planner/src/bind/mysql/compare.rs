@@ -4,7 +4,7 @@ use aurora_datum::{Context, Datum, Result, SqlState, Type};
 use sqlparser::ast;
 
 use super::common::collation_of;
-use super::convert::{apply, call, cast, converted, is_read_as_number, plain};
+use super::convert::{apply, call, cast, converted, is_read_as_number, plain, shared_call};
 use super::fault;
 use super::types::{Class, integer, is_binary, is_column, scale_of};
 use crate::bind::Binder;
@@ -52,15 +52,32 @@ fn is_known(value: &Expr) -> bool {
         && !value.is_volatile()
 }
 
-/// The number of a query such as `SELECT 1`. MySQL compares with it as if it stood in the query's place.
-pub fn constant_number(plan: &Plan) -> Option<&Expr> {
+/// Whether a value is a column of a table or of a derived table.
+fn is_stored(value: &Expr) -> bool {
+    value.as_slot().is_some() && !value.shape.is_computed
+}
+
+/// Whether a computed number meets a text. Where several values are compared, both then become floats.
+///
+/// MySQL does that for a column too, but not when it searches an index. A column stays exact here, so that a statement
+/// never changes the neighbours of a large key.
+fn meets_text(number: &Expr, other: &Expr) -> bool {
+    Class::of(number).is_number()
+        && !is_stored(number)
+        && Class::of(other) == Class::Text
+        && !matches!(other.kind, ExprKind::Parameter(_))
+}
+
+/// The constant of a query such as `SELECT 1`. MySQL compares `compared` with it as if it stood in the query's place.
+pub fn constant_for<'p>(compared: &Expr, plan: &'p Plan) -> Option<&'p Expr> {
     let Plan::Compute { input, columns } = plan else {
         return None;
     };
     let [(_, value)] = &columns[..] else {
         return None;
     };
-    (**input == Plan::one_row() && Class::of(value).is_number() && is_known(value)).then_some(value)
+    let has_number = Class::of(value).is_number() || Class::of(compared).is_number();
+    (**input == Plan::one_row() && has_number && is_known(value)).then_some(value)
 }
 
 /// The class in which two values are compared.
@@ -82,8 +99,7 @@ fn compared_as(left: &Expr, right: &Expr) -> Class {
         // floats, and a large integer equals its neighbours.
         (Class::Int | Class::Wide, _)
             if is_known(high)
-                && (matches!(low.kind, ExprKind::Slot(_) | ExprKind::Subquery(_))
-                    || matches!(high.kind, ExprKind::Parameter(_))) =>
+                && (is_stored(low) || matches!(high.kind, ExprKind::Parameter(_))) =>
         {
             Class::Decimal
         }
@@ -91,17 +107,44 @@ fn compared_as(left: &Expr, right: &Expr) -> Class {
     }
 }
 
-/// What a date, a time or a year is compared with, if `other` is the same for all rows and must be read as one.
+/// The integer that a column takes a constant text or float for, if that is too large for a float to have a fraction.
+fn large_integer(constant: &Expr) -> Result<Option<Expr>> {
+    const SIZES: std::ops::Range<f64> = (1_u64 << 53) as f64..u64::MAX as f64;
+    let (float, digits) = match &constant.kind {
+        ExprKind::Constant(Datum::Float8(float)) => (*float, format!("{float:.0}")),
+        ExprKind::Constant(Datum::Text(text)) if text.contains('.') => {
+            (text.parse().unwrap_or(0.0), text.to_string())
+        }
+        _ => return Ok(None),
+    };
+    // The largest `BIGINT` rounds to a float that is beyond its range, and equals that float.
+    if !SIZES.contains(&float.abs()) || float == i64::MAX as f64 {
+        return Ok(None);
+    }
+    let whole = shared_call("round", [call("_number", [text_constant(&digits)])?])?;
+    let is_same =
+        call("_double", [whole.clone()])?.kind == ExprKind::Constant(Datum::Float8(float));
+    Ok(is_same.then_some(whole))
+}
+
+/// What a date, a time, a year or an integer is compared with, if `other` is the same for all rows and must be read as one.
 fn read_for(value: &Expr, comparison: Comparison, other: Expr) -> Result<Expr> {
     let (own, class) = (Class::of(value), Class::of(&other));
     let is_year = value.shape.field == Some(FieldType::Year) && is_column(value);
     let is_read =
         is_year && class == Class::Text || class.is_number() && (is_year || own.is_temporal());
-    if let (true, ExprKind::Subquery(subquery)) = (is_read, &other.kind)
+    let is_number_and_text = own.is_number() && class == Class::Text;
+    if let (true, ExprKind::Subquery(subquery)) = (is_read || is_number_and_text, &other.kind)
         && subquery.kind == SubqueryKind::Scalar
-        && let Some(number) = constant_number(&subquery.query.plan)
+        && let Some(constant) = constant_for(value, &subquery.query.plan)
     {
-        return read_for(value, comparison, number.clone());
+        return read_for(value, comparison, constant.clone());
+    }
+    if matches!(own, Class::Int | Class::Wide)
+        && is_stored(value)
+        && let Some(number) = large_integer(&other)?
+    {
+        return Ok(number);
     }
     if !is_read || !is_known(&other) {
         return Ok(other);
@@ -157,6 +200,9 @@ pub(super) fn collated_as(value: Expr, model: &Expr) -> Result<Expr> {
 
 /// The value that `BETWEEN` compares with its bounds. Both comparisons are made in one class and one collation.
 pub fn between_operand(value: Expr, bounds: [&Expr; 2]) -> Result<Expr> {
+    if bounds.iter().any(|bound| meets_text(&value, bound)) {
+        return converted(value, Class::Double);
+    }
     let classes = bounds.map(Class::of);
     if !is_read_as_number(&value)
         || Class::of(&value) == Class::Json
@@ -254,7 +300,7 @@ fn nearest(column: &Expr, other: &Expr) -> Result<Option<Expr>> {
     let ExprKind::Cast(column) = &column.kind else {
         return Ok(None);
     };
-    if column.as_slot().is_none() || !is_known(other) {
+    if !is_stored(column) || !is_known(other) {
         return Ok(None);
     }
     Ok(Some(match (column.ty, other.ty) {
@@ -360,10 +406,19 @@ pub(super) fn searchable([pattern, text]: [Expr; 2]) -> Result<[Expr; 2]> {
 }
 
 impl Binder<'_> {
+    /// Compares a value with one item of `IN` or `CASE`.
+    pub(crate) fn equals_listed(&mut self, value: &Expr, item: Expr) -> Result<Expr> {
+        let item = match meets_text(value, &item) {
+            true => converted(item, Class::Double)?,
+            false => item,
+        };
+        self.compare(Comparison::Eq, value.clone(), item)
+    }
+
     pub(super) fn mysql_in(&mut self, value: &ast::Expr, list: &[ast::Expr]) -> Result<Expr> {
         let (value, mut items) = (self.expr(value)?, self.exprs(list)?);
         let value = collated_with(value, items.iter())?;
-        if Class::of(&value).is_temporal() {
+        if Class::of(&value).is_temporal() || Class::of(&value) == Class::Wide {
             let read = items
                 .into_iter()
                 .map(|item| read_for(&value, Comparison::Eq, item));
@@ -378,9 +433,11 @@ impl Binder<'_> {
             .filter(|first| classes.all(|other| other == *first));
         let Some(class) = class.filter(|_| items.len() > 1 && value.ty != Type::Record) else {
             return self.sharing(value, |binder, value| {
-                let tests = items
-                    .into_iter()
-                    .map(|item| binder.compare(Comparison::Eq, value.clone(), item));
+                let is_list = items.len() > 1;
+                let tests = items.into_iter().map(|item| match is_list {
+                    true => binder.equals_listed(value, item),
+                    false => binder.compare(Comparison::Eq, value.clone(), item),
+                });
                 Ok(Expr::any(tests.collect::<Result<_>>()?))
             });
         };

@@ -9,7 +9,7 @@ use super::convert::{
     apply, bit_string, call, converted, converted_to, plain, rounded, shared_call, wrong_count,
 };
 use super::extreme::extreme;
-use super::types::{Class, bit_number, fixed, integer, is_binary};
+use super::types::{Class, as_computed, bit_number, fixed, integer, is_binary};
 use super::{arithmetic, cast, fault, temporal};
 use crate::bind::expr::literal::text_constant;
 use crate::bind::function::Call;
@@ -137,7 +137,8 @@ impl Binder<'_> {
             within_group: &[],
             filter: None,
         };
-        if let Some(value) = self.mysql_aggregate(&written, function.over.as_ref())? {
+        if let Some(mut value) = self.mysql_aggregate(&written, function.over.as_ref())? {
+            value.shape.is_computed = true;
             return Ok(value);
         }
         let name = written.name.as_str();
@@ -196,7 +197,7 @@ impl Binder<'_> {
             ("field", 2..) => {
                 let values = arguments
                     .iter()
-                    .map(|value| collated_as(value.clone(), &arguments[0]));
+                    .map(|value| collated_as(as_computed(value.clone()), &arguments[0]));
                 call("_field", keys_of(&values.collect::<Result<Vec<_>>>()?)?)
             }
             ("grouping", 1..) => self.grouping(&arguments),

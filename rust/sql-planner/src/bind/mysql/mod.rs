@@ -34,10 +34,10 @@ mod types;
 
 use aurora_datum::{Error, Result, SqlState};
 
-pub(super) use common::{column_type, conformed, unified};
+pub(super) use common::{column_type, conformed_column, unified};
 pub(super) use compare::{
-    between_operand, collated_with, comparands, compare, constant_number, equality_key,
-    ignores_case, order_key,
+    between_operand, collated_with, comparands, compare, constant_for, equality_key, ignores_case,
+    order_key,
 };
 pub(super) use convert::{converted_to, rounded};
 pub(super) use group::determined_by;

@@ -176,10 +176,11 @@ pub(super) fn fixed(value: Expr, digits: Option<u8>) -> Expr {
     })
 }
 
-/// The value without the mark of a column, which changes how a date or a year compares with a number.
+/// The value without the mark of a column, which changes how it compares with a constant of another class.
 pub fn as_computed(mut value: Expr) -> Expr {
     if Class::of(&value) != Class::Text {
         value.shape.firmness = Firmness::Literal;
+        value.shape.is_computed = true;
     }
     value
 }

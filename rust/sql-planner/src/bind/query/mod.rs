@@ -278,7 +278,7 @@ impl Binder<'_> {
         let (mut casts, mut slots) = (Vec::new(), rows.slots());
         for ((column, wanted), slot) in rows.columns.iter().zip(columns).zip(&mut slots) {
             if self.is_mysql() {
-                let value = mysql::conformed(column.expr(), &wanted.expr())?;
+                let value = mysql::conformed_column(column.expr(), &wanted.expr())?;
                 if value.as_slot().is_none() {
                     *slot = self.new_slot(&column.name);
                     casts.push((*slot, value));
