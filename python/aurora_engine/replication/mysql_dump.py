@@ -148,5 +148,5 @@ def inexact_references(session: _engine.SqlSession) -> Iterator[str]:
         if session.sql(f"SELECT 1 FROM {tables} WHERE {' OR '.join(differing)} LIMIT 1").to_list():
             yield (
                 f"a row of {database + '.' + table!r} spells its foreign key {key!r} differently from its parent, "
-                "so after a promotion a change of the parent would miss it"
+                "but after a promotion foreign keys are checked exactly"
             )

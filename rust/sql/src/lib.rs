@@ -29,7 +29,7 @@ pub use aurora_sql_execute::stored::install_sql_calls;
 pub use catalog::mysql::{
     Charset, Collation, IntSize, KeyKind, KeySource, LobSize, MySqlCheck, MySqlColumn,
     MySqlDefault, MySqlForeignKey, MySqlKey, MySqlKeyPart, MySqlTable, MySqlType, RowText,
-    StoredColumn, collated_column, member_name, mysql_name, mysql_string, namespace_in,
+    StoredColumn, member_name, mysql_name, mysql_string, namespace_in,
 };
 pub use catalog::{
     DEFAULT_DATABASE, FullName, declared_type, is_domain_check, kind_of_object, primary_index,

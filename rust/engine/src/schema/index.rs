@@ -101,6 +101,21 @@ impl IndexSource {
         }
     }
 
+    /// The position of the column whose whole text is indexed without regard to case.
+    pub fn collated_column(&self) -> Option<u16> {
+        let IndexSource::Expr(bound) = self else {
+            return None;
+        };
+        match (bound.expr(), bound.columns()) {
+            (Expr::Call(Function::CollationKey, text), [column])
+                if matches!(text[..], [Expr::Column(_)]) =>
+            {
+                Some(*column as u16)
+            }
+            _ => None,
+        }
+    }
+
     fn is_column(&self, place: u16) -> bool {
         matches!(self, IndexSource::Column(column) if *column == place)
     }

@@ -286,9 +286,11 @@ impl<V: Volume> Engine<V> {
             return Ok(());
         };
         let key_of = |values: &[Value]| child.indexes[reference.index].tree.key(values).ok();
-        if self
-            .referred_by(txn, child, reference, &row)?
-            .is_none_or(|values| key_of(&values) != key_of(&parent_change.old))
+        let Some(values) = self.referred_by(txn, child, reference, &row)? else {
+            return Ok(());
+        };
+        if key_of(&values) != key_of(&parent_change.old)
+            && !self.is_respelled(txn, &parent_change.link, &values, &parent_change.old)?
         {
             return Ok(());
         }

@@ -268,7 +268,12 @@ impl<V: Volume> Engine<V> {
         let Ok(prefix) = index.tree.key(values) else {
             return Ok(Vec::new());
         };
-        self.first_rows(txn, (&link.child, index), &prefix, most)
+        let mut keys = self.first_rows(txn, (&link.child, index), &prefix, most)?;
+        if keys.len() < most && values.iter().any(|value| matches!(value, Value::Text(_))) {
+            keys.extend(self.respelled_children(txn, link, values, &keys)?);
+            keys.truncate(most);
+        }
+        Ok(keys)
     }
 
     /// Prepares foreign key values for an error message, replacing sort keys and converted values with those of a child

@@ -11,6 +11,7 @@ mod large;
 pub(crate) mod marks;
 pub(crate) mod publish;
 mod repeatable;
+mod respelled;
 pub(crate) mod tokens;
 
 use std::sync::Arc;

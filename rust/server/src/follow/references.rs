@@ -1,7 +1,7 @@
 //! Foreign keys that compare text as the source does.
 //!
-//! At the source `'a'` can refer to `'A'`, and in most collations to `'a '` too. The engine's foreign keys compare exactly,
-//! so their actions would miss such a row. Where a change can reach one, the checks and actions run here instead.
+//! At the source `'a'` can refer to `'A'`, and in most collations to `'a '` too. The engine's checks reject such a row,
+//! and its actions miss the second kind. Where a change can reach one, the checks and actions run here instead.
 
 use std::ops::Bound;
 use std::sync::Arc;
@@ -10,7 +10,7 @@ use aurora_datum::{Error, Result, SqlState};
 use aurora_engine::{Index, IndexSource, LockWaiting, RangeSpec, ReferenceAction, Table};
 use aurora_page::{KeyBuf, Value};
 use aurora_session::{Interruptible, LongValues, Transaction};
-use aurora_sql::{Collation, OrSql, StoredColumn, collated_column};
+use aurora_sql::{Collation, OrSql, StoredColumn};
 
 /// InnoDB refuses a cascade long before this depth.
 const DEPTH_MAX: usize = 64;
@@ -54,7 +54,7 @@ impl Part {
 
     fn is_served_by(&self, source: &IndexSource) -> bool {
         match self.collation.ignores_case() {
-            true => collated_column(source) == Some(self.position),
+            true => source.collated_column() == Some(self.position),
             false => *source == IndexSource::Column(self.position),
         }
     }

@@ -1,8 +1,6 @@
 //! MySQL's character sets and collations. All text is stored as UTF-8, and a character set only limits its characters.
 
-use aurora_engine::IndexSource;
 use aurora_page::Value;
-use aurora_scan::expr::{Expr, Function};
 use serde::{Deserialize, Serialize};
 
 /// A character set.
@@ -135,21 +133,6 @@ impl Collation {
     /// Whether it is the default of its character set.
     pub fn is_default(self) -> bool {
         self.charset().default_collation() == self
-    }
-}
-
-/// The position of the column whose whole text a part of an index has, without regard to case.
-pub fn collated_column(source: &IndexSource) -> Option<u16> {
-    let IndexSource::Expr(bound) = source else {
-        return None;
-    };
-    match (bound.expr(), bound.columns()) {
-        (Expr::Call(Function::CollationKey, text), [column])
-            if matches!(text[..], [Expr::Column(_)]) =>
-        {
-            Some(*column as u16)
-        }
-        _ => None,
     }
 }
 

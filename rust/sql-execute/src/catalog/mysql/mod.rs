@@ -26,7 +26,7 @@ mod table;
 mod text;
 mod types;
 
-pub use collation::{Charset, Collation, collated_column};
+pub use collation::{Charset, Collation};
 pub use column::MySqlColumn;
 pub use default::{MySqlDefault, now_expression};
 pub use definition::action_words;

@@ -1,0 +1,121 @@
+//! Finds child rows that spell their parent's key differently, such as `'a'` for `'A'`.
+//!
+//! A foreign key compares text exactly, so a checked write cannot create such a row. MySQL can, and its dumps are
+//! restored without checks. When the parent changes, the row must still get the action of its foreign key.
+//!
+//! MySQL's dialect indexes the collation keys of case-insensitive columns at both ends of a foreign key. The parent's
+//! unique index shows that no other parent can have the other spelling, and the child's index finds the rows.
+
+use aurora_page::{KeyBuf, Value};
+use aurora_proto::Volume;
+use aurora_scan::collation;
+use rustc_hash::FxHashSet;
+
+use crate::engine::Engine;
+use crate::error::Attempt;
+use crate::schema::index::{Index, IndexSource};
+use crate::txn::Txn;
+use crate::txn::deferred::Link;
+
+/// For an index of all rows that begins with `columns`, says for each of them whether the index ignores its case.
+fn case_flags(index: &Index, columns: &[u16]) -> Option<Vec<bool>> {
+    if !index.is_ready() || index.filter().is_some() {
+        return None;
+    }
+    let mut parts = index.parts();
+    let flag = |column: &u16| match parts.next()?.0 {
+        IndexSource::Column(own) => (own == column).then_some(false),
+        source @ IndexSource::Expr(_) => {
+            (source.collated_column() == Some(*column)).then_some(true)
+        }
+    };
+    columns.iter().map(flag).collect()
+}
+
+/// The prefix of the entries that `index` has for any spelling of `values`.
+fn prefix_of(index: &Index, values: &[Value]) -> Option<KeyBuf> {
+    let indexed = index
+        .parts()
+        .zip(values)
+        .map(|((source, _), value)| match (source, value) {
+            (IndexSource::Expr(_), Value::Text(text)) => Value::Bytes(collation::key(text)),
+            _ => value.clone(),
+        });
+    index.tree.key(&indexed.collect::<Vec<_>>()).ok()
+}
+
+impl<V: Volume> Engine<V> {
+    /// The child's index that compares as the parent's key does, if that key ignores case.
+    fn caseless_index<'l>(&self, txn: &Txn, link: &'l Link) -> Attempt<Option<&'l Index>> {
+        let reference = link.reference();
+        for index in &link.child.indexes {
+            if index
+                .parts()
+                .all(|(source, _)| source.collated_column().is_none())
+            {
+                continue;
+            }
+            let flags = case_flags(index, &reference.columns);
+            if !flags.as_ref().is_some_and(|flags| flags.contains(&true)) {
+                continue;
+            }
+            let parent = self.linked_head(txn, &link.child, &reference.def.parent)?;
+            let referred = parent
+                .referred_columns(reference.def.parent_index.as_deref())
+                .unwrap_or_default();
+            if parent.indexes.iter().any(|key| {
+                key.def.unique
+                    && key.def.parts.len() == referred.len()
+                    && case_flags(key, &referred) == flags
+            }) {
+                return Ok(Some(index));
+            }
+        }
+        Ok(None)
+    }
+
+    /// Whether a child's foreign key values are a spelling of its parent's.
+    pub(super) fn is_respelled(
+        &self,
+        txn: &Txn,
+        link: &Link,
+        values: &[Value],
+        of_parent: &[Value],
+    ) -> Attempt<bool> {
+        let index = self.caseless_index(txn, link)?;
+        Ok(index.is_some_and(|index| prefix_of(index, values) == prefix_of(index, of_parent)))
+    }
+
+    /// Returns the primary keys of the child rows that have another spelling of `values`, and no exact parent. `exact`
+    /// are all the rows with the same spelling.
+    #[inline(never)]
+    pub(super) fn respelled_children(
+        &self,
+        txn: &Txn,
+        link: &Link,
+        values: &[Value],
+        exact: &[KeyBuf],
+    ) -> Attempt<Vec<KeyBuf>> {
+        let index = self.caseless_index(txn, link)?;
+        let Some((index, prefix)) =
+            index.and_then(|index| Some((index, prefix_of(index, values)?)))
+        else {
+            return Ok(Vec::new());
+        };
+        let (child, reference) = (&link.child, link.reference());
+        self.check_readable(txn, child, index)?;
+        let parent = self.linked_head(txn, child, &reference.def.parent)?;
+        let exact: FxHashSet<&KeyBuf> = exact.iter().collect();
+        let mut found = Vec::new();
+        for key in self.first_rows(txn, (child, index), &prefix, usize::MAX)? {
+            if !exact.contains(&key)
+                && let Some(row) = self.get(txn, child, &key)?
+                && let Some(own) = self.referred_by(txn, child, reference, &row)?
+                && !self.has_parent(txn, reference, &parent, &own)?
+            {
+                found.push(key);
+            }
+        }
+        Ok(found)
+    }
+}
