@@ -141,7 +141,7 @@ class BackupWriter:
             "encryption": "aes-256-gcm" if self.key else None, "key_check": check,
         }  # fmt: skip
         self.write("format", json.dumps(described).encode())
-        latest = node.moment(None)
+        latest = node.resolve(None)
         base_lsn = max((layer.footer.last_lsn for layer in node.layers if layer.footer.kind == 1), default=0)
         layers = [self.layer(cluster, layer.name) for layer in node.layers]
         blobs = [self.blob(path) for path in sorted((cluster / "az1/node1/blobs").glob("blob-*"))]

@@ -220,7 +220,7 @@ def test_the_geometry_of_ten_gib_segments() -> None:
         first = geometry.first_page(extent)
         assert geometry.extent_of(first) == geometry.extent_of(first + 63) == extent
     assert geometry.extent_of(0) is None
-    assert geometry.map_place(geometry.extents) == (327_680, 0)
+    assert geometry.map_position(geometry.extents) == (327_680, 0)
 
 
 def test_a_record_that_does_not_follow_is_refused() -> None:

@@ -101,7 +101,7 @@ def microseconds(at: dt.datetime) -> int:
     return (at - _EPOCH) // dt.timedelta(microseconds=1)
 
 
-def moment(at: Any, manifest: Timelines, newest: Newest, upto: int) -> Moment:
+def resolve_commit(at: Any, manifest: Timelines, newest: Newest, upto: int) -> Moment:
     """Resolves ``at`` to a commit.
 
     Args:

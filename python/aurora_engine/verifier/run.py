@@ -26,10 +26,10 @@ class Source(Protocol):
     """A source of pages: a backup, or the data of storage nodes."""
 
     @property
-    def recordings(self) -> list[tuple[int | str, Recorded]]:
+    def recorded_digests(self) -> list[tuple[int | str, Recorded]]:
         """The row counts and digests that the source cluster recorded, each with its LSN or snapshot name."""
 
-    def moment(self, at: Any) -> Moment:
+    def resolve(self, at: Any) -> Moment:
         """Resolves ``at`` to a commit."""
 
     def volume(self, found: Moment) -> Volume:
@@ -74,7 +74,7 @@ class Verification:
             except Damaged as error:
                 self._checks.problems.append(Problem.of(error))
                 return "node", None
-            best, notes = directory.best()
+            best, notes = directory.best_contents()
             if directory.is_node:
                 self._notes += notes
                 return "node", best
@@ -99,7 +99,7 @@ class Verification:
         found: dict[str, TableReport] = {}
         try:
             if self._source is not None:
-                moment = self._source.moment(self._at)
+                moment = self._source.resolve(self._at)
                 volume = self._source.volume(moment)
                 catalogue = _catalogue(volume)
                 found = self._rebuild(self._source, moment, volume, catalogue)
@@ -130,9 +130,9 @@ class Verification:
         """Rebuilds the tables at ``moment``. Without ``at`` or ``names``, also checks every other recorded digest."""
         recorded: Recorded = {}
         others: list[tuple[int | str, Moment, Recorded]] = []
-        for at, tables_then in source.recordings:
+        for at, tables_then in source.recorded_digests:
             try:
-                then = source.moment(at)
+                then = source.resolve(at)
             except OutsideWindow as error:
                 self._notes.append(f"the source's digests at {at} can no longer be checked: {error}")
                 continue

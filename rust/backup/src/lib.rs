@@ -47,7 +47,7 @@ mod upload;
 pub use self::object_store::s3::CredentialKind;
 pub use self::object_store::{BackupStore, ObjectStoreError, ObjectStoreFault, Pieces};
 pub use error::Error;
-pub use format::manifest::TableProof;
+pub use format::manifest::TableChecksum;
 pub use lazy_restore::{Destination, LazyRestore, NodeDir, RestoreStatus, remove_restore_plan};
 pub use options::{BackupKey, BackupOptions};
 pub use redact::redact;

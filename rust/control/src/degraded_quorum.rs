@@ -15,16 +15,16 @@ use crate::displaced::displaced_groups;
 
 /// A change to the set of zones that count towards the quorum.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub enum Geometry {
+pub enum QuorumChange {
     /// Exclude all of a zone's members.
-    Narrow {
+    ExcludeZone {
         /// The zone.
         zone: String,
         /// Its nodes.
         nodes: NodeSet,
     },
     /// Readmit the excluded members.
-    Widen {
+    ReadmitZone {
         /// The excluded nodes.
         nodes: NodeSet,
     },
@@ -32,22 +32,25 @@ pub enum Geometry {
 
 /// Excludes a zone whose members have all been unreachable for long, or readmits one that is back and caught up.
 /// `complete(group, node)` says whether a copy has every durable record. Returns `None` during a replacement.
-pub fn geometry(
+pub fn next_quorum_change(
     manifest: &Manifest,
     long_unreachable: NodeSet,
     complete: impl Fn(PgId, NodeId) -> bool,
-) -> Option<Geometry> {
+) -> Option<QuorumChange> {
     if !manifest.pgs.iter().all(|pg| pg.settled()) {
         return None;
     }
-    let out = manifest.out();
+    let out = manifest.excluded_nodes();
     if !out.is_empty() {
         let groups = (0..manifest.pgs.len() as u32).map(PgId);
-        let is_caught_up = groups
-            .zip(&manifest.pgs)
-            .all(|(pg, members)| members.out().iter().all(|node| complete(pg, node)));
+        let is_caught_up = groups.zip(&manifest.pgs).all(|(pg, members)| {
+            members
+                .excluded_nodes()
+                .iter()
+                .all(|node| complete(pg, node))
+        });
         let can_readmit = long_unreachable.intersection(out).is_empty() && is_caught_up;
-        return can_readmit.then_some(Geometry::Widen { nodes: out });
+        return can_readmit.then_some(QuorumChange::ReadmitZone { nodes: out });
     }
     let members = manifest.members();
     let zones = manifest.nodes.iter().map(|node| &node.az);
@@ -71,7 +74,7 @@ pub fn geometry(
     let possible = is_only_zone_down
         && displaced_groups(manifest) == 0
         && manifest.without_zone(nodes).is_ok();
-    possible.then(|| Geometry::Narrow {
+    possible.then(|| QuorumChange::ExcludeZone {
         zone: zone.clone(),
         nodes,
     })
@@ -114,10 +117,10 @@ mod tests {
     }
 
     #[test]
-    fn a_zone_that_is_away_goes_out_and_comes_back_when_it_is_whole() {
+    fn an_unreachable_zone_is_excluded_until_it_has_caught_up() {
         let all = manifest();
         let decide = |m: &Manifest, down: &[u16], complete: bool| {
-            geometry(m, nodes(down), |pg, node| {
+            next_quorum_change(m, nodes(down), |pg, node| {
                 complete || (pg, node) != (PgId(1), NodeId(5))
             })
         };
@@ -125,7 +128,7 @@ mod tests {
             assert_eq!(decide(&all, down, true), None, "{down:?}");
         }
         let narrow = |zone: &str, ids: &[u16]| {
-            Some(Geometry::Narrow {
+            Some(QuorumChange::ExcludeZone {
                 zone: zone.into(),
                 nodes: nodes(ids),
             })
@@ -136,7 +139,7 @@ mod tests {
         assert_eq!(decide(&out, &[4, 5], true), None, "it is away");
         assert_eq!(decide(&out, &[4], true), None, "half of it is");
         assert_eq!(decide(&out, &[], false), None, "it lacks something");
-        let widen = Some(Geometry::Widen {
+        let widen = Some(QuorumChange::ReadmitZone {
             nodes: nodes(&[4, 5]),
         });
         assert_eq!(decide(&out, &[], true), widen);

@@ -35,7 +35,7 @@ pub fn displaced_groups(manifest: &Manifest) -> usize {
     manifest
         .pgs
         .iter()
-        .filter(|pg| pg.groups().iter().any(is_crowded))
+        .filter(|pg| pg.quorum_sets().iter().any(is_crowded))
         .count()
 }
 

@@ -52,8 +52,8 @@ pub mod repair;
 pub mod retention;
 
 pub use covering_sets::covers;
-pub use degraded_quorum::{Geometry, geometry};
+pub use degraded_quorum::{QuorumChange, next_quorum_change};
 pub use placement::{Move, Placement, PlacementError, rebalance};
 pub use promotion::{CLASSES, Candidate, Detector, TIER_MAX, choose, class_rank};
-pub use repair::{Opening, Policy, Seen, by_need, opening, renewals};
-pub use retention::{Roots, collection_floor, forget_before_us};
+pub use repair::{OpenDecision, Policy, ProbeResult, opening, rebuildable_nodes, sort_by_urgency};
+pub use retention::{Roots, collection_floor, timeline_expiry_cutoff_us};

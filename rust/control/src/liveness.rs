@@ -6,15 +6,15 @@ use std::time::Duration;
 
 use aurora_proto::{NodeId, NodeSet};
 
-/// The I/O calls in progress on one disk. They age only through [`Calls::tick`], so a pause of the whole process does
+/// The I/O calls in progress on one disk. They age only through [`PendingCalls::tick`], so a pause of the whole process does
 /// not make a disk look hung.
 #[derive(Debug, Default)]
-pub struct Calls {
+pub struct PendingCalls {
     ages: BTreeMap<u64, Duration>,
     last: u64,
 }
 
-impl Calls {
+impl PendingCalls {
     /// Records the start of a call and returns its id.
     pub fn begin(&mut self) -> u64 {
         self.last += 1;
@@ -56,9 +56,9 @@ pub fn newly_hung(
 
 /// How long each node has been continuously unreachable.
 #[derive(Debug, Default)]
-pub struct Absences(BTreeMap<NodeId, Duration>);
+pub struct Downtimes(BTreeMap<NodeId, Duration>);
 
-impl Absences {
+impl Downtimes {
     /// Advances the time by `passed`. `unreachable` is the full set of nodes that are unreachable now.
     pub fn tick(&mut self, passed: Duration, unreachable: NodeSet) {
         self.0.retain(|id, _| unreachable.contains(*id));

@@ -4,25 +4,25 @@
 
 use std::collections::BTreeSet;
 
-use aurora_proto::{Manifest, Membership, NodeId, NodeSet, Place};
+use aurora_proto::{Manifest, Membership, NodeId, NodeSet, QuorumSlot};
 use aurora_redo::PgId;
 
 use crate::displaced;
 use crate::placement::{Move, rebalance_volume, without_spare};
-use crate::repair::by_need;
+use crate::repair::sort_by_urgency;
 
 /// The maximum number of groups with a move in progress. Each move adds I/O on two nodes that also serve requests.
 pub const MOVING_MAX: usize = 8;
 
 /// The availability of the nodes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Presence {
+pub struct Availability {
     /// Nodes that are not acknowledging writes, for any reason.
-    pub mute: NodeSet,
+    pub unresponsive: NodeSet,
     /// Nodes whose data is gone.
     pub lost: NodeSet,
     /// Nodes that have been unresponsive for so long that their copies should move elsewhere.
-    pub away: NodeSet,
+    pub long_unresponsive: NodeSet,
     /// Whether a copy may move to another zone when its own has too few nodes. See [`crate::displaced`].
     pub across_zones: bool,
 }
@@ -58,7 +58,7 @@ struct PlanInputs {
     nodes: NodeSet,
     leaving: NodeSet,
     stranded: NodeSet,
-    mute: NodeSet,
+    unresponsive: NodeSet,
     groups: usize,
 }
 
@@ -89,7 +89,7 @@ impl Mover {
     pub fn next_steps(
         &mut self,
         manifest: &Manifest,
-        nodes: &Presence,
+        nodes: &Availability,
         has_all: impl Fn(PgId, NodeId) -> bool,
     ) -> Vec<Step> {
         let ends = moving(manifest).filter_map(|(pg, members)| end(pg, members, nodes, &has_all));
@@ -101,15 +101,19 @@ impl Mover {
         }
         let free_slots = MOVING_MAX.saturating_sub(moving(manifest).count());
         // Start no new moves while a recently lost node awaits its rebuild, which requires that no move is in progress.
-        let awaits_rebuild = !nodes.lost.is_subset(nodes.away);
-        if !steps.is_empty() || free_slots == 0 || awaits_rebuild || !manifest.out().is_empty() {
+        let awaits_rebuild = !nodes.lost.is_subset(nodes.long_unresponsive);
+        if !steps.is_empty()
+            || free_slots == 0
+            || awaits_rebuild
+            || !manifest.excluded_nodes().is_empty()
+        {
             return steps;
         }
         self.plan(manifest, nodes);
         // Sort on every call: a group with two copies to move becomes less urgent after the first move.
-        by_need(&mut self.planned, |next| {
+        sort_by_urgency(&mut self.planned, |next| {
             let members = manifest.pgs[next.pg.0 as usize].nodes();
-            members.difference(nodes.mute).len()
+            members.difference(nodes.unresponsive).len()
         });
         for next in &self.planned {
             if steps.len() < free_slots && steps.iter().all(|step| step.pg != next.pg) {
@@ -120,13 +124,15 @@ impl Mover {
     }
 
     /// Recomputes the plan, unless the cached one is still valid.
-    fn plan(&mut self, manifest: &Manifest, nodes: &Presence) {
-        let stranded = without_spare(manifest, nodes.away);
+    fn plan(&mut self, manifest: &Manifest, nodes: &Availability) {
+        let stranded = without_spare(manifest, nodes.long_unresponsive);
         let inputs = PlanInputs {
             nodes: manifest.nodes.iter().map(|info| info.id).collect(),
-            leaving: manifest.draining().union(nodes.away.difference(stranded)),
+            leaving: manifest
+                .draining()
+                .union(nodes.long_unresponsive.difference(stranded)),
             stranded,
-            mute: nodes.mute,
+            unresponsive: nodes.unresponsive,
             groups: manifest.pgs.len(),
         };
         let epochs = manifest.pgs.iter().map(|pg| pg.epoch).sum();
@@ -144,13 +150,13 @@ impl Mover {
         let mut planned = rebalance_volume(manifest, inputs.leaving)
             .or_else(|_| rebalance_volume(manifest, manifest.draining()))
             .unwrap_or_default();
-        planned.retain(|next| !nodes.mute.contains(next.to));
+        planned.retain(|next| !nodes.unresponsive.contains(next.to));
         // A group with a planned move inside a zone is considered for displacement only after that move.
         let busy: BTreeSet<PgId> = planned.iter().map(|next| next.pg).collect();
         let others = displaced::moves(
             manifest,
             inputs.leaving.union(stranded),
-            nodes.mute,
+            nodes.unresponsive,
             nodes.across_zones,
         );
         planned.extend(others.into_iter().filter(|next| !busy.contains(&next.pg)));
@@ -171,7 +177,7 @@ fn moving(manifest: &Manifest) -> impl Iterator<Item = (PgId, &Membership)> {
 /// Whether a planned move has yet to begin.
 fn is_not_started(manifest: &Manifest, next: &Move) -> bool {
     let members = manifest.membership(next.pg);
-    members.is_some_and(|pg| pg.places.contains(&Place::Held(next.from)) && !pg.holds(next.to))
+    members.is_some_and(|pg| pg.slots.contains(&QuorumSlot::Held(next.from)) && !pg.holds(next.to))
 }
 
 /// Whether a step cancels a move by dropping its target.
@@ -196,13 +202,13 @@ fn begin(manifest: &Manifest, &Move { pg, from, to }: &Move) -> Option<Step> {
 fn end(
     pg: PgId,
     members: &Membership,
-    nodes: &Presence,
+    nodes: &Availability,
     has_all: impl Fn(PgId, NodeId) -> bool,
 ) -> Option<Step> {
     members.moves().find_map(|(from, to)| {
         let (next, leaves) = if has_all(pg, to) {
             (members.complete(from, to), from)
-        } else if nodes.lost.union(nodes.away).contains(to) {
+        } else if nodes.lost.union(nodes.long_unresponsive).contains(to) {
             // Revert even to a lost source, because no node can be rebuilt while a move is in progress.
             (members.revert(from, to), to)
         } else {

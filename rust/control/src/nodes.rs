@@ -44,7 +44,7 @@ pub fn next_members(
     // Find the members to exclude by their zone. A node without copies is in no group yet, so the manifest does not
     // list it as excluded.
     let zone = |id| manifest.node(id).map(|info| &info.az);
-    let excluded = manifest.out().first().and_then(zone);
+    let excluded = manifest.excluded_nodes().first().and_then(zone);
     let out: NodeSet = members
         .nodes()
         .iter()

@@ -16,7 +16,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use aurora_proto::{Manifest, Membership, NodeId, NodeInfo, NodeSet, Place};
+use aurora_proto::{Manifest, Membership, NodeId, NodeInfo, NodeSet, QuorumSlot};
 use aurora_redo::PgId;
 use thiserror::Error;
 
@@ -239,8 +239,10 @@ pub fn without_spare(manifest: &Manifest, unreachable: NodeSet) -> NodeSet {
 
 /// The members that a group will have once its running replacements complete.
 fn holders(pg: &Membership) -> impl Iterator<Item = NodeId> + '_ {
-    pg.places.iter().map(|place| match *place {
-        Place::Held(node) | Place::Out(node) | Place::Moving { to: node, .. } => node,
+    pg.slots.iter().map(|slot| match *slot {
+        QuorumSlot::Held(node)
+        | QuorumSlot::Excluded(node)
+        | QuorumSlot::Moving { to: node, .. } => node,
     })
 }
 
@@ -289,7 +291,7 @@ fn moves(
 
 /// Whether a group may be rebalanced: it has no replacement in progress and no excluded zone.
 pub(crate) fn may_move(pg: &Membership) -> bool {
-    pg.settled() && pg.out().is_empty()
+    pg.settled() && pg.excluded_nodes().is_empty()
 }
 
 /// The working state of [`rebalance`].

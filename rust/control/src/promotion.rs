@@ -58,7 +58,7 @@ pub fn choose(candidates: &[Candidate]) -> Option<&Candidate> {
 #[derive(Clone, Debug)]
 pub struct Detector {
     silence_us_max: i64,
-    heard: BTreeMap<String, i64>,
+    last_heartbeat_us: BTreeMap<String, i64>,
 }
 
 impl Detector {
@@ -66,23 +66,25 @@ impl Detector {
     pub fn new(silence_us_max: i64) -> Detector {
         Detector {
             silence_us_max,
-            heard: BTreeMap::new(),
+            last_heartbeat_us: BTreeMap::new(),
         }
     }
 
     /// Records a heartbeat, and starts monitoring the instance if it is new.
-    pub fn heard(&mut self, name: &str, now_us: i64) {
-        match self.heard.get_mut(name) {
+    pub fn record_heartbeat(&mut self, name: &str, now_us: i64) {
+        match self.last_heartbeat_us.get_mut(name) {
             Some(last) => *last = now_us.max(*last),
             None => {
-                self.heard.insert(name.to_owned(), now_us);
+                self.last_heartbeat_us.insert(name.to_owned(), now_us);
             }
         }
     }
 
     /// Starts monitoring an instance. Has no effect if it is monitored already.
     pub fn watch(&mut self, name: &str, now_us: i64) {
-        self.heard.entry(name.to_owned()).or_insert(now_us);
+        self.last_heartbeat_us
+            .entry(name.to_owned())
+            .or_insert(now_us);
     }
 
     /// Checks an instance, and starts monitoring it if it is new. Returns the time since its last heartbeat, once that
@@ -91,22 +93,24 @@ impl Detector {
     /// The next check then restarts the timer, so a failed failover is retried after another detection time.
     pub fn check(&mut self, name: &str, is_heard: bool, now_us: i64) -> Option<i64> {
         match is_heard {
-            true => self.heard(name, now_us),
+            true => self.record_heartbeat(name, now_us),
             false => self.watch(name, now_us),
         }
         let silence_us = self.overdue_us(name, now_us)?;
-        self.heard.remove(name);
+        self.last_heartbeat_us.remove(name);
         Some(silence_us)
     }
 
     fn overdue_us(&self, name: &str, now_us: i64) -> Option<i64> {
-        let silence = now_us - self.heard.get(name)?;
+        let silence = now_us - self.last_heartbeat_us.get(name)?;
         (silence >= self.silence_us_max).then_some(silence)
     }
 
     /// Extends all deadlines after the detector itself was paused, for example because the machine slept.
-    pub fn excuse(&mut self, pause_us: i64) {
-        self.heard.values_mut().for_each(|last| *last += pause_us);
+    pub fn extend_deadlines(&mut self, pause_us: i64) {
+        self.last_heartbeat_us
+            .values_mut()
+            .for_each(|last| *last += pause_us);
     }
 }
 
@@ -145,11 +149,11 @@ mod tests {
         let mut detector = Detector::new(1000);
         detector.watch("w", 0);
         assert_eq!(detector.overdue_us("w", 999), None);
-        detector.heard("w", 500);
-        detector.heard("w", 400);
+        detector.record_heartbeat("w", 500);
+        detector.record_heartbeat("w", 400);
         assert_eq!(detector.overdue_us("w", 1499), None);
         assert_eq!(detector.overdue_us("w", 1500), Some(1000));
-        detector.excuse(2000);
+        detector.extend_deadlines(2000);
         assert_eq!(detector.overdue_us("w", 3000), None);
         assert_eq!(detector.overdue_us("unknown", 9999), None);
         assert!(detector.check("w", false, 50_000).is_some());

@@ -10,9 +10,9 @@ use aurora_proto::{Manifest, Membership, NodeId, NodeInfo, NodeSet, Replacement}
 
 /// The result of probing a node's directory.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Seen {
+pub enum ProbeResult {
     /// The directory has the identity and incarnation that the manifest lists.
-    Living,
+    Intact,
     /// The directory is missing, or does not hold this node's data.
     Lost {
         /// The current device number of the nearest existing parent directory.
@@ -34,7 +34,7 @@ pub struct Policy {
 
 /// How a cluster can be opened.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub enum Opening {
+pub enum OpenDecision {
     /// Open for writing. Lost nodes are recreated empty and hydrated from the others.
     RecreateAndHydrate {
         /// The nodes to rebuild.
@@ -55,17 +55,21 @@ pub enum Opening {
 }
 
 /// Decides how a cluster can be opened, given the probes of its nodes. A node that is not in `seen` counts as unknown.
-pub fn opening(manifest: &Manifest, seen: &[(NodeId, Seen)], policy: Policy) -> Opening {
+pub fn opening(
+    manifest: &Manifest,
+    seen: &[(NodeId, ProbeResult)],
+    policy: Policy,
+) -> OpenDecision {
     let found = |id| {
         seen.iter()
             .find(|(node, _)| *node == id)
-            .map_or(Seen::Unknown, |(_, seen)| *seen)
+            .map_or(ProbeResult::Unknown, |(_, seen)| *seen)
     };
     let living: NodeSet = manifest
         .nodes
         .iter()
         .map(|n| n.id)
-        .filter(|id| found(*id) == Seen::Living)
+        .filter(|id| found(*id) == ProbeResult::Intact)
         .collect();
     let missing = manifest.members().difference(living);
     let every = |holds: &dyn Fn(&Membership) -> bool| manifest.pgs.iter().all(holds);
@@ -73,13 +77,13 @@ pub fn opening(manifest: &Manifest, seen: &[(NodeId, Seen)], policy: Policy) -> 
     let full = living.difference(manifest.tails());
     let has_pages = |pg: &Membership| !pg.nodes().intersection(full).is_empty();
     if !every(&|pg| has_pages(pg) && (policy.accept_loss || pg.read_quorum().satisfied(living))) {
-        return Opening::Refuse { missing };
+        return OpenDecision::Refuse { missing };
     }
     let replace: Vec<Replacement> = manifest
         .nodes
         .iter()
         .filter_map(|info| match found(info.id) {
-            Seen::Lost { device } if device == info.device => Some(rebuilt_in_place(info)),
+            ProbeResult::Lost { device } if device == info.device => Some(rebuilt_in_place(info)),
             _ => None,
         })
         .collect();
@@ -92,9 +96,9 @@ pub fn opening(manifest: &Manifest, seen: &[(NodeId, Seen)], policy: Policy) -> 
         living
     };
     if !every(&|pg| pg.write_quorum().satisfied(enough)) {
-        return Opening::ReadOnly { missing };
+        return OpenDecision::ReadOnly { missing };
     }
-    Opening::RecreateAndHydrate {
+    OpenDecision::RecreateAndHydrate {
         replace,
         absent: manifest.members().difference(rebuilt),
     }
@@ -118,7 +122,7 @@ fn rebuilt_in_place(info: &NodeInfo) -> Replacement {
 /// acknowledgements no longer count.
 ///
 /// [`Writer::forget`]: aurora_proto::Writer::forget
-pub fn renewals(manifest: &Manifest, lost: &[(NodeId, Seen)]) -> Vec<Replacement> {
+pub fn rebuildable_nodes(manifest: &Manifest, lost: &[(NodeId, ProbeResult)]) -> Vec<Replacement> {
     let gone: NodeSet = lost.iter().map(|(id, _)| *id).collect();
     let living = manifest.members().difference(gone);
     let write = |pg: &Membership| pg.settled() && pg.write_quorum().satisfied(living);
@@ -128,7 +132,7 @@ pub fn renewals(manifest: &Manifest, lost: &[(NodeId, Seen)]) -> Vec<Replacement
     let is_on_its_device = |info: &&NodeInfo| {
         lost.contains(&(
             info.id,
-            Seen::Lost {
+            ProbeResult::Lost {
                 device: info.device,
             },
         ))
@@ -142,12 +146,12 @@ pub fn renewals(manifest: &Manifest, lost: &[(NodeId, Seen)]) -> Vec<Replacement
 }
 
 /// Sorts repairs by urgency: groups with the fewest healthy copies come first. The sort is stable.
-pub fn by_need<T>(repairs: &mut [T], healthy_copies: impl Fn(&T) -> usize) {
+pub fn sort_by_urgency<T>(repairs: &mut [T], healthy_copies: impl Fn(&T) -> usize) {
     repairs.sort_by_cached_key(healthy_copies);
 }
 
 /// The maximum number of copies that receive a repair chunk concurrently.
-pub const AT_ONCE_MAX: usize = 4;
+pub const CONCURRENT_REPAIRS_MAX: usize = 4;
 
 /// A rate limiter for repair traffic. Chunks are indivisible, so a round may exceed its grant, and later rounds repay
 /// the debt. Unused bytes do not carry over.
@@ -251,21 +255,21 @@ mod tests {
     }
 
     /// Probe results in which the nodes `ids` are lost but their devices are present.
-    fn lost(ids: &[u16]) -> Vec<(NodeId, Seen)> {
+    fn lost(ids: &[u16]) -> Vec<(NodeId, ProbeResult)> {
         let seen = |id| {
             if ids.contains(&id) {
-                Seen::Lost {
+                ProbeResult::Lost {
                     device: 1 + u64::from(id / 2),
                 }
             } else {
-                Seen::Living
+                ProbeResult::Intact
             }
         };
         (0..6).map(|id| (NodeId(id), seen(id))).collect()
     }
 
-    fn recreated(opening: &Opening) -> Vec<(u16, u64)> {
-        let Opening::RecreateAndHydrate { replace, .. } = opening else {
+    fn recreated(opening: &OpenDecision) -> Vec<(u16, u64)> {
+        let OpenDecision::RecreateAndHydrate { replace, .. } = opening else {
             panic!("{opening:?}")
         };
         replace
@@ -283,13 +287,13 @@ mod tests {
         assert_eq!(recreated(&decide(&[0, 1])), [(0, 4), (1, 4)]);
         assert_eq!(
             decide(&[0, 1, 2]),
-            Opening::ReadOnly {
+            OpenDecision::ReadOnly {
                 missing: nodes(&[0, 1, 2])
             }
         );
         assert_eq!(
             decide(&[0, 1, 2, 3]),
-            Opening::Refuse {
+            OpenDecision::Refuse {
                 missing: nodes(&[0, 1, 2, 3])
             }
         );
@@ -303,58 +307,58 @@ mod tests {
         );
         assert!(matches!(
             opening(&m, &lost(&[0, 1, 2, 3]), rebuild),
-            Opening::Refuse { .. }
+            OpenDecision::Refuse { .. }
         ));
     }
 
     /// A disk that is not mounted is waited for: nothing is created in its place.
     #[test]
-    fn a_device_that_is_not_there_is_left_alone() {
+    fn a_node_on_a_missing_device_is_not_rebuilt() {
         let m = manifest();
         let mut seen = lost(&[]);
-        seen[4].1 = Seen::Lost { device: 99 };
-        seen[5].1 = Seen::Unknown;
+        seen[4].1 = ProbeResult::Lost { device: 99 };
+        seen[5].1 = ProbeResult::Unknown;
         let open = opening(&m, &seen, Policy::default());
         assert_eq!(
             open,
-            Opening::RecreateAndHydrate {
+            OpenDecision::RecreateAndHydrate {
                 replace: vec![],
                 absent: nodes(&[4, 5])
             }
         );
-        seen[3].1 = Seen::Unknown;
+        seen[3].1 = ProbeResult::Unknown;
         let rebuild = Policy {
             rebuild_from_read_quorum: true,
             accept_loss: false,
         };
         assert_eq!(
             opening(&m, &seen, rebuild),
-            Opening::ReadOnly {
+            OpenDecision::ReadOnly {
                 missing: nodes(&[3, 4, 5])
             }
         );
         assert!(matches!(
             opening(&m, &seen[..2], rebuild),
-            Opening::Refuse { .. }
+            OpenDecision::Refuse { .. }
         ));
     }
 
     #[test]
     fn a_node_lost_while_running_is_rebuilt_in_place() {
         let m = manifest();
-        let renewed = |m: &Manifest, seen: &[(NodeId, Seen)]| -> Vec<(u16, u64)> {
-            let renewals = renewals(m, seen);
-            renewals
+        let renewed = |m: &Manifest, seen: &[(NodeId, ProbeResult)]| -> Vec<(u16, u64)> {
+            let rebuildable_nodes = rebuildable_nodes(m, seen);
+            rebuildable_nodes
                 .iter()
                 .map(|r| (r.lost.0, r.with.incarnation))
                 .collect()
         };
-        let at = |id: u16, device| (NodeId(id), Seen::Lost { device });
+        let at = |id: u16, device| (NodeId(id), ProbeResult::Lost { device });
         assert_eq!(renewed(&m, &[]), []);
         assert_eq!(renewed(&m, &[at(4, 3)]), [(4, 4)]);
         assert_eq!(renewed(&m, &[at(4, 3), at(5, 3)]), [(4, 4), (5, 4)]);
         assert_eq!(renewed(&m, &[at(4, 9), at(5, 3)]), [(5, 4)]);
-        assert_eq!(renewed(&m, &[(NodeId(4), Seen::Unknown)]), []);
+        assert_eq!(renewed(&m, &[(NodeId(4), ProbeResult::Unknown)]), []);
         let three = [at(0, 1), at(4, 3), at(5, 3)];
         assert_eq!(renewed(&m, &three), [], "the others are no write quorum");
         let mut moving = m.clone();
@@ -395,7 +399,7 @@ mod tests {
     #[test]
     fn the_fewest_healthy_copies_come_first_and_equals_stay_in_order() {
         let mut repairs = [("a", 5), ("b", 3), ("c", 5), ("d", 4), ("e", 3)];
-        by_need(&mut repairs, |(_, copies)| *copies);
+        sort_by_urgency(&mut repairs, |(_, copies)| *copies);
         assert_eq!(repairs.map(|(name, _)| name), ["b", "e", "d", "a", "c"]);
     }
 }

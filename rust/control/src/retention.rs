@@ -39,7 +39,7 @@ pub fn collection_floor(manifest: &Manifest, roots: &Roots) -> Lsn {
 }
 
 /// The cutoff time: timelines abandoned before it can be dropped.
-pub fn forget_before_us(now_us: i64, window_us: u64) -> i64 {
+pub fn timeline_expiry_cutoff_us(now_us: i64, window_us: u64) -> i64 {
     now_us.saturating_sub(i64::try_from(window_us).unwrap_or(i64::MAX))
 }
 
@@ -121,13 +121,15 @@ mod tests {
             ..Roots::default()
         };
         assert_eq!(collection_floor(&m, &roots), Lsn(600));
-        let later = m.forgetting(forget_before_us(100, 50)).unwrap();
+        let later = m
+            .without_expired_timelines(timeline_expiry_cutoff_us(100, 50))
+            .unwrap();
         assert_eq!(collection_floor(&later, &roots), Lsn(1050));
     }
 
     #[test]
     fn times_far_away() {
-        assert_eq!(forget_before_us(100, 30), 70);
-        assert_eq!(forget_before_us(-5, u64::MAX), i64::MIN);
+        assert_eq!(timeline_expiry_cutoff_us(100, 30), 70);
+        assert_eq!(timeline_expiry_cutoff_us(-5, u64::MAX), i64::MIN);
     }
 }

@@ -1,4 +1,4 @@
-//! A model test of backup retention, with random bases, log ranges, backtracks and snapshots. After `keep`, all
+//! A model test of backup retention, with random bases, log ranges, backtracks and snapshots. After `select_retained`, all
 //! snapshots and all commits in the retention period must still be restorable.
 
 use aurora_control::backup::{self, BaseFacts, Era, RangeFacts};
@@ -169,7 +169,7 @@ proptest! {
             .filter(|(history, lsn)| possible(&model.bases, &model.ranges, history, *lsn))
             .collect();
         let points = backup::points(&model.eras, &model.ranges, &model.snapshots, model.now_us, days);
-        let keep = backup::keep(&model.bases, &model.ranges, &points, model.snapshots.len());
+        let keep = backup::select_retained(&model.bases, &model.ranges, &points, model.snapshots.len());
         let bases: Vec<_> = model.bases.iter().filter(|base| keep.bases.contains(&base.id)).cloned().collect();
         let ranges: Vec<_> = keep.ranges.iter().map(|i| model.ranges[*i]).collect();
         for (history, lsn) in promised {
@@ -186,7 +186,7 @@ proptest! {
             model.take(&Step::Base { versions: 0 });
         }
         let points = backup::points(&model.eras, &model.ranges, &[], model.now_us, 7);
-        let keep = backup::keep(&model.bases, &model.ranges, &points, 0);
+        let keep = backup::select_retained(&model.bases, &model.ranges, &points, 0);
         prop_assert!(keep.bases.len() <= 18 && keep.ranges.len() <= 18, "{} bases, {} ranges", keep.bases.len(), keep.ranges.len());
     }
 }

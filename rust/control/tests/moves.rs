@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use aurora_control::displaced::displaced_groups;
-use aurora_control::moves::{MOVING_MAX, Mover, Presence, Step};
-use aurora_control::{Seen, renewals};
+use aurora_control::moves::{Availability, MOVING_MAX, Mover, Step};
+use aurora_control::{ProbeResult, rebuildable_nodes};
 use aurora_page::VolumeId;
 use aurora_proto::{ClusterId, Manifest, NewCluster, NodeId, NodeSet};
 
@@ -13,7 +13,7 @@ use crate::placement::{nodes, volume};
 /// Four nodes in each zone, evenly loaded.
 struct Cluster {
     manifest: Manifest,
-    presence: Presence,
+    presence: Availability,
     mover: Mover,
 }
 
@@ -33,7 +33,7 @@ impl Cluster {
         manifest.pgs = volume(&manifest.nodes, groups);
         Cluster {
             manifest,
-            presence: Presence::default(),
+            presence: Availability::default(),
             mover: Mover::default(),
         }
     }
@@ -109,12 +109,15 @@ fn nothing_new_comes_to_a_node_that_drains() {
 #[test]
 fn the_groups_with_the_fewest_copies_move_first() {
     let mut cluster = Cluster::new(100);
-    let away = NodeSet::one(NodeId(0)).with(NodeId(4));
-    (cluster.presence.mute, cluster.presence.away) = (away, away);
+    let long_unresponsive = NodeSet::one(NodeId(0)).with(NodeId(4));
+    (
+        cluster.presence.unresponsive,
+        cluster.presence.long_unresponsive,
+    ) = (long_unresponsive, long_unresponsive);
     assert_eq!(cluster.plan_steps(false).len(), MOVING_MAX);
     let begins = cluster.finish().into_iter().filter(|step| step.is_begin);
     let copies: Vec<usize> = begins
-        .map(|step| 6 - step.next.nodes().intersection(away).len())
+        .map(|step| 6 - step.next.nodes().intersection(long_unresponsive).len())
         .collect();
     assert!(copies[MOVING_MAX] == 4 && copies.is_sorted(), "{copies:?}");
 }
@@ -146,16 +149,16 @@ fn a_move_ends_when_both_of_its_nodes_are_gone() {
         } else {
             NodeSet::one(from)
         };
-        cluster.presence = Presence {
-            mute: both,
+        cluster.presence = Availability {
+            unresponsive: both,
             lost,
-            away: both.difference(lost),
+            long_unresponsive: both.difference(lost),
             across_zones: false,
         };
         cluster.step(false);
         let device = cluster.manifest.node(from).unwrap().device;
         assert_eq!(
-            renewals(&cluster.manifest, &[(from, Seen::Lost { device })]).len(),
+            rebuildable_nodes(&cluster.manifest, &[(from, ProbeResult::Lost { device })]).len(),
             1
         );
     }
@@ -172,33 +175,41 @@ fn copies_leave_their_zone_only_where_that_is_asked_for_and_come_back() {
             .collect::<NodeSet>()
     };
     for (bits, across_zones) in (0..256).flat_map(|bits| [(bits, false), (bits, true)]) {
-        let away: NodeSet = (0..8)
+        let long_unresponsive: NodeSet = (0..8)
             .filter(|id| bits >> id & 1 == 1)
             .map(NodeId)
             .collect();
-        let left = [0, 1, 2].map(|number| zone(number).difference(away).len());
+        let left = [0, 1, 2].map(|number| zone(number).difference(long_unresponsive).len());
         let mut cluster = Cluster::new(GROUPS as u32);
-        cluster.presence = Presence {
-            mute: away,
-            away,
+        cluster.presence = Availability {
+            unresponsive: long_unresponsive,
+            long_unresponsive,
             across_zones,
-            ..Presence::default()
+            ..Availability::default()
         };
         let mut steps = cluster.finish();
         let borrows = usize::from(across_zones && left.contains(&1));
         assert_eq!(
             displaced_groups(&cluster.manifest),
             borrows * GROUPS,
-            "{away}"
+            "{long_unresponsive}"
         );
         let copies = left.iter().map(|nodes| nodes.min(&2)).sum::<usize>() + borrows;
         for pg in &cluster.manifest.pgs {
-            assert_eq!(pg.nodes().difference(away).len(), copies, "{away}");
+            assert_eq!(
+                pg.nodes().difference(long_unresponsive).len(),
+                copies,
+                "{long_unresponsive}"
+            );
         }
-        cluster.presence = Presence::default();
+        cluster.presence = Availability::default();
         steps.extend(cluster.finish());
-        assert_eq!(displaced_groups(&cluster.manifest), 0, "{away}");
-        for members in steps.iter().flat_map(|step| step.next.groups()) {
+        assert_eq!(
+            displaced_groups(&cluster.manifest),
+            0,
+            "{long_unresponsive}"
+        );
+        for members in steps.iter().flat_map(|step| step.next.quorum_sets()) {
             assert!(
                 (0..3).all(|number| (1..=3).contains(&members.intersection(zone(number)).len()))
             );
@@ -210,12 +221,12 @@ fn copies_leave_their_zone_only_where_that_is_asked_for_and_come_back() {
 #[test]
 fn a_copy_goes_on_to_the_third_zone_when_its_host_drains() {
     let mut cluster = Cluster::new(8);
-    let away: NodeSet = [0, 1, 2, 4].into_iter().map(NodeId).collect();
-    cluster.presence = Presence {
-        mute: away,
-        away,
+    let long_unresponsive: NodeSet = [0, 1, 2, 4].into_iter().map(NodeId).collect();
+    cluster.presence = Availability {
+        unresponsive: long_unresponsive,
+        long_unresponsive,
         across_zones: true,
-        ..Presence::default()
+        ..Availability::default()
     };
     let (hosts, third) = ([5, 6, 7].map(NodeId), [8, 9].map(NodeId));
     third.into_iter().for_each(|id| cluster.drain(id));
@@ -241,18 +252,18 @@ fn a_copy_goes_on_to_the_third_zone_when_its_host_drains() {
 #[test]
 fn a_plan_does_not_outlive_the_moves_that_it_counted_on() {
     let mut cluster = Cluster::new(12);
-    let absent = |away| Presence {
-        mute: away,
-        away,
-        ..Presence::default()
+    let absent = |long_unresponsive| Availability {
+        unresponsive: long_unresponsive,
+        long_unresponsive,
+        ..Availability::default()
     };
     cluster.presence = absent(NodeSet::one(NodeId(0)));
     let begun = cluster.step(false).len();
-    cluster.presence = Presence::default();
+    cluster.presence = Availability::default();
     let opposite = cluster.step(false).len();
     assert!(opposite > 0);
     cluster.presence = absent((0..4).map(NodeId).collect());
     assert_eq!(cluster.step(false).len(), begun + opposite);
-    cluster.presence = Presence::default();
+    cluster.presence = Availability::default();
     assert_eq!(cluster.finish(), []);
 }

@@ -213,7 +213,9 @@ fn a_zone_that_is_out_is_out_for_a_new_group_on_its_other_nodes() {
     let ids = |ids: [u16; 2]| ids.map(NodeId).into_iter().collect::<NodeSet>();
     let narrow = manifest.spread().without_zone(ids([0, 1])).unwrap();
     assert_eq!(
-        next_members(&narrow, NodeSet::EMPTY).unwrap().out(),
+        next_members(&narrow, NodeSet::EMPTY)
+            .unwrap()
+            .excluded_nodes(),
         ids([2, 3])
     );
 }

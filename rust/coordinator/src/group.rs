@@ -2,7 +2,7 @@
 
 use aurora_node::ToNode;
 use aurora_page::{Lsn, PageId};
-use aurora_proto::{Ask, Gap, Job, NodeId, NodeSet, shared_by_full};
+use aurora_proto::{Ask, Gap, Job, NodeId, NodeSet, full_copies_complete_lsn};
 use aurora_redo::PgId;
 
 /// A log-only copy may skip only what so many full copies have. It would otherwise stand in a quorum for too few.
@@ -90,7 +90,7 @@ impl Group {
         }
         let scl = |id| Some(self.copy(id).filter(|copy| copy.has_log)?.scl);
         let others = self.copies.iter().filter(|copy| copy.node != node);
-        shared_by_full(self.awaited.iter().map(scl), others.map(|it| it.released))
+        full_copies_complete_lsn(self.awaited.iter().map(scl), others.map(|it| it.released))
     }
 
     /// The repair of an empty copy, if a full copy has everything. Adjacent groups get different sources.

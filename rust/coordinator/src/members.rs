@@ -8,7 +8,7 @@
 //!   finish    only their quorum is needed, and the copies that have left are dropped
 //! ```
 
-use aurora_control::Geometry;
+use aurora_control::QuorumChange;
 use aurora_control::moves::Step;
 use aurora_page::inject_bug;
 use aurora_proto::{Manifest, Membership, NodeId, NodeSet};
@@ -43,7 +43,7 @@ pub enum Change {
     /// Moves begin or end, one for a group at most.
     Moves(Vec<Step>),
     /// A zone leaves the quorum, or rejoins it.
-    Zones(Geometry),
+    Zones(QuorumChange),
 }
 
 impl Change {
@@ -66,8 +66,8 @@ impl Change {
         match self {
             Change::Moves(_) => 100,
             // The zone may be slower than the others, and catches up once commits wait for it.
-            Change::Zones(Geometry::Widen { .. }) => 5,
-            Change::Zones(Geometry::Narrow { .. }) => 0,
+            Change::Zones(QuorumChange::ReadmitZone { .. }) => 5,
+            Change::Zones(QuorumChange::ExcludeZone { .. }) => 0,
         }
     }
 
@@ -79,13 +79,13 @@ impl Change {
                 let members = steps.iter().map(|step| (step.pg, step.next.clone()));
                 now.with_members(&members.collect::<Vec<_>>()).ok()
             }
-            Change::Zones(Geometry::Narrow { nodes, .. }) => now.without_zone(*nodes).ok(),
-            Change::Zones(Geometry::Widen { .. }) => now.with_all_zones().ok(),
+            Change::Zones(QuorumChange::ExcludeZone { nodes, .. }) => now.without_zone(*nodes).ok(),
+            Change::Zones(QuorumChange::ReadmitZone { .. }) => now.with_all_zones().ok(),
         };
         let newcomers = self.newcomers().into_iter().map(|(_, node)| node);
         Some(newcomers.fold(
             next?.with_receiving(NodeSet::EMPTY),
-            Manifest::with_newcomer,
+            Manifest::with_new_copy_on,
         ))
     }
 

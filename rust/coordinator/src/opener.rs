@@ -34,7 +34,7 @@ pub struct Patience {
 /// How a recovery treats nodes that may have lost the ends of their logs. Times are in microseconds.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Caution {
-    /// How long it waits for [`Plan::unheard`]. Then it goes on without those nodes.
+    /// How long it waits for [`Plan::possibly_ahead`]. Then it goes on without those nodes.
     pub crashed_us: u64,
     /// The nodes that it does not wait for in that way, because the driver has done so, or knows that they are empty.
     pub given_up: NodeSet,
@@ -155,10 +155,10 @@ impl Opener {
         }
     }
 
-    /// See [`Recovery::on_doubt`]. Call it before the node's inventory is passed on.
-    pub fn on_doubt(&mut self, node: NodeId) {
+    /// See [`Recovery::on_crash_reported`]. Call it before the node's inventory is passed on.
+    pub fn on_crash_reported(&mut self, node: NodeId) {
         if let Phase::Fencing(recovery) = &mut self.phase {
-            recovery.on_doubt(node);
+            recovery.on_crash_reported(node);
         }
     }
 
@@ -191,7 +191,7 @@ impl Opener {
     /// Adds what is unanswered to `sends`, and takes the next step if it can.
     ///
     /// # Errors
-    /// [`RecoveryError::Hole`] or [`RecoveryError::Lacking`] if more is lost than the quorum tolerates.
+    /// [`RecoveryError::Hole`] or [`RecoveryError::MissingCommit`] if more is lost than the quorum tolerates.
     pub fn tick(&mut self, now_us: u64, sends: &mut Vec<Send>) -> Result<Progress, RecoveryError> {
         let waited_us = now_us - self.since_us;
         match &self.phase {
@@ -277,11 +277,15 @@ impl Opener {
         } = self.caution;
         inject_bug!(CrashedNodesTrusted => let crashed_us = 0);
         let awaited = missing.difference(given_up);
-        let is_unsure = |plan: &Plan| !plan.unheard().intersection(awaited).is_empty();
-        let planned = recovery.plan().and_then(|plan| match plan.lacking() {
-            Some(lsn) if damaged_us.is_some() => Err(RecoveryError::Lacking { lsn, missing }),
-            _ => Ok(plan),
-        });
+        let is_unsure = |plan: &Plan| !plan.possibly_ahead().intersection(awaited).is_empty();
+        let planned = recovery
+            .plan()
+            .and_then(|plan| match plan.missing_commit() {
+                Some(lsn) if damaged_us.is_some() => {
+                    Err(RecoveryError::MissingCommit { lsn, missing })
+                }
+                _ => Ok(plan),
+            });
         match planned {
             Ok(plan) if waited_us < crashed_us && is_unsure(&plan) => Ok(None),
             Ok(plan) if waited_us < self.patience.write_quorum_us && !plan.can_open() => Ok(None),
@@ -289,7 +293,7 @@ impl Opener {
             Err(RecoveryError::NotEnough { .. }) => Ok(None),
             // Log-only copies and a full copy that is being filled are a read quorum without pages.
             Err(RecoveryError::Hole { pg, .. }) if awaits_full(pg) => Ok(None),
-            Err(RecoveryError::Hole { .. } | RecoveryError::Lacking { .. })
+            Err(RecoveryError::Hole { .. } | RecoveryError::MissingCommit { .. })
                 if !missing.is_empty() && Some(waited_us) < damaged_us =>
             {
                 Ok(None)
@@ -321,7 +325,7 @@ impl Opener {
     /// Whether enough full copies have a range, or all that can get it.
     fn may_skip(&self, plan: &Plan, job: &Job) -> bool {
         let full = plan.complete(job.pg).difference(self.tails);
-        plan.may_pass(job)
+        plan.may_skip_range(job)
             && (full.len() >= FULL_COPIES_MIN || plan.awaited_full(job.pg).is_empty())
     }
 

@@ -7,8 +7,8 @@
 use std::collections::VecDeque;
 use std::time::Duration;
 
-use aurora_control::by_need;
-use aurora_control::repair::{AT_ONCE_MAX, BackOff, next_source};
+use aurora_control::repair::{BackOff, CONCURRENT_REPAIRS_MAX, next_source};
+use aurora_control::sort_by_urgency;
 use aurora_page::{Lsn, inject_bug, skip_if_bug};
 use aurora_proto::{Job, NodeId};
 use aurora_redo::PgId;
@@ -182,7 +182,7 @@ impl<P: Clone> RepairQueue<P> {
         let mut rated: Vec<_> = all.filter_map(rate).collect();
         skip_if_bug!(
             RepairsUnordered,
-            by_need(&mut rated, |(healthy, _)| *healthy)
+            sort_by_urgency(&mut rated, |(healthy, _)| *healthy)
         );
         self.tasks = rated.into_iter().map(|(_, task)| task).collect();
     }
@@ -208,7 +208,7 @@ impl<P: Clone> RepairQueue<P> {
         now: Duration,
         is_parallel: impl Fn(&RepairTask<P>) -> bool,
     ) -> Vec<(usize, RepairTask<P>)> {
-        let (mut next, at_once) = (Vec::<(usize, RepairTask<P>)>::new(), AT_ONCE_MAX);
+        let (mut next, at_once) = (Vec::<(usize, RepairTask<P>)>::new(), CONCURRENT_REPAIRS_MAX);
         inject_bug!(RepairsOneByOne => let at_once = 1);
         let ready = self.tasks().enumerate().filter(|(_, it)| it.is_ready(now));
         for (place, task) in ready.take(at_once) {

@@ -6,7 +6,7 @@
 //!
 //! 1. Choose the target. In a planned failover, let it catch up while the old writer still writes.
 //! 2. Call [`Succession::begin`]. Nobody can write from then on.
-//! 3. Wait until [`Succession::numbered`] is durable, and pass the outcome to [`Succession::finish`].
+//! 3. Wait until [`Succession::last_assigned_lsn`] is durable, and pass the outcome to [`Succession::finish`].
 //! 4. Do with the old writer what [`OldWriter`] says.
 
 use std::ops::Deref;
@@ -66,7 +66,7 @@ impl<S: InstanceSet> Succession<S> {
         let writer = S::name(target.as_ref().unwrap_or(&old)).into();
         Succession {
             handed: old.retire(Role::Fenced { writer }),
-            numbered: old.volume().numbered(),
+            numbered: old.volume().last_assigned_lsn(),
             old,
             target,
             is_forced,
@@ -74,7 +74,7 @@ impl<S: InstanceSet> Succession<S> {
     }
 
     /// The old writer's last LSN. The next writer begins after it.
-    pub fn numbered(&self) -> Lsn {
+    pub fn last_assigned_lsn(&self) -> Lsn {
         self.numbered
     }
 

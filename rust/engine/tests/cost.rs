@@ -10,7 +10,7 @@ use std::time::Instant;
 
 use aurora_engine::{EngineConfig, Mode};
 use aurora_page::{Geometry, Lsn, Value, VolumeId};
-use aurora_proto::{Numbered, Refused, Volume};
+use aurora_proto::{AssignedLsns, Refused, Volume};
 use aurora_redo::Mtr;
 use common::{Db, Random, people};
 use parking_lot::Mutex;
@@ -28,7 +28,7 @@ impl Volume for Null {
     fn vdl(&self) -> Lsn {
         Lsn(self.next.lock().0)
     }
-    fn numbered(&self) -> Lsn {
+    fn last_assigned_lsn(&self) -> Lsn {
         Lsn(self.next.lock().0)
     }
     fn geometry(&self) -> Geometry {
@@ -37,11 +37,11 @@ impl Volume for Null {
     fn segments(&self) -> u64 {
         self.next.lock().1
     }
-    fn append(&self, mtr: Mtr) -> Result<Numbered, Refused> {
+    fn append(&self, mtr: Mtr) -> Result<AssignedLsns, Refused> {
         let mut next = self.next.lock();
         let base = Lsn(next.0 + 1);
         next.0 += mtr.len() as u64;
-        Ok(Numbered {
+        Ok(AssignedLsns {
             base,
             last: Lsn(next.0),
         })

@@ -357,7 +357,8 @@ impl Fixture {
                 self.commit(txn, model);
             }
             Step::Durable { percent } => {
-                let (vdl, numbered) = (self.db.volume.vdl().0, self.db.volume.numbered().0);
+                let (vdl, numbered) =
+                    (self.db.volume.vdl().0, self.db.volume.last_assigned_lsn().0);
                 self.db
                     .volume
                     .advance(Lsn(vdl + (numbered - vdl) * u64::from(percent) / 100));

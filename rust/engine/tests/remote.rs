@@ -9,7 +9,7 @@ use aurora_engine::{
     WriteSet,
 };
 use aurora_page::{Column, DataType, Geometry, KeyPart, Lsn, Schema, Value, VolumeId};
-use aurora_proto::{Numbered, Refused, Volume};
+use aurora_proto::{AssignedLsns, Refused, Volume};
 use aurora_redo::Mtr;
 use parking_lot::Mutex;
 
@@ -75,8 +75,8 @@ impl Volume for Followed {
         Lsn::MAX
     }
 
-    fn numbered(&self) -> Lsn {
-        self.0.numbered()
+    fn last_assigned_lsn(&self) -> Lsn {
+        self.0.last_assigned_lsn()
     }
 
     fn geometry(&self) -> Geometry {
@@ -87,7 +87,7 @@ impl Volume for Followed {
         0
     }
 
-    fn append(&self, _: Mtr) -> Result<Numbered, Refused> {
+    fn append(&self, _: Mtr) -> Result<AssignedLsns, Refused> {
         unreachable!("a follower numbers nothing")
     }
 }

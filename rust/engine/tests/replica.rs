@@ -72,7 +72,7 @@ impl Fixture {
             .0;
         db.volume.set_instant(false);
         db.volume.advance_all();
-        let joined = db.volume.numbered();
+        let joined = db.volume.last_assigned_lsn();
         let replica = db.engine.replica(config(), "first", joined).unwrap();
         Fixture {
             log: RedoLog::new(1 << 30, joined),
@@ -183,7 +183,7 @@ impl Fixture {
         match step {
             Step::Write { seed, changes } => self.write(seed, changes),
             Step::Durable { percent } => {
-                let (vdl, numbered) = (self.db.volume.vdl(), self.db.volume.numbered());
+                let (vdl, numbered) = (self.db.volume.vdl(), self.db.volume.last_assigned_lsn());
                 let lsn = vdl.0 + (numbered.0 - vdl.0) * u64::from(percent) / 100;
                 self.db.volume.advance(Lsn(lsn));
             }
@@ -266,7 +266,7 @@ impl Fixture {
         self.check(&self.begin());
         self.check_heads();
         // The old writer becomes a replica.
-        let at = self.db.volume.numbered();
+        let at = self.db.volume.last_assigned_lsn();
         self.db.engine.rejoin(at);
         self.db.engine.become_replica("second", at);
         let refused = self.db.run(|e| e.begin(Mode::ReadWrite));

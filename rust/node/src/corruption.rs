@@ -150,7 +150,7 @@ impl CorruptionRepair {
             ))
         };
         let replaced = match part {
-            CorruptPart::Blob(blob) => match store.keeps_blob(*blob) {
+            CorruptPart::Blob(blob) => match store.has_durable_blob(*blob) {
                 Ok(false) => return fetch(Wanted::Blob(*blob)),
                 kept => kept.map(|_| _ = self.blobs.remove(blob)),
             },
@@ -206,7 +206,7 @@ impl CorruptionRepair {
         self.pages.append(&mut self.reported);
     }
 
-    /// Whether the permitted peers keep failing. [`Manifest::lost_by`] permits the others too.
+    /// Whether the permitted peers keep failing. [`Manifest::with_incomplete_node`] permits the others too.
     pub fn lacks_source(&self) -> bool {
         self.unserved_passes >= PASSES_MAX
     }

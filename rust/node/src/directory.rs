@@ -18,7 +18,8 @@ use aurora_page::Lsn;
 use aurora_proto::{Manifest, ManifestError, NodeId, NodeSet, VolumeState};
 use aurora_store::{
     CommitPoint, Disk, ForkTarget, KnownEnd, LogConfig, NodeConfig, NodeFile, NodeIdentity,
-    NodeStore, StoreError, WalLayout, WalPlace, WalSet, atomic_file, is_refusal, one_by_one,
+    NodeStore, StoreError, WalLayout, WalLocation, WalSet, atomic_file, is_host_error,
+    write_sequentially,
 };
 use serde::{Deserialize, Serialize};
 
@@ -355,14 +356,14 @@ impl Directory {
     fn wal(&self, manifest: &Manifest, id: NodeId) -> WalLayout {
         WalLayout {
             disk: self.disk.clone(),
-            places: vec![WalPlace {
+            places: vec![WalLocation {
                 dir: self.path.join(WAL),
                 blocks: NodeSet::one(id),
                 config: LogConfig::default(),
             }],
             // Blocks of another cluster do not pass the checksums.
             salt: manifest.cluster.0 as u64,
-            submit: one_by_one,
+            submit: write_sequentially,
         }
     }
 }
@@ -395,7 +396,7 @@ fn io_error(path: &Path) -> impl FnOnce(io::Error) -> StoreError {
 /// Whether an error means that the files are missing or corrupt.
 fn is_loss(error: &StoreError) -> bool {
     match error {
-        StoreError::Io { source, .. } => !is_refusal(source),
+        StoreError::Io { source, .. } => !is_host_error(source),
         StoreError::NewerFormat { .. } | StoreError::Full { .. } => false,
         _ => true,
     }

@@ -233,8 +233,10 @@ impl Node {
     }
 
     /// Tells the copies a VDL, which they otherwise learn only with their next batch.
-    pub fn hear_vdl(&mut self, vdl: Lsn) {
-        self.copies.values_mut().for_each(|copy| copy.hear_vdl(vdl));
+    pub fn raise_vdl_hint(&mut self, vdl: Lsn) {
+        self.copies
+            .values_mut()
+            .for_each(|copy| copy.raise_vdl_hint(vdl));
     }
 
     /// The copy of a group, which is created if there is none.
@@ -357,8 +359,15 @@ impl Node {
         let promises = (self.promised > 0 && self.copies.is_empty()).then(|| self.blank(PgId(0)));
         let copies = self.copies.values().map(|copy| copy.state().clone());
         let states = copies.chain(promises).collect();
-        let unsettled = self.copies.values().filter_map(Copy::unsettled).min();
-        Some(self.turns.take(self.store.clone()?, states, unsettled))
+        let oldest_tracked_lsn = self
+            .copies
+            .values()
+            .filter_map(Copy::oldest_tracked_lsn)
+            .min();
+        Some(
+            self.turns
+                .take(self.store.clone()?, states, oldest_tracked_lsn),
+        )
     }
 
     /// The same with the records that are only in memory.

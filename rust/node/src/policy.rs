@@ -68,7 +68,8 @@ impl<'a> Compaction<'a> {
             ..roots.clone()
         };
         inject_bug!(ImageAboveVdl => let for_images = &all);
-        let vacated = (mapped.into_iter()).try_for_each(|pg| store.vacate(pg, roots).map(drop));
+        let vacated =
+            (mapped.into_iter()).try_for_each(|pg| store.reclaim_if_unused(pg, roots).map(drop));
         let compacted = match self.images {
             Some(images) => store.compact_sharing(self.step_bytes, images),
             None => store.compact(self.step_bytes, for_images),

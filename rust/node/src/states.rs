@@ -39,13 +39,13 @@ impl Turns {
         &mut self,
         store: Arc<NodeStore>,
         copies: Vec<CopyState>,
-        unsettled: Option<Lsn>,
+        oldest_tracked_lsn: Option<Lsn>,
     ) -> States {
         self.taken += 1;
         States {
             store,
             copies,
-            unsettled,
+            oldest_tracked_lsn,
             turn: self.taken,
             written: Arc::clone(&self.written),
         }
@@ -58,7 +58,7 @@ pub struct States {
     store: Arc<NodeStore>,
     copies: Vec<CopyState>,
     /// The oldest record whose link a copy needs at a restart.
-    unsettled: Option<Lsn>,
+    oldest_tracked_lsn: Option<Lsn>,
     turn: u64,
     written: Arc<Written>,
 }
@@ -69,7 +69,9 @@ impl States {
     pub fn write(&self, closed: Lsn) -> Result<(), StoreError> {
         let _writing = self.written.writing.lock();
         if !self.is_superseded() {
-            let quiet = self.unsettled.map_or(closed, |lsn| lsn.prev().min(closed));
+            let quiet = self
+                .oldest_tracked_lsn
+                .map_or(closed, |lsn| lsn.prev().min(closed));
             self.store.write_states(&self.copies, quiet)?;
             self.note_written();
         }
@@ -120,7 +122,9 @@ pub fn write_layers(nodes: &[FrozenNode]) -> Vec<Result<u64, StoreError>> {
             frozen: memory.clone(),
             states: later.as_ref().unwrap_or(&states.copies),
             // It is not known which links the later states need.
-            unsettled: later.as_ref().map_or(states.unsettled, |_| Some(Lsn(1))),
+            oldest_tracked_lsn: later
+                .as_ref()
+                .map_or(states.oldest_tracked_lsn, |_| Some(Lsn(1))),
         })
         .collect();
     let written = flush_together(&flushes).into_iter().zip(all());

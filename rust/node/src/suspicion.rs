@@ -69,7 +69,7 @@ impl Node {
     pub fn suspected_loss(&self, manifest: &Manifest) -> Option<SuspectedLoss> {
         let first = self.timeline().first_new_lsn();
         let cut = manifest.cuts().into_iter().find(|cut| cut.first == first)?;
-        let is_unheard = cut.unheard.contains(self.id);
+        let is_unheard = cut.possibly_ahead.contains(self.id);
         inject_bug!(DiscardedUnnoticed => return None);
         // The VDL of one group's copy can hide that the last records of another group were on none that answered.
         let has_more = |&(pg, end): &(PgId, Lsn)| {

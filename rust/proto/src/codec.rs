@@ -327,7 +327,7 @@ fn check_fields(body: &Body) -> Result<(), ManifestError> {
     let mut count = 0u64;
     for (run, members) in &body.pgs {
         count = count.saturating_add(*run);
-        let ids = members.places.iter().flat_map(|place| place.node_ids());
+        let ids = members.slots.iter().flat_map(|slot| slot.node_ids());
         if let Some(bad) = ids
             .into_iter()
             .find(|id| id.0 >= NodeId::LIMIT || !known.contains(*id))

@@ -154,7 +154,7 @@ impl Copy {
 
     /// The oldest record above `min(scl, vdl_hint)`, whether durable or still being written. [`Copy::restore`] needs no
     /// link below it.
-    pub fn unsettled(&self) -> Option<Lsn> {
+    pub fn oldest_tracked_lsn(&self) -> Option<Lsn> {
         self.tracked.front().map(|tracked| tracked.link.lsn)
     }
 
@@ -206,7 +206,7 @@ impl Copy {
 
     /// The end of the longest prefix of `gap` that this copy has on disk, or `None` if that prefix is empty. A gossip
     /// answer must stop here, because the summary that the peer saw may predate a crash.
-    pub fn vouches(&self, gap: &Gap) -> Option<Lsn> {
+    pub fn complete_prefix_end(&self, gap: &Gap) -> Option<Lsn> {
         let mut reached = gap.after.max(self.state.scl);
         let start = self
             .tracked
@@ -233,7 +233,7 @@ impl Copy {
             });
         }
         let accepted = self.accept_batch(batch)?;
-        self.hear_vdl(batch.vdl);
+        self.raise_vdl_hint(batch.vdl);
         Ok(accepted)
     }
 
@@ -408,7 +408,7 @@ impl Copy {
     }
 
     /// Like [`Copy::install`], but recomputes the SCL from `links`, which must cover the stored records above the LSN
-    /// that [`Copy::agreed`] returns.
+    /// that [`Copy::scl_on_timeline`] returns.
     pub fn install_with(
         &mut self,
         epoch: u64,
@@ -434,7 +434,7 @@ impl Copy {
     }
 
     /// The SCL, capped at the point where `history` diverges from the copy's timeline.
-    pub fn agreed(&self, history: &History) -> Lsn {
+    pub fn scl_on_timeline(&self, history: &History) -> Lsn {
         self.state
             .scl
             .min(self.state.history.common_prefix(history))
@@ -442,12 +442,12 @@ impl Copy {
 
     /// Whether switching to `history` lowers the SCL to a point where the next record's back link is no longer tracked.
     pub fn loses_back_link(&self, history: &History) -> bool {
-        let agreed = self.agreed(history);
-        agreed < self.state.scl && self.last_upto(agreed).is_none()
+        let scl_on_timeline = self.scl_on_timeline(history);
+        scl_on_timeline < self.state.scl && self.last_upto(scl_on_timeline).is_none()
     }
 
     /// Raises the VDL hint. Call this for a VDL that did not arrive in a batch.
-    pub fn hear_vdl(&mut self, vdl: Lsn) {
+    pub fn raise_vdl_hint(&mut self, vdl: Lsn) {
         if vdl > self.state.vdl_hint {
             self.state.vdl_hint = vdl;
             self.trim();
@@ -456,23 +456,22 @@ impl Copy {
 
     /// Adopts another timeline. The SCL and the VDL hint hold only up to the point where the two timelines diverge.
     fn switch_timeline(&mut self, history: &Arc<History>) {
-        let agreed = self.state.history.common_prefix(history);
-        if self.state.scl > agreed {
+        let scl_on_timeline = self.state.history.common_prefix(history);
+        if self.state.scl > scl_on_timeline {
             // The first truncated record links back to the last surviving one, if its link is still tracked.
             let beyond = self
                 .tracked
-                .partition_point(|tracked| tracked.link.lsn <= agreed);
-            self.state.scl = self
-                .tracked
-                .get(beyond)
-                .map_or(agreed, |tracked| tracked.link.prev.min(agreed));
+                .partition_point(|tracked| tracked.link.lsn <= scl_on_timeline);
+            self.state.scl = self.tracked.get(beyond).map_or(scl_on_timeline, |tracked| {
+                tracked.link.prev.min(scl_on_timeline)
+            });
         }
-        self.state.vdl_hint = self.state.vdl_hint.min(agreed);
+        self.state.vdl_hint = self.state.vdl_hint.min(scl_on_timeline);
         self.tracked
             .retain(|tracked| history.contains(tracked.link.origin, tracked.link.lsn));
         // Cancel hydrations that end above the divergence point: their pages cannot serve reads below it.
         self.in_flight.retain(
-            |(_, pending)| !matches!(pending, Pending::Hydration { upto, .. } if *upto > agreed),
+            |(_, pending)| !matches!(pending, Pending::Hydration { upto, .. } if *upto > scl_on_timeline),
         );
         self.state.history = Arc::clone(history);
         self.recompute_scl();
@@ -642,7 +641,7 @@ mod tests {
             cpl: true,
         };
         let mut copy = Copy::restore(state, (1..=50_000).map(link));
-        copy.hear_vdl(Lsn(50_000));
+        copy.raise_vdl_hint(Lsn(50_000));
         assert!(copy.tracked.capacity() <= 2 * LINKS_CAPACITY_MIN);
     }
 }

@@ -28,8 +28,8 @@ pub struct Cut {
     pub at: Lsn,
     /// The nodes that did not take part in the recovery, and may hold acknowledged commits above `at`. Empty if no such
     /// commits can exist.
-    pub unheard: NodeSet,
-    /// The last record found in each of the most recently written groups. Empty if `unheard` is empty.
+    pub possibly_ahead: NodeSet,
+    /// The last record found in each of the most recently written groups. Empty if `possibly_ahead` is empty.
     pub ends: Vec<(PgId, Lsn)>,
 }
 
@@ -38,11 +38,19 @@ impl Cut {
     pub(crate) const ENDS_MAX: usize = 64;
 
     fn encode(&self) -> String {
-        let unheard: Vec<_> = self.unheard.iter().map(|id| id.0.to_string()).collect();
+        let possibly_ahead: Vec<_> = self
+            .possibly_ahead
+            .iter()
+            .map(|id| id.0.to_string())
+            .collect();
         let end = |(pg, lsn): &(PgId, Lsn)| format!("{}={}", pg.0, lsn.0);
         let ends: Vec<_> = self.ends.iter().map(end).collect();
         let (first, at) = (self.first.0, self.at.0);
-        format!("{first}:{at}:{}:{}", unheard.join(","), ends.join(","))
+        format!(
+            "{first}:{at}:{}:{}",
+            possibly_ahead.join(","),
+            ends.join(",")
+        )
     }
 
     fn decode(text: &str) -> Option<Cut> {
@@ -54,11 +62,11 @@ impl Cut {
         let mut fields = text.split(':');
         let first = Lsn(fields.next()?.parse().ok()?);
         let at = Lsn(fields.next()?.parse().ok()?);
-        let unheard = fields.next()?.split(',').filter_map(node).map(NodeId);
+        let possibly_ahead = fields.next()?.split(',').filter_map(node).map(NodeId);
         Some(Cut {
             first,
             at,
-            unheard: unheard.collect(),
+            possibly_ahead: possibly_ahead.collect(),
             ends: fields.next()?.split(',').filter_map(end).collect(),
         })
     }
@@ -67,8 +75,11 @@ impl Cut {
 impl Manifest {
     /// Returns the members of any group that have not `answered` a recovery, and may hold acknowledged records that it
     /// did not find. `doubtful` nodes may have lost the ends of their logs, so their replies prove nothing.
-    pub fn unheard(&self, answered: NodeSet, doubtful: NodeSet) -> NodeSet {
-        let groups = self.pgs.iter().map(|pg| pg.unheard(answered, doubtful));
+    pub fn possibly_ahead(&self, answered: NodeSet, doubtful: NodeSet) -> NodeSet {
+        let groups = self
+            .pgs
+            .iter()
+            .map(|pg| pg.possibly_ahead(answered, doubtful));
         groups.fold(NodeSet::EMPTY, NodeSet::union)
     }
 
@@ -80,9 +91,9 @@ impl Manifest {
     }
 
     /// Records a cut. Call this on the manifest that ends the recovery, before storing it.
-    pub fn note_cut(&mut self, cut: Cut) {
-        let is_sure = cut.unheard.is_empty();
-        let is_same_kind = |other: &Cut| other.unheard.is_empty() == is_sure;
+    pub fn record_cut(&mut self, cut: Cut) {
+        let is_sure = cut.possibly_ahead.is_empty();
+        let is_same_kind = |other: &Cut| other.possibly_ahead.is_empty() == is_sure;
         let mut cuts = self.cuts();
         let same_kind_count = cuts.iter().filter(|it| is_same_kind(it)).count();
         if same_kind_count >= if is_sure { SURE_MAX } else { UNSURE_MAX }

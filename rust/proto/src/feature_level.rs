@@ -97,7 +97,7 @@ impl Manifest {
             FeatureLevel::SpreadGroups
         } else if !self.tails().is_empty() {
             FeatureLevel::LogOnlyCopies
-        } else if !self.out().is_empty() {
+        } else if !self.excluded_nodes().is_empty() {
             FeatureLevel::DegradedQuorum
         } else {
             FeatureLevel::Base

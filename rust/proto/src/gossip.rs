@@ -2,7 +2,7 @@
 //!
 //! 1. Each copy periodically sends its [`Summary`] to its peers.
 //! 2. A peer [`asks`] for the ranges that it lacks and the summary lists.
-//! 3. The first copy reads those records from its store, up to [`Copy::vouches`], and builds an [`answer`] of bounded
+//! 3. The first copy reads those records from its store, up to [`Copy::complete_prefix_end`], and builds an [`answer`] of bounded
 //!    size.
 //! 4. The peer handles the batch like one from the writer (receive, write, persisted). It then calls `Copy::hydrating`
 //!    up to `complete_to`, because the answer omits no record in that range.
@@ -31,7 +31,7 @@ use crate::quorum::NodeId;
 pub const SUMMARY_GAPS_MAX: usize = 16;
 
 /// The maximum number of gaps requested from one peer at a time. The oldest go first.
-pub const ASKS_MAX: usize = 64;
+pub const REQUESTS_MAX: usize = 64;
 
 /// The LSN ranges that a copy has on disk.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
@@ -94,7 +94,7 @@ pub fn summary(copy: &Copy, floor: Lsn) -> Summary {
     }
 }
 
-/// Requests the oldest [`ASKS_MAX`] ranges that this copy lacks and the peer has. For each of the peer's contiguous
+/// Requests the oldest [`REQUESTS_MAX`] ranges that this copy lacks and the peer has. For each of the peer's contiguous
 /// ranges, at most one request starts below the peer's GC horizon.
 pub fn asks(copy: &Copy, peer: &Summary) -> Vec<Ask> {
     let state = copy.state();
@@ -122,7 +122,7 @@ pub fn asks(copy: &Copy, peer: &Summary) -> Vec<Ask> {
             let overlaps = wanted.iter().filter_map(|gap| overlap(gap, have));
             merge_gaps_below(peer.floor, overlaps)
         })
-        .take(ASKS_MAX)
+        .take(REQUESTS_MAX)
         .map(ask)
         .collect()
 }
@@ -166,7 +166,7 @@ fn overlap(a: &Gap, b: &Gap) -> Option<Gap> {
 }
 
 /// Builds the answer to `ask` from ascending `records`. It stops at about `max_bytes`, but always includes the first
-/// record. `upto` is the end of the range that `records` covers: [`Copy::vouches`], or less if the store stopped
+/// record. `upto` is the end of the range that `records` covers: [`Copy::complete_prefix_end`], or less if the store stopped
 /// earlier.
 pub fn answer(
     ask: &Ask,

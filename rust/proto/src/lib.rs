@@ -91,12 +91,12 @@ pub use manifest::{
     Abandoned, ClusterId, EditError, Manifest, MetaError, MetaStore, NewCluster, NodeInfo,
     Snapshot, VolumeState,
 };
-pub use membership::{Membership, MembershipError, Place};
+pub use membership::{Membership, MembershipError, QuorumSlot};
 pub use points::Points;
 pub use quorum::{NodeId, NodeSet, Quorum};
 pub use reads::ReadRouter;
 pub use recovery::{Job, Plan, Recovery, RecoveryError, Replacement};
 pub use replica::{Next, Redo, RedoLog};
-pub use tails::shared_by_full;
-pub use volume::{Numbered, Refused, Volume};
+pub use tails::full_copies_complete_lsn;
+pub use volume::{AssignedLsns, Refused, Volume};
 pub use writer::{PgStart, Writer, WriterStart};

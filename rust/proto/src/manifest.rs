@@ -371,7 +371,7 @@ impl Manifest {
         match self.pgs.last() {
             Some(last) if last.settled() => Membership {
                 epoch: 1,
-                places: last.places.clone(),
+                slots: last.slots.clone(),
             },
             _ => Membership::new(1, self.nodes.iter().map(|node| node.id)),
         }
@@ -418,9 +418,9 @@ impl Manifest {
 
     /// Readmits all excluded members, which restores the four-of-six quorum.
     pub fn with_all_zones(&self) -> Result<Manifest, MembershipError> {
-        self.with_pgs(|pg| match pg.out().is_empty() {
+        self.with_pgs(|pg| match pg.excluded_nodes().is_empty() {
             true => Ok(pg.clone()),
-            false => pg.with_zone(pg.out()),
+            false => pg.with_zone(pg.excluded_nodes()),
         })
     }
 
@@ -435,8 +435,8 @@ impl Manifest {
     }
 
     /// The nodes that are excluded from the quorum of at least one group.
-    pub fn out(&self) -> NodeSet {
-        let all = self.pgs.iter().map(Membership::out);
+    pub fn excluded_nodes(&self) -> NodeSet {
+        let all = self.pgs.iter().map(Membership::excluded_nodes);
         all.fold(NodeSet::EMPTY, NodeSet::union)
     }
 
@@ -451,12 +451,12 @@ impl Manifest {
     /// Records that `nodes` were rebuilt in place, so that data of their earlier incarnations no longer counts. Store
     /// the result only once a write quorum of the other nodes has every durable record (`Writer::forget`).
     #[must_use]
-    pub fn renewed(&self, nodes: &[NodeInfo]) -> Manifest {
-        let renewed = |info: &NodeInfo| {
+    pub fn with_rebuilt_nodes(&self, nodes: &[NodeInfo]) -> Manifest {
+        let with_rebuilt_nodes = |info: &NodeInfo| {
             let same = nodes.iter().find(|new| new.id == info.id);
             same.unwrap_or(info).clone()
         };
-        self.with_nodes(self.nodes.iter().map(renewed).collect())
+        self.with_nodes(self.nodes.iter().map(with_rebuilt_nodes).collect())
     }
 
     /// Backtracks to `at` in a new epoch. The current timeline is closed at `vdl` and kept as abandoned.
@@ -516,7 +516,7 @@ impl Manifest {
     }
 
     /// Whether `node` is complete on every abandoned timeline on which `other` is. If not, repairing `other` from
-    /// `node` makes `other` incomplete: see [`Manifest::lost_by`].
+    /// `node` makes `other` incomplete: see [`Manifest::with_incomplete_node`].
     pub fn is_as_complete_as(&self, node: (NodeId, u64), other: (NodeId, u64)) -> bool {
         let is_no_less_complete =
             |past: &Abandoned| past.complete.contains(&node) || !past.complete.contains(&other);
@@ -525,7 +525,7 @@ impl Manifest {
 
     /// Marks a node as incomplete on all abandoned timelines. Store the result before the node loses the data.
     #[must_use]
-    pub fn lost_by(&self, node: (NodeId, u64)) -> Manifest {
+    pub fn with_incomplete_node(&self, node: (NodeId, u64)) -> Manifest {
         let mut next = self.edit();
         for past in &mut next.abandoned {
             past.complete.retain(|known| *known != node);
@@ -536,7 +536,7 @@ impl Manifest {
     /// Marks a node that is about to receive a new copy as incomplete on all abandoned timelines. The new copy may get
     /// only the current timeline's records, and completeness is recorded per node, not per copy.
     #[must_use]
-    pub fn with_newcomer(mut self, node: NodeId) -> Manifest {
+    pub fn with_new_copy_on(mut self, node: NodeId) -> Manifest {
         for past in &mut self.abandoned {
             past.complete
                 .retain(|(complete_node, _)| *complete_node != node);
@@ -616,7 +616,7 @@ impl Manifest {
     /// Drops the timelines that were abandoned before `before_us`. `None` if there are none to drop.
     ///
     /// A timeline that a snapshot depends on is kept, because it records which nodes have all of its data.
-    pub fn forgetting(&self, before_us: i64) -> Option<Manifest> {
+    pub fn without_expired_timelines(&self, before_us: i64) -> Option<Manifest> {
         let is_needed_by = |past: &Abandoned, snapshot: &Snapshot| {
             let on = |history: &History| history.common_prefix(&snapshot.history) >= snapshot.lsn;
             on(&past.history) && !on(&self.history)

@@ -1,7 +1,7 @@
 //! The members of a protection group, and how one is replaced without stopping I/O [14].
 //!
-//! A membership is a list of quorum slots ([`Place`]). A slot holds one node, or two while one replaces the other. Each
-//! way of choosing one node per slot is a *quorum set* ([`Membership::groups`]). A write needs a quorum in every set,
+//! A membership is a list of quorum slots ([`QuorumSlot`]). A slot holds one node, or two while one replaces the other. Each
+//! way of choosing one node per slot is a *quorum set* ([`Membership::quorum_sets`]). A write needs a quorum in every set,
 //! and a recovery needs one in any set. Each change increments the membership epoch and can be reverted. To replace f
 //! with g:
 //!
@@ -12,7 +12,7 @@
 //!     3     a b c d e g      4 of abcdeg                       3 of abcdeg
 //! ```
 //!
-//! During a long zone outage, the zone's two slots may be *excluded* ([`Place::Out`]). They are still sent every
+//! During a long zone outage, the zone's two slots may be *excluded* ([`QuorumSlot::Excluded`]). They are still sent every
 //! record, but count towards no quorum. Writes then need three of four and recovery two, so one more node may fail [9].
 //!
 //! A change takes three steps, so that a recovery finds every durable record whichever membership it reads [4]:
@@ -29,7 +29,7 @@ use crate::quorum::{NodeId, NodeSet, Quorum};
 
 /// A quorum slot in a protection group.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
-pub enum Place {
+pub enum QuorumSlot {
     /// Held by one node.
     Held(NodeId),
     /// `from` is being replaced by `to`, which hydrates.
@@ -40,10 +40,10 @@ pub enum Place {
         to: NodeId,
     },
     /// Excluded during a long zone outage. The node is sent every record, but counts towards no quorum.
-    Out(NodeId),
+    Excluded(NodeId),
 }
 
-impl Place {
+impl QuorumSlot {
     fn holders(self) -> NodeSet {
         self.node_ids().into_iter().collect()
     }
@@ -51,8 +51,8 @@ impl Place {
     /// The raw node ids, which may be out of range in a manifest that is not validated yet.
     pub(crate) fn node_ids(self) -> SmallVec<[NodeId; 2]> {
         match self {
-            Place::Held(node) | Place::Out(node) => smallvec![node],
-            Place::Moving { from, to } => smallvec![from, to],
+            QuorumSlot::Held(node) | QuorumSlot::Excluded(node) => smallvec![node],
+            QuorumSlot::Moving { from, to } => smallvec![from, to],
         }
     }
 }
@@ -86,7 +86,7 @@ pub enum MembershipError {
     },
     /// Too few slots would remain for a write quorum to survive the loss of one node.
     #[error("too few members would remain in the quorum: expected at least {least}, got {counted}")]
-    TooFewCount {
+    TooFewSlots {
         /// The number of slots that would remain.
         counted: usize,
         /// The minimum number.
@@ -94,7 +94,7 @@ pub enum MembershipError {
     },
     /// The node is not excluded.
     #[error("{node} is not excluded from the quorum; the excluded members are {out}")]
-    NotOut {
+    NotExcluded {
         /// The node named.
         node: NodeId,
         /// The excluded members.
@@ -122,7 +122,7 @@ pub struct Membership {
     /// The membership epoch, which each change increments.
     pub epoch: u64,
     /// The quorum slots, in their original order.
-    pub places: Vec<Place>,
+    pub slots: Vec<QuorumSlot>,
 }
 
 impl Membership {
@@ -133,7 +133,7 @@ impl Membership {
     pub fn new(epoch: u64, nodes: impl IntoIterator<Item = NodeId>) -> Membership {
         Membership {
             epoch,
-            places: nodes.into_iter().map(Place::Held).collect(),
+            slots: nodes.into_iter().map(QuorumSlot::Held).collect(),
         }
     }
 
@@ -143,17 +143,20 @@ impl Membership {
     /// The members that have not `answered` a recovery, and may have acknowledged records that it does not find. There
     /// are none once a read quorum has answered without the `doubtful` nodes, which may have lost the ends of their
     /// logs.
-    pub fn unheard(&self, answered: NodeSet, doubtful: NodeSet) -> NodeSet {
+    pub fn possibly_ahead(&self, answered: NodeSet, doubtful: NodeSet) -> NodeSet {
         match self.write_quorum().blocked(answered.difference(doubtful)) {
             true => NodeSet::EMPTY,
-            false => self.nodes().difference(self.out()).difference(answered),
+            false => self
+                .nodes()
+                .difference(self.excluded_nodes())
+                .difference(answered),
         }
     }
 
     /// The number of slots that are not excluded.
     pub fn counted(&self) -> usize {
-        let out = |place: &&Place| matches!(place, Place::Out(_));
-        self.places.len() - self.places.iter().filter(out).count()
+        let out = |slot: &&QuorumSlot| matches!(slot, QuorumSlot::Excluded(_));
+        self.slots.len() - self.slots.iter().filter(out).count()
     }
 
     /// The size of a write quorum: the smallest majority of the counted slots (4 of 6, 3 of 4).
@@ -168,31 +171,33 @@ impl Membership {
 
     /// All members, including incoming and excluded ones. The writer sends to all of them.
     pub fn nodes(&self) -> NodeSet {
-        self.places
+        self.slots
             .iter()
-            .fold(NodeSet::EMPTY, |set, place| set.union(place.holders()))
+            .fold(NodeSet::EMPTY, |set, slot| set.union(slot.holders()))
     }
 
     /// Whether `node` is one of [`Membership::nodes`].
     pub fn holds(&self, node: NodeId) -> bool {
-        let mut places = self.places.iter();
-        places.any(|place| match *place {
-            Place::Held(holder) | Place::Out(holder) => holder == node,
-            Place::Moving { from, to } => [from, to].contains(&node),
+        let mut slots = self.slots.iter();
+        slots.any(|slot| match *slot {
+            QuorumSlot::Held(holder) | QuorumSlot::Excluded(holder) => holder == node,
+            QuorumSlot::Moving { from, to } => [from, to].contains(&node),
         })
     }
 
     /// The quorum sets: all ways of choosing one node for each slot that is not excluded.
-    pub fn groups(&self) -> Vec<NodeSet> {
+    pub fn quorum_sets(&self) -> Vec<NodeSet> {
         let mut groups = vec![NodeSet::EMPTY];
-        for place in &self.places {
-            groups = match *place {
-                Place::Held(node) => groups.into_iter().map(|group| group.with(node)).collect(),
-                Place::Moving { from, to } => groups
+        for slot in &self.slots {
+            groups = match *slot {
+                QuorumSlot::Held(node) => {
+                    groups.into_iter().map(|group| group.with(node)).collect()
+                }
+                QuorumSlot::Moving { from, to } => groups
                     .into_iter()
                     .flat_map(|group| [group.with(from), group.with(to)])
                     .collect(),
-                Place::Out(_) => groups,
+                QuorumSlot::Excluded(_) => groups,
             };
         }
         groups
@@ -201,7 +206,7 @@ impl Membership {
     /// The quorum that makes a record durable: a majority in every quorum set.
     pub fn write_quorum(&self) -> Quorum {
         let k = self.write_k();
-        match self.groups().as_slice() {
+        match self.quorum_sets().as_slice() {
             [of] => Quorum::AtLeast { k, of: *of },
             groups => Quorum::All(groups.iter().map(|&of| Quorum::AtLeast { k, of }).collect()),
         }
@@ -210,7 +215,7 @@ impl Membership {
     /// The quorum that recovery needs to find every durable record. It overlaps every write quorum.
     pub fn read_quorum(&self) -> Quorum {
         let k = self.read_k();
-        match self.groups().as_slice() {
+        match self.quorum_sets().as_slice() {
             [of] => Quorum::AtLeast { k, of: *of },
             groups => Quorum::Any(groups.iter().map(|&of| Quorum::AtLeast { k, of }).collect()),
         }
@@ -223,26 +228,26 @@ impl Membership {
 
     /// The replacements under way, as (from, to).
     pub fn moves(&self) -> impl Iterator<Item = (NodeId, NodeId)> + '_ {
-        self.places.iter().filter_map(|place| match *place {
-            Place::Held(_) | Place::Out(_) => None,
-            Place::Moving { from, to } => Some((from, to)),
+        self.slots.iter().filter_map(|slot| match *slot {
+            QuorumSlot::Held(_) | QuorumSlot::Excluded(_) => None,
+            QuorumSlot::Moving { from, to } => Some((from, to)),
         })
     }
 
     /// The members that are excluded from the quorum.
-    pub fn out(&self) -> NodeSet {
-        let out = self.places.iter().filter_map(|place| match *place {
-            Place::Out(node) => Some(node),
-            Place::Held(_) | Place::Moving { .. } => None,
+    pub fn excluded_nodes(&self) -> NodeSet {
+        let out = self.slots.iter().filter_map(|slot| match *slot {
+            QuorumSlot::Excluded(node) => Some(node),
+            QuorumSlot::Held(_) | QuorumSlot::Moving { .. } => None,
         });
         out.collect()
     }
 
     /// Whether no member is excluded or being replaced.
     pub(crate) fn is_plain(&self) -> bool {
-        self.places
+        self.slots
             .iter()
-            .all(|place| matches!(place, Place::Held(_)))
+            .all(|slot| matches!(slot, QuorumSlot::Held(_)))
     }
 
     /// Excludes a zone's nodes from the quorum.
@@ -250,10 +255,10 @@ impl Membership {
         let mut next = self.clone();
         for node in zone {
             let position = self.slot_of(node)?;
-            next.places[position] = Place::Out(node);
+            next.slots[position] = QuorumSlot::Excluded(node);
         }
         if next.counted() < Self::COUNTED_MIN {
-            return Err(MembershipError::TooFewCount {
+            return Err(MembershipError::TooFewSlots {
                 counted: next.counted(),
                 least: Self::COUNTED_MIN,
             });
@@ -266,13 +271,13 @@ impl Membership {
     pub fn with_zone(&self, zone: NodeSet) -> Result<Membership, MembershipError> {
         let mut next = self.clone();
         for node in zone {
-            let out = Place::Out(node);
-            let position = self.places.iter().position(|place| *place == out);
-            let position = position.ok_or(MembershipError::NotOut {
+            let out = QuorumSlot::Excluded(node);
+            let position = self.slots.iter().position(|slot| *slot == out);
+            let position = position.ok_or(MembershipError::NotExcluded {
                 node,
-                out: self.out(),
+                out: self.excluded_nodes(),
             })?;
-            next.places[position] = Place::Held(node);
+            next.slots[position] = QuorumSlot::Held(node);
         }
         next.epoch += 1;
         Ok(next)
@@ -287,17 +292,17 @@ impl Membership {
             });
         }
         let position = self.slot_of(from)?;
-        Ok(self.with_place(position, Place::Moving { from, to }))
+        Ok(self.with_slot(position, QuorumSlot::Moving { from, to }))
     }
 
     /// Completes a replacement once `to` is hydrated: `from` leaves.
     pub fn complete(&self, from: NodeId, to: NodeId) -> Result<Membership, MembershipError> {
-        Ok(self.with_place(self.moving(from, to)?, Place::Held(to)))
+        Ok(self.with_slot(self.moving(from, to)?, QuorumSlot::Held(to)))
     }
 
     /// Cancels a replacement: `from` stays and `to` leaves.
     pub fn revert(&self, from: NodeId, to: NodeId) -> Result<Membership, MembershipError> {
-        Ok(self.with_place(self.moving(from, to)?, Place::Held(from)))
+        Ok(self.with_slot(self.moving(from, to)?, QuorumSlot::Held(from)))
     }
 
     /// Replaces lost members in one step. Only recovery may do this, because its fence has stopped all writes. A pair
@@ -312,19 +317,21 @@ impl Membership {
                 continue;
             }
             next.check_new(to)?;
-            for place in &mut next.places {
-                *place = match *place {
-                    Place::Held(node) if node == from => Place::Held(to),
-                    Place::Moving { from: a, to: b } if a == from => {
-                        Place::Moving { from: to, to: b }
+            for slot in &mut next.slots {
+                *slot = match *slot {
+                    QuorumSlot::Held(node) if node == from => QuorumSlot::Held(to),
+                    QuorumSlot::Moving { from: a, to: b } if a == from => {
+                        QuorumSlot::Moving { from: to, to: b }
                     }
-                    Place::Moving { from: a, to: b } if b == from => Place::Moving { from: a, to },
-                    Place::Out(node) if node == from => Place::Out(to),
+                    QuorumSlot::Moving { from: a, to: b } if b == from => {
+                        QuorumSlot::Moving { from: a, to }
+                    }
+                    QuorumSlot::Excluded(node) if node == from => QuorumSlot::Excluded(to),
                     same => same,
                 };
             }
         }
-        if next.places != self.places {
+        if next.slots != self.slots {
             next.epoch += 1;
         }
         Ok(next)
@@ -347,9 +354,9 @@ impl Membership {
     }
 
     fn slot_of(&self, node: NodeId) -> Result<usize, MembershipError> {
-        self.places
+        self.slots
             .iter()
-            .position(|place| *place == Place::Held(node))
+            .position(|slot| *slot == QuorumSlot::Held(node))
             .ok_or(MembershipError::NotMember {
                 node,
                 members: self.nodes(),
@@ -357,15 +364,15 @@ impl Membership {
     }
 
     fn moving(&self, from: NodeId, to: NodeId) -> Result<usize, MembershipError> {
-        self.places
+        self.slots
             .iter()
-            .position(|place| *place == Place::Moving { from, to })
+            .position(|slot| *slot == QuorumSlot::Moving { from, to })
             .ok_or(MembershipError::NotMoving { from, to })
     }
 
-    fn with_place(&self, position: usize, place: Place) -> Membership {
+    fn with_slot(&self, position: usize, slot: QuorumSlot) -> Membership {
         let mut next = self.clone();
-        next.places[position] = place;
+        next.slots[position] = slot;
         next.epoch += 1;
         next
     }

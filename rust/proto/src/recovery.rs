@@ -29,7 +29,7 @@
 //! The old writer can commit nothing more, because no unfenced write quorum remains [12].
 //!
 //! This assumes that copies keep what they acknowledged. After a crash, a WAL that has lost its end looks intact. So
-//! the driver reports which nodes have crashed ([`Recovery::on_doubt`]), waits a while for [`Plan::unheard`], and
+//! the driver reports which nodes have crashed ([`Recovery::on_crash_reported`]), waits a while for [`Plan::possibly_ahead`], and
 //! records [`Plan::cut`] in step 5.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -46,7 +46,7 @@ use crate::manifest::{EditError, Manifest, NodeInfo, VolumeState};
 use crate::membership::{Membership, MembershipError};
 use crate::quorum::{NodeId, NodeSet};
 use crate::replicate::{CopyRecords, end_of, jobs_for, jobs_for_tail, trimmed_without_full_copy};
-use crate::tails::shared_by_full;
+use crate::tails::full_copies_complete_lsn;
 use crate::writer::WriterStart;
 
 /// A node that takes the place of a lost one when the volume opens.
@@ -113,7 +113,7 @@ pub enum RecoveryError {
     },
     /// The copies that answered have lost the ends of their logs.
     #[error("the commit at LSN {lsn} was acknowledged, but is on none of the nodes that responded")]
-    Lacking {
+    MissingCommit {
         /// The LSN of the commit that is known to be durable but was not found.
         lsn: Lsn,
         /// Members that did not answer.
@@ -150,7 +150,7 @@ pub struct Job {
     /// The inclusive end. Call `Copy::hydrating(after, upto)` once all writes for the range are submitted.
     pub upto: Lsn,
     /// Whether pages must be copied too, because records below the GC horizon may be gone. A log-only target takes no
-    /// pages. It marks the range as trimmed instead, once [`Plan::may_pass`] allows it.
+    /// pages. It marks the range as trimmed instead, once [`Plan::may_skip_range`] allows it.
     pub pages: bool,
 }
 
@@ -227,7 +227,7 @@ impl Recovery {
     }
 
     /// Reports that a node has crashed, and has not since been shown to have all records that it acknowledged.
-    pub fn on_doubt(&mut self, node: NodeId) {
+    pub fn on_crash_reported(&mut self, node: NodeId) {
         self.doubtful.insert(node);
     }
 
@@ -348,10 +348,10 @@ impl Recovery {
     pub fn plan(&self) -> Result<Plan, RecoveryError> {
         self.check_fenced()?;
         let (vcl, vdl) = self.durable_points();
-        let lacking = self.lacking(vdl);
+        let missing_commit = self.missing_commit(vdl);
         let mut plan = Plan {
-            lacking,
-            unheard: self.unheard(lacking.is_some()),
+            missing_commit,
+            possibly_ahead: self.possibly_ahead(missing_commit.is_some()),
             all_members_counted: self
                 .members_and_counted()
                 .all(|(pg, counted)| pg.nodes() == counted),
@@ -396,7 +396,7 @@ impl Recovery {
             let mut hydrating = NodeSet::EMPTY;
             for target in targets.filter(|target| target.scl < tail) {
                 if target.is_tail() {
-                    let shared = self.shared_by_full(full, &holdings, tail);
+                    let shared = self.full_copies_complete_lsn(full, &holdings, tail);
                     let jobs = jobs_for_tail(pg, target, &holdings, (shared, tail, floor));
                     plan.jobs.extend(jobs);
                 } else {
@@ -439,7 +439,7 @@ impl Recovery {
 
     /// Returns the LSN of a commit that a VDL hint or a clean shutdown proves durable, but that the replies do not
     /// cover.
-    fn lacking(&self, vdl: Lsn) -> Option<Lsn> {
+    fn missing_commit(&self, vdl: Lsn) -> Option<Lsn> {
         let inventories = || self.pgs.iter().flat_map(|fence| &fence.inventories);
         let hints = inventories().map(|inv| self.manifest.history.floor(inv.vdl_hint));
         let durable = hints.chain(self.closed_at).max()?;
@@ -453,7 +453,7 @@ impl Recovery {
 
     /// Returns the absent or rebuilt members that may hold acknowledged commits above the VDL. `is_commit_missing`
     /// means that a durable commit was not found, so that no reply can be trusted to be complete.
-    fn unheard(&self, is_commit_missing: bool) -> NodeSet {
+    fn possibly_ahead(&self, is_commit_missing: bool) -> NodeSet {
         if self.closed_at.is_some() && !is_commit_missing {
             return NodeSet::EMPTY;
         }
@@ -463,8 +463,8 @@ impl Recovery {
             self.doubtful
         };
         let groups = self.members_and_counted();
-        let unheard = groups.map(|(pg, counted)| pg.unheard(counted, doubtful));
-        unheard.fold(NodeSet::EMPTY, NodeSet::union)
+        let possibly_ahead = groups.map(|(pg, counted)| pg.possibly_ahead(counted, doubtful));
+        possibly_ahead.fold(NodeSet::EMPTY, NodeSet::union)
     }
 
     /// The LSN that the manifest alone proves durable: the last branch point or the GC horizon, whichever is higher.
@@ -476,13 +476,13 @@ impl Recovery {
 
     /// The LSN up to which all full copies of a group are complete, once those that replied are hydrated. A full copy
     /// that did not reply has at least the records that log-only copies have trimmed.
-    fn shared_by_full(&self, full: NodeSet, holdings: &[CopyRecords], tail: Lsn) -> Lsn {
+    fn full_copies_complete_lsn(&self, full: NodeSet, holdings: &[CopyRecords], tail: Lsn) -> Lsn {
         let members = full.difference(self.rebuilt);
         let final_scl = |id: NodeId| holdings.iter().any(|h| h.node == id).then_some(tail);
         let tails = holdings
             .iter()
             .filter(|h| h.is_tail() && !self.rebuilt.contains(h.node));
-        shared_by_full(
+        full_copies_complete_lsn(
             members.iter().map(final_scl),
             tails.map(CopyRecords::trimmed_upto),
         )
@@ -564,8 +564,8 @@ pub struct Plan {
     hydrating: Vec<NodeSet>,
     /// Nodes that were rebuilt empty, and are hydrated with pages.
     rebuilt: NodeSet,
-    lacking: Option<Lsn>,
-    unheard: NodeSet,
+    missing_commit: Option<Lsn>,
+    possibly_ahead: NodeSet,
     /// Whether every member of every group replied, and none of them was rebuilt empty.
     all_members_counted: bool,
 }
@@ -573,7 +573,7 @@ pub struct Plan {
 impl Plan {
     /// Whether a log-only target may skip the range of a `pages` job, because every full copy that replied now has it.
     /// Rebuilt nodes are hydrated with pages anyway, and need not be waited for.
-    pub fn may_pass(&self, job: &Job) -> bool {
+    pub fn may_skip_range(&self, job: &Job) -> bool {
         self.awaited_full(job.pg).is_subset(self.rebuilt)
     }
 
@@ -585,30 +585,30 @@ impl Plan {
 
     /// A commit that is known to be durable but is on none of the copies that replied. It proves that some of them are
     /// corrupt.
-    pub fn lacking(&self) -> Option<Lsn> {
-        self.lacking
+    pub fn missing_commit(&self) -> Option<Lsn> {
+        self.missing_commit
     }
 
     /// Returns the members that did not reply or were rebuilt, if they may have acknowledged commits above the VDL.
     /// That is possible when the members that did reply may have lost the ends of their logs.
-    pub fn unheard(&self) -> NodeSet {
-        self.unheard
+    pub fn possibly_ahead(&self) -> NodeSet {
+        self.possibly_ahead
     }
 
     /// The truncation point that absent members must learn when they return. `None` if every member took part. The
-    /// driver stores it with [`Manifest::note_cut`].
+    /// driver stores it with [`Manifest::record_cut`].
     pub fn cut(&self) -> Option<Cut> {
         if self.all_members_counted {
             return None;
         }
         let ends = (0..).map(PgId).zip(self.tails.iter().copied());
-        let mut ends: Vec<_> = ends.filter(|_| !self.unheard.is_empty()).collect();
+        let mut ends: Vec<_> = ends.filter(|_| !self.possibly_ahead.is_empty()).collect();
         ends.sort_by_key(|(_, end)| std::cmp::Reverse(*end));
         ends.truncate(Cut::ENDS_MAX);
         Some(Cut {
             first: self.manifest.history.first_new_lsn(),
             at: self.vdl,
-            unheard: self.unheard,
+            possibly_ahead: self.possibly_ahead,
             ends,
         })
     }

@@ -19,13 +19,13 @@ use std::sync::Arc;
 use aurora_page::{Lsn, VolumeId, inject_bug};
 use aurora_redo::{Mtr, Record};
 
-use crate::volume::Numbered;
+use crate::volume::AssignedLsns;
 
 /// An MTR with its LSNs, shared by all replicas.
 #[derive(Debug)]
 pub struct Redo {
     /// Its first and last LSN.
-    pub numbered: Numbered,
+    pub numbered: AssignedLsns,
     /// The origin of its records.
     pub origin: VolumeId,
     mtr: Mtr,
@@ -34,7 +34,7 @@ pub struct Redo {
 
 impl Redo {
     /// Wraps an MTR whose LSNs have been assigned.
-    pub fn new(numbered: Numbered, origin: VolumeId, mtr: Mtr) -> Redo {
+    pub fn new(numbered: AssignedLsns, origin: VolumeId, mtr: Mtr) -> Redo {
         let weight = size_of::<Redo>() + mtr.len() * size_of::<Record>() + mtr.op_bytes();
         Redo {
             numbered,
@@ -52,7 +52,7 @@ impl Redo {
     /// Returns the MTR's records in order. Their protection group back links are unset, because applying a record to a
     /// page does not need them.
     pub fn records(&self) -> impl Iterator<Item = Record> + '_ {
-        let Numbered { base, last } = self.numbered;
+        let AssignedLsns { base, last } = self.numbered;
         self.mtr.records.iter().enumerate().map(move |(n, record)| {
             let lsn = base.offset(n as u64);
             Record {
@@ -209,7 +209,7 @@ mod tests {
         for n in 0..count {
             mtr.push(PageId(n), Prev::Lsn(Lsn::NONE), Bytes::from_static(b"op"));
         }
-        let numbered = Numbered {
+        let numbered = AssignedLsns {
             base: Lsn(base),
             last: Lsn(base + count - 1),
         };
@@ -229,7 +229,7 @@ mod tests {
         let mut mtr = Mtr::new(5);
         mtr.push(PageId(1), Prev::Lsn(Lsn(3)), Bytes::from_static(b"a"));
         mtr.push(PageId(1), Prev::InMtr(0), Bytes::from_static(b"b"));
-        let numbered = Numbered {
+        let numbered = AssignedLsns {
             base: Lsn(10),
             last: Lsn(11),
         };

@@ -28,7 +28,7 @@ const TAILS_KEY: &str = "tails";
 ///
 /// `full` yields each full copy's SCL, or `None` if unknown. `trimmed` yields the trim points of the log-only copies.
 /// These are a lower bound for every full copy, even an unreachable one.
-pub fn shared_by_full(
+pub fn full_copies_complete_lsn(
     full: impl Iterator<Item = Option<Lsn>>,
     trimmed: impl Iterator<Item = Lsn>,
 ) -> Lsn {
@@ -46,7 +46,7 @@ impl Manifest {
     /// it.
     pub fn full(&self) -> NodeSet {
         let pages = self.members().difference(self.tails());
-        pages.difference(self.out())
+        pages.difference(self.excluded_nodes())
     }
 
     /// Returns the highest LSN up to which log-only copies may trim without making a backtrack impossible to undo. If a

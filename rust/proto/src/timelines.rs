@@ -20,8 +20,8 @@ use crate::manifest::Manifest;
 
 /// Timelines are stored whole while the current one, and all others together, stay within these interval counts. That
 /// takes up to about 70 KB, and older releases can read it.
-const WHOLE_PRESENT_MAX: usize = 4096;
-const WHOLE_COPIES_MAX: usize = 256;
+const UNSHARED_CURRENT_MAX: usize = 4096;
+const UNSHARED_OTHERS_MAX: usize = 256;
 /// The first byte of the shared-prefix encoding. It is unambiguous, because a whole timeline with an interval count of
 /// 0 has no further bytes.
 const SHARED_PREFIX_MARKER: u8 = 0;
@@ -35,7 +35,7 @@ impl Manifest {
     /// Whether the timelines use the shared-prefix encoding.
     pub(crate) fn shares_timelines(&self) -> bool {
         let present = self.history.intervals().len();
-        present > WHOLE_PRESENT_MAX || self.intervals() - present > WHOLE_COPIES_MAX
+        present > UNSHARED_CURRENT_MAX || self.intervals() - present > UNSHARED_OTHERS_MAX
     }
 }
 

@@ -18,11 +18,11 @@ pub trait Volume: Send + Sync {
         self.vdl()
     }
     /// The last LSN of the latest appended MTR. Before the first append, the VDL at which the volume opened.
-    fn numbered(&self) -> Lsn;
-    /// No LSN at or below this one will be assigned. It exceeds [`Volume::numbered`] between a branch and the next
+    fn last_assigned_lsn(&self) -> Lsn;
+    /// No LSN at or below this one will be assigned. It exceeds [`Volume::last_assigned_lsn`] between a branch and the next
     /// append. Ids derived from it are unique across all timelines.
     fn spent(&self) -> Lsn {
-        self.numbered()
+        self.last_assigned_lsn()
     }
     /// Sizes of pages, segments and extents.
     fn geometry(&self) -> Geometry;
@@ -34,12 +34,12 @@ pub trait Volume: Send + Sync {
     }
     /// Assigns LSNs to an MTR's records and hands them to the writer. They are durable once the VDL reaches the last
     /// one. A rejected MTR changes nothing.
-    fn append(&self, mtr: Mtr) -> Result<Numbered, Refused>;
+    fn append(&self, mtr: Mtr) -> Result<AssignedLsns, Refused>;
 }
 
 /// The LSNs of an appended MTR: its records have `base`, `base + 1`, ... `last`.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
-pub struct Numbered {
+pub struct AssignedLsns {
     /// LSN of the first record.
     pub base: Lsn,
     /// LSN of the last record, the CPL.

@@ -32,7 +32,7 @@ use crate::manifest::Manifest;
 use crate::membership::Membership;
 use crate::points::{Points, allocation_limit};
 use crate::quorum::{NodeId, NodeSet};
-use crate::volume::{Numbered, Refused};
+use crate::volume::{AssignedLsns, Refused};
 
 /// The state of a protection group when a writer starts.
 #[derive(Clone, Debug)]
@@ -134,7 +134,7 @@ pub struct Writer {
     segment_pages: u64,
     bytes_max: u64,
     next: Lsn,
-    numbered: Lsn,
+    last_assigned_lsn: Lsn,
     vcl: Lsn,
     vdl: Lsn,
     bytes_in_flight: u64,
@@ -156,7 +156,7 @@ impl Writer {
             segment_pages: start.segment_pages.max(1),
             bytes_max: start.bytes_in_flight_max,
             next: start.first_lsn,
-            numbered: start.vdl,
+            last_assigned_lsn: start.vdl,
             vcl: start.vdl,
             vdl: start.vdl,
             bytes_in_flight: 0,
@@ -176,12 +176,12 @@ impl Writer {
 
     /// Assigns LSNs to an MTR and queues its records. A rejected MTR changes nothing. An empty MTR gets no LSN: `base`
     /// and `last` are then the highest LSN assigned so far.
-    pub fn append(&mut self, mtr: Mtr) -> Result<Numbered, Refused> {
+    pub fn append(&mut self, mtr: Mtr) -> Result<AssignedLsns, Refused> {
         let count = mtr.records.len() as u64;
         if count == 0 {
-            return Ok(Numbered {
-                base: self.numbered,
-                last: self.numbered,
+            return Ok(AssignedLsns {
+                base: self.last_assigned_lsn,
+                last: self.last_assigned_lsn,
             });
         }
         let bytes = self.admit(&mtr)?;
@@ -227,9 +227,9 @@ impl Writer {
             lsn = lsn.next();
         }
         self.next = lsn;
-        self.numbered = last;
+        self.last_assigned_lsn = last;
         self.bytes_in_flight += u64::from(bytes);
-        Ok(Numbered { base, last })
+        Ok(AssignedLsns { base, last })
     }
 
     /// Runs every check that can reject an MTR, before any state changes. Returns the MTR's size in bytes.
@@ -480,7 +480,7 @@ impl Writer {
         Points {
             vdl: self.vdl,
             vcl: self.vcl,
-            allocated: self.numbered,
+            allocated: self.last_assigned_lsn,
             lal: self.lal(),
         }
     }
@@ -506,8 +506,8 @@ impl Writer {
     }
 
     /// The highest LSN assigned.
-    pub fn numbered(&self) -> Lsn {
-        self.numbered
+    pub fn last_assigned_lsn(&self) -> Lsn {
+        self.last_assigned_lsn
     }
 
     /// LSN allocation limit.

@@ -32,7 +32,7 @@ fn the_group_ends_at_the_back_link_of_the_truncated_record() {
         }
         replica.receive(&batch(0, created.epoch, records)).unwrap();
         replica.sync();
-        replica.copy.hear_vdl(Lsn(7));
+        replica.copy.raise_vdl_hint(Lsn(7));
         if node == FILLED {
             let ticket = replica.copy.hydrating(Lsn(5), Lsn(7));
             replica.copy.persisted(Token(ticket));

@@ -86,7 +86,7 @@ proptest! {
                 Step::Save => replica.save(),
                 Step::Crash => replica.crash(),
                 // A real VDL is complete on some copy. Capping it at this copy's SCL ensures that.
-                Step::HearVdl(at) => replica.copy.hear_vdl(chain[at].lsn.min(replica.copy.scl())),
+                Step::HearVdl(at) => replica.copy.raise_vdl_hint(chain[at].lsn.min(replica.copy.scl())),
             }
             prop_assert_eq!(replica.copy.scl(), scl(&chain, &disk(&replica)));
             prop_assert!(replica.copy.highest() >= replica.copy.scl());
@@ -143,7 +143,7 @@ proptest! {
                 let summary = gossip::summary(&replicas[from].copy, Lsn::NONE);
                 for ask in gossip::asks(&replicas[to].copy, &summary) {
                     let records = replicas[from].records(ask.gap.after, ask.gap.upto);
-                    let upto = replicas[from].copy.vouches(&ask.gap);
+                    let upto = replicas[from].copy.complete_prefix_end(&ask.gap);
                     prop_assert_eq!(upto, Some(ask.gap.upto.min(summary.upto)), "it has what it said");
                     let upto = upto.unwrap();
                     let answer = gossip::answer(&ask, &history, Lsn::NONE, records, upto, max_bytes);
@@ -273,7 +273,7 @@ fn a_deep_cut() {
         .collect();
     replica.receive(&batch(0, 4, chain)).unwrap();
     replica.sync();
-    replica.copy.hear_vdl(Lsn(90));
+    replica.copy.raise_vdl_hint(Lsn(90));
     let cut = Arc::new(History::new(A).branch_past(Lsn(45), Lsn(90), A, 100));
     replica.install(5, &cut).unwrap();
     assert_eq!(replica.copy.scl(), Lsn(45));

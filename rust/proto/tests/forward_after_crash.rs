@@ -87,7 +87,7 @@ fn recovery_needs_a_node_that_has_the_resumed_timeline() {
 #[test]
 fn a_node_with_a_new_copy_is_incomplete_on_abandoned_timelines() {
     let (manifest, _) = forwarded(&[0, 1, 5]);
-    let next = manifest.with_newcomer(NodeId(5));
+    let next = manifest.with_new_copy_on(NodeId(5));
     assert_eq!(next.recalled(NodeId(5), 1), Lsn::NONE);
     assert_eq!(next.recalled(NodeId(0), 1), Lsn(10));
 }
@@ -100,7 +100,7 @@ fn a_node_repaired_from_an_incomplete_peer_is_incomplete() {
     let [a, b, lacks] = [0, 1, 5].map(|node| (NodeId(node), 1));
     assert!(manifest.is_as_complete_as(b, a) && manifest.is_as_complete_as(a, lacks));
     assert!(!manifest.is_as_complete_as(lacks, a));
-    let repaired = manifest.lost_by(a);
+    let repaired = manifest.with_incomplete_node(a);
     assert_eq!(repaired.version, manifest.version + 1);
     assert_eq!(repaired.recalled(NodeId(0), 1), Lsn::NONE);
     assert_eq!(repaired.recalled(NodeId(1), 1), Lsn(10));

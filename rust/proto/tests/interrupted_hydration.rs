@@ -76,7 +76,7 @@ fn gaps_below_the_floor_are_asked_for_at_once() {
 fn gaps_above_the_floor_are_asked_for_one_by_one_and_not_all_at_a_time() {
     let copy = sparse(|lsn| lsn % 2 == 0);
     let asked = gaps(&copy, Lsn::NONE);
-    assert_eq!(asked.len(), gossip::ASKS_MAX);
+    assert_eq!(asked.len(), gossip::REQUESTS_MAX);
     assert!(asked.iter().all(|gap| gap.upto == gap.after.next()));
     assert_eq!(asked[0].after, Lsn::NONE, "the oldest first");
 }

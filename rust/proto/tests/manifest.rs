@@ -213,8 +213,11 @@ fn backtrack_and_forward_again() {
         Err(EditError::NotInHistory { .. })
     ));
 
-    assert_eq!(forth.forgetting(10), None);
-    assert_eq!(forth.forgetting(11).unwrap().abandoned.len(), 1);
+    assert_eq!(forth.without_expired_timelines(10), None);
+    assert_eq!(
+        forth.without_expired_timelines(11).unwrap().abandoned.len(),
+        1
+    );
     let floored = m.with_floor(Lsn(700)).unwrap();
     assert!(matches!(
         floored.backtracked(Lsn(600), Lsn(900), 10),
@@ -249,7 +252,10 @@ fn a_zone_that_is_out_raises_the_format_and_comes_back() {
     let format = |m: &Manifest| m.encode()[8];
     assert_eq!((format(&m), format(&narrow)), (1, 2));
     assert_eq!(Manifest::decode(&narrow.encode()).unwrap(), narrow);
-    assert_eq!((narrow.out(), narrow.members()), (zone, m.members()));
+    assert_eq!(
+        (narrow.excluded_nodes(), narrow.members()),
+        (zone, m.members())
+    );
     let pg = narrow.membership(PgId(1)).unwrap();
     assert_eq!((pg.write_k(), pg.read_k(), pg.epoch), (3, 2, 2));
     let others = nodes([0, 1, 4, 5]);
@@ -260,11 +266,11 @@ fn a_zone_that_is_out_raises_the_format_and_comes_back() {
         "two zones must count"
     );
     assert!(
-        narrow.next_members().out() == zone,
+        narrow.next_members().excluded_nodes() == zone,
         "new groups are without it, too"
     );
     let wide = narrow.with_all_zones().unwrap();
-    assert_eq!(wide.pgs[0].places, m.pgs[0].places);
+    assert_eq!(wide.pgs[0].slots, m.pgs[0].slots);
     assert_eq!((wide.pgs[0].epoch, format(&wide)), (3, 1));
     assert!(m.pgs[0].with_zone(zone).is_err(), "it is not out");
 }

@@ -183,7 +183,7 @@ impl Model {
         self.incarnation += 1;
         let incarnation = self.incarnation;
         let infos: Vec<_> = ids.iter().map(|&id| node_info(id, incarnation)).collect();
-        self.manifest = self.manifest.renewed(&infos);
+        self.manifest = self.manifest.with_rebuilt_nodes(&infos);
         let (epoch, history) = (self.manifest.epoch, self.manifest.history.clone());
         for pg in (0..GROUPS).map(PgId) {
             for &id in ids {
@@ -195,10 +195,10 @@ impl Model {
     /// Excludes a zone, or readmits all. The change is aborted unless every durable record also meets the new quorums.
     fn change_geometry(&mut self, zone: Option<u16>, written: bool) {
         let next = match zone {
-            Some(zone) if self.manifest.out().is_empty() => {
+            Some(zone) if self.manifest.excluded_nodes().is_empty() => {
                 self.manifest.without_zone(nodes([2 * zone, 2 * zone + 1]))
             }
-            None if !self.manifest.out().is_empty() => self.manifest.with_all_zones(),
+            None if !self.manifest.excluded_nodes().is_empty() => self.manifest.with_all_zones(),
             _ => return,
         };
         let next = next.unwrap();
@@ -224,7 +224,7 @@ impl Model {
     /// Limits the faults to the tolerated ones. With a zone excluded, two of the other four nodes may fail, and at most
     /// one of these may be unreachable instead of rebuilt.
     fn within_fault_model(&self, writer_run: &WriterRun) -> WriterRun {
-        let (out, mut writer_run) = (self.manifest.out(), writer_run.clone());
+        let (out, mut writer_run) = (self.manifest.excluded_nodes(), writer_run.clone());
         if out.is_empty() {
             return writer_run;
         }

@@ -150,7 +150,7 @@ impl Model {
                 if self.writer.append(mtr(groups)).is_err() {
                     return;
                 }
-                self.commits.push(self.writer.numbered());
+                self.commits.push(self.writer.last_assigned_lsn());
                 while let Some(batch) = self.writer.poll_send() {
                     for record in &batch.records {
                         self.sent.insert((batch.pg, record.lsn), record.clone());
@@ -181,7 +181,9 @@ impl Model {
             let summary = gossip::summary(&self.replicas[&(pg, from)].copy, floor);
             let asks = gossip::asks(&self.replicas[&(pg, to)].copy, &summary);
             for ask in asks.into_iter().filter(|ask| ask.gap.after >= floor) {
-                let vouched = self.replicas[&(pg, from)].copy.vouches(&ask.gap);
+                let vouched = self.replicas[&(pg, from)]
+                    .copy
+                    .complete_prefix_end(&ask.gap);
                 let upto = vouched.map_or(Lsn::NONE, |upto| upto.min(self.writer.vdl()));
                 if upto <= ask.gap.after {
                     continue;
@@ -220,9 +222,13 @@ impl Model {
         let upto = self.complete_lsn_of(full);
         for pg in pgs() {
             let replica = self.replicas.get_mut(&(pg, tail)).unwrap();
-            replica.copy.hear_vdl(vdl);
+            replica.copy.raise_vdl_hint(vdl);
             replica.save();
-            let settled = replica.copy.unsettled().map_or(vdl, Lsn::prev).min(upto);
+            let settled = replica
+                .copy
+                .oldest_tracked_lsn()
+                .map_or(vdl, Lsn::prev)
+                .min(upto);
             let history = &self.manifest.history;
             let above = replica.disk.split_off(&settled.next());
             let gone = std::mem::replace(&mut replica.disk, above).into_iter();
@@ -245,7 +251,7 @@ impl Model {
         let full = self.manifest.full().difference(self.away);
         for (pg, node) in pgs().flat_map(|pg| full.iter().map(move |node| (pg, node))) {
             let replica = self.replicas.get_mut(&(pg, node)).unwrap();
-            replica.copy.hear_vdl(floor);
+            replica.copy.raise_vdl_hint(floor);
             replica.save();
             let upto = floor.min(replica.copy.scl());
             replica.disk = replica.disk.split_off(&upto.next());
@@ -346,7 +352,7 @@ impl Model {
         for job in plan.jobs().to_vec() {
             let passes = job.pages && self.is_tail(job.to);
             assert!(
-                !passes || plan.may_pass(&job),
+                !passes || plan.may_skip_range(&job),
                 "full copies are filled before"
             );
             if let Some(ack) = self.fill(&job, plan.epoch()) {

@@ -73,7 +73,7 @@ fn points_of_a_healthy_writer() {
             (writer.vcl(), writer.vdl(), writer.lal()),
             (Lsn(104), Lsn(vdl), Lsn(vdl + 100))
         );
-        assert_eq!(writer.numbered(), Lsn(106));
+        assert_eq!(writer.last_assigned_lsn(), Lsn(106));
         ack_all(&mut writer, PG3, [7, 7, 0, 7, 7, 7]);
         assert_eq!(
             writer.readable(PG3, Lsn(104)),
@@ -209,7 +209,7 @@ fn crash_and_recovery() {
     let mut writer = Writer::new(plan.writer_start(&opened, 1 << 20));
     assert_eq!(
         writer.append(mtr(&[0, 1])).unwrap(),
-        Numbered {
+        AssignedLsns {
             base: Lsn(205),
             last: Lsn(206)
         }

@@ -244,7 +244,11 @@ fn a_dead_member_delays_nothing_and_a_lost_quorum_is_named() {
 fn pages_beyond_the_last_segment_ask_for_one() {
     let mut writer = idle_writer();
     assert_eq!(writer.append(mtr(&[0, GROUPS])), Err(Refused::NeedSegment));
-    assert_eq!(writer.numbered(), Lsn(104), "nothing of it was taken");
+    assert_eq!(
+        writer.last_assigned_lsn(),
+        Lsn(104),
+        "nothing of it was taken"
+    );
     assert_eq!(
         writer.add_pg(Membership::new(1, (0..6).map(NodeId))),
         PgId(GROUPS)

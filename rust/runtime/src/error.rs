@@ -262,7 +262,7 @@ impl From<StoreError> for Error {
                 path,
                 shortage: Shortage::of(&source),
             },
-            StoreError::Away { source, .. } => Error::Incomplete {
+            StoreError::NotRestoredYet { source, .. } => Error::Incomplete {
                 url: source.from,
                 detail: source.detail,
             },

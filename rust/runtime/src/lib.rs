@@ -116,7 +116,7 @@ mod volume;
 pub use aurora_backup::{
     BackupKey, BackupList, BackupOptions, BackupSnapshot, BackupStatus, BackupStore,
     ObjectStoreError, ObjectStoreFault, Pieces, PlannedObject, RestoreAt, RestorePlan,
-    RestoreProgress, RestoreStatus, TableProof,
+    RestoreProgress, RestoreStatus, TableChecksum,
 };
 pub use aurora_control::{CLASSES, Candidate};
 pub use aurora_fork::{generation, watch_forks};

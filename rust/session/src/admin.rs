@@ -5,7 +5,7 @@ use std::time::Duration;
 use aurora_page::{Lsn, ObjectId};
 use aurora_runtime as runtime;
 use aurora_runtime::{
-    BackupOptions, CommitCrash, Fault, NodePlacement, OpenOptions, TableProof, Target,
+    BackupOptions, CommitCrash, Fault, NodePlacement, OpenOptions, TableChecksum, Target,
 };
 
 use crate::call::{Outcome, OwnerCall, owner_calls};
@@ -98,7 +98,7 @@ owner_calls! {
     /// Takes a base backup.
     Write BackupBase { limit: Duration } -> Lsn = |at| at.cluster.backup_base(limit, at.interrupt)?;
     /// Stores the digests of a snapshot's tables.
-    Write RecordTables { snapshot: String, tables: Vec<TableProof> } -> () = |at| at.cluster.record_tables(&snapshot, tables)?;
+    Write RecordTables { snapshot: String, tables: Vec<TableChecksum> } -> () = |at| at.cluster.record_tables(&snapshot, tables)?;
     /// Copies a snapshot to another backup.
     Act CopySnapshot { name: String, to: BackupOptions, limit: Duration } -> runtime::RestorePlan =
         |at| at.cluster.copy_snapshot(&name, &to, limit, &|_| (at.interrupt)())?;

@@ -118,7 +118,7 @@ impl LogError {
     pub fn is_damage(&self) -> bool {
         match self {
             LogError::NewerFormat { .. } | LogError::Full { .. } => false,
-            LogError::Io { source, .. } => !is_refusal(source),
+            LogError::Io { source, .. } => !is_host_error(source),
             _ => true,
         }
     }
@@ -128,7 +128,7 @@ impl LogError {
 /// errors, to show that nothing is corrupt and no node is lost.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{from}: {detail}")]
-pub struct NotHere {
+pub struct NotRestoredYet {
     /// The location that the data is fetched from.
     pub from: String,
     /// Which data is unavailable, and why.
@@ -184,7 +184,7 @@ pub enum StoreError {
     },
     /// The copy of this page's protection group has moved to another node, from which the caller must read the page.
     #[error("page {page}: this node no longer holds a copy of its protection group")]
-    Left {
+    MovedAway {
         /// The page.
         page: PageId,
     },
@@ -230,11 +230,11 @@ pub enum StoreError {
     },
     /// A lazy restore has not fetched this part of the file, and cannot fetch it now. The other copies lack it too.
     #[error("{path} has not been restored from the backup yet: {source}")]
-    Away {
+    NotRestoredYet {
         /// The file.
         path: PathBuf,
         /// The backup's location, and why the fetch failed.
-        source: NotHere,
+        source: NotRestoredYet,
     },
     /// Any other failure of the disk.
     #[error("{path}: {source}")]
@@ -310,7 +310,7 @@ pub fn is_full(source: &io::Error) -> bool {
 }
 
 /// Whether a failure is due to the process or the host, and says nothing about the file.
-pub fn is_refusal(source: &io::Error) -> bool {
+pub fn is_host_error(source: &io::Error) -> bool {
     let is_kind = matches!(
         source.kind(),
         io::ErrorKind::PermissionDenied | io::ErrorKind::OutOfMemory | io::ErrorKind::ResourceBusy
@@ -329,9 +329,9 @@ impl StoreError {
             let path = path.to_path_buf();
             let away = source
                 .get_ref()
-                .and_then(|inner| inner.downcast_ref::<NotHere>());
+                .and_then(|inner| inner.downcast_ref::<NotRestoredYet>());
             match away.cloned() {
-                Some(source) => StoreError::Away { path, source },
+                Some(source) => StoreError::NotRestoredYet { path, source },
                 None if is_full(&source) => StoreError::Full { path, source },
                 None => StoreError::Io { path, source },
             }
@@ -339,8 +339,8 @@ impl StoreError {
     }
 
     /// Whether the data is still waiting for a lazy restore. If so, no copy has it, and none is corrupt.
-    pub fn is_away(&self) -> bool {
-        matches!(self, StoreError::Away { .. })
+    pub fn is_not_restored_yet(&self) -> bool {
+        matches!(self, StoreError::NotRestoredYet { .. })
     }
 
     pub(crate) fn corrupt(path: &Path, offset: u64, fault: impl ToString) -> StoreError {
@@ -359,7 +359,7 @@ impl StoreError {
                 | StoreError::Gap { .. }
                 | StoreError::BelowFloor { .. }
                 | StoreError::Released { .. }
-                | StoreError::Left { .. }
+                | StoreError::MovedAway { .. }
                 | StoreError::BlobMissing { .. }
                 | StoreError::Io { .. }
         )
@@ -392,12 +392,12 @@ mod tests {
             let error = StoreError::io(Path::new("layer"))(source);
             assert!(matches!(error, StoreError::Full { .. }), "{error:?}");
         }
-        let away = NotHere {
+        let away = NotRestoredYet {
             from: "s3://bucket".into(),
             detail: "base/1: no answer".into(),
         };
         let error = StoreError::io(Path::new("layer"))(io::Error::other(away));
-        assert!(error.is_away(), "{error:?}");
+        assert!(error.is_not_restored_yet(), "{error:?}");
         let error = StoreError::io(Path::new("layer"))(io::ErrorKind::NotFound.into());
         assert!(matches!(error, StoreError::Io { .. }), "{error:?}");
     }

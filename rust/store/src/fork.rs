@@ -40,7 +40,7 @@ pub struct Fork<'a> {
 /// Creates nodes that hard-link the layers of their sources. The identity file is written last and makes a directory a
 /// valid node.
 ///
-/// The new nodes still read blobs from the sources' directories. Call [`name_blobs`](NodeStore::name_blobs) on each
+/// The new nodes still read blobs from the sources' directories. Call [`link_borrowed_blobs`](NodeStore::link_borrowed_blobs) on each
 /// before relying on its durability.
 pub fn fork_linked(forks: &[Fork<'_>]) -> Result<Vec<NodeStore>, StoreError> {
     // Capture the memory layers before the layer files, so that a concurrent flush cannot hide records. Freeze all
@@ -53,7 +53,7 @@ pub fn fork_linked(forks: &[Fork<'_>]) -> Result<Vec<NodeStore>, StoreError> {
         .zip(&linked)
         .map(|(memory, linked)| Delta {
             memory,
-            place: (linked.layers.clone(), linked.next),
+            destination: (linked.layers.clone(), linked.next),
         })
         .collect();
     let written = write_deltas(&deltas);
@@ -89,10 +89,10 @@ impl Fork<'_> {
         if let Some(blobs) = &target.blobs
             && let Some(first) = lenders.next()
         {
-            new_store.keep_blobs_at(first.blobs.disk().clone(), blobs.clone());
+            new_store.set_blob_dir(first.blobs.disk().clone(), blobs.clone());
             std::iter::once(first)
                 .chain(lenders)
-                .try_for_each(|source| new_store.read_blobs_of(source))?;
+                .try_for_each(|source| new_store.borrow_blobs_of(source))?;
         }
         new_store.share(memory, Arc::new(LayerSet::of(layers)), next);
         new_store.persist_state(|present| *present = self.state())?;
@@ -170,7 +170,7 @@ impl Fork<'_> {
         let NodeIdentity { cluster, node, .. } = target.identity;
         let new_store = NodeStore::open(disk.clone(), dir, cluster, node, target.config)?;
         let mut sources = self.sources.iter();
-        sources.try_for_each(|source| new_store.read_blobs_of(source))?;
+        sources.try_for_each(|source| new_store.borrow_blobs_of(source))?;
         Ok(new_store)
     }
 
@@ -189,10 +189,9 @@ impl Fork<'_> {
             floor_commit: highest.floor_commit,
             // Let startup skip all inherited layers, because their records above the copies' SCLs are not on the
             // clone's timeline.
-            quiet: self
-                .states
-                .first()
-                .map_or(highest.quiet, |copy| copy.history.first_new_lsn().prev()),
+            skippable_lsn: self.states.first().map_or(highest.skippable_lsn, |copy| {
+                copy.history.first_new_lsn().prev()
+            }),
             released,
         }
     }
@@ -204,7 +203,7 @@ impl NodeStore {
         self.freeze().0
     }
 
-    fn read_blobs_of(&self, source: &NodeStore) -> Result<(), StoreError> {
+    fn borrow_blobs_of(&self, source: &NodeStore) -> Result<(), StoreError> {
         inject_bug!(ForkWithoutBlobs => return Ok(()));
         self.blobs.borrow_from(&source.blobs)
     }

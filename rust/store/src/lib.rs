@@ -68,17 +68,17 @@ mod repair;
 pub mod types;
 pub mod wal;
 
-pub use backup::block_check::{BlockCheck, SealedKind};
+pub use backup::block_check::{BlockCheck, ImmutableKind};
 pub use backup::{
-    NodeFile, Sealed, SealedFile, blob_path, commits_in, encode_range, layer_path, merge_ranges,
+    ImmutableFile, NodeFile, Sealed, blob_path, commits_in, encode_range, layer_path, merge_ranges,
 };
 pub use blob::run::BlobRun;
 pub use blob::writer::{BlobLayout, BlobPart, BlobWriter, PersistedBlob};
 pub use compact::flush::{Flush, Frozen, flush_together};
-pub use disk::link::is_unlinkable;
+pub use disk::link::is_link_unsupported;
 pub use disk::mem_disk::MemDisk;
-pub use disk::{Disk, DiskFile, DurableWrite, OpenMode, is_placeholder, one_by_one};
-pub use error::{LogError, NotHere, Shortage, StoreError, is_full, is_refusal};
+pub use disk::{Disk, DiskFile, DurableWrite, OpenMode, is_placeholder, write_sequentially};
+pub use error::{LogError, NotRestoredYet, Shortage, StoreError, is_full, is_host_error};
 pub use fork::{Fork, fork_linked};
 pub use layer::shared_images::SharedImages;
 pub use meta::identity::{IDENTITY_FILE, NodeIdentity};
@@ -92,5 +92,5 @@ pub use types::{
 pub use wal::token::PersistedToken;
 pub use wal::{
     Appended, FoundWals, KnownEnd, LogConfig, LogDevice, LogEntry, Position, Replay, Ticket,
-    WalLayout, WalPlace, WalSet,
+    WalLayout, WalLocation, WalSet,
 };

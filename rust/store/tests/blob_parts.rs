@@ -212,9 +212,9 @@ fn damage_in_any_part_is_found() {
     let len = arc.open(&path, OpenMode::Read).expect("open").len();
     for at in (0..len.expect("len")).step_by(997) {
         disk.flip(&path, at, 1).expect("flipped");
-        assert!(!node.keeps_blob(BLOB).expect("looked"), "byte {at}");
+        assert!(!node.has_durable_blob(BLOB).expect("looked"), "byte {at}");
         assert_eq!(node.scrub(u64::MAX).expect("scrubbed").blobs, [BLOB]);
         write(&node).expect("written anew");
-        assert!(node.keeps_blob(BLOB).expect("looked"));
+        assert!(node.has_durable_blob(BLOB).expect("looked"));
     }
 }

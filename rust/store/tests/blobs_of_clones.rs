@@ -69,7 +69,7 @@ fn clones_keep_blobs_that_their_source_removes() {
     let disk = MemDisk::new();
     let source = source(&disk);
     let on_disk = clone(&source, Arc::new(disk.clone()), "/clone", None);
-    on_disk.name_blobs().expect("named");
+    on_disk.link_borrowed_blobs().expect("named");
     let in_memory = clone(&source, Arc::new(MemDisk::new()), "/m", Some("/names"));
     // Borrowing is not transitive, so cloning `in_memory` first makes it link its own blobs.
     let below = clone(&in_memory, Arc::new(MemDisk::new()), "/m", Some("/below"));
@@ -87,13 +87,13 @@ fn clones_keep_blobs_that_their_source_removes() {
         .into_iter()
         .for_each(check);
     collect_all(&on_disk);
-    in_memory.name_blobs_of_clones().expect("named");
+    in_memory.link_blobs_into_clones().expect("named");
     collect_all(&in_memory);
     check(&below);
     // A borrowed blob that the clone has dropped is not linked later.
     let last = clone(&below, Arc::new(MemDisk::new()), "/m", Some("/last"));
     collect_all(&last);
-    below.name_blobs_of_clones().expect("nothing to do");
+    below.link_blobs_into_clones().expect("nothing to do");
     assert_eq!(names("/last"), 0);
     check(&below);
 }
@@ -104,7 +104,7 @@ fn a_borrowed_blob_needs_no_local_directory() {
     let disk = MemDisk::new();
     let source = source(&disk);
     let clone = clone(&source, Arc::new(MemDisk::new()), "/m", Some("/names"));
-    assert!(clone.keeps_blob(BlobId(1)).expect("looked"));
-    assert!(!clone.keeps_blob(BlobId(COUNT)).expect("looked"));
+    assert!(clone.has_durable_blob(BlobId(1)).expect("looked"));
+    assert!(!clone.has_durable_blob(BlobId(COUNT)).expect("looked"));
     assert!(disk.files(Path::new("/names")).is_empty());
 }

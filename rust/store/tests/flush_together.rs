@@ -26,7 +26,7 @@ fn flush(nodes: &[NodeStore], scl: u64) -> Vec<Result<u64, StoreError>> {
         store,
         frozen: store.freeze(),
         states: &states,
-        unsettled: None,
+        oldest_tracked_lsn: None,
     };
     let nodes: Vec<Flush<'_>> = nodes.iter().map(flush).collect();
     flush_together(&nodes)
@@ -143,7 +143,7 @@ fn what_another_flush_has_written_is_not_written_again() {
             store,
             frozen: store.freeze(),
             states: &states,
-            unsettled: None,
+            oldest_tracked_lsn: None,
         })
         .collect();
     nodes[0].flush(&states).expect("flushed");

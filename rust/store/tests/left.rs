@@ -25,7 +25,7 @@ fn a_moved_group_is_collected_and_unreadable_until_it_rejoins() {
     assert_eq!(read(goes).expect("it is here").lsn(), Lsn(1_999));
 
     node.leave([PgId(1)]);
-    assert!(matches!(read(goes), Err(StoreError::Left { .. })));
+    assert!(matches!(read(goes), Err(StoreError::MovedAway { .. })));
     // The GC horizon is still 0, so only the move makes this data garbage.
     for _ in 0..5 {
         node.collect(1 << 20, &roots).expect("collected");

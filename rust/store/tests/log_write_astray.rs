@@ -89,7 +89,7 @@ fn one_astray(count: u16, victim: u64, by: i64, crash: u64) -> Option<Result<Vec
     log.append(&[entry(payload_batch(victim + 1, 300), count)])
         .expect("appended");
     let (_, again) = open(&disk, count).expect("opened again");
-    assert_eq!((again.astray, again.cut), (0, false));
+    assert_eq!((again.misdirected, again.cut), (0, false));
     assert_eq!(lsns(&again).len(), found.len() + 1);
     Some(Ok(found))
 }

@@ -415,7 +415,7 @@ fn corruption_is_found_and_repaired_from_another_copy() {
     let (healthy, model) = build(&healthy_disk);
     drop(build(&sizes_disk));
     let layers = sizes_disk.files(&node_dir().join("layers"));
-    let mut mended = 0;
+    let mut repaired = 0;
     for path in layers {
         let len = sizes_disk
             .open(&path, OpenMode::Read)
@@ -436,7 +436,7 @@ fn corruption_is_found_and_repaired_from_another_copy() {
             for damage in node.damage() {
                 node.repair(&damage, &exports(&healthy, &damage))
                     .expect("repaired");
-                mended += 1;
+                repaired += 1;
             }
             assert!(node.damage().is_empty());
             assert!(node.scrub(u64::MAX).expect("scrubbed").found.is_empty());
@@ -452,7 +452,7 @@ fn corruption_is_found_and_repaired_from_another_copy() {
             );
         }
     }
-    assert!(mended > 5, "{mended}");
+    assert!(repaired > 5, "{repaired}");
 }
 
 #[test]
@@ -766,6 +766,6 @@ fn an_aborted_job_leaves_no_files() {
     };
     node.compact(1, &roots(900, 0)).expect("begun");
     assert_eq!(unfinished(), 1);
-    node.give_up_work();
+    node.abort_background_job();
     assert_eq!(unfinished(), 0);
 }

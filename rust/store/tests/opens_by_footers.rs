@@ -42,16 +42,16 @@ fn copies(idle: u64, busy: u64, vdl: u64) -> Vec<CopyState> {
     vec![copy(0, idle), copy(1, busy)]
 }
 
-fn filled(disk: &MemDisk, unsettled: Option<Lsn>) -> Vec<CopyState> {
+fn filled(disk: &MemDisk, oldest_tracked_lsn: Option<Lsn>) -> Vec<CopyState> {
     let node = new_node(disk, config());
     write(&node, 1, 0);
     let mut states = copies(1, 1, 1);
     for lsn in 2..=LAYERS + 1 {
-        // With `unsettled`, the last layer has a record of the idle group beyond a gap.
-        let gap = lsn == LAYERS + 1 && unsettled.is_some();
+        // With `oldest_tracked_lsn`, the last layer has a record of the idle group beyond a gap.
+        let gap = lsn == LAYERS + 1 && oldest_tracked_lsn.is_some();
         write(&node, lsn, if gap { 3 } else { 10 + lsn % 3 });
         states = copies(1, lsn, lsn);
-        node.flush_settled(&states, unsettled.filter(|_| gap))
+        node.flush_with_skip_hint(&states, oldest_tracked_lsn.filter(|_| gap))
             .expect("flushed");
     }
     states

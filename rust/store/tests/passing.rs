@@ -3,20 +3,20 @@
 use crate::common;
 
 use aurora_redo::BlobId;
-use aurora_store::{MemDisk, SealedFile, StoreError};
+use aurora_store::{ImmutableFile, MemDisk, StoreError};
 use bytes::Bytes;
 use common::*;
 
 /// The size of the front footer with its padding. The padding is not checksummed.
 const FRONT_BYTES: usize = 512;
 
-fn content(file: &SealedFile) -> Vec<u8> {
+fn content(file: &ImmutableFile) -> Vec<u8> {
     let mut bytes = vec![0; file.bytes as usize];
     file.file.read_exact_at(&mut bytes, 0).expect("read");
     bytes
 }
 
-fn check(file: &SealedFile, bytes: &[u8], piece: usize) -> Result<(), StoreError> {
+fn check(file: &ImmutableFile, bytes: &[u8], piece: usize) -> Result<(), StoreError> {
     let mut check = file.check();
     for piece in bytes.chunks(piece) {
         check.pass(piece)?;
@@ -40,7 +40,7 @@ fn a_streaming_check_detects_any_changed_byte() {
     node.put_blob(blob, 1, &pages).expect("stored");
     let mut files = node.sealed().expect("sealed").layers;
     assert!(!files.is_empty());
-    files.push(node.sealed_blob(blob).expect("there"));
+    files.push(node.open_blob_file(blob).expect("there"));
     for file in &files {
         let bytes = content(file);
         for piece in [1, 7, 16, 511, 512, bytes.len()] {

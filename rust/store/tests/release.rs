@@ -48,7 +48,8 @@ fn filled(disk: &MemDisk) -> NodeStore {
         let page = group_of(lsn) * PAGES_OF_A_GROUP + lsn % PAGES_OF_A_GROUP;
         node.ingest(batch(vec![raw_record(lsn, page, b"op")]));
         if lsn % IN_A_LAYER == 0 {
-            node.flush_settled(&states(lsn), None).expect("flushed");
+            node.flush_with_skip_hint(&states(lsn), None)
+                .expect("flushed");
         }
     }
     node

@@ -42,12 +42,12 @@ fn two_corrupt_blocks_are_repaired_in_turn() {
     assert!(node.layers().len() <= 3, "{:?}", node.layers());
     let history = History::new(ORIGIN);
     for page in 0..40 {
-        let (mended, other) = (
+        let (repaired, other) = (
             node.materialise(PageId(page), Lsn(3000), &history),
             healthy.materialise(PageId(page), Lsn(3000), &history),
         );
         assert_eq!(
-            mended.expect("mended").bytes(),
+            repaired.expect("mended").bytes(),
             other.expect("healthy").bytes(),
             "page {page}"
         );

@@ -99,7 +99,7 @@ impl Volume {
 
 /// Runs background work until none is left. Returns whether the group is unused.
 fn run_maintenance(node: &NodeStore, roots: &Roots) -> Result<bool, StoreError> {
-    let is_unused = node.vacate(GROUP, roots)?;
+    let is_unused = node.reclaim_if_unused(GROUP, roots)?;
     for _ in 0..10 {
         if node.compact(1 << 20, roots)? + node.collect(1 << 20, roots)? == 0 {
             return Ok(is_unused);
@@ -163,7 +163,7 @@ fn a_snapshot_keeps_its_pages_whatever_was_found_without_it() {
     let snapshot = Arc::new(History::new(ORIGIN).clip(Lsn(filled)));
     let (without, mut with) = (roots(freed, freed), roots(freed, freed));
     with.histories.push(snapshot.clone());
-    assert!(volume.node.vacate(GROUP, &without).unwrap());
+    assert!(volume.node.reclaim_if_unused(GROUP, &without).unwrap());
     assert!(!run_maintenance(&volume.node, &with).unwrap());
     check_filled(&volume.node, filled, &snapshot);
     assert!(run_maintenance(&volume.node, &without).unwrap());
@@ -217,7 +217,12 @@ fn a_crash_at_any_step_loses_nothing_of_the_next_life_and_keeps_nothing_of_the_l
         let mut volume = Volume::new();
         let freed = volume.free();
         volume.node.compact(1 << 20, &roots(freed, 0)).unwrap();
-        assert!(volume.node.vacate(GROUP, &roots(freed, freed)).unwrap());
+        assert!(
+            volume
+                .node
+                .reclaim_if_unused(GROUP, &roots(freed, freed))
+                .unwrap()
+        );
         let again = volume.fill(0);
         let roots = roots(again, freed);
         volume.disk.stop_after(step);

@@ -7,8 +7,8 @@ use std::sync::atomic::{AtomicI64, Ordering};
 
 use aurora_proto::NodeId;
 use aurora_store::{
-    Disk, DiskFile, KnownEnd, LogConfig, LogError, MemDisk, OpenMode, WalLayout, WalPlace, WalSet,
-    forward, one_by_one,
+    Disk, DiskFile, KnownEnd, LogConfig, LogError, MemDisk, OpenMode, WalLayout, WalLocation,
+    WalSet, forward, write_sequentially,
 };
 
 use crate::common::{batches, entry, payload_batch};
@@ -72,7 +72,7 @@ impl DiskFile for Cow<Arc<dyn DiskFile>> {
 }
 
 fn layout(disk: Arc<dyn Disk>) -> WalLayout {
-    let place = |n: u16| WalPlace {
+    let place = |n: u16| WalLocation {
         dir: format!("/wal{n}").into(),
         blocks: (2 * n..2 * n + 2).map(NodeId).collect(),
         config: LogConfig {
@@ -84,7 +84,7 @@ fn layout(disk: Arc<dyn Disk>) -> WalLayout {
         disk,
         places: (0..3).map(place).collect(),
         salt: 42,
-        submit: one_by_one,
+        submit: write_sequentially,
     }
 }
 

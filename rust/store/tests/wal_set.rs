@@ -6,8 +6,8 @@ use std::sync::Arc;
 
 use aurora_proto::NodeId;
 use aurora_store::{
-    Disk, FoundWals, KnownEnd, LogConfig, LogError, MemDisk, OpenMode, WalLayout, WalPlace, WalSet,
-    one_by_one,
+    Disk, FoundWals, KnownEnd, LogConfig, LogError, MemDisk, OpenMode, WalLayout, WalLocation,
+    WalSet, write_sequentially,
 };
 
 use crate::common::{batches, entry, payload_batch};
@@ -17,7 +17,7 @@ const GROUPS: u64 = 60;
 
 fn layout(disk: &MemDisk, wals: u16) -> WalLayout {
     let blocks = 6 / wals;
-    let place = |n: u16| WalPlace {
+    let place = |n: u16| WalLocation {
         dir: format!("/{wals}/wal{n}").into(),
         blocks: (n * blocks..(n + 1) * blocks).map(NodeId).collect(),
         config: LogConfig {
@@ -29,7 +29,7 @@ fn layout(disk: &MemDisk, wals: u16) -> WalLayout {
         disk: Arc::new(disk.clone()),
         places: (0..wals).map(place).collect(),
         salt: 42,
-        submit: one_by_one,
+        submit: write_sequentially,
     }
 }
 

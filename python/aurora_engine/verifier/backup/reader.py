@@ -27,7 +27,7 @@ from aurora_engine.verifier.backup.manifest import BackupManifest, Base, LogRang
 from aurora_engine.verifier.backup.objects import Key, Store
 from aurora_engine.verifier.backup.packed import KEY_BYTES, hkdf, unpack
 from aurora_engine.verifier.checked import Checks, ProgressCallback
-from aurora_engine.verifier.commits import Moment, moment, newest_commit, next_commit
+from aurora_engine.verifier.commits import Moment, newest_commit, next_commit, resolve_commit
 from aurora_engine.verifier.damage import Problem, check, damaged, within
 from aurora_engine.verifier.encoding.content import Bytes, Content, File
 from aurora_engine.verifier.encoding.crc import crc32c
@@ -250,7 +250,7 @@ class Backup:
 
     # ------------------------------------------------------------------------------------------------------ moments
 
-    def moment(self, at: Any) -> Moment:
+    def resolve(self, at: Any) -> Moment:
         """Resolves ``at`` to a restorable commit."""
         floors = [base.floor_commit for base in self.manifest.bases]
 
@@ -263,7 +263,7 @@ class Backup:
                 self._check_covered(history, found.lsn - 1, upto, str(at))
             return found
 
-        return moment(at, self.manifest, newest, self.manifest.covered)
+        return resolve_commit(at, self.manifest, newest, self.manifest.covered)
 
     def _check_covered(self, history: History, above: int, upto: int, what: str) -> None:
         """Raises unless the log ranges and bases cover all LSNs of ``history`` in ``(above, upto]``."""
@@ -315,7 +315,7 @@ class Backup:
         return (entry for entry in self.manifest.log if entry.last > base.lsn and entry.first < found.lsn)
 
     @property
-    def recordings(self) -> list[tuple[int | str, Tables]]:
+    def recorded_digests(self) -> list[tuple[int | str, Tables]]:
         """The row counts and digests that the source cluster recorded, each with its LSN or snapshot name."""
         found: list[tuple[int | str, Tables | None]] = [(base.lsn, base.tables) for base in self.manifest.bases]
         found += self.manifest.snapshot_tables.items()

@@ -14,7 +14,7 @@ from typing import Any
 from aurora_engine.exceptions import Damaged, OutsideWindow
 from aurora_engine.verifier.backup.manifest import Tables
 from aurora_engine.verifier.cluster.manifest import Manifest
-from aurora_engine.verifier.commits import Moment, commits_of, moment, newest_commit
+from aurora_engine.verifier.commits import Moment, commits_of, newest_commit, resolve_commit
 from aurora_engine.verifier.encoding.cursor import U64_MAX
 from aurora_engine.verifier.storage.blob import Blob
 from aurora_engine.verifier.storage.layer import DELTA, Layer
@@ -41,7 +41,7 @@ class Contents:
     """Each node's newest commit at or below its GC horizon."""
 
     @classmethod
-    def together(cls, parts: Sequence[Contents]) -> Contents:
+    def union(cls, parts: Sequence[Contents]) -> Contents:
         """Returns the union of several nodes' data."""
         return cls(
             name=", ".join(part.name for part in parts),
@@ -53,14 +53,14 @@ class Contents:
             floor_commits=[commit for part in parts for commit in part.floor_commits],
         )
 
-    def moment(self, at: Any) -> Moment:
+    def resolve(self, at: Any) -> Moment:
         """Resolves ``at`` to a commit that this data can serve."""
         recent = [*commits_of(self.recent), *self.floor_commits]
 
         def newest(history: Any, upto: int, upto_us: int) -> Any:
             return newest_commit(self.layers, recent, history, upto, upto_us)
 
-        found = moment(at, self.manifest, newest, self._complete_upto())
+        found = resolve_commit(at, self.manifest, newest, self._complete_upto())
         floor = max([self.floor, *(layer.footer.floor for layer in self.layers)])
         following = found.history.next_after(found.lsn) if found.lsn < floor else None
         if following is not None and following <= floor:
@@ -76,7 +76,7 @@ class Contents:
     def latest_lsn(self) -> int:
         """The LSN of the newest readable commit, or 0 if there is none."""
         try:
-            return self.moment(None).lsn
+            return self.resolve(None).lsn
         except (Damaged, OutsideWindow):
             return 0
 
@@ -108,6 +108,6 @@ class Contents:
         return Volume(self.manifest.geometry, found.history, self.layers, self.blobs, self.recent)
 
     @property
-    def recordings(self) -> list[tuple[int | str, Tables]]:
+    def recorded_digests(self) -> list[tuple[int | str, Tables]]:
         """Always empty: only backups record row counts and digests."""
         return []

@@ -31,7 +31,7 @@ from aurora_engine.verifier.cluster.contents import Contents
 from aurora_engine.verifier.cluster.manifest import PREFIX, Manifest, Node
 from aurora_engine.verifier.cluster.node import NodeDirectory
 from aurora_engine.verifier.cluster.nodefiles import read_identity
-from aurora_engine.verifier.cluster.wal import FILE_BYTES, ZONE_FILE_BYTES, Wal, name_below, read_log
+from aurora_engine.verifier.cluster.wal import FILE_BYTES, ZONE_FILE_BYTES, Wal, read_log, relative_name
 from aurora_engine.verifier.damage import Problem, check, within
 
 _LOCK: Final = "owner.lock"
@@ -105,7 +105,7 @@ class Directory:
         log = self._logs.get(node.id, Wal())
         return NodeDirectory(self.home / node.path, name, node, manifest=self.manifest, log=log, checks=self._checks)
 
-    def best(self) -> tuple[Contents | None, list[str]]:
+    def best_contents(self) -> tuple[Contents | None, list[str]]:
         """Chooses the data from which to rebuild tables. Also returns notes for the report.
 
         If every node holds every group, the best node is chosen, ranked by integrity, then newest commit, then
@@ -130,7 +130,7 @@ class Directory:
         sound = [node for node in full if node.sound]
         for some in (sound, full):
             if everything <= set().union(*(node.groups for node in some)):
-                return Contents.together([node.contents for node in some]), []
+                return Contents.union([node.contents for node in some]), []
         return None, ["the node stores only some protection groups, so no table can be rebuilt from it"]
 
     def _check_manifest_replicas(self) -> None:
@@ -140,7 +140,7 @@ class Directory:
             for path in sorted(directory.glob(f"{PREFIX}*")):
                 data, problems = path.read_bytes(), []
                 try:
-                    with within(name_below(self.home, path)):
+                    with within(relative_name(self.home, path)):
                         holders += Manifest.decode(data).version == self.manifest.version
                 except Damaged as error:
                     problems = [Problem.of(error)]
@@ -182,7 +182,7 @@ class Directory:
         for problem in log.problems:
             by_file.setdefault(problem.object, []).append(problem)
         for file in sorted(path.glob("log-*")):
-            name = name_below(self.home, file)
+            name = relative_name(self.home, file)
             self._checks.add(name, "log", file.stat().st_size, by_file.pop(name, []))
         self._checks.problems += [problem for rest in by_file.values() for problem in rest]
         return log

@@ -203,10 +203,10 @@ class _Scan:
                     self._log.problems.append(Problem(self._name(stripe.file), offset, expected, got))
 
     def _name(self, path: Path) -> str:
-        return name_below(self._report_root, path)
+        return relative_name(self._report_root, path)
 
 
-def name_below(home: Path, path: Path) -> str:
+def relative_name(home: Path, path: Path) -> str:
     """A file's name for the report: relative to the cluster's directory, unless it is outside it."""
     return path.relative_to(home).as_posix() if path.is_relative_to(home) else str(path)
 

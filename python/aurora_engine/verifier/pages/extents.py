@@ -104,7 +104,7 @@ class Geometry:
         index = (position - self.map_pages) // self.extent_pages
         return segment * self.extents + index if 0 <= index < self.extents else None
 
-    def map_place(self, extent: int) -> tuple[int, int]:
+    def map_position(self, extent: int) -> tuple[int, int]:
         """The map page that describes an extent, and the extent's index in it."""
         segment, position = divmod(extent, self.extents)
         page, index = divmod(position, per_map_page(self.page_bytes))

@@ -110,7 +110,7 @@ class Meta:
 
     blocks: list[Block]
     commits: list[CommitBlock]
-    heavy: list[tuple[int, int, int, int]]
+    image_candidates: list[tuple[int, int, int, int]]
     blobs: list[int]
     filter: bytes
 
@@ -126,9 +126,9 @@ class Meta:
         for _ in range(number()):
             lsn, lsns, time, times, offset, length = number(), number(), signed(), signed(), number(), number()
             commits.append(CommitBlock(lsn, wrap64(lsn + lsns), time, time + times, offset, length))
-        heavy = [(number(), number(), number(), number()) for _ in range(number())]
+        image_candidates = [(number(), number(), number(), number()) for _ in range(number())]
         blobs = [int.from_bytes(cursor.take(16), "little") for _ in range(number())]
-        meta = cls(blocks, commits, heavy, blobs, cursor.sized())
+        meta = cls(blocks, commits, image_candidates, blobs, cursor.sized())
         cursor.end()
         return meta
 

@@ -1,6 +1,6 @@
 //! The metadata of a backup, as JSON: the `format` object and the manifests.
 
-pub use aurora_control::backup::manifest::TableProof;
+pub use aurora_control::backup::manifest::TableChecksum;
 pub(crate) use aurora_control::backup::manifest::{
     BackupManifest, EraEntry, MANIFESTS, ObjectEntry, Restorable, SnapshotEntry, is_object_name,
     manifest_name, manifest_number,

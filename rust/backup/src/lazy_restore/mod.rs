@@ -28,7 +28,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 
 use aurora_proto::ClusterId;
-use aurora_store::{Disk, DiskFile, NodeIdentity, NotHere, OpenMode, Shortage, is_full};
+use aurora_store::{Disk, DiskFile, NodeIdentity, NotRestoredYet, OpenMode, Shortage, is_full};
 use parking_lot::{Condvar, Mutex, RwLock};
 
 use crate::error::Error;
@@ -445,7 +445,7 @@ impl LazyRestore {
         self.ensure_downloaded(pending, wanted)
             .map_err(|error| match error {
                 FetchError::Disk(_, error) | FetchError::Copy(_, error) => error,
-                FetchError::Store(_) => io::Error::other(NotHere {
+                FetchError::Store(_) => io::Error::other(NotRestoredYet {
                     from: redact(&self.source.options.url),
                     detail: error.detail(),
                 }),

@@ -2,9 +2,9 @@
 
 use std::sync::Arc;
 
-pub(crate) use aurora_control::backup::Wanted;
+pub(crate) use aurora_control::backup::RestoreObjects;
 use aurora_control::backup::{
-    self as decide, BaseFacts, CommitSearch, Era, Lacks, Parts, RangeFacts,
+    self as decide, BaseFacts, CommitSearch, Era, MissingPart, RangeFacts, RestoreParts,
 };
 use aurora_control::clock::{DoubtfulTimes, is_ahead};
 use aurora_page::Lsn;
@@ -13,7 +13,9 @@ use aurora_store::{CommitPoint, commits_in};
 use serde::{Deserialize, Serialize};
 
 use crate::error::Error;
-use crate::format::manifest::{BackupManifest, FORMAT_NAME, FormatObject, ObjectEntry, TableProof};
+use crate::format::manifest::{
+    BackupManifest, FORMAT_NAME, FormatObject, ObjectEntry, TableChecksum,
+};
 use crate::format::pack::Key;
 use crate::object_store::{BackupStore, ObjectStoreFault};
 use crate::objects::{StepError, at, check_key, newest, read_format, read_object, run};
@@ -108,7 +110,7 @@ pub struct RestorePlan {
     /// All objects that the restore reads.
     pub objects: Vec<PlannedObject>,
     /// The row counts and digests that the source cluster recorded at this commit, if any.
-    pub tables: Option<Vec<TableProof>>,
+    pub tables: Option<Vec<TableChecksum>>,
 }
 
 /// An open backup, with its newest manifest.
@@ -205,18 +207,18 @@ impl Catalog {
         }
     }
 
-    fn parts(&self, history: &History, lsn: Lsn) -> Result<Parts, Lacks> {
+    fn parts(&self, history: &History, lsn: Lsn) -> Result<RestoreParts, MissingPart> {
         decide::parts(&self.bases, &self.ranges, history, lsn)
     }
 
     /// The base and the log ranges needed to restore a target.
-    pub(crate) fn wanted(&self, found: &ResolvedTarget) -> Result<Wanted<'_>, Error> {
+    pub(crate) fn wanted(&self, found: &ResolvedTarget) -> Result<RestoreObjects<'_>, Error> {
         let parts = self.parts(&found.history, found.lsn).map_err(|lacks| {
             self.options.failed(match lacks {
-                Lacks::Base => {
+                MissingPart::Base => {
                     format!("LSN {} cannot be restored: no base backup covers it", found.lsn)
                 }
-                Lacks::Log(from, to) => {
+                MissingPart::Log(from, to) => {
                     format!(
                         "LSN {} cannot be restored: the log after LSN {from} up to LSN {to} is missing",
                         found.lsn
@@ -224,7 +226,7 @@ impl Catalog {
                 }
             })
         })?;
-        Ok(Wanted::of(&self.manifest, &parts))
+        Ok(RestoreObjects::of(&self.manifest, &parts))
     }
 
     /// Resolves a restore target to a commit and its timeline.
@@ -452,7 +454,7 @@ impl Catalog {
     }
 
     /// Returns the tables' row counts and digests, if they were recorded for a snapshot at this commit.
-    fn table_proofs(&self, lsn: Lsn) -> Option<Vec<TableProof>> {
+    fn table_proofs(&self, lsn: Lsn) -> Option<Vec<TableChecksum>> {
         let snapshots = self.manifest.snapshots.iter();
         let mut same = snapshots.filter(|snapshot| Lsn(snapshot.lsn) == lsn);
         same.find_map(|snapshot| snapshot.tables.clone())

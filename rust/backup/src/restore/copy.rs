@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::catalog::{Catalog, RestoreAt, RestorePlan, Wanted};
+use super::catalog::{Catalog, RestoreAt, RestoreObjects, RestorePlan};
 use super::download::Content;
 use super::histories;
 use crate::error::Error;
@@ -59,7 +59,12 @@ struct SnapshotCopy<'a> {
 
 impl SnapshotCopy<'_> {
     /// Writes the `format` object, then the data, and last the manifest, which makes the copy a valid backup.
-    fn all(&self, name: &str, wanted: &Wanted<'_>, plan: &RestorePlan) -> Result<(), StepError> {
+    fn all(
+        &self,
+        name: &str,
+        wanted: &RestoreObjects<'_>,
+        plan: &RestorePlan,
+    ) -> Result<(), StepError> {
         let format = FormatObject {
             encryption: self.to.key().map(|_| "aes-256-gcm".into()),
             key_check: self.to.key().map(Key::check),
@@ -118,7 +123,7 @@ impl SnapshotCopy<'_> {
     fn manifest(
         &self,
         name: &str,
-        wanted: &Wanted<'_>,
+        wanted: &RestoreObjects<'_>,
         plan: &RestorePlan,
         objects: BTreeMap<String, ObjectEntry>,
     ) -> Result<BackupManifest, StepError> {

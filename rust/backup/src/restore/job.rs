@@ -10,7 +10,7 @@ use aurora_proto::{ClusterId, Manifest, NewCluster};
 use aurora_redo::{BlobId, History};
 use aurora_store::{CommitPoint, NodeFile};
 
-use super::catalog::{BackupList, Catalog, RestoreAt, RestorePlan, Wanted};
+use super::catalog::{BackupList, Catalog, RestoreAt, RestoreObjects, RestorePlan};
 use super::download::{Content, DownloadTarget, download, for_each};
 use super::histories;
 use crate::error::Error;
@@ -96,7 +96,7 @@ pub struct Restore<'a> {
     /// The LSN of the last commit to restore.
     pub lsn: Lsn,
     catalog: &'a Catalog,
-    wanted: Wanted<'a>,
+    wanted: RestoreObjects<'a>,
     task: &'a Task,
 }
 

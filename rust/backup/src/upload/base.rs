@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 
 use aurora_control::backup::driver::Uploaded;
 use aurora_control::backup::uploader::{BaseFile, upload_base};
-use aurora_store::{BlockCheck, SealedFile, StoreError};
+use aurora_store::{BlockCheck, ImmutableFile, StoreError};
 
 use super::driver::{ClusterDriver, Node};
 use crate::error::Error;
@@ -34,7 +34,7 @@ pub(super) struct BaseJob {
 impl BaseJob {
     pub(super) fn start(
         of: &ClusterDriver,
-        files: Vec<BaseFile<Node, SealedFile>>,
+        files: Vec<BaseFile<Node, ImmutableFile>>,
     ) -> Result<BaseJob, Error> {
         let (stop, is_done) = (Arc::default(), Arc::<AtomicBool>::default());
         let mut driver = ClusterDriver::new(&of.source, &of.options, &of.store);
@@ -77,7 +77,7 @@ impl Drop for BaseJob {
 /// Reads, verifies and packs a file chunk by chunk, within the upload rate limit.
 pub(super) struct FilePieces<'a> {
     driver: &'a ClusterDriver,
-    file: &'a SealedFile,
+    file: &'a ImmutableFile,
     head: Option<Vec<u8>>,
     packer: Option<Packer>,
     packed: Option<Packed>,
@@ -93,7 +93,7 @@ impl<'a> FilePieces<'a> {
     pub(super) fn new(
         driver: &'a ClusterDriver,
         name: &str,
-        file: &'a SealedFile,
+        file: &'a ImmutableFile,
     ) -> FilePieces<'a> {
         let (packer, head) = Packer::new(name, driver.options.key());
         FilePieces {

@@ -5,23 +5,23 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
-use aurora_control::backup::KnownAs;
+use aurora_control::backup::NodeIncarnation;
 use aurora_control::backup::driver::{
-    ClusterState, Driver, Event, LogRange, ObjectReader, PutMode, Seal, SealedNode, Status,
-    Uploaded,
+    BaseCapture, CapturedNode, ClusterState, Driver, Event, LogRange, ObjectReader, PutMode,
+    Status, Uploaded,
 };
 use aurora_control::backup::uploader::BaseFile;
 use aurora_page::Lsn;
 use aurora_proto::{Manifest, Snapshot};
 use aurora_redo::{BlobId, History, Record};
-use aurora_store::{CommitPoint, SealedFile};
+use aurora_store::{CommitPoint, ImmutableFile};
 
 use super::base::{BaseJob, FilePieces};
 use super::lineage;
 use super::progress::MetadataVersion;
 use super::source::{BackupSource, SourceNode};
 use crate::error::Error;
-use crate::format::manifest::{BackupManifest, ObjectEntry, TableProof};
+use crate::format::manifest::{BackupManifest, ObjectEntry, TableChecksum};
 use crate::format::pack::{CHUNK_BYTES, Packer, pack, random_id};
 use crate::object_store::BackupStore;
 use crate::objects::{Objects, StepError, at, check_arrived, check_present, existing_entry};
@@ -79,7 +79,7 @@ impl ClusterDriver {
 impl Driver for ClusterDriver {
     type Error = StepError;
     type Node = Node;
-    type File = SealedFile;
+    type File = ImmutableFile;
     type Object = Vec<u8>;
 
     fn now_us(&self) -> i64 {
@@ -119,7 +119,7 @@ impl Driver for ClusterDriver {
         }
     }
 
-    fn show(&self, status: &Status<'_>) {
+    fn publish_status(&self, status: &Status<'_>) {
         if status.cluster.is_some() {
             self.report_no_conditional_puts();
         }
@@ -172,7 +172,7 @@ impl Driver for ClusterDriver {
         Ok(self.source.snapshot_time_us(snapshot)?)
     }
 
-    fn snapshot_tables(&self, snapshot: &Snapshot) -> Option<Vec<TableProof>> {
+    fn snapshot_tables(&self, snapshot: &Snapshot) -> Option<Vec<TableChecksum>> {
         let proofs = self.source.state().proofs.lock();
         proofs.get(&(snapshot.name.clone(), snapshot.lsn)).cloned()
     }
@@ -191,7 +191,7 @@ impl Driver for ClusterDriver {
         Ok(self.source.covering_nodes(&of.manifest, of.vdl, from)?)
     }
 
-    fn known_as(node: &Node) -> KnownAs {
+    fn node_incarnation(node: &Node) -> NodeIncarnation {
         (node.info().id, node.info().incarnation)
     }
 
@@ -209,11 +209,11 @@ impl Driver for ClusterDriver {
         node.may_have_blob(blob)
     }
 
-    async fn blob(&self, node: &Node, blob: BlobId) -> Step<SealedFile> {
+    async fn blob(&self, node: &Node, blob: BlobId) -> Step<ImmutableFile> {
         Ok(node.verified_blob(blob)?)
     }
 
-    fn file_bytes(file: &SealedFile) -> u64 {
+    fn file_bytes(file: &ImmutableFile) -> u64 {
         file.bytes
     }
 
@@ -233,15 +233,17 @@ impl Driver for ClusterDriver {
         self.source.state().progress.begin_base()
     }
 
-    async fn seal(&self) -> Step<Seal<Node, SealedFile>> {
+    async fn capture_base(&self) -> Step<BaseCapture<Node, ImmutableFile>> {
         let base = self.source.seal()?;
         let mut nodes = Vec::new();
         for (sealed, node) in base.files {
-            let marked = |layer: SealedFile| {
-                let mark = layer.mark().map_err(|error| Error::io(node.dir(), error))?;
+            let marked = |layer: ImmutableFile| {
+                let mark = layer
+                    .footer_checksum()
+                    .map_err(|error| Error::io(node.dir(), error))?;
                 Ok((layer.name.clone(), mark, layer))
             };
-            nodes.push(SealedNode {
+            nodes.push(CapturedNode {
                 layers: sealed.layers.into_iter().map(marked).collect::<Step<_>>()?,
                 node,
                 blobs: sealed.blobs,
@@ -249,7 +251,7 @@ impl Driver for ClusterDriver {
                 floor_commit: sealed.floor_commit,
             });
         }
-        Ok(Seal {
+        Ok(BaseCapture {
             manifest: base.manifest,
             vdl: base.vdl,
             time_us: base.time_us,
@@ -257,7 +259,7 @@ impl Driver for ClusterDriver {
         })
     }
 
-    fn start_base(&mut self, files: Vec<BaseFile<Node, SealedFile>>) -> Step<()> {
+    fn start_base(&mut self, files: Vec<BaseFile<Node, ImmutableFile>>) -> Step<()> {
         self.base = Some(BaseJob::start(self, files)?);
         Ok(())
     }
@@ -274,7 +276,7 @@ impl Driver for ClusterDriver {
         Ok(self.store.size(name).map_err(at(name))?.is_some())
     }
 
-    async fn there(&self, name: &str, raw_bytes: u64) -> Step<Option<ObjectEntry>> {
+    async fn stored_entry(&self, name: &str, raw_bytes: u64) -> Step<Option<ObjectEntry>> {
         existing_entry(&*self.store, name, raw_bytes)
     }
 
@@ -289,7 +291,7 @@ impl Driver for ClusterDriver {
         &self,
         name: &str,
         node: &Node,
-        file: &SealedFile,
+        file: &ImmutableFile,
     ) -> Step<(Vec<u8>, ObjectEntry)> {
         if self.stop.is_some() {
             let (mut pieces, mut object) = (FilePieces::new(self, name, file), Vec::new());
@@ -327,7 +329,7 @@ impl Driver for ClusterDriver {
         put.map_err(at(name))
     }
 
-    async fn put_layer(&self, name: &str, node: &Node, file: &SealedFile) -> Step<ObjectEntry> {
+    async fn put_layer(&self, name: &str, node: &Node, file: &ImmutableFile) -> Step<ObjectEntry> {
         let mut pieces = FilePieces::new(self, name, file);
         let put = self.store.put_pieces(name, &mut || pieces.next());
         pieces.finish(name, node, put)

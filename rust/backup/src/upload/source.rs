@@ -3,11 +3,11 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use aurora_control::backup::KnownAs;
+use aurora_control::backup::NodeIncarnation;
 use aurora_page::Lsn;
 use aurora_proto::{Manifest, NodeInfo, Snapshot};
 use aurora_redo::{BlobId, History, Record};
-use aurora_store::{CommitPoint, Sealed, SealedFile, StoreError};
+use aurora_store::{CommitPoint, ImmutableFile, Sealed, StoreError};
 
 use super::state::BackupState;
 use crate::error::Error;
@@ -77,7 +77,7 @@ pub trait SourceNode: Send + Sync {
     /// Tells the node of corruption that was found in one of its files.
     fn report(&self, error: &StoreError);
     /// A verified copy of a blob, from another node if this node's copy is corrupt.
-    fn verified_blob(&self, blob: BlobId) -> Result<SealedFile, Error>;
+    fn verified_blob(&self, blob: BlobId) -> Result<ImmutableFile, Error>;
 }
 
 /// The input of a base backup.
@@ -93,7 +93,7 @@ pub struct PinnedBase {
 }
 
 /// Returns each node's id and incarnation, which together identify it in the manifest.
-pub fn known_as(nodes: &[Arc<dyn SourceNode>]) -> Vec<KnownAs> {
+pub fn known_as(nodes: &[Arc<dyn SourceNode>]) -> Vec<NodeIncarnation> {
     let infos = nodes.iter().map(|node| node.info());
     infos.map(|info| (info.id, info.incarnation)).collect()
 }

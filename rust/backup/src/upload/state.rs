@@ -11,7 +11,7 @@ use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 
 use super::progress::{Progress, State};
-use crate::format::manifest::TableProof;
+use crate::format::manifest::TableChecksum;
 use crate::options::BackupOptions;
 use crate::redact::redact;
 
@@ -54,7 +54,7 @@ pub struct BackupState {
     opened: Instant,
     pub(super) uploaded: AtomicU64,
     /// Row counts and digests of the snapshots taken since the cluster was opened.
-    pub(super) proofs: Mutex<BTreeMap<(String, Lsn), Vec<TableProof>>>,
+    pub(super) proofs: Mutex<BTreeMap<(String, Lsn), Vec<TableChecksum>>>,
 }
 
 impl BackupState {
@@ -92,7 +92,7 @@ impl BackupState {
     }
 
     /// Adds a snapshot's row counts and digests to the backup. Later calls for the same snapshot do not change them.
-    pub fn record_tables(&self, snapshot: &str, lsn: Lsn, tables: Vec<TableProof>) {
+    pub fn record_tables(&self, snapshot: &str, lsn: Lsn, tables: Vec<TableChecksum>) {
         let key = (snapshot.into(), lsn);
         self.proofs.lock().entry(key).or_insert(tables);
         self.wake();

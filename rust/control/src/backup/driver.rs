@@ -15,8 +15,8 @@ use aurora_page::Lsn;
 use aurora_proto::{Manifest, Snapshot};
 use aurora_redo::{BlobId, CommitPoint, History, Record, RedoError};
 
-use super::KnownAs;
-use super::manifest::{BackupManifest, MANIFESTS, ObjectEntry, TableProof, manifest_number};
+use super::NodeIncarnation;
+use super::manifest::{BackupManifest, MANIFESTS, ObjectEntry, TableChecksum, manifest_number};
 use super::uploader::BaseFile;
 
 /// The kinds of failure that the uploader distinguishes.
@@ -71,7 +71,7 @@ pub async fn newest<R: ObjectReader>(
         return Ok(Some((found.clone(), found)));
     };
     let whole = objects.read_manifest(on).await?;
-    Ok(Some((found.upon(&whole), whole)))
+    Ok(Some((found.apply_delta_to(&whole), whole)))
 }
 
 /// The cluster's state at one point in time.
@@ -99,7 +99,7 @@ pub struct LogRange {
 }
 
 /// The files of one node, captured for a base backup after a flush.
-pub struct SealedNode<Node, File> {
+pub struct CapturedNode<Node, File> {
     /// The node.
     pub node: Node,
     /// Each layer with its file name, and a checksum that distinguishes it from an earlier layer of that name.
@@ -113,7 +113,7 @@ pub struct SealedNode<Node, File> {
 }
 
 /// The files from which a base backup is made.
-pub struct Seal<Node, File> {
+pub struct BaseCapture<Node, File> {
     /// The cluster's manifest when the files were captured.
     pub manifest: Manifest,
     /// The files hold every commit up to this LSN.
@@ -121,7 +121,7 @@ pub struct Seal<Node, File> {
     /// The time of the commit at `vdl`.
     pub time_us: i64,
     /// Nodes that together hold every protection group. Never empty.
-    pub nodes: Vec<SealedNode<Node, File>>,
+    pub nodes: Vec<CapturedNode<Node, File>>,
 }
 
 /// How an object is written.
@@ -197,7 +197,7 @@ pub trait Driver: Sized {
     /// Acts on an event.
     fn report(&self, event: Event<'_>);
     /// Publishes the status to callers that wait for the backup.
-    fn show(&self, status: &Status<'_>);
+    fn publish_status(&self, status: &Status<'_>);
 
     /// Fails if this owner may no longer write.
     async fn check_writable(&self) -> Result<(), Self::Error>;
@@ -216,7 +216,7 @@ pub trait Driver: Sized {
     /// The time of a snapshot's last commit.
     async fn snapshot_time_us(&self, snapshot: &Snapshot) -> Result<i64, Self::Error>;
     /// The row counts and digests of a snapshot, if they were taken.
-    fn snapshot_tables(&self, _snapshot: &Snapshot) -> Option<Vec<TableProof>> {
+    fn snapshot_tables(&self, _snapshot: &Snapshot) -> Option<Vec<TableChecksum>> {
         None
     }
     /// Fails if the backup holds anything that is not part of this cluster's past.
@@ -235,7 +235,7 @@ pub trait Driver: Sized {
         from: Lsn,
     ) -> Result<Vec<Self::Node>, Self::Error>;
     /// The id and incarnation of a node.
-    fn known_as(node: &Self::Node) -> KnownAs;
+    fn node_incarnation(node: &Self::Node) -> NodeIncarnation;
     /// Reads about `max_bytes` of a node's records in the LSN range `(from, to]`. Returns them with the LSN up to which
     /// they are complete.
     async fn records(
@@ -264,7 +264,7 @@ pub trait Driver: Sized {
     /// requested.
     fn begin_base(&self) -> bool;
     /// Flushes a set of nodes that together hold every protection group, and captures their files for a base backup.
-    async fn seal(&self) -> Result<Seal<Self::Node, Self::File>, Self::Error>;
+    async fn capture_base(&self) -> Result<BaseCapture<Self::Node, Self::File>, Self::Error>;
     /// Runs [`upload_base`](super::uploader::upload_base) in the background, until it ends or the driver is dropped.
     fn start_base(
         &mut self,
@@ -279,7 +279,11 @@ pub trait Driver: Sized {
     async fn exists(&self, name: &str) -> Result<bool, Self::Error>;
     /// Reads an object's manifest entry from its trailer. `None` unless the object is complete and has `raw_bytes` of
     /// content.
-    async fn there(&self, name: &str, raw_bytes: u64) -> Result<Option<ObjectEntry>, Self::Error>;
+    async fn stored_entry(
+        &self,
+        name: &str,
+        raw_bytes: u64,
+    ) -> Result<Option<ObjectEntry>, Self::Error>;
     /// Encodes a log range's file as an object for upload. Returns the object and its manifest entry.
     fn pack_range(
         &self,

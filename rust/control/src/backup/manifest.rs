@@ -122,7 +122,7 @@ impl From<&Era> for EraEntry {
 
 /// The row count and digest of a table at one LSN.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct TableProof {
+pub struct TableChecksum {
     /// The table's name.
     pub name: String,
     /// The row count.
@@ -139,7 +139,7 @@ pub struct SnapshotEntry {
     pub lsn: u64,
     pub time_us: i64,
     pub created_us: i64,
-    pub tables: Option<Vec<TableProof>>,
+    pub tables: Option<Vec<TableChecksum>>,
 }
 
 /// The earliest and the latest commit that can be restored.
@@ -165,7 +165,7 @@ pub struct BaseEntry {
     pub segments: u32,
     pub objects: Vec<String>,
     pub blobs: Vec<String>,
-    pub tables: Option<Vec<TableProof>>,
+    pub tables: Option<Vec<TableChecksum>>,
 }
 
 impl BaseEntry {
@@ -200,7 +200,7 @@ pub struct ObjectEntry {
 
 /// The entries that a delta manifest removes from its full manifest.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Gone {
+pub struct RemovedEntries {
     pub bases: Vec<u64>,
     pub log: Vec<String>,
     pub objects: Vec<String>,
@@ -225,7 +225,7 @@ pub struct BackupManifest {
     pub bases: Vec<BaseEntry>,
     pub log: Vec<LogEntry>,
     pub objects: BTreeMap<String, ObjectEntry>,
-    pub gone: Gone,
+    pub gone: RemovedEntries,
 }
 
 impl BackupManifest {
@@ -241,7 +241,7 @@ impl BackupManifest {
     }
 
     /// Computes this manifest's delta against the full manifest `whole`.
-    pub fn change_of(&self, whole: &BackupManifest) -> BackupManifest {
+    pub fn delta_against(&self, whole: &BackupManifest) -> BackupManifest {
         let had: BTreeMap<u64, &BaseEntry> =
             whole.bases.iter().map(|base| (base.id, base)).collect();
         let logs: BTreeMap<&str, &LogEntry> =
@@ -249,7 +249,7 @@ impl BackupManifest {
         let ids: BTreeSet<u64> = self.bases.iter().map(|base| base.id).collect();
         let names: BTreeSet<&str> = self.log.iter().map(|log| &*log.object).collect();
         let changed = |base: &&BaseEntry| had.get(&base.id) != Some(base);
-        let gone = Gone {
+        let gone = RemovedEntries {
             bases: had.keys().copied().filter(|id| !ids.contains(id)).collect(),
             log: logs
                 .keys()
@@ -284,7 +284,7 @@ impl BackupManifest {
     }
 
     /// Applies this delta to the full manifest `whole`.
-    pub fn upon(mut self, whole: &BackupManifest) -> BackupManifest {
+    pub fn apply_delta_to(mut self, whole: &BackupManifest) -> BackupManifest {
         let gone = std::mem::take(&mut self.gone);
         let changed: BTreeSet<u64> = self
             .bases
@@ -456,9 +456,9 @@ mod tests {
         add(&mut next, 4);
         next.log.remove(1);
         next.objects.remove("log/2");
-        let change = next.change_of(&whole);
+        let change = next.delta_against(&whole);
         assert_eq!((change.log.len(), change.objects.len()), (1, 1));
-        assert_eq!(change.upon(&whole), next);
+        assert_eq!(change.apply_delta_to(&whole), next);
     }
 
     #[test]

@@ -29,10 +29,10 @@ mod restore;
 mod upload;
 pub mod uploader;
 
-pub use restore::{CommitSearch, Wanted};
+pub use restore::{CommitSearch, RestoreObjects};
 pub use upload::{
-    KnownAs, base_is_wanted, covered, first_base, has_abandoned_timelines, is_whole,
-    known_histories, log_from, next_stretch, pinned, upto,
+    NodeIncarnation, covered, first_base, has_abandoned_timelines, is_whole, known_histories,
+    log_from, needs_new_base, next_available_range, pinned, upto,
 };
 
 /// The shortest retention period, in days.
@@ -100,7 +100,7 @@ pub struct RangeFacts {
 
 /// The base and log ranges that a restore needs, as indexes into the slices given to [`parts`].
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub struct Parts {
+pub struct RestoreParts {
     /// The index of the base backup.
     pub base: usize,
     /// The indexes of the log ranges to apply to the base, in LSN order.
@@ -109,7 +109,7 @@ pub struct Parts {
 
 /// Why a point cannot be restored.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Lacks {
+pub enum MissingPart {
     /// No remaining base can serve the point.
     Base,
     /// Log is missing within the range `(from, to]`.
@@ -186,7 +186,7 @@ pub fn parts(
     ranges: &[RangeFacts],
     history: &History,
     at: Lsn,
-) -> Result<Parts, Lacks> {
+) -> Result<RestoreParts, MissingPart> {
     parts_of(bases, ranges, history, at, serves)
 }
 
@@ -196,8 +196,8 @@ fn parts_of(
     history: &History,
     at: Lsn,
     serves: impl Fn(&BaseFacts, &History, Lsn) -> bool,
-) -> Result<Parts, Lacks> {
-    let mut lacks = Lacks::Base;
+) -> Result<RestoreParts, MissingPart> {
+    let mut lacks = MissingPart::Base;
     let mut candidates: Vec<usize> = (0..bases.len())
         .filter(|&i| serves(&bases[i], history, at))
         .collect();
@@ -205,13 +205,13 @@ fn parts_of(
     for base in candidates {
         let after = base_end(&bases[base], history, at);
         match uncovered(ranges, history, after, at) {
-            Some((from, to)) => lacks = Lacks::Log(from, to),
+            Some((from, to)) => lacks = MissingPart::Log(from, to),
             None => {
                 let used = |range: &RangeFacts| {
                     range.to > after && range.from < at && touches(history, range)
                 };
                 let ranges = (0..ranges.len()).filter(|&i| used(&ranges[i])).collect();
-                return Ok(Parts { base, ranges });
+                return Ok(RestoreParts { base, ranges });
             }
         }
     }
@@ -303,7 +303,7 @@ pub fn branched(history: &History, at: Lsn, floor: Lsn, origin: VolumeId, window
 }
 
 /// Whether a backup that reaches back to `oldest_us` overlaps the era.
-pub fn is_reached(era: &Era, oldest_us: i64) -> bool {
+pub fn is_era_restorable(era: &Era, oldest_us: i64) -> bool {
     era.until_us.is_none_or(|until| until >= oldest_us)
 }
 
@@ -340,45 +340,45 @@ pub fn points(
 
 /// The bases and log ranges to retain.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
-pub struct Keep {
+pub struct Retained {
     /// Bases, by id.
     pub bases: BTreeSet<u64>,
-    /// Ranges, by their index in the slice given to [`keep`].
+    /// Ranges, by their index in the slice given to [`select_retained`].
     pub ranges: BTreeSet<usize>,
 }
 
 /// Selects the objects needed to restore `points`. The last `snapshots` entries are single points. For the others,
 /// every later point must stay restorable too.
-pub fn keep(
+pub fn select_retained(
     bases: &[BaseFacts],
     ranges: &[RangeFacts],
     points: &[(History, Lsn)],
     snapshots: usize,
-) -> Keep {
-    let mut keep = Keep::default();
+) -> Retained {
+    let mut retained = Retained::default();
     let window = &points[..points.len().saturating_sub(snapshots)];
     let start = window
         .iter()
         .map(|(_, lsn)| *lsn)
         .min()
         .unwrap_or(Lsn::NONE);
-    keep.bases.extend(
+    retained.bases.extend(
         bases
             .iter()
             .filter(|base| base.lsn >= start)
             .map(|base| base.id),
     );
     let newer = |i: &usize| ranges[*i].to > start;
-    keep.ranges.extend((0..ranges.len()).filter(newer));
+    retained.ranges.extend((0..ranges.len()).filter(newer));
     // Always keep the last range, however old, because uploading continues from its end. Without it, log that a newer
     // base already covers would be uploaded repeatedly.
-    keep.ranges.extend(ranges.len().checked_sub(1));
+    retained.ranges.extend(ranges.len().checked_sub(1));
     // Skip points that cannot be restored anyway, such as those from before the backup began.
-    let mut needs = |parts: Result<Parts, Lacks>| {
+    let mut needs = |parts: Result<RestoreParts, MissingPart>| {
         inject_bug!(RetireTakesNeeded => return);
         if let Ok(parts) = parts {
-            keep.bases.insert(bases[parts.base].id);
-            keep.ranges.extend(parts.ranges);
+            retained.bases.insert(bases[parts.base].id);
+            retained.ranges.extend(parts.ranges);
         }
     };
     for (history, lsn) in points {
@@ -389,7 +389,7 @@ pub fn keep(
     for (history, lsn) in window {
         needs(parts_of(bases, ranges, history, *lsn, serves_from));
     }
-    keep
+    retained
 }
 
 #[cfg(test)]
@@ -428,21 +428,21 @@ mod tests {
         let of = |at| parts(&bases, &ranges, &h, Lsn(at));
         assert_eq!(
             of(350),
-            Ok(Parts {
+            Ok(RestoreParts {
                 base: 1,
                 ranges: vec![2]
             })
         );
         assert_eq!(
             of(300),
-            Ok(Parts {
+            Ok(RestoreParts {
                 base: 1,
                 ranges: vec![]
             })
         );
         assert_eq!(
             of(260),
-            Ok(Parts {
+            Ok(RestoreParts {
                 base: 1,
                 ranges: vec![]
             }),
@@ -450,7 +450,7 @@ mod tests {
         );
         assert_eq!(
             of(249),
-            Ok(Parts {
+            Ok(RestoreParts {
                 base: 0,
                 ranges: vec![0, 1]
             }),
@@ -458,13 +458,16 @@ mod tests {
         );
         assert_eq!(
             of(50),
-            Ok(Parts {
+            Ok(RestoreParts {
                 base: 0,
                 ranges: vec![]
             })
         );
-        assert_eq!(of(401), Err(Lacks::Log(Lsn(400), Lsn(401))));
-        assert_eq!(parts(&bases[1..], &ranges, &h, Lsn(200)), Err(Lacks::Base));
+        assert_eq!(of(401), Err(MissingPart::Log(Lsn(400), Lsn(401))));
+        assert_eq!(
+            parts(&bases[1..], &ranges, &h, Lsn(200)),
+            Err(MissingPart::Base)
+        );
     }
 
     #[test]
@@ -474,7 +477,7 @@ mod tests {
         let ranges = [range(100, 200), range(220, 300)];
         assert_eq!(
             parts(&bases, &ranges, &h, Lsn(250)),
-            Err(Lacks::Log(Lsn(200), Lsn(250)))
+            Err(MissingPart::Log(Lsn(200), Lsn(250)))
         );
         assert!(parts(&bases, &ranges, &h, Lsn(200)).is_ok());
     }
@@ -493,7 +496,7 @@ mod tests {
         ];
         assert_eq!(
             parts(&bases, &ranges, &after, Lsn(1450)),
-            Ok(Parts {
+            Ok(RestoreParts {
                 base: 1,
                 ranges: vec![3]
             }),
@@ -502,7 +505,7 @@ mod tests {
         let high = [base(1, 100, 0, &before), base(2, 300, 160, &before)];
         assert_eq!(
             parts(&high, &ranges, &after, Lsn(1450)),
-            Ok(Parts {
+            Ok(RestoreParts {
                 base: 0,
                 ranges: vec![0, 3]
             }),
@@ -510,7 +513,7 @@ mod tests {
         );
         assert_eq!(
             parts(&bases, &ranges, &left, Lsn(400)),
-            Ok(Parts {
+            Ok(RestoreParts {
                 base: 1,
                 ranges: vec![2]
             }),
@@ -534,7 +537,7 @@ mod tests {
         let h = History::new(A);
         let bases = [base(1, 100, 0, &h), base(2, 400, 0, &h)];
         let ranges = [range(100, 200), range(200, 300)];
-        let kept = keep(&bases, &ranges, &[(h, Lsn(400))], 0);
+        let kept = select_retained(&bases, &ranges, &[(h, Lsn(400))], 0);
         assert_eq!(kept.bases, BTreeSet::from([2]));
         assert_eq!(kept.ranges, BTreeSet::from([1]));
     }
@@ -548,7 +551,7 @@ mod tests {
         let bases = [base(1, 100, 0, &first), base(2, 1400, 0, &present)];
         let ranges = [range(100, 300), range(300, 1400)];
         let points = [(left.clone(), Lsn(150)), (present, Lsn(200))];
-        let kept = keep(&bases, &ranges, &points, 0);
+        let kept = select_retained(&bases, &ranges, &points, 0);
         assert_eq!(kept.bases, BTreeSet::from([1, 2]));
         let kept = |i: &usize| kept.ranges.contains(i);
         let ranges: Vec<_> = (0..ranges.len()).filter(kept).map(|i| ranges[i]).collect();
@@ -565,18 +568,18 @@ mod tests {
         let mut after = base(1, 100, 0, &present);
         after.histories.push(left.clone());
         let ranges = [range(280, 300)];
-        let only = |ranges| Parts { base: 0, ranges };
+        let only = |ranges| RestoreParts { base: 0, ranges };
         let of = |bases: &[BaseFacts], at| parts(bases, &ranges, &left, Lsn(at));
         assert_eq!(of(std::slice::from_ref(&after), 250), Ok(only(vec![])));
         assert_eq!(of(std::slice::from_ref(&after), 300), Ok(only(vec![])));
         after.histories.truncate(1);
-        assert_eq!(of(&[after], 250), Err(Lacks::Log(Lsn(100), Lsn(250))));
+        assert_eq!(of(&[after], 250), Err(MissingPart::Log(Lsn(100), Lsn(250))));
     }
 
     /// A clone or restore of a snapshot that is more than one LAL window below the GC horizon must still assign LSNs
     /// above the horizon, or nothing could be read.
     #[test]
-    fn a_branch_begins_above_what_its_nodes_may_lack() {
+    fn a_branch_starts_above_the_gc_horizon() {
         let history = History::new(A).clip(Lsn(25));
         let branch = branched(&history, Lsn(25), Lsn(500), VolumeId(9), 100);
         assert!(branch.next_after(Lsn(25)) > Some(Lsn(500)), "{branch}");
@@ -672,7 +675,7 @@ mod tests {
     }
 
     #[test]
-    fn eras_outlive_what_the_cluster_remembers() {
+    fn a_backup_keeps_eras_that_the_cluster_has_dropped() {
         let era = |since_us, until_us| era(&History::new(A), since_us, until_us);
         let known = [era(1, Some(5)), era(5, None)];
         let now = eras(&known, &[], &era(9, None));

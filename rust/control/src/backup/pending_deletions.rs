@@ -11,12 +11,12 @@ pub struct PendingDeletions(VecDeque<(u64, String)>);
 
 impl PendingDeletions {
     /// Queues the objects that the manifest written at `now_us` no longer lists.
-    pub fn left(&mut self, now_us: u64, names: impl IntoIterator<Item = String>) {
+    pub fn queue_unlisted(&mut self, now_us: u64, names: impl IntoIterator<Item = String>) {
         self.0.extend(names.into_iter().map(|name| (now_us, name)));
     }
 
     /// Queues orphans from unfinished uploads or an earlier owner, unless they are queued already.
-    pub fn found(&mut self, now_us: u64, names: impl IntoIterator<Item = String>) {
+    pub fn queue_orphans(&mut self, now_us: u64, names: impl IntoIterator<Item = String>) {
         let waiting: BTreeSet<String> = self.0.iter().map(|(_, name)| name.clone()).collect();
         let new = names.into_iter().filter(|name| !waiting.contains(name));
         self.0.extend(new.map(|name| (now_us, name)));
@@ -31,7 +31,7 @@ impl PendingDeletions {
     }
 
     /// Dequeues the oldest object, which was deleted or is needed again.
-    pub fn done(&mut self) {
+    pub fn dequeue(&mut self) {
         self.0.pop_front();
     }
 
@@ -52,15 +52,15 @@ mod tests {
     #[test]
     fn each_waits_its_time_and_is_found_once() {
         let mut pending = PendingDeletions::default();
-        pending.left(10, named(&["a", "b"]));
-        pending.found(15, named(&["b", "c"]));
+        pending.queue_unlisted(10, named(&["a", "b"]));
+        pending.queue_orphans(15, named(&["b", "c"]));
         let names: Vec<_> = pending.0.iter().map(|(_, name)| name).collect();
         assert_eq!(names, ["a", "b", "c"]);
         assert_eq!(pending.due(19, 10), None);
         assert_eq!(pending.due(20, 10), Some("a"));
-        pending.done();
+        pending.dequeue();
         assert_eq!(pending.due(20, 10), Some("b"));
-        pending.done();
+        pending.dequeue();
         assert_eq!(pending.due(20, 10), None);
         assert_eq!(pending.due(25, 10), Some("c"));
     }

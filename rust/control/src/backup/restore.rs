@@ -6,20 +6,20 @@ use aurora_page::{Lsn, VolumeId};
 use aurora_redo::{CommitPoint, History};
 
 use super::manifest::{BackupManifest, BaseEntry, LAYER, LogEntry, PART};
-use super::{BaseFacts, Parts, base_end, touches};
+use super::{BaseFacts, RestoreParts, base_end, touches};
 
 /// The base and log ranges that a restore reads.
-pub struct Wanted<'c> {
+pub struct RestoreObjects<'c> {
     /// The base backup.
     pub base: &'c BaseEntry,
     /// The log ranges to apply to the base, in LSN order.
     pub log: Vec<&'c LogEntry>,
 }
 
-impl<'c> Wanted<'c> {
+impl<'c> RestoreObjects<'c> {
     /// Looks up the manifest entries that `parts` refers to.
-    pub fn of(manifest: &'c BackupManifest, parts: &Parts) -> Wanted<'c> {
-        Wanted {
+    pub fn of(manifest: &'c BackupManifest, parts: &RestoreParts) -> RestoreObjects<'c> {
+        RestoreObjects {
             base: &manifest.bases[parts.base],
             log: parts.ranges.iter().map(|i| &manifest.log[*i]).collect(),
         }

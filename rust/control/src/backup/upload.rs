@@ -46,23 +46,23 @@ pub fn log_from(
 }
 
 /// A node's id and incarnation.
-pub type KnownAs = (NodeId, u64);
+pub type NodeIncarnation = (NodeId, u64);
 
 /// Whether `nodes`, which together hold every protection group, have all records of every abandoned timeline that ends
 /// above the LSN `above`.
-pub fn has_abandoned_timelines(manifest: &Manifest, nodes: &[KnownAs], above: Lsn) -> bool {
+pub fn has_abandoned_timelines(manifest: &Manifest, nodes: &[NodeIncarnation], above: Lsn) -> bool {
     let left = |past: &&Abandoned| end_of(&past.history) > above;
     let mut left = manifest.abandoned.iter().filter(left);
     left.all(|past| is_complete_on(past, nodes))
 }
 
-fn is_complete_on(past: &Abandoned, nodes: &[KnownAs]) -> bool {
+fn is_complete_on(past: &Abandoned, nodes: &[NodeIncarnation]) -> bool {
     nodes.iter().all(|node| past.complete.contains(node))
 }
 
 /// The retained timelines that the covering set `nodes` holds in full: the current one, the abandoned ones on which all
 /// these nodes are complete, and any timeline contained in those.
-pub fn known_histories(manifest: &Manifest, nodes: &[KnownAs]) -> Vec<History> {
+pub fn known_histories(manifest: &Manifest, nodes: &[NodeIncarnation]) -> Vec<History> {
     let left = manifest.abandoned.iter();
     let known = left.filter(|past| is_complete_on(past, nodes));
     let known = known.map(|past| &past.history).chain([&manifest.history]);
@@ -83,7 +83,12 @@ pub fn known_histories(manifest: &Manifest, nodes: &[KnownAs]) -> Vec<History> {
 ///   (500, 1200]  ->  (500, 600]
 ///   (600, 1200]  ->  (900, 1200]
 /// ```
-pub fn next_stretch(manifest: &Manifest, nodes: &[KnownAs], from: Lsn, upto: Lsn) -> (Lsn, Lsn) {
+pub fn next_available_range(
+    manifest: &Manifest,
+    nodes: &[NodeIncarnation],
+    from: Lsn,
+    upto: Lsn,
+) -> (Lsn, Lsn) {
     let (mut from, mut upto) = (from, upto.max(from));
     let known = known_histories(manifest, nodes);
     for (above, last) in unavailable_ranges(manifest, &known) {
@@ -124,7 +129,7 @@ pub fn is_whole(bases: &[BaseFacts], ranges: &[RangeFacts], history: &History, v
 }
 
 /// Whether to take a new base, either because one is due or because the log has a hole.
-pub fn base_is_wanted(
+pub fn needs_new_base(
     bases: &[BaseFacts],
     ranges: &[RangeFacts],
     manifest: &Manifest,
@@ -176,8 +181,8 @@ mod tests {
 
     use super::*;
 
-    const N0: &[KnownAs] = &[(NodeId(0), 1)];
-    const N1: &[KnownAs] = &[(NodeId(1), 1)];
+    const N0: &[NodeIncarnation] = &[(NodeId(0), 1)];
+    const N1: &[NodeIncarnation] = &[(NodeId(1), 1)];
 
     fn range(from: u64, to: u64) -> RangeFacts {
         RangeFacts {
@@ -231,7 +236,7 @@ mod tests {
             "one lacks it"
         );
         assert_eq!(known_histories(&manifest, &both).len(), 1);
-        let of = |node, from, upto| next_stretch(&manifest, node, Lsn(from), Lsn(upto));
+        let of = |node, from, upto| next_available_range(&manifest, node, Lsn(from), Lsn(upto));
         assert_eq!(of(N0, 500, 1200), (Lsn(500), Lsn(1200)));
         assert_eq!(of(N1, 500, 1200), (Lsn(500), Lsn(600)));
         assert_eq!(of(N1, 600, 1200), (Lsn(900), Lsn(1200)));
@@ -253,7 +258,7 @@ mod tests {
             bytes: 1,
         }];
         let wanted = |ranges: &[RangeFacts], vdl| {
-            base_is_wanted(&bases, ranges, &manifest, Lsn(vdl), 2 * day_us)
+            needs_new_base(&bases, ranges, &manifest, Lsn(vdl), 2 * day_us)
         };
         let left = range(500, 900);
         assert!(!wanted(&[left], 600));
@@ -267,7 +272,7 @@ mod tests {
         let again = first
             .backtracked(Lsn(600), Lsn(1100), 20)
             .expect("happened");
-        let (from, _) = next_stretch(&again, N1, Lsn(900), Lsn(2000));
+        let (from, _) = next_available_range(&again, N1, Lsn(900), Lsn(2000));
         assert_eq!(from, Lsn(1100));
     }
 

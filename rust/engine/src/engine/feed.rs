@@ -6,7 +6,7 @@
 use std::sync::Arc;
 
 use aurora_page::{Lsn, ObjectId, PageId, Schema, VolumeId, wire};
-use aurora_proto::{Numbered, Volume};
+use aurora_proto::{AssignedLsns, Volume};
 use aurora_redo::{History, Mtr};
 use serde::{Deserialize, Serialize};
 
@@ -39,7 +39,7 @@ pub enum Update {
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct MtrUpdate {
     /// The MTR's LSN range.
-    pub numbered: Numbered,
+    pub numbered: AssignedLsns,
     pub(crate) origin: VolumeId,
     pub(crate) mtr: Mtr,
     /// The resulting page versions of the MTR. A follower in the sequencer's process installs them instead of
@@ -191,7 +191,7 @@ impl Feed {
 
     /// Sends an MTR to the subscriber, with the keys, catalog changes and counter values recorded since the previous
     /// MTR.
-    pub fn publish_mtr(&self, numbered: Numbered, origin: VolumeId, mtr: Mtr, pages: Offered) {
+    pub fn publish_mtr(&self, numbered: AssignedLsns, origin: VolumeId, mtr: Mtr, pages: Offered) {
         let mut state = self.state.lock();
         if !state.catalog.is_empty() {
             state.catalog_changed = numbered.last;

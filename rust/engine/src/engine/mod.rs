@@ -177,12 +177,12 @@ pub struct Engine<V: Volume> {
 impl<V: Volume> Engine<V> {
     /// Creates the only writer of a volume. Reads nothing: pages are fetched on demand.
     pub fn new(volume: Arc<V>, config: EngineConfig) -> Result<Engine<V>, EngineError> {
-        let (vdl, numbered) = (volume.vdl(), volume.numbered());
+        let (vdl, numbered) = (volume.vdl(), volume.last_assigned_lsn());
         let shared = SharedState::default();
         Engine::with(volume, config, Role::Writer, shared, (vdl, numbered))
     }
 
-    /// An engine that follows a sequencer in another process, from [`Volume::numbered`] on. It starts on `branch`, and
+    /// An engine that follows a sequencer in another process, from [`Volume::last_assigned_lsn`] on. It starts on `branch`, and
     /// looks up again any table definition that was found on an earlier one.
     pub fn follower(
         volume: Arc<V>,
@@ -190,7 +190,7 @@ impl<V: Volume> Engine<V> {
         locks: RemoteLocks,
         branch: u64,
     ) -> Result<Engine<V>, EngineError> {
-        let at = volume.numbered();
+        let at = volume.last_assigned_lsn();
         let known = SharedState {
             names: Arc::new(RwLock::new(DefinitionCache::after_branches(branch, at))),
             branch: Arc::new(AtomicU64::new(branch)),
@@ -285,7 +285,7 @@ impl<V: Volume> Engine<V> {
 
     /// The LSN of the latest commit whose pages are all in the pool. Read-write transactions read here.
     pub fn published(&self) -> Lsn {
-        inject_bug!("what is numbered is taken for published" => return self.volume.numbered());
+        inject_bug!("what is numbered is taken for published" => return self.volume.last_assigned_lsn());
         Lsn(self.published.load(Ordering::Acquire))
     }
 
@@ -415,7 +415,7 @@ impl<V: Volume> Engine<V> {
         self.names.write().forget_known();
         self.pool.rebranch(branch, history, kept, at);
         switch();
-        let numbered = self.volume.numbered();
+        let numbered = self.volume.last_assigned_lsn();
         // The row counts on the new timeline are unknown, so they are reset too.
         *committing = CommitState::new(&self.config, numbered, committing.last_time_us, branch);
         // This must follow the switch of all instances' pools: until then, readers on either timeline need the record

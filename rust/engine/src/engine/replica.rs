@@ -180,7 +180,7 @@ impl<V: Volume> Engine<V> {
         committing.end_claims(&self.geometry);
         let mut crashed = false;
         skip_if_bug!(RetiredWrites, crashed = self.role.set(role));
-        let newest = self.volume.numbered();
+        let newest = self.volume.last_assigned_lsn();
         let fresh = CommitState::new(
             &self.config,
             newest,

@@ -232,7 +232,7 @@ impl<V: Volume> Engine<V> {
         if branch != self.branch() {
             return Err(EngineError::Branched { at: set.snapshot }.into());
         }
-        if set.snapshot > set.validated || set.validated > self.volume.numbered() {
+        if set.snapshot > set.validated || set.validated > self.volume.last_assigned_lsn() {
             return Ok(Err(Violation("an LSN that was not assigned")));
         }
         if self.feed.catalog_changed() > set.validated {

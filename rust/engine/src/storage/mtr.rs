@@ -8,7 +8,7 @@ use std::ops::Deref;
 use std::sync::Arc;
 
 use aurora_page::{Geometry, LeafRef, Lsn, ObjectId, Page, PageId, PageKind, VolumeId};
-use aurora_proto::{Numbered, Refused, Volume};
+use aurora_proto::{AssignedLsns, Refused, Volume};
 use aurora_redo::{Mtr, MtrRecord, Op, Prev, Record, RowsRef, apply_op};
 use rustc_hash::FxHashMap;
 use smallvec::SmallVec;
@@ -413,7 +413,7 @@ impl<'p> MtrBuilder<'p> {
         volume: &V,
         time_us: i64,
         offers: bool,
-    ) -> Attempt<(Numbered, Offered)> {
+    ) -> Attempt<(AssignedLsns, Offered)> {
         let numbered = volume
             .append(self.mtr(time_us)?)
             .map_err(|refused| refusal(refused, volume))?;
@@ -423,7 +423,7 @@ impl<'p> MtrBuilder<'p> {
         ))
     }
 
-    fn publish(&mut self, numbered: Numbered, vdl: Lsn, time_us: i64, offers: bool) -> Offered {
+    fn publish(&mut self, numbered: AssignedLsns, vdl: Lsn, time_us: i64, offers: bool) -> Offered {
         let mut by_page: SmallVec<[(PageId, Vec<Record>); 4]> = SmallVec::new();
         let mut place: FxHashMap<PageId, usize> = FxHashMap::default();
         for (index, record) in std::mem::take(&mut self.records).into_iter().enumerate() {
@@ -491,7 +491,9 @@ fn refusal<V: Volume + ?Sized>(refused: Refused, volume: &V) -> Stop {
     match refused {
         Refused::NeedSegment => Stop::NeedSegment,
         // Waiting helps only while other MTRs are in flight. Otherwise this MTR itself is too large.
-        Refused::BackPressure { vdl, .. } if vdl < volume.numbered() => Stop::WaitLsn(vdl.next()),
+        Refused::BackPressure { vdl, .. } if vdl < volume.last_assigned_lsn() => {
+            Stop::WaitLsn(vdl.next())
+        }
         refused => Stop::Failed(EngineError::Volume(refused)),
     }
 }

@@ -12,7 +12,7 @@ use aurora_engine::{Attempt, Engine, EngineConfig, EngineError, Mode, Stop, Tabl
 use aurora_page::{
     Column, DataType, Geometry, KeyPart, Lsn, Page, PageId, Schema, Value, VolumeId,
 };
-use aurora_proto::{Numbered, Redo, Refused, Volume};
+use aurora_proto::{AssignedLsns, Redo, Refused, Volume};
 use aurora_redo::{BlobId, Mtr, Op, Prev, Record, apply, apply_reference};
 use parking_lot::Mutex;
 use rustc_hash::FxHashMap;
@@ -163,7 +163,7 @@ impl Volume for MemVolume {
         self.state.lock().vdl
     }
 
-    fn numbered(&self) -> Lsn {
+    fn last_assigned_lsn(&self) -> Lsn {
         self.state.lock().numbered
     }
 
@@ -175,7 +175,7 @@ impl Volume for MemVolume {
         self.state.lock().segments
     }
 
-    fn append(&self, mtr: Mtr) -> Result<Numbered, Refused> {
+    fn append(&self, mtr: Mtr) -> Result<AssignedLsns, Refused> {
         let mut state = self.state.lock();
         let state = &mut *state;
         if state.pressure > 0 {
@@ -228,7 +228,7 @@ impl Volume for MemVolume {
         if state.instant {
             state.vdl = last;
         }
-        Ok(Numbered { base, last })
+        Ok(AssignedLsns { base, last })
     }
 }
 
@@ -293,7 +293,7 @@ impl Db {
             .unwrap_or(0);
         let (clock, random) = (
             Mutex::new(last_time),
-            Mutex::new(Random(volume.numbered().0)),
+            Mutex::new(Random(volume.last_assigned_lsn().0)),
         );
         Db {
             volume,
@@ -445,7 +445,11 @@ impl MemVolume {
                 mtr.time_us = time_us;
                 let last = record.lsn;
                 let base = Lsn(last.0 + 1 - mtr.len() as u64);
-                let redo = Redo::new(Numbered { base, last }, ORIGIN, std::mem::take(&mut mtr));
+                let redo = Redo::new(
+                    AssignedLsns { base, last },
+                    ORIGIN,
+                    std::mem::take(&mut mtr),
+                );
                 all.push(Arc::new(redo));
             }
         }

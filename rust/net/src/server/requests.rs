@@ -157,7 +157,7 @@ impl Session<'_> {
         let (mut host, epoch) = (served.host.lock(), writer.epoch);
         let node = host.nodes.get_mut(&served.identity.node);
         if let Some(node) = node.filter(|it| (it.installed, it.promised) == (epoch, epoch)) {
-            node.hear_vdl(writer.vdl);
+            node.raise_vdl_hint(writer.vdl);
             (self.state.background_bytes_per_s)
                 .store(writer.background_bytes_per_s, Ordering::Relaxed);
         }

@@ -162,7 +162,7 @@ impl Host {
             return;
         };
         let (sender, copy) = (node.sender(), node.copy(pg));
-        let is_unproven = copy.loses_back_link(history) || copy.agreed(history) < recalled;
+        let is_unproven = copy.loses_back_link(history) || copy.scl_on_timeline(history) < recalled;
         match copy.fence_complete(epoch, history, recalled) {
             Ok(promise) => {
                 if is_unproven {
@@ -198,7 +198,7 @@ impl Host {
         for pg in pgs {
             let copy = node.copy(*pg);
             let is_cut = copy.loses_back_link(history);
-            let recalls = copy.state().epoch < epoch && copy.agreed(history) < recalled;
+            let recalls = copy.state().epoch < epoch && copy.scl_on_timeline(history) < recalled;
             if recalls && copy.fence_complete(epoch, history, recalled).is_err() {
                 return;
             }

@@ -68,7 +68,7 @@ impl Host {
         work: impl FnOnce(&NodeStore) -> Result<Vec<Out>, StoreError> + Send + 'static,
     ) -> Option<Task> {
         let node = self.following(id, epoch)?;
-        node.hear_vdl(vdl);
+        node.raise_vdl_hint(vdl);
         let (store, states) = (node.store.clone()?, node.states()?);
         Some(Box::new(move || {
             if let Err(error) = states.write(vdl) {
@@ -162,7 +162,7 @@ impl Host {
             return Some(task);
         }
         let copy = self.nodes.get_mut(&id)?.copy(pg);
-        copy.hear_vdl(vdl);
+        copy.raise_vdl_hint(vdl);
         let number = copy.hydrating(after, upto);
         let batch = PgBatch {
             pg,

@@ -42,7 +42,7 @@ impl Host {
         // A copy that was just filled with pages has heard of no VDL.
         let branch = state.history.first_new_lsn().prev();
         let source = Source {
-            settled: (copy.unsettled().map_or(Lsn::MAX, Lsn::prev)).max(branch),
+            settled: (copy.oldest_tracked_lsn().map_or(Lsn::MAX, Lsn::prev)).max(branch),
             store: self.nodes.get(&id)?.store.clone()?,
             kept: if is_known {
                 self.kept.clone()
@@ -56,7 +56,9 @@ impl Host {
             let pg = source.state.pg;
             // The store says what it gives up before it does so, and it may have done that during the read.
             vec![match read(&source) {
-                Ok(Some(message)) if !source.store.has_left(pg) => Out::Peer { to, from, message },
+                Ok(Some(message)) if !source.store.has_moved_away(pg) => {
+                    Out::Peer { to, from, message }
+                }
                 Ok(_) => Out::Refused(format!("{id} has dropped what {to} lacks of {pg}")),
                 Err(error) => Out::Unreadable(error),
             }]
@@ -71,7 +73,7 @@ impl Host {
     ) -> Option<Task> {
         let copy = self.copy_of(id, ask.pg, ask.epoch);
         let copy = copy.filter(|copy| copy.is_open())?;
-        let vouched = copy.vouches(&ask.gap);
+        let vouched = copy.complete_prefix_end(&ask.gap);
         let upto = vouched.filter(|upto| resume.is_none() || *upto == ask.gap.upto)?;
         let by_pages = resume.is_some() || ask.gap.after < self.records_from(id, ask.pg);
         if by_pages && (self.tails.contains(id) || self.tails.contains(asker)) {
@@ -118,7 +120,7 @@ impl Host {
             upto: job.upto,
         };
         // A restart may have lost what the inventory listed. The recovery then starts over.
-        if copy.vouches(&gap) != Some(job.upto) {
+        if copy.complete_prefix_end(&gap) != Some(job.upto) {
             let why = format!("{id} no longer has the log records that its inventory listed");
             outs.push(Out::Refused(why));
             return None;

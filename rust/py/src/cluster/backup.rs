@@ -5,8 +5,8 @@ use std::time::Duration;
 use aurora_page::{DataType, Lsn};
 use aurora_runtime::{
     BackupKey, BackupList, BackupOptions, BackupSnapshot, BackupStatus, Cluster, Error,
-    OpenOptions, PlannedObject, RestoreAt, RestorePlan, RestoreProgress, RestoreStatus, TableProof,
-    Target,
+    OpenOptions, PlannedObject, RestoreAt, RestorePlan, RestoreProgress, RestoreStatus,
+    TableChecksum, Target,
 };
 use aurora_session::admin;
 use parking_lot::Mutex;
@@ -260,7 +260,7 @@ pub fn record_tables(
     snapshot: &str,
     tables: Vec<(String, u64, String)>,
 ) -> PyResult<()> {
-    let table = |(name, rows, digest)| TableProof { name, rows, digest };
+    let table = |(name, rows, digest)| TableChecksum { name, rows, digest };
     let tables = tables.into_iter().map(table).collect();
     let snapshot = snapshot.to_owned();
     db.ask(py, admin::RecordTables { snapshot, tables })
@@ -287,7 +287,7 @@ pub fn plan<'py>(py: Python<'py>, plan: &RestorePlan) -> PyResult<Bound<'py, PyD
     out.set_item("base_node", plan.base_node)?;
     let log: Vec<(u64, u64)> = plan.log.iter().map(|(from, to)| (from.0, to.0)).collect();
     out.set_item("log", log)?;
-    let table = |table: &TableProof| (table.name.clone(), table.rows, table.digest.clone());
+    let table = |table: &TableChecksum| (table.name.clone(), table.rows, table.digest.clone());
     let tables = plan.tables.as_ref();
     let tables = tables.map(|tables| tables.iter().map(table).collect::<Vec<_>>());
     out.set_item("tables", tables)?;

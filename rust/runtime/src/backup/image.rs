@@ -8,7 +8,7 @@ use aurora_node::Seed;
 use aurora_page::Lsn;
 use aurora_proto::{Manifest, Volume};
 use aurora_redo::{BlobId, History};
-use aurora_store::{NodeFile, SealedFile};
+use aurora_store::{ImmutableFile, NodeFile};
 
 use crate::backup::Backups;
 use crate::error::Error;
@@ -79,7 +79,7 @@ pub(crate) struct PinnedImage<'i> {
     parent: Manifest,
     history: History,
     seed: Seed,
-    layers: BTreeMap<u64, (SealedFile, Arc<dyn SourceNode>)>,
+    layers: BTreeMap<u64, (ImmutableFile, Arc<dyn SourceNode>)>,
     blobs: BTreeMap<BlobId, Arc<dyn SourceNode>>,
     interrupt: &'i dyn Fn() -> bool,
 }
@@ -113,7 +113,7 @@ impl Backups {
         }
         let (mut layers, mut blobs) = (BTreeMap::new(), BTreeMap::new());
         let (mut floor, mut floor_commit) = (Lsn::NONE, None);
-        let number_of = |layer: &SealedFile| layer.name.rsplit('-').next()?.parse::<u64>().ok();
+        let number_of = |layer: &ImmutableFile| layer.name.rsplit('-').next()?.parse::<u64>().ok();
         let all = base.files.iter().flat_map(|(sealed, _)| &sealed.layers);
         // Within one node, a layer supersedes layers with lower numbers. Layers from several nodes therefore get fresh
         // numbers above all existing ones, as in a restore.
@@ -152,7 +152,7 @@ impl PinnedImage<'_> {
     /// Passes one file to `put` in chunks. Verifies its checksums on the way, so that corruption is not copied.
     fn copy(
         &self,
-        (to, from): (NodeFile, &SealedFile),
+        (to, from): (NodeFile, &ImmutableFile),
         node: &dyn SourceNode,
         put: PutPiece<'_>,
     ) -> Result<(), Error> {

@@ -11,7 +11,7 @@ use aurora_coordinator::read_point;
 use aurora_page::Lsn;
 use aurora_proto::{Manifest, NodeInfo};
 use aurora_redo::{BlobId, History, PgId, Record};
-use aurora_store::{DiskFile, Sealed, SealedFile, SealedKind, StoreError};
+use aurora_store::{DiskFile, ImmutableFile, ImmutableKind, Sealed, StoreError};
 
 use crate::error::Error;
 use crate::remote::Remote;
@@ -130,9 +130,9 @@ impl SourceNode for RemoteNode {
                 layer,
                 bytes,
             });
-            SealedFile::new(
+            ImmutableFile::new(
                 self.dir().join::<String>(name),
-                SealedKind::Layer,
+                ImmutableKind::Layer,
                 file,
                 bytes,
             )
@@ -162,7 +162,7 @@ impl SourceNode for RemoteNode {
         }
     }
 
-    fn verified_blob(&self, blob: BlobId) -> Result<SealedFile, BackupError> {
+    fn verified_blob(&self, blob: BlobId) -> Result<ImmutableFile, BackupError> {
         let work = Work::Blob { blob };
         let fetch = |route: &Route| self.remote.work::<Bytes>(route, &work);
         let Bytes(bytes) = fetch(&self.route).or_else(|first: Error| {
@@ -175,7 +175,7 @@ impl SourceNode for RemoteNode {
         })?;
         let (path, length) = (self.dir().join(blob.to_string()), bytes.len() as u64);
         let file = Arc::new(RemoteFile::Fetched(bytes));
-        Ok(SealedFile::new(path, SealedKind::Blob, file, length))
+        Ok(ImmutableFile::new(path, ImmutableKind::Blob, file, length))
     }
 }
 

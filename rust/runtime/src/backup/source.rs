@@ -8,7 +8,7 @@ use aurora_control::backup::has_abandoned_timelines;
 use aurora_page::Lsn;
 use aurora_proto::{Manifest, NodeInfo, Snapshot, Volume};
 use aurora_redo::{BlobId, History, PgId, Record};
-use aurora_store::{CommitPoint, Sealed, SealedFile, StoreError};
+use aurora_store::{CommitPoint, ImmutableFile, Sealed, StoreError};
 
 use crate::backup::{Backups, remote_node};
 use crate::node::Node;
@@ -43,7 +43,7 @@ impl BackupSource for Backups {
     }
 
     fn assigned_lsn(&self) -> Lsn {
-        self.volume.numbered()
+        self.volume.last_assigned_lsn()
     }
 
     fn gc_horizon(&self) -> Lsn {
@@ -179,7 +179,7 @@ impl SourceNode for NodeHandle {
         self.1.store.report(error);
     }
 
-    fn verified_blob(&self, blob: BlobId) -> Result<SealedFile, Error> {
+    fn verified_blob(&self, blob: BlobId) -> Result<ImmutableFile, Error> {
         Ok(self.0.verified_blob(&self.1, blob)?)
     }
 }

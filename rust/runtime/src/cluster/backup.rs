@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use aurora_backup::{
     BackupList, BackupOptions, BackupStatus, Restore, RestoreAt, RestorePlan, RestoreProgress,
-    RestoreStatus, TableProof, redact,
+    RestoreStatus, TableChecksum, redact,
 };
 use aurora_page::Lsn;
 use aurora_store::Disk;
@@ -34,7 +34,7 @@ impl Cluster {
     }
 
     /// Waits until every commit up to `lsn` can be restored. Without `lsn`, waits until all current commits, snapshots
-    /// and table digests ([`TableProof`]) are uploaded.
+    /// and table digests ([`TableChecksum`]) are uploaded.
     ///
     /// # Errors
     /// [`Error::Backup`] with the last upload error, after `limit` or if the backup is refused.
@@ -65,7 +65,7 @@ impl Cluster {
     ///
     /// # Errors
     /// [`Error::UnknownSnapshot`]; [`Error::Unavailable`] without a backup.
-    pub fn record_tables(&self, snapshot: &str, tables: Vec<TableProof>) -> Result<(), Error> {
+    pub fn record_tables(&self, snapshot: &str, tables: Vec<TableChecksum>) -> Result<(), Error> {
         self.backup_options()?;
         let lsn = self.snapshot_lsn(snapshot)?;
         self.parts()

@@ -152,7 +152,7 @@ impl Cluster {
         let engine = Engine::new(Arc::new(InstanceVolume::Embedded(volume.clone())), config)?;
         prepare(&engine, &history);
 
-        let writer = Instance::new(0, first, engine, volume.numbered());
+        let writer = Instance::new(0, first, engine, volume.last_assigned_lsn());
         let replicas = options.replicas;
         let site = opened.site;
         if opened.read_only.is_none() && site.lock.is_some() {
@@ -304,9 +304,9 @@ impl Handle {
         let owns = self.lock.lock().as_ref().is_none_or(|lock| lock.is_held());
         if owns {
             for node in volume.nodes().iter() {
-                node.store.give_up_work();
+                node.store.abort_background_job();
             }
-            volume.name_blobs_of_clones();
+            volume.link_blobs_into_clones();
             if let Some(lazy_restore) = &storage.lazy_restore {
                 // Ignore a failure: if the restore's progress is not saved, the data is only downloaded again.
                 let _ = lazy_restore.save();

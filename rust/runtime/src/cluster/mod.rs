@@ -383,7 +383,7 @@ impl Cluster {
         at: Lsn,
         interrupt: &dyn Fn() -> bool,
     ) -> Result<Txn, Error> {
-        let (vdl, numbered) = (self.vdl(), self.parts().volume.numbered());
+        let (vdl, numbered) = (self.vdl(), self.parts().volume.last_assigned_lsn());
         self.parts().timeline.check_not_abandoned(at)?;
         if at > numbered {
             return Err(Error::lsn_outside(at, self.floor(), vdl));

@@ -111,7 +111,7 @@ impl Supervisor {
             return;
         };
         if due & KEPT != 0 {
-            let (begun, upto) = (Instant::now(), self.volume.numbered());
+            let (begun, upto) = (Instant::now(), self.volume.last_assigned_lsn());
             let late = || self.storage.is_closed() || begun.elapsed() > DURABLE_WAIT_MAX;
             // Ignore a failed wait: if the commit does not become durable, the crash discards it.
             let _ = self.volume.wait(upto, &late);

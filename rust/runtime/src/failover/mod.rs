@@ -215,7 +215,7 @@ impl Supervisor {
         let succession = Succession::begin(old.clone(), target, cause.forced);
         // Stop waiting if an injected crash is pending, because nothing becomes durable before it.
         let ends = || interrupt() || self.storage.is_closed() || self.volume.is_halted();
-        let durable = self.volume.wait(succession.numbered(), &ends);
+        let durable = self.volume.wait(succession.last_assigned_lsn(), &ends);
         let install = |target, fate| self.install_writer((&old, fate), target, (cause, begun));
         let finished = succession.finish(self, durable, install);
         // If the failover failed, wake the blocked writes, so that they continue on the old writer.

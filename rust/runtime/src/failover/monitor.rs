@@ -31,7 +31,7 @@ impl Supervisor {
             // If this process was stopped or starved of CPU, do not count that time against the instances.
             let pause_us = now_us - last_us - 2 * us(check_interval);
             if pause_us > 0 {
-                detector.excuse(pause_us);
+                detector.extend_deadlines(pause_us);
             }
             let listened_us = now_us - last_us - pause_us.max(0);
             self.repair

@@ -166,7 +166,7 @@ impl Instances {
         match error {
             _ if !self.volume.is_durable_in_timeline(rests_on) => {
                 self.volume
-                    .wait(rests_on.min(self.volume.numbered()), interrupt)?;
+                    .wait(rests_on.min(self.volume.last_assigned_lsn()), interrupt)?;
                 Err(error.into())
             }
             EngineError::Volume(Refused::BackPressure { vdl, .. }) => {

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use aurora_page::{Geometry, Lsn, VolumeId};
-use aurora_proto::{NodeSet, Numbered, Refused, Volume};
+use aurora_proto::{AssignedLsns, NodeSet, Refused, Volume};
 use aurora_redo::Mtr;
 
 use crate::volume::EmbeddedVolume;
@@ -52,16 +52,16 @@ impl Volume for InstanceVolume {
         }
     }
 
-    fn numbered(&self) -> Lsn {
+    fn last_assigned_lsn(&self) -> Lsn {
         match self {
-            InstanceVolume::Embedded(volume) => volume.numbered(),
+            InstanceVolume::Embedded(volume) => volume.last_assigned_lsn(),
             InstanceVolume::Followed(volume) => Lsn(volume.numbered.load(Ordering::Acquire)),
         }
     }
 
     fn spent(&self) -> Lsn {
         self.embedded()
-            .map_or_else(|| self.numbered(), Volume::spent)
+            .map_or_else(|| self.last_assigned_lsn(), Volume::spent)
     }
 
     fn geometry(&self) -> Geometry {
@@ -79,7 +79,7 @@ impl Volume for InstanceVolume {
         self.embedded().is_some_and(Volume::can_grow)
     }
 
-    fn append(&self, mtr: Mtr) -> Result<Numbered, Refused> {
+    fn append(&self, mtr: Mtr) -> Result<AssignedLsns, Refused> {
         let missing = NodeSet::EMPTY;
         self.embedded()
             .ok_or(Refused::QuorumLost { missing })?

@@ -5,7 +5,7 @@
 
 use std::path::Path;
 
-use aurora_store::{Disk, is_refusal};
+use aurora_store::{Disk, is_host_error};
 
 use crate::error::Error;
 
@@ -13,7 +13,7 @@ use crate::error::Error;
 /// appear to be missing.
 pub(crate) fn check_access(disk: &dyn Disk, dir: &Path) -> Result<(), Error> {
     match disk.list(dir) {
-        Err(error) if is_refusal(&error) => Err(Error::io(dir, error)),
+        Err(error) if is_host_error(&error) => Err(Error::io(dir, error)),
         _ => Ok(()),
     }
 }
@@ -22,7 +22,7 @@ impl Error {
     /// Whether this failure to open a node or a WAL means that its files are missing or corrupt.
     pub(crate) fn is_loss(&self) -> bool {
         match self {
-            Error::Io { source, .. } => !is_refusal(source),
+            Error::Io { source, .. } => !is_host_error(source),
             Error::DiskFull { .. } | Error::NewerFormat { .. } | Error::Incomplete { .. } => false,
             _ => true,
         }

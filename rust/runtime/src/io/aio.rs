@@ -8,7 +8,7 @@
 use std::io;
 use std::os::fd::AsRawFd;
 
-use aurora_store::{DurableWrite, one_by_one};
+use aurora_store::{DurableWrite, write_sequentially};
 use libc::c_long;
 use parking_lot::Mutex;
 use smallvec::SmallVec;
@@ -62,7 +62,7 @@ pub(crate) fn write_durable_batch(writes: &[DurableWrite<'_>]) -> Vec<io::Result
     let is_fit = |w: &DurableWrite<'_>| is_direct(w.bytes, w.offset) && w.file.direct().is_some();
     let is_batch = (2..=BATCH_MAX).contains(&writes.len()) && writes.iter().all(is_fit);
     let Some(mut context) = is_batch.then(Context::take).flatten() else {
-        return one_by_one(writes);
+        return write_sequentially(writes);
     };
     // Check that the files still exist while the writes are in flight, which adds no commit latency. A removal after
     // this check is equivalent to one just after the commit's acknowledgement.

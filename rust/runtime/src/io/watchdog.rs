@@ -10,7 +10,7 @@ use std::sync::mpsc::{RecvTimeoutError, Sender, channel};
 use std::thread::Builder;
 use std::time::Duration;
 
-use aurora_control::liveness::Calls;
+use aurora_control::liveness::PendingCalls;
 use parking_lot::{Condvar, Mutex, MutexGuard};
 
 /// How often a waiting caller checks whether the disk is marked as hung.
@@ -29,7 +29,7 @@ pub(crate) struct Watchdog {
 
 #[derive(Debug, Default)]
 struct State {
-    calls: Calls,
+    calls: PendingCalls,
     is_hung: bool,
 }
 

@@ -65,7 +65,7 @@ impl LocalNodes {
         on_answer: &mut dyn FnMut(Result<bool, Error>) -> ControlFlow<()>,
     ) -> ControlFlow<()> {
         let mut nodes = copies.iter().filter_map(|id| self.volume.node(id));
-        nodes.try_for_each(|node| match node.store.vacate(pg, roots) {
+        nodes.try_for_each(|node| match node.store.reclaim_if_unused(pg, roots) {
             // Skip this copy. The store has recorded any corruption, and missing records will arrive later.
             Err(error) if error.other_copy_may_have_it() => ControlFlow::Continue(()),
             answer => on_answer(answer.map_err(Error::from)),
@@ -113,7 +113,7 @@ impl LocalNodes {
                     if is_fatal(&error) && !node.is_alive() {
                         volume.mark_lost(&node, &error.to_string());
                     }
-                    let is_not_restored = error.is_away();
+                    let is_not_restored = error.is_not_restored_yet();
                     failures.push((id, error));
                     if is_not_restored {
                         // A lazy restore cannot download the data. Do not try other copies, which need the same backup
@@ -131,8 +131,9 @@ impl LocalNodes {
             return self.volume.unreadable(at);
         }
         // Data that is not restored yet, or does not fit on the disk, is not corrupt.
-        let is_temporary =
-            |error: &StoreError| error.is_away() || matches!(error, StoreError::Full { .. });
+        let is_temporary = |error: &StoreError| {
+            error.is_not_restored_yet() || matches!(error, StoreError::Full { .. })
+        };
         if let Some(at) = failures.iter().position(|(_, error)| is_temporary(error)) {
             return failures.swap_remove(at).1.into();
         }
@@ -169,7 +170,7 @@ impl LocalNodes {
                 }
                 // A lazy restore cannot download the data. Fail now, because the other copies need the same backup
                 // object.
-                Err(error) if error.is_away() && !answered => return Err(error.into()),
+                Err(error) if error.is_not_restored_yet() && !answered => return Err(error.into()),
                 Err(error) => failed = Some(error),
             }
         }

@@ -75,7 +75,7 @@ impl Maintenance {
         }
         // Drop the abandoned timelines that ended before the window. One with a snapshot is retained, because its
         // manifest entry lists the nodes that hold all of its records.
-        if let Some(next) = meta.manifest.forgetting(start_us) {
+        if let Some(next) = meta.manifest.without_expired_timelines(start_us) {
             meta.advance(next)?;
         }
         let history = self.volume.history();

@@ -153,7 +153,7 @@ impl Maintenance {
     }
 
     fn record_nodes(&self, remote: &Remote, nodes: &[NodeInfo]) -> Result<(), Error> {
-        let next = self.storage.edit(|it| Ok(it.renewed(nodes)))?;
+        let next = self.storage.edit(|it| Ok(it.with_rebuilt_nodes(nodes)))?;
         *self.volume.members.write() = next.nodes.clone().into();
         remote.adopt(&next);
         Ok(())
@@ -180,7 +180,11 @@ impl Rebuilder for SpareRebuild<'_> {
     }
 
     fn create(&mut self, info: &NodeInfo) -> Result<String, Error> {
-        let manifest = self.maintenance.storage.manifest().renewed(from_ref(info));
+        let manifest = self
+            .maintenance
+            .storage
+            .manifest()
+            .with_rebuilt_nodes(from_ref(info));
         self.remote.assign(&manifest, from_ref(&self.spare))?;
         Ok(info.path.clone())
     }

@@ -24,7 +24,7 @@ use std::sync::Arc;
 use std::thread::ScopedJoinHandle;
 
 use aurora_proto::{Manifest, ManifestError, MetaError, MetaStore, NodeInfo};
-use aurora_store::{Disk, IDENTITY_FILE, atomic_file, is_refusal, is_unlinkable};
+use aurora_store::{Disk, IDENTITY_FILE, atomic_file, is_host_error, is_link_unsupported};
 use parking_lot::Mutex;
 
 use crate::error::Error;
@@ -383,7 +383,7 @@ impl DirMetaStore {
             match self.disk.link(&temp, &target) {
                 // Fall back to a rename on exFAT, SMB or FUSE without hard links. That is safe, because the directory
                 // lock excludes other writers.
-                Err(error) if is_unlinkable(&error) => self.disk.rename(&temp, &target)?,
+                Err(error) if is_link_unsupported(&error) => self.disk.rename(&temp, &target)?,
                 linked => linked.and_then(|()| self.disk.remove_file(&temp))?,
             }
             self.disk.sync_dir(replica)
@@ -515,7 +515,7 @@ fn versions_in(
 /// The result of a read, or `None` if the path is missing or corrupt. Fails if the process lacks access or resources.
 fn unless_inaccessible<T>(path: &Path, read: io::Result<T>) -> Result<Option<T>, Unreadable> {
     match read {
-        Err(error) if is_refusal(&error) => Err(Unreadable::Refused(path.into(), error)),
+        Err(error) if is_host_error(&error) => Err(Unreadable::Refused(path.into(), error)),
         read => Ok(read.ok()),
     }
 }

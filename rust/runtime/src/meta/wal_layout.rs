@@ -17,7 +17,7 @@ use std::path::{Component, Path, PathBuf};
 
 use aurora_control::placement::{COPIES_PER_ZONE, ZONES};
 use aurora_proto::{Manifest, NodeId, NodeInfo, NodeSet};
-use aurora_store::{LogConfig, WalPlace};
+use aurora_store::{LogConfig, WalLocation};
 use serde::{Deserialize, Serialize};
 
 use crate::meta::layout::LOG_DIR;
@@ -39,7 +39,7 @@ pub enum WalMode {
 
 /// The WALs of one device.
 pub(crate) struct DeviceWals {
-    pub(crate) places: Vec<WalPlace>,
+    pub(crate) places: Vec<WalLocation>,
     /// The current nodes of each WAL in `places`, possibly none. A WAL's blocks may also carry the ids of removed
     /// nodes.
     pub(crate) nodes: Vec<NodeSet>,
@@ -74,7 +74,7 @@ pub(crate) fn devices(dir: &Path, manifest: &Manifest) -> Vec<DeviceWals> {
         let mut config = LogConfig::default();
         // Use smaller files for per-zone WALs, so that together they take the space of one shared WAL.
         config.file_bytes /= if is_zone { ZONES as u64 } else { 1 };
-        let location = WalPlace {
+        let location = WalLocation {
             dir: dir.join(path),
             blocks,
             config,

@@ -272,8 +272,8 @@ pub(crate) fn is_fatal(error: &StoreError) -> bool {
         error,
         StoreError::Full { .. }
             | StoreError::BelowFloor { .. }
-            | StoreError::Left { .. }
+            | StoreError::MovedAway { .. }
             | StoreError::Corrupt { .. }
-            | StoreError::Away { .. }
+            | StoreError::NotRestoredYet { .. }
     )
 }

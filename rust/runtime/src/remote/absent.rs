@@ -25,8 +25,8 @@ impl NodeStates {
         if self.crashed.is_empty() {
             return NodeSet::EMPTY;
         }
-        let unheard = manifest.unheard(self.serving, self.crashed);
-        unheard.difference(self.wiped)
+        let possibly_ahead = manifest.possibly_ahead(self.serving, self.crashed);
+        possibly_ahead.difference(self.wiped)
     }
 }
 

@@ -110,7 +110,7 @@ impl Remote {
             self.replicate_manifest(&meta.manifest);
             meta.advance(recovering)?;
             let rebuilt: Vec<NodeInfo> = replace.iter().map(|it| it.with.clone()).collect();
-            let opening = meta.manifest.renewed(&rebuilt);
+            let opening = meta.manifest.with_rebuilt_nodes(&rebuilt);
             match self.assign(&opening, &spares) {
                 // A spare's disk has failed. Retry, because the next attempt will not choose that server.
                 Err(_)
@@ -152,10 +152,12 @@ impl Remote {
                 && let Some(plan) = opener.plan()
             {
                 let mut opened = opened_by(plan)?;
-                if let Some((lsn, accept)) = plan.lacking().zip(salvage.filter(|_| !accepts_loss)) {
+                if let Some((lsn, accept)) =
+                    plan.missing_commit().zip(salvage.filter(|_| !accepts_loss))
+                {
                     record_salvage(&mut opened);
-                    let missing = plan.unheard();
-                    accept(self.refusal(&peers, RecoveryError::Lacking { lsn, missing }));
+                    let missing = plan.possibly_ahead();
+                    accept(self.refusal(&peers, RecoveryError::MissingCommit { lsn, missing }));
                 }
                 meta.advance(opened)?;
                 return Ok(plan.writer_start(&meta.manifest, in_flight_max));
@@ -178,7 +180,7 @@ impl Remote {
 
     fn refusal(&self, manifest: &Manifest, error: RecoveryError) -> Error {
         match error {
-            RecoveryError::Lacking { missing, .. } if !missing.is_empty() => {
+            RecoveryError::MissingCommit { missing, .. } if !missing.is_empty() => {
                 let hint = format!("{error}; {START_OR_ACCEPT_HINT}");
                 let mut refusal =
                     self.quorum_error(manifest, manifest.members().difference(missing), &hint);
@@ -187,7 +189,7 @@ impl Remote {
                 }
                 refusal
             }
-            RecoveryError::Lacking { .. } => Error::corrupt(format!(
+            RecoveryError::MissingCommit { .. } => Error::corrupt(format!(
                 "{error}; restore a backup, or pass salvage=True to open what is left"
             )),
             other => Error::corrupt(other),
@@ -265,8 +267,8 @@ impl Remote {
                     it.report.zone == info.az && (!is_own || it.endpoint.address == info.path)
                 };
                 let needs_it = |pg: &Membership| {
-                    let would_help =
-                        !pg.out().contains(info.id) && !pg.write_quorum().satisfied(members);
+                    let would_help = !pg.excluded_nodes().contains(info.id)
+                        && !pg.write_quorum().satisfied(members);
                     pg.holds(info.id) && (is_salvage || would_help)
                 };
                 if !members.contains(info.id)
@@ -320,7 +322,7 @@ impl Remote {
         let is_missing = |info: &&NodeInfo| worst.difference(alive).contains(info.id);
         let (missing, counted) = (
             manifest.nodes.iter().filter(is_missing),
-            worst.difference(manifest.out()),
+            worst.difference(manifest.excluded_nodes()),
         );
         let of = counted.len();
         Error::QuorumLost {
@@ -396,7 +398,7 @@ impl Remote {
                 is_doubtful,
             } => {
                 if is_doubtful {
-                    opener.on_doubt(reply.node);
+                    opener.on_crash_reported(reply.node);
                 }
                 let _ = opener.on_inventory(inventory, released);
             }
@@ -415,7 +417,7 @@ fn opened_by(plan: &Plan) -> Result<Manifest, Error> {
     let mut opened = plan.opened().map_err(Error::corrupt)?;
     clean_shutdown::forget(&mut opened);
     if let Some(cut) = plan.cut() {
-        opened.note_cut(cut);
+        opened.record_cut(cut);
     }
     Ok(opened)
 }

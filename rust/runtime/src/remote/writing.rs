@@ -242,7 +242,7 @@ impl Remote {
         self.route(roster);
         self.configure(&roster.manifest);
         let (manifest, mut sends) = (&roster.manifest, Vec::new());
-        let points = (volume.vdl(), volume.numbered());
+        let points = (volume.vdl(), volume.last_assigned_lsn());
         let (vdl, numbered) = std::mem::replace(&mut watch.points, points);
         let pgcls = {
             let writer = volume.writer.lock();

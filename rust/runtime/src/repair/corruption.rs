@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 use aurora_node::{CorruptPart, CorruptionRepair, Obstacle, RepairStep, ToNode, Wanted};
 use aurora_proto::NodeSet;
 use aurora_redo::BlobId;
-use aurora_store::{NodeStore, SealedFile, StoreError};
+use aurora_store::{ImmutableFile, NodeStore, StoreError};
 
 use crate::error::Error;
 use crate::node::Node;
@@ -122,7 +122,8 @@ impl Repair {
             let is_less_complete =
                 |peer: &Arc<Node>| !manifest.is_as_complete_as(known_as(peer), own);
             if self.storage.peers(node).iter().any(is_less_complete) {
-                self.storage.edit(|manifest| Ok(manifest.lost_by(own)))?;
+                self.storage
+                    .edit(|manifest| Ok(manifest.with_incomplete_node(own)))?;
             }
         }
         Ok(())
@@ -165,7 +166,7 @@ impl Repair {
     }
 
     /// Opens a verified blob for a backup. If the node's file is corrupt, returns a peer's and repairs the node's.
-    pub(crate) fn verified_blob(&self, node: &Node, blob: BlobId) -> Result<SealedFile, Error> {
+    pub(crate) fn verified_blob(&self, node: &Node, blob: BlobId) -> Result<ImmutableFile, Error> {
         let first = match checked_blob(&node.store, blob) {
             Ok(file) => return Ok(file),
             Err(error) => error,
@@ -264,8 +265,8 @@ fn fetch_from(
     delivered.map(|_| true).map_err(|it| (Obstacle::Disk, it))
 }
 
-fn checked_blob(store: &NodeStore, blob: BlobId) -> Result<SealedFile, StoreError> {
-    let sealed = store.sealed_blob(blob)?;
+fn checked_blob(store: &NodeStore, blob: BlobId) -> Result<ImmutableFile, StoreError> {
+    let sealed = store.open_blob_file(blob)?;
     store.check_blob(blob)?;
     Ok(sealed)
 }

@@ -1,7 +1,7 @@
 //! Switches the write quorum from four of six to three of four during a long zone outage, and back once the zone's
-//! nodes have everything. `control::geometry` decides, and commits go on meanwhile.
+//! nodes have everything. `control::next_quorum_change` decides, and commits go on meanwhile.
 
-use aurora_control::{Geometry, geometry};
+use aurora_control::{QuorumChange, next_quorum_change};
 use aurora_coordinator::Change;
 use aurora_proto::{Manifest, NodeSet, VolumeState};
 
@@ -25,21 +25,21 @@ impl Repair {
         let plan = |manifest: &Manifest| {
             let has_all = |pg, node| self.has_all(pg, node);
             may_change
-                .then(|| geometry(manifest, long_unavailable, has_all))?
+                .then(|| next_quorum_change(manifest, long_unavailable, has_all))?
                 .map(Change::Zones)
         };
         self.change_members(&mut meta, |it| matches!(it, Change::Zones(_)), plan)
     }
 
     /// Records the event of a zone that has left or rejoined the quorum.
-    pub(super) fn report_zones(&self, change: &Geometry, manifest: &Manifest) {
+    pub(super) fn report_zones(&self, change: &QuorumChange, manifest: &Manifest) {
         match change {
-            Geometry::Narrow { zone, .. } => {
+            QuorumChange::ExcludeZone { zone, .. } => {
                 let detail =
                     "its copies are excluded from the quorum: writes need three of the other four";
                 self.storage.note_event("zone out", zone, detail);
             }
-            Geometry::Widen { nodes } => {
+            QuorumChange::ReadmitZone { nodes } => {
                 let node = nodes.first().and_then(|node| manifest.node(node));
                 let detail = "all copies are in the quorum: writes need four of six";
                 self.storage

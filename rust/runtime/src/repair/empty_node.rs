@@ -4,7 +4,7 @@ use std::io;
 use std::path::Path;
 use std::sync::Arc;
 
-use aurora_control::Seen;
+use aurora_control::ProbeResult;
 use aurora_proto::{Manifest, NodeInfo, VolumeState};
 use aurora_store::{NodeIdentity, NodeStore};
 
@@ -23,13 +23,13 @@ pub(crate) fn probe_node(
     manifest: &Manifest,
     info: &NodeInfo,
     found: &[Arc<Node>],
-) -> Seen {
+) -> ProbeResult {
     if found.iter().any(|node| node.id() == info.id) {
-        return Seen::Living;
+        return ProbeResult::Intact;
     }
     let (disk, dir) = (&*site.disk, layout::node_dir(&site.dir, info));
     let Some(mount) = Mount::of(disk, &dir) else {
-        return Seen::Unknown;
+        return ProbeResult::Unknown;
     };
     // Device numbers change. If the mount is not recorded, a live node from the same device gives the current number.
     let neighbour = found.iter().find(|node| node.info.device == info.device);
@@ -39,10 +39,10 @@ pub(crate) fn probe_node(
     let is_other = |found: NodeIdentity| (found.cluster, found.node) != (manifest.cluster, info.id);
     let is_mixed_up = mount.device != device && NodeIdentity::read(disk, &dir).is_ok_and(is_other);
     match is_mounted && !is_mixed_up {
-        true => Seen::Lost {
+        true => ProbeResult::Lost {
             device: info.device,
         },
-        false => Seen::Unknown,
+        false => ProbeResult::Unknown,
     }
 }
 
@@ -91,7 +91,7 @@ fn save_missed_records(
     if !manifest
         .cuts()
         .iter()
-        .any(|it| it.unheard.contains(info.id))
+        .any(|it| it.possibly_ahead.contains(info.id))
     {
         return Ok(false);
     }

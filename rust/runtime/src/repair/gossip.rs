@@ -100,7 +100,9 @@ impl Repair {
                 let last = self.volume.last_upto(pg, vdl).or_else(named);
                 let upto = gap.upto.min(last.unwrap_or(vdl));
                 // A peer supplies only the records that it has on disk.
-                let vouched = peer.with_copy(pg, |copy| copy.vouches(&gap)).flatten();
+                let vouched = peer
+                    .with_copy(pg, |copy| copy.complete_prefix_end(&gap))
+                    .flatten();
                 let Some(upto) = vouched
                     .map(|vouched| upto.min(vouched))
                     .filter(|upto| *upto > gap.after)

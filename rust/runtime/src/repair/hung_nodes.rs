@@ -10,7 +10,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use aurora_control::liveness::{Absences, newly_hung};
+use aurora_control::liveness::{Downtimes, newly_hung};
 use aurora_proto::NodeSet;
 use parking_lot::Mutex;
 
@@ -21,7 +21,7 @@ use crate::volume::log_device::device_of;
 
 /// How long each node has been hung or unreachable. No other lock is taken under this one.
 #[derive(Default)]
-pub(crate) struct HungNodes(Mutex<Absences>);
+pub(crate) struct HungNodes(Mutex<Downtimes>);
 
 impl Repair {
     /// Marks nodes as hung or responsive, given the time since the last check. This must not run on the maintenance

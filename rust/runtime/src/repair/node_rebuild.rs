@@ -6,7 +6,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use aurora_control::{Seen, renewals};
+use aurora_control::{ProbeResult, rebuildable_nodes};
 use aurora_coordinator::{Rebuilder, rebuild};
 use aurora_page::Lsn;
 use aurora_proto::{Manifest, NodeId, NodeInfo, NodeSet, Volume, VolumeState};
@@ -216,7 +216,9 @@ impl Repair {
         let seen: Vec<_> = lost_infos
             .map(|info| (info.id, self.probe_lost(&site, &manifest, info, &living)))
             .collect();
-        let successors = renewals(&manifest, &seen).into_iter().map(|it| it.with);
+        let successors = rebuildable_nodes(&manifest, &seen)
+            .into_iter()
+            .map(|it| it.with);
         let successors: Vec<_> = successors.filter(|it| ready.contains(it.id)).collect();
         let (repair, meta) = (self, &mut *meta);
         // This does nothing while the other nodes lack durable records. Gossip catches them up before a later attempt.
@@ -245,14 +247,14 @@ impl Repair {
         manifest: &Manifest,
         info: &NodeInfo,
         living: &[Arc<Node>],
-    ) -> Seen {
+    ) -> ProbeResult {
         let dir = layout::node_dir(&site.dir, info);
         match self.volume.node(info.id) {
             Some(node) => {
                 let existing = dir.ancestors().find(|path| site.disk.exists(path));
                 let device = existing.and_then(|path| site.disk.device_of(path).ok());
                 match device {
-                    Some(device) if device == node.device => Seen::Lost {
+                    Some(device) if device == node.device => ProbeResult::Lost {
                         device: info.device,
                     },
                     // The device number has changed, perhaps because the disk was swapped. Decide by the mount point
@@ -263,7 +265,7 @@ impl Repair {
             None if NodeIdentity::read(&*site.disk, &dir)
                 .is_ok_and(|found| found == identity(manifest, info)) =>
             {
-                Seen::Unknown
+                ProbeResult::Unknown
             }
             None => probe_node(site, manifest, info, living),
         }
@@ -295,7 +297,7 @@ impl Repair {
         if let Some(old) = &old {
             // Before the directory is cleared, give clones their own hard links to the shared blobs in it. If that
             // fails, they read those blobs from their other nodes.
-            let _ = old.store.name_blobs_of_clones();
+            let _ = old.store.link_blobs_into_clones();
         }
         let mut node = create_empty_node(site, manifest, info)?;
         // The new node inherits the state of the link and the disk, including injected faults.
@@ -370,7 +372,9 @@ impl Rebuilder for InPlaceRebuild<'_> {
     }
 
     fn record(&mut self, nodes: &[NodeInfo]) -> Result<(), Error> {
-        Ok(self.meta.advance(self.meta.manifest.renewed(nodes))?)
+        Ok(self
+            .meta
+            .advance(self.meta.manifest.with_rebuilt_nodes(nodes))?)
     }
 
     fn join(&mut self, node: Arc<Node>) {

@@ -5,7 +5,7 @@
 //! like a rebuilt node. Commits go on, because four of the five other copies are a quorum of either membership [14].
 
 use aurora_control::displaced::displaced_groups;
-use aurora_control::moves::{Mover, Presence, Step};
+use aurora_control::moves::{Availability, Mover, Step};
 use aurora_coordinator::Change;
 use aurora_proto::{Manifest, Membership, NodeId, NodeSet, VolumeState};
 use parking_lot::Mutex;
@@ -91,10 +91,10 @@ impl Repair {
     }
 
     fn next_steps(&self, manifest: &Manifest, (lost, away): (NodeSet, NodeSet)) -> Vec<Step> {
-        let nodes = Presence {
-            mute: self.volume.unavailable_nodes(),
+        let nodes = Availability {
+            unresponsive: self.volume.unavailable_nodes(),
             lost,
-            away,
+            long_unresponsive: away,
             across_zones: self.storage.options.repair_across_zones,
         };
         let has_all = |pg, id| self.has_all(pg, id);

@@ -60,7 +60,7 @@ pub(crate) fn await_disks(
         let possibly_truncated_nodes = possibly_truncated_nodes(site, manifest, absent);
         if possibly_truncated_nodes.is_empty()
             || manifest
-                .unheard(all.difference(absent), possibly_truncated_nodes)
+                .possibly_ahead(all.difference(absent), possibly_truncated_nodes)
                 .is_empty()
         {
             break;

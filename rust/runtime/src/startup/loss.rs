@@ -114,7 +114,7 @@ pub(crate) fn too_few(manifest: &Manifest, living: NodeSet) -> Error {
         return no_full_copy(manifest, living, why);
     }
     // Report the group with the fewest remaining copies.
-    let left = |pg: &Membership| (pg.nodes().intersection(living).len(), pg.places.len());
+    let left = |pg: &Membership| (pg.nodes().intersection(living).len(), pg.slots.len());
     let (have, of) = manifest.pgs.iter().map(left).min().unwrap_or_default();
     let last_resort = match have {
         0 => "or restore a backup",

@@ -14,7 +14,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use aurora_backup::{record_salvage, record_writer_end};
-use aurora_control::{Opening, Policy, opening};
+use aurora_control::{OpenDecision, Policy, opening};
 use aurora_coordinator::{Opener, Patience};
 use aurora_proto::{
     Copy, Manifest, MetaStore, NodeInfo, NodeSet, Plan, Recovery, RecoveryError, Replacement,
@@ -87,12 +87,12 @@ pub(crate) fn recover(
         .map(|info| (info.id, probe_node(&site, &manifest, info, &found)))
         .collect();
     let replace = match opening(&manifest, &seen, policy) {
-        Opening::RecreateAndHydrate { replace, .. } => replace,
-        Opening::ReadOnly { .. } => {
+        OpenDecision::RecreateAndHydrate { replace, .. } => replace,
+        OpenDecision::ReadOnly { .. } => {
             let reason = too_few(&manifest, ids(&found)).to_string();
             return open_for_reading(site, (meta, manifest), found, logs, reason, consent);
         }
-        Opening::Refuse { .. } => return Err(too_few(&manifest, ids(&found))),
+        OpenDecision::Refuse { .. } => return Err(too_few(&manifest, ids(&found))),
     };
     check_pages(&manifest, &found)?;
     let mut recovering = manifest.recovering();
@@ -132,7 +132,9 @@ pub(crate) fn recover(
     if accept_loss {
         opener.accept_loss();
     }
-    doubtful.iter().for_each(|node| opener.on_doubt(node));
+    doubtful
+        .iter()
+        .for_each(|node| opener.on_crash_reported(node));
     let mut local = Recovering {
         nodes: &nodes,
         devices: &devices,
@@ -168,8 +170,11 @@ pub(crate) fn recover(
     let mut opened = plan.opened().map_err(Error::corrupt)?;
     clean_shutdown::forget(&mut opened);
     let is_unsure = accept_loss || !doubtful.is_empty();
-    if let Some(cut) = plan.cut().filter(|it| is_unsure && !it.unheard.is_empty()) {
-        opened.note_cut(cut);
+    if let Some(cut) = plan
+        .cut()
+        .filter(|it| is_unsure && !it.possibly_ahead.is_empty())
+    {
+        opened.record_cut(cut);
     }
     stale_copy::note_opened(&mut opened, &site.dir, &devices, ids(&nodes));
     mounts::note(&mut opened, &*site.disk, &site.dir, ids(&nodes));

@@ -215,7 +215,7 @@ impl OpenWals {
 
     fn heal(&mut self, site: &mut Site) -> Result<(), Error> {
         self.found.heal()?;
-        let healed = self.wals.places.iter().zip(&self.found.healed_blocks);
+        let healed = self.wals.places.iter().zip(&self.found.repaired_blocks);
         for (location, blocks) in healed.filter(|(_, blocks)| **blocks > 0) {
             let detail = format!("damaged blocks, replaced by other nodes' blocks: {blocks}");
             site.note("WAL repaired", &location.dir, detail);

@@ -40,7 +40,7 @@ pub(crate) fn copy_blob(
     blob: BlobId,
     epoch: u64,
 ) -> Result<u64, BlobCopyError> {
-    if to.keeps_blob(blob).map_err(BlobCopyError::Target)? {
+    if to.has_durable_blob(blob).map_err(BlobCopyError::Target)? {
         return Ok(0);
     }
     let (mut layout, mut run) = (BlobLayout::default(), BlobRun::default());

@@ -68,7 +68,7 @@ pub(crate) fn keep(
         states: &states,
     };
     for made in fork_linked(&[fork])? {
-        made.name_blobs()?;
+        made.link_borrowed_blobs()?;
     }
     DirMetaStore::new(disk.clone(), vec![temp.clone()]).cas(0, &kept)?;
     disk.rename(&temp, &folder).map_err(io)?;
@@ -118,9 +118,9 @@ impl Storage {
         if let Some(remote) = &self.remote {
             return remote.discarded();
         }
-        let unheard = cuts.iter().map(|cut| cut.unheard);
-        let unheard = unheard.fold(NodeSet::EMPTY, NodeSet::union);
-        let nodes = unheard.iter().filter_map(|id| self.volume.node(id));
+        let possibly_ahead = cuts.iter().map(|cut| cut.possibly_ahead);
+        let possibly_ahead = possibly_ahead.fold(NodeSet::EMPTY, NodeSet::union);
+        let nodes = possibly_ahead.iter().filter_map(|id| self.volume.node(id));
         let folders = nodes
             .filter(|node| !node.reach.is_hung())
             .flat_map(|node| discarded_in(&*self.disk, &node.dir));
@@ -148,7 +148,7 @@ impl Storage {
              it has later commits",
             cut.at
         );
-        for info in cut.unheard.iter().filter_map(|id| manifest.node(id)) {
+        for info in cut.possibly_ahead.iter().filter_map(|id| manifest.node(id)) {
             self.events.note_once("node not heard", &info.path, &detail);
         }
     }

@@ -93,7 +93,7 @@ impl Storage {
         let known = abandoned.iter().flat_map(|past| &past.complete);
         let known: BTreeSet<_> = known.filter(|(node, _)| lost.contains(*node)).collect();
         for node in known {
-            self.edit(|manifest| Ok(manifest.lost_by(*node)))?;
+            self.edit(|manifest| Ok(manifest.with_incomplete_node(*node)))?;
         }
         Ok(())
     }

@@ -9,7 +9,7 @@ use aurora_node::{Node, SuspectedLoss, wire};
 use aurora_page::Lsn;
 use aurora_proto::Manifest;
 use aurora_redo::{BlobId, History};
-use aurora_store::{Disk, Roots, Sealed, SealedFile};
+use aurora_store::{Disk, ImmutableFile, Roots, Sealed};
 use parking_lot::Mutex;
 use serde::Serialize;
 
@@ -197,7 +197,10 @@ fn vacate(
         vdl: floor,
         floor,
     };
-    match view.store.vacate(*view.complete.first()?, &roots) {
+    match view
+        .store
+        .reclaim_if_unused(*view.complete.first()?, &roots)
+    {
         Ok(true) => node.flush_soon().map(|()| Ok(true)),
         Err(error) if error.other_copy_may_have_it() => None,
         answer => Some(text(answer)),
@@ -207,14 +210,14 @@ fn vacate(
 fn read_blob(node: &LocalNode<'_>, blob: BlobId) -> Outcome<Bytes> {
     let store = node.store()?;
     let checked = || {
-        let file = text(store.sealed_blob(blob))?;
+        let file = text(store.open_blob_file(blob))?;
         text(store.check_blob(blob).inspect_err(|it| store.report(it)))?;
         read_at(&file, 0, file.bytes)
     };
     Some(checked())
 }
 
-fn read_at(file: &SealedFile, offset: u64, length: u64) -> Result<Bytes, String> {
+fn read_at(file: &ImmutableFile, offset: u64, length: u64) -> Result<Bytes, String> {
     let mut bytes = vec![0; length as usize];
     text(file.file.read_exact_at(&mut bytes, offset))?;
     Ok(Bytes(bytes))

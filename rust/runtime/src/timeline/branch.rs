@@ -62,7 +62,7 @@ impl Timeline {
         // Few commits remain after the drain. The interrupt must not be polled under the manifest lock: see
         // `util::interrupt`.
         let ends = || self.storage.is_closed() || late();
-        match self.volume.wait(self.volume.numbered(), &ends) {
+        match self.volume.wait(self.volume.last_assigned_lsn(), &ends) {
             Ok(()) => Ok(branching),
             Err(Error::Interrupted) if late() && self.volume.lacks_quorum() => {
                 Err(self.volume.quorum_lost())
@@ -84,7 +84,7 @@ impl Timeline {
             interrupted.set(interrupt());
             interrupted.get() || self.storage.is_closed() || late()
         };
-        let _ = self.volume.wait(self.volume.numbered(), &ends);
+        let _ = self.volume.wait(self.volume.last_assigned_lsn(), &ends);
         match interrupted.get() {
             true => Err(Error::Interrupted),
             false => Ok(()),
@@ -294,7 +294,7 @@ impl Branching<'_> {
         let holds = |pg, id| next.membership(pg).is_some_and(|pg| pg.holds(id));
         let of_node = |node: &Arc<Node>| {
             let copies = node.with_copies(|copies| {
-                let of = |copy: &Copy| (copy.state().pg, copy.scl(), copy.agreed(history));
+                let of = |copy: &Copy| (copy.state().pg, copy.scl(), copy.scl_on_timeline(history));
                 copies.values().map(of).collect::<Vec<_>>()
             });
             let of_copy = |(pg, scl, agreed): (PgId, Lsn, Lsn)| {
@@ -395,14 +395,15 @@ fn install(
             state.install(manifest.epoch, history);
             for (copy, known) in state.copies.values_mut().zip(known) {
                 let (epoch, index) = (manifest.epoch, copy.state().pg.0 as usize);
-                let falls = matches!(known, Completeness::Links(_)) && copy.agreed(history) >= at;
+                let falls =
+                    matches!(known, Completeness::Links(_)) && copy.scl_on_timeline(history) >= at;
                 if falls && let Some(end) = ends.get_mut(index) {
                     *end = end.or(copy.last_upto(at));
                 }
                 // Ignore a rejection. A copy that has promised a newer epoch keeps it, and the writer discards its
                 // acknowledgements.
                 let _ = match known {
-                    Completeness::UpTo(upto) if upto > copy.agreed(history) => {
+                    Completeness::UpTo(upto) if upto > copy.scl_on_timeline(history) => {
                         copy.install_complete(epoch, history, upto)
                     }
                     Completeness::UpTo(upto) => {
@@ -414,7 +415,7 @@ fn install(
                     }
                     Completeness::Links(links) => copy.install_with(epoch, history, links),
                 };
-                copy.hear_vdl(at);
+                copy.raise_vdl_hint(at);
                 if let Some(tail) = tails.get_mut(index) {
                     // A copy's SCL may be where the timelines diverge, which can be in the gap after an LSN interval.
                     // Round it down to a real LSN.
@@ -449,7 +450,7 @@ mod tests {
         cluster.failover(None, true, &|| false).unwrap();
         let (first, parts) = (make_table(&cluster, "first"), cluster.parts());
         for node in &parts.storage.live_nodes()[..3] {
-            node.with_state(|state| state.hear_vdl(first));
+            node.with_state(|state| state.raise_vdl_hint(first));
         }
         cluster
             .backtrack(&Target::Lsn(before), false, &|| false)

@@ -325,7 +325,7 @@ fn link_blobs_in_parallel(stores: Vec<NodeStore>) -> Result<Vec<NodeStore>, Erro
     std::thread::scope(|scope| {
         let naming: Vec<_> = stores
             .iter()
-            .map(|store| scope.spawn(|| store.name_blobs()))
+            .map(|store| scope.spawn(|| store.link_borrowed_blobs()))
             .collect();
         naming
             .into_iter()

@@ -52,7 +52,7 @@ impl EmbeddedVolume {
             let vdl = self.vdl();
             let frozen = nodes.iter().filter_map(|node| {
                 node.with_state(|state| {
-                    state.hear_vdl(vdl);
+                    state.raise_vdl_hint(vdl);
                     Some((node, state.freeze()?))
                 })
             });

@@ -16,7 +16,7 @@ impl EmbeddedVolume {
         while !stop.load(Ordering::Acquire) {
             if !self.completions.is_waiting()
                 || self.failure().is_some()
-                || self.numbered() <= self.vdl()
+                || self.last_assigned_lsn() <= self.vdl()
             {
                 parker.park(INTERRUPT_EVERY);
                 continue;
@@ -82,7 +82,7 @@ impl EmbeddedVolume {
     /// to get the leader lock appended before the lock was released, so its records are visible here. Without unsent
     /// records no leader is woken, or the waiters would keep waking each other.
     pub(super) fn pass_leadership(&self) {
-        let pending = self.numbered().0 > self.polled.load(Ordering::Acquire)
+        let pending = self.last_assigned_lsn().0 > self.polled.load(Ordering::Acquire)
             && !(self.remote.is_some() && self.is_round_in_flight());
         let leads = pending || planted("somebody is always woken to lead");
         self.waiters.advance(self.vdl(), leads);
@@ -109,8 +109,9 @@ impl EmbeddedVolume {
                 }
                 batches.push(batch);
             }
-            self.meter.sent(&batches, writer.numbered());
-            self.polled.fetch_max(writer.numbered().0, Ordering::AcqRel);
+            self.meter.sent(&batches, writer.last_assigned_lsn());
+            self.polled
+                .fetch_max(writer.last_assigned_lsn().0, Ordering::AcqRel);
         }
         match &*devices {
             [only] if batches.is_empty() && !only.has_held() => false,

@@ -22,7 +22,10 @@ const COPIES: usize = 6;
 fn weakest_group_counts(writer: &Writer, unavailable: NodeSet) -> (usize, usize) {
     let groups = (0..writer.pgs() as u32).map(PgId);
     let counts = groups.filter_map(|pg| writer.membership(pg)).map(|pg| {
-        let take_part = pg.nodes().difference(pg.out()).difference(unavailable);
+        let take_part = pg
+            .nodes()
+            .difference(pg.excluded_nodes())
+            .difference(unavailable);
         (take_part.len().min(pg.counted()), pg.counted())
     });
     counts.min().unwrap_or_default()
@@ -303,7 +306,7 @@ impl EmbeddedVolume {
     pub(crate) fn full_members(&self, pg: PgId) -> NodeSet {
         let writer = self.writer.lock();
         let members = writer.membership(pg);
-        let members = members.map_or(NodeSet::EMPTY, |m| m.nodes().difference(m.out()));
+        let members = members.map_or(NodeSet::EMPTY, |m| m.nodes().difference(m.excluded_nodes()));
         members.difference(self.tails())
     }
 
@@ -336,9 +339,9 @@ impl EmbeddedVolume {
 
     /// Gives in-memory clones their own links to the blobs that they share, before this volume's nodes are dropped. If
     /// that fails for a node, the clone reads from the others.
-    pub(crate) fn name_blobs_of_clones(&self) {
+    pub(crate) fn link_blobs_into_clones(&self) {
         for node in self.nodes().iter() {
-            let _ = node.store.name_blobs_of_clones();
+            let _ = node.store.link_blobs_into_clones();
         }
     }
 

@@ -42,9 +42,9 @@ mod write;
 use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
 
-use aurora_control::growth::ahead_from;
+use aurora_control::growth::growth_trigger_page;
 use aurora_page::{Geometry, Lsn, PageId, VolumeId};
-use aurora_proto::{Membership, NodeInfo, NodeSet, Numbered, Points, Refused, Volume, Writer};
+use aurora_proto::{AssignedLsns, Membership, NodeInfo, NodeSet, Points, Refused, Volume, Writer};
 use aurora_redo::{History, Mtr, PgId};
 use smallvec::SmallVec;
 
@@ -103,7 +103,7 @@ pub struct EmbeddedVolume {
     /// The maximum number of segments.
     segments_max: AtomicU64,
     /// A write to this page or a later one means that the last segment is nearly full.
-    ahead_from: AtomicU64,
+    growth_trigger_page: AtomicU64,
     nearly_full: AtomicBool,
     /// Whether acknowledgements are applied: `ACKS_ACCEPTED`, `HALTED` or `IN_DOUBT`. Changed under the writer's lock.
     ack_state: AtomicU8,
@@ -159,7 +159,7 @@ impl EmbeddedVolume {
     ) -> Result<EmbeddedVolume, Error> {
         let completions =
             CompletionQueue::new().map_err(|source| Error::io("eventfd".as_ref(), source))?;
-        let since = writer.vdl().max(writer.numbered());
+        let since = writer.vdl().max(writer.last_assigned_lsn());
         let excluded = excluded_nodes_of(&writer);
         join_hosts(&nodes, &devices);
         Ok(EmbeddedVolume {
@@ -171,12 +171,14 @@ impl EmbeddedVolume {
             vdl: AtomicU64::new(writer.vdl().0),
             settled: AtomicU64::new(0),
             branching: AtomicBool::new(false),
-            numbered: AtomicU64::new(writer.numbered().0),
+            numbered: AtomicU64::new(writer.last_assigned_lsn().0),
             segments: AtomicU64::new(writer.pgs() as u64),
             segments_max: AtomicU64::new(u64::MAX),
-            ahead_from: AtomicU64::new(ahead_from(&geometry, writer.pgs() as u64).0),
+            growth_trigger_page: AtomicU64::new(
+                growth_trigger_page(&geometry, writer.pgs() as u64).0,
+            ),
             nearly_full: AtomicBool::new(false),
-            stream: Stream::new(writer.numbered()),
+            stream: Stream::new(writer.last_assigned_lsn()),
             writer: Mutex::new(writer),
             ack_state: AtomicU8::new(ACKS_ACCEPTED),
             outcomes: CommitOutcomes::default(),
@@ -272,7 +274,7 @@ impl EmbeddedVolume {
     ) -> Result<(T, bool), E> {
         // Nothing is sent while the leader lock is held.
         let _lead = self.lead.lock();
-        let before = self.numbered();
+        let before = self.last_assigned_lsn();
         let made = commit()?;
         let last = lsn_of(&made);
         if last <= before {
@@ -291,7 +293,7 @@ impl EmbeddedVolume {
     pub(crate) fn switch(&self, history: Arc<History>, install: impl FnOnce() -> Writer) {
         {
             let mut writer = self.writer.lock();
-            let was_numbered = writer.numbered();
+            let was_numbered = writer.last_assigned_lsn();
             *writer = install();
             self.meter.cut();
             self.in_flight.store(0, Ordering::Release);
@@ -306,7 +308,8 @@ impl EmbeddedVolume {
             self.changes.mark_all(writer.vdl());
             *self.history.write() = history;
             self.vdl.store(writer.vdl().0, Ordering::Release);
-            self.numbered.store(writer.numbered().0, Ordering::Release);
+            self.numbered
+                .store(writer.last_assigned_lsn().0, Ordering::Release);
             self.epoch.store(writer.epoch(), Ordering::Release);
         }
         self.completions.advance(self.known(), &self.outcomes);
@@ -372,8 +375,10 @@ impl EmbeddedVolume {
         let segments = writer.pgs() as u64;
         self.segments.store(segments, Ordering::Release);
         // Update under the lock, so that a write to the previous segment cannot set `nearly_full` again.
-        self.ahead_from
-            .store(ahead_from(&self.geometry, segments).0, Ordering::Relaxed);
+        self.growth_trigger_page.store(
+            growth_trigger_page(&self.geometry, segments).0,
+            Ordering::Relaxed,
+        );
         self.nearly_full.store(false, Ordering::Relaxed);
     }
 
@@ -388,7 +393,7 @@ pub(crate) fn excluded_nodes_of(writer: &Writer) -> NodeSet {
     let groups = (0..writer.pgs() as u32).map(PgId);
     let members = groups.filter_map(|pg| writer.membership(pg));
     members
-        .map(Membership::out)
+        .map(Membership::excluded_nodes)
         .fold(NodeSet::EMPTY, NodeSet::union)
 }
 
@@ -401,12 +406,13 @@ impl Volume for EmbeddedVolume {
         Lsn(self.vdl.load(Ordering::Acquire))
     }
 
-    fn numbered(&self) -> Lsn {
+    fn last_assigned_lsn(&self) -> Lsn {
         Lsn(self.numbered.load(Ordering::Acquire))
     }
 
     fn spent(&self) -> Lsn {
-        self.numbered().max(self.history().first_new_lsn().prev())
+        self.last_assigned_lsn()
+            .max(self.history().first_new_lsn().prev())
     }
 
     fn geometry(&self) -> Geometry {
@@ -421,7 +427,7 @@ impl Volume for EmbeddedVolume {
         self.segments() < self.segments_max.load(Ordering::Relaxed)
     }
 
-    fn append(&self, mtr: Mtr) -> Result<Numbered, Refused> {
+    fn append(&self, mtr: Mtr) -> Result<AssignedLsns, Refused> {
         // Reject appends after a read-only open. It has not fenced the owner, so both would assign the same LSNs. The
         // error here is a placeholder, and `check` gives the caller the real reason.
         if self.is_read_only() {
@@ -439,7 +445,7 @@ impl Volume for EmbeddedVolume {
         if planted("marked after it is numbered") {
             self.numbered.store(numbered.last.0, Ordering::Release);
         }
-        let from = self.ahead_from.load(Ordering::Relaxed);
+        let from = self.growth_trigger_page.load(Ordering::Relaxed);
         if pages.iter().any(|page| page.0 >= from) {
             self.nearly_full.store(true, Ordering::Relaxed);
         }

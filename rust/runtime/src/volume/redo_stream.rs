@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use aurora_page::{Lsn, VolumeId};
-use aurora_proto::{Next, Numbered, Redo, RedoLog};
+use aurora_proto::{AssignedLsns, Next, Redo, RedoLog};
 use aurora_redo::Mtr;
 
 use crate::sync::atomic::{AtomicBool, Ordering};
@@ -64,7 +64,7 @@ impl Stream {
     }
 
     /// Appends an MTR. Call it under the writer's lock that assigned its LSNs.
-    pub(crate) fn push(&self, numbered: Numbered, origin: VolumeId, mtr: Mtr) {
+    pub(crate) fn push(&self, numbered: AssignedLsns, origin: VolumeId, mtr: Mtr) {
         let redo = Arc::new(Redo::new(numbered, origin, mtr));
         self.inner.lock().log.push(redo);
     }

@@ -92,7 +92,7 @@ impl EmbeddedVolume {
             return false;
         }
         let batches: Vec<_> = std::iter::from_fn(|| writer.poll_send()).collect();
-        let numbered = writer.numbered();
+        let numbered = writer.last_assigned_lsn();
         self.meter.sent(&batches, numbered);
         self.polled.fetch_max(numbered.0, Ordering::AcqRel);
         self.in_flight.store(numbered.0, Ordering::Release);
@@ -135,7 +135,7 @@ impl EmbeddedVolume {
 
     /// Sends the next round if there is one, and wakes the commits that are durable.
     pub(crate) fn send_next(&self) {
-        match self.numbered().0 > self.polled.load(Ordering::Acquire) {
+        match self.last_assigned_lsn().0 > self.polled.load(Ordering::Acquire) {
             true => self.flush_pending(),
             false => self.pass_leadership(),
         }

@@ -271,7 +271,7 @@ impl EmbeddedVolume {
     /// Adds a follower to the redo stream. Returns the LSN after which it receives every MTR.
     pub(crate) fn join_stream(&self, id: u64) -> Lsn {
         let writer = self.writer.lock();
-        let tip = writer.numbered();
+        let tip = writer.last_assigned_lsn();
         self.stream.join(id, tip);
         tip
     }

@@ -9,7 +9,7 @@ use crate::objects::Objects;
 
 use std::sync::Arc;
 
-use aurora_runtime::{BackupOptions, Cluster, Error, OpenOptions, RestoreAt, TableProof};
+use aurora_runtime::{BackupOptions, Cluster, Error, OpenOptions, RestoreAt, TableChecksum};
 use common::{TempDir, accounts, never, put, small};
 
 fn at(objects: &Arc<Objects>) -> BackupOptions {
@@ -20,7 +20,7 @@ fn at(objects: &Arc<Objects>) -> BackupOptions {
 }
 
 /// The table proofs that the backup holds for a snapshot.
-fn counted(objects: &Arc<Objects>, snapshot: &str) -> Result<Option<Vec<TableProof>>, Error> {
+fn counted(objects: &Arc<Objects>, snapshot: &str) -> Result<Option<Vec<TableChecksum>>, Error> {
     let moment = RestoreAt::Snapshot(snapshot.into());
     Cluster::explain_restore(&at(objects), &moment, &never).map(|plan| plan.tables)
 }
@@ -47,7 +47,7 @@ fn a_backup_that_was_waited_for_has_snapshots_and_their_proofs() {
         gate.open();
         false
     };
-    let proof = vec![TableProof {
+    let proof = vec![TableChecksum {
         name: "accounts".into(),
         rows: 1,
         digest: "0".repeat(32),

@@ -244,7 +244,8 @@ fn the_next_segment_is_there_before_it_is_needed() {
     let cluster = Cluster::open(options).unwrap();
     let table = wide(&cluster);
     let nearly_full = |segments: u64| {
-        let from = aurora_control::growth::ahead_from(&cluster.engine().geometry(), segments);
+        let from =
+            aurora_control::growth::growth_trigger_page(&cluster.engine().geometry(), segments);
         let heads = cluster.engine().cached_heads();
         heads.iter().any(|head| head.id() >= from)
     };

@@ -18,7 +18,7 @@ use crate::layer::frame::FRAME_BYTES;
 
 /// The kind of immutable file being checked.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum SealedKind {
+pub enum ImmutableKind {
     /// A layer.
     Layer,
     /// A blob of a bulk load.
@@ -29,7 +29,7 @@ pub enum SealedKind {
 #[derive(Debug)]
 pub struct BlockCheck {
     path: PathBuf,
-    kind: SealedKind,
+    kind: ImmutableKind,
     /// Length of the file.
     len: u64,
     /// Bytes consumed so far.
@@ -61,7 +61,7 @@ enum Part {
 }
 
 impl BlockCheck {
-    pub(crate) fn new(path: &Path, kind: SealedKind, len: u64) -> BlockCheck {
+    pub(crate) fn new(path: &Path, kind: ImmutableKind, len: u64) -> BlockCheck {
         BlockCheck {
             path: path.to_path_buf(),
             kind,
@@ -106,11 +106,11 @@ impl BlockCheck {
         }
         let trailer_len = self.buffered.len();
         match self.kind {
-            SealedKind::Blob if trailer_len == 0 => Ok(()),
-            SealedKind::Blob => {
+            ImmutableKind::Blob if trailer_len == 0 => Ok(()),
+            ImmutableKind::Blob => {
                 Err(self.corrupt(0, "the file has extra bytes after its page table"))
             }
-            SealedKind::Layer => {
+            ImmutableKind::Layer => {
                 let content = trailer_len.saturating_sub(8);
                 let (content, end) = self.buffered.split_at(content);
                 let expected = [crc32c(content), content.len() as u32];
@@ -125,8 +125,8 @@ impl BlockCheck {
 
     fn head_bytes(&self) -> usize {
         match self.kind {
-            SealedKind::Layer => FRONT_BYTES,
-            SealedKind::Blob => file::HEAD_BYTES,
+            ImmutableKind::Layer => FRONT_BYTES,
+            ImmutableKind::Blob => file::HEAD_BYTES,
         }
     }
 
@@ -180,10 +180,10 @@ impl BlockCheck {
     /// Parses the file header and returns the end offset of the last block.
     fn head(&self) -> Result<u64, StoreError> {
         let end = match self.kind {
-            SealedKind::Layer => {
+            ImmutableKind::Layer => {
                 Footer::at_front(&self.buffered, &self.path, self.len)?.blocks_end()
             }
-            SealedKind::Blob => file::blocks_end(&self.buffered, &self.path)?,
+            ImmutableKind::Blob => file::blocks_end(&self.buffered, &self.path)?,
         };
         match (self.at..=self.len).contains(&end) {
             true => Ok(end),

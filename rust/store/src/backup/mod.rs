@@ -18,7 +18,7 @@ use aurora_page::{Lsn, PageId, VolumeId, crc32c, inject_bug};
 use aurora_proto::CopyState;
 use aurora_redo::{BlobId, History, Op, Record};
 
-use crate::backup::block_check::{BlockCheck, SealedKind};
+use crate::backup::block_check::{BlockCheck, ImmutableKind};
 use crate::disk::mem_disk::MemDisk;
 use crate::disk::{Disk, DiskFile, OpenMode};
 use crate::error::StoreError;
@@ -30,12 +30,12 @@ use crate::meta::state::State;
 use crate::node::{BLOBS, ForkTarget, LAYERS, NodeStore};
 use crate::types::{CommitPoint, LayerKind};
 
-/// How many bytes at the end of a file [`SealedFile::mark`] checksums.
+/// How many bytes at the end of a file [`ImmutableFile::footer_checksum`] checksums.
 const FOOTER_BYTES: u64 = 512;
 
 /// An immutable file of a node: a layer or a blob.
 #[derive(Clone, Debug)]
-pub struct SealedFile {
+pub struct ImmutableFile {
     /// A name that is unique among the node's current files.
     pub name: String,
     /// The open file, which stays readable after it is unlinked.
@@ -43,14 +43,19 @@ pub struct SealedFile {
     /// The file's length.
     pub bytes: u64,
     path: PathBuf,
-    kind: SealedKind,
+    kind: ImmutableKind,
 }
 
-impl SealedFile {
+impl ImmutableFile {
     /// Wraps a file that the caller has opened. `path` identifies the file in errors.
-    pub fn new(path: PathBuf, kind: SealedKind, file: Arc<dyn DiskFile>, bytes: u64) -> SealedFile {
+    pub fn new(
+        path: PathBuf,
+        kind: ImmutableKind,
+        file: Arc<dyn DiskFile>,
+        bytes: u64,
+    ) -> ImmutableFile {
         let name = path.file_name().unwrap_or_default();
-        SealedFile {
+        ImmutableFile {
             name: name.to_string_lossy().into_owned(),
             file,
             bytes,
@@ -66,7 +71,7 @@ impl SealedFile {
 
     /// Returns a checksum of the footer, which distinguishes this layer from one that had the same file name before a
     /// crash.
-    pub fn mark(&self) -> std::io::Result<u32> {
+    pub fn footer_checksum(&self) -> std::io::Result<u32> {
         let mut footer = vec![0; FOOTER_BYTES.min(self.bytes) as usize];
         let from = self.bytes - footer.len() as u64;
         self.file.read_exact_at(&mut footer, from)?;
@@ -78,7 +83,7 @@ impl SealedFile {
 #[derive(Clone, Debug)]
 pub struct Sealed {
     /// The layers.
-    pub layers: Vec<SealedFile>,
+    pub layers: Vec<ImmutableFile>,
     /// The node's blobs. Unlike layers, they may be removed while the snapshot is held.
     pub blobs: Vec<BlobId>,
     /// The GC horizon: older page versions may be missing.
@@ -94,12 +99,12 @@ impl NodeStore {
         self.check_readable(&set)?;
         // Read the state after the layer set, so that none of these layers was compacted with a higher GC horizon.
         let state = self.state();
-        let sealed = |layer: &Arc<Layer>| SealedFile {
+        let sealed = |layer: &Arc<Layer>| ImmutableFile {
             name: format!("layer-{:016}", layer.layer),
             file: layer.file(),
             bytes: layer.bytes,
             path: layer.path.clone(),
-            kind: SealedKind::Layer,
+            kind: ImmutableKind::Layer,
         };
         Ok(Sealed {
             layers: set.all().map(sealed).collect(),
@@ -110,18 +115,18 @@ impl NodeStore {
     }
 
     /// Opens a blob's file for copying.
-    pub fn sealed_blob(&self, id: BlobId) -> Result<SealedFile, StoreError> {
+    pub fn open_blob_file(&self, id: BlobId) -> Result<ImmutableFile, StoreError> {
         let path = self.blobs.read_path(id);
         let file = self
             .disk
             .open(&path, OpenMode::Read)
             .map_err(StoreError::io(&path))?;
-        Ok(SealedFile {
+        Ok(ImmutableFile {
             name: format!("{:032x}", id.0),
             bytes: file.len().map_err(StoreError::io(&path))?,
             file,
             path,
-            kind: SealedKind::Blob,
+            kind: ImmutableKind::Blob,
         })
     }
 
@@ -197,12 +202,12 @@ impl NodeStore {
             disk.create_dir_all(&sub).map_err(StoreError::io(&sub))?;
             disk.sync_dir(&sub).map_err(StoreError::io(&sub))?;
         }
-        let quiet = |copy: &CopyState| copy.history.first_new_lsn().prev();
+        let skippable_lsn = |copy: &CopyState| copy.history.first_new_lsn().prev();
         let state = State {
             copies: states.to_vec(),
             floor,
             floor_commit,
-            quiet: states.first().map_or(Lsn::NONE, quiet),
+            skippable_lsn: states.first().map_or(Lsn::NONE, skippable_lsn),
             released: BTreeMap::new(),
         };
         state.write(&**disk, dir)?;

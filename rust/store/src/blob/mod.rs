@@ -45,7 +45,7 @@ pub(crate) fn id_of(name: &str) -> Option<BlobId> {
 
 /// The progress of an incremental blob check: the pages verified so far, and their digest.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct Checked {
+pub(crate) struct CheckProgress {
     pages: u32,
     digest: u32,
 }
@@ -365,7 +365,7 @@ impl Blobs {
 
     /// Reads a whole blob and verifies its digest.
     pub(crate) fn check(&self, id: BlobId) -> Result<(), StoreError> {
-        self.check_some(id, &mut Checked::default(), u64::MAX)
+        self.check_some(id, &mut CheckProgress::default(), u64::MAX)
             .map(drop)
     }
 
@@ -374,7 +374,7 @@ impl Blobs {
     pub(crate) fn check_some(
         &self,
         id: BlobId,
-        checked: &mut Checked,
+        checked: &mut CheckProgress,
         budget: u64,
     ) -> Result<(u64, bool), StoreError> {
         let blob = self.find(id)?;

@@ -36,7 +36,7 @@ impl NodeStore {
     /// versions of the group's data pages as garbage. The mark lasts until the node is reopened.
     ///
     /// Returns true if the group was once in use and, as far as this copy knows, is unused at and above the GC horizon.
-    pub fn vacate(&self, pg: PgId, roots: &Roots) -> Result<bool, StoreError> {
+    pub fn reclaim_if_unused(&self, pg: PgId, roots: &Roots) -> Result<bool, StoreError> {
         let mut found: BTreeMap<PageId, Vacancies> = BTreeMap::new();
         let mut is_unused = true;
         for (map, _, _) in self.geometry().map_layout(u64::from(pg.0)) {

@@ -32,10 +32,10 @@ pub struct Flush<'a> {
     pub states: &'a [CopyState],
     /// The oldest record that any of the node's copies has above `min(SCL, VDL hint)`. The next open can skip the
     /// layers below this LSN.
-    pub unsettled: Option<Lsn>,
+    pub oldest_tracked_lsn: Option<Lsn>,
 }
 
-/// Flushes each node as [`NodeStore::flush_settled`] does, and returns the bytes written for each.
+/// Flushes each node as [`NodeStore::flush_with_skip_hint`] does, and returns the bytes written for each.
 pub fn flush_together(nodes: &[Flush<'_>]) -> Vec<Result<u64, StoreError>> {
     let _flushing: Vec<_> = nodes
         .iter()
@@ -52,7 +52,7 @@ pub fn flush_together(nodes: &[Flush<'_>]) -> Vec<Result<u64, StoreError>> {
             let map = &nodes[node].store.map;
             Delta {
                 memory: &memories[node],
-                place: (map.dir.clone(), map.number()),
+                destination: (map.dir.clone(), map.number()),
             }
         })
         .collect();
@@ -94,10 +94,10 @@ impl Flush<'_> {
         // after the states were captured, but skipping them is safe because they are also still in the WAL.
         let deltas = &store.map.set().deltas;
         let newest = deltas.iter().map(|l| l.footer.last_lsn).max();
-        let settled = self.unsettled.map_or(Lsn::MAX, Lsn::prev);
+        let settled = self.oldest_tracked_lsn.map_or(Lsn::MAX, Lsn::prev);
         written += store.persist_state(|state| {
             state.copies = self.states.to_vec();
-            state.quiet = newest.unwrap_or(Lsn::NONE).min(settled);
+            state.skippable_lsn = newest.unwrap_or(Lsn::NONE).min(settled);
         })?;
         Ok(written)
     }
@@ -110,22 +110,22 @@ impl NodeStore {
     /// `states` must cover only records that were ingested before the call. After a failure the records stay readable,
     /// the next flush retries, and the WAL must not be trimmed.
     pub fn flush(&self, states: &[CopyState]) -> Result<u64, StoreError> {
-        self.flush_settled(states, Some(Lsn(1)))
+        self.flush_with_skip_hint(states, Some(Lsn(1)))
     }
 
-    /// Like [`flush`](Self::flush), but lets the next open skip the indexes of layers below `unsettled` [13].
+    /// Like [`flush`](Self::flush), but lets the next open skip the indexes of layers below `oldest_tracked_lsn` [13].
     ///
-    /// `unsettled` is the oldest record that any copy has above `min(SCL, VDL hint)`, captured together with `states`.
-    pub fn flush_settled(
+    /// `oldest_tracked_lsn` is the oldest record that any copy has above `min(SCL, VDL hint)`, captured together with `states`.
+    pub fn flush_with_skip_hint(
         &self,
         states: &[CopyState],
-        unsettled: Option<Lsn>,
+        oldest_tracked_lsn: Option<Lsn>,
     ) -> Result<u64, StoreError> {
         let node = Flush {
             store: self,
             frozen: self.freeze(),
             states,
-            unsettled,
+            oldest_tracked_lsn,
         };
         flush_together(&[node]).into_iter().sum()
     }
@@ -146,7 +146,7 @@ pub(crate) struct Delta<'a> {
     /// The memory layers that supply the records.
     pub(crate) memory: &'a [Arc<MemLayer>],
     /// The target directory and the new layer's number.
-    pub(crate) place: (LayerDir, u64),
+    pub(crate) destination: (LayerDir, u64),
 }
 
 /// Writes one layer per delta, encoding identical deltas only once. A delta without records yields `None`.
@@ -161,8 +161,11 @@ pub(crate) fn write_deltas(deltas: &[Delta<'_>]) -> Vec<Result<Option<Layer>, St
             written[*other].is_none() && have_same_batches(delta.memory, deltas[*other].memory)
         };
         let identical: Vec<usize> = (first + 1..deltas.len()).filter(has_same_records).collect();
-        let also: Vec<_> = identical.iter().map(|&o| deltas[o].place.clone()).collect();
-        let (dir, layer) = &delta.place;
+        let destinations: Vec<_> = identical
+            .iter()
+            .map(|&o| deltas[o].destination.clone())
+            .collect();
+        let (dir, layer) = &delta.destination;
         let mut writer = match DeltaWriter::create(dir, *layer) {
             Ok(writer) => writer,
             // Fail only this node. The next node with the same records then writes the layer for the remaining ones.
@@ -171,7 +174,7 @@ pub(crate) fn write_deltas(deltas: &[Delta<'_>]) -> Vec<Result<Option<Layer>, St
                 continue;
             }
         };
-        writer.also(&also);
+        writer.also_write_to(&destinations);
         let identical = std::iter::once(first).chain(identical);
         match write_records(&mut writer, delta.memory) {
             Ok(_) if writer.is_empty() => identical.for_each(|node| written[node] = Some(Ok(None))),
@@ -192,7 +195,7 @@ pub(crate) fn write_deltas(deltas: &[Delta<'_>]) -> Vec<Result<Option<Layer>, St
 /// Whether both sides hold the same batches, compared by pointer.
 fn have_same_batches(ours: &[Arc<MemLayer>], theirs: &[Arc<MemLayer>]) -> bool {
     let mut pairs = ours.iter().zip(theirs);
-    ours.len() == theirs.len() && pairs.all(|(a, b)| Arc::ptr_eq(a, b) || a.is_like(b))
+    ours.len() == theirs.len() && pairs.all(|(a, b)| Arc::ptr_eq(a, b) || a.has_same_batches(b))
 }
 
 /// Writes all records, and returns the commits among them in LSN order.

@@ -40,7 +40,7 @@ impl GcProgress {
             damaged: node.damaged_layers().len(),
             floor: roots.floor,
             histories: roots.histories.clone(),
-            left: node.left(),
+            moved_groups: node.moved_groups(),
             layers: 0,
             blobs: false,
         }
@@ -51,7 +51,7 @@ impl GcProgress {
         self.set.ptr_eq(&other.set)
             && self.state.ptr_eq(&other.state)
             && (self.damaged, self.floor) == (other.damaged, other.floor)
-            && (&self.histories, &self.left) == (&other.histories, &other.left)
+            && (&self.histories, &self.moved_groups) == (&other.histories, &other.moved_groups)
     }
 }
 
@@ -60,7 +60,7 @@ impl GcProgress {
 pub(super) struct Garbage {
     bytes: u64,
     /// The part of `bytes` that belongs to protection groups that moved to other nodes.
-    left: u64,
+    moved_bytes: u64,
     /// Whether the layer has obsolete data of a protection group whose extents were all freed. Any amount triggers a
     /// rewrite, since this happens only once.
     is_vacated: bool,
@@ -73,7 +73,7 @@ pub(super) struct Garbage {
 impl Garbage {
     fn add(&mut self, bytes: u64, is_moved: bool) {
         self.bytes += bytes;
-        self.left += if is_moved { bytes } else { 0 };
+        self.moved_bytes += if is_moved { bytes } else { 0 };
     }
 
     /// Whether this much garbage justifies rewriting a layer with `weight` bytes of content.
@@ -81,7 +81,7 @@ impl Garbage {
         let weight = weight.max(1);
         self.is_vacated
             || self.bytes * GARBAGE_DIVISOR >= weight
-            || self.left * MOVED_DIVISOR >= weight
+            || self.moved_bytes * MOVED_DIVISOR >= weight
     }
 }
 
@@ -115,7 +115,7 @@ impl NodeStore {
             background.collected = layer.layer;
             used += LOOKUP_BYTES;
             let is_new = layer.footer.first_lsn > roots.floor;
-            let found = match is_new && self.left().is_empty() {
+            let found = match is_new && self.moved_groups().is_empty() {
                 true => Garbage::default(),
                 false => self
                     .garbage(&set, layer, roots)
@@ -219,10 +219,10 @@ impl NodeStore {
             false => LOOKUP_BYTES,
         };
         if layer.kind() == LayerKind::Delta {
-            for heavy in &meta.heavy {
+            for candidate in &meta.image_candidates {
                 found.cost += lookup_bytes;
-                let bytes = heavy.bytes_upto(self.covered(set, heavy.page, roots)?);
-                found.add(bytes, self.is_moved_away(heavy.page));
+                let bytes = candidate.bytes_upto(self.covered(set, candidate.page, roots)?);
+                found.add(bytes, self.is_moved_away(candidate.page));
             }
             // The index does not list pages with few records, so use the first page of each block as a sample.
             let mut blocks = Garbage::default();
@@ -236,7 +236,7 @@ impl NodeStore {
             let blobs = self.dead_blobs(set, layer, roots, &mut found)?;
             return Ok(Garbage {
                 bytes: found.bytes.max(share(blocks.bytes)) + blobs,
-                left: found.left.max(share(blocks.left)),
+                moved_bytes: found.moved_bytes.max(share(blocks.moved_bytes)),
                 ..found
             });
         }

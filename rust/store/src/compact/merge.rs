@@ -71,7 +71,7 @@ impl NodeStore {
     }
 
     /// Aborts the current job and removes its temporary files. The directory's next owner may use the same file names.
-    pub fn give_up_work(&self) {
+    pub fn abort_background_job(&self) {
         self.background.lock().job = Job::None;
     }
 
@@ -298,7 +298,9 @@ impl NodeStore {
     ) -> Lsn {
         let mut chain = [Chain::since(page, known, known)];
         match self.find_chains_in(&[], set, &mut chain, floor, history) {
-            Ok(()) => chain[0].life_start().map_or(known, |start| start.lsn),
+            Ok(()) => chain[0]
+                .initialising_record()
+                .map_or(known, |start| start.lsn),
             // If a layer is unreadable, assume no later initialisation.
             Err(_) => known,
         }
@@ -378,16 +380,18 @@ impl NodeStore {
             .filter(|l| l.overlaps(page, after, Lsn::MAX))
         {
             let meta = layer.meta()?;
-            let found = meta.heavy.binary_search_by_key(&page, |h| h.page);
-            let heavy = found.ok().map(|i| &meta.heavy[i]);
-            if let Some(heavy) = heavy.filter(|heavy| heavy.last_lsn > after) {
-                chain += heavy.bytes;
-                is_freed = if heavy.last_lsn > newest {
-                    heavy.is_freed
+            let found = meta
+                .image_candidates
+                .binary_search_by_key(&page, |h| h.page);
+            let candidate = found.ok().map(|i| &meta.image_candidates[i]);
+            if let Some(candidate) = candidate.filter(|candidate| candidate.last_lsn > after) {
+                chain += candidate.bytes;
+                is_freed = if candidate.last_lsn > newest {
+                    candidate.is_freed
                 } else {
                     is_freed
                 };
-                newest = newest.max(heavy.last_lsn);
+                newest = newest.max(candidate.last_lsn);
             }
         }
         let is_short = |chain: u64| chain * 100 < size * self.config.image_percent as u64;
@@ -534,7 +538,7 @@ impl NodeStore {
 
     /// Marks the pages with many records in a layer as candidates for an image.
     pub(crate) fn note_candidates(&self, meta: &Meta) {
-        let pages = meta.heavy.iter().map(|heavy| heavy.page);
+        let pages = meta.image_candidates.iter().map(|candidate| candidate.page);
         self.candidates.lock().extend(pages);
     }
 }

@@ -38,7 +38,7 @@ impl NodeStore {
     pub fn release(&self, upto: Lsn, histories: &[Arc<History>]) -> Result<u64, StoreError> {
         // Exclude other background work that changes layers.
         let _background = self.background.lock();
-        let upto = upto.min(self.state().quiet);
+        let upto = upto.min(self.state().skippable_lsn);
         let set = self.map.set();
         let below =
             |layer: &&Arc<Layer>| layer.kind() == LayerKind::Delta && layer.footer.last_lsn <= upto;

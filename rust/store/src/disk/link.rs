@@ -6,7 +6,7 @@ use std::path::Path;
 use super::{Disk, OpenMode, STEP_BYTES};
 
 /// Whether `link(2)` failed because the names are on different file systems, or on one without hard links.
-pub fn is_unlinkable(error: &io::Error) -> bool {
+pub fn is_link_unsupported(error: &io::Error) -> bool {
     const EPERM: i32 = 1;
     const EOPNOTSUPP: i32 = 95;
     matches!(
@@ -18,7 +18,7 @@ pub fn is_unlinkable(error: &io::Error) -> bool {
 /// Makes `to` a file with the content of `from`. The caller syncs the directory.
 pub(crate) fn link_or_copy(disk: &dyn Disk, from: &Path, to: &Path) -> io::Result<()> {
     match disk.link(from, to) {
-        Err(error) if is_unlinkable(&error) => {}
+        Err(error) if is_link_unsupported(&error) => {}
         linked => return linked,
     }
     let source = disk.open(from, OpenMode::Read)?;

@@ -187,7 +187,7 @@ impl MemDisk {
     }
 
     /// Runs `work` with the halt countdown and the injected sync failures suspended.
-    pub fn undisturbed<T>(&self, work: impl FnOnce() -> T) -> T {
+    pub fn without_faults<T>(&self, work: impl FnOnce() -> T) -> T {
         let faults = &self.inner.faults;
         let countdown = faults.countdown.swap(u64::MAX, Ordering::Relaxed);
         let fail_syncs = faults.fail_syncs.swap(0, Ordering::Relaxed);

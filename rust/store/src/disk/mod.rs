@@ -147,7 +147,7 @@ impl DurableWrite<'_> {
 pub type Submit = fn(&[DurableWrite<'_>]) -> Vec<io::Result<bool>>;
 
 /// Performs the writes sequentially. This implementation of [`Submit`] works on every disk.
-pub fn one_by_one(writes: &[DurableWrite<'_>]) -> Vec<io::Result<bool>> {
+pub fn write_sequentially(writes: &[DurableWrite<'_>]) -> Vec<io::Result<bool>> {
     writes.iter().map(DurableWrite::run).collect()
 }
 

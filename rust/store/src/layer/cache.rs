@@ -102,7 +102,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn keeps_its_budget_and_what_is_used() {
+    fn stays_within_budget_and_keeps_used_blocks() {
         let cache = BlockCache::new(1000);
         for i in 0..100 {
             cache.put((1, i), Arc::new(Block::new(vec![0; 100].into())));

@@ -32,7 +32,7 @@ const BOOKMARK_BYTES: usize = 1 << 10;
 
 /// The previous record's fields, which are the base for delta encoding.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Last {
+pub(crate) struct DeltaBase {
     page: u64,
     lsn: u64,
     origin: u64,
@@ -40,7 +40,7 @@ pub(crate) struct Last {
     any: bool,
 }
 
-impl Last {
+impl DeltaBase {
     fn advance(&mut self, r: &Record) {
         (self.page, self.lsn, self.origin, self.any) = (r.page.0, r.lsn.0, r.origin.0, true);
         self.time = r.cpl.unwrap_or(self.time);
@@ -69,7 +69,7 @@ impl Last {
     }
 }
 
-pub(crate) fn put_record(out: &mut Vec<u8>, r: &Record, last: &mut Last) {
+pub(crate) fn put_record(out: &mut Vec<u8>, r: &Record, last: &mut DeltaBase) {
     let flags = last.flags(r);
     out.push(flags);
     if flags & SAME_PAGE == 0 {
@@ -99,7 +99,7 @@ pub(crate) struct Block {
     pub(crate) bytes: Bytes,
     /// Saved decoder positions from earlier searches, in ascending order. Each is a record's offset and the fields of
     /// the previous record, which delta decoding needs to resume there.
-    bookmarks: Mutex<Vec<(usize, Last)>>,
+    bookmarks: Mutex<Vec<(usize, DeltaBase)>>,
 }
 
 impl Block {
@@ -182,7 +182,7 @@ impl Block {
 pub(crate) struct RecordReader {
     block: Bytes,
     at: usize,
-    last: Last,
+    last: DeltaBase,
 }
 
 impl RecordReader {
@@ -190,7 +190,7 @@ impl RecordReader {
         RecordReader {
             block,
             at: 0,
-            last: Last::default(),
+            last: DeltaBase::default(),
         }
     }
 
@@ -253,7 +253,7 @@ impl RecordReader {
         let len = reader.length()?;
         let start = base + reader.position();
         self.at = start + len;
-        *last = Last {
+        *last = DeltaBase {
             page,
             lsn,
             origin,
@@ -387,7 +387,7 @@ mod tests {
             record(3, 120, 10, None),
             record(900, 1, 0, Some(99)),
         ];
-        let (mut out, mut last) = (Vec::new(), Last::default());
+        let (mut out, mut last) = (Vec::new(), DeltaBase::default());
         records
             .iter()
             .for_each(|r| put_record(&mut out, r, &mut last));
@@ -402,7 +402,7 @@ mod tests {
     fn a_search_from_a_bookmark_finds_what_a_filter_finds() {
         let of_page = |page| (1..90).map(move |lsn| record(page, lsn, lsn - 1, Some(lsn as i64)));
         let records: Vec<Record> = (0..6).flat_map(of_page).collect();
-        let (mut bytes, mut last) = (Vec::new(), Last::default());
+        let (mut bytes, mut last) = (Vec::new(), DeltaBase::default());
         for record in &records {
             put_record(&mut bytes, record, &mut last);
         }
@@ -428,7 +428,7 @@ mod tests {
 
     #[test]
     fn cut_blocks_are_errors() {
-        let (mut out, mut last) = (Vec::new(), Last::default());
+        let (mut out, mut last) = (Vec::new(), DeltaBase::default());
         put_record(&mut out, &record(3, 9, 2, Some(100)), &mut last);
         for cut in 1..out.len() {
             let mut reader = RecordReader::new(Bytes::copy_from_slice(&out[..cut]));

@@ -288,7 +288,7 @@ impl ImageCandidate {
 pub(crate) struct Meta {
     pub(crate) blocks: Vec<BlockEntry>,
     pub(crate) commits: Vec<CommitBlock>,
-    pub(crate) heavy: Vec<ImageCandidate>,
+    pub(crate) image_candidates: Vec<ImageCandidate>,
     pub(crate) blobs: Vec<BlobId>,
     pub(crate) bloom: Bloom,
 }
@@ -319,8 +319,8 @@ impl Meta {
             put_u64(&mut out, c.offset);
             put_u64(&mut out, u64::from(c.len));
         }
-        put_u64(&mut out, self.heavy.len() as u64);
-        for h in &self.heavy {
+        put_u64(&mut out, self.image_candidates.len() as u64);
+        for h in &self.image_candidates {
             [
                 h.page.0,
                 h.bytes | if h.is_freed { FREED } else { 0 },
@@ -367,7 +367,7 @@ impl Meta {
         for _ in 0..r.u64()? {
             let (page, bytes, first) = (PageId(r.u64()?), r.u64()?, r.u64()?);
             let last_lsn = Lsn(first.saturating_add(r.u64()?));
-            meta.heavy.push(ImageCandidate {
+            meta.image_candidates.push(ImageCandidate {
                 page,
                 bytes: bytes & !FREED,
                 first_lsn: Lsn(first),

@@ -52,7 +52,7 @@ impl MemLayer {
     }
 
     /// Whether both layers hold the same batches in the same order, compared by pointer.
-    pub(crate) fn is_like(&self, other: &MemLayer) -> bool {
+    pub(crate) fn has_same_batches(&self, other: &MemLayer) -> bool {
         let ours = self.batches();
         let theirs = &other.batches.lock().list;
         let mut pairs = ours.iter().zip(theirs);

@@ -273,7 +273,7 @@ impl Span {
 
 /// The statistics and index entries that both kinds of layer writer collect.
 #[derive(Debug, Default)]
-struct Counts {
+struct LayerStats {
     entries: u64,
     weight: u64,
     pages: Span,
@@ -284,7 +284,7 @@ struct Counts {
     blocks: Vec<BlockEntry>,
 }
 
-impl Counts {
+impl LayerStats {
     fn add(&mut self, page: PageId, lsn: Lsn, weight: u64) {
         debug_assert!(
             self.distinct.last().is_none_or(|p| *p <= page.0),
@@ -336,9 +336,9 @@ impl Counts {
 pub(crate) struct DeltaWriter {
     out: Output,
     block: Vec<u8>,
-    last: entry::Last,
-    counts: Counts,
-    heavy: Vec<ImageCandidate>,
+    last: entry::DeltaBase,
+    counts: LayerStats,
+    image_candidates: Vec<ImageCandidate>,
     page: Option<ImageCandidate>,
     blobs: BTreeSet<BlobId>,
 }
@@ -348,19 +348,19 @@ impl DeltaWriter {
         Ok(DeltaWriter {
             out: Output::create(dir, layer)?,
             block: Vec::with_capacity(BLOCK_BYTES * 2),
-            last: entry::Last::default(),
-            counts: Counts::default(),
-            heavy: Vec::new(),
+            last: entry::DeltaBase::default(),
+            counts: LayerStats::default(),
+            image_candidates: Vec::new(),
             page: None,
             blobs: BTreeSet::new(),
         })
     }
 
     /// Also writes the layer to other nodes, each given by its directory and layer number.
-    pub(crate) fn also(&mut self, places: &[(LayerDir, u64)]) {
+    pub(crate) fn also_write_to(&mut self, destinations: &[(LayerDir, u64)]) {
         debug_assert!(self.is_empty(), "all of them get all records");
         let create = |(dir, layer): &(LayerDir, u64)| NewFile::create(dir, *layer);
-        self.out.files.extend(places.iter().map(create));
+        self.out.files.extend(destinations.iter().map(create));
     }
 
     pub(crate) fn push(&mut self, record: &Record) -> Result<(), StoreError> {
@@ -379,10 +379,10 @@ impl DeltaWriter {
     fn track_image_candidate(&mut self, record: &Record, bytes: u64) {
         let is_freed = Op::bytes_end_life(&record.op);
         match &mut self.page {
-            Some(heavy) if heavy.page == record.page => {
-                heavy.bytes += bytes;
-                heavy.last_lsn = record.lsn;
-                heavy.is_freed = is_freed;
+            Some(candidate) if candidate.page == record.page => {
+                candidate.bytes += bytes;
+                candidate.last_lsn = record.lsn;
+                candidate.is_freed = is_freed;
             }
             page => {
                 let new = ImageCandidate {
@@ -392,7 +392,7 @@ impl DeltaWriter {
                     last_lsn: record.lsn,
                     is_freed,
                 };
-                self.heavy
+                self.image_candidates
                     .extend(page.replace(new).filter(ImageCandidate::counts));
             }
         }
@@ -415,10 +415,10 @@ impl DeltaWriter {
 
     fn end_block(&mut self) -> Result<(), StoreError> {
         if !self.block.is_empty() {
-            let place = self.out.block(&self.block, true)?;
-            self.counts.end_block(place);
+            let location = self.out.block(&self.block, true)?;
+            self.counts.end_block(location);
             self.block.clear();
-            self.last = entry::Last::default();
+            self.last = entry::DeltaBase::default();
         }
         Ok(())
     }
@@ -453,13 +453,13 @@ impl DeltaWriter {
             Ok(commits) => commits,
             Err(first) => return self.failed(first),
         };
-        self.heavy
+        self.image_candidates
             .extend(self.page.take().filter(ImageCandidate::counts));
         let footer = self.counts.footer(LayerKind::Delta, floor, replaced);
         let meta = Meta {
             blocks: self.counts.blocks,
             commits,
-            heavy: self.heavy,
+            image_candidates: self.image_candidates,
             blobs: self.blobs.into_iter().collect(),
             bloom: Bloom::build(&self.counts.distinct),
         };
@@ -509,7 +509,7 @@ impl DeltaWriter {
 pub(crate) struct ImageWriter {
     out: Output,
     listing: Vec<ImageEntry>,
-    counts: Counts,
+    counts: LayerStats,
 }
 
 impl ImageWriter {
@@ -517,7 +517,7 @@ impl ImageWriter {
         Ok(ImageWriter {
             out: Output::create(dir, layer)?,
             listing: Vec::new(),
-            counts: Counts::default(),
+            counts: LayerStats::default(),
         })
     }
 
@@ -540,8 +540,8 @@ impl ImageWriter {
         if !self.listing.is_empty() {
             let mut raw = Vec::new();
             entry::put_images(&mut raw, &self.listing);
-            let place = self.out.block(&raw, true)?;
-            self.counts.end_block(place);
+            let location = self.out.block(&raw, true)?;
+            self.counts.end_block(location);
             self.listing.clear();
         }
         Ok(())

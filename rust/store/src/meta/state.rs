@@ -37,21 +37,24 @@ pub(crate) struct State {
     pub(crate) floor_commit: Option<CommitPoint>,
     /// Opening the node can skip layers up to this LSN: up to here, no layer has a record above its copy's
     /// `min(SCL, VDL hint)`.
-    pub(crate) quiet: Lsn,
+    pub(crate) skippable_lsn: Lsn,
     /// On a log-only node, the LSN up to which each protection group has been truncated.
     pub(crate) released: BTreeMap<PgId, Lsn>,
 }
 
 impl State {
-    /// The LSN up to which layers can be skipped when restoring `copy`. This is `quiet`, unless the copy's LSNs or
+    /// The LSN up to which layers can be skipped when restoring `copy`. This is `skippable_lsn`, unless the copy's LSNs or
     /// timeline have changed so that it needs records that it did not need when the state was written.
     pub(crate) fn skippable_upto(&self, copy: &CopyState) -> Lsn {
         let floor = |c: &CopyState| c.scl.min(c.vdl_hint);
         match self.copies.iter().find(|c| c.pg == copy.pg) {
             // The stored LSN applies unchanged, because the group had no records when the state was written.
-            None => self.quiet,
-            Some(c) if floor(copy) >= floor(c) && within(&copy.history, &c.history, self.quiet) => {
-                self.quiet
+            None => self.skippable_lsn,
+            Some(c)
+                if floor(copy) >= floor(c)
+                    && within(&copy.history, &c.history, self.skippable_lsn) =>
+            {
+                self.skippable_lsn
             }
             Some(_) => Lsn::NONE,
         }
@@ -99,8 +102,8 @@ impl State {
                 .chain([c.scl.0, c.vdl_hint.0])
                 .for_each(|n| put_u64(&mut body, n));
         }
-        if !self.quiet.is_none() || !self.released.is_empty() {
-            put_u64(&mut body, self.quiet.0);
+        if !self.skippable_lsn.is_none() || !self.released.is_empty() {
+            put_u64(&mut body, self.skippable_lsn.0);
         }
         if !self.released.is_empty() {
             put_u64(&mut body, self.released.len() as u64);
@@ -156,7 +159,7 @@ impl State {
                 vdl_hint,
             });
         }
-        let quiet = match r.remaining() {
+        let skippable_lsn = match r.remaining() {
             0 => Lsn::NONE,
             _ => Lsn(r.u64()?),
         };
@@ -171,7 +174,7 @@ impl State {
             copies,
             floor,
             floor_commit,
-            quiet,
+            skippable_lsn,
             released,
         })
     }
@@ -275,11 +278,11 @@ mod tests {
             copies: vec![copy(0, 4), copy(1, 4), copy(2, 5)],
             floor: Lsn(6),
             floor_commit,
-            quiet: Lsn(66),
+            skippable_lsn: Lsn(66),
             released: BTreeMap::new(),
         };
         let tail = State {
-            quiet: Lsn::NONE,
+            skippable_lsn: Lsn::NONE,
             released: BTreeMap::from([(PgId(0), Lsn(60)), (PgId(2), Lsn::NONE)]),
             ..state.clone()
         };

@@ -6,7 +6,7 @@ use std::sync::{Arc, Weak};
 use aurora_page::{Lsn, PageId, VolumeId};
 use aurora_redo::{BlobId, History, PgId, Record};
 
-use crate::blob::Checked;
+use crate::blob::CheckProgress;
 use crate::error::StoreError;
 use crate::layer::iter::{Images, Merge, Records};
 use crate::layer::map::LayerSet;
@@ -98,7 +98,7 @@ pub(crate) struct GcProgress {
     pub(crate) damaged: usize,
     pub(crate) floor: Lsn,
     pub(crate) histories: Vec<Arc<History>>,
-    pub(crate) left: Arc<BTreeSet<PgId>>,
+    pub(crate) moved_groups: Arc<BTreeSet<PgId>>,
     pub(crate) layers: usize,
     pub(crate) blobs: bool,
 }
@@ -111,7 +111,7 @@ pub(crate) struct ScrubCursor {
     /// The last blob that was read.
     pub(crate) blob: Option<BlobId>,
     /// The progress within the next blob, which may be much larger than one step's budget.
-    pub(crate) begun: Option<(BlobId, Checked)>,
+    pub(crate) begun: Option<(BlobId, CheckProgress)>,
 }
 
 /// Versions of an extent map page in which every extent is free. There are several only if the retained timelines

@@ -12,7 +12,7 @@
 //!    [`freeze`](NodeStore::freeze) each node's memory. Then [`flush_together`](crate::flush_together) all nodes of the
 //!    device, and trim the WAL to that position.
 //! 3. Call [`compact`](NodeStore::compact), [`collect`](NodeStore::collect) and [`scrub`](NodeStore::scrub) with the
-//!    current byte budget for background work. Call [`vacate`](NodeStore::vacate) for a group once the GC horizon has
+//!    current byte budget for background work. Call [`reclaim_if_unused`](NodeStore::reclaim_if_unused) for a group once the GC horizon has
 //!    passed its last record.
 //! 4. When [`damage`](NodeStore::damage) is not empty, fetch the pages from another copy and
 //!    [`repair`](NodeStore::repair).
@@ -68,7 +68,7 @@ pub struct NodeStore {
     pub(crate) damaged_blobs: Mutex<BTreeSet<BlobId>>,
     pub(crate) scrubbed: Mutex<ScrubCursor>,
     /// Protection groups whose copies have moved to other nodes.
-    pub(crate) left: RwLock<Arc<BTreeSet<PgId>>>,
+    pub(crate) moved_groups: RwLock<Arc<BTreeSet<PgId>>>,
     /// The all-free versions of each extent map page that have been found since the node was opened.
     pub(crate) vacancies: RwLock<BTreeMap<PageId, Vacancies>>,
     state: RwLock<Arc<State>>,
@@ -146,7 +146,7 @@ impl NodeStore {
             damaged_blobs: Mutex::default(),
             damaged: Mutex::new(damaged),
             scrubbed: Mutex::default(),
-            left: RwLock::default(),
+            moved_groups: RwLock::default(),
             vacancies: RwLock::default(),
             state: RwLock::new(Arc::new(state)),
             writing: Mutex::new(()),
@@ -203,11 +203,11 @@ impl NodeStore {
     /// Persists the copies' states without flushing. Needed after a timeline branches, when the last flush and the WAL
     /// no longer yield these states.
     ///
-    /// The caller guarantees that up to `quiet`, no layer has a record above its copy's `min(SCL, VDL hint)`.
-    pub fn write_states(&self, states: &[CopyState], quiet: Lsn) -> Result<(), StoreError> {
+    /// The caller guarantees that up to `skippable_lsn`, no layer has a record above its copy's `min(SCL, VDL hint)`.
+    pub fn write_states(&self, states: &[CopyState], skippable_lsn: Lsn) -> Result<(), StoreError> {
         self.persist_state(|state| {
             state.copies = states.to_vec();
-            state.quiet = quiet;
+            state.skippable_lsn = skippable_lsn;
         })
         .map(drop)
     }
@@ -223,7 +223,7 @@ impl NodeStore {
     }
 
     /// Switches the node to another directory for its blobs.
-    pub(crate) fn keep_blobs_at(&mut self, disk: Arc<dyn Disk>, dir: PathBuf) {
+    pub(crate) fn set_blob_dir(&mut self, disk: Arc<dyn Disk>, dir: PathBuf) {
         self.blobs = Arc::new(Blobs::new(disk, dir));
     }
 
@@ -271,7 +271,7 @@ impl NodeStore {
         epoch: u64,
         pages: &[Bytes],
     ) -> Result<PersistedBlob, StoreError> {
-        if self.keeps_blob(id)? {
+        if self.has_durable_blob(id)? {
             return Ok(PersistedBlob::new(self.identity.node, id));
         }
         let (writer, mut layout) = (self.begin_blob(id)?, BlobLayout::default());
@@ -287,7 +287,7 @@ impl NodeStore {
     }
 
     /// Whether the blob is present, intact and durable.
-    pub fn keeps_blob(&self, id: BlobId) -> Result<bool, StoreError> {
+    pub fn has_durable_blob(&self, id: BlobId) -> Result<bool, StoreError> {
         self.blobs.keeps(id)
     }
 
@@ -303,13 +303,13 @@ impl NodeStore {
 
     /// Durably hard-links the blobs that this clone still reads from its source, so that the source can be removed. An
     /// on-disk clone is complete only after this call.
-    pub fn name_blobs(&self) -> Result<(), StoreError> {
+    pub fn link_borrowed_blobs(&self) -> Result<(), StoreError> {
         self.blobs.link_borrowed()
     }
 
     /// Hard-links the blobs that clones still read from this node into their directories. Call it before removing the
     /// node.
-    pub fn name_blobs_of_clones(&self) -> Result<(), StoreError> {
+    pub fn link_blobs_into_clones(&self) -> Result<(), StoreError> {
         self.blobs.link_into_clones()
     }
 

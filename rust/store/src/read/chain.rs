@@ -50,7 +50,7 @@ impl Chain {
     }
 
     /// The first record, if it initialises the page.
-    pub(crate) fn life_start(&self) -> Option<&Record> {
+    pub(crate) fn initialising_record(&self) -> Option<&Record> {
         self.records
             .first()
             .filter(|record| record.initializes_page())

@@ -57,7 +57,7 @@ impl NodeStore {
         let mut chain = [Chain::since(page.id(), page.lsn(), current_upto)];
         self.find_chains(&mut chain, at, history)?;
         let [chain] = &chain;
-        match chain.image.is_some() || chain.life_start().is_some() {
+        match chain.image.is_some() || chain.initialising_record().is_some() {
             true => {
                 page = self
                     .read_page(chain)
@@ -111,7 +111,10 @@ impl NodeStore {
             }
             return Ok(Some(opened.into_owned()));
         }
-        match chain.life_start().map(|start| Op::parse(&start.op)) {
+        match chain
+            .initialising_record()
+            .map(|start| Op::parse(&start.op))
+        {
             Some(Ok(Op::Reference { blob, index, .. })) => {
                 self.blobs.page(blob, index, page).map(Some)
             }
@@ -128,18 +131,20 @@ impl NodeStore {
     ) -> Result<Page, StoreError> {
         let (id, page_bytes) = (chain.page, self.config.page_bytes);
         let start = start.map(|start| start.unseal(page_bytes)).transpose();
-        let (mut page, records) =
-            match (start.map_err(StoreError::of_page(id))?, chain.life_start()) {
-                (Some(loaded), Some(reference)) => {
-                    let page = apply_reference(reference, loaded, page_bytes);
-                    (
-                        page.map_err(|source| redo_error(id, source))?,
-                        &chain.records[1..],
-                    )
-                }
-                (Some(image), None) => (image, &chain.records[..]),
-                (None, _) => (Page::empty(id, page_bytes), &chain.records[..]),
-            };
+        let (mut page, records) = match (
+            start.map_err(StoreError::of_page(id))?,
+            chain.initialising_record(),
+        ) {
+            (Some(loaded), Some(reference)) => {
+                let page = apply_reference(reference, loaded, page_bytes);
+                (
+                    page.map_err(|source| redo_error(id, source))?,
+                    &chain.records[1..],
+                )
+            }
+            (Some(image), None) => (image, &chain.records[..]),
+            (None, _) => (Page::empty(id, page_bytes), &chain.records[..]),
+        };
         apply_all(&mut page, records)?;
         Ok(page)
     }

@@ -112,7 +112,7 @@ struct PlannedRun {
 /// Returns the blob block (usually a column run) that holds the page's initial content. `None` unless the chain starts
 /// with a blob reference, has no gap, and contains only row changes after that.
 fn run_of(chain: &Chain) -> Option<RunId> {
-    let Ok(Op::Reference { blob, index, .. }) = Op::parse(&chain.life_start()?.op) else {
+    let Ok(Op::Reference { blob, index, .. }) = Op::parse(&chain.initialising_record()?.op) else {
         return None;
     };
     (changes_rows(&chain.records[1..]) && chain.is_linked()).then_some((blob, index))
@@ -269,7 +269,7 @@ impl NodeStore {
         chain: &Chain,
         start: Option<Opened<'static>>,
     ) -> Result<ScanPage, StoreError> {
-        let reference = chain.life_start();
+        let reference = chain.initialising_record();
         let later = &chain.records[usize::from(reference.is_some())..];
         let leaf = match start {
             Some(Opened::Leaf(leaf))

@@ -9,8 +9,8 @@ use aurora_page::PageId;
 use aurora_redo::BlobId;
 
 use crate::blob;
-use crate::blob::Checked;
-use crate::error::{StoreError, is_refusal};
+use crate::blob::CheckProgress;
+use crate::error::{StoreError, is_host_error};
 use crate::layer::footer::BlockEntry;
 use crate::layer::iter::{Images, LayerRecords, Merge, Records};
 use crate::layer::{DeltaWriter, ImageWriter, Layer, Meta};
@@ -131,7 +131,7 @@ impl NodeStore {
                 return Ok(());
             }
             let begun = cursor.begun.take().filter(|(begun, _)| *begun == blob);
-            let mut checked = begun.map_or_else(Checked::default, |(_, checked)| checked);
+            let mut checked = begun.map_or_else(CheckProgress::default, |(_, checked)| checked);
             let left = budget - report.bytes;
             match self.blobs.check_some(blob, &mut checked, left) {
                 Ok((bytes, is_whole)) => {
@@ -142,7 +142,7 @@ impl NodeStore {
                     }
                 }
                 // Do not report the blob as corrupt if the error comes from the host. The next pass retries.
-                Err(StoreError::Io { source, .. }) if is_refusal(&source) => {}
+                Err(StoreError::Io { source, .. }) if is_host_error(&source) => {}
                 Err(_) => report.blobs.push(blob),
             }
             cursor.blob = Some(blob);

@@ -102,11 +102,11 @@ impl NodeStore {
     pub fn links_of_all(&self, copies: &[CopyState]) -> Result<Vec<Vec<Link>>, StoreError> {
         let state = self.state();
         let above: Vec<Lsn> = copies.iter().map(|c| c.scl.min(c.vdl_hint)).collect();
-        let quiet = |c: &CopyState, above: &Lsn| state.skippable_upto(c).max(*above);
-        let quiet: Vec<Lsn> = copies
+        let skippable_lsn = |c: &CopyState, above: &Lsn| state.skippable_upto(c).max(*above);
+        let skippable_lsn: Vec<Lsn> = copies
             .iter()
             .zip(&above)
-            .map(|(c, a)| quiet(c, a))
+            .map(|(c, a)| skippable_lsn(c, a))
             .collect();
         let segment = self.config.segment_pages.max(1);
         let mut links = vec![Vec::new(); above.len()];
@@ -122,12 +122,16 @@ impl NodeStore {
             .for_each(|memory| memory.for_each(&mut take));
         let set = self.map.set();
         self.check_readable(&set)?;
-        let lowest = quiet.iter().min().copied().unwrap_or(Lsn::MAX);
+        let lowest = skippable_lsn.iter().min().copied().unwrap_or(Lsn::MAX);
         let wanted = |block: &BlockEntry| {
             let first = (block.first_page / segment) as usize;
             let last = (block.last_page / segment) as usize;
-            let groups = quiet.get(first..=last.min(quiet.len().wrapping_sub(1)));
-            groups.is_some_and(|groups| groups.iter().any(|quiet| block.last_lsn > quiet.0))
+            let groups = skippable_lsn.get(first..=last.min(skippable_lsn.len().wrapping_sub(1)));
+            groups.is_some_and(|groups| {
+                groups
+                    .iter()
+                    .any(|skippable_lsn| block.last_lsn > skippable_lsn.0)
+            })
         };
         for layer in set.deltas.iter().filter(|l| l.footer.last_lsn > lowest) {
             visit_blocks(layer, &wanted, &mut take).inspect_err(|e| self.record_corruption(e))?;

@@ -20,7 +20,7 @@ use super::device::{LogDevice, Tail};
 use super::files::LogFile;
 use super::token::PersistedToken;
 use super::{LogEntry, Position};
-use crate::disk::{DurableWrite, Submit, one_by_one};
+use crate::disk::{DurableWrite, Submit, write_sequentially};
 use crate::error::LogError;
 
 /// After a large append, buffers are shrunk to this size.
@@ -55,13 +55,13 @@ impl Appended {
 }
 
 /// The part of a range of stripes that is stored in one file.
-pub(super) struct Piece {
+pub(super) struct FileRange {
     file: LogFile,
     bytes: Range<usize>,
     offset: u64,
 }
 
-impl Piece {
+impl FileRange {
     pub(super) fn write<'a>(&'a self, stripes: &'a [u8]) -> DurableWrite<'a> {
         DurableWrite {
             file: &*self.file.file,
@@ -83,7 +83,7 @@ impl Piece {
 }
 
 /// The state of one WAL during an append.
-struct Part<'a> {
+struct WalAppend<'a> {
     log: &'a LogDevice,
     tail: MutexGuard<'a, Tail>,
     /// The trim mark (the position where replay starts) that this append makes durable. Set only if the append starts a
@@ -93,7 +93,7 @@ struct Part<'a> {
     first: u64,
     /// How much of the group has been copied into stripes so far, as (bytes, fragments).
     laid_out: (usize, u32),
-    pieces: SmallVec<[Piece; 1]>,
+    pieces: SmallVec<[FileRange; 1]>,
     outcome: Result<(), LogError>,
 }
 
@@ -106,7 +106,7 @@ pub(super) fn append_to_all(
     entries: &[LogEntry],
     submit: Submit,
 ) -> Result<PerWal<Result<Position, LogError>>, LogError> {
-    let mut parts: PerWal<Part<'_>> = logs.iter().map(|log| Part::new(log)).collect();
+    let mut parts: PerWal<WalAppend<'_>> = logs.iter().map(|log| WalAppend::new(log)).collect();
     if let Some(first) = parts.first_mut().filter(|_| !entries.is_empty()) {
         let mut group = std::mem::take(&mut first.tail.body);
         group.clear();
@@ -128,7 +128,7 @@ pub(super) fn append_to_all(
         }
         parts[0].tail.body = group;
     }
-    Ok(parts.into_iter().map(Part::finish).collect())
+    Ok(parts.into_iter().map(WalAppend::finish).collect())
 }
 
 /// Writes the buffered stripes of every WAL. Each WAL's files are written in order, because a file must have its first
@@ -136,10 +136,10 @@ pub(super) fn append_to_all(
 ///
 /// # Errors
 /// [`LogError::Full`] if a write runs out of space. In that case every WAL rolls the group back.
-fn write(parts: &mut [Part<'_>], submit: Submit) -> Result<(), LogError> {
+fn write(parts: &mut [WalAppend<'_>], submit: Submit) -> Result<(), LogError> {
     let rounds = parts.iter().map(|part| part.pieces.len()).max();
     for round in 0..rounds.unwrap_or(0) {
-        let is_due = |part: &Part<'_>| part.outcome.is_ok() && round < part.pieces.len();
+        let is_due = |part: &WalAppend<'_>| part.outcome.is_ok() && round < part.pieces.len();
         let due = parts.iter().filter(|part| is_due(part));
         let writes: PerWal<_> = due
             .map(|part| part.pieces[round].write(&part.tail.buf))
@@ -165,11 +165,11 @@ fn write(parts: &mut [Part<'_>], submit: Submit) -> Result<(), LogError> {
     Ok(())
 }
 
-impl<'a> Part<'a> {
-    fn new(log: &'a LogDevice) -> Part<'a> {
+impl<'a> WalAppend<'a> {
+    fn new(log: &'a LogDevice) -> WalAppend<'a> {
         let tail = log.tail.lock();
         let poisoned = tail.poison.clone().map(|reason| log.poison_error(reason));
-        Part {
+        WalAppend {
             log,
             tail,
             mark: None,
@@ -184,7 +184,7 @@ impl<'a> Part<'a> {
     fn reserve(&mut self, len: usize) -> Result<(), LogError> {
         self.log.erase_rolled_back(&mut self.tail)?;
         let (shape, tail) = (&self.log.shape, &self.tail);
-        self.first = tail.stripe + u64::from(block::room(tail.at, len) == 0);
+        self.first = tail.stripe + u64::from(block::fitting_bytes(tail.at, len) == 0);
         let last = last_stripe(tail.stripe, tail.at, len);
         if shape.generation(tail.stripe) != shape.generation(last) {
             self.log.release()?;
@@ -255,7 +255,7 @@ impl LogDevice {
     /// After a failed write or sync, the WAL rejects all further appends. [`LogError::Full`] is the exception: the
     /// group is either not written or rolled back.
     pub fn append(&self, entries: &[LogEntry]) -> Result<Appended, LogError> {
-        let end = append_to_all(&[self], entries, one_by_one)?.remove(0)?;
+        let end = append_to_all(&[self], entries, write_sequentially)?.remove(0)?;
         Ok(Appended::new(entries, end))
     }
 
@@ -266,7 +266,7 @@ impl LogDevice {
 
     /// Splits a range of stripes into one piece per file. Assigns files to the stripes and zero-fills the space if
     /// necessary.
-    pub(super) fn pieces(&self, stripes: Range<u64>) -> Result<SmallVec<[Piece; 1]>, LogError> {
+    pub(super) fn pieces(&self, stripes: Range<u64>) -> Result<SmallVec<[FileRange; 1]>, LogError> {
         let at = |stripe: u64| (stripe - stripes.start) as usize * self.shape.stripe_bytes();
         let mut pieces = SmallVec::new();
         let mut stripe = stripes.start;
@@ -278,7 +278,7 @@ impl LogDevice {
             let (bytes, offset) = (at(stripe)..at(end), self.shape.offset(stripe));
             let file = self.files.attach(generation)?;
             self.files.fill(&file, offset + bytes.len() as u64)?;
-            pieces.push(Piece {
+            pieces.push(FileRange {
                 file,
                 bytes,
                 offset,
@@ -299,11 +299,11 @@ impl LogDevice {
         let stripe_bytes = self.shape.stripe_bytes();
         let (mut rest, mut index) = (&group[laid_out.0..], laid_out.1);
         while !rest.is_empty() {
-            let len = block::room(tail.at, rest.len());
+            let len = block::fitting_bytes(tail.at, rest.len());
             if len == 0 {
                 if index == 0 {
                     // The last stripe is full, so it need not be rewritten.
-                    tail.set_aside();
+                    tail.save_full_stripe();
                 }
                 if tail.buf.len() > STEP_BYTES {
                     return;
@@ -321,7 +321,7 @@ impl LogDevice {
             }
             let (body, remaining) = rest.split_at(len);
             let start = tail.buf.len() - stripe_bytes;
-            let place = FragmentPosition {
+            let fragment_position = FragmentPosition {
                 salt: self.shape.salt,
                 stripe: tail.stripe,
                 at: tail.at,
@@ -333,13 +333,13 @@ impl LogDevice {
                 len,
             };
             let header = match headers.get(index as usize) {
-                Some(&(at, of, header)) if (at, of) == (place, fragment) => header,
-                _ => block::fragment_header(place, fragment, body),
+                Some(&(at, of, header)) if (at, of) == (fragment_position, fragment) => header,
+                _ => block::fragment_header(fragment_position, fragment, body),
             };
             if headers.len() == index as usize {
-                headers.push((place, fragment, header));
+                headers.push((fragment_position, fragment, header));
             }
-            block::put_with_header(&mut tail.buf[start..], place, &header, body);
+            block::put_with_header(&mut tail.buf[start..], fragment_position, &header, body);
             tail.at += FRAGMENT_HEADER_BYTES + len;
             index += 1;
             rest = remaining;
@@ -352,13 +352,13 @@ impl LogDevice {
 /// The stripe in which a group of `len` bytes ends if it starts at block offset `at` of `stripe`.
 fn last_stripe(mut stripe: u64, mut at: usize, mut len: usize) -> u64 {
     while len > 0 {
-        let room = block::room(at, len);
-        if room == 0 {
+        let fitting_bytes = block::fitting_bytes(at, len);
+        if fitting_bytes == 0 {
             stripe += 1;
             at = HEADER_BYTES;
         } else {
-            len -= room;
-            at += FRAGMENT_HEADER_BYTES + room;
+            len -= fitting_bytes;
+            at += FRAGMENT_HEADER_BYTES + fitting_bytes;
         }
     }
     stripe

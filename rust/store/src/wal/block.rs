@@ -106,10 +106,10 @@ pub(super) fn push_stripe(
 }
 
 /// How many of a group's remaining `body` bytes fit in a block that is filled up to `at`. Zero means start a new block.
-pub(super) fn room(at: usize, body: usize) -> usize {
-    let room = BLOCK_BYTES.saturating_sub(at + FRAGMENT_HEADER_BYTES);
-    if room >= body.min(FRAGMENT_BODY_MIN) {
-        room.min(body)
+pub(super) fn fitting_bytes(at: usize, body: usize) -> usize {
+    let fitting_bytes = BLOCK_BYTES.saturating_sub(at + FRAGMENT_HEADER_BYTES);
+    if fitting_bytes >= body.min(FRAGMENT_BODY_MIN) {
+        fitting_bytes.min(body)
     } else {
         0
     }
@@ -161,11 +161,16 @@ pub(super) struct Fragment {
 /// Checksums a fragment once, and writes it into every block of a stripe.
 pub(super) fn put_fragment(
     stripe: &mut [u8],
-    place: FragmentPosition,
+    position: FragmentPosition,
     fragment: Fragment,
     body: &[u8],
 ) {
-    put_with_header(stripe, place, &fragment_header(place, fragment, body), body);
+    put_with_header(
+        stripe,
+        position,
+        &fragment_header(position, fragment, body),
+        body,
+    );
 }
 
 /// The header of a fragment, with its checksums.
@@ -173,11 +178,11 @@ pub(super) type FragmentHeader = [u8; FRAGMENT_HEADER_BYTES];
 
 /// Encodes a fragment's header, with checksums seeded by its position.
 pub(super) fn fragment_header(
-    place: FragmentPosition,
+    position: FragmentPosition,
     fragment: Fragment,
     body: &[u8],
 ) -> FragmentHeader {
-    let seed = place.seed();
+    let seed = position.seed();
     let mut header = [0u8; FRAGMENT_HEADER_BYTES];
     header[4..8].copy_from_slice(&crc32c_append(seed, body).to_le_bytes());
     header[8..10].copy_from_slice(&(body.len() as u16).to_le_bytes());
@@ -192,22 +197,22 @@ pub(super) fn fragment_header(
 /// Copies a checksummed fragment into every block of a stripe.
 pub(super) fn put_with_header(
     stripe: &mut [u8],
-    place: FragmentPosition,
+    position: FragmentPosition,
     header: &FragmentHeader,
     body: &[u8],
 ) {
-    let start = place.at + FRAGMENT_HEADER_BYTES;
+    let start = position.at + FRAGMENT_HEADER_BYTES;
     for block in stripe.chunks_exact_mut(BLOCK_BYTES) {
-        block[place.at..start].copy_from_slice(header);
+        block[position.at..start].copy_from_slice(header);
         block[start..start + body.len()].copy_from_slice(body);
     }
 }
 
 /// Reads and verifies a fragment in one block. The header's checksum is verified before the length is used.
-pub(super) fn read_fragment(block: &[u8], place: FragmentPosition) -> Option<(Fragment, &[u8])> {
-    let start = place.at + FRAGMENT_HEADER_BYTES;
-    let header = block.get(place.at..start)?;
-    let seed = place.seed();
+pub(super) fn read_fragment(block: &[u8], position: FragmentPosition) -> Option<(Fragment, &[u8])> {
+    let start = position.at + FRAGMENT_HEADER_BYTES;
+    let header = block.get(position.at..start)?;
+    let seed = position.seed();
     if crc32c_append(seed, &header[4..]) != u32_at(header, 0) {
         return None;
     }
@@ -233,9 +238,9 @@ pub(super) fn read_fragment(block: &[u8], place: FragmentPosition) -> Option<(Fr
 /// Reads a fragment from the first block that has an intact copy.
 pub(super) fn any_copy<'b>(
     mut blocks: impl Iterator<Item = &'b [u8]>,
-    place: FragmentPosition,
+    position: FragmentPosition,
 ) -> Option<(Fragment, &'b [u8])> {
-    blocks.find_map(|b| read_fragment(b, place))
+    blocks.find_map(|b| read_fragment(b, position))
 }
 
 #[cfg(test)]
@@ -244,11 +249,11 @@ mod tests {
     use aurora_proto::NodeId;
 
     #[test]
-    fn a_fragment_counts_only_at_its_place() {
+    fn a_fragment_is_valid_only_at_its_position() {
         let nodes = NodeSet::one(NodeId(0)).with(NodeId(3));
         let mut stripe = Vec::new();
         push_stripe(&mut stripe, nodes, 7, 5, Position::START);
-        let place = FragmentPosition {
+        let position = FragmentPosition {
             salt: 7,
             stripe: 5,
             at: HEADER_BYTES,
@@ -259,15 +264,30 @@ mod tests {
             last: true,
             len: 3,
         };
-        put_fragment(&mut stripe, place, fragment, b"abc");
+        put_fragment(&mut stripe, position, fragment, b"abc");
         for block in stripe.chunks(BLOCK_BYTES) {
-            assert_eq!(read_fragment(block, place), Some((fragment, &b"abc"[..])));
             assert_eq!(
-                read_fragment(block, FragmentPosition { stripe: 6, ..place }),
+                read_fragment(block, position),
+                Some((fragment, &b"abc"[..]))
+            );
+            assert_eq!(
+                read_fragment(
+                    block,
+                    FragmentPosition {
+                        stripe: 6,
+                        ..position
+                    }
+                ),
                 None
             );
             assert_eq!(
-                read_fragment(block, FragmentPosition { salt: 8, ..place }),
+                read_fragment(
+                    block,
+                    FragmentPosition {
+                        salt: 8,
+                        ..position
+                    }
+                ),
                 None
             );
             assert!(read_header(block, 8).is_none());
@@ -283,14 +303,14 @@ mod tests {
     fn any_flipped_bit_is_seen() {
         let mut stripe = Vec::new();
         push_stripe(&mut stripe, NodeSet::one(NodeId(0)), 1, 2, Position::START);
-        let place = FragmentPosition {
+        let position = FragmentPosition {
             salt: 1,
             stripe: 2,
             at: HEADER_BYTES,
         };
         put_fragment(
             &mut stripe,
-            place,
+            position,
             Fragment {
                 group: 1,
                 index: 0,
@@ -303,7 +323,7 @@ mod tests {
             for bit in 0..8 {
                 stripe[byte] ^= 1 << bit;
                 let seen =
-                    read_header(&stripe, 1).is_none() || read_fragment(&stripe, place).is_none();
+                    read_header(&stripe, 1).is_none() || read_fragment(&stripe, position).is_none();
                 assert!(seen, "byte {byte} bit {bit}");
                 stripe[byte] ^= 1 << bit;
             }

@@ -66,14 +66,16 @@ impl LogDevice {
             .map_err(LogError::io(&file.path))?;
         let (start, salt, trimmed) = (out.len(), self.shape.salt, self.points.lock().trimmed);
         block::push_stripe(out, self.shape.nodes, salt, stripe, trimmed);
-        let mut place = FragmentPosition {
+        let mut fragment_position = FragmentPosition {
             salt,
             stripe,
             at: HEADER_BYTES,
         };
-        while let Some((fragment, body)) = block::any_copy(read.chunks_exact(BLOCK_BYTES), place) {
-            block::put_fragment(&mut out[start..], place, fragment, body);
-            place.at += FRAGMENT_HEADER_BYTES + fragment.len;
+        while let Some((fragment, body)) =
+            block::any_copy(read.chunks_exact(BLOCK_BYTES), fragment_position)
+        {
+            block::put_fragment(&mut out[start..], fragment_position, fragment, body);
+            fragment_position.at += FRAGMENT_HEADER_BYTES + fragment.len;
         }
         Ok(())
     }

@@ -34,17 +34,17 @@ impl Default for LogConfig {
 
 /// The parameters of a WAL that never change.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Shape {
+pub(super) struct WalGeometry {
     pub(super) nodes: NodeSet,
     pub(super) salt: u64,
     pub(super) stripes_per_file: u64,
     spare_files_max: usize,
 }
 
-impl Shape {
-    pub(super) fn new(nodes: NodeSet, salt: u64, config: LogConfig) -> Shape {
+impl WalGeometry {
+    pub(super) fn new(nodes: NodeSet, salt: u64, config: LogConfig) -> WalGeometry {
         let stripe_bytes = (nodes.len().max(1) * BLOCK_BYTES) as u64;
-        Shape {
+        WalGeometry {
             nodes,
             salt,
             stripes_per_file: (config.file_bytes / stripe_bytes).max(1),
@@ -115,14 +115,14 @@ impl Tail {
 #[derive(Debug)]
 pub struct LogDevice {
     pub(super) dir: PathBuf,
-    pub(super) shape: Shape,
+    pub(super) shape: WalGeometry,
     pub(super) files: LogFiles,
     pub(super) tail: Mutex<Tail>,
-    pub(super) points: Mutex<Points>,
+    pub(super) points: Mutex<Positions>,
 }
 
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Points {
+pub(super) struct Positions {
     pub(super) end: Position,
     pub(super) trimmed: Position,
     /// The newest trim mark that is on disk. Only data before it may be overwritten or removed.
@@ -139,14 +139,19 @@ impl LogDevice {
         salt: u64,
         config: LogConfig,
     ) -> Result<LogDevice, LogError> {
-        LogDevice::create_at(disk, dir, Shape::new(nodes, salt, config), Position::START)
+        LogDevice::create_at(
+            disk,
+            dir,
+            WalGeometry::new(nodes, salt, config),
+            Position::START,
+        )
     }
 
     /// Makes an empty log that counts everything before `start` as trimmed.
     pub(super) fn create_at(
         disk: Arc<dyn Disk>,
         dir: &Path,
-        shape: Shape,
+        shape: WalGeometry,
         start: Position,
     ) -> Result<LogDevice, LogError> {
         assert!(!shape.nodes.is_empty(), "a log has at least one node");
@@ -177,16 +182,16 @@ impl LogDevice {
         salt: u64,
         config: LogConfig,
     ) -> Result<(LogDevice, Replay), LogError> {
-        LogDevice::open_as(disk, dir, Shape::new(nodes, salt, config))
+        LogDevice::open_as(disk, dir, WalGeometry::new(nodes, salt, config))
     }
 
     pub(super) fn open_as(
         disk: Arc<dyn Disk>,
         dir: &Path,
-        shape: Shape,
+        shape: WalGeometry,
     ) -> Result<(LogDevice, Replay), LogError> {
         let (log, mut replay) = LogDevice::inspect(disk, dir, shape)?;
-        std::mem::take(&mut replay.healing).apply()?;
+        std::mem::take(&mut replay.pending_repairs).apply()?;
         Ok((log, replay))
     }
 
@@ -194,15 +199,21 @@ impl LogDevice {
     pub(super) fn inspect(
         disk: Arc<dyn Disk>,
         dir: &Path,
-        shape: Shape,
+        shape: WalGeometry,
     ) -> Result<(LogDevice, Replay), LogError> {
         let files = shape.files(disk, dir);
         let (tail, trimmed, replay) = replay::replay(&files, &shape)?;
         Ok((LogDevice::with(dir, shape, files, tail, trimmed), replay))
     }
 
-    fn with(dir: &Path, shape: Shape, files: LogFiles, tail: Tail, trimmed: Position) -> LogDevice {
-        let points = Points {
+    fn with(
+        dir: &Path,
+        shape: WalGeometry,
+        files: LogFiles,
+        tail: Tail,
+        trimmed: Position,
+    ) -> LogDevice {
+        let points = Positions {
             end: tail.position(),
             trimmed,
             trimmed_durable: trimmed,
@@ -256,12 +267,12 @@ impl LogDevice {
     /// So the last stripe is rewritten with the mark in its headers. A header fits in one sector, so it cannot be torn.
     pub fn shrink(&self) -> Result<(), LogError> {
         let mut tail = self.tail.lock();
-        let Points {
+        let Positions {
             trimmed,
             trimmed_durable,
             ..
         } = *self.points.lock();
-        let Shape { nodes, salt, .. } = self.shape;
+        let WalGeometry { nodes, salt, .. } = self.shape;
         if tail.poison.is_some() {
             return Ok(());
         }

@@ -70,7 +70,7 @@ pub(super) struct LogFiles {
     spare_files_max: usize,
     state: Mutex<State>,
     /// Held while a file is created, so that concurrent callers do not each create one.
-    making: Mutex<()>,
+    creating: Mutex<()>,
 }
 
 #[derive(Debug, Default)]
@@ -93,7 +93,7 @@ impl LogFiles {
             file_bytes,
             spare_files_max,
             state: Mutex::default(),
-            making: Mutex::new(()),
+            creating: Mutex::new(()),
         }
     }
 
@@ -198,7 +198,7 @@ impl LogFiles {
     /// preallocates.
     pub(super) fn prepare(&self, used_bytes: u64) -> Result<bool, LogError> {
         let wanted = used_bytes.saturating_mul(PREALLOCATION_FACTOR);
-        let _making = self.making.lock();
+        let _creating = self.creating.lock();
         let (unfilled, is_spare) = {
             let state = self.state.lock();
             let mut files = state.live.iter().map(|(_, file)| file).chain(&state.free);
@@ -310,7 +310,7 @@ impl LogFiles {
         if let Some(file) = self.attached(generation) {
             return Ok(file);
         }
-        let _making = self.making.lock();
+        let _creating = self.creating.lock();
         let spare = {
             let mut state = self.state.lock();
             if state.free.is_empty() {

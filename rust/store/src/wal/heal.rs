@@ -13,9 +13,9 @@ pub(super) type Write = (LogFile, u64, Vec<u8>);
 
 /// Pending writes, grouped into steps. Each step is durable before the next begins.
 #[derive(Debug, Default)]
-pub(super) struct Healing(Vec<Vec<Write>>);
+pub(super) struct PendingRepairs(Vec<Vec<Write>>);
 
-impl Healing {
+impl PendingRepairs {
     pub(super) fn push(&mut self, step: impl IntoIterator<Item = Write>) {
         self.0.push(step.into_iter().collect());
     }

@@ -15,9 +15,9 @@ use std::path::Path;
 
 use super::Position;
 use super::block::{self, BLOCK_BYTES, FragmentPosition, HEADER_BYTES, Header};
-use super::device::Shape;
+use super::device::WalGeometry;
 use super::files::LogFile;
-use super::heal::Healing;
+use super::heal::PendingRepairs;
 use crate::error::LogError;
 
 /// A block that was found at the wrong offset.
@@ -39,7 +39,12 @@ pub(super) struct MisdirectedBlocks {
 
 /// Whether a block with this header does not belong in `slot` of the file's stripe `index`. Stripe numbers are compared
 /// modulo the stripes per file, because a recycled file still has blocks from its earlier use.
-pub(super) fn is_misdirected(header: &Header, shape: &Shape, index: u64, slot: usize) -> bool {
+pub(super) fn is_misdirected(
+    header: &Header,
+    shape: &WalGeometry,
+    index: u64,
+    slot: usize,
+) -> bool {
     usize::from(header.slot) != slot || header.stripe % shape.stripes_per_file != index
 }
 
@@ -62,7 +67,7 @@ impl MisdirectedBlocks {
     }
 
     /// Whether a misdirected block occupies part of the stripe at this file offset.
-    pub(super) fn occupies_stripe(&self, path: &Path, offset: u64, shape: &Shape) -> bool {
+    pub(super) fn occupies_stripe(&self, path: &Path, offset: u64, shape: &WalGeometry) -> bool {
         let stripe = offset..offset + shape.stripe_bytes() as u64;
         let is_in_stripe =
             |stray: &MisdirectedBlock| stray.file.path == path && stripe.contains(&stray.offset);
@@ -77,7 +82,7 @@ impl MisdirectedBlocks {
     pub(super) fn next_to_restore(
         &self,
         rescued: &BTreeSet<u64>,
-        shape: &Shape,
+        shape: &WalGeometry,
         files: &BTreeMap<u64, LogFile>,
     ) -> Option<u64> {
         let is_free = |stripe: &&u64| {
@@ -85,10 +90,10 @@ impl MisdirectedBlocks {
                 return true;
             };
             let begin = shape.offset(**stripe);
-            let place = begin..begin + shape.stripe_bytes() as u64;
+            let stripe_range = begin..begin + shape.stripe_bytes() as u64;
             let is_needed = |stray: &MisdirectedBlock| {
                 let of_another = stray.stripe != **stripe && rescued.contains(&stray.stripe);
-                of_another && stray.file.path == file.path && place.contains(&stray.offset)
+                of_another && stray.file.path == file.path && stripe_range.contains(&stray.offset)
             };
             !self.blocks.iter().any(is_needed)
         };
@@ -99,7 +104,7 @@ impl MisdirectedBlocks {
     /// log) that has no file.
     pub(super) fn claim(
         &self,
-        shape: &Shape,
+        shape: &WalGeometry,
         start: u64,
         kept: &mut BTreeMap<u64, LogFile>,
         free: &mut Vec<LogFile>,
@@ -121,16 +126,16 @@ impl MisdirectedBlocks {
     pub(super) fn check_all_replayed(
         &self,
         group: u64,
-        shape: &Shape,
+        shape: &WalGeometry,
         files: &BTreeMap<u64, LogFile>,
     ) -> Result<(), LogError> {
         for stray in &self.blocks {
-            let place = FragmentPosition {
+            let fragment_position = FragmentPosition {
                 salt: shape.salt,
                 stripe: stray.stripe,
                 at: HEADER_BYTES,
             };
-            let first = block::read_fragment(&stray.block, place);
+            let first = block::read_fragment(&stray.block, fragment_position);
             let is_later = first.is_some_and(|(fragment, _)| fragment.group >= group);
             if is_later && !files.contains_key(&shape.generation(stray.stripe)) {
                 return Err(LogError::Damaged {
@@ -148,10 +153,10 @@ impl MisdirectedBlocks {
     /// inside the range are overwritten when their stripes are repaired.
     pub(super) fn clear(
         &self,
-        shape: &Shape,
+        shape: &WalGeometry,
         trimmed: Position,
         kept: &BTreeMap<u64, LogFile>,
-        healing: &mut Healing,
+        pending_repairs: &mut PendingRepairs,
     ) {
         for stray in &self.blocks {
             let path = &stray.file.path;
@@ -161,7 +166,7 @@ impl MisdirectedBlocks {
                 generation * shape.stripes_per_file + index >= trimmed.stripe
             });
             if !was_read {
-                healing.push([(stray.file.clone(), stray.offset, vec![0; BLOCK_BYTES])]);
+                pending_repairs.push([(stray.file.clone(), stray.offset, vec![0; BLOCK_BYTES])]);
             }
         }
     }

@@ -46,7 +46,7 @@ pub use device::{LogConfig, LogDevice};
 pub use frame::{LogEntry, Ticket};
 pub use recovery::{FoundWals, KnownEnd};
 pub use replay::Replay;
-pub use set::{WalLayout, WalPlace, WalSet};
+pub use set::{WalLayout, WalLocation, WalSet};
 
 /// A position in the log, between two groups.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

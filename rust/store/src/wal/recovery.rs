@@ -16,7 +16,7 @@ use std::sync::Arc;
 use aurora_page::inject_bug;
 
 use super::device::LogDevice;
-use super::heal::Healing;
+use super::heal::PendingRepairs;
 use super::replay::Replay;
 use super::set::{Member, WalLayout, WalSet, check_end};
 use super::{LogEntry, Position};
@@ -44,8 +44,8 @@ pub struct FoundWals {
     /// For each WAL, whether it is intact and at most one group behind the longest.
     pub is_sound: Vec<bool>,
     /// How many blocks of each WAL were rewritten from the other blocks of their stripes.
-    pub healed_blocks: Vec<u64>,
-    healing: Vec<Healing>,
+    pub repaired_blocks: Vec<u64>,
+    pending_repairs: Vec<PendingRepairs>,
 }
 
 impl FoundWals {
@@ -55,8 +55,11 @@ impl FoundWals {
     /// # Errors
     /// If no healthy WAL remains, or if a failure is due to the host rather than the WAL.
     pub fn heal(&mut self) -> Result<(), LogError> {
-        for (index, healing) in std::mem::take(&mut self.healing).into_iter().enumerate() {
-            if let Err(error) = healing.apply() {
+        for (index, pending_repairs) in std::mem::take(&mut self.pending_repairs)
+            .into_iter()
+            .enumerate()
+        {
+            if let Err(error) = pending_repairs.apply() {
                 self.set.fail(index, &error);
                 if !error.is_damage() || self.set.healthy().is_empty() {
                     return Err(error);
@@ -81,22 +84,22 @@ impl WalSet {
     /// Only failures that do not indicate corruption: a newer format, missing permissions, exhausted resources.
     pub fn inspect(layout: WalLayout, known: KnownEnd) -> Result<FoundWals, LogError> {
         let mut opened = Vec::new();
-        for (index, place) in layout.places.iter().enumerate() {
+        for (index, location) in layout.places.iter().enumerate() {
             let inspect =
-                || LogDevice::inspect(layout.disk.clone(), &place.dir, layout.shape(index));
+                || LogDevice::inspect(layout.disk.clone(), &location.dir, layout.shape(index));
             match layout.check_not_salvaging(index).and_then(|()| inspect()) {
                 Err(error) if !error.is_damage() => return Err(error),
                 outcome => opened.push(outcome.map(|(log, replay)| (Arc::new(log), replay))),
             }
         }
-        let take = |(_, replay): &mut (_, Replay)| std::mem::take(&mut replay.healing);
-        let healing = opened
+        let take = |(_, replay): &mut (_, Replay)| std::mem::take(&mut replay.pending_repairs);
+        let pending_repairs = opened
             .iter_mut()
             .map(|wal| wal.as_mut().map(take).unwrap_or_default());
-        let healing = healing.collect();
+        let pending_repairs = pending_repairs.collect();
         let healed = |(_, replay): &(_, Replay)| replay.healed.values().sum::<u64>();
-        let healed_blocks = opened.iter().map(|wal| wal.as_ref().map_or(0, healed));
-        let healed_blocks = healed_blocks.collect();
+        let repaired_blocks = opened.iter().map(|wal| wal.as_ref().map_or(0, healed));
+        let repaired_blocks = repaired_blocks.collect();
         // Equally long WALs can differ: one that failed may end with an abandoned group where the others have its
         // retry, or the fence of a recovery. Break ties by majority, then by epoch.
         let ends: Vec<_> = opened
@@ -139,8 +142,8 @@ impl WalSet {
             set: WalSet::new(layout, members, end),
             entries: entries.unwrap_or_default(),
             is_sound,
-            healed_blocks,
-            healing,
+            repaired_blocks,
+            pending_repairs,
         })
     }
 }

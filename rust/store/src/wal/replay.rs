@@ -18,9 +18,9 @@ use bytes::Bytes;
 use super::block::{
     self, BLOCK_BYTES, FRAGMENT_HEADER_BYTES, Fragment, FragmentPosition, HEADER_BYTES, Header,
 };
-use super::device::{Shape, Tail};
+use super::device::{Tail, WalGeometry};
 use super::files::{LogFile, LogFiles};
-use super::heal::Healing;
+use super::heal::PendingRepairs;
 use super::misdirected::{MisdirectedBlock, MisdirectedBlocks, is_misdirected};
 use super::{LogEntry, Position, frame};
 use crate::error::LogError;
@@ -33,10 +33,10 @@ pub struct Replay {
     /// For each node, how many of its blocks needed repair.
     pub healed: BTreeMap<NodeId, u64>,
     /// The number of blocks that the disk had written to the wrong offset.
-    pub astray: u64,
+    pub misdirected: u64,
     /// Whether an incomplete append was truncated.
     pub cut: bool,
-    pub(super) healing: Healing,
+    pub(super) pending_repairs: PendingRepairs,
 }
 
 /// A file whose block headers have been read.
@@ -52,17 +52,17 @@ struct ClassifiedFiles {
     /// The files to replay, by generation, starting with the one that contains the trim mark.
     kept: BTreeMap<u64, LogFile>,
     free: Vec<LogFile>,
-    astray: MisdirectedBlocks,
+    misdirected: MisdirectedBlocks,
 }
 
 impl ClassifiedFiles {
-    fn new(files: Vec<LogFile>, shape: &Shape) -> Result<ClassifiedFiles, LogError> {
+    fn new(files: Vec<LogFile>, shape: &WalGeometry) -> Result<ClassifiedFiles, LogError> {
         let mut trimmed = Position::START;
         let mut live = BTreeMap::new();
         let mut free = Vec::new();
-        let mut astray = MisdirectedBlocks::default();
+        let mut misdirected = MisdirectedBlocks::default();
         for file in files {
-            let seen = scan_headers(file, shape, &mut trimmed, &mut astray)?;
+            let seen = scan_headers(file, shape, &mut trimmed, &mut misdirected)?;
             match seen.generation {
                 Some(generation) => drop(live.insert(generation, seen.file)),
                 None => free.push(seen.file),
@@ -71,12 +71,12 @@ impl ClassifiedFiles {
         let start = shape.generation(trimmed.stripe);
         let mut kept = live.split_off(&start);
         free.splice(0..0, live.into_values());
-        astray.claim(shape, start, &mut kept, &mut free);
+        misdirected.claim(shape, start, &mut kept, &mut free);
         Ok(ClassifiedFiles {
             trimmed,
             kept,
             free,
-            astray,
+            misdirected,
         })
     }
 
@@ -100,7 +100,7 @@ impl ClassifiedFiles {
 
 pub(super) fn replay(
     files: &LogFiles,
-    shape: &Shape,
+    shape: &WalGeometry,
 ) -> Result<(Tail, Position, Replay), LogError> {
     let all = files.open_all()?;
     let stripe_bytes = shape.stripe_bytes() as u64;
@@ -111,12 +111,15 @@ pub(super) fn replay(
     if sorted.kept.is_empty() {
         files.check_first_exists(&all)?;
     }
-    let mut scan = Scan::new(shape, sorted.trimmed, &sorted.astray);
+    let mut scan = Scan::new(shape, sorted.trimmed, &sorted.misdirected);
     sorted.read(&mut scan)?;
     let (tail, mut replay) = scan.finish(&sorted.kept)?;
-    sorted
-        .astray
-        .clear(shape, sorted.trimmed, &sorted.kept, &mut replay.healing);
+    sorted.misdirected.clear(
+        shape,
+        sorted.trimmed,
+        &sorted.kept,
+        &mut replay.pending_repairs,
+    );
     // Files after the end of the log become spares.
     let end = shape.generation(tail.stripe);
     let (used, behind): (Vec<_>, Vec<_>) = sorted.kept.into_iter().partition(|(g, _)| *g <= end);
@@ -135,10 +138,10 @@ pub(super) fn replay(
 /// Returns the entries before a WAL's first corruption, and the number of groups up to there. Changes no record.
 pub(super) fn readable_part(
     files: &LogFiles,
-    shape: &Shape,
+    shape: &WalGeometry,
 ) -> Result<(Vec<LogEntry>, u64), LogError> {
     let sorted = ClassifiedFiles::new(files.open_all()?, shape)?;
-    let mut scan = Scan::new(shape, sorted.trimmed, &sorted.astray);
+    let mut scan = Scan::new(shape, sorted.trimmed, &sorted.misdirected);
     // Ignore the error, because the entries that were read before it are the result.
     let _ = sorted.read(&mut scan);
     Ok((scan.replay.entries, scan.group - 1))
@@ -148,9 +151,9 @@ pub(super) fn readable_part(
 /// the format version and the node ids.
 fn scan_headers(
     file: LogFile,
-    shape: &Shape,
+    shape: &WalGeometry,
     trimmed: &mut Position,
-    astray: &mut MisdirectedBlocks,
+    misdirected: &mut MisdirectedBlocks,
 ) -> Result<ScannedFile, LogError> {
     let mut generation = None;
     for_each_stripe(&file, shape, 0, |index, stripe| {
@@ -162,7 +165,7 @@ fn scan_headers(
             *trimmed = (*trimmed).max(header.trimmed);
             if is_misdirected(&header, shape, index, slot) {
                 let offset = index * shape.stripe_bytes() as u64 + (slot * BLOCK_BYTES) as u64;
-                astray.add(MisdirectedBlock {
+                misdirected.add(MisdirectedBlock {
                     file: file.clone(),
                     offset,
                     stripe: header.stripe,
@@ -177,7 +180,12 @@ fn scan_headers(
     Ok(ScannedFile { file, generation })
 }
 
-fn check(header: &Header, stripe: &[u8], file: &LogFile, shape: &Shape) -> Result<(), LogError> {
+fn check(
+    header: &Header,
+    stripe: &[u8],
+    file: &LogFile,
+    shape: &WalGeometry,
+) -> Result<(), LogError> {
     if header.format > block::FORMAT {
         let (expected, got) = (block::FORMAT, header.format);
         return Err(LogError::NewerFormat {
@@ -207,7 +215,7 @@ fn check(header: &Header, stripe: &[u8], file: &LogFile, shape: &Shape) -> Resul
 /// Reads the stripes of a file from index `from`, a few at a time. A file that is too short is read as far as it goes.
 fn for_each_stripe(
     file: &LogFile,
-    shape: &Shape,
+    shape: &WalGeometry,
     from: u64,
     mut each: impl FnMut(u64, &[u8]) -> Result<(), LogError>,
 ) -> Result<(), LogError> {
@@ -233,9 +241,9 @@ fn for_each_stripe(
 
 /// A pass over the stripes in order.
 struct Scan<'a> {
-    shape: &'a Shape,
+    shape: &'a WalGeometry,
     trimmed: Position,
-    astray: &'a MisdirectedBlocks,
+    misdirected: &'a MisdirectedBlocks,
     /// Stripes with a fragment that survives only in a misdirected block. They are restored first, before other repairs
     /// can overwrite that block.
     rescued: BTreeSet<u64>,
@@ -259,14 +267,18 @@ struct Scan<'a> {
 }
 
 impl<'a> Scan<'a> {
-    fn new(shape: &'a Shape, trimmed: Position, astray: &'a MisdirectedBlocks) -> Scan<'a> {
+    fn new(
+        shape: &'a WalGeometry,
+        trimmed: Position,
+        misdirected: &'a MisdirectedBlocks,
+    ) -> Scan<'a> {
         Scan {
             shape,
             trimmed,
-            astray,
+            misdirected,
             rescued: BTreeSet::new(),
             replay: Replay {
-                astray: astray.len(),
+                misdirected: misdirected.len(),
                 ..Replay::default()
             },
             group: trimmed.group,
@@ -293,10 +305,10 @@ impl<'a> Scan<'a> {
     }
 
     fn stripe(&mut self, stripe: u64, bytes: &[u8], file: &LogFile) -> Result<(), LogError> {
-        let (shape, astray) = (self.shape, self.astray);
+        let (shape, misdirected) = (self.shape, self.misdirected);
         let local_blocks = || bytes.chunks_exact(BLOCK_BYTES);
         let header = local_blocks()
-            .chain(astray.blocks_of(stripe))
+            .chain(misdirected.blocks_of(stripe))
             .filter_map(|b| block::read_header(b, shape.salt))
             .find(|h| h.stripe == stripe);
         let trimmed = header.map_or(self.trimmed, |h| h.trimmed);
@@ -308,29 +320,30 @@ impl<'a> Scan<'a> {
             stripe,
             trimmed,
         );
-        let mut place = FragmentPosition {
+        let mut fragment_position = FragmentPosition {
             salt: self.shape.salt,
             stripe,
             at: HEADER_BYTES,
         };
-        let mut has_data =
-            header.is_some() || astray.occupies_stripe(&file.path, shape.offset(stripe), shape);
+        let mut has_data = header.is_some()
+            || misdirected.occupies_stripe(&file.path, shape.offset(stripe), shape);
         let mut has_log_fragments = false;
         loop {
-            let in_place = block::any_copy(local_blocks(), place);
-            let found = in_place.or_else(|| block::any_copy(astray.blocks_of(stripe), place));
+            let in_place = block::any_copy(local_blocks(), fragment_position);
+            let found = in_place
+                .or_else(|| block::any_copy(misdirected.blocks_of(stripe), fragment_position));
             let Some((fragment, body)) = found else { break };
             if in_place.is_none() {
                 self.rescued.insert(stripe);
             }
             has_data = true;
-            let at = place.at;
+            let at = fragment_position.at;
             let behind = at + FRAGMENT_HEADER_BYTES + fragment.len;
             if self.take(fragment, body, stripe, behind, file, at)? {
-                block::put_fragment(&mut clean, place, fragment, body);
+                block::put_fragment(&mut clean, fragment_position, fragment, body);
                 has_log_fragments = true;
             }
-            place.at = behind;
+            fragment_position.at = behind;
         }
         self.keep(stripe, bytes, clean, has_data, has_log_fragments);
         Ok(())
@@ -423,7 +436,7 @@ impl<'a> Scan<'a> {
                 got: format!("damaged data, followed by write {}", self.highest),
             });
         }
-        self.astray
+        self.misdirected
             .check_all_replayed(self.group, self.shape, files)?;
         self.cut_unfinished();
         let recent = self.recent.range(self.last_group_stripe..=self.end.0);
@@ -432,7 +445,10 @@ impl<'a> Scan<'a> {
             writes.entry(stripe).or_insert(bytes);
         }
         let mut rescued = std::mem::take(&mut self.rescued);
-        while let Some(stripe) = self.astray.next_to_restore(&rescued, self.shape, files) {
+        while let Some(stripe) = self
+            .misdirected
+            .next_to_restore(&rescued, self.shape, files)
+        {
             rescued.remove(&stripe);
             if let Some(bytes) = writes.remove(&stripe) {
                 self.write(BTreeMap::from([(stripe, bytes)]), files);
@@ -494,12 +510,12 @@ impl<'a> Scan<'a> {
 
     fn write(&mut self, writes: BTreeMap<u64, Vec<u8>>, files: &BTreeMap<u64, LogFile>) {
         let shape = self.shape;
-        let place = |(stripe, bytes)| {
+        let locate = |(stripe, bytes)| {
             let file = files.get(&shape.generation(stripe))?;
             Some((file.clone(), shape.offset(stripe), bytes))
         };
         self.replay
-            .healing
-            .push(writes.into_iter().filter_map(place));
+            .pending_repairs
+            .push(writes.into_iter().filter_map(locate));
     }
 }

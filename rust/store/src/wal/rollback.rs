@@ -42,7 +42,7 @@ impl Tail {
 
     /// Empties the buffer for a group that begins in the next stripe, and saves the full stripe that it held for a
     /// rollback.
-    pub(super) fn set_aside(&mut self) {
+    pub(super) fn save_full_stripe(&mut self) {
         std::mem::swap(&mut self.buf, &mut self.rollback.buf);
         self.buf.clear();
     }

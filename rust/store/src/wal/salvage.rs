@@ -80,11 +80,11 @@ impl WalLayout {
 
     /// Marks salvaged WALs as valid, once the caller has recorded the data loss. Other WALs are unaffected.
     pub fn end_salvage(&self) -> Result<(), LogError> {
-        for (index, place) in self.places.iter().enumerate() {
+        for (index, location) in self.places.iter().enumerate() {
             if let Some(number) = self.unfinished_salvage_id(index) {
                 let removed = self.disk.remove_file(&self.path(index, MARKER, &number));
-                let synced = removed.and_then(|()| self.disk.sync_dir(&place.dir));
-                synced.map_err(LogError::io(&place.dir))?;
+                let synced = removed.and_then(|()| self.disk.sync_dir(&location.dir));
+                synced.map_err(LogError::io(&location.dir))?;
             }
         }
         Ok(())

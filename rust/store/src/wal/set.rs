@@ -11,14 +11,14 @@ use aurora_proto::NodeSet;
 use parking_lot::{Mutex, RwLock};
 
 use super::append::{Appended, PerWal, append_to_all};
-use super::device::{LogConfig, LogDevice, Shape};
+use super::device::{LogConfig, LogDevice, WalGeometry};
 use super::{LogEntry, Position};
 use crate::disk::{Disk, Submit};
 use crate::error::LogError;
 
 /// The location and geometry of one WAL.
 #[derive(Clone, Debug)]
-pub struct WalPlace {
+pub struct WalLocation {
     /// The WAL's directory.
     pub dir: PathBuf,
     /// The nodes that have a block in each stripe.
@@ -33,7 +33,7 @@ pub struct WalLayout {
     /// The disk.
     pub disk: Arc<dyn Disk>,
     /// One or more WALs. A WAL's index is its position here.
-    pub places: Vec<WalPlace>,
+    pub places: Vec<WalLocation>,
     /// The seed of the WALs' checksums. It should differ from that of other clusters.
     pub salt: u64,
     /// Performs the writes of an append.
@@ -41,9 +41,9 @@ pub struct WalLayout {
 }
 
 impl WalLayout {
-    pub(super) fn shape(&self, index: usize) -> Shape {
-        let place = &self.places[index];
-        Shape::new(place.blocks, self.salt, place.config)
+    pub(super) fn shape(&self, index: usize) -> WalGeometry {
+        let location = &self.places[index];
+        WalGeometry::new(location.blocks, self.salt, location.config)
     }
 
     /// Creates an empty WAL at `index`, replacing any existing files.
@@ -55,7 +55,7 @@ impl WalLayout {
 
     /// Removes the files of all WALs, and their directories unless something else is in them.
     pub fn remove(&self) -> Result<(), LogError> {
-        self.places.iter().try_for_each(|WalPlace { dir, .. }| {
+        self.places.iter().try_for_each(|WalLocation { dir, .. }| {
             super::files::remove_all(&*self.disk, dir)?;
             if self.disk.list(dir).is_ok_and(|names| names.is_empty()) {
                 self.disk.remove_dir_all(dir).map_err(LogError::io(dir))?;

@@ -18,7 +18,7 @@ pub mod mutate;
 pub mod targets;
 
 use aurora_sim::env::rng::Rng;
-use aurora_sim::world::caught;
+use aurora_sim::simulation::caught;
 
 pub use targets::{Target, all};
 

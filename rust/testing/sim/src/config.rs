@@ -7,7 +7,7 @@ use crate::workloads::Workload;
 
 /// A scenario: the topology, workload and faults of a run. Page-level scenarios run no database engine.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Kind {
+pub enum Scenario {
     /// Page-level: random MTRs, checked page by page against the model.
     Pages,
     /// `Pages` with backups to an object store, and restores.
@@ -54,120 +54,129 @@ pub enum Kind {
     LostManifest,
 }
 
-impl Kind {
+impl Scenario {
     /// All scenarios.
-    pub fn all() -> impl Iterator<Item = Kind> {
-        let bare = std::iter::once(Kind::Pages);
-        let databases = Workload::ALL.into_iter().map(Kind::Database);
+    pub fn all() -> impl Iterator<Item = Scenario> {
+        let bare = std::iter::once(Scenario::Pages);
+        let databases = Workload::ALL.into_iter().map(Scenario::Database);
         bare.chain(databases).chain([
-            Kind::Backup,
-            Kind::Wide,
-            Kind::Together,
-            Kind::Branches,
-            Kind::Tails,
-            Kind::WideTails,
-            Kind::Managed,
-            Kind::Service,
-            Kind::Repair,
-            Kind::Elastic,
-            Kind::RepairTails,
-            Kind::Loading,
-            Kind::Embedded,
-            Kind::EmbeddedLoading,
-            Kind::ZoneWals,
-            Kind::Shared,
-            Kind::Servers,
-            Kind::Outages,
-            Kind::LostManifest,
+            Scenario::Backup,
+            Scenario::Wide,
+            Scenario::Together,
+            Scenario::Branches,
+            Scenario::Tails,
+            Scenario::WideTails,
+            Scenario::Managed,
+            Scenario::Service,
+            Scenario::Repair,
+            Scenario::Elastic,
+            Scenario::RepairTails,
+            Scenario::Loading,
+            Scenario::Embedded,
+            Scenario::EmbeddedLoading,
+            Scenario::ZoneWals,
+            Scenario::Shared,
+            Scenario::Servers,
+            Scenario::Outages,
+            Scenario::LostManifest,
         ])
     }
 
     /// The client workload, if the scenario has one.
     pub fn workload(self) -> Option<Workload> {
         match self {
-            Kind::Pages | Kind::Backup | Kind::Wide | Kind::Managed | Kind::Servers => None,
-            Kind::Branches | Kind::Tails | Kind::WideTails | Kind::Repair => None,
-            Kind::RepairTails | Kind::Embedded | Kind::ZoneWals | Kind::Shared => None,
-            Kind::Outages | Kind::LostManifest => None,
-            Kind::Database(workload) => Some(workload),
-            Kind::Together | Kind::Service => Some(Workload::Replicas),
-            Kind::Elastic => Some(Workload::Endpoints),
-            Kind::Loading | Kind::EmbeddedLoading => Some(Workload::Followed),
+            Scenario::Pages
+            | Scenario::Backup
+            | Scenario::Wide
+            | Scenario::Managed
+            | Scenario::Servers => None,
+            Scenario::Branches | Scenario::Tails | Scenario::WideTails | Scenario::Repair => None,
+            Scenario::RepairTails | Scenario::Embedded | Scenario::ZoneWals | Scenario::Shared => {
+                None
+            }
+            Scenario::Outages | Scenario::LostManifest => None,
+            Scenario::Database(workload) => Some(workload),
+            Scenario::Together | Scenario::Service => Some(Workload::Replicas),
+            Scenario::Elastic => Some(Workload::Endpoints),
+            Scenario::Loading | Scenario::EmbeddedLoading => Some(Workload::Followed),
         }
     }
 
     /// Whether backtracks are frequent.
-    pub fn travels(self) -> bool {
+    pub fn backtracks(self) -> bool {
         matches!(
             self,
-            Kind::Branches | Kind::Tails | Kind::WideTails | Kind::Database(Workload::Undo)
+            Scenario::Branches
+                | Scenario::Tails
+                | Scenario::WideTails
+                | Scenario::Database(Workload::Undo)
         )
     }
 
     /// Whether `aurora-control` decides on failovers, copy moves and repairs. Otherwise the simulator triggers them at
     /// random.
     pub(crate) fn is_managed(self) -> bool {
-        matches!(self, Kind::Managed | Kind::Service) || self.rebuilds_online()
+        matches!(self, Scenario::Managed | Scenario::Service) || self.rebuilds_online()
     }
 
     /// Whether zones are short of spare nodes, and lost nodes are rebuilt online.
     pub(crate) fn rebuilds_online(self) -> bool {
         matches!(
             self,
-            Kind::Repair | Kind::Elastic | Kind::RepairTails | Kind::Loading
+            Scenario::Repair | Scenario::Elastic | Scenario::RepairTails | Scenario::Loading
         ) || self.is_embedded()
     }
 
     /// Whether this is a managed scenario whose nodes share WALs.
     pub(crate) fn is_embedded(self) -> bool {
-        matches!(self, Kind::Embedded | Kind::EmbeddedLoading)
+        matches!(self, Scenario::Embedded | Scenario::EmbeddedLoading)
     }
 
     /// Whether segments are preallocated. Page-level runs do not preallocate: they write to random pages, so the volume
     /// would grow without bound.
-    pub(crate) fn grows_ahead(self) -> bool {
-        self == Kind::Elastic
+    pub(crate) fn preallocates_segments(self) -> bool {
+        self == Scenario::Elastic
     }
 
     /// Whether the scenario has page-level bulk loads.
     pub(crate) fn loads(self) -> bool {
-        self.clones() || self == Kind::Embedded
+        self.clones() || self == Scenario::Embedded
     }
 
     /// Whether the scenario creates clones.
     pub(crate) fn clones(self) -> bool {
-        matches!(self, Kind::Backup | Kind::Branches)
+        matches!(self, Scenario::Backup | Scenario::Branches)
     }
 
     /// Whether GC in this page-level scenario retains abandoned timelines.
     pub(crate) fn keeps_abandoned(self) -> bool {
-        self.clones() || matches!(self, Kind::Tails | Kind::WideTails)
+        self.clones() || matches!(self, Scenario::Tails | Scenario::WideTails)
     }
 
     /// The scenario's name on the command line.
     pub fn name(self) -> String {
         match self {
-            Kind::Pages => "pages".to_owned(),
-            Kind::Backup => "backup".to_owned(),
-            Kind::Wide => "wide".to_owned(),
-            Kind::Together => "together".to_owned(),
-            Kind::Branches => "branches".to_owned(),
-            Kind::Tails => "tails".to_owned(),
-            Kind::WideTails => "widetails".to_owned(),
-            Kind::Managed => "managed".to_owned(),
-            Kind::Service => "service".to_owned(),
-            Kind::Repair => "mending".to_owned(),
-            Kind::Elastic => "elastic".to_owned(),
-            Kind::RepairTails => "mendingtails".to_owned(),
-            Kind::Loading => "loading".to_owned(),
-            Kind::Embedded => "embedded".to_owned(),
-            Kind::EmbeddedLoading => "embeddedloading".to_owned(),
-            Kind::ZoneWals => "zonewals".to_owned(),
-            Kind::Shared => "shared".to_owned(),
-            Kind::Servers => "servers".to_owned(),
-            Kind::Outages => "outages".to_owned(),
-            Kind::LostManifest => "lostmanifest".to_owned(),
-            Kind::Database(workload) => format!("{workload:?}").to_lowercase(),
+            Scenario::Pages => "pages".to_owned(),
+            Scenario::Backup => "backup".to_owned(),
+            Scenario::Wide => "wide".to_owned(),
+            Scenario::Together => "together".to_owned(),
+            Scenario::Branches => "branches".to_owned(),
+            Scenario::Tails => "tails".to_owned(),
+            Scenario::WideTails => "widetails".to_owned(),
+            Scenario::Managed => "managed".to_owned(),
+            Scenario::Service => "service".to_owned(),
+            Scenario::Repair => "mending".to_owned(),
+            Scenario::Elastic => "elastic".to_owned(),
+            Scenario::RepairTails => "mendingtails".to_owned(),
+            Scenario::Loading => "loading".to_owned(),
+            Scenario::Embedded => "embedded".to_owned(),
+            Scenario::EmbeddedLoading => "embeddedloading".to_owned(),
+            Scenario::ZoneWals => "zonewals".to_owned(),
+            Scenario::Shared => "shared".to_owned(),
+            Scenario::Servers => "servers".to_owned(),
+            Scenario::Outages => "outages".to_owned(),
+            Scenario::LostManifest => "lostmanifest".to_owned(),
+            Scenario::Database(workload) => format!("{workload:?}").to_lowercase(),
         }
     }
 }
@@ -178,7 +187,7 @@ pub struct Config {
     /// The seed from which the parameters were drawn.
     pub seed: u64,
     /// The scenario.
-    pub kind: Kind,
+    pub kind: Scenario,
     /// Storage nodes, in three zones.
     pub nodes: u16,
     /// Whether each group has one log-only copy per zone.
@@ -213,9 +222,9 @@ pub struct Config {
     /// The network.
     pub net: NetConfig,
     /// The typical interval between faults.
-    pub chaos_us: u64,
+    pub fault_interval_us: u64,
     /// The multiplier for periodic intervals and fault durations. It is 1 in page-level runs.
-    pub pace: u64,
+    pub time_scale: u64,
     /// The time at which faults end and the run starts to quiesce.
     pub end_us: u64,
     /// The maximum number of faults. Shrinking lowers it.
@@ -235,7 +244,7 @@ impl Config {
         let mut rng = Rng::new(seed ^ 0x5eed);
         Config {
             seed,
-            kind: Kind::Pages,
+            kind: Scenario::Pages,
             nodes: NODES,
             tails: false,
             regroup: false,
@@ -257,8 +266,8 @@ impl Config {
                 loss: *rng.pick(&[0, 10, 100]),
                 duplicates: *rng.pick(&[0, 20, 100]),
             },
-            chaos_us: *rng.pick(&[20_000, 50_000, 120_000]),
-            pace: 1,
+            fault_interval_us: *rng.pick(&[20_000, 50_000, 120_000]),
+            time_scale: 1,
             end_us: 600_000,
             faults_max: u64::MAX,
             beyond: false,
@@ -270,7 +279,7 @@ impl Config {
     pub fn database(seed: u64, workload: Workload) -> Config {
         let mut rng = Rng::new(seed ^ 0xda7a);
         Config {
-            kind: Kind::Database(workload),
+            kind: Scenario::Database(workload),
             page_bytes: *rng.pick(&[1024, 2048, 4096]),
             segment_pages: *rng.pick(&[64, 64, 128]),
             segments: 1,
@@ -288,35 +297,35 @@ impl Config {
                 loss: *rng.pick(&[0, 5, 40]),
                 duplicates: *rng.pick(&[0, 20, 100]),
             },
-            chaos_us: *rng.pick(&[500_000, 1_000_000, 3_000_000]),
-            pace: 100,
+            fault_interval_us: *rng.pick(&[500_000, 1_000_000, 3_000_000]),
+            time_scale: 100,
             end_us: 60_000_000,
             ..Config::draw(seed)
         }
     }
 
     /// Draws the parameters of any scenario.
-    pub fn of(seed: u64, kind: Kind) -> Config {
+    pub fn of(seed: u64, kind: Scenario) -> Config {
         match kind {
-            Kind::Pages => Config::draw(seed),
-            Kind::ZoneWals => Config {
+            Scenario::Pages => Config::draw(seed),
+            Scenario::ZoneWals => Config {
                 kind,
                 machines: 1,
-                chaos_us: 20_000,
+                fault_interval_us: 20_000,
                 ..Config::draw(seed)
             },
-            Kind::Outages => Config {
+            Scenario::Outages => Config {
                 kind,
                 machines: 6,
                 ..Config::draw(seed)
             },
-            Kind::Shared => Config {
+            Scenario::Shared => Config {
                 kind,
-                chaos_us: Config::draw(seed).chaos_us,
+                fault_interval_us: Config::draw(seed).fault_interval_us,
                 end_us: 3_000_000,
                 ..Config::database(seed, Workload::Append)
             },
-            Kind::Tails => Config {
+            Scenario::Tails => Config {
                 kind,
                 tails: true,
                 // Use larger transfers, because two lost full copies may have to be rebuilt from one full copy and
@@ -324,42 +333,42 @@ impl Config {
                 give_bytes: 16 << 10,
                 ..Config::draw(seed)
             },
-            Kind::Backup | Kind::Branches => Config {
+            Scenario::Backup | Scenario::Branches => Config {
                 kind,
-                chaos_us: Config::draw(seed).chaos_us / 2,
+                fault_interval_us: Config::draw(seed).fault_interval_us / 2,
                 ..Config::draw(seed)
             },
-            Kind::Database(workload) => Config::database(seed, workload),
-            Kind::Wide | Kind::Servers => Config::draw(seed).spread(kind),
-            Kind::LostManifest if seed % 3 == 2 => Config::draw(seed).spread(kind),
-            Kind::LostManifest => Config {
+            Scenario::Database(workload) => Config::database(seed, workload),
+            Scenario::Wide | Scenario::Servers => Config::draw(seed).spread(kind),
+            Scenario::LostManifest if seed % 3 == 2 => Config::draw(seed).spread(kind),
+            Scenario::LostManifest => Config {
                 kind,
                 ..Config::draw(seed)
             },
-            Kind::WideTails => Config::of(seed, Kind::Tails).spread(kind),
-            Kind::Together => Config::database(seed, Workload::Replicas).spread(kind),
-            Kind::Managed => Config {
-                chaos_us: 20_000,
+            Scenario::WideTails => Config::of(seed, Scenario::Tails).spread(kind),
+            Scenario::Together => Config::database(seed, Workload::Replicas).spread(kind),
+            Scenario::Managed => Config {
+                fault_interval_us: 20_000,
                 ..Config::draw(seed).managed(kind, 16)
             },
-            Kind::Service => Config::database(seed, Workload::Replicas).managed(kind, 4),
-            Kind::Repair => Config {
-                chaos_us: 20_000,
+            Scenario::Service => Config::database(seed, Workload::Replicas).managed(kind, 4),
+            Scenario::Repair => Config {
+                fault_interval_us: 20_000,
                 ..Config::draw(seed).managed(kind, 12)
             },
-            Kind::Elastic => Config::database(seed, Workload::Endpoints).managed(kind, 2),
-            Kind::RepairTails => Config {
-                chaos_us: 20_000,
-                ..Config::of(seed, Kind::Tails).managed(kind, 12)
+            Scenario::Elastic => Config::database(seed, Workload::Endpoints).managed(kind, 2),
+            Scenario::RepairTails => Config {
+                fault_interval_us: 20_000,
+                ..Config::of(seed, Scenario::Tails).managed(kind, 12)
             },
-            Kind::Loading => Config {
+            Scenario::Loading => Config {
                 tails: Rng::new(seed ^ 0x7a11).chance(400),
                 // Use a larger repair budget: a node has megabytes of blobs, and the copies of several nodes may have
                 // to move before the run's deadline.
                 repair_bytes: 512 << 10,
                 ..Config::database(seed, Workload::Followed).managed(kind, 2)
             },
-            Kind::Embedded => {
+            Scenario::Embedded => {
                 let mut rng = Rng::new(seed ^ 0xe3be);
                 Config {
                     kind,
@@ -367,19 +376,19 @@ impl Config {
                     tails: rng.chance(400),
                     // Slow repairs, so that more faults overlap with them.
                     repair_bytes: 4 << 10,
-                    ..Config::of(seed, Kind::RepairTails)
+                    ..Config::of(seed, Scenario::RepairTails)
                 }
             }
-            Kind::EmbeddedLoading => Config {
+            Scenario::EmbeddedLoading => Config {
                 kind,
-                machines: Config::of(seed, Kind::Embedded).machines,
-                ..Config::of(seed, Kind::Loading)
+                machines: Config::of(seed, Scenario::Embedded).machines,
+                ..Config::of(seed, Scenario::Loading)
             },
         }
     }
 
     /// Spreads the run over 6 to 12 nodes and enables membership changes.
-    fn spread(self, kind: Kind) -> Config {
+    fn spread(self, kind: Scenario) -> Config {
         let mut rng = Rng::new(self.seed ^ 0x51de);
         let nodes = *rng.pick(&[6, 9, 9, 12]);
         Config {
@@ -393,7 +402,7 @@ impl Config {
     }
 
     /// Turns the run into a managed one, on twelve machines with one node each.
-    fn managed(self, kind: Kind, segments_max: u64) -> Config {
+    fn managed(self, kind: Scenario, segments_max: u64) -> Config {
         let mut rng = Rng::new(self.seed ^ 0x3a9e);
         Config {
             kind,
@@ -408,13 +417,13 @@ impl Config {
     }
 
     /// True for every eighth seed: the writer then reads from any copy, and nodes transfer pages in small parts.
-    pub(crate) fn is_rough(&self) -> bool {
+    pub(crate) fn stresses_reads_and_transfers(&self) -> bool {
         self.seed % 8 == 7
     }
 
     /// The size of one part of a transfer between nodes. Repairs in managed runs expect a whole group at once.
     pub(crate) fn part_bytes(&self) -> u64 {
-        match self.is_rough() && !self.kind.is_managed() {
+        match self.stresses_reads_and_transfers() && !self.kind.is_managed() {
             true => self.give_bytes,
             false => u64::MAX,
         }

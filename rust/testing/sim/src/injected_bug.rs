@@ -6,7 +6,7 @@
 
 use aurora_page::injected_bug::Bug;
 
-use crate::config::Kind;
+use crate::config::Scenario;
 use crate::workloads::Workload;
 
 /// A bug that can be injected into a run.
@@ -138,7 +138,7 @@ impl InjectedBug {
     }
 
     /// The scenario needed to expose this bug, if it needs a particular one.
-    pub fn only_in(self) -> Option<Kind> {
+    pub fn only_in(self) -> Option<Scenario> {
         match self {
             InjectedBug::SealedWithoutFlush
             | InjectedBug::TornObjectAccepted
@@ -157,23 +157,25 @@ impl InjectedBug {
                 | Bug::ManifestOverwritten
                 | Bug::LostRangeLeftOut
                 | Bug::BlobOverwritten,
-            ) => Some(Kind::Backup),
-            InjectedBug::In(Bug::TailReleasesAll | Bug::TailPassesForFull) => Some(Kind::Tails),
+            ) => Some(Scenario::Backup),
+            InjectedBug::In(Bug::TailReleasesAll | Bug::TailPassesForFull) => Some(Scenario::Tails),
             InjectedBug::PagesFoldedTwice | InjectedBug::In(Bug::PatchesIgnored) => {
-                Some(Kind::Database(Workload::Scans))
+                Some(Scenario::Database(Workload::Scans))
             }
-            InjectedBug::In(Bug::ForkForgetsMemory | Bug::ForkWithoutBlobs) => Some(Kind::Branches),
-            InjectedBug::In(Bug::LoadsForgotten) => Some(Kind::Database(Workload::Followed)),
+            InjectedBug::In(Bug::ForkForgetsMemory | Bug::ForkWithoutBlobs) => {
+                Some(Scenario::Branches)
+            }
+            InjectedBug::In(Bug::LoadsForgotten) => Some(Scenario::Database(Workload::Followed)),
             InjectedBug::In(
                 Bug::EpochConfirmedByOne | Bug::AnyNodeKnowsTheCommit | Bug::AdmittedUntold,
-            ) => Some(Kind::Servers),
+            ) => Some(Scenario::Servers),
             InjectedBug::In(Bug::CrashedNodesTrusted | Bug::DiscardedUnnoticed) => {
-                Some(Kind::Outages)
+                Some(Scenario::Outages)
             }
             InjectedBug::In(Bug::FirstManifestTaken | Bug::ManifestCopyUnchecked) => {
-                Some(Kind::LostManifest)
+                Some(Scenario::LostManifest)
             }
-            InjectedBug::TierIgnored => Some(Kind::Service),
+            InjectedBug::TierIgnored => Some(Scenario::Service),
             InjectedBug::SilenceUnnoticed
             | InjectedBug::HangUnnoticed
             | InjectedBug::ReplacedAtOnce
@@ -184,21 +186,21 @@ impl InjectedBug {
                 | Bug::RepairsOneByOne
                 | Bug::FailedRepairForgotten
                 | Bug::FailedSourceKept,
-            ) => Some(Kind::Managed),
+            ) => Some(Scenario::Managed),
             InjectedBug::ZoneNeverLeft
             | InjectedBug::ZoneLeftUnasked
             | InjectedBug::LossUnnoticed
             | InjectedBug::LostStillCounts
-            | InjectedBug::In(Bug::RebuiltBeforeQuorum) => Some(Kind::Repair),
+            | InjectedBug::In(Bug::RebuiltBeforeQuorum) => Some(Scenario::Repair),
             InjectedBug::In(Bug::LostSourceAwaited) | InjectedBug::GivenUpBetweenRecords => {
-                Some(Kind::RepairTails)
+                Some(Scenario::RepairTails)
             }
             InjectedBug::GrowsOnDemandOnly
             | InjectedBug::StaysNearlyFull
             | InjectedBug::LagIgnored
             | InjectedBug::ConnectionsIgnored
             | InjectedBug::DeadReaderTaken
-            | InjectedBug::SessionForgets => Some(Kind::Elastic),
+            | InjectedBug::SessionForgets => Some(Scenario::Elastic),
             InjectedBug::In(
                 Bug::ForwardedNotValidated
                 | Bug::IdentityNotStored
@@ -209,7 +211,7 @@ impl InjectedBug {
                 | Bug::LostLocksAssumed
                 | Bug::AcknowledgedBeforePublished
                 | Bug::ReadPointsNotAwaited,
-            ) => Some(Kind::Shared),
+            ) => Some(Scenario::Shared),
             _ => None,
         }
     }

@@ -7,7 +7,7 @@
 //!
 //! Terms used in this crate:
 //!
-//! - A *run* (`World`) is one simulation of one seed. Its *scenario* (`Kind`) sets the topology, workload and faults.
+//! - A *run* (`Simulation`) is one simulation of one seed. Its *scenario* (`Scenario`) sets the topology, workload and faults.
 //! - A *page-level* run has no database engine: it writes random mini-transactions (MTRs) straight to the volume.
 //! - In a *managed* run, `aurora-control` detects failures and reacts, once per *control tick*.
 //! - The *model* records every MTR that was assigned LSNs. *Checkers* compare the system with it.
@@ -17,14 +17,14 @@
 //! - An *instance* is a database process. Its *members* are its engines, a writer and replicas, indexed by *seat*.
 //! - A number in square brackets refers to an invariant in `docs/design/invariants.md`.
 //!
-//! The folders group code by topic. Most of them extend `World`, so only `env` is a strict layer.
+//! The folders group code by topic. Most of them extend `Simulation`, so only `env` is a strict layer.
 //!
 //! | Module | Role |
 //! |---|---|
 //! | `env` | virtual time, randomness, network, disks and the metadata store |
 //! | `config` | the scenarios, and the parameters drawn from a seed |
 //! | `injected_bug` | bugs that prove that the checkers can fail |
-//! | `world` | the event loop of one run, its messages and its trace |
+//! | `simulation` | the event loop of one run, its messages and its trace |
 //! | `storage` | machines and storage nodes |
 //! | `writer` | recovery, the writer, rebalancing and backtrack |
 //! | `database` | engines, replicas, failover and client sessions |
@@ -54,14 +54,14 @@ pub mod report;
 pub mod scale;
 pub mod shared;
 pub mod shrink;
+pub mod simulation;
 pub mod storage;
 pub mod workloads;
-pub mod world;
 pub mod writer;
 
-pub use config::{Config, Kind};
+pub use config::{Config, Scenario};
 pub use injected_bug::InjectedBug;
 pub use managed::Occurrence;
 pub use report::Report;
+pub use simulation::Simulation;
 pub use workloads::Workload;
-pub use world::World;

@@ -8,7 +8,7 @@ use std::time::Instant;
 
 use aurora_sim::scale::{GROUPS_OF_128_TIB, Scale, measure};
 use aurora_sim::shrink::shrink;
-use aurora_sim::{Config, InjectedBug, Kind, Report, World};
+use aurora_sim::{Config, InjectedBug, Report, Scenario, Simulation};
 
 /// Uses mimalloc, which is faster than the system allocator. It is set here and not in the library, because the fuzzer
 /// links the library and has its own allocator.
@@ -33,7 +33,7 @@ const USAGE: &str =
 #[derive(Default)]
 struct Arguments {
     seeds: Range<u64>,
-    kind: Option<Kind>,
+    kind: Option<Scenario>,
     bug: Option<InjectedBug>,
     mutations: bool,
     scale: bool,
@@ -81,7 +81,7 @@ impl Arguments {
     fn config(&self, seed: u64, bug: Option<InjectedBug>) -> Config {
         let only = bug.and_then(InjectedBug::only_in);
         let kind = self.kind.or(only).unwrap_or_else(|| {
-            let kinds: Vec<Kind> = Kind::all().collect();
+            let kinds: Vec<Scenario> = Scenario::all().collect();
             kinds[seed as usize % kinds.len()]
         });
         let mut config = Config::of(seed, kind);
@@ -105,12 +105,12 @@ fn range(text: &str) -> Result<Range<u64>, String> {
     }
 }
 
-fn kind(name: &str) -> Result<Option<Kind>, String> {
+fn kind(name: &str) -> Result<Option<Scenario>, String> {
     if name == "all" {
         return Ok(None);
     }
-    let found = Kind::all().find(|kind| kind.name() == name);
-    let known: Vec<String> = Kind::all().map(Kind::name).collect();
+    let found = Scenario::all().find(|kind| kind.name() == name);
+    let known: Vec<String> = Scenario::all().map(Scenario::name).collect();
     found
         .map(Some)
         .ok_or_else(|| format!("unknown kind {name}; known: {}", known.join(" ")))
@@ -176,7 +176,7 @@ fn report_failure(config: &Config, report: Report) {
     let what = report.failure.clone().unwrap_or_default();
     println!("FAILED {}\n  {what}", line(config, &report));
     let (small, report, tries) = shrink(config, report);
-    let traced = World::run_traced(small.clone());
+    let traced = Simulation::run_traced(small.clone());
     let what = traced.failure.unwrap_or_default();
     let lines: Vec<&str> = traced.trace.lines().collect();
     println!("the last events:");
@@ -215,7 +215,7 @@ fn run(
                         break;
                     }
                     let config = config(seed);
-                    let report = World::run(config.clone());
+                    let report = Simulation::run(config.clone());
                     if send.send((config, report)).is_err() {
                         break;
                     }
@@ -235,7 +235,7 @@ fn run(
     clippy::disallowed_methods,
     reason = "only the program measures how long worlds take"
 )]
-fn worlds(arguments: &Arguments, jobs: usize) -> bool {
+fn run_seeds(arguments: &Arguments, jobs: usize) -> bool {
     let began = Instant::now();
     let (mut done, mut virtual_us, mut stopped, mut late) = (0u64, 0u64, 0u64, 0u64);
     let mut failed: Vec<(Config, Report)> = Vec::new();
@@ -308,12 +308,12 @@ fn mutations(arguments: &Arguments, jobs: usize) -> bool {
         let name = bug.name();
         match caught {
             Some((config, what)) => {
-                let story: String = what.chars().take(90).collect();
+                let description: String = what.chars().take(90).collect();
                 println!(
                     "| `{name}` | {} | {}: {} |",
                     config.seed - arguments.seeds.start + 1,
                     config.kind.name(),
-                    story.replace('|', "/")
+                    description.replace('|', "/")
                 );
             }
             None => {
@@ -431,7 +431,7 @@ fn main() -> ExitCode {
     };
     let fine = if arguments.trace {
         let config = arguments.config(arguments.seeds.start, arguments.bug);
-        let report = World::run_traced(config.clone());
+        let report = Simulation::run_traced(config.clone());
         print!("{}", report.trace);
         match &report.failure {
             Some(what) => println!("FAILED {}\n  {what}", line(&config, &report)),
@@ -443,7 +443,7 @@ fn main() -> ExitCode {
     } else if arguments.mutations {
         mutations(&arguments, jobs)
     } else {
-        worlds(&arguments, jobs)
+        run_seeds(&arguments, jobs)
     };
     if fine {
         ExitCode::SUCCESS

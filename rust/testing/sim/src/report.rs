@@ -33,7 +33,7 @@ pub struct Report {
     /// Objects of a backup that were deleted.
     pub objects_deleted: u64,
     /// Backtracks.
-    pub travels: u64,
+    pub backtracks: u64,
     /// Backtracks that resumed an abandoned timeline.
     pub resumed: u64,
     /// Lost manifests that were rebuilt from the nodes.

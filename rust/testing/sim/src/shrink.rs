@@ -9,7 +9,7 @@
 
 use crate::config::Config;
 use crate::report::Report;
-use crate::world::World;
+use crate::simulation::Simulation;
 
 /// The maximum number of runs spent on shrinking.
 const TRIES: u32 = 24;
@@ -57,7 +57,7 @@ impl Best {
     fn attempt(&mut self, smaller: impl FnOnce(&mut Config)) -> bool {
         let mut config = self.config.clone();
         smaller(&mut config);
-        let report = World::run(config.clone());
+        let report = Simulation::run(config.clone());
         self.tries += 1;
         let same = report.failure.is_some() && report.kind_of_failure() == self.kind;
         if same {

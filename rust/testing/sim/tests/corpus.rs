@@ -5,42 +5,42 @@
 
 use std::collections::BTreeSet;
 
-use aurora_sim::{Config, Kind, Workload, World};
+use aurora_sim::{Config, Scenario, Simulation, Workload};
 
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
-struct Past {
-    kind: Kind,
+struct Regression {
+    kind: Scenario,
     seed: u64,
     /// The `--faults` and `--end` values of the shrunk run.
     faults: Option<u64>,
     end_us: Option<u64>,
     /// What went wrong.
-    story: &'static str,
+    description: &'static str,
 }
 
-const fn database(workload: Workload, seed: u64, story: &'static str) -> Past {
-    Past {
-        kind: Kind::Database(workload),
+const fn database(workload: Workload, seed: u64, description: &'static str) -> Regression {
+    Regression {
+        kind: Scenario::Database(workload),
         seed,
         faults: None,
         end_us: None,
-        story,
+        description,
     }
 }
 
-const fn branches(seed: u64, story: &'static str) -> Past {
-    Past {
-        kind: Kind::Branches,
+const fn branches(seed: u64, description: &'static str) -> Regression {
+    Regression {
+        kind: Scenario::Branches,
         seed,
         faults: None,
         end_us: None,
-        story,
+        description,
     }
 }
 
-const CORPUS: &[Past] = &[
+const CORPUS: &[Regression] = &[
     database(
         Workload::Indexes,
         117,
@@ -120,80 +120,80 @@ const CORPUS: &[Past] = &[
         340,
         "what a copy had told before a way back was held against it after a way forward",
     ),
-    Past {
-        kind: Kind::Pages,
+    Regression {
+        kind: Scenario::Pages,
         seed: 10,
         faults: None,
         end_us: None,
-        story: "a disk wrote a block of the log beside its place, and the log was refused as that of other nodes",
+        description: "a disk wrote a block of the log beside its place, and the log was refused as that of other nodes",
     },
     database(
         Workload::Large,
         85,
         "the disk of a node was slow; a sync that had queued behind its work still waited for it when the disk was well again",
     ),
-    Past {
-        kind: Kind::Backup,
+    Regression {
+        kind: Scenario::Backup,
         seed: 2556,
         faults: Some(20),
         end_us: Some(581_250),
-        story: "an idle volume that had gone back and forward was given a new base every day, for ever",
+        description: "an idle volume that had gone back and forward was given a new base every day, for ever",
     },
-    Past {
-        kind: Kind::Backup,
+    Regression {
+        kind: Scenario::Backup,
         seed: 3045,
         faults: None,
         end_us: None,
-        story: "a rebuilt node took an install for its predecessor, and counted as having what that one had",
+        description: "a rebuilt node took an install for its predecessor, and counted as having what that one had",
     },
-    Past {
-        kind: Kind::Backup,
+    Regression {
+        kind: Scenario::Backup,
         seed: 2609,
         faults: None,
         end_us: None,
-        story: "a node lost the epoch in a crash, and a quiet writer never heard of that",
+        description: "a node lost the epoch in a crash, and a quiet writer never heard of that",
     },
-    Past {
-        kind: Kind::Backup,
+    Regression {
+        kind: Scenario::Backup,
         seed: 1228,
         faults: Some(34),
         end_us: Some(363_462),
-        story: "a History that the cluster had forgotten stayed open in the backup, and had what was written after it",
+        description: "a History that the cluster had forgotten stayed open in the backup, and had what was written after it",
     },
-    Past {
-        kind: Kind::Backup,
+    Regression {
+        kind: Scenario::Backup,
         seed: 268,
         faults: Some(7),
         end_us: None,
-        story: "the mending of that cut off a History that was known to its end",
+        description: "the mending of that cut off a History that was known to its end",
     },
-    Past {
-        kind: Kind::Backup,
+    Regression {
+        kind: Scenario::Backup,
         seed: 1112,
         faults: None,
         end_us: None,
-        story: "a base was deleted that alone could give back the end of a History that a backtrack had left",
+        description: "a base was deleted that alone could give back the end of a History that a backtrack had left",
     },
-    Past {
-        kind: Kind::Backup,
+    Regression {
+        kind: Scenario::Backup,
         seed: 546,
         faults: None,
         end_us: None,
-        story: "a late manifest brought a base with the number of a running one, and readers saw only one of the two",
+        description: "a late manifest brought a base with the number of a running one, and readers saw only one of the two",
     },
-    Past {
-        kind: Kind::Backup,
+    Regression {
+        kind: Scenario::Backup,
         seed: 265,
         faults: None,
         end_us: None,
-        story: "a replaced owner went on deleting, and removed a layer that its successor's base had taken over",
+        description: "a replaced owner went on deleting, and removed a layer that its successor's base had taken over",
     },
-    Past {
-        kind: Kind::Backup,
+    Regression {
+        kind: Scenario::Backup,
         seed: 467,
         faults: None,
         end_us: None,
-        story: "a late manifest dropped a layer that a running base reused, and the next one listed that base without it",
+        description: "a late manifest dropped a layer that a running base reused, and the next one listed that base without it",
     },
     database(
         Workload::Large,
@@ -210,7 +210,7 @@ const CORPUS: &[Past] = &[
         7095,
         "an identity that was written anew and not synced was read as sound, and gone after a crash",
     ),
-    Past {
+    Regression {
         faults: Some(10),
         end_us: Some(12_500_000),
         ..database(
@@ -229,61 +229,61 @@ const CORPUS: &[Past] = &[
         45,
         "a load that ended while one writer handed over to another stayed under way for ever, with its extents",
     ),
-    Past {
-        kind: Kind::WideTails,
+    Regression {
+        kind: Scenario::WideTails,
         seed: 357,
         faults: None,
         end_us: None,
-        story: "a node knew what was left, got a copy of another group, and that one passed for whole when the volume went forward",
+        description: "a node knew what was left, got a copy of another group, and that one passed for whole when the volume went forward",
     },
-    Past {
-        kind: Kind::Managed,
+    Regression {
+        kind: Scenario::Managed,
         seed: 23,
         faults: None,
         end_us: None,
-        story: "a group that had got one of two copies back kept its place before one that lacked two",
+        description: "a group that had got one of two copies back kept its place before one that lacked two",
     },
-    Past {
-        kind: Kind::Managed,
+    Regression {
+        kind: Scenario::Managed,
         seed: 101,
         faults: None,
         end_us: None,
-        story: "a late acknowledgement of a dropped copy counted for the empty one that its node got next",
+        description: "a late acknowledgement of a dropped copy counted for the empty one that its node got next",
     },
-    Past {
-        kind: Kind::Repair,
+    Regression {
+        kind: Scenario::Repair,
         seed: 81,
         faults: None,
         end_us: None,
-        story: "a recovery started over and overtook a later one, and the checker of outages saw no writer",
+        description: "a recovery started over and overtook a later one, and the checker of outages saw no writer",
     },
-    Past {
-        kind: Kind::RepairTails,
+    Regression {
+        kind: Scenario::RepairTails,
         seed: 47,
         faults: None,
         end_us: None,
-        story: "a recovery heard two tails and an empty full copy, and took for lost what a full copy had that was cut off",
+        description: "a recovery heard two tails and an empty full copy, and took for lost what a full copy had that was cut off",
     },
-    Past {
-        kind: Kind::RepairTails,
+    Regression {
+        kind: Scenario::RepairTails,
         seed: 2049,
         faults: None,
         end_us: None,
-        story: "a plan was followed after the moves that it had counted on were reverted, and took copies from a zone that was even",
+        description: "a plan was followed after the moves that it had counted on were reverted, and took copies from a zone that was even",
     },
-    Past {
-        kind: Kind::RepairTails,
+    Regression {
+        kind: Scenario::RepairTails,
         seed: 2016,
         faults: None,
         end_us: None,
-        story: "the same, where one move was reverted because its newcomer was lost, and that node was made anew at once",
+        description: "the same, where one move was reverted because its newcomer was lost, and that node was made anew at once",
     },
-    Past {
-        kind: Kind::Embedded,
+    Regression {
+        kind: Scenario::Embedded,
         seed: 1018,
         faults: None,
         end_us: None,
-        story: "a tail passed over to the VDL, which was no record of its group; the next one was cut off, and the volume did not open",
+        description: "a tail passed over to the VDL, which was no record of its group; the next one was cut off, and the volume did not open",
     },
 ];
 
@@ -302,14 +302,14 @@ fn regression_seeds_pass() {
             end_us: past.end_us.unwrap_or(drawn.end_us),
             ..drawn
         };
-        let report = World::run(config);
+        let report = Simulation::run(config);
         assert_eq!(
             report.failure,
             None,
             "{} {}: {}",
             past.kind.name(),
             past.seed,
-            past.story
+            past.description
         );
         assert!(
             report.acknowledged > 0 && report.opened > 0,

@@ -2,7 +2,7 @@
 
 use aurora_page::injected_bug::Bug;
 use aurora_sim::shrink::shrink;
-use aurora_sim::{Config, InjectedBug, Kind, Workload, World};
+use aurora_sim::{Config, InjectedBug, Scenario, Simulation, Workload};
 
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
@@ -10,13 +10,13 @@ static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 /// A run that exposes an injected bug.
 struct Known {
     bug: InjectedBug,
-    kind: Kind,
+    kind: Scenario,
     seed: u64,
     /// The start of the failure message, with `#` for each run-specific number.
     says: &'static str,
 }
 
-const fn known(bug: InjectedBug, kind: Kind, seed: u64, says: &'static str) -> Known {
+const fn known(bug: InjectedBug, kind: Scenario, seed: u64, says: &'static str) -> Known {
     Known {
         bug,
         kind,
@@ -30,757 +30,757 @@ const fn known(bug: InjectedBug, kind: Kind, seed: u64, says: &'static str) -> K
 const KNOWN: [Known; 126] = [
     known(
         InjectedBug::In(Bug::EpochConfirmedByOne),
-        Kind::Servers,
+        Scenario::Servers,
         35,
         "[18] i# confirms its epoch after a commit",
     ),
     known(
         InjectedBug::In(Bug::AnyNodeKnowsTheCommit),
-        Kind::Servers,
+        Scenario::Servers,
         0,
         "[21] i# finds the commit",
     ),
     known(
         InjectedBug::In(Bug::AdmittedUntold),
-        Kind::Servers,
+        Scenario::Servers,
         4,
         "[20] n# drops pg#, on which the writer counts",
     ),
     known(
         InjectedBug::In(Bug::LateAckOfLostNode),
-        Kind::Repair,
+        Scenario::Repair,
         0,
         "renewal: a node counts for what it lacks",
     ),
     known(
         InjectedBug::In(Bug::LateAckOfMovedCopy),
-        Kind::Managed,
+        Scenario::Managed,
         0,
         "renewal: a node counts for what it lacks",
     ),
     known(
         InjectedBug::In(Bug::IncompleteCopyServes),
-        Kind::Database(Workload::Append),
+        Scenario::Database(Workload::Append),
         31,
         "[5] record # of page # follows",
     ),
     known(
         InjectedBug::In(Bug::UnknownSlotReused),
-        Kind::Shared,
+        Scenario::Shared,
         10,
         "shared: [10] lost",
     ),
     known(
         InjectedBug::In(Bug::ForwardedNotValidated),
-        Kind::Shared,
+        Scenario::Shared,
         0,
         "shared: G2",
     ),
     known(
         InjectedBug::In(Bug::IdentityNotStored),
-        Kind::Shared,
+        Scenario::Shared,
         0,
         "shared: [15] G1a",
     ),
     known(
         InjectedBug::In(Bug::EarlierCommitCounts),
-        Kind::Shared,
+        Scenario::Shared,
         0,
         "shared: [10] lost",
     ),
     known(
         InjectedBug::In(Bug::ResentWithoutAsking),
-        Kind::Shared,
+        Scenario::Shared,
         0,
         "shared: [15] G1a",
     ),
     known(
         InjectedBug::In(Bug::MissedCommitsIgnored),
-        Kind::Shared,
+        Scenario::Shared,
         1,
         "shared: [10] lost",
     ),
     known(
         InjectedBug::In(Bug::LostLocksAssumed),
-        Kind::Shared,
+        Scenario::Shared,
         0,
         "[16] the follower sent a row that it has not locked",
     ),
     known(
         InjectedBug::In(Bug::AcknowledgedBeforePublished),
-        Kind::Shared,
+        Scenario::Shared,
         0,
         "shared: G-single",
     ),
     known(
         InjectedBug::In(Bug::ReadPointsNotAwaited),
-        Kind::Shared,
+        Scenario::Shared,
         0,
         "[19] shared: a snapshot was collected",
     ),
     known(
         InjectedBug::In(Bug::CrashedNodesTrusted),
-        Kind::Outages,
+        Scenario::Outages,
         3,
         "[10] i# has lost LSN #, and did not wait for the absent nodes",
     ),
     known(
         InjectedBug::In(Bug::DiscardedUnnoticed),
-        Kind::Outages,
+        Scenario::Outages,
         3,
         "[10] LSN # is lost, and no node says so",
     ),
     known(
         InjectedBug::In(Bug::ShortestWalWins),
-        Kind::ZoneWals,
+        Scenario::ZoneWals,
         5,
         "[12] n# promised",
     ),
     known(
         InjectedBug::In(Bug::FirstManifestTaken),
-        Kind::LostManifest,
+        Scenario::LostManifest,
         29,
         "[4] the lost manifest is not rebuilt",
     ),
     known(
         InjectedBug::In(Bug::ManifestCopyUnchecked),
-        Kind::LostManifest,
+        Scenario::LostManifest,
         0,
-        "[10] Numbered {",
+        "[10] ModelMtr {",
     ),
     known(
         InjectedBug::In(Bug::AuthorNotNamed),
-        Kind::Pages,
+        Scenario::Pages,
         3,
         "[4] i# and i# have both taken e#",
     ),
     known(
         InjectedBug::WriterOutlivesBranch,
-        Kind::Pages,
+        Scenario::Pages,
         0,
         "[12] i# of e# acknowledges",
     ),
     known(
         InjectedBug::In(Bug::InstallAssumed),
-        Kind::Database(Workload::Bank),
+        Scenario::Database(Workload::Bank),
         0,
         "page # at # of n#: expected",
     ),
     known(
         InjectedBug::GivenUpBetweenRecords,
-        Kind::RepairTails,
+        Scenario::RepairTails,
         1,
         "tails: pg# is given up to #, and ends with # there",
     ),
     known(
         InjectedBug::In(Bug::FailedRepairForgotten),
-        Kind::Managed,
+        Scenario::Managed,
         0,
         "[14] repairs: not tried again",
     ),
     known(
         InjectedBug::In(Bug::FailedSourceKept),
-        Kind::Managed,
+        Scenario::Managed,
         0,
         "repairs: the source that failed is asked again",
     ),
     known(
         InjectedBug::In(Bug::LostSourceAwaited),
-        Kind::RepairTails,
+        Scenario::RepairTails,
         0,
         "[14] repairs: all full copies wait for each other",
     ),
     known(
         InjectedBug::ZoneNeverLeft,
-        Kind::Repair,
+        Scenario::Repair,
         2,
         "moves: a copy is not replaced",
     ),
     known(
         InjectedBug::ZoneLeftUnasked,
-        Kind::Repair,
+        Scenario::Repair,
         5,
         "zones: a group lies as",
     ),
     known(
         InjectedBug::LossUnnoticed,
-        Kind::Repair,
+        Scenario::Repair,
         0,
         "renewal: nobody makes them anew",
     ),
     known(
         InjectedBug::LostStillCounts,
-        Kind::Repair,
+        Scenario::Repair,
         0,
         "renewal: a node counts for what it lacks",
     ),
     known(
         InjectedBug::In(Bug::RebuiltBeforeQuorum),
-        Kind::Repair,
+        Scenario::Repair,
         0,
         "[10] renewal: no quorum of the others",
     ),
     known(
         InjectedBug::GrowsOnDemandOnly,
-        Kind::Elastic,
+        Scenario::Elastic,
         0,
         "growth: too late",
     ),
     known(
         InjectedBug::StaysNearlyFull,
-        Kind::Elastic,
+        Scenario::Elastic,
         1,
         "growth: without need",
     ),
     known(
         InjectedBug::LagIgnored,
-        Kind::Elastic,
+        Scenario::Elastic,
         0,
         "readers: one that lags",
     ),
     known(
         InjectedBug::ConnectionsIgnored,
-        Kind::Elastic,
+        Scenario::Elastic,
         0,
         "readers: a busier one",
     ),
     known(
         InjectedBug::DeadReaderTaken,
-        Kind::Elastic,
+        Scenario::Elastic,
         2,
         "readers: no living replica",
     ),
     known(
         InjectedBug::SessionForgets,
-        Kind::Elastic,
+        Scenario::Elastic,
         0,
         "endpoints: a session goes back",
     ),
     known(
         InjectedBug::SilenceUnnoticed,
-        Kind::Managed,
+        Scenario::Managed,
         1,
         "failover: nobody takes over from",
     ),
     known(
         InjectedBug::TierIgnored,
-        Kind::Service,
+        Scenario::Service,
         1,
         "promotion: the wrong replica",
     ),
     known(
         InjectedBug::HangUnnoticed,
-        Kind::Managed,
+        Scenario::Managed,
         0,
         "silence: the disks of",
     ),
     known(
         InjectedBug::ReplacedAtOnce,
-        Kind::Managed,
+        Scenario::Managed,
         0,
         "moves: a copy is taken without need",
     ),
     known(
         InjectedBug::DrainIgnored,
-        Kind::Managed,
+        Scenario::Managed,
         0,
         "moves: a group is left waiting",
     ),
     known(
         InjectedBug::In(Bug::RepairsUnordered),
-        Kind::Managed,
+        Scenario::Managed,
         0,
         "repairs: out of order",
     ),
     known(
         InjectedBug::In(Bug::RepairsOneByOne),
-        Kind::Managed,
+        Scenario::Managed,
         0,
         "repairs: a wrong number at once",
     ),
     known(
         InjectedBug::DebtForgotten,
-        Kind::Managed,
+        Scenario::Managed,
         0,
         "repairs: over budget",
     ),
     known(
         InjectedBug::In(Bug::LostRangeLeftOut),
-        Kind::Backup,
+        Scenario::Backup,
         303,
         "[backup] restore of manifest # to Latest: page #",
     ),
     known(
         InjectedBug::PagesFoldedTwice,
-        Kind::Database(Workload::Scans),
+        Scenario::Database(Workload::Scans),
         1,
         "scans: table load#_# at # gives Ok(",
     ),
     known(
         InjectedBug::In(Bug::PatchesIgnored),
-        Kind::Database(Workload::Scans),
+        Scenario::Database(Workload::Scans),
         0,
         "scans: table load#_# at # gives Ok(",
     ),
     known(
         InjectedBug::In(Bug::TailReleasesAll),
-        Kind::Tails,
+        Scenario::Tails,
         0,
         "[10] n# has given up pg# to #, of which",
     ),
     known(
         InjectedBug::In(Bug::TailPassesForFull),
-        Kind::Tails,
+        Scenario::Tails,
         2,
         "n# cannot read page # at #: page",
     ),
     known(
         InjectedBug::In(Bug::StepUnsettled),
-        Kind::Wide,
+        Scenario::Wide,
         0,
         "[10] pg# is to be complete to # on a write quorum of",
     ),
     known(
         InjectedBug::AcknowledgeBeforeSync,
-        Kind::Pages,
+        Scenario::Pages,
         1,
         "[8] n# told that pg# is complete",
     ),
     known(
         InjectedBug::QuorumOfThree,
-        Kind::Pages,
+        Scenario::Pages,
         0,
         "n# cannot read page # at #:",
     ),
     known(
         InjectedBug::FenceNotPersisted,
-        Kind::Pages,
+        Scenario::Pages,
         0,
         "[12] n# promised e# for pg#, and",
     ),
     known(
         InjectedBug::FenceIgnored,
-        Kind::Database(Workload::Ring),
+        Scenario::Database(Workload::Ring),
         3,
-        "[10] Numbered {",
+        "[10] ModelMtr {",
     ),
     known(
         InjectedBug::HistoryIgnored,
-        Kind::Pages,
+        Scenario::Pages,
         0,
-        "[10] Numbered { origin: VolumeId(#), base: Lsn(#),",
+        "[10] ModelMtr { origin: VolumeId(#), base: Lsn(#),",
     ),
     known(
         InjectedBug::WindowNotSkipped,
-        Kind::Pages,
+        Scenario::Pages,
         0,
-        "[3] LSNs #..# are given again: Numbered",
+        "[3] LSNs #..# are given again: ModelMtr",
     ),
     known(
         InjectedBug::RecoveryFromTwo,
-        Kind::Pages,
+        Scenario::Pages,
         134,
         "[10] i# cannot recover: pg#: the records after LSN",
     ),
     known(
         InjectedBug::NoReplication,
-        Kind::Pages,
+        Scenario::Pages,
         2,
         "[10] pg# is to be complete to # on a write quorum of",
     ),
     known(
         InjectedBug::In(Bug::LostCopyNotNoticed),
-        Kind::Database(Workload::Bank),
+        Scenario::Database(Workload::Bank),
         0,
         "[14] the volume does not come to",
     ),
     known(
         InjectedBug::CopyDiverges,
-        Kind::Pages,
+        Scenario::Pages,
         0,
         "page # at # of n#: expected",
     ),
     known(
         InjectedBug::In(Bug::TrimBeforeFlush),
-        Kind::Pages,
+        Scenario::Pages,
         0,
         "[8] n# told that pg# is complete",
     ),
     known(
         InjectedBug::CommitInTwoParts,
-        Kind::Database(Workload::Ring),
+        Scenario::Database(Workload::Ring),
         0,
         "[6] ring: at # the ring closes",
     ),
     known(
         InjectedBug::ReadAnywhere,
-        Kind::Database(Workload::Append),
+        Scenario::Database(Workload::Append),
         3,
         "append: refused: table \"aurora.tables\" does not exist at",
     ),
     known(
         InjectedBug::In(Bug::ReferenceBeforeQuorum),
-        Kind::Database(Workload::Load),
+        Scenario::Database(Workload::Load),
         0,
         "record # refers to blob #b#, which",
     ),
     known(
         InjectedBug::In(Bug::ReferenceWithoutBlob),
-        Kind::Database(Workload::Load),
+        Scenario::Database(Workload::Load),
         0,
         "n# is complete to #, beyond the",
     ),
     known(
         InjectedBug::In(Bug::GossipWithoutBlob),
-        Kind::Database(Workload::Load),
+        Scenario::Database(Workload::Load),
         0,
         "n# is complete to #, beyond the reference",
     ),
     known(
         InjectedBug::In(Bug::PromotedBehind),
-        Kind::Database(Workload::Replicas),
+        Scenario::Database(Workload::Replicas),
         0,
         "[5] record # of page # follows",
     ),
     known(
         InjectedBug::RedoInParts,
-        Kind::Database(Workload::Replicas),
+        Scenario::Database(Workload::Replicas),
         0,
         "bank: at # the index has [[Int(#),",
     ),
     known(
         InjectedBug::In(Bug::ManifestBeforeObjects),
-        Kind::Backup,
+        Scenario::Backup,
         5,
         "[backup] restore of manifest # to",
     ),
     known(
         InjectedBug::In(Bug::DeletedBeforeManifest),
-        Kind::Backup,
+        Scenario::Backup,
         0,
         "[backup] restore of manifest # to Latest: base/",
     ),
     known(
         InjectedBug::In(Bug::ManifestOverwritten),
-        Kind::Backup,
+        Scenario::Backup,
         46,
         "[backup] restore of manifest # to Promised(History([Interval",
     ),
     known(
         InjectedBug::SealedWithoutFlush,
-        Kind::Backup,
+        Scenario::Backup,
         3,
         "[backup] restore of manifest # to Latest: page #: expected LSN",
     ),
     known(
         InjectedBug::TornObjectAccepted,
-        Kind::Backup,
+        Scenario::Backup,
         0,
         "[backup] restore of manifest # to",
     ),
     known(
         InjectedBug::InventoryUnfenced,
-        Kind::Pages,
+        Scenario::Pages,
         1,
         "[10] pg# is to be complete to #",
     ),
     known(
         InjectedBug::In(Bug::ImageAboveVdl),
-        Kind::Pages,
+        Scenario::Pages,
         0,
         "layer # of n# has images up",
     ),
     known(
         InjectedBug::SplitInTwoParts,
-        Kind::Database(Workload::Indexes),
+        Scenario::Database(Workload::Indexes),
         7,
         "indexes: at # by_tag has #",
     ),
     known(
         InjectedBug::PanicAtStart,
-        Kind::Pages,
+        Scenario::Pages,
         0,
         "panicked: a machine starts once",
     ),
     known(
         InjectedBug::In(Bug::ReadOnlyAtNumbered),
-        Kind::Database(Workload::Append),
+        Scenario::Database(Workload::Append),
         2,
         "append: [15] G1a, a read of what",
     ),
     known(
         InjectedBug::In(Bug::FirstCommitterIgnored),
-        Kind::Database(Workload::Ring),
+        Scenario::Database(Workload::Ring),
         0,
         "[6] ring: at # the ring closes",
     ),
     known(
         InjectedBug::In(Bug::ConflictNotNoted),
-        Kind::Database(Workload::Ring),
+        Scenario::Database(Workload::Ring),
         0,
         "[6] ring: at # the ring closes",
     ),
     known(
         InjectedBug::In(Bug::ConflictFloorIgnored),
-        Kind::Database(Workload::Bank),
+        Scenario::Database(Workload::Bank),
         7,
         "bank: at # the sum of #",
     ),
     known(
         InjectedBug::In(Bug::LockNotKept),
-        Kind::Database(Workload::Ring),
+        Scenario::Database(Workload::Ring),
         1,
         "[6] ring: at # the ring closes",
     ),
     known(
         InjectedBug::In(Bug::ReadsNotChecked),
-        Kind::Database(Workload::Append),
+        Scenario::Database(Workload::Append),
         1,
         "append: G2: T# did not see what",
     ),
     known(
         InjectedBug::In(Bug::AfterForgotten),
-        Kind::Database(Workload::Append),
+        Scenario::Database(Workload::Append),
         2,
         "append: G-single: T# did not see what was",
     ),
     known(
         InjectedBug::In(Bug::TokenNotWritten),
-        Kind::Database(Workload::Register),
+        Scenario::Database(Workload::Register),
         0,
         "[10] register: counter # is #, and",
     ),
     known(
         InjectedBug::In(Bug::ReadPointIgnored),
-        Kind::Database(Workload::Snapshots),
+        Scenario::Database(Workload::Snapshots),
         7,
         "snapshots: # was collected while it was",
     ),
     known(
         InjectedBug::In(Bug::FetchOverNewer),
-        Kind::Database(Workload::Large),
+        Scenario::Database(Workload::Large),
         7,
         "[5] record # of page # follows #, but the page's newest change is",
     ),
     known(
         InjectedBug::In(Bug::PageNotMarked),
-        Kind::Database(Workload::Ring),
+        Scenario::Database(Workload::Ring),
         0,
         "structure at #: page # of extent",
     ),
     known(
         InjectedBug::In(Bug::PageNotReleased),
-        Kind::Database(Workload::Register),
+        Scenario::Database(Workload::Register),
         4,
         "structure at #: page # of extent",
     ),
     known(
         InjectedBug::In(Bug::SplitLosesRow),
-        Kind::Database(Workload::Append),
+        Scenario::Database(Workload::Append),
         0,
         "append: [10] lost: T# was told that",
     ),
     known(
         InjectedBug::In(Bug::ClockTrusted),
-        Kind::Database(Workload::Register),
+        Scenario::Database(Workload::Register),
         0,
         "a commit at # follows one at",
     ),
     known(
         InjectedBug::In(Bug::IndexNotKept),
-        Kind::Database(Workload::Bank),
+        Scenario::Database(Workload::Bank),
         0,
         "bank: at # the index has [],",
     ),
     known(
         InjectedBug::In(Bug::BuildNotKept),
-        Kind::Database(Workload::Indexes),
+        Scenario::Database(Workload::Indexes),
         0,
         "indexes: at # by_owner has # rows and",
     ),
     known(
         InjectedBug::In(Bug::UniqueIgnored),
-        Kind::Database(Workload::Indexes),
+        Scenario::Database(Workload::Indexes),
         6,
         "indexes: at # rows # and # both have",
     ),
     known(
         InjectedBug::In(Bug::SweepTakesLoads),
-        Kind::Database(Workload::Load),
+        Scenario::Database(Workload::Load),
         7,
         "the engine of i# reads: page # is corrupt",
     ),
     known(
         InjectedBug::In(Bug::LoadsForgotten),
-        Kind::Database(Workload::Followed),
+        Scenario::Database(Workload::Followed),
         39,
         "structure at #: page # of extent # is reached from",
     ),
     known(
         InjectedBug::In(Bug::CarryForgotten),
-        Kind::Database(Workload::Load),
+        Scenario::Database(Workload::Load),
         0,
         "[10] load: row # of load#_# is",
     ),
     known(
         InjectedBug::In(Bug::RejoinKeepsPages),
-        Kind::Database(Workload::Replicas),
+        Scenario::Database(Workload::Replicas),
         47,
         "[5] record # of page # follows #,",
     ),
     known(
         InjectedBug::In(Bug::RedoNotNoted),
-        Kind::Database(Workload::Replicas),
+        Scenario::Database(Workload::Replicas),
         3,
         "bank: at # the index has",
     ),
     known(
         InjectedBug::In(Bug::RetiredWrites),
-        Kind::Database(Workload::Replicas),
+        Scenario::Database(Workload::Replicas),
         4,
         "a failover of i#: member-# at #",
     ),
     known(
         InjectedBug::In(Bug::RedoAboveVdl),
-        Kind::Database(Workload::Replicas),
+        Scenario::Database(Workload::Replicas),
         0,
         "[15] member-# is given #, above the",
     ),
     known(
         InjectedBug::In(Bug::DropKeepsExtents),
-        Kind::Database(Workload::Ddl),
+        Scenario::Database(Workload::Ddl),
         0,
         "structure at #: page # of extent",
     ),
     known(
         InjectedBug::In(Bug::LalIgnored),
-        Kind::Pages,
+        Scenario::Pages,
         4,
         "[2] Points { vdl: Lsn(#), vcl: Lsn(#),",
     ),
     known(
         InjectedBug::In(Bug::SclOverGap),
-        Kind::Pages,
+        Scenario::Pages,
         0,
         "page # at # of n#: expected",
     ),
     known(
         InjectedBug::In(Bug::CollectIgnoresFloor),
-        Kind::Pages,
+        Scenario::Pages,
         0,
         "n# cannot read page # at #:",
     ),
     known(
         InjectedBug::In(Bug::CrcIgnored),
-        Kind::Database(Workload::Ddl),
+        Scenario::Database(Workload::Ddl),
         50,
         "n# cannot read page # at",
     ),
     known(
         InjectedBug::In(Bug::LayerNotSynced),
-        Kind::Pages,
+        Scenario::Pages,
         0,
         "n# was synced and cannot be read",
     ),
     known(
         InjectedBug::In(Bug::TornTailAccepted),
-        Kind::Database(Workload::Indexes),
+        Scenario::Database(Workload::Indexes),
         21,
         "n# was synced and cannot be read",
     ),
     known(
         InjectedBug::In(Bug::BlobNotSynced),
-        Kind::Database(Workload::Load),
+        Scenario::Database(Workload::Load),
         1,
         "n# is complete to #, beyond the reference",
     ),
     known(
         InjectedBug::In(Bug::BlobCollectedEarly),
-        Kind::Database(Workload::Load),
+        Scenario::Database(Workload::Load),
         0,
         "n# told that it has blob",
     ),
     known(
         InjectedBug::In(Bug::RangeCutShort),
-        Kind::Backup,
+        Scenario::Backup,
         1,
         "[backup] restore of manifest # to Latest: page #",
     ),
     known(
         InjectedBug::In(Bug::RangeHoleAccepted),
-        Kind::Backup,
+        Scenario::Backup,
         9,
         "[backup] restore of manifest # to",
     ),
     known(
         InjectedBug::In(Bug::AbandonedCounts),
-        Kind::Backup,
+        Scenario::Backup,
         4,
         "[backup] restore of manifest # to Time(#, Lsn(#)): expected commit",
     ),
     known(
         InjectedBug::In(Bug::LogGoesOnOverCollected),
-        Kind::Backup,
+        Scenario::Backup,
         9,
         "[backup] restore of manifest # to Latest: page #",
     ),
     known(
         InjectedBug::In(Bug::BranchBelowFloor),
-        Kind::Backup,
+        Scenario::Backup,
         1,
         "[backup] restore of manifest # to Snapshot(\"s#\"):",
     ),
     known(
         InjectedBug::In(Bug::DeletedAtOnce),
-        Kind::Backup,
+        Scenario::Backup,
         21,
         "[backup] restore of manifest # to Latest: base/",
     ),
     known(
         InjectedBug::In(Bug::LeftNotRecalled),
-        Kind::Branches,
+        Scenario::Branches,
         0,
         "[10] pg# is to be complete to # on a write quorum of",
     ),
     known(
         InjectedBug::In(Bug::BranchTakesNext),
-        Kind::Branches,
+        Scenario::Branches,
         0,
-        "[3] Numbered { origin: VolumeId(#), base: Lsn(#),",
+        "[3] ModelMtr { origin: VolumeId(#), base: Lsn(#),",
     ),
     known(
         InjectedBug::In(Bug::ForkForgetsMemory),
-        Kind::Branches,
+        Scenario::Branches,
         9,
         "[clone] clone # on disk at m# cannot",
     ),
     known(
         InjectedBug::In(Bug::ForkWithoutBlobs),
-        Kind::Branches,
+        Scenario::Branches,
         0,
         "[clone] clone # in memory at m# cannot",
     ),
     known(
         InjectedBug::In(Bug::RetireTakesNeeded),
-        Kind::Backup,
+        Scenario::Backup,
         8,
         "[backup] restore of manifest # to Snapshot(\"s#\"): # of",
     ),
     known(
         InjectedBug::In(Bug::BaseServesAny),
-        Kind::Backup,
+        Scenario::Backup,
         481,
         "[backup] restore of manifest # to Time(#, Lsn(#)): page #: expected LSN",
     ),
     known(
         InjectedBug::In(Bug::LeftCountsAsKnown),
-        Kind::Backup,
+        Scenario::Backup,
         481,
         "[backup] restore of manifest # to Time(#, Lsn(#)): page #: expected LSN",
     ),
     known(
         InjectedBug::In(Bug::BlobOverwritten),
-        Kind::Backup,
+        Scenario::Backup,
         42,
         "[backup] restore of manifest # to Latest: blob/#",
     ),
@@ -809,7 +809,7 @@ fn without_numbers(text: &str) -> String {
 fn are_found(known: &[Known], is_meant: impl Fn(&InjectedBug) -> bool) {
     let mut wrong = Vec::new();
     for one in known.iter().filter(|one| is_meant(&one.bug)) {
-        let report = World::run(Config::of(one.seed, one.kind).with(one.bug));
+        let report = Simulation::run(Config::of(one.seed, one.kind).with(one.bug));
         let failure = report.failure.unwrap_or_default();
         if !without_numbers(&failure).starts_with(one.says) {
             let (name, kind, seed) = (one.bug.name(), one.kind.name(), one.seed);
@@ -825,8 +825,8 @@ fn are_found(known: &[Known], is_meant: impl Fn(&InjectedBug) -> bool) {
 #[test]
 fn every_bug_has_a_known_seed() {
     for bug in InjectedBug::all() {
-        let worlds = KNOWN.iter().filter(|one| one.bug == bug).count();
-        assert_eq!(worlds, 1, "{bug:?}");
+        let runs = KNOWN.iter().filter(|one| one.bug == bug).count();
+        assert_eq!(runs, 1, "{bug:?}");
     }
     for one in &KNOWN {
         let only = one.bug.only_in();
@@ -847,41 +847,41 @@ fn production_bugs_are_caught() {
 /// The general checkers also catch bugs in managed runs.
 #[test]
 fn bugs_are_caught_in_managed_runs() {
-    let worlds = [
+    let runs = [
         known(
             InjectedBug::In(Bug::TailReleasesAll),
-            Kind::RepairTails,
+            Scenario::RepairTails,
             0,
             "[10] n# has given up",
         ),
         known(
             InjectedBug::In(Bug::GossipWithoutBlob),
-            Kind::Loading,
+            Scenario::Loading,
             3,
             "n# cannot read page # at #: page #: blob",
         ),
         known(
             InjectedBug::In(Bug::GossipWithoutBlob),
-            Kind::Embedded,
+            Scenario::Embedded,
             9,
             "the tail n# is complete to #, beyond the reference",
         ),
         known(
             InjectedBug::In(Bug::TrimBeforeFlush),
-            Kind::Embedded,
+            Scenario::Embedded,
             0,
             "[8] n# told that",
         ),
     ];
-    are_found(&worlds, |_| true);
+    are_found(&runs, |_| true);
 }
 
 /// A panic must keep the trace and the counters. Shrinking takes its initial bounds from them, and would otherwise
 /// report a configuration that never ran.
 #[test]
 fn a_panicking_run_is_shrunk_and_replays() {
-    let config = Config::of(0, Kind::Pages).with(InjectedBug::PanicAtStart);
-    let report = World::run_traced(config.clone());
+    let config = Config::of(0, Scenario::Pages).with(InjectedBug::PanicAtStart);
+    let report = Simulation::run_traced(config.clone());
     let panicked = Some("panicked: a machine starts once more");
     assert_eq!(report.failure.as_deref(), panicked);
     assert!(report.faults > 0 && report.now_us > 0 && report.events > 0);
@@ -895,7 +895,7 @@ fn a_panicking_run_is_shrunk_and_replays() {
         faults < report.faults || end_us < config.end_us,
         "{faults} {end_us}"
     );
-    let again = World::run(small);
+    let again = Simulation::run(small);
     assert_eq!(again.failure.as_deref(), panicked);
     assert_eq!((again.hash, again.faults), (shrunk.hash, shrunk.faults));
 }
@@ -904,9 +904,9 @@ fn a_panicking_run_is_shrunk_and_replays() {
 #[test]
 fn only_a_failure_of_the_same_kind_is_the_same() {
     let kind = |text: &str| {
-        let mut report = World::run(Config {
+        let mut report = Simulation::run(Config {
             end_us: 1,
-            ..Config::of(0, Kind::Pages)
+            ..Config::of(0, Scenario::Pages)
         });
         report.failure = Some(text.to_owned());
         report.kind_of_failure().unwrap_or_default()

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::ops::Range;
 
-use aurora_sim::{Config, Kind, Occurrence, Report, Workload, World};
+use aurora_sim::{Config, Occurrence, Report, Scenario, Simulation, Workload};
 
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
@@ -19,9 +19,9 @@ fn divisor() -> u64 {
 
 /// Runs a configuration. On failure, panics with the end of the trace and the replay command.
 fn run(config: Config) -> Report {
-    let report = World::run(config.clone());
+    let report = Simulation::run(config.clone());
     if report.failure.is_some() {
-        let traced = World::run_traced(config.clone());
+        let traced = Simulation::run_traced(config.clone());
         let what = traced.failure.unwrap_or_default();
         let lines: Vec<&str> = traced.trace.lines().collect();
         let tail = lines[lines.len().saturating_sub(60)..].join("\n");
@@ -40,20 +40,20 @@ type Goal<'a> = (&'a str, &'a dyn Fn(&Report) -> u64, u64);
 ///
 /// The quick tier runs its share of the seeds, and continues until it meets its share of the goals. So it needs no
 /// selected seeds, which would go stale whenever the event order changes.
-fn cover(worlds: impl Iterator<Item = Config>, goals: &[Goal<'_>]) {
-    cover_with_spares(worlds, std::iter::empty(), goals);
+fn cover(runs: impl Iterator<Item = Config>, goals: &[Goal<'_>]) {
+    cover_with_spares(runs, std::iter::empty(), goals);
 }
 
 /// Like `cover`, but continues with `spares` while a goal is missed.
 fn cover_with_spares(
-    worlds: impl Iterator<Item = Config>,
+    runs: impl Iterator<Item = Config>,
     spares: impl Iterator<Item = Config>,
     goals: &[Goal<'_>],
 ) {
-    let worlds: Vec<Config> = worlds.collect();
-    let worlds_min = worlds.len().div_ceil(divisor() as usize);
+    let runs: Vec<Config> = runs.collect();
+    let runs_min = runs.len().div_ceil(divisor() as usize);
     let (mut reports, mut missed) = (Vec::new(), Vec::new());
-    for config in worlds.into_iter().chain(spares) {
+    for config in runs.into_iter().chain(spares) {
         reports.push(run(config));
         missed.clear();
         for (name, count, goal) in goals {
@@ -62,14 +62,14 @@ fn cover_with_spares(
                 missed.push(format!("{name}: expected more than {goal}, got {sum}"));
             }
         }
-        if reports.len() >= worlds_min && missed.is_empty() {
+        if reports.len() >= runs_min && missed.is_empty() {
             break;
         }
     }
     assert!(missed.is_empty(), "{}", missed.join("\n"));
 }
 
-fn worlds(kind: Kind, seeds: Range<u64>) -> impl Iterator<Item = Config> {
+fn runs(kind: Scenario, seeds: Range<u64>) -> impl Iterator<Item = Config> {
     seeds.map(move |seed| Config::of(seed, kind))
 }
 
@@ -92,8 +92,8 @@ fn databases_with(workload: Workload, more: &[Goal<'_>]) {
         ("recoveries", &|report| report.opened, 4),
         ("faults", &|report| report.faults, 80),
     ];
-    let worlds = (0..4).map(|seed| Config::database(seed, workload));
-    cover(worlds, &[&goals, more].concat());
+    let runs = (0..4).map(|seed| Config::database(seed, workload));
+    cover(runs, &[&goals, more].concat());
 }
 
 fn databases(workload: Workload) {
@@ -179,9 +179,9 @@ fn parts_of_a_query_count_once() {
 #[test]
 fn backtracks_and_clones_keep_history_up_to_the_branch_point() {
     cover(
-        worlds(Kind::Branches, 0..16),
+        runs(Scenario::Branches, 0..16),
         &[
-            ("backtracks", &|report| report.travels, 32),
+            ("backtracks", &|report| report.backtracks, 32),
             ("forward backtracks", &|report| report.resumed, 8),
             ("clones", &|report| report.cloned, 64),
         ],
@@ -189,13 +189,13 @@ fn backtracks_and_clones_keep_history_up_to_the_branch_point() {
 }
 
 /// Runs a scenario with log-only nodes and backtracks. Requires more than `opened_min` recoveries.
-fn tails(kind: Kind, opened_min: u64) {
+fn tails(kind: Scenario, opened_min: u64) {
     cover(
-        worlds(kind, 0..24),
+        runs(kind, 0..24),
         &[
             ("released bytes", &|report| report.released, 100_000),
             ("recoveries", &|report| report.opened, opened_min),
-            ("backtracks", &|report| report.travels, 12),
+            ("backtracks", &|report| report.backtracks, 12),
         ],
     );
 }
@@ -203,35 +203,35 @@ fn tails(kind: Kind, opened_min: u64) {
 /// Full copies become complete after any allowed loss, and log-only copies then discard their records.
 #[test]
 fn tails_keep_what_a_full_copy_lacks() {
-    tails(Kind::Tails, 48);
+    tails(Scenario::Tails, 48);
 }
 
 /// Log-only copies on a larger cluster, where both kinds of copy move.
 #[test]
 fn full_copies_and_tails_move() {
-    tails(Kind::WideTails, 24);
+    tails(Scenario::WideTails, 24);
 }
 
 /// Copies move and zones are excluded during writes, failovers and growth.
 #[test]
 fn groups_move_and_nothing_is_lost() {
     cover(
-        worlds(Kind::Wide, 0..20),
+        runs(Scenario::Wide, 0..20),
         &[
             ("MTRs", &|report| report.acknowledged as u64, 2_000),
             ("recoveries", &|report| report.opened, 20),
         ],
     );
     cover(
-        worlds(Kind::Servers, 0..10),
+        runs(Scenario::Servers, 0..10),
         &[("MTRs", &|report| report.acknowledged as u64, 500)],
     );
     cover(
-        worlds(Kind::Outages, 0..20),
+        runs(Scenario::Outages, 0..20),
         &[("recoveries", &|report| report.opened, 20)],
     );
     cover(
-        worlds(Kind::Together, 0..4),
+        runs(Scenario::Together, 0..4),
         &[("commits", &|report| report.clients[0], 400)],
     );
 }
@@ -240,7 +240,7 @@ fn groups_move_and_nothing_is_lost() {
 #[test]
 fn a_lost_manifest_loses_no_commit() {
     cover(
-        worlds(Kind::LostManifest, 0..30),
+        runs(Scenario::LostManifest, 0..30),
         &[
             ("MTRs", &|report| report.acknowledged as u64, 2_000),
             ("rebuilt manifests", &|report| report.manifests_rebuilt, 20),
@@ -251,7 +251,7 @@ fn a_lost_manifest_loses_no_commit() {
 
 /// Asserts that each expected event occurs at least three times, or once in the quick tier. Later seeds may make up for
 /// a shortfall, because code changes shift which seeds reach a rare event.
-fn occur(kind: Kind, seeds: Range<u64>, expected: &[Occurrence]) {
+fn occur(kind: Scenario, seeds: Range<u64>, expected: &[Occurrence]) {
     let counters = expected.iter().map(|what| {
         let count = move |report: &Report| report.occurred.get(what).copied().unwrap_or(0);
         (format!("{what:?}"), count)
@@ -260,14 +260,14 @@ fn occur(kind: Kind, seeds: Range<u64>, expected: &[Occurrence]) {
     let goals = counters
         .iter()
         .map(|(name, count)| -> Goal<'_> { (name, count, 2) });
-    let spares = worlds(kind, seeds.end..seeds.end + 4 * (seeds.end - seeds.start));
-    cover_with_spares(worlds(kind, seeds), spares, &goals.collect::<Vec<_>>());
+    let spares = runs(kind, seeds.end..seeds.end + 4 * (seeds.end - seeds.start));
+    cover_with_spares(runs(kind, seeds), spares, &goals.collect::<Vec<_>>());
 }
 
 #[test]
 fn large_commits_stage_their_pages_under_faults() {
     occur(
-        Kind::Database(Workload::Large),
+        Scenario::Database(Workload::Large),
         300..304,
         &[Occurrence::StagingAwaited, Occurrence::RecordsCombined],
     );
@@ -276,7 +276,7 @@ fn large_commits_stage_their_pages_under_faults() {
 #[test]
 fn a_cluster_finds_its_failures_and_heals_while_nodes_come_and_go() {
     occur(
-        Kind::Managed,
+        Scenario::Managed,
         0..8,
         &[
             Occurrence::WriterDead,
@@ -284,12 +284,12 @@ fn a_cluster_finds_its_failures_and_heals_while_nodes_come_and_go() {
             Occurrence::WriterFenced,
             Occurrence::FailoverInTime,
             Occurrence::FailoverWhileMoving,
-            Occurrence::DiskSilent,
+            Occurrence::DiskHung,
             Occurrence::DiskBackInTime,
-            Occurrence::SilentCopyReplaced,
-            Occurrence::RepairsAtOnce,
+            Occurrence::HungCopyReplaced,
+            Occurrence::RepairsAtConcurrencyLimit,
             Occurrence::RepairPreferred,
-            Occurrence::RepairTurned,
+            Occurrence::RepairSwitchedSource,
             Occurrence::RepairsThrottled,
             Occurrence::NodeAdded,
             Occurrence::NodeRemoved,
@@ -302,7 +302,7 @@ fn a_cluster_finds_its_failures_and_heals_while_nodes_come_and_go() {
 #[test]
 fn processes_share_a_cluster_while_its_owner_changes() {
     occur(
-        Kind::Shared,
+        Scenario::Shared,
         0..20,
         &[
             Occurrence::LocksHandedOver,
@@ -318,14 +318,14 @@ fn processes_share_a_cluster_while_its_owner_changes() {
 #[test]
 fn a_managed_database_promotes_by_tier_and_class() {
     occur(
-        Kind::Service,
+        Scenario::Service,
         0..4,
         &[
             Occurrence::PromotedByTier,
             Occurrence::PromotedByClass,
             Occurrence::ReplicaRestarted,
             Occurrence::WriterSuspected,
-            Occurrence::SilentCopyReplaced,
+            Occurrence::HungCopyReplaced,
             Occurrence::CopyMoved,
             Occurrence::NodeAdded,
             Occurrence::NodeRemoved,
@@ -336,16 +336,16 @@ fn a_managed_database_promotes_by_tier_and_class() {
 #[test]
 fn lost_nodes_are_rebuilt_and_displaced_copies_return() {
     occur(
-        Kind::Repair,
+        Scenario::Repair,
         20..26,
         &[
             Occurrence::CopyDisplaced,
-            Occurrence::CopyBack,
-            Occurrence::NodeRenewed,
-            Occurrence::RenewedNodeFilled,
-            Occurrence::RenewalWaited,
-            Occurrence::RenewalCutShort,
-            Occurrence::FailoverWhileRenewing,
+            Occurrence::CopyReturnedToZone,
+            Occurrence::NodeRebuilt,
+            Occurrence::RebuiltNodeHydrated,
+            Occurrence::RebuildWaited,
+            Occurrence::RebuildInterrupted,
+            Occurrence::FailoverWhileRebuilding,
         ],
     );
 }
@@ -353,41 +353,41 @@ fn lost_nodes_are_rebuilt_and_displaced_copies_return() {
 #[test]
 fn a_managed_database_preallocates_and_balances_readers() {
     occur(
-        Kind::Elastic,
+        Scenario::Elastic,
         0..4,
         &[
-            Occurrence::GrownAhead,
-            Occurrence::GrownAheadAfterFailover,
-            Occurrence::GrownAheadWithoutNode,
+            Occurrence::Preallocated,
+            Occurrence::PreallocatedAfterFailover,
+            Occurrence::PreallocatedWithNodeDown,
             Occurrence::ReaderByLag,
             Occurrence::ReaderByConnections,
-            Occurrence::ReaderByTurn,
+            Occurrence::ReaderByRoundRobin,
             Occurrence::ReadAtWriter,
             Occurrence::SessionWaited,
-            Occurrence::NodeRenewed,
+            Occurrence::NodeRebuilt,
         ],
     );
     // This event is rare and depends on every routing choice, so search for a seed that reaches it.
-    let occurred = |seed| run(Config::of(seed, Kind::Elastic)).occurred;
+    let occurred = |seed| run(Config::of(seed, Scenario::Elastic)).occurred;
     assert!((0..60).any(|seed| occurred(seed).contains_key(&Occurrence::CopyDisplaced)));
 }
 
 #[test]
 fn a_cluster_with_tails_heals_and_moves_both_kinds_of_copies() {
     occur(
-        Kind::RepairTails,
+        Scenario::RepairTails,
         0..24,
         &[
             Occurrence::TailAdded,
             Occurrence::TailMoved,
-            Occurrence::TailRenewed,
-            Occurrence::TailPassedOver,
+            Occurrence::TailRebuilt,
+            Occurrence::TailSkippedRange,
             Occurrence::RepairLeftToTails,
             Occurrence::RepairBackedOff,
             Occurrence::SecondFailureInStep,
-            Occurrence::RenewedNodeFilled,
+            Occurrence::RebuiltNodeHydrated,
             Occurrence::CopyDisplaced,
-            Occurrence::DiskSilent,
+            Occurrence::DiskHung,
             Occurrence::RepairsThrottled,
         ],
     );
@@ -397,14 +397,14 @@ fn a_cluster_with_tails_heals_and_moves_both_kinds_of_copies() {
 #[test]
 fn blobs_come_before_their_references_when_copies_are_repaired_and_moved() {
     occur(
-        Kind::Loading,
+        Scenario::Loading,
         0..4,
         &[
             Occurrence::BlobRepaired,
             Occurrence::BlobMoved,
             Occurrence::LoadWhileMoving,
-            Occurrence::NodeRenewed,
-            Occurrence::TailPassedOver,
+            Occurrence::NodeRebuilt,
+            Occurrence::TailSkippedRange,
         ],
     );
 }
@@ -412,17 +412,17 @@ fn blobs_come_before_their_references_when_copies_are_repaired_and_moved() {
 #[test]
 fn nodes_that_share_a_wal_are_added_removed_and_rebuilt() {
     occur(
-        Kind::Embedded,
+        Scenario::Embedded,
         0..10,
         &[
             Occurrence::SharedLogReplayed,
-            Occurrence::NodeRenewed,
+            Occurrence::NodeRebuilt,
             Occurrence::NodeAdded,
             Occurrence::NodeRemoved,
-            Occurrence::DiskSilent,
+            Occurrence::DiskHung,
             Occurrence::BlobRepaired,
             Occurrence::BlobMoved,
-            Occurrence::TailPassedOver,
+            Occurrence::TailSkippedRange,
             Occurrence::FailoverInRepairInGrowth,
         ],
     );
@@ -431,11 +431,11 @@ fn nodes_that_share_a_wal_are_added_removed_and_rebuilt() {
 #[test]
 fn a_database_loads_and_fails_over_above_nodes_that_share_a_log() {
     occur(
-        Kind::EmbeddedLoading,
+        Scenario::EmbeddedLoading,
         0..4,
         &[
             Occurrence::SharedLogReplayed,
-            Occurrence::NodeRenewed,
+            Occurrence::NodeRebuilt,
             Occurrence::NodeAdded,
             Occurrence::CopyMoved,
             Occurrence::BlobRepaired,
@@ -450,7 +450,7 @@ fn a_database_loads_and_fails_over_above_nodes_that_share_a_log() {
 /// Reads through the reader endpoint stay monotonic across planned failovers too.
 #[test]
 fn sessions_never_go_back() {
-    let kind = Kind::Database(Workload::Endpoints);
+    let kind = Scenario::Database(Workload::Endpoints);
     occur(kind, 0..1, &[Occurrence::SessionWaited]);
 }
 
@@ -459,12 +459,12 @@ fn sessions_never_go_back() {
 #[test]
 fn an_empty_group_keeps_no_zone_out() {
     let grown = |report: &Report| {
-        let what = Occurrence::GrownAheadWithoutNode;
+        let what = Occurrence::PreallocatedWithNodeDown;
         report.occurred.get(&what).copied().unwrap_or(0)
     };
     cover_with_spares(
-        worlds(Kind::Elastic, 0..1),
-        worlds(Kind::Elastic, 1..100),
+        runs(Scenario::Elastic, 0..1),
+        runs(Scenario::Elastic, 1..100),
         &[("growth while a node is silent", &grown, 0)],
     );
 }
@@ -475,7 +475,7 @@ fn an_empty_group_keeps_no_zone_out() {
 #[test]
 fn what_a_backup_promised_can_be_restored() {
     cover(
-        worlds(Kind::Backup, 0..24),
+        runs(Scenario::Backup, 0..24),
         &[
             ("restores", &|report| report.restored, 400),
             ("deleted objects", &|report| report.objects_deleted, 1_000),
@@ -494,7 +494,7 @@ fn results_stay_correct_outside_the_fault_model() {
         let workloads = [Workload::Ring, Workload::Bank, Workload::Append];
         let databases = workloads.map(|workload| Config::database(seed, workload));
         let has_databases = seed < 6;
-        std::iter::once(Config::of(seed, Kind::Pages))
+        std::iter::once(Config::of(seed, Scenario::Pages))
             .chain(databases.into_iter().filter(move |_| has_databases))
     };
     let beyond = |config| Config {
@@ -522,10 +522,10 @@ fn results_stay_correct_outside_the_fault_model() {
 #[test]
 fn one_seed_is_one_history() {
     let mut hashes = BTreeSet::new();
-    for kind in Kind::all() {
+    for kind in Scenario::all() {
         let mut config = Config::of(3, kind);
         config.end_us /= divisor();
-        let [a, b] = [config.clone(), config].map(World::run);
+        let [a, b] = [config.clone(), config].map(Simulation::run);
         assert_eq!(
             (a.hash, a.events, a.numbered),
             (b.hash, b.events, b.numbered),
@@ -540,8 +540,8 @@ fn copies_discard_unused_groups() {
     // Few seeds reach this state, and code changes shift which ones. The quick tier starts at one that is known to.
     let first = if is_quick() { 12 } else { 8 };
     let seeds = (first..64).chain(8..first);
-    let mut worlds = seeds.map(|seed| run(Config::database(seed, Workload::Load)));
-    let is_seen = worlds.any(|report| report.vacated > 0);
+    let mut runs = seeds.map(|seed| run(Config::database(seed, Workload::Load)));
+    let is_seen = runs.any(|report| report.vacated > 0);
     assert!(is_seen, "no page was found given up");
 }
 
@@ -550,16 +550,21 @@ fn seeds_that_have_failed_stay_clean() {
     // A sync fails within the repair of a layer.
     run(Config::database(4081, Workload::Ring));
     // The machine stops while a lost node is created again.
-    run(Config::of(5061, Kind::ZoneWals));
+    run(Config::of(5061, Scenario::ZoneWals));
 }
 
 #[test]
 fn refills_that_a_second_peer_confirms_end_well() {
-    let kinds = [Kind::Pages, Kind::Servers, Kind::Branches, Kind::WideTails];
+    let kinds = [
+        Scenario::Pages,
+        Scenario::Servers,
+        Scenario::Branches,
+        Scenario::WideTails,
+    ];
     let configs =
         || (500..500 + 24 / divisor()).flat_map(|seed| kinds.map(|kind| Config::of(seed, kind)));
     for config in configs() {
         run(config);
     }
-    assert!(configs().any(|it| World::run_traced(it).trace.contains("compared by")));
+    assert!(configs().any(|it| Simulation::run_traced(it).trace.contains("compared by")));
 }

@@ -8,10 +8,10 @@ use aurora_redo::BlobId;
 
 use super::Uploader;
 use crate::backup::driver::{
-    ClusterState, Driver, Event, Failure, Fault, PutMode, SealedNode, Uploaded,
+    CapturedNode, ClusterState, Driver, Event, Failure, Fault, PutMode, Uploaded,
 };
 use crate::backup::manifest::{BackupManifest, BaseEntry, LAYER, ObjectEntry, PART, blob_name};
-use crate::backup::{self as decide, KnownAs};
+use crate::backup::{self as decide, NodeIncarnation};
 
 /// A file to upload, with its object name.
 pub struct BaseFile<Node, File> {
@@ -43,7 +43,7 @@ impl<D: Driver> Uploader<D> {
         let (bases, ranges) = (next.base_facts()?, next.range_facts());
         let now_us = self.driver.now_us();
         let is_due =
-            decide::base_is_wanted(&bases, &ranges, &cluster.manifest, cluster.vdl, now_us);
+            decide::needs_new_base(&bases, &ranges, &cluster.manifest, cluster.vdl, now_us);
         if is_due || self.driver.is_base_wanted() {
             let wanted = self.driver.begin_base();
             let begun = self.begin_base().await;
@@ -79,30 +79,31 @@ impl<D: Driver> Uploader<D> {
 
     /// Captures the files of nodes that together hold every protection group, and starts their upload.
     async fn begin_base(&mut self) -> Result<(), D::Error> {
-        let seal = self.driver.seal().await?;
-        let nodes = || seal.nodes.iter();
-        let known_as: Vec<KnownAs> = nodes().map(|it| D::known_as(&it.node)).collect();
+        let capture = self.driver.capture_base().await?;
+        let nodes = || capture.nodes.iter();
+        let incarnations: Vec<NodeIncarnation> =
+            nodes().map(|it| D::node_incarnation(&it.node)).collect();
         let commits = nodes().filter_map(|it| it.floor_commit);
         let floor_commit = commits.max_by_key(|commit| commit.lsn);
         // List an abandoned timeline only if these nodes hold all of it.
-        let histories = decide::known_histories(&seal.manifest, &known_as);
-        let (node, incarnation) = known_as[0];
+        let histories = decide::known_histories(&capture.manifest, &incarnations);
+        let (node, incarnation) = incarnations[0];
         let mut entry = BaseEntry {
             id: 0,
             node: node.0,
             incarnation,
-            lsn: seal.vdl.0,
-            time_us: seal.time_us,
+            lsn: capture.vdl.0,
+            time_us: capture.time_us,
             taken_us: self.driver.now_us(),
             floor: nodes().map(|it| it.floor).max().unwrap_or(Lsn::NONE).0,
             floor_commit: floor_commit.map(|c| (c.lsn.0, c.origin.0, c.time_us)),
             histories: histories.iter().map(Into::into).collect(),
-            segments: seal.manifest.pgs.len() as u32,
+            segments: capture.manifest.pgs.len() as u32,
             objects: Vec::new(),
             blobs: Vec::new(),
             tables: None,
         };
-        let files = self.files(seal.nodes, &mut entry);
+        let files = self.files(capture.nodes, &mut entry);
         self.driver.start_base(files)?;
         self.base = Some(entry);
         Ok(())
@@ -111,13 +112,13 @@ impl<D: Driver> Uploader<D> {
     /// Assigns an object name to each file of `nodes`, adds the names to `entry`, and returns the files to upload.
     fn files(
         &self,
-        nodes: Vec<SealedNode<D::Node, D::File>>,
+        nodes: Vec<CapturedNode<D::Node, D::File>>,
         entry: &mut BaseEntry,
     ) -> Vec<BaseFile<D::Node, D::File>> {
         let (mut files, mut blobs) = (Vec::new(), BTreeSet::new());
         let kind = if nodes.len() == 1 { LAYER } else { PART };
         for sealed in nodes {
-            let (id, incarnation) = D::known_as(&sealed.node);
+            let (id, incarnation) = D::node_incarnation(&sealed.node);
             let file_of = |name: String, content| BaseFile {
                 known: self.known.objects.get(&name).cloned(),
                 name,
@@ -167,7 +168,7 @@ pub async fn upload_base<D: Driver>(
             // If the blob was garbage collected meanwhile (a base does not pin it), this base fails and is retaken.
             Content::Blob(blob) => (driver.blob(&node, blob).await?, false),
         };
-        let entry = match driver.there(&name, D::file_bytes(&file)).await? {
+        let entry = match driver.stored_entry(&name, D::file_bytes(&file)).await? {
             Some(entry) => entry,
             None if is_layer => driver.put_layer(&name, &node, &file).await?,
             None => put_blob(driver, &name, &node, &file).await?,
@@ -192,7 +193,7 @@ async fn is_intact_in_store<D: Driver>(
     let mut found = None;
     // Try twice, in case the response was corrupted in transit.
     for _ in 0..2 {
-        found = driver.there(name, known.raw).await?;
+        found = driver.stored_entry(name, known.raw).await?;
         if found.as_ref() == Some(known) {
             return Ok(true);
         }
@@ -222,7 +223,7 @@ pub(super) async fn put_blob<D: Driver>(
         Err(error) if error.fault() == Fault::Exists => {}
         put => return put.map(|()| ours),
     }
-    if let Some(entry) = driver.there(name, ours.raw).await? {
+    if let Some(entry) = driver.stored_entry(name, ours.raw).await? {
         return Ok(entry);
     }
     // The existing object is truncated, so no manifest lists it and it can be replaced.

@@ -82,7 +82,7 @@ impl Expiry {
                     deleted => deleted?,
                 }
             }
-            self.pending.done();
+            self.pending.dequeue();
         }
         outcome
     }

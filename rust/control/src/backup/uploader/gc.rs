@@ -16,7 +16,7 @@ pub(super) fn collect(next: &mut BackupManifest, now_us: i64) -> Result<(), Redo
         .collect();
     let snapshots = snapshots?;
     let points = decide::points(&eras, &ranges, &snapshots, now_us, next.retention_days);
-    let keep = decide::keep(&bases, &ranges, &points, snapshots.len());
+    let keep = decide::select_retained(&bases, &ranges, &points, snapshots.len());
     next.bases.retain(|base| keep.bases.contains(&base.id));
     let mut index = 0..;
     next.log
@@ -27,7 +27,9 @@ pub(super) fn collect(next: &mut BackupManifest, now_us: i64) -> Result<(), Redo
     let reaches_us = |base: &BaseEntry| base.floor_commit.map_or(i64::MIN, |(_, _, us)| us);
     let oldest_us = next.bases.iter().map(reaches_us).min();
     let oldest_us = oldest_us.unwrap_or(i64::MIN);
-    let mut reached = eras.iter().map(|era| decide::is_reached(era, oldest_us));
+    let mut reached = eras
+        .iter()
+        .map(|era| decide::is_era_restorable(era, oldest_us));
     next.eras.retain(|_| reached.next().unwrap_or(true));
     Ok(())
 }
@@ -94,7 +96,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_older_than_the_retention_goes_and_a_snapshot_keeps_what_it_needs() {
+    fn expired_objects_are_dropped_unless_a_snapshot_needs_them() {
         let (now_us, history) = (20 * DAY_US, History::new(VolumeId(1)));
         let mut next = manifest(20);
         next.snapshots.push(SnapshotEntry {

@@ -120,7 +120,7 @@ impl<D: Driver> Uploader<D> {
         }
         (self.known, self.whole) = (known, whole);
         let whole = self.is_whole(cluster, &self.known)?;
-        self.show(None, self.driver.elapsed_us(), true, whole);
+        self.publish_status(None, self.driver.elapsed_us(), true, whole);
         Ok(())
     }
 
@@ -181,8 +181,10 @@ impl<D: Driver> Uploader<D> {
             self.write(next, written_us, &cluster).await?;
         }
         self.has_unlisted_base = false;
-        self.expiry.pending.left(self.driver.elapsed_us(), obsolete);
-        self.show(Some(&cluster), begun_us, complete && !awaits_base, whole);
+        self.expiry
+            .pending
+            .queue_unlisted(self.driver.elapsed_us(), obsolete);
+        self.publish_status(Some(&cluster), begun_us, complete && !awaits_base, whole);
         if !complete {
             self.driver.report(Event::Behind);
         }
@@ -349,7 +351,7 @@ impl<D: Driver> Uploader<D> {
         let whole = needs_whole || next.number - self.whole.number > self.rules.changes_max;
         let content = match whole {
             true => next.clone(),
-            false => next.change_of(&self.whole),
+            false => next.delta_against(&self.whole),
         };
         let name = manifest_name(next.number);
         let object = self.driver.pack_manifest(&name, content)?;
@@ -403,7 +405,9 @@ impl<D: Driver> Uploader<D> {
         for prefix in ["base", "log", "blob"] {
             let mut found = self.driver.objects().list(prefix).await?;
             found.retain(|name| is_object_name(name) && !self.known.objects.contains_key(name));
-            self.expiry.pending.found(self.driver.elapsed_us(), found);
+            self.expiry
+                .pending
+                .queue_orphans(self.driver.elapsed_us(), found);
         }
         // Removing temporary upload files is safe here, because no base is running and so no upload is in progress.
         self.driver.clear_unfinished()?;
@@ -411,7 +415,7 @@ impl<D: Driver> Uploader<D> {
         Ok(())
     }
 
-    fn show(
+    fn publish_status(
         &self,
         cluster: Option<&ClusterState>,
         begun_us: u64,
@@ -419,7 +423,7 @@ impl<D: Driver> Uploader<D> {
         is_whole: bool,
     ) {
         let in_progress = self.base.as_ref().map(|base| Lsn(base.lsn));
-        self.driver.show(&Status {
+        self.driver.publish_status(&Status {
             known: &self.known,
             cluster,
             is_whole,

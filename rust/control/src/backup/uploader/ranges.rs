@@ -9,7 +9,7 @@ use crate::backup::driver::{
     ClusterState, Driver, Event, Failure, Fault, LogRange, ObjectReader, PutMode,
 };
 use crate::backup::manifest::{BackupManifest, LogEntry, blob_name};
-use crate::backup::{self as decide, KnownAs};
+use crate::backup::{self as decide, NodeIncarnation};
 
 impl<D: Driver> Uploader<D> {
     /// Uploads the next log range. Returns false if more log is waiting.
@@ -26,7 +26,7 @@ impl<D: Driver> Uploader<D> {
             return Ok(true);
         }
         let nodes = self.driver.covering_nodes(cluster, from).await?;
-        let (from, end) = Self::next_stretch(cluster, &nodes, from, upto);
+        let (from, end) = Self::next_available_range(cluster, &nodes, from, upto);
         let read = self.records(cluster, &nodes, (from, end), self.rules.range_bytes);
         let Some((records, to)) = read.await? else {
             return Ok(false);
@@ -41,9 +41,14 @@ impl<D: Driver> Uploader<D> {
         Ok(to >= upto)
     }
 
-    fn next_stretch(cluster: &ClusterState, nodes: &[D::Node], from: Lsn, to: Lsn) -> (Lsn, Lsn) {
-        let nodes: Vec<KnownAs> = nodes.iter().map(D::known_as).collect();
-        decide::next_stretch(&cluster.manifest, &nodes, from, to)
+    fn next_available_range(
+        cluster: &ClusterState,
+        nodes: &[D::Node],
+        from: Lsn,
+        to: Lsn,
+    ) -> (Lsn, Lsn) {
+        let nodes: Vec<NodeIncarnation> = nodes.iter().map(D::node_incarnation).collect();
+        decide::next_available_range(&cluster.manifest, &nodes, from, to)
     }
 
     /// Reads the records of an LSN range, and returns them with the LSN up to which they are complete.
@@ -206,7 +211,7 @@ impl<D: Driver> Uploader<D> {
         };
         self.driver.report(Event::Repaired(&log.object, cause));
         while from < to {
-            let (begin, end) = Self::next_stretch(cluster, &nodes, from, to);
+            let (begin, end) = Self::next_available_range(cluster, &nodes, from, to);
             if begin < end.min(to) {
                 let read = self.records(cluster, &nodes, (begin, end), u64::MAX);
                 let Some((records, _)) = read.await? else {

@@ -17,7 +17,7 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use aurora_page::{KeyBuf, Lsn, ObjectId};
-use aurora_proto::Numbered;
+use aurora_proto::AssignedLsns;
 use rustc_hash::FxHashMap;
 
 use crate::error::EngineError;
@@ -79,7 +79,7 @@ pub(crate) struct Conflicts {
     /// Notes up to this LSN were discarded because no open snapshot needs them.
     trimmed: Lsn,
     /// In a follower: the instances that made the latest commits, for error messages.
-    writers: VecDeque<(Numbered, String)>,
+    writers: VecDeque<(AssignedLsns, String)>,
     /// The LSN of each table's latest bulk load.
     loads: FxHashMap<ObjectId, Lsn>,
     /// The LSN of each tree's latest change. Covers only commits after `began`, the LSN at which this index was
@@ -211,7 +211,7 @@ impl Conflicts {
     }
 
     /// Records which instance made the commit with these LSNs.
-    pub fn note_writer(&mut self, lsns: Numbered, writer: String) {
+    pub fn note_writer(&mut self, lsns: AssignedLsns, writer: String) {
         if self.writers.len() == WRITERS_MAX {
             self.writers.pop_front();
         }

@@ -152,7 +152,7 @@ impl ServedCall<'_> {
 pub(in crate::shared) fn check_read_point(cluster: &Cluster, at: Lsn) -> Result<(), Error> {
     let volume = &cluster.parts().volume;
     let is_known = at.is_none() || volume.history().origin_of(at).is_some();
-    match is_known && at <= volume.numbered() {
+    match is_known && at <= volume.last_assigned_lsn() {
         true => Ok(()),
         false => Err(EngineError::Branched { at }.into()),
     }

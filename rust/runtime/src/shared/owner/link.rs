@@ -194,7 +194,7 @@ impl Server {
         let (cluster, should_abort) = (&self.cluster, || self.is_overdue());
         let parts = cluster.parts();
         let remote = parts.storage.remote.as_ref();
-        let remote = remote.map(|remote| (remote, parts.volume.numbered()));
+        let remote = remote.map(|remote| (remote, parts.volume.last_assigned_lsn()));
         let mut receive = || match kept.take() {
             Some(received) => Ok(Ok(*received)),
             None => cluster.run(&should_abort, |engine| {

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use aurora_page::{Lsn, PageId};
-use aurora_proto::{Next, Numbered, Volume};
+use aurora_proto::{AssignedLsns, Next, Volume};
 use aurora_redo::PgId;
 use aurora_shuttle::harness::Scenario;
 
@@ -108,7 +108,7 @@ fn commit_on(volume: Arc<EmbeddedVolume>) {
     for thread in writers {
         thread.join().expect("a device's thread ends");
     }
-    assert_eq!(volume.vdl(), volume.numbered());
+    assert_eq!(volume.vdl(), volume.last_assigned_lsn());
 }
 
 /// Each committer is told something: that its commit is durable, and then it is, or why not.
@@ -148,7 +148,7 @@ impl Replica {
             return false;
         };
         for redo in redos {
-            let Numbered { base, last } = redo.numbered;
+            let AssignedLsns { base, last } = redo.numbered;
             let applied = Lsn(self.applied.swap(last.0, Ordering::AcqRel));
             assert_eq!(base, applied.next(), "an MTR is missing");
             assert!(last <= volume.vdl(), "[15] {last} is not durable");
@@ -228,7 +228,7 @@ fn clock_knows() {
     };
     let reader = body(&volume, move |volume| {
         for _ in 0..3 {
-            let at = volume.numbered();
+            let at = volume.last_assigned_lsn();
             let newest = volume.changes.newest(PageId(5));
             assert!(
                 newest >= at,

@@ -10,8 +10,8 @@ use aurora_proto::{
 };
 use aurora_redo::{Mtr, Op, Prev};
 use aurora_store::{
-    Disk, LogConfig, MemDisk, NodeConfig, NodeIdentity, NodeStore, WalLayout, WalPlace, WalSet,
-    one_by_one,
+    Disk, LogConfig, MemDisk, NodeConfig, NodeIdentity, NodeStore, WalLayout, WalLocation, WalSet,
+    write_sequentially,
 };
 
 use crate::node::Node;
@@ -94,7 +94,7 @@ pub(crate) fn volume_on(disk: Arc<dyn Disk>, devices: u16) -> Arc<EmbeddedVolume
         let own = (0..NODES).filter(|id| id % devices == number).map(NodeId);
         let dir = format!("log{number}");
         let own: NodeSet = own.collect();
-        let place = WalPlace {
+        let place = WalLocation {
             dir: dir.into(),
             blocks: own,
             config: LOG,
@@ -103,7 +103,7 @@ pub(crate) fn volume_on(disk: Arc<dyn Disk>, devices: u16) -> Arc<EmbeddedVolume
             disk: disk.clone(),
             places: vec![place],
             salt: SALT,
-            submit: one_by_one,
+            submit: write_sequentially,
         };
         let log = WalSet::create(layout).expect("a log");
         Arc::new(Device::new(&manifest, log, vec![own], devices == 1))

@@ -2,26 +2,29 @@
 
 use std::sync::Arc;
 
-use aurora_control::backup::driver::{ClusterState, Seal, SealedNode};
-use aurora_control::backup::{self as decide, KnownAs};
+use aurora_control::backup::driver::{BaseCapture, CapturedNode, ClusterState};
+use aurora_control::backup::{self as decide, NodeIncarnation};
 use aurora_node::Node;
 use aurora_page::Lsn;
 use aurora_proto::{Manifest, NodeId};
 use aurora_redo::{BlobId, CommitPoint, History, PgId};
-use aurora_store::{NodeStore, SealedFile, StoreError};
+use aurora_store::{ImmutableFile, NodeStore, StoreError};
 
 use super::objects::File;
 use crate::env::net::InstanceId;
 use crate::injected_bug::InjectedBug;
-use crate::world::World;
+use crate::simulation::Simulation;
 use crate::writer::instance::Instance;
 
-impl World {
+impl Simulation {
     /// The highest LSN that writer `id` has assigned. `None` if it knows that it is fenced, because it must then stop
     /// updating the backup.
     pub(super) fn assigned_by(&mut self, id: InstanceId) -> Option<Lsn> {
         let writer = self.instances.get_mut(&id)?.writing()?.writer();
-        writer.fenced_by().is_none().then(|| writer.numbered())
+        writer
+            .fenced_by()
+            .is_none()
+            .then(|| writer.last_assigned_lsn())
     }
 
     pub(super) fn cluster_of(&mut self, id: InstanceId) -> Option<ClusterState> {
@@ -47,7 +50,7 @@ impl World {
         id: InstanceId,
         cluster: &ClusterState,
         above: Lsn,
-    ) -> Option<KnownAs> {
+    ) -> Option<NodeIncarnation> {
         let manifest = &cluster.manifest;
         let writing = self.instances.get_mut(&id).and_then(Instance::writing)?;
         let tails: Vec<Lsn> = (0..manifest.pgs.len() as u32)
@@ -77,10 +80,12 @@ impl World {
         let mut living: Vec<NodeId> = nodes.filter(has_all).collect();
         // Nodes with known corruption come last.
         living.sort_by_key(is_damaged);
-        let known_as = |id: NodeId| Some((id, self.machines[self.home[&id]].incarnation(id)?));
-        let living: Vec<KnownAs> = living.into_iter().filter_map(known_as).collect();
+        let with_incarnation =
+            |id: NodeId| Some((id, self.machines[self.home[&id]].incarnation(id)?));
+        let living: Vec<NodeIncarnation> =
+            living.into_iter().filter_map(with_incarnation).collect();
         let has_abandoned =
-            |node: &&KnownAs| decide::has_abandoned_timelines(manifest, &[**node], above);
+            |node: &&NodeIncarnation| decide::has_abandoned_timelines(manifest, &[**node], above);
         living
             .iter()
             .find(has_abandoned)
@@ -89,7 +94,7 @@ impl World {
     }
 
     /// The store of a node, unless the node has stopped or was rebuilt.
-    pub(super) fn source_store(&self, (id, incarnation): KnownAs) -> Option<&NodeStore> {
+    pub(super) fn source_store(&self, (id, incarnation): NodeIncarnation) -> Option<&NodeStore> {
         let store = self.running_node(id)?.store.as_deref()?;
         (store.identity().incarnation == incarnation).then_some(store)
     }
@@ -107,7 +112,10 @@ impl World {
     }
 
     /// Flushes a complete node, and reads and verifies its layers for a base backup.
-    pub(super) fn seal_for(&mut self, id: InstanceId) -> Option<Seal<KnownAs, File>> {
+    pub(super) fn capture_base_for(
+        &mut self,
+        id: InstanceId,
+    ) -> Option<BaseCapture<NodeIncarnation, File>> {
         let cluster = self.cluster_of(id)?;
         let node = self.backup_source(id, &cluster, Lsn::NONE)?;
         let home = self.home[&node.0];
@@ -127,15 +135,15 @@ impl World {
             // repairs the file, and the next base is read from another node.
             let report = |error: Option<StoreError>| error.map(|error| store.report(&error));
             let bytes = read_checked(&layer).map_err(report).ok()?;
-            let mark = layer.mark().ok()?;
+            let mark = layer.footer_checksum().ok()?;
             layers.push((layer.name, mark, Arc::new(bytes)));
         }
         self.note(format_args!("{} gives a base at {vdl} to {id}", node.0));
-        Some(Seal {
+        Some(BaseCapture {
             manifest,
             vdl,
             time_us: commit.map_or(0, |commit| commit.time_us),
-            nodes: vec![SealedNode {
+            nodes: vec![CapturedNode {
                 node,
                 layers,
                 blobs: sealed.blobs,
@@ -152,7 +160,7 @@ impl World {
         let stores = nodes.filter(|node| node.alive());
         let read = |store: &NodeStore| {
             store.check_blob(blob).ok()?;
-            let file = store.sealed_blob(blob).ok()?;
+            let file = store.open_blob_file(blob).ok()?;
             let mut bytes = vec![0; file.bytes as usize];
             file.file.read_exact_at(&mut bytes, 0).ok()?;
             Some(bytes)
@@ -177,7 +185,7 @@ impl World {
                 })
         };
         let nodes = manifest.nodes.iter().map(|info| info.id);
-        let complete = nodes.filter(|id| !self.harmed.contains(*id) && has_all(id));
+        let complete = nodes.filter(|id| !self.data_loss_nodes.contains(*id) && has_all(id));
         complete
             .filter_map(|id| Some((id, self.machines[self.home[&id]].incarnation(id)?)))
             .collect()
@@ -185,7 +193,7 @@ impl World {
 }
 
 /// Reads and verifies a layer. The error is `Some` for corruption and `None` for a failed read.
-fn read_checked(layer: &SealedFile) -> Result<Vec<u8>, Option<StoreError>> {
+fn read_checked(layer: &ImmutableFile) -> Result<Vec<u8>, Option<StoreError>> {
     let mut bytes = vec![0; layer.bytes as usize];
     let read = layer.file.read_exact_at(&mut bytes, 0);
     read.map_err(|_| None)?;

@@ -14,13 +14,13 @@ use aurora_store::{
 
 use super::restore::Restored;
 use crate::check::model::read;
+use crate::simulation::Simulation;
 use crate::storage::machine::CLUSTER;
-use crate::world::World;
 
 /// The origin of a restored volume.
 const ORIGIN: VolumeId = VolumeId(2);
 
-impl World {
+impl Simulation {
     pub(super) fn compare_restored(&mut self, restored: &Restored) {
         let compared = self.restored_pages(restored);
         match compared {

@@ -1,11 +1,11 @@
 //! Faults and operator actions that affect backups.
 
-use aurora_control::{Roots, collection_floor, forget_before_us};
+use aurora_control::{Roots, collection_floor, timeline_expiry_cutoff_us};
 use aurora_page::Lsn;
 use aurora_proto::MetaStore;
 
 use super::{CLOCK, DAY_US};
-use crate::world::World;
+use crate::simulation::Simulation;
 use crate::writer::instance::Instance;
 
 /// The length of the backtrack window, in simulated days.
@@ -13,10 +13,10 @@ const WINDOW_DAYS: u64 = 2;
 /// The maximum number of named snapshots.
 const SNAPSHOTS_MAX: usize = 3;
 
-impl World {
+impl Simulation {
     /// Injects one random backup fault or operator action.
     pub(crate) fn backup_fault(&mut self) {
-        match self.chaos.below(100) {
+        match self.fault_rng.below(100) {
             0..25 => self.kill_uploaders(),
             25..45 => self.begin_store_outage(),
             45..65 => self.backtrack_anywhere(),
@@ -36,7 +36,7 @@ impl World {
     }
 
     fn kill_uploaders(&mut self) {
-        let down = self.queue.now_us() + self.chaos.between(1_000, 40_000);
+        let down = self.queue.now_us() + self.fault_rng.between(1_000, 40_000);
         self.note(format_args!("the owners of the backup die"));
         if let Some(backup) = &mut self.backup {
             backup.tasks.retain(|_, task| task.owner.is_none());
@@ -45,7 +45,7 @@ impl World {
     }
 
     fn begin_store_outage(&mut self) {
-        let until = self.queue.now_us() + self.chaos.between(5_000, 80_000);
+        let until = self.queue.now_us() + self.fault_rng.between(5_000, 80_000);
         self.note(format_args!("the object store is away until {until}"));
         if let Some(backup) = &mut self.backup {
             backup.store.outage_until_us = until;
@@ -79,7 +79,7 @@ impl World {
         };
         let (vdl, history) = (writing.writer().vdl(), writing.roster.history.clone());
         let edited = if latest.snapshots.len() >= SNAPSHOTS_MAX {
-            let name = &self.chaos.pick(&latest.snapshots).name;
+            let name = &self.fault_rng.pick(&latest.snapshots).name;
             latest.without_snapshot(name)
         } else {
             let commits = self.model.mtrs().filter(|mtr| {
@@ -106,15 +106,15 @@ impl World {
         }
     }
 
-    /// Raises the GC horizon. Without `heeds_backup` the uploader's pin is ignored, as if the cluster had been opened
+    /// Raises the GC horizon. Without `respects_backup_pin` the uploader's pin is ignored, as if the cluster had been opened
     /// without its backup.
-    pub(crate) fn raise_backed_up_floor(&mut self, heeds_backup: bool) {
+    pub(crate) fn raise_backed_up_floor(&mut self, respects_backup_pin: bool) {
         // Check for lost commits first: expiring timelines below would hide a loss.
         self.check_nothing_lost();
         let Some(id) = self.writer() else { return };
         let clock_us = self.clock_us();
-        let back = self.chaos.below(60);
-        let pinned = match (heeds_backup, &self.backup) {
+        let back = self.fault_rng.below(60);
+        let pinned = match (respects_backup_pin, &self.backup) {
             (true, Some(backup)) => {
                 let owner = backup.owner_of(id);
                 vec![owner.map_or(Lsn::NONE, |owner| owner.mailbox.pinned.get())]
@@ -126,8 +126,10 @@ impl World {
         };
         let latest = self.meta.latest();
         let window_us = WINDOW_DAYS * DAY_US * CLOCK as u64;
-        let before_us = forget_before_us(clock_us, window_us);
-        let kept = latest.forgetting(before_us).unwrap_or((*latest).clone());
+        let before_us = timeline_expiry_cutoff_us(clock_us, window_us);
+        let kept = latest
+            .without_expired_timelines(before_us)
+            .unwrap_or((*latest).clone());
         let vdl = writing.writer().vdl();
         let roots = Roots {
             vdl,
@@ -149,7 +151,7 @@ impl World {
             }
         }
         let latest = self.meta.latest();
-        self.model.give_up(|origin, lsn| {
+        self.model.expire_mtrs(|origin, lsn| {
             latest
                 .histories()
                 .any(|history| history.contains(origin, lsn))

@@ -10,7 +10,7 @@ use aurora_page::Lsn;
 use aurora_redo::History;
 
 use super::objects::{Reply, Request};
-use crate::world::World;
+use crate::simulation::Simulation;
 
 /// A task's request. The first number is the ticket that identifies the reply.
 pub(super) enum TaskRequest {
@@ -19,7 +19,7 @@ pub(super) enum TaskRequest {
     /// Send a request to the object store.
     Object(u64, Request),
     /// Run a closure on the simulation state. No virtual time passes.
-    Call(Box<dyn FnOnce(&mut World)>),
+    Call(Box<dyn FnOnce(&mut Simulation)>),
 }
 
 /// State shared by one task and the event loop.
@@ -62,17 +62,17 @@ impl Mailbox {
     }
 
     /// Queues a closure, which the event loop runs as soon as the task yields.
-    pub fn post(&self, call: impl FnOnce(&mut World) + 'static) {
+    pub fn post(&self, call: impl FnOnce(&mut Simulation) + 'static) {
         self.requests
             .borrow_mut()
             .push(TaskRequest::Call(Box::new(call)));
     }
 
     /// Runs a closure in the event loop and waits for its result.
-    pub async fn call<T: 'static>(&self, call: impl FnOnce(&mut World) -> T + 'static) -> T {
+    pub async fn call<T: 'static>(&self, call: impl FnOnce(&mut Simulation) -> T + 'static) -> T {
         let result = Rc::new(Cell::new(None));
         let slot = Rc::clone(&result);
-        self.post(move |world| slot.set(Some(call(world))));
+        self.post(move |sim| slot.set(Some(call(sim))));
         until(|| result.take()).await
     }
 

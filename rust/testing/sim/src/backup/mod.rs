@@ -29,11 +29,11 @@ use mailbox::{Mailbox, TaskRequest};
 use objects::{Content, ObjectStore, REQUEST_TIMEOUT_US, Reply, Request};
 use restore::Target;
 
-use crate::config::Kind;
+use crate::config::Scenario;
 use crate::env::net::InstanceId;
 use crate::env::rng::Rng;
-use crate::world::World;
-use crate::world::messages::Event;
+use crate::simulation::Simulation;
+use crate::simulation::messages::Event;
 
 mod cluster;
 mod compare;
@@ -48,7 +48,7 @@ const DAY_US: u64 = 30_000;
 /// The speed of the commit and retention clock relative to virtual time.
 const CLOCK: i64 = 24 * 3600 * 1_000_000 / DAY_US as i64;
 /// The interval at which uploaders and restores are started.
-const TEND_US: u64 = 2_000;
+const MAINTENANCE_US: u64 = 2_000;
 /// The maximum number of concurrent restores, and the number of restore points tested after the faults.
 const RESTORES_MAX: usize = 2;
 const RESTORES_AT_END: usize = 16;
@@ -61,7 +61,7 @@ const RESTORE_POINTS_MAX: usize = 400;
 #[derive(Clone, Debug)]
 pub enum BackupEvent {
     /// Start missing uploaders, and possibly a restore.
-    Tend,
+    Maintenance,
     /// A request arrives at the object store: task id, ticket (request id) and request.
     Arrive(u64, u64, Request),
     /// A reply reaches a task: task id, ticket (request id) and reply.
@@ -152,18 +152,18 @@ impl Backup {
     }
 }
 
-impl World {
+impl Simulation {
     /// The accelerated clock used for commit times and retention.
     pub(crate) fn clock_us(&self) -> i64 {
         match self.config.kind {
-            Kind::Backup | Kind::Branches => self.queue.now_us() as i64 * CLOCK,
+            Scenario::Backup | Scenario::Branches => self.queue.now_us() as i64 * CLOCK,
             _ => 0,
         }
     }
 
     pub(crate) fn on_backup(&mut self, event: BackupEvent) {
         match event {
-            BackupEvent::Tend => self.tend_backup(),
+            BackupEvent::Maintenance => self.tick_backup(),
             BackupEvent::Arrive(task, ticket, request) => self.on_request(task, ticket, request),
             BackupEvent::Answer(task, ticket, answer) => {
                 let existing = self.backup.as_ref().and_then(|b| b.tasks.get(&task));
@@ -174,7 +174,7 @@ impl World {
         }
     }
 
-    fn tend_backup(&mut self) {
+    fn tick_backup(&mut self) {
         let now = self.queue.now_us();
         let writing: Vec<InstanceId> = self
             .instances
@@ -199,7 +199,8 @@ impl World {
         if !self.ending {
             self.begin_some_restore();
         }
-        self.queue.after(TEND_US, Event::Backup(BackupEvent::Tend));
+        self.queue
+            .after(MAINTENANCE_US, Event::Backup(BackupEvent::Maintenance));
     }
 
     fn begin_owner(&mut self, id: InstanceId) {
@@ -316,7 +317,7 @@ impl World {
             let event = BackupEvent::Arrive(task, ticket, request.clone());
             self.queue.after(delay, Event::Backup(event));
         }
-        self.answer_after(REQUEST_TIMEOUT_US, task, ticket, Reply::Late);
+        self.answer_after(REQUEST_TIMEOUT_US, task, ticket, Reply::TimedOut);
     }
 
     /// Records an LSN range that both the object store and the cluster have lost.
@@ -328,11 +329,11 @@ impl World {
 
     /// Handles a restore that lacks a base or log range. The run fails unless a gap reported by the uploader explains
     /// it.
-    fn on_lacking(&mut self, what: String, lacks: decide::Lacks) {
+    fn on_missing_part(&mut self, what: String, lacks: decide::MissingPart) {
         let lost_ranges = self.backup.as_ref().map(|backup| &backup.lost_ranges);
         let overlaps = |(from, to): &(Lsn, Lsn)| match lacks {
-            decide::Lacks::Log(above, upto) => *from < upto && *to > above,
-            decide::Lacks::Base => true,
+            decide::MissingPart::Log(above, upto) => *from < upto && *to > above,
+            decide::MissingPart::Base => true,
         };
         match lost_ranges.is_some_and(|all| all.iter().any(overlaps)) {
             true => self.note(format_args!("{what}")),
@@ -343,7 +344,7 @@ impl World {
     /// Handles a restore that reports a missing or corrupt object. The run fails unless an injected fault explains it.
     fn on_bad_object(&mut self, name: &str, entry: &ObjectEntry, since_us: u64, what: String) {
         let Some(backup) = &self.backup else { return };
-        let is_spoiled = backup.store.was_spoiled(name, entry, since_us);
+        let is_spoiled = backup.store.was_lost_or_corrupted(name, entry, since_us);
         // While message faults are on, an intact object can look corrupt, because every download of it may have been
         // truncated.
         let may_be_torn = !backup.store.is_fault_free() && !what.ends_with("is not there");
@@ -391,7 +392,7 @@ impl World {
         };
         let found = (**found).clone();
         match found.on {
-            Some(on) => Some(found.upon(&self.stored_manifest(on)?)),
+            Some(on) => Some(found.apply_delta_to(&self.stored_manifest(on)?)),
             None => Some(found),
         }
     }
@@ -591,9 +592,9 @@ impl World {
             .filter(|name| manifest_number(name).is_none())
             .collect();
         let named: BTreeSet<&String> = manifest.objects.keys().collect();
-        let spoiled = self.backup.as_ref()?.store.spoiled();
+        let lost_or_corrupted = self.backup.as_ref()?.store.lost_or_corrupted();
         let differ = existing.symmetric_difference(&named);
-        let differ = differ.filter(|name| !spoiled.contains_key(**name));
+        let differ = differ.filter(|name| !lost_or_corrupted.contains_key(**name));
         Some(differ.map(|name| (*name).clone()).collect())
     }
 

@@ -58,7 +58,7 @@ pub enum Request {
     /// Reads a whole object.
     Get(String),
     /// Reads an object's trailer, which gives its size and checksum.
-    Tail(String),
+    Trailer(String),
     /// Lists the names under this prefix.
     List(&'static str),
     /// Deletes an object.
@@ -77,11 +77,11 @@ pub enum Reply {
     /// The object's content.
     Content(Content),
     /// The object's trailer, if the object exists.
-    Tail(Option<ObjectEntry>),
+    Trailer(Option<ObjectEntry>),
     /// The names.
     Names(Vec<String>),
     /// Timeout. The request may have executed, may execute later, or may be lost.
-    Late,
+    TimedOut,
 }
 
 /// The stored objects and the fault settings.
@@ -91,12 +91,12 @@ pub struct ObjectStore {
     /// Each object's size and checksum at upload.
     tails: BTreeMap<String, ObjectEntry>,
     /// Objects that were corrupted (true) or lost (false).
-    spoiled: BTreeMap<String, bool>,
+    lost_or_corrupted: BTreeMap<String, bool>,
     /// Each lost or corrupted object version: its name, its manifest entry and the time at which it was uploaded again,
     /// if it was.
     losses: Vec<(String, ObjectEntry, Option<u64>)>,
     /// Whether this store loses and corrupts objects.
-    spoils: bool,
+    loses_objects: bool,
     rng: Rng,
     /// The probability of each kind of message fault, per mille.
     fault_per_mille: u32,
@@ -110,7 +110,7 @@ impl ObjectStore {
     /// Creates an empty store with random fault settings.
     pub fn new(mut rng: Rng) -> ObjectStore {
         ObjectStore {
-            spoils: rng.chance(400),
+            loses_objects: rng.chance(400),
             fault_per_mille: *rng.pick(&[0, 10, 40, 100]),
             rng,
             ..ObjectStore::default()
@@ -174,7 +174,7 @@ impl ObjectStore {
                 if create && self.objects.contains_key(&name) {
                     return Reply::Exists;
                 }
-                self.spoiled.remove(&name);
+                self.lost_or_corrupted.remove(&name);
                 let entry = match &content {
                     Content::File(bytes) => entry_of(bytes),
                     _ => ObjectEntry::default(),
@@ -192,7 +192,7 @@ impl ObjectStore {
                 Some(content) => Reply::Content(content.clone()),
                 None => Reply::NotFound,
             },
-            Request::Tail(name) => Reply::Tail(self.tails.get(&name).cloned()),
+            Request::Trailer(name) => Reply::Trailer(self.tails.get(&name).cloned()),
             Request::List(prefix) => {
                 let prefix = format!("{prefix}/");
                 let names = self.objects.keys().filter(|name| name.starts_with(&prefix));
@@ -201,7 +201,7 @@ impl ObjectStore {
             Request::Delete(name) => {
                 self.deleted += u64::from(self.objects.remove(&name).is_some());
                 self.tails.remove(&name);
-                self.spoiled.remove(&name);
+                self.lost_or_corrupted.remove(&name);
                 Reply::Done
             }
         }
@@ -212,7 +212,7 @@ impl ObjectStore {
         let files = self.objects.iter();
         let files = files.filter(|(_, content)| matches!(content, Content::File(_)));
         let mut names: Vec<String> = files.map(|(name, _)| name.clone()).collect();
-        if !self.spoils || names.is_empty() {
+        if !self.loses_objects || names.is_empty() {
             return None;
         }
         // Prefer the newest log ranges, because the uploader reads them back when it merges them. A uniform choice
@@ -238,18 +238,18 @@ impl ObjectStore {
                 self.tails.remove(&name);
             }
         }
-        self.spoiled.insert(name.clone(), is_changed);
+        self.lost_or_corrupted.insert(name.clone(), is_changed);
         self.losses.push((name.clone(), version, None));
         Some(name)
     }
 
     /// The objects that were corrupted (true) or lost (false).
-    pub fn spoiled(&self) -> &BTreeMap<String, bool> {
-        &self.spoiled
+    pub fn lost_or_corrupted(&self) -> &BTreeMap<String, bool> {
+        &self.lost_or_corrupted
     }
 
     /// Whether this version of an object was missing or corrupt at any time since `since_us`.
-    pub fn was_spoiled(&self, name: &str, entry: &ObjectEntry, since_us: u64) -> bool {
+    pub fn was_lost_or_corrupted(&self, name: &str, entry: &ObjectEntry, since_us: u64) -> bool {
         self.losses.iter().any(|(lost, version, repaired_us)| {
             lost == name && version == entry && repaired_us.is_none_or(|us| us >= since_us)
         })
@@ -320,7 +320,7 @@ impl Mailbox {
     /// Reads an object's trailer. Tries three times, like the production client.
     pub(super) async fn tail(&self, name: &str) -> Step<Option<ObjectEntry>> {
         for _ in 0..3 {
-            if let Reply::Tail(tail) = self.object(Request::Tail(name.into())).await {
+            if let Reply::Trailer(tail) = self.object(Request::Trailer(name.into())).await {
                 return Ok(tail);
             }
         }

@@ -8,9 +8,10 @@ use std::pin::pin;
 use std::rc::Rc;
 use std::sync::Arc;
 
-use aurora_control::backup::KnownAs;
+use aurora_control::backup::NodeIncarnation;
 use aurora_control::backup::driver::{
-    ClusterState, Driver, Event, Fault, LogRange, ObjectReader, PutMode, Seal, Status, Uploaded,
+    BaseCapture, ClusterState, Driver, Event, Fault, LogRange, ObjectReader, PutMode, Status,
+    Uploaded,
 };
 use aurora_control::backup::manifest::{BackupManifest, ObjectEntry};
 use aurora_control::backup::uploader::{BaseFile, Rules, Uploader, upload_base};
@@ -22,7 +23,7 @@ use super::mailbox::{Mailbox, until};
 use super::objects::{Content, Failed, File, Reply, Request, Step, entry_of};
 use crate::env::net::InstanceId;
 use crate::env::rng::Rng;
-use crate::world::World;
+use crate::simulation::Simulation;
 
 /// The longest pause between successful rounds.
 const EVERY_US: u64 = 4_000;
@@ -38,7 +39,7 @@ struct Owner {
     id: InstanceId,
     rng: RefCell<Rng>,
     /// The input of the next base upload, and the result of the last one.
-    base_files: Cell<Option<Vec<BaseFile<KnownAs, File>>>>,
+    base_files: Cell<Option<Vec<BaseFile<NodeIncarnation, File>>>>,
     base_result: Cell<Option<Step<Uploaded>>>,
     /// Whether more log is pending than fitted into one range.
     has_more: Cell<bool>,
@@ -108,24 +109,24 @@ impl Owner {
     fn trace(&self, what: String) {
         let what = format!("backup of {}: {what}", self.id);
         self.mailbox
-            .post(move |world| world.note(format_args!("{what}")));
+            .post(move |sim| sim.note(format_args!("{what}")));
     }
 
     /// Queries the cluster. Fails if the instance is gone or no node is complete and intact.
     async fn query_cluster<T: 'static>(
         &self,
         what: &'static str,
-        get: impl FnOnce(&mut World, InstanceId) -> Option<T> + 'static,
+        get: impl FnOnce(&mut Simulation, InstanceId) -> Option<T> + 'static,
     ) -> Step<T> {
         let id = self.id;
-        let got = self.mailbox.call(move |world| get(world, id)).await;
+        let got = self.mailbox.call(move |sim| get(sim, id)).await;
         got.ok_or_else(|| Failed::Other(format!("the cluster gives no {what}")))
     }
 }
 
 impl Driver for &Owner {
     type Error = Failed;
-    type Node = KnownAs;
+    type Node = NodeIncarnation;
     type File = File;
     type Object = Content;
 
@@ -152,13 +153,13 @@ impl Driver for &Owner {
             Event::BaseLost(true) => self.mailbox.base_wanted.set(true),
             Event::Gap(from, to) => {
                 self.mailbox.base_wanted.set(true);
-                self.mailbox.post(move |world| world.on_log_gap(from, to));
+                self.mailbox.post(move |sim| sim.on_log_gap(from, to));
             }
             _ => {}
         }
     }
 
-    fn show(&self, status: &Status<'_>) {
+    fn publish_status(&self, status: &Status<'_>) {
         self.mailbox.pinned.set(status.pinned.unwrap_or(Lsn::NONE));
         let cluster = status.cluster.filter(|_| status.is_whole);
         let reached = cluster.map(|it| (status.known.covered(), it.manifest.history.clone()));
@@ -170,11 +171,11 @@ impl Driver for &Owner {
     }
 
     async fn cluster(&self) -> Step<ClusterState> {
-        self.query_cluster("state", World::cluster_of).await
+        self.query_cluster("state", Simulation::cluster_of).await
     }
 
     async fn assigned_lsn(&self) -> Step<Lsn> {
-        self.query_cluster("writer", World::assigned_by).await
+        self.query_cluster("writer", Simulation::assigned_by).await
     }
 
     async fn gc_horizon(&self) -> Step<Lsn> {
@@ -183,10 +184,8 @@ impl Driver for &Owner {
 
     async fn commit_at(&self, lsn: Lsn, history: &History) -> Step<Option<CommitPoint>> {
         let history = history.clone();
-        self.query_cluster("commit", move |world, id| {
-            world.commit_for(id, lsn, &history)
-        })
-        .await
+        self.query_cluster("commit", move |sim, id| sim.commit_for(id, lsn, &history))
+            .await
     }
 
     async fn snapshot_time_us(&self, snapshot: &Snapshot) -> Step<i64> {
@@ -194,37 +193,39 @@ impl Driver for &Owner {
         Ok(commit.map_or(snapshot.created_us, |commit| commit.time_us))
     }
 
-    async fn covering_nodes(&self, cluster: &ClusterState, from: Lsn) -> Step<Vec<KnownAs>> {
+    async fn covering_nodes(
+        &self,
+        cluster: &ClusterState,
+        from: Lsn,
+    ) -> Step<Vec<NodeIncarnation>> {
         let cluster = cluster.clone();
-        let node = self.query_cluster("node", move |world, id| {
-            world.backup_source(id, &cluster, from)
-        });
+        let node = self.query_cluster("node", move |sim, id| sim.backup_source(id, &cluster, from));
         Ok(vec![node.await?])
     }
 
-    fn known_as(node: &KnownAs) -> KnownAs {
+    fn node_incarnation(node: &NodeIncarnation) -> NodeIncarnation {
         *node
     }
 
     async fn records(
         &self,
-        &node: &KnownAs,
+        &node: &NodeIncarnation,
         (from, to): (Lsn, Lsn),
         histories: &[History],
         max_bytes: u64,
     ) -> Step<(Vec<Record>, Lsn)> {
         let histories = histories.to_vec();
         self.trace(format!("{} is asked for {from}..{to}", node.0));
-        let read = move |world: &mut World, _| {
-            let store = world.source_store(node)?;
+        let read = move |sim: &mut Simulation, _| {
+            let store = sim.source_store(node)?;
             store.records_in(from, to, &histories, max_bytes).ok()
         };
         self.query_cluster("records", read).await
     }
 
-    async fn blob(&self, _: &KnownAs, blob: BlobId) -> Step<File> {
+    async fn blob(&self, _: &NodeIncarnation, blob: BlobId) -> Step<File> {
         let file = self
-            .query_cluster("blob", move |world, _| world.blob_for(blob))
+            .query_cluster("blob", move |sim, _| sim.blob_for(blob))
             .await?;
         let salt: [u8; SALT_BYTES] = self.random_id()?.to_le_bytes();
         Ok(Arc::new([&salt[..], &file].concat()))
@@ -251,11 +252,12 @@ impl Driver for &Owner {
         self.mailbox.base_wanted.take()
     }
 
-    async fn seal(&self) -> Step<Seal<KnownAs, File>> {
-        self.query_cluster("base", World::seal_for).await
+    async fn capture_base(&self) -> Step<BaseCapture<NodeIncarnation, File>> {
+        self.query_cluster("base", Simulation::capture_base_for)
+            .await
     }
 
-    fn start_base(&mut self, files: Vec<BaseFile<KnownAs, File>>) -> Step<()> {
+    fn start_base(&mut self, files: Vec<BaseFile<NodeIncarnation, File>>) -> Step<()> {
         self.base_files.set(Some(files));
         Ok(())
     }
@@ -272,7 +274,7 @@ impl Driver for &Owner {
         Ok(self.mailbox.tail(name).await?.is_some())
     }
 
-    async fn there(&self, name: &str, raw_bytes: u64) -> Step<Option<ObjectEntry>> {
+    async fn stored_entry(&self, name: &str, raw_bytes: u64) -> Step<Option<ObjectEntry>> {
         let tail = self.mailbox.tail(name).await?;
         Ok(tail.filter(|tail| tail.raw == raw_bytes))
     }
@@ -281,7 +283,7 @@ impl Driver for &Owner {
         Ok((Content::File(Arc::new(raw.to_vec())), entry_of(raw)))
     }
 
-    fn pack_blob(&self, _: &str, _: &KnownAs, file: &File) -> Step<(Content, ObjectEntry)> {
+    fn pack_blob(&self, _: &str, _: &NodeIncarnation, file: &File) -> Step<(Content, ObjectEntry)> {
         Ok((Content::File(Arc::clone(file)), entry_of(file)))
     }
 
@@ -303,7 +305,7 @@ impl Driver for &Owner {
         }
     }
 
-    async fn put_layer(&self, name: &str, _: &KnownAs, file: &File) -> Step<ObjectEntry> {
+    async fn put_layer(&self, name: &str, _: &NodeIncarnation, file: &File) -> Step<ObjectEntry> {
         self.check_writable().await?;
         self.put(name, Content::File(Arc::clone(file)), PutMode::Large)
             .await?;

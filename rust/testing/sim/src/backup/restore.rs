@@ -5,7 +5,9 @@ use std::rc::Rc;
 
 use aurora_control::backup::driver::{Failure, Fault, ObjectReader, newest};
 use aurora_control::backup::manifest::{BackupManifest, ObjectEntry};
-use aurora_control::backup::{self as decide, BaseFacts, CommitSearch, Lacks, Wanted};
+use aurora_control::backup::{
+    self as decide, BaseFacts, CommitSearch, MissingPart, RestoreObjects,
+};
 use aurora_page::Lsn;
 use aurora_redo::{BlobId, CommitPoint, History};
 
@@ -77,7 +79,7 @@ pub(super) async fn restore(
         bug,
     };
     if let Some(restored) = restore.read(&target).await {
-        mailbox.post(move |world| world.compare_restored(&restored));
+        mailbox.post(move |sim| sim.compare_restored(&restored));
     }
 }
 
@@ -100,7 +102,7 @@ impl Restore<'_> {
         let (history, lsn) = self.find(&bases, target).await?;
         let parts = decide::parts(&bases, &ranges, &history, lsn);
         let parts = parts.map_err(|lacks| self.lacks(&history, lsn, lacks));
-        let wanted = Wanted::of(manifest, &parts.ok()?);
+        let wanted = RestoreObjects::of(manifest, &parts.ok()?);
         let (mut layers, mut blobs) = (BTreeMap::new(), BTreeMap::new());
         for (number, name) in self.ok_or_fail(wanted.layers())? {
             layers.insert(number, self.fetch(&name).await?);
@@ -153,7 +155,7 @@ impl Restore<'_> {
                 };
                 let found = search.newest(commits_of).await.ok()?;
                 let found = found
-                    .map_err(|end| self.lacks(history, lsn, Lacks::Log(end, lsn)))
+                    .map_err(|end| self.lacks(history, lsn, MissingPart::Log(end, lsn)))
                     .ok()?;
                 let wrong = format!("expected commit {lsn}, found {} of {history}", found.lsn);
                 self.ok_or_fail(
@@ -166,7 +168,7 @@ impl Restore<'_> {
     }
 
     /// Reports a missing base or log range to the checker.
-    fn lacks(&self, history: &History, lsn: Lsn, lacks: Lacks) {
+    fn lacks(&self, history: &History, lsn: Lsn, lacks: MissingPart) {
         let why = &self.why;
         let bases = Vec::from_iter(self.manifest.bases.iter().map(|it| it.floor..it.lsn));
         let log = Vec::from_iter(self.manifest.log.iter().map(|it| it.from..it.to));
@@ -174,14 +176,14 @@ impl Restore<'_> {
             "[backup] {why}: {lsn} of {history} cannot be restored: {lacks:?}; bases {bases:?}, log {log:?}"
         );
         self.mailbox
-            .post(move |world| world.on_lacking(what, lacks));
+            .post(move |sim| sim.on_missing_part(what, lacks));
     }
 
     /// Fails the run on an error.
     fn ok_or_fail<T>(&self, result: Result<T, impl std::fmt::Display>) -> Option<T> {
         let fail = |error| {
             let what = format!("[backup] {}: {error}", self.why);
-            self.mailbox.post(move |world| world.fail(what));
+            self.mailbox.post(move |sim| sim.fail(what));
         };
         result.map_err(fail).ok()
     }
@@ -216,7 +218,7 @@ impl Restore<'_> {
             name.to_owned(),
         );
         self.mailbox
-            .post(move |world| world.on_bad_object(&name, &entry, since_us, what));
+            .post(move |sim| sim.on_bad_object(&name, &entry, since_us, what));
         None
     }
 }

@@ -11,38 +11,38 @@ use aurora_redo::{BlobId, History, PgId};
 use aurora_store::{NodeStore, StoreError};
 
 use crate::check::model::{Content, read};
-use crate::config::Kind;
-use crate::database::Base;
-use crate::world::World;
-use crate::world::messages::Event;
+use crate::config::Scenario;
+use crate::database::DatabaseLayer;
+use crate::simulation::Simulation;
+use crate::simulation::messages::Event;
 use crate::writer::instance::Instance;
 
 /// The number of pages compared in each periodic check.
 const SAMPLE: u64 = 4;
 
-impl World {
+impl Simulation {
     pub(crate) fn on_check(&mut self) {
         if !self.ending && self.queue.now_us() >= self.config.end_us {
-            self.begin_end();
+            self.begin_quiescing();
         }
-        if self.config.kind == Kind::Outages {
-            self.vouch_for_crashed();
+        if self.config.kind == Scenario::Outages {
+            self.send_required_lsns();
         }
-        self.tend_loads();
-        self.tend_clones();
-        self.scrub_harmed();
+        self.tick_loads();
+        self.tick_clones();
+        self.scrub_corrupted_nodes();
         self.rebuild_corrupt_tails();
         self.leave_groups();
-        self.tend_servers();
-        self.tend_manifest_loss();
-        self.ask_questions();
+        self.tick_servers();
+        self.tick_manifest_loss();
+        self.send_server_queries();
         self.check_discarded();
-        self.note_healed();
+        self.note_repaired_nodes();
         self.compare_sample();
         self.check_references();
         self.compare_replicas();
         if self.ending {
-            if self.at_rest() && self.clients_are_done() && self.backup_checks_done() {
+            if self.is_quiesced() && self.clients_are_done() && self.backup_checks_done() {
                 self.note(format_args!("at rest"));
                 self.check_nothing_lost();
                 self.compare_everything();
@@ -53,8 +53,8 @@ impl World {
                 return;
             }
             self.replace_lost_at_end();
-            self.begin_regrouping();
-            if self.queue.now_us() > self.rest_deadline() {
+            self.begin_member_change();
+            if self.queue.now_us() > self.quiesce_deadline() {
                 if self.config.beyond
                     && let Some(why) = self.refusal()
                 {
@@ -68,24 +68,31 @@ impl World {
                 // Under heavy message loss, all retries of a transfer can be lost by chance. Turn the loss off and
                 // allow a second deadline before failing the run.
                 if !self.net.end_heavy_loss() {
-                    let clients = self.base.as_ref().map(Base::describe).unwrap_or_default();
-                    let why = self.why_not_at_rest() + &clients;
+                    let clients = self
+                        .database
+                        .as_ref()
+                        .map(DatabaseLayer::describe)
+                        .unwrap_or_default();
+                    let why = self.why_not_quiesced() + &clients;
                     return self.fail(format!("[14] the volume does not come to rest: {why}"));
                 }
                 self.report.lossless_since_us = Some(self.queue.now_us());
                 self.note(format_args!("the network stops losing messages"));
             }
         }
-        self.queue.after(5_000 * self.config.pace, Event::Check);
+        self.queue
+            .after(5_000 * self.config.time_scale, Event::Check);
     }
 
     /// Whether the clients have stopped and their final verification has passed.
     fn clients_are_done(&self) -> bool {
-        let Some(base) = &self.base else { return true };
-        if base.clients_stopped() {
-            base.hub.rested.set(true);
+        let Some(database) = &self.database else {
+            return true;
+        };
+        if database.clients_stopped() {
+            database.context.quiesced.set(true);
         }
-        base.hub.verified.get()
+        database.context.verified.get()
     }
 
     /// Checks that every acknowledged MTR is on a retained timeline, and that the current timeline has no partial MTR
@@ -129,12 +136,12 @@ impl World {
             };
             let members = &latest.pgs[pg.0 as usize];
             let nodes: NodeSet = members.nodes().iter().filter(|id| has(*id)).collect();
-            // Also count nodes with injected data loss (`harmed`), because the fault may have destroyed records that
+            // Also count nodes with injected data loss (`data_loss_nodes`), because the fault may have destroyed records that
             // they did receive.
-            let nodes = nodes.union(self.harmed);
+            let nodes = nodes.union(self.data_loss_nodes);
             if !tail.is_none() && !members.write_quorum().satisfied(nodes) {
                 return self.fail(format!(
-                    "[10] {pg} is to be complete to {tail} on a write quorum of {:?} at {vdl}, and only {nodes} have it", members.places
+                    "[10] {pg} is to be complete to {tail} on a write quorum of {:?} at {vdl}, and only {nodes} have it", members.slots
                 ));
             }
         }
@@ -161,7 +168,7 @@ impl World {
             .map(|node| node.id)
             .collect();
         for node in lost {
-            if !self.harmed.contains(node) && self.meta.nodes().contains(node) {
+            if !self.data_loss_nodes.contains(node) && self.meta.nodes().contains(node) {
                 self.fail(format!("{node} was synced and cannot be read any more"));
             }
         }
@@ -175,11 +182,11 @@ impl World {
         let floor = self.meta.latest().collection_floor;
         for _ in 0..SAMPLE {
             let page = PageId(
-                self.chaos
+                self.fault_rng
                     .below(self.meta.latest().pgs.len() as u64 * self.config.segment_pages),
             );
-            let back = if self.chaos.chance(300) {
-                self.chaos.below(200)
+            let back = if self.fault_rng.chance(300) {
+                self.fault_rng.below(200)
             } else {
                 0
             };
@@ -237,7 +244,7 @@ impl World {
                     self.report.vacated += 1;
                 }
                 Some(Err(error))
-                    if self.harmed.contains(node) && error.other_copy_may_have_it() => {}
+                    if self.data_loss_nodes.contains(node) && error.other_copy_may_have_it() => {}
                 Some(Err(error)) => {
                     return self.fail(format!("{node} cannot read page {page} at {at}: {error}"));
                 }
@@ -311,18 +318,18 @@ impl World {
         Some(node.store.as_deref()?.materialise(page, at, &node.history))
     }
 
-    /// Removes nodes from `harmed`, the set of nodes with injected data loss, once they are complete and intact again.
-    fn note_healed(&mut self) {
+    /// Removes nodes from `data_loss_nodes`, the set of nodes with injected data loss, once they are complete and intact again.
+    fn note_repaired_nodes(&mut self) {
         let Some((_, vdl, history)) = self.writer_position() else {
             return;
         };
         let latest = self.meta.latest();
         let mut healed = NodeSet::EMPTY;
-        for id in self.harmed {
+        for id in self.data_loss_nodes {
             let machine = &self.machines[self.home[&id]];
             // Do not count a node as healed while an injected misdirected write is still undetectable, or while it has
             // unsynced records.
-            if machine.is_armed(id) || machine.has_pending() {
+            if machine.has_hidden_misdirected_write(id) || machine.has_pending() {
                 continue;
             }
             let Some(node) = machine.nodes.get(&id) else {
@@ -348,16 +355,16 @@ impl World {
             }
         }
         for id in healed {
-            self.harmed.remove(id);
+            self.data_loss_nodes.remove(id);
             let machine = &mut self.machines[self.home[&id]];
-            machine.vouch(id);
+            machine.record_as_acknowledged(id);
             self.note(format_args!("{id} has everything"));
         }
     }
 
     /// Starts another recovery for lost nodes whose machine restarted after the last recovery began.
     fn replace_lost_at_end(&mut self) {
-        let recovering = |i: &Instance| i.lives() && i.written().is_none();
+        let recovering = |i: &Instance| i.is_alive() && i.written().is_none();
         let idle = self.writer().is_some() && !self.instances.values().any(recovering);
         let all_up = self.machines.iter().all(|machine| machine.up);
         let lost = self
@@ -370,7 +377,7 @@ impl World {
         }
     }
 
-    fn why_harmed(&self, id: NodeId) -> String {
+    fn describe_data_loss(&self, id: NodeId) -> String {
         let machine = &self.machines[self.home[&id]];
         let info = self.meta.latest().node(id).map(|info| info.incarnation);
         let Some(node) = machine.nodes.get(&id) else {
@@ -383,7 +390,7 @@ impl World {
             .collect();
         let damage = node.store.as_deref().map(|store| store.damage());
         let made = machine.incarnation(id);
-        let armed = machine.is_armed(id);
+        let armed = machine.has_hidden_misdirected_write(id);
         let sound = node.store.as_deref().map(sound);
         format!(
             "{id}: made {made:?} of {info:?}, installed {}, {scls:?}, damage {damage:?}, sound {sound:?}, armed {armed}, epoch {}",
@@ -393,16 +400,16 @@ impl World {
     }
 
     /// Whether the run has quiesced: the volume is open, every MTR is durable and every copy is complete.
-    fn at_rest(&self) -> bool {
-        self.why_not_at_rest().is_empty()
+    fn is_quiesced(&self) -> bool {
+        self.why_not_quiesced().is_empty()
     }
 
-    fn why_not_at_rest(&self) -> String {
+    fn why_not_quiesced(&self) -> String {
         let Some(writing) = self.writer().and_then(|id| self.instances[&id].written()) else {
             let phases: Vec<String> = self
                 .instances
                 .values()
-                .filter(|i| i.lives())
+                .filter(|i| i.is_alive())
                 .map(|i| format!("{i:?}"))
                 .collect();
             return format!("no writer; {phases:?}")
@@ -411,15 +418,19 @@ impl World {
                 .collect();
         };
         let writer = writing.writer();
-        if writer.vdl() != writer.numbered() {
+        if writer.vdl() != writer.last_assigned_lsn() {
             return format!("{:?}", writer.points());
         }
-        if !self.harmed.is_empty() {
-            let why: Vec<String> = self.harmed.iter().map(|id| self.why_harmed(id)).collect();
-            return format!("{} lack something: {why:?}", self.harmed);
+        if !self.data_loss_nodes.is_empty() {
+            let why: Vec<String> = self
+                .data_loss_nodes
+                .iter()
+                .map(|id| self.describe_data_loss(id))
+                .collect();
+            return format!("{} lack something: {why:?}", self.data_loss_nodes);
         }
         let latest = self.meta.latest();
-        if !latest.out().is_empty() || !latest.pgs.iter().all(|pg| pg.settled()) {
+        if !latest.excluded_nodes().is_empty() || !latest.pgs.iter().all(|pg| pg.settled()) {
             return format!("members change: {:?}", latest.pgs);
         }
         for pg in (0..writer.pgs() as u32).map(PgId) {
@@ -485,7 +496,7 @@ fn read_logged(got: &Page, expected: &Content) -> Result<Content, String> {
 /// Whether a full scrub finds no corruption. A repaired blob counts only once its rename is durable, because a crash
 /// could bring back the corrupt file.
 fn sound(store: &NodeStore) -> bool {
-    let is_durable = |blob: BlobId| store.keeps_blob(blob).is_ok_and(|kept| kept);
+    let is_durable = |blob: BlobId| store.has_durable_blob(blob).is_ok_and(|kept| kept);
     store.scrub(u64::MAX).is_ok()
         && store.damage().is_empty()
         && store.blobs().is_ok_and(|it| it.into_iter().all(is_durable))

@@ -270,11 +270,11 @@ fn read_row(values: Vec<Value>) -> Result<Row, String> {
 
 /// An MTR that was assigned LSNs.
 #[derive(Clone, Debug)]
-pub struct Numbered {
+pub struct ModelMtr {
     /// The volume that assigned the LSNs.
     pub origin: VolumeId,
     /// LSN of its first record.
-    pub base: Lsn,
+    pub database: Lsn,
     /// LSN of its last record.
     pub last: Lsn,
     /// Commit time.
@@ -300,7 +300,7 @@ struct Checkpoints {
 pub struct Model {
     /// The MTRs, keyed by the LSN of their last record. The key is unique, because the model covers one volume and no
     /// LSN is assigned twice [3].
-    mtrs: BTreeMap<Lsn, Numbered>,
+    mtrs: BTreeMap<Lsn, ModelMtr>,
     changes: BTreeMap<PageId, BTreeMap<Lsn, (VolumeId, Change)>>,
     references: BTreeMap<(PageId, Lsn), BlobId>,
     checkpoints: RefCell<BTreeMap<PageId, Checkpoints>>,
@@ -308,9 +308,13 @@ pub struct Model {
 
 impl Model {
     /// Records an MTR. Fails if one of its LSNs was assigned before.
-    pub fn numbered(&mut self, mtr: Numbered, changes: &[(PageId, Change)]) -> Result<(), String> {
+    pub fn record_mtr(
+        &mut self,
+        mtr: ModelMtr,
+        changes: &[(PageId, Change)],
+    ) -> Result<(), String> {
         if let Some((_, later)) = self.mtrs.range(mtr.base..).next()
-            && later.base <= mtr.last
+            && later.database <= mtr.last
         {
             return Err(format!(
                 "[3] LSNs {}..{} are given again: {later:?}",
@@ -363,7 +367,7 @@ impl Model {
     }
 
     /// Stops requiring durability of MTRs whose timelines have expired.
-    pub fn give_up(&mut self, kept: impl Fn(VolumeId, Lsn) -> bool) {
+    pub fn expire_mtrs(&mut self, kept: impl Fn(VolumeId, Lsn) -> bool) {
         let gone = self
             .mtrs
             .values_mut()
@@ -372,12 +376,12 @@ impl Model {
     }
 
     /// All MTRs.
-    pub fn mtrs(&self) -> impl Iterator<Item = &Numbered> {
+    pub fn mtrs(&self) -> impl Iterator<Item = &ModelMtr> {
         self.mtrs.values()
     }
 
     /// The MTRs that end in `(after, upto]`.
-    pub fn mtrs_between(&self, after: Lsn, upto: Lsn) -> impl Iterator<Item = &Numbered> {
+    pub fn mtrs_between(&self, after: Lsn, upto: Lsn) -> impl Iterator<Item = &ModelMtr> {
         let found = self.mtrs.range((Excluded(after), Included(upto)));
         found.map(|(_, mtr)| mtr)
     }

@@ -12,7 +12,7 @@ const LAG_US_MAX: i64 = 1_000_000;
 
 /// A replica's lag and load, computed independently of the endpoint.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-struct Standing {
+struct ReplicaLoad {
     /// The lag if it exceeds the limit. `i64::MAX` if the redo that the replica needs was discarded.
     behind_us: Option<i64>,
     connections: usize,
@@ -35,7 +35,9 @@ impl Choices {
     ) -> Result<(), String> {
         let (members, last_tie) = (&session.members, self.tie.take());
         let mut replicas: Vec<usize> = (0..members.count()).collect();
-        replicas.retain(|seat| *seat != members.writer() && !members.at(*seat).is_crashed());
+        replicas.retain(|engine_index| {
+            *engine_index != members.writer() && !members.at(*engine_index).is_crashed()
+        });
         if replicas.is_empty() && chosen == members.writer() {
             client.count(Occurrence::ReadAtWriter);
             return Ok(());
@@ -45,26 +47,33 @@ impl Choices {
         }
         // Skip the check while a replica rejoins the redo stream: it briefly counts as having applied the redo that it
         // skipped, so lags are not comparable.
-        if replicas.iter().any(|seat| members.at(*seat).is_rejoining()) {
+        if replicas
+            .iter()
+            .any(|engine_index| members.at(*engine_index).is_rejoining())
+        {
             return Ok(());
         }
-        let of = |seat: usize| standing(client, session, seat);
+        let of = |engine_index: usize| standing(client, session, engine_index);
         for other in &replicas {
             compare(client, of(chosen), of(*other))?;
         }
-        if replicas.len() > 1 && replicas.iter().all(|seat| of(*seat) == of(chosen)) {
+        if replicas.len() > 1
+            && replicas
+                .iter()
+                .all(|engine_index| of(*engine_index) == of(chosen))
+        {
             self.tie = Some((session.id, replicas, chosen));
             if self.tie == last_tie {
                 return Err(format!("equals take no turns, {:?}", members.at(chosen)));
             }
-            client.count(Occurrence::ReaderByTurn);
+            client.count(Occurrence::ReaderByRoundRobin);
         }
         Ok(())
     }
 }
 
-fn standing(client: &Client, session: &Session, seat: usize) -> Standing {
-    let member = session.members.at(seat);
+fn standing(client: &Client, session: &Session, engine_index: usize) -> ReplicaLoad {
+    let member = session.members.at(engine_index);
     let first_invisible = session.volume.commit_after(member.readable());
     let durable = first_invisible.filter(|(last, _)| *last <= session.volume.vdl());
     let lag_us = durable.map(|(_, time_us)| client.now_us(session) - time_us);
@@ -73,13 +82,13 @@ fn standing(client: &Client, session: &Session, seat: usize) -> Standing {
     } else {
         lag_us
     };
-    Standing {
+    ReplicaLoad {
         behind_us: lag_us.filter(|lag_us| *lag_us > LAG_US_MAX),
         connections: member.connections.get(),
     }
 }
 
-fn compare(client: &Client, chosen: Standing, other: Standing) -> Result<(), String> {
+fn compare(client: &Client, chosen: ReplicaLoad, other: ReplicaLoad) -> Result<(), String> {
     if chosen.behind_us < other.behind_us {
         client.count(Occurrence::ReaderByLag);
     } else if chosen.behind_us > other.behind_us {

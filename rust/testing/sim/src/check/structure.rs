@@ -11,26 +11,28 @@ use aurora_page::{
 };
 
 use crate::check::model::Content;
-use crate::world::World;
+use crate::simulation::Simulation;
 
 /// Object ids below this belong to system tables, whose extents the catalogue does not list.
 const FIRST_USER_OBJECT: u64 = 16;
 const SYSTEM_TABLES: u64 = 4;
 
-impl World {
+impl Simulation {
     /// Checks trees and extents at the newest durable point.
     pub(crate) fn check_structure(&mut self) {
         let Some(session) = self.session() else {
             return;
         };
-        let Some(base) = &self.base else { return };
+        let Some(database) = &self.database else {
+            return;
+        };
         let vdl = aurora_proto::Volume::vdl(&*session.volume);
         let page_bytes = self.config.page_bytes;
         let page_at = |id: PageId| match self.model.content(id, vdl, &session.history).1 {
             Content::Replayed(page) => *page,
             _ => Page::empty(id, page_bytes),
         };
-        let tables = base.hub.tables.borrow();
+        let tables = database.context.tables.borrow();
         let mut roots: Vec<(ObjectId, PageId)> = Vec::new();
         let geometry = session.engine().geometry();
         for id in 1..=SYSTEM_TABLES {

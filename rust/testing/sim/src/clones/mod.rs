@@ -18,8 +18,8 @@ use aurora_store::{MemDisk, StoreError};
 use volume::{ClosedVolume, CompareError, Seed, Site, Volume};
 
 use crate::env::rng::Rng;
+use crate::simulation::Simulation;
 use crate::storage::machine::{Machine, node_dir};
-use crate::world::World;
 
 mod volume;
 
@@ -113,15 +113,15 @@ impl Clones {
     }
 }
 
-impl World {
+impl Simulation {
     /// Randomly creates, uses or deletes a clone.
-    pub(crate) fn tend_clones(&mut self) {
+    pub(crate) fn tick_clones(&mut self) {
         let Some(mut clones) = self.clones.take() else {
             return;
         };
         for clone in &mut clones.all {
             let damaged = |id: NodeId| self.home[&id] == clone.machine;
-            clone.may_be_damaged |= self.harmed.iter().any(damaged);
+            clone.may_be_damaged |= self.data_loss_nodes.iter().any(damaged);
         }
         if !self.ending {
             match clones.rng.below(100) {
@@ -145,10 +145,10 @@ impl World {
         let Some(node) = sources.first().copied() else {
             return;
         };
-        let heads = self.model.pages();
-        let heads = heads.map(|page| (page, self.model.content(page, at, &history)));
+        let latest_pages = self.model.pages();
+        let latest_pages = latest_pages.map(|page| (page, self.model.content(page, at, &history)));
         let seed = Seed {
-            heads: heads.collect(),
+            latest_pages: latest_pages.collect(),
             parent: Manifest { history, ..latest },
             at,
         };
@@ -186,7 +186,7 @@ impl World {
         let seed = Seed {
             parent: volume.manifest.clone(),
             at: volume.vdl(),
-            heads: volume.heads.clone(),
+            latest_pages: volume.latest_pages.clone(),
         };
         let forked = Volume::fork(volume.store(), seed, &site, number);
         self.on_forked(clones, (number, machine, site), forked, &name);
@@ -244,7 +244,7 @@ impl World {
         if let Some(volume) = clone.volume() {
             // Let dependent clones hard-link the blobs that they share before this directory is removed. Ignore a disk
             // error here, because verifying those clones would reveal a missing blob.
-            let _ = volume.store().name_blobs_of_clones();
+            let _ = volume.store().link_blobs_into_clones();
         }
         self.machines[clone.machine].remove(clone.dir());
     }
@@ -343,7 +343,7 @@ impl World {
                     let machine = &mut self.machines[self.home[&node]];
                     let store = machine.nodes.remove(&node).and_then(|node| node.store);
                     if let Some(store) = store {
-                        let _ = store.name_blobs_of_clones();
+                        let _ = store.link_blobs_into_clones();
                     }
                     machine.remove(&node_dir(node));
                 }
@@ -414,7 +414,7 @@ impl World {
             let machine = &self.machines[self.home[id]];
             let same = machine.incarnation(*id) == Some(*incarnation);
             let keeps_pages = !self.tails.contains(*id);
-            machine.up && same && keeps_pages && !self.harmed.contains(*id)
+            machine.up && same && keeps_pages && !self.data_loss_nodes.contains(*id)
         });
         holders.into_iter().map(|(id, _)| id).collect()
     }

@@ -16,7 +16,7 @@ use aurora_store::{
 use crate::check::model::{Table, read};
 use crate::env::rng::Rng;
 use crate::storage::machine::CLUSTER;
-use crate::writer::random_mtrs::{self, Heads};
+use crate::writer::random_mtrs::{self, LatestPages};
 
 /// The one node of a clone.
 const NODE: NodeId = NodeId(0);
@@ -31,7 +31,7 @@ pub(super) struct Seed {
     /// The commit to clone.
     pub(super) at: Lsn,
     /// Every page as of that commit.
-    pub(super) heads: Heads,
+    pub(super) latest_pages: LatestPages,
 }
 
 /// The storage location of a clone.
@@ -47,7 +47,7 @@ pub(super) struct Site {
 #[derive(Debug)]
 pub(super) struct Volume {
     pub(super) manifest: Manifest,
-    pub(super) heads: Heads,
+    pub(super) latest_pages: LatestPages,
     store: NodeStore,
     writer: Writer,
     tails: Vec<Lsn>,
@@ -124,17 +124,23 @@ impl Volume {
             Some(_) => fork.shared()?,
             None => {
                 let store = fork_linked(&[fork])?.remove(0);
-                store.name_blobs()?;
+                store.link_borrowed_blobs()?;
                 store
             }
         };
-        Ok(Volume::begin(store, manifest, seed.heads, tails, seed.at))
+        Ok(Volume::begin(
+            store,
+            manifest,
+            seed.latest_pages,
+            tails,
+            seed.at,
+        ))
     }
 
     fn begin(
         store: NodeStore,
         manifest: Manifest,
-        heads: Heads,
+        latest_pages: LatestPages,
         tails: Vec<Lsn>,
         vdl: Lsn,
     ) -> Volume {
@@ -142,7 +148,7 @@ impl Volume {
         Volume {
             writer: Writer::new(start),
             manifest,
-            heads,
+            latest_pages,
             store,
             tails,
             time_us: 0,
@@ -162,7 +168,7 @@ impl Volume {
         };
         let ClosedVolume {
             mut manifest,
-            heads,
+            latest_pages,
             tails,
             vdl,
         } = *closed;
@@ -170,14 +176,14 @@ impl Volume {
         manifest.history = manifest
             .history
             .branch(vdl, manifest.origin, manifest.window);
-        Ok(Volume::begin(store, manifest, heads, tails, vdl))
+        Ok(Volume::begin(store, manifest, latest_pages, tails, vdl))
     }
 
     /// The state needed to reopen and verify the clone after a crash.
     pub(super) fn closed(&self) -> ClosedVolume {
         ClosedVolume {
             manifest: self.manifest.clone(),
-            heads: self.heads.clone(),
+            latest_pages: self.latest_pages.clone(),
             tails: self.tails.clone(),
             vdl: self.writer.vdl(),
         }
@@ -194,25 +200,25 @@ impl Volume {
     /// Writes a few random commits and makes them durable.
     pub(super) fn write(&mut self, rng: &mut Rng, table: &Table) -> Result<(), StoreError> {
         let pages = self.manifest.pgs.len() as u64 * self.manifest.segment_pages;
-        let (mut heads, mut tails) = (self.heads.clone(), self.tails.clone());
+        let (mut latest_pages, mut tails) = (self.latest_pages.clone(), self.tails.clone());
         for _ in 0..rng.between(1, 6) {
             self.time_us += 1;
-            let draft = random_mtrs::draft(rng, table, &heads, pages, self.time_us);
+            let draft = random_mtrs::draft(rng, table, &latest_pages, pages, self.time_us);
             let Ok(numbered) = self.writer.append(draft.mtr) else {
                 break;
             };
             for ((page, _), index) in draft.changes.iter().zip(0..) {
-                heads.entry(*page).or_default().0 = numbered.base.offset(index);
+                latest_pages.entry(*page).or_default().0 = numbered.base.offset(index);
             }
             for (page, content) in draft.after {
-                heads.entry(page).or_default().1 = content;
+                latest_pages.entry(page).or_default().1 = content;
             }
         }
         while let Some(batch) = self.writer.poll_send() {
             tails[batch.pg.0 as usize] = batch.last_lsn();
             self.store.ingest(batch);
         }
-        let numbered = self.writer.numbered();
+        let numbered = self.writer.last_assigned_lsn();
         self.store
             .flush(&states(&self.manifest, &tails, numbered))?;
         for (pg, scl) in (0..).map(PgId).zip(&tails) {
@@ -227,7 +233,7 @@ impl Volume {
                 },
             );
         }
-        (self.heads, self.tails) = (heads, tails);
+        (self.latest_pages, self.tails) = (latest_pages, tails);
         Ok(())
     }
 
@@ -247,7 +253,7 @@ impl Volume {
     /// Compares every page with its expected content. Returns the number of pages.
     pub(super) fn compare(&self) -> Result<u64, CompareError> {
         let at = self.writer.vdl();
-        for (page, (lsn, content)) in &self.heads {
+        for (page, (lsn, content)) in &self.latest_pages {
             let got = self
                 .store
                 .materialise(*page, at, &self.manifest.history)
@@ -261,7 +267,7 @@ impl Volume {
                 return Err(CompareError::Other(what));
             }
         }
-        Ok(self.heads.len() as u64)
+        Ok(self.latest_pages.len() as u64)
     }
 }
 
@@ -278,7 +284,7 @@ pub(super) enum CompareError {
 #[derive(Clone, Debug)]
 pub(super) struct ClosedVolume {
     manifest: Manifest,
-    heads: Heads,
+    latest_pages: LatestPages,
     tails: Vec<Lsn>,
     vdl: Lsn,
 }

@@ -12,20 +12,22 @@ use crate::database::session::{Client, Granted, Response, Session, Task};
 use crate::database::{TaskId, Wait};
 use crate::env::net::InstanceId;
 use crate::managed::promotions::watch_engines;
+use crate::simulation::Simulation;
 use crate::workloads::Workload;
-use crate::world::World;
 use crate::writer::instance::Instance;
 
 /// The retention period of commit tokens.
 const TOKENS_KEPT_US: i64 = 15_000_000;
 
-impl World {
+impl Simulation {
     /// Starts an engine and its background tasks for an instance that has opened the volume.
     pub(crate) fn open_session(&mut self, id: InstanceId) {
         let last_time_us = self.model.mtrs().map(|mtr| mtr.time_us).max().unwrap_or(0);
-        let skew_us = self.chaos.between(0, 4_000_000) as i64 - 2_000_000;
+        let skew_us = self.fault_rng.between(0, 4_000_000) as i64 - 2_000_000;
         let (cache_bytes, conflict_bytes) = (self.config.cache_bytes, self.config.conflict_bytes);
-        let Some(base) = &mut self.base else { return };
+        let Some(database) = &mut self.database else {
+            return;
+        };
         let Some(writing) = self.instances.get_mut(&id).and_then(Instance::writing) else {
             return;
         };
@@ -58,16 +60,16 @@ impl World {
             history: Arc::clone(&writing.roster.history),
             volume: writing.volume.clone(),
             members: Rc::new(Members::new(engine, config, self.config.bug)),
-            seat: None,
+            engine_index: None,
             granted,
             skew_us: Rc::new(Cell::new(skew_us)),
             alive: Rc::new(Cell::new(true)),
         });
-        base.sessions.push(session.clone());
-        *base.hub.newest.borrow_mut() = Some(session.clone());
-        let first_task = base.tasks.len();
+        database.sessions.push(session.clone());
+        *database.context.newest.borrow_mut() = Some(session.clone());
+        let first_task = database.tasks.len();
         let client = Client {
-            hub: base.hub.clone(),
+            context: database.context.clone(),
             number: 100 + id.0,
         };
         let mut wake: Vec<(TaskId, u64)> = vec![(first_task, 0)];
@@ -83,10 +85,10 @@ impl World {
             });
         }
         for (at, task) in background_tasks.into_iter().enumerate() {
-            base.tasks.push(Some(task));
-            base.bound.insert(first_task + at, id);
+            database.tasks.push(Some(task));
+            database.bound.insert(first_task + at, id);
         }
-        wake.extend(base.waiting_for(|wait| matches!(wait, Wait::Session)));
+        wake.extend(database.waiting_for(|wait| matches!(wait, Wait::Session)));
         for (task, ticket) in wake {
             let delay = self.work.between(100, 20_000);
             self.wake_after(delay, (task, ticket), Response::Done);
@@ -98,33 +100,41 @@ impl World {
 
     /// Ends the sessions of dead or fenced instances, and fails their clients' pending waits.
     pub(crate) fn reap_sessions(&mut self) {
-        let Some(base) = &mut self.base else { return };
-        base.hub.epoch.set(self.meta.epoch());
+        let Some(database) = &mut self.database else {
+            return;
+        };
+        database.context.epoch.set(self.meta.epoch());
         let instances = &self.instances;
         let dead = |session: &Rc<Session>| {
             let writing = instances.get(&session.id).and_then(Instance::written);
             writing.is_none_or(|writing| writing.writer().fenced_by().is_some())
         };
-        if !base.sessions.iter().any(dead) {
+        if !database.sessions.iter().any(dead) {
             return;
         }
-        let (ended, alive) = base.sessions.drain(..).partition(|session| dead(session));
-        base.sessions = alive;
+        let (ended, alive) = database
+            .sessions
+            .drain(..)
+            .partition(|session| dead(session));
+        database.sessions = alive;
         let ended: Vec<Rc<Session>> = ended;
         let mut wake = Vec::new();
         for session in &ended {
             session.alive.set(false);
-            wake.extend(base.waiting_for(|wait| match wait {
+            wake.extend(database.waiting_for(|wait| match wait {
                 Wait::Durable(of, _) | Wait::Read(of) | Wait::Store(of) | Wait::Lock(of, _) => {
                     of.id == session.id
                 }
                 Wait::Timer | Wait::Session => false,
             }));
         }
-        base.reads.retain(|_, read| read.session.alive.get());
-        base.scans
+        database.reads.retain(|_, read| read.session.alive.get());
+        database
+            .scans
             .retain(|_, scanning| scanning.session.alive.get());
-        base.stores.retain(|_, storing| storing.session.alive.get());
+        database
+            .stores
+            .retain(|_, storing| storing.session.alive.get());
         for session in ended {
             self.note(format_args!("{session:?} ends"));
         }
@@ -136,8 +146,8 @@ impl World {
 
     /// The newest session, if its instance may write.
     pub(crate) fn session(&self) -> Option<Rc<Session>> {
-        let base = self.base.as_ref()?;
-        let newest = base.hub.newest.borrow().clone()?;
+        let database = self.database.as_ref()?;
+        let newest = database.context.newest.borrow().clone()?;
         (newest.alive.get() && newest.epoch == self.meta.epoch()).then_some(newest)
     }
 }

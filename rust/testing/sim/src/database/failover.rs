@@ -32,15 +32,16 @@ pub(crate) async fn switch_writers(client: Client, session: Rc<Session>) {
 /// Chooses the replica to promote, by the production rule.
 fn target(client: &Client, session: &Session) -> Option<usize> {
     let members = &session.members;
-    let candidate = |seat: usize| Candidate {
-        name: members.at(seat).name.clone(),
+    let candidate = |engine_index: usize| Candidate {
+        name: members.at(engine_index).name.clone(),
         tier: client.below(2) as u8,
         class: 0,
-        applied: members.at(seat).readable(),
+        applied: members.at(engine_index).readable(),
     };
-    let seats = (0..members.count()).filter(|seat| *seat != members.writer());
-    let candidates: Vec<Candidate> = seats.map(candidate).collect();
-    members.seat_of(&choose(&candidates)?.name)
+    let replica_indexes =
+        (0..members.count()).filter(|engine_index| *engine_index != members.writer());
+    let candidates: Vec<Candidate> = replica_indexes.map(candidate).collect();
+    members.index_of(&choose(&candidates)?.name)
 }
 
 /// Runs one random failover, planned or forced. Sometimes the writer crashes first, and sometimes it is restarted
@@ -53,46 +54,51 @@ async fn switch_writer(client: &Client, session: &Rc<Session>) -> Result<(), Str
         old.crash();
         client.pause(20_000, 800_000).await;
     }
-    let seat = target(client, session).filter(|_| !client.chance(100));
-    if let Some(seat) = seat.filter(|_| !is_forced) {
-        let (target_lsn, begun) = (session.volume.vdl(), client.hub.now_us.get());
-        while members.at(seat).readable() < target_lsn && !old.is_crashed() {
+    let engine_index = target(client, session).filter(|_| !client.chance(100));
+    if let Some(engine_index) = engine_index.filter(|_| !is_forced) {
+        let (target_lsn, begun) = (session.volume.vdl(), client.context.now_us.get());
+        while members.at(engine_index).readable() < target_lsn && !old.is_crashed() {
             client.sleep(2_000).await;
-            if !session.alive.get() || client.hub.now_us.get() - begun > CATCH_UP_US {
+            if !session.alive.get() || client.context.now_us.get() - begun > CATCH_UP_US {
                 return Ok(());
             }
         }
     }
     match session.alive.get() {
-        true => fail_over(client, session, seat, is_forced).await,
+        true => fail_over(client, session, engine_index, is_forced).await,
         false => Ok(()),
     }
 }
 
-/// Promotes the engine at index `seat`. With `None`, restarts the writer.
+/// Promotes the engine at index `engine_index`. With `None`, restarts the writer.
 pub(crate) async fn fail_over(
     client: &Client,
     session: &Rc<Session>,
-    seat: Option<usize>,
+    engine_index: Option<usize>,
     is_forced: bool,
 ) -> Result<(), String> {
     let (members, old_seat) = (&*session.members, session.members.writer());
-    let (old, target) = (members.at(old_seat), seat.map(|seat| members.at(seat)));
+    let (old, target) = (
+        members.at(old_seat),
+        engine_index.map(|engine_index| members.at(engine_index)),
+    );
     // If storage does not answer, the failover can be cancelled only while the old writer is healthy.
     let must_complete = is_forced || old.is_crashed();
     let succession = Succession::begin(old.clone(), target, is_forced);
     let durable = loop {
-        let durable = client.durable(session, succession.numbered()).await;
+        let durable = client
+            .durable(session, succession.last_assigned_lsn())
+            .await;
         if durable.is_ok() || !must_complete || !session.alive.get() {
             break durable.or(Err(None));
         }
     };
     let finished = succession.finish(members, durable, |target, fate| {
         client.note(format_args!("{target:?} replaces {old:?}: {fate:?}"));
-        members.set_writer(members.seat(&target));
+        members.set_writer(members.engine_index(&target));
     });
     match finished {
-        Ok(((), OldWriter::Dropped)) if seat.is_some() => {
+        Ok(((), OldWriter::Dropped)) if engine_index.is_some() => {
             members.add_follower(Some(old_seat)).map(drop)
         }
         Ok(_) | Err(None) => Ok(()),
@@ -103,11 +109,11 @@ pub(crate) async fn fail_over(
 /// Crashes a random replica and restarts it.
 fn restart_replica(client: &Client, session: &Session) -> Result<(), String> {
     let members = &session.members;
-    let seat = client.below(members.count() as u64) as usize;
-    if seat == members.writer() {
+    let engine_index = client.below(members.count() as u64) as usize;
+    if engine_index == members.writer() {
         return Ok(());
     }
-    client.note(format_args!("{:?} is made anew", members.at(seat)));
-    members.at(seat).crash();
-    members.add_follower(Some(seat)).map(drop)
+    client.note(format_args!("{:?} is made anew", members.at(engine_index)));
+    members.at(engine_index).crash();
+    members.add_follower(Some(engine_index)).map(drop)
 }

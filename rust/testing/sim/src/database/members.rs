@@ -17,8 +17,8 @@ use crate::check::model::Content;
 use crate::database::session::Session;
 use crate::env::net::InstanceId;
 use crate::injected_bug::InjectedBug;
-use crate::world::World;
-use crate::world::messages::Event;
+use crate::simulation::Simulation;
+use crate::simulation::messages::Event;
 use crate::writer::volume::SimVolume;
 
 /// The number of replicas, in workloads that have any.
@@ -56,7 +56,7 @@ impl std::fmt::Debug for Member {
 /// The engines of an instance. A seat is an index into this list, and survives an engine's restart.
 #[derive(Debug)]
 pub struct Members {
-    seats: RefCell<Vec<Rc<Member>>>,
+    engines: RefCell<Vec<Rc<Member>>>,
     writer: Cell<usize>,
     made: Cell<u32>,
     config: EngineConfig,
@@ -77,9 +77,9 @@ impl Members {
         config: EngineConfig,
         bug: Option<InjectedBug>,
     ) -> Members {
-        let joined = engine.volume().numbered();
+        let joined = engine.volume().last_assigned_lsn();
         Members {
-            seats: RefCell::new(vec![Member::new(0, engine, joined)]),
+            engines: RefCell::new(vec![Member::new(0, engine, joined)]),
             writer: Cell::new(0),
             made: Cell::new(1),
             config,
@@ -94,7 +94,7 @@ impl Members {
 
     /// The number of engines.
     pub fn count(&self) -> usize {
-        self.seats.borrow().len()
+        self.engines.borrow().len()
     }
 
     /// The seat of the current or most recent writer.
@@ -103,13 +103,13 @@ impl Members {
     }
 
     /// The engine in a seat.
-    pub fn at(&self, seat: usize) -> Rc<Member> {
-        self.seats.borrow()[seat].clone()
+    pub fn at(&self, engine_index: usize) -> Rc<Member> {
+        self.engines.borrow()[engine_index].clone()
     }
 
     /// The seat of the member of this name.
-    pub(crate) fn seat_of(&self, name: &str) -> Option<usize> {
-        self.seats
+    pub(crate) fn index_of(&self, name: &str) -> Option<usize> {
+        self.engines
             .borrow()
             .iter()
             .position(|member| member.name == name)
@@ -117,13 +117,16 @@ impl Members {
 
     /// The oldest read point of any engine.
     pub fn oldest_read_point(&self) -> Lsn {
-        let seats = self.seats.borrow();
-        let oldest = seats.iter().map(|member| member.oldest_read_point()).min();
+        let engines = self.engines.borrow();
+        let oldest = engines
+            .iter()
+            .map(|member| member.oldest_read_point())
+            .min();
         oldest.unwrap_or(Lsn::NONE)
     }
 
-    /// Starts a replica with an empty cache. It replaces the engine in `seat`, or gets a new seat.
-    pub(crate) fn add_follower(&self, seat: Option<usize>) -> Result<usize, String> {
+    /// Starts a replica with an empty cache. It replaces the engine in `engine_index`, or gets a new seat.
+    pub(crate) fn add_follower(&self, engine_index: Option<usize>) -> Result<usize, String> {
         let writer = self.at(self.writer());
         let joined = writer.volume().join_stream();
         let made = self.made.replace(self.made.get() + 1);
@@ -131,22 +134,22 @@ impl Members {
             .replica(self.config, &writer.name, joined)
             .map_err(|error| error.to_string())?;
         let member = Member::new(made, engine, joined);
-        let mut seats = self.seats.borrow_mut();
-        match seat {
-            Some(seat) => {
-                seats[seat] = member;
-                Ok(seat)
+        let mut engines = self.engines.borrow_mut();
+        match engine_index {
+            Some(engine_index) => {
+                engines[engine_index] = member;
+                Ok(engine_index)
             }
             None => {
-                seats.push(member);
-                Ok(seats.len() - 1)
+                engines.push(member);
+                Ok(engines.len() - 1)
             }
         }
     }
 
     /// Applies up to `count_max` durable MTRs at a replica.
-    pub(crate) fn follow(&self, seat: usize, count_max: usize) -> Followed {
-        let member = self.at(seat);
+    pub(crate) fn follow(&self, engine_index: usize, count_max: usize) -> Followed {
+        let member = self.at(engine_index);
         let (mut worked, mut wrong) = (false, None);
         if matches!(member.role(), Role::Replica { .. }) {
             let vdl = member.volume().vdl();
@@ -173,14 +176,14 @@ impl Members {
         }
     }
 
-    /// Records that the engine in `seat` has been promoted to writer.
-    pub(crate) fn set_writer(&self, seat: usize) {
-        self.writer.set(seat);
+    /// Records that the engine in `engine_index` has been promoted to writer.
+    pub(crate) fn set_writer(&self, engine_index: usize) {
+        self.writer.set(engine_index);
     }
 
     /// Returns the seat of an engine. Panics if the engine has been replaced.
-    pub(crate) fn seat(&self, member: &Member) -> usize {
-        self.seat_of(&member.name).expect("the member has a seat")
+    pub(crate) fn engine_index(&self, member: &Member) -> usize {
+        self.index_of(&member.name).expect("the member has a seat")
     }
 }
 
@@ -195,7 +198,7 @@ impl InstanceSet for Members {
     }
 
     fn replicas(&self) -> Vec<Rc<Member>> {
-        let mut members = self.seats.borrow().clone();
+        let mut members = self.engines.borrow().clone();
         members.remove(self.writer());
         members
     }
@@ -205,7 +208,7 @@ impl InstanceSet for Members {
     }
 
     fn follow(&self, replica: &Rc<Member>) -> Result<bool, Option<String>> {
-        let Followed { worked, wrong } = self.follow(self.seat(replica), usize::MAX);
+        let Followed { worked, wrong } = self.follow(self.engine_index(replica), usize::MAX);
         wrong.map_or(Ok(worked), |wrong| Err(Some(wrong)))
     }
 
@@ -268,9 +271,9 @@ impl Member {
     }
 }
 
-impl World {
+impl Simulation {
     /// Lets a replica poll for redo.
-    pub(crate) fn on_follow(&mut self, id: InstanceId, seat: usize) {
+    pub(crate) fn on_follow(&mut self, id: InstanceId, engine_index: usize) {
         let Some(session) = self.session_of(id) else {
             return;
         };
@@ -280,11 +283,11 @@ impl World {
             false => self.work.between(200, 25_000),
         };
         let count = self.work.between(1, 8) as usize;
-        let followed = session.members.follow(seat, count);
+        let followed = session.members.follow(engine_index, count);
         if let Some(what) = followed.wrong {
             return self.fail(what);
         }
-        self.queue.after(delay, Event::Follow(id, seat));
+        self.queue.after(delay, Event::Follow(id, engine_index));
     }
 
     /// Starts a session's replicas.
@@ -293,35 +296,39 @@ impl World {
         self.queue.after(1_000, Event::Follow(session.id, 0));
         for _ in 0..REPLICAS {
             match session.members.add_follower(None) {
-                Ok(seat) => self.queue.after(1_000, Event::Follow(session.id, seat)),
+                Ok(engine_index) => self
+                    .queue
+                    .after(1_000, Event::Follow(session.id, engine_index)),
                 Err(error) => self.fail(format!("a replica cannot begin: {error}")),
             }
         }
     }
 
     fn session_of(&self, id: InstanceId) -> Option<Rc<Session>> {
-        let sessions = &self.base.as_ref()?.sessions;
+        let sessions = &self.database.as_ref()?.sessions;
         sessions.iter().find(|session| session.id == id).cloned()
     }
 
     /// Compares a sample of each replica's cached pages with the model, at the replica's published LSN.
     pub(crate) fn compare_replicas(&mut self) {
-        let Some(base) = &self.base else { return };
+        let Some(database) = &self.database else {
+            return;
+        };
         let mut samples: Vec<(String, Lsn, Arc<Page>, Rc<Session>)> = Vec::new();
-        for session in &base.sessions {
-            for seat in 0..session.members.count() {
-                if seat == session.members.writer() {
+        for session in &database.sessions {
+            for engine_index in 0..session.members.count() {
+                if engine_index == session.members.writer() {
                     continue;
                 }
-                let member = session.members.at(seat);
-                let mut heads = member.cached_heads();
-                heads.sort_by_key(|page| page.id());
-                while heads.len() > SAMPLE {
-                    heads.swap_remove(self.chaos.index(heads.len()));
+                let member = session.members.at(engine_index);
+                let mut latest_pages = member.cached_heads();
+                latest_pages.sort_by_key(|page| page.id());
+                while latest_pages.len() > SAMPLE {
+                    latest_pages.swap_remove(self.fault_rng.index(latest_pages.len()));
                 }
                 let at = member.published();
                 let of = |page| (member.name.clone(), at, page, session.clone());
-                samples.extend(heads.into_iter().map(of));
+                samples.extend(latest_pages.into_iter().map(of));
             }
         }
         for (name, at, page, session) in samples {

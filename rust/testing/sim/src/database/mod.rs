@@ -22,13 +22,13 @@ use aurora_page::Lsn;
 use aurora_proto::{MetaStore, ReadRouter, Volume};
 
 use crate::database::reads::Read;
-use crate::database::scans::Scanning;
-use crate::database::session::{Hub, Request, Response, Session, Task};
+use crate::database::scans::PendingScan;
+use crate::database::session::{ClientContext, Request, Response, Session, Task};
 use crate::env::net::InstanceId;
-use crate::storage::blobs::Storing;
+use crate::simulation::Simulation;
+use crate::simulation::messages::Event;
+use crate::storage::blobs::PendingUpload;
 use crate::workloads::Workload;
-use crate::world::World;
-use crate::world::messages::Event;
 
 /// The timeout for a commit to become durable. The client then looks for another writer.
 const COMMIT_TIMEOUT_US: u64 = 6_000_000;
@@ -56,8 +56,8 @@ pub(crate) struct Waiting {
 }
 
 /// The database layer of a run: clients, sessions and requests in flight.
-pub(crate) struct Base {
-    pub(crate) hub: Rc<Hub>,
+pub(crate) struct DatabaseLayer {
+    pub(crate) context: Rc<ClientContext>,
     pub(crate) sessions: Vec<Rc<Session>>,
     pub(crate) tasks: Vec<Option<Task>>,
     /// The number of workload tasks. They come first in `tasks`.
@@ -66,25 +66,25 @@ pub(crate) struct Base {
     /// The instance in whose process a client runs.
     pub(crate) bound: BTreeMap<TaskId, InstanceId>,
     pub(crate) reads: BTreeMap<u64, Read>,
-    pub(crate) scans: BTreeMap<u64, Scanning>,
-    pub(crate) stores: BTreeMap<u64, Storing>,
+    pub(crate) scans: BTreeMap<u64, PendingScan>,
+    pub(crate) stores: BTreeMap<u64, PendingUpload>,
     pub(crate) router: ReadRouter,
     tickets: u64,
 }
 
-impl std::fmt::Debug for Base {
+impl std::fmt::Debug for DatabaseLayer {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         write!(f, "{} clients, {:?}", self.tasks.len(), self.sessions)
     }
 }
 
-impl Base {
-    pub(crate) fn new(hub: Rc<Hub>, workload: Workload) -> Base {
-        let tasks: Vec<Option<Task>> = workload.start(&hub).into_iter().map(Some).collect();
-        Base {
+impl DatabaseLayer {
+    pub(crate) fn new(context: Rc<ClientContext>, workload: Workload) -> DatabaseLayer {
+        let tasks: Vec<Option<Task>> = workload.start(&context).into_iter().map(Some).collect();
+        DatabaseLayer {
             clients: tasks.len(),
             tasks,
-            hub,
+            context,
             sessions: Vec::new(),
             waiting: BTreeMap::new(),
             bound: BTreeMap::new(),
@@ -112,7 +112,7 @@ impl Base {
         let of_clients = self.waiting.range(..self.clients);
         format!(
             "rested {}, clients wait for {of_clients:?}",
-            self.hub.rested.get()
+            self.context.quiesced.get()
         )
     }
 
@@ -127,10 +127,13 @@ impl Base {
     }
 }
 
-impl World {
+impl Simulation {
     /// Schedules the first step of each client.
     pub(crate) fn start_clients(&mut self) {
-        let count = self.base.as_ref().map_or(0, |base| base.tasks.len());
+        let count = self
+            .database
+            .as_ref()
+            .map_or(0, |database| database.tasks.len());
         for task in 0..count {
             self.wake_after(task as u64, (task, 0), Response::Done);
         }
@@ -153,27 +156,32 @@ impl World {
 
     /// Resumes a client and runs it until its next wait. Ignores stale tickets.
     pub(crate) fn on_wake(&mut self, task: TaskId, ticket: u64, response: Response) {
-        let Some(base) = &mut self.base else { return };
-        let due = base.waiting.get(&task).map_or(0, |waiting| waiting.ticket);
+        let Some(database) = &mut self.database else {
+            return;
+        };
+        let due = database
+            .waiting
+            .get(&task)
+            .map_or(0, |waiting| waiting.ticket);
         if due != ticket {
             return;
         }
-        base.waiting.remove(&task);
-        let Some(future) = base.tasks.get_mut(task).and_then(Option::as_mut) else {
+        database.waiting.remove(&task);
+        let Some(future) = database.tasks.get_mut(task).and_then(Option::as_mut) else {
             return;
         };
-        base.hub.now_us.set(self.queue.now_us());
-        base.hub.response.set(Some(response));
+        database.context.now_us.set(self.queue.now_us());
+        database.context.response.set(Some(response));
         let ended = future
             .as_mut()
             .poll(&mut Context::from_waker(Waker::noop()))
             .is_ready();
-        let request = base.hub.request.take();
-        let notes = base.hub.notes.take();
-        let failure = base.hub.failure.take();
+        let request = database.context.request.take();
+        let notes = database.context.notes.take();
+        let failure = database.context.failure.take();
         if ended {
-            base.tasks[task] = None;
-            base.bound.remove(&task);
+            database.tasks[task] = None;
+            database.bound.remove(&task);
         }
         for note in notes {
             self.note(format_args!("{note}"));
@@ -190,11 +198,13 @@ impl World {
 
     /// Wakes the clients whose locks were granted, after a short delay.
     fn wake_granted(&mut self) {
-        let Some(base) = &self.base else { return };
+        let Some(database) = &self.database else {
+            return;
+        };
         let mut wake = Vec::new();
-        for session in &base.sessions {
+        for session in &database.sessions {
             let granted = session.granted.take();
-            wake.extend(base.waiting_for(|wait| matches!(wait, Wait::Lock(of, lock) if of.id == session.id && granted.contains(&lock.txn))));
+            wake.extend(database.waiting_for(|wait| matches!(wait, Wait::Lock(of, lock) if of.id == session.id && granted.contains(&lock.txn))));
         }
         for (task, ticket) in wake {
             let delay = self.work.between(0, 500);
@@ -203,10 +213,12 @@ impl World {
     }
 
     fn serve(&mut self, task: TaskId, request: Request) {
-        let Some(base) = &mut self.base else { return };
-        let ticket = base.ticket();
+        let Some(database) = &mut self.database else {
+            return;
+        };
+        let ticket = database.ticket();
         let bound = match &request {
-            Request::Sleep(_) => base.bound.get(&task).copied(),
+            Request::Sleep(_) => database.bound.get(&task).copied(),
             Request::Session => None,
             Request::Page(session, ..)
             | Request::Grow(session, _)
@@ -216,13 +228,13 @@ impl World {
             | Request::Lock(session, _) => Some(session.id),
         };
         match bound {
-            Some(id) => base.bound.insert(task, id),
-            None => base.bound.remove(&task),
+            Some(id) => database.bound.insert(task, id),
+            None => database.bound.remove(&task),
         };
         let (wait, wakeup) = match request {
             Request::Sleep(us) => (Wait::Timer, Some((us, Response::Done))),
             Request::Session => {
-                let newest = base.hub.newest.borrow().clone();
+                let newest = database.context.newest.borrow().clone();
                 let has_writer = newest.is_some_and(|session| session.alive.get());
                 (Wait::Session, has_writer.then_some((0, Response::Done)))
             }
@@ -238,7 +250,7 @@ impl World {
                 let wakeup = match () {
                     () if !session.alive.get() => (0, Response::Gone),
                     () if !session.engine().is_lock_awaited(&wait) => (0, Response::Done),
-                    () => (self.work.between(LOCK_US.0, LOCK_US.1), Response::Late),
+                    () => (self.work.between(LOCK_US.0, LOCK_US.1), Response::TimedOut),
                 };
                 (Wait::Lock(session, wait), Some(wakeup))
             }
@@ -262,11 +274,11 @@ impl World {
                     copies: Default::default(),
                     began_us: self.queue.now_us(),
                 };
-                base.reads.insert(ticket, read);
+                database.reads.insert(ticket, read);
                 (Wait::Read(session), None)
             }
             Request::Scan(session, pages, at) => {
-                let scanning = Scanning {
+                let scanning = PendingScan {
                     task,
                     session: session.clone(),
                     pages,
@@ -275,18 +287,18 @@ impl World {
                     copies: Default::default(),
                     began_us: self.queue.now_us(),
                 };
-                base.scans.insert(ticket, scanning);
+                database.scans.insert(ticket, scanning);
                 (Wait::Read(session), None)
             }
             Request::Store(session, blob) => {
-                let storing = Storing {
+                let storing = PendingUpload {
                     task,
                     ticket,
                     session: session.clone(),
                     upload: Upload::new(blob),
                     began_us: self.queue.now_us(),
                 };
-                base.stores.insert(ticket, storing);
+                database.stores.insert(ticket, storing);
                 (Wait::Store(session), None)
             }
         };
@@ -294,8 +306,8 @@ impl World {
             matches!(wait, Wait::Read(_)),
             matches!(wait, Wait::Store(_)),
         );
-        if let Some(base) = &mut self.base {
-            base.waiting.insert(task, Waiting { ticket, wait });
+        if let Some(database) = &mut self.database {
+            database.waiting.insert(task, Waiting { ticket, wait });
         }
         if let Some((delay, response)) = wakeup {
             self.wake_after(delay, (task, ticket), response);
@@ -337,10 +349,12 @@ impl World {
 
     /// Wakes the clients whose commits the instance's new VDL covers.
     pub(crate) fn wake_durable(&mut self, id: InstanceId, vdl: Lsn) {
-        let Some(base) = &self.base else { return };
+        let Some(database) = &self.database else {
+            return;
+        };
         let is_over =
             |wait: &Wait| matches!(wait, Wait::Durable(of, lsn) if of.id == id && *lsn <= vdl);
-        for (task, ticket) in base.waiting_for(is_over) {
+        for (task, ticket) in database.waiting_for(is_over) {
             self.wake_after(0, (task, ticket), Response::Done);
         }
     }

@@ -21,29 +21,35 @@ impl Endpoint {
     /// Picks the engine for the next reader. Falls back to the writer if no replica is alive.
     pub(crate) fn pick(&self, client: &Client, session: &Session) -> usize {
         let (members, now_us) = (&session.members, client.now_us(session));
-        let beats =
-            |seat| !members.at(seat).is_crashed() || members.has(InjectedBug::DeadReaderTaken);
-        let seats = (0..members.count()).filter(|seat| *seat != members.writer() && beats(*seat));
-        let seats: Vec<usize> = seats.collect();
-        let reader = |seat: &usize| Reader {
+        let beats = |engine_index| {
+            !members.at(engine_index).is_crashed() || members.has(InjectedBug::DeadReaderTaken)
+        };
+        let replica_indexes = (0..members.count())
+            .filter(|engine_index| *engine_index != members.writer() && beats(*engine_index));
+        let replica_indexes: Vec<usize> = replica_indexes.collect();
+        let reader = |engine_index: &usize| Reader {
             connections: match members.has(InjectedBug::ConnectionsIgnored) {
                 true => 0,
-                false => members.at(*seat).connections.get(),
+                false => members.at(*engine_index).connections.get(),
             },
             lag_us: match members.has(InjectedBug::LagIgnored) {
                 true => Some(0),
-                false => {
-                    (!members.at(*seat).has_missed()).then(|| members.at(*seat).lag_us(now_us))
-                }
+                false => (!members.at(*engine_index).has_missed())
+                    .then(|| members.at(*engine_index).lag_us(now_us)),
             },
         };
-        let readers: Vec<Reader> = seats.iter().map(reader).collect();
+        let readers: Vec<Reader> = replica_indexes.iter().map(reader).collect();
         let turn = self.turn.replace(self.turn.get() + 1);
-        let seat = pick(&readers, turn).map_or(members.writer(), |index| seats[index]);
-        if let Err(what) = self.choices.borrow_mut().check(client, session, seat) {
+        let engine_index =
+            pick(&readers, turn).map_or(members.writer(), |index| replica_indexes[index]);
+        if let Err(what) = self
+            .choices
+            .borrow_mut()
+            .check(client, session, engine_index)
+        {
             client.fail(format!("readers: {what}"));
         }
-        seat
+        engine_index
     }
 }
 

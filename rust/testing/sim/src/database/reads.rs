@@ -15,8 +15,8 @@ use crate::database::members::Member;
 use crate::database::session::{Response, Session};
 use crate::env::net::InstanceId;
 use crate::injected_bug::InjectedBug;
-use crate::world::World;
-use crate::world::messages::Event;
+use crate::simulation::Simulation;
+use crate::simulation::messages::Event;
 
 /// The timeout of a read, across all copies.
 pub(crate) const READ_US_MAX: u64 = 6_000_000;
@@ -34,18 +34,20 @@ pub(crate) struct Read {
     pub(crate) began_us: u64,
 }
 
-impl World {
+impl Simulation {
     /// Requests the page from the next copy, and schedules a retry at another copy.
     pub(crate) fn ask_copy(&mut self, ticket: u64) {
         let anywhere = self.config.has(InjectedBug::ReadAnywhere);
-        let Some(base) = &mut self.base else { return };
-        let Some(read) = base.reads.get_mut(&ticket) else {
+        let Some(database) = &mut self.database else {
+            return;
+        };
+        let Some(read) = database.reads.get_mut(&ticket) else {
             return;
         };
         let pg = PgId((read.page.0 / self.config.segment_pages) as u32);
         let writer = read.session.volume.writer();
         let (mut point, mut candidates) = read_point(&writer, pg, read.at);
-        if anywhere || self.config.is_rough() {
+        if anywhere || self.config.stresses_reads_and_transfers() {
             candidates = writer.membership(pg).map_or(NodeSet::EMPTY, |m| m.nodes());
         }
         if anywhere {
@@ -53,7 +55,7 @@ impl World {
         }
         let candidates = candidates.difference(self.tails);
         drop(writer);
-        let next = (read.copies).next(&mut base.router, candidates, self.queue.now_us());
+        let next = (read.copies).next(&mut database.router, candidates, self.queue.now_us());
         let (from, page) = (read.session.id, read.page);
         let request = ToNode::Read {
             read: ticket,
@@ -74,19 +76,21 @@ impl World {
     ) -> Option<Response> {
         match next {
             Next::Ask(node, again_us) => {
-                self.queue.after(again_us, Event::AskAgain(ticket));
+                self.queue.after(again_us, Event::RetryRead(ticket));
                 self.send(from, vec![(node, request)]);
             }
-            Next::Wait(again_us) => self.queue.after(again_us, Event::AskAgain(ticket)),
+            Next::Wait(again_us) => self.queue.after(again_us, Event::RetryRead(ticket)),
             Next::Failed(why) => return Some(failure_response(why == NoPage::TooOld)),
         }
         None
     }
 
-    pub(crate) fn on_ask_again(&mut self, ticket: u64) {
+    pub(crate) fn on_retry_read(&mut self, ticket: u64) {
         let now = self.queue.now_us();
-        let Some(base) = &mut self.base else { return };
-        let Some(read) = base.reads.get(&ticket) else {
+        let Some(database) = &mut self.database else {
+            return;
+        };
+        let Some(read) = database.reads.get(&ticket) else {
             return self.ask_to_scan(ticket);
         };
         if now - read.began_us > READ_US_MAX {
@@ -97,8 +101,8 @@ impl World {
     }
 
     fn end_read(&mut self, ticket: u64, response: Response) {
-        if let Some(base) = &mut self.base
-            && let Some(Read { task, ticket, .. }) = base.reads.remove(&ticket)
+        if let Some(database) = &mut self.database
+            && let Some(Read { task, ticket, .. }) = database.reads.remove(&ticket)
         {
             self.on_wake(task, ticket, response);
         }
@@ -107,20 +111,22 @@ impl World {
     /// Handles a copy's reply to a page read.
     pub(crate) fn on_page(&mut self, node: NodeId, ticket: u64, page: Result<Arc<Page>, NoPage>) {
         let now = self.queue.now_us();
-        let Some(base) = &mut self.base else { return };
-        let Some(read) = base.reads.get_mut(&ticket) else {
+        let Some(database) = &mut self.database else {
+            return;
+        };
+        let Some(read) = database.reads.get_mut(&ticket) else {
             return;
         };
         match page {
             Ok(page) => {
-                read.copies.on_found(&mut base.router, node, true, now);
+                read.copies.on_found(&mut database.router, node, true, now);
                 let installed = read.member.install(read.page, (*page).clone(), read.at);
                 if let Err(error) = installed {
                     return self.fail(format!("{node} sends a page that cannot be: {error}"));
                 }
                 self.end_read(ticket, Response::Done);
             }
-            Err(why) => _ = read.copies.on_refusal(&mut base.router, node, why),
+            Err(why) => _ = read.copies.on_refusal(&mut database.router, node, why),
         }
     }
 }

@@ -15,16 +15,16 @@ use aurora_store::ScanPage;
 
 use crate::database::reads::{READ_US_MAX, failure_response};
 use crate::database::session::{Response, Session};
-use crate::database::{Base, TaskId};
+use crate::database::{DatabaseLayer, TaskId};
 use crate::injected_bug::InjectedBug;
-use crate::world::World;
+use crate::simulation::Simulation;
 
 /// The maximum number of pages per reply. It is small, so that a copy can fail partway through an extent.
 const PAGES_MAX: usize = 4;
 
 /// A scan request in flight.
 #[derive(Debug)]
-pub(crate) struct Scanning {
+pub(crate) struct PendingScan {
     pub(crate) task: TaskId,
     pub(crate) session: Rc<Session>,
     pub(crate) pages: Vec<PageId>,
@@ -34,7 +34,7 @@ pub(crate) struct Scanning {
     pub(crate) began_us: u64,
 }
 
-impl Scanning {
+impl PendingScan {
     fn lacks(&self, page: PageId) -> bool {
         self.found.iter().all(|(found, _)| *found != page)
     }
@@ -44,12 +44,14 @@ impl Scanning {
     }
 }
 
-impl World {
+impl Simulation {
     /// Requests some of the missing pages from the next copy.
     pub(crate) fn ask_to_scan(&mut self, ticket: u64) {
         let now = self.queue.now_us();
-        let Some(base) = &mut self.base else { return };
-        let Some(scanning) = base.scans.get_mut(&ticket) else {
+        let Some(database) = &mut self.database else {
+            return;
+        };
+        let Some(scanning) = database.scans.get_mut(&ticket) else {
             return;
         };
         if now - scanning.began_us > READ_US_MAX {
@@ -64,7 +66,7 @@ impl World {
         let writer = scanning.session.volume.writer();
         let (point, candidates) = read_point(&writer, pg, scanning.at);
         drop(writer);
-        let next = scanning.copies.next(&mut base.router, candidates, now);
+        let next = scanning.copies.next(&mut database.router, candidates, now);
         let (from, read) = (scanning.session.id, ticket);
         let request = ToNode::Scan { read, pages, point };
         if let Some(response) = self.take_step((from, ticket), next, request) {
@@ -73,10 +75,10 @@ impl World {
     }
 
     fn end_scan(&mut self, ticket: u64, response: Response) {
-        let ended = self.base.as_mut().and_then(|base| {
-            let scanning = base.scans.remove(&ticket)?;
+        let ended = self.database.as_mut().and_then(|database| {
+            let scanning = database.scans.remove(&ticket)?;
             let pages = scanning.found.into_iter().map(|(_, page)| page);
-            *base.hub.scanned.borrow_mut() = pages.collect();
+            *database.context.scanned.borrow_mut() = pages.collect();
             Some(scanning.task)
         });
         if let Some(task) = ended {
@@ -88,7 +90,7 @@ impl World {
     pub(crate) fn on_scanned(&mut self, node: NodeId, ticket: u64, pages: Vec<Scanned>) {
         let twice = self.config.has(InjectedBug::PagesFoldedTwice);
         let now = self.queue.now_us();
-        let Some(Base { scans, router, .. }) = &mut self.base else {
+        let Some(DatabaseLayer { scans, router, .. }) = &mut self.database else {
             return;
         };
         let Some(scanning) = scans.get_mut(&ticket) else {

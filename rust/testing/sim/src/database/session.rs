@@ -44,7 +44,7 @@ pub struct Session {
     /// The production engines: a writer, and replicas.
     pub members: Rc<Members>,
     /// The index of the engine to use. `None` means the current writer.
-    pub seat: Option<usize>,
+    pub engine_index: Option<usize>,
     /// Transactions that were granted a lock and have not been woken yet.
     pub granted: Arc<Granted>,
     /// How far the instance's clock is off, in microseconds.
@@ -56,15 +56,15 @@ pub struct Session {
 impl Session {
     /// The engine that this session is connected to.
     pub fn engine(&self) -> Rc<Member> {
-        let seat = self.seat.unwrap_or_else(|| self.members.writer());
-        self.members.at(seat)
+        let engine_index = self.engine_index.unwrap_or_else(|| self.members.writer());
+        self.members.at(engine_index)
     }
 
-    /// A session on the same instance that uses the engine at index `seat`.
-    pub fn by(&self, seat: usize) -> Rc<Session> {
-        let seat = Some(seat);
+    /// A session on the same instance that uses the engine at index `engine_index`.
+    pub fn by(&self, engine_index: usize) -> Rc<Session> {
+        let engine_index = Some(engine_index);
         Rc::new(Session {
-            seat,
+            engine_index,
             ..self.clone()
         })
     }
@@ -124,12 +124,12 @@ pub enum Response {
     /// The requested version was garbage-collected.
     TooOld,
     /// The lock wait timed out.
-    Late,
+    TimedOut,
 }
 
 /// State shared by the event loop and the clients.
 #[derive(Debug, Default)]
-pub struct Hub {
+pub struct ClientContext {
     pub(crate) now_us: Cell<u64>,
     /// A logical clock that orders transaction starts and ends, even within one microsecond.
     order: Cell<u64>,
@@ -139,7 +139,7 @@ pub struct Hub {
     /// An LSN at which the setup is visible.
     pub(crate) ready_at: Cell<Lsn>,
     /// The faults are over and every copy is complete.
-    pub(crate) rested: Cell<bool>,
+    pub(crate) quiesced: Cell<bool>,
     pub(crate) verified: Cell<bool>,
     pub(crate) rng: RefCell<Rng>,
     pub(crate) notes: RefCell<Vec<String>>,
@@ -171,13 +171,13 @@ pub struct Hub {
     pub(crate) occurred: RefCell<BTreeMap<Occurrence, u64>>,
 }
 
-impl Hub {
+impl ClientContext {
     /// Creates the initial state.
-    pub fn new(rng: Rng) -> Rc<Hub> {
-        Rc::new(Hub {
+    pub fn new(rng: Rng) -> Rc<ClientContext> {
+        Rc::new(ClientContext {
             rng: RefCell::new(rng),
             epoch: Cell::new(1),
-            ..Hub::default()
+            ..ClientContext::default()
         })
     }
 
@@ -210,7 +210,7 @@ pub type Task = Pin<Box<dyn Future<Output = ()>>>;
 #[derive(Clone, Debug)]
 pub struct Client {
     /// Shared with the event loop.
-    pub hub: Rc<Hub>,
+    pub context: Rc<ClientContext>,
     /// The client's id.
     pub number: u32,
 }
@@ -221,10 +221,10 @@ impl Client {
         // The first poll hands the request to the event loop, which polls again when it has the response.
         poll_fn(|_| match request.take() {
             Some(request) => {
-                *self.hub.request.borrow_mut() = Some(request);
+                *self.context.request.borrow_mut() = Some(request);
                 Poll::Pending
             }
-            None => Poll::Ready(self.hub.response.take().unwrap_or(Response::Gone)),
+            None => Poll::Ready(self.context.response.take().unwrap_or(Response::Gone)),
         })
         .await
     }
@@ -244,7 +244,7 @@ impl Client {
     pub async fn session(&self) -> Rc<Session> {
         loop {
             self.ask(Request::Session).await;
-            let newest = self.hub.newest.borrow().clone();
+            let newest = self.context.newest.borrow().clone();
             if let Some(session) = newest.filter(|session| session.alive.get()) {
                 return session;
             }
@@ -253,50 +253,50 @@ impl Client {
 
     /// Waits until the workload's setup is done.
     pub async fn when_ready(&self) {
-        while !self.hub.ready.get() {
+        while !self.context.ready.get() {
             self.sleep(50_000).await;
         }
     }
 
     /// A random number below `n`. All clients share one generator.
     pub fn below(&self, n: u64) -> u64 {
-        self.hub.rng.borrow_mut().below(n)
+        self.context.rng.borrow_mut().below(n)
     }
 
     /// A random number in `low..=high`.
     pub fn between(&self, low: u64, high: u64) -> u64 {
-        self.hub.rng.borrow_mut().between(low, high)
+        self.context.rng.borrow_mut().between(low, high)
     }
 
     /// True with probability `per_mille` / 1000.
     pub fn chance(&self, per_mille: u32) -> bool {
-        self.hub.rng.borrow_mut().chance(per_mille)
+        self.context.rng.borrow_mut().chance(per_mille)
     }
 
     /// Adds a line to the trace.
     pub fn note(&self, what: std::fmt::Arguments<'_>) {
         let line = format!("c{} {what}", self.number);
-        self.hub.notes.borrow_mut().push(line);
+        self.context.notes.borrow_mut().push(line);
     }
 
     /// Fails the run with an invariant violation.
     pub fn fail(&self, what: String) {
-        self.hub.failure.borrow_mut().get_or_insert(what);
+        self.context.failure.borrow_mut().get_or_insert(what);
     }
 
     /// Increments a coverage counter.
     pub(crate) fn count(&self, what: Occurrence) {
-        *self.hub.occurred.borrow_mut().entry(what).or_default() += 1;
+        *self.context.occurred.borrow_mut().entry(what).or_default() += 1;
     }
 
     /// Whether the run is ending, so that the client should stop.
     pub fn ending(&self) -> bool {
-        self.hub.ending.get()
+        self.context.ending.get()
     }
 
     /// The clock of the session's machine.
     pub fn now_us(&self, session: &Session) -> i64 {
-        self.hub.now_us.get() as i64 + 1_000_000 + session.skew_us.get()
+        self.context.now_us.get() as i64 + 1_000_000 + session.skew_us.get()
     }
 
     /// Retries an engine step until it completes, servicing each I/O request or wait that interrupts it.
@@ -344,25 +344,27 @@ impl Client {
             match self.ask(request).await {
                 Response::Done => {}
                 Response::TooOld => return Err(Fail::TooOld),
-                Response::Gone | Response::Late => return Err(Fail::Gone),
+                Response::Gone | Response::TimedOut => return Err(Fail::Gone),
             }
         }
     }
 
     /// Waits for a lock; after that the step is tried again.
     async fn lock(&self, session: &Rc<Session>, wait: LockWait) -> Result<(), Fail> {
-        let began_us = self.hub.now_us.get();
+        let began_us = self.context.now_us.get();
         match self.ask(Request::Lock(session.clone(), wait)).await {
             Response::Done => {}
-            Response::Late => {
-                let waited_ms = (self.hub.now_us.get() - began_us) / 1000;
+            Response::TimedOut => {
+                let waited_ms = (self.context.now_us.get() - began_us) / 1000;
                 if let Some(error) = session.engine().leave_lock(&wait, waited_ms) {
                     return Err(self.failed(session, error).await);
                 }
             }
             Response::Gone | Response::TooOld => return Err(Fail::Gone),
         }
-        self.hub.lock_waits.set(self.hub.lock_waits.get() + 1);
+        self.context
+            .lock_waits
+            .set(self.context.lock_waits.get() + 1);
         Ok(())
     }
 
@@ -374,7 +376,9 @@ impl Client {
             return fail;
         }
         if let EngineError::Deadlock { .. } | EngineError::LockTimeout { .. } = &error {
-            self.hub.lock_fails.set(self.hub.lock_fails.get() + 1);
+            self.context
+                .lock_fails
+                .set(self.context.lock_fails.get() + 1);
             self.note(format_args!("gives up a lock: {error}"));
         }
         match error {
@@ -453,11 +457,11 @@ impl Client {
     ) -> Result<Commit, Fail> {
         match self.durable(session, commit.lsn.max(commit.after)).await {
             Ok(()) => {
-                self.hub.commits.set(self.hub.commits.get() + 1);
+                self.context.commits.set(self.context.commits.get() + 1);
                 Ok(commit)
             }
             Err(_) => {
-                self.hub.in_doubt.set(self.hub.in_doubt.get() + 1);
+                self.context.in_doubt.set(self.context.in_doubt.get() + 1);
                 Err(Fail::InDoubt)
             }
         }
@@ -493,21 +497,21 @@ impl Client {
             return Err(Fail::Gone);
         }
         match self.ask(Request::Scan(session.clone(), pages, at)).await {
-            Response::Done => Ok(self.hub.scanned.take()),
+            Response::Done => Ok(self.context.scanned.take()),
             Response::TooOld => Err(Fail::TooOld),
-            Response::Gone | Response::Late => Err(Fail::Gone),
+            Response::Gone | Response::TimedOut => Err(Fail::Gone),
         }
     }
 
     /// Buffers a part of a blob. After the last part, stores the blob on a write quorum and returns true.
     pub async fn store(&self, session: &Rc<Session>, part: &LoadPart) -> Result<bool, Fail> {
         let mut pages = {
-            let mut open = self.hub.open_blobs.borrow_mut();
+            let mut open = self.context.open_blobs.borrow_mut();
             open.remove(&part.blob).unwrap_or_default()
         };
         pages.extend(part.seal().into_iter().map(Bytes::from));
         if !part.is_last {
-            let mut open = self.hub.open_blobs.borrow_mut();
+            let mut open = self.context.open_blobs.borrow_mut();
             open.insert(part.blob, pages);
             return Ok(false);
         }
@@ -516,7 +520,7 @@ impl Client {
             pg: PgId(part.segment as u32),
             pages,
         });
-        self.hub
+        self.context
             .blobs
             .borrow_mut()
             .insert(part.blob, Arc::clone(&sealed));
@@ -550,6 +554,6 @@ impl Client {
 
     /// Whether the session's instance is alive and has the current epoch.
     pub fn is_current(&self, session: &Session) -> bool {
-        session.alive.get() && session.epoch == self.hub.epoch.get()
+        session.alive.get() && session.epoch == self.context.epoch.get()
     }
 }

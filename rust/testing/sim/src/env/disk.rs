@@ -60,7 +60,7 @@ impl FaultyDisk {
     }
 
     /// Sets whether syncs report success without doing anything.
-    pub fn lie(&self, skips_syncs: bool) {
+    pub fn set_skip_syncs(&self, skips_syncs: bool) {
         self.switches
             .skips_syncs
             .store(skips_syncs, Ordering::Relaxed);
@@ -72,13 +72,17 @@ impl FaultyDisk {
     }
 
     /// Cancels the scheduled misdirected write.
-    pub fn disarm(&self) {
+    pub fn cancel_misdirected_write(&self) {
         *self.switches.misdirected.lock() = None;
     }
 
     /// Whether a misdirected write under `below` is still scheduled, or has hit a file that is not in use yet. A scrub
     /// would find neither.
-    pub fn is_armed(&self, below: &Path, in_use: impl Fn(&Path) -> bool) -> bool {
+    pub fn has_hidden_misdirected_write(
+        &self,
+        below: &Path,
+        in_use: impl Fn(&Path) -> bool,
+    ) -> bool {
         let mut misdirected_files = self.switches.misdirected_files.lock();
         misdirected_files
             .retain(|path| self.disk.exists(path) && !(path.starts_with(below) && in_use(path)));

@@ -99,7 +99,7 @@ impl MetaStore for SimMeta {
 
 /// The simulated outcome of a manifest write.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum Fate {
+pub enum WriteOutcome {
     /// The request and its reply both arrive.
     #[default]
     Answered,
@@ -114,7 +114,7 @@ pub enum Fate {
 
 /// An instance's connection to the store.
 #[derive(Clone, Copy, Debug)]
-pub struct MetaLink<'m>(pub &'m SimMeta, pub Fate);
+pub struct MetaLink<'m>(pub &'m SimMeta, pub WriteOutcome);
 
 impl Register for MetaLink<'_> {
     type Error = String;
@@ -127,11 +127,14 @@ impl Register for MetaLink<'_> {
 
     fn swap(&self, revision: i64, value: &[u8]) -> Result<Option<i64>, String> {
         let next = Manifest::decode(value).map_err(|error| error.to_string())?;
-        let is_written = self.1 != Fate::RequestLost && self.0.cas(revision as u64, &next).is_ok();
+        let is_written =
+            self.1 != WriteOutcome::RequestLost && self.0.cas(revision as u64, &next).is_ok();
         match self.1 {
-            Fate::Answered => Ok(is_written.then_some(next.version as i64)),
-            Fate::Repeated => Ok(None),
-            Fate::AnswerLost | Fate::RequestLost => Err("the store does not answer".into()),
+            WriteOutcome::Answered => Ok(is_written.then_some(next.version as i64)),
+            WriteOutcome::Repeated => Ok(None),
+            WriteOutcome::AnswerLost | WriteOutcome::RequestLost => {
+                Err("the store does not answer".into())
+            }
         }
     }
 }

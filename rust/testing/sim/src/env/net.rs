@@ -25,7 +25,7 @@ pub struct NetConfig {
 
 /// Which way a message goes, seen from its node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Way {
+pub enum Direction {
     /// To the node.
     In,
     /// From the node.
@@ -59,10 +59,10 @@ impl Net {
     }
 
     /// Cuts or restores one direction of a node's links.
-    pub fn cut_way(&mut self, node: NodeId, way: Way, off: bool) {
+    pub fn set_link_cut(&mut self, node: NodeId, way: Direction, off: bool) {
         let set = match way {
-            Way::In => &mut self.cut_in,
-            Way::Out => &mut self.cut_out,
+            Direction::In => &mut self.cut_in,
+            Direction::Out => &mut self.cut_out,
         };
         *set = if off {
             set.with(node)
@@ -117,10 +117,10 @@ impl Net {
     }
 
     /// The delay of each delivery of a message to or from `node`: none if it is lost, two if it is duplicated.
-    pub fn arrivals(&mut self, node: NodeId, way: Way) -> impl Iterator<Item = u64> + use<> {
+    pub fn arrivals(&mut self, node: NodeId, way: Direction) -> impl Iterator<Item = u64> + use<> {
         let cut = match way {
-            Way::In => self.cut_in,
-            Way::Out => self.cut_out,
+            Direction::In => self.cut_in,
+            Direction::Out => self.cut_out,
         };
         let first =
             (!cut.contains(node) && !self.rng.chance(self.config.loss)).then(|| self.delay(node));

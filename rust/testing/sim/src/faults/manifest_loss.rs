@@ -10,8 +10,8 @@ use aurora_node::wire::Identity;
 use aurora_page::Lsn;
 use aurora_proto::{Manifest, NodeId, VolumeState};
 
+use crate::simulation::Simulation;
 use crate::storage::machine::CLUSTER;
-use crate::world::World;
 
 /// How long the rebuild is retried.
 const REBUILD_TIMEOUT_US: u64 = 60_000;
@@ -45,19 +45,19 @@ enum Stage {
     Planned(u64),
 }
 
-impl World {
+impl Simulation {
     /// Changes the manifest, and has the store lose its data a moment later.
     pub(crate) fn schedule_manifest_loss(&mut self) {
         // Let the nodes' copies go stale only in runs without membership changes. The rebuild cannot detect several
         // such changes if no node has received any of them.
-        let late = !self.config.regroup && self.chaos.chance(400);
-        let until_us = self.queue.now_us() + self.chaos.below(40_000);
+        let late = !self.config.regroup && self.fault_rng.chance(400);
+        let until_us = self.queue.now_us() + self.fault_rng.below(40_000);
         let loss = self.manifest_loss.as_mut();
         let Some(loss) = loss.filter(|it| it.stage == Stage::Working) else {
             return;
         };
         (loss.stage, loss.until_us) = (Stage::AboutToFail { late }, until_us);
-        match self.chaos.below(5) {
+        match self.fault_rng.below(5) {
             0 => _ = self.start_instance(),
             1 => self.grow(),
             2 => self.backtrack(),
@@ -72,7 +72,7 @@ impl World {
         if self.meta.is_lost() || loss.is_none_or(|it| it.last_sent.0 == count && !reminder) {
             return;
         }
-        let (latest, silent) = (self.meta.latest(), self.silent());
+        let (latest, unreachable) = (self.meta.latest(), self.unreachable_nodes());
         let Some(loss) = &mut self.manifest_loss else {
             return;
         };
@@ -82,14 +82,14 @@ impl World {
         let is_for_all = floor < latest.collection_floor;
         let is_late = loss.stage == Stage::AboutToFail { late: true };
         for info in (latest.nodes.iter()).filter(|_| latest.state != VolumeState::Recovering) {
-            if is_for_all || !is_late && !silent.contains(info.id) {
+            if is_for_all || !is_late && !unreachable.contains(info.id) {
                 (loss.copies).insert((info.id, info.incarnation), (*latest).clone());
             }
         }
     }
 
     /// Advances the fault and the rebuild by one stage. The rest of the run continues between stages.
-    pub(crate) fn tend_manifest_loss(&mut self) {
+    pub(crate) fn tick_manifest_loss(&mut self) {
         self.hand_manifest_to_nodes(true);
         let Some(mut loss) = self.manifest_loss.take() else {
             return;
@@ -109,7 +109,7 @@ impl World {
                 next.epoch = next.epoch.max(loss.fenced);
                 self.restore_manifest(next)
             }
-            Stage::Lost if self.chaos.chance(500) => {
+            Stage::Lost if self.fault_rng.chance(500) => {
                 let all = self.collect_reports(&loss, None);
                 let plan = self.check_rebuild_outcome(plan_manifest(None, &all), &all);
                 plan.map_or(Stage::Lost, |it| Stage::Planned(it.epoch))
@@ -119,7 +119,7 @@ impl World {
                 let all = self.collect_reports(&loss, Some(epoch));
                 match self.check_rebuild_outcome(rebuild_manifest(None, &all, epoch), &all) {
                     // Sometimes skip storing the manifest, to simulate a crash of the rebuild command.
-                    Some(rebuilt) if self.chaos.chance(850) => {
+                    Some(rebuilt) if self.fault_rng.chance(850) => {
                         self.note(format_args!("the manifest is rebuilt with e{epoch}"));
                         self.report.manifests_rebuilt += 1;
                         self.restore_manifest(rebuilt)
@@ -142,7 +142,7 @@ impl World {
     fn collect_reports(&mut self, loss: &ManifestLoss, promise: Option<u64>) -> Vec<Testimony> {
         let (mut all, from) = (Vec::new(), self.caller(self.newest_instance()));
         for (node, machine) in self.home.clone() {
-            if self.silent().contains(node) || self.chaos.chance(50) {
+            if self.unreachable_nodes().contains(node) || self.fault_rng.chance(50) {
                 continue;
             }
             if let Some(epoch) = promise {

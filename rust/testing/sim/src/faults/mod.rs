@@ -11,43 +11,47 @@ use aurora_page::Lsn;
 use aurora_proto::{MetaStore, NodeId, NodeSet};
 use aurora_store::{Disk, OpenMode};
 
-use crate::config::Kind;
+use crate::config::Scenario;
 use crate::managed::Occurrence;
+use crate::simulation::Simulation;
+use crate::simulation::messages::Event;
 use crate::storage::machine::{in_progress, node_dir};
-use crate::world::World;
-use crate::world::messages::Event;
 use crate::writer::instance::{Instance, Phase};
 
-impl World {
-    pub(crate) fn on_chaos(&mut self) {
+impl Simulation {
+    pub(crate) fn inject_random_fault(&mut self) {
         if self.ending || self.report.faults >= self.config.faults_max {
             return;
         }
         self.report.faults += 1;
         let is_managed = self.config.kind.is_managed();
         let regroups = self.config.regroup && !is_managed;
-        match self.chaos.below(100) {
-            _ if is_managed && self.config.tails && self.chaos.chance(200) => {
+        match self.fault_rng.below(100) {
+            _ if is_managed && self.config.tails && self.fault_rng.chance(200) => {
                 self.leave_full_behind()
             }
-            _ if self.config.kind.rebuilds_online() && self.chaos.chance(300) => self.take_nodes(),
-            _ if is_managed && self.chaos.chance(600) => self.managed_fault(),
-            _ if self.manifest_loss.is_some() && self.chaos.chance(300) => {
+            _ if self.config.kind.rebuilds_online() && self.fault_rng.chance(300) => {
+                self.wipe_or_partition_nodes()
+            }
+            _ if is_managed && self.fault_rng.chance(600) => self.managed_fault(),
+            _ if self.manifest_loss.is_some() && self.fault_rng.chance(300) => {
                 self.schedule_manifest_loss()
             }
-            _ if regroups && self.chaos.chance(400) => self.begin_regrouping(),
-            _ if regroups && self.chaos.chance(100) => self.cut_zone(),
-            _ if self.is_database() && self.chaos.chance(450) => self.transient_fault(),
-            _ if self.backup.is_some() && self.chaos.chance(400) => self.backup_fault(),
-            _ if self.config.kind.travels() && self.chaos.chance(400) => self.backtrack_fault(),
-            0..30 if self.config.kind == Kind::Outages => self.begin_outage(),
-            60..82 if self.config.kind == Kind::ZoneWals => self.damage_wal(),
+            _ if regroups && self.fault_rng.chance(400) => self.begin_member_change(),
+            _ if regroups && self.fault_rng.chance(100) => self.cut_zone(),
+            _ if self.is_database() && self.fault_rng.chance(450) => self.transient_fault(),
+            _ if self.backup.is_some() && self.fault_rng.chance(400) => self.backup_fault(),
+            _ if self.config.kind.backtracks() && self.fault_rng.chance(400) => {
+                self.backtrack_fault()
+            }
+            0..30 if self.config.kind == Scenario::Outages => self.begin_outage(),
+            60..82 if self.config.kind == Scenario::ZoneWals => self.damage_wal(),
             0..20 => self.crash_some_machine(),
             20..30 => self.schedule_disk_stop(),
             30..45 => self.cut_off(),
-            45..55 => self.writer_dies(),
+            45..55 => self.kill_writer(),
             55..65 if is_managed => self.raise_floor(),
-            55..65 => self.writer_is_overtaken(),
+            55..65 => self.start_rival_writer(),
             65..75 => self.lose_directories(),
             75..79 => self.flip_log(),
             79..82 => self.misdirect_log(),
@@ -59,14 +63,15 @@ impl World {
             96..98 if !self.is_database() => self.backtrack(),
             _ => self.fail_sync(),
         }
-        let delay = self
-            .chaos
-            .between(self.config.chaos_us / 4, self.config.chaos_us * 2);
-        self.queue.after(delay, Event::Chaos);
+        let delay = self.fault_rng.between(
+            self.config.fault_interval_us / 4,
+            self.config.fault_interval_us * 2,
+        );
+        self.queue.after(delay, Event::InjectFault);
     }
 
     fn crash_some_machine(&mut self) {
-        let machine = self.chaos.index(self.machines.len());
+        let machine = self.fault_rng.index(self.machines.len());
         if self.machines[machine].up {
             self.crash(machine);
         }
@@ -74,7 +79,10 @@ impl World {
 
     /// Makes a random disk fail after a few more writes, so that its machine crashes in the middle of an operation.
     fn schedule_disk_stop(&mut self) {
-        let (machine, changes) = (self.chaos.index(self.machines.len()), self.chaos.below(8));
+        let (machine, changes) = (
+            self.fault_rng.index(self.machines.len()),
+            self.fault_rng.below(8),
+        );
         if self.machines[machine].up {
             self.note(format_args!("m{machine} will stop after {changes} changes"));
             self.machines[machine].disk.mem().stop_after(changes);
@@ -82,14 +90,14 @@ impl World {
     }
 
     fn fail_sync(&mut self) {
-        let machine = self.chaos.index(self.machines.len());
+        let machine = self.fault_rng.index(self.machines.len());
         if self.machines[machine].up {
             self.note(format_args!("the next sync of m{machine} will fail"));
             self.machines[machine].disk.mem().fail_syncs(1);
         }
     }
 
-    pub(crate) fn writer_dies(&mut self) {
+    pub(crate) fn kill_writer(&mut self) {
         self.instances
             .values_mut()
             .for_each(|instance| instance.phase = Phase::Dead);
@@ -101,19 +109,21 @@ impl World {
     }
 
     /// Starts a new instance while the old writer keeps running.
-    fn writer_is_overtaken(&mut self) {
+    fn start_rival_writer(&mut self) {
         let id = self.start_instance();
         self.note(format_args!("{id} takes over while others live"));
     }
 
     fn lose_directories(&mut self) {
-        let room = self.harmed_max().saturating_sub(self.harmed.len());
+        let room = self
+            .data_loss_nodes_max()
+            .saturating_sub(self.data_loss_nodes.len());
         let mut nodes: Vec<NodeId> = (0..self.config.nodes)
             .map(NodeId)
-            .filter(|node| !self.harmed.contains(*node))
+            .filter(|node| !self.data_loss_nodes.contains(*node))
             .collect();
-        self.chaos.shuffle(&mut nodes);
-        let count = self.chaos.between(1, 3) as usize;
+        self.fault_rng.shuffle(&mut nodes);
+        let count = self.fault_rng.between(1, 3) as usize;
         nodes.truncate(count.min(room));
         nodes.retain(|node| {
             let tolerates_loss = self.tolerates_loss(*node);
@@ -123,14 +133,14 @@ impl World {
             }
             tolerates_loss
         });
-        if !nodes.is_empty() && (self.harmed.len() > 2 || self.chaos.chance(300)) {
+        if !nodes.is_empty() && (self.data_loss_nodes.len() > 2 || self.fault_rng.chance(300)) {
             self.start_instance();
         }
     }
 
     /// Deletes a node's directory.
     pub(crate) fn lose(&mut self, node: NodeId) {
-        self.harmed.insert(node);
+        self.data_loss_nodes.insert(node);
         let machine = &mut self.machines[self.home[&node]];
         machine.forget(node);
         machine
@@ -141,7 +151,7 @@ impl World {
     /// Corrupts one node's blocks in a shared WAL, which the other nodes' blocks can repair. Skips single-node WALs,
     /// where corruption at the end is indistinguishable from a torn write.
     fn flip_log(&mut self) {
-        let index = self.chaos.index(self.machines.len());
+        let index = self.fault_rng.index(self.machines.len());
         let machine = &self.machines[index];
         let slots = machine.ids.len() as u64;
         if slots < 2 || machine.wal_is_misdirected {
@@ -149,19 +159,20 @@ impl World {
         }
         let slot = machine.boot % slots;
         let files = machine.disk.mem().files("/disk/log".as_ref());
-        for _ in 0..self.chaos.between(1, 4) {
+        for _ in 0..self.fault_rng.between(1, 4) {
             if files.is_empty() {
                 return;
             }
-            let file = self.chaos.pick(&files).clone();
-            let (near, early) = (self.chaos.chance(700), self.chaos.chance(700));
-            let stripe = self.chaos.below(if near { 4 } else { 16 });
-            let offset =
-                (stripe * slots + slot) * 4096 + self.chaos.below(if early { 600 } else { 4096 });
-            let _ = self.machines[index]
-                .disk
-                .mem()
-                .flip(&file, offset, 1 << self.chaos.below(8));
+            let file = self.fault_rng.pick(&files).clone();
+            let (near, early) = (self.fault_rng.chance(700), self.fault_rng.chance(700));
+            let stripe = self.fault_rng.below(if near { 4 } else { 16 });
+            let offset = (stripe * slots + slot) * 4096
+                + self.fault_rng.below(if early { 600 } else { 4096 });
+            let _ =
+                self.machines[index]
+                    .disk
+                    .mem()
+                    .flip(&file, offset, 1 << self.fault_rng.below(8));
         }
         self.machines[index].log_is_flipped = true;
         self.note(format_args!(
@@ -171,7 +182,7 @@ impl World {
 
     /// Flips a bit in one of a node's files, such as a layer, a blob or its state.
     fn flip_file(&mut self) {
-        let Some(node) = self.pick_node_to_harm() else {
+        let Some(node) = self.pick_node_to_corrupt() else {
             return;
         };
         let disk = self.machines[self.home[&node]].disk.mem().clone();
@@ -182,18 +193,23 @@ impl World {
         if files.is_empty() {
             return;
         }
-        let file = self.chaos.pick(&files).clone();
+        let file = self.fault_rng.pick(&files).clone();
         let len = disk.open(&file, OpenMode::Read).and_then(|file| file.len());
         let len = len.unwrap_or(0);
         // Aim half of the flips at the first 2,000 bytes, to hit metadata more often.
-        let early = self.chaos.chance(500);
-        let offset = self.chaos.below(if early { len.min(2_000) } else { len });
-        if disk.flip(&file, offset, 1 << self.chaos.below(8)).is_ok() {
+        let early = self.fault_rng.chance(500);
+        let offset = self
+            .fault_rng
+            .below(if early { len.min(2_000) } else { len });
+        if disk
+            .flip(&file, offset, 1 << self.fault_rng.below(8))
+            .is_ok()
+        {
             self.note(format_args!(
                 "byte {offset} of {} is damaged",
                 file.display()
             ));
-            self.harmed.insert(node);
+            self.data_loss_nodes.insert(node);
             self.machines[self.home[&node]].forget(node);
         }
     }
@@ -213,7 +229,7 @@ impl World {
         let window_start = writing
             .roster
             .history
-            .floor(Lsn(vdl.0.saturating_sub(self.chaos.below(60))));
+            .floor(Lsn(vdl.0.saturating_sub(self.fault_rng.below(60))));
         let latest = self.meta.latest();
         let floor = match &open_reads {
             // Page-level runs (without an engine) that reach this code retain no abandoned timelines, so only the
@@ -258,12 +274,12 @@ impl World {
     }
 
     /// Ends all faults, restarts stopped machines and rebuilds the nodes whose data was deleted or corrupted.
-    pub(crate) fn begin_end(&mut self) {
+    pub(crate) fn begin_quiescing(&mut self) {
         self.ending = true;
         self.end_all_faults();
         self.end_backup_faults();
-        if let Some(base) = &self.base {
-            base.hub.ending.set(true);
+        if let Some(database) = &self.database {
+            database.context.ending.set(true);
         }
         self.note(format_args!("the faults end"));
         for machine in 0..self.machines.len() {
@@ -278,12 +294,12 @@ impl World {
                 self.crash(machine);
             }
         }
-        for node in self.harmed {
+        for node in self.data_loss_nodes {
             self.lose(node);
         }
-        let lost = !self.harmed.is_empty();
+        let lost = !self.data_loss_nodes.is_empty();
         if lost || self.writer().is_none() {
-            self.harmed = NodeSet::EMPTY.union(self.harmed);
+            self.data_loss_nodes = NodeSet::EMPTY.union(self.data_loss_nodes);
             let id = self.start_instance();
             self.note(format_args!("{id} recovers for the last time"));
         }

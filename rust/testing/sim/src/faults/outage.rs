@@ -10,56 +10,65 @@ use aurora_proto::{Manifest, NodeId, VolumeState};
 use aurora_redo::PgId;
 use aurora_store::{Disk, MemDisk, OpenMode};
 
-use crate::env::net::{InstanceId, Way};
+use crate::env::net::{Direction, InstanceId};
 use crate::faults::transient::End;
+use crate::simulation::Simulation;
+use crate::simulation::messages::Event;
 use crate::storage::machine::LOG_DIR;
-use crate::world::World;
-use crate::world::messages::Event;
-use crate::writer::instance::{CRASHED_US, Instance, Phase};
+use crate::writer::instance::{Instance, POST_CRASH_WAIT_US, Phase};
 
 const BLOCK_BYTES: usize = 4096;
 const BLOCK_MAGIC: &[u8] = b"AUlb";
 
-impl World {
+impl Simulation {
     /// Partitions one zone and schedules the power failure. Commits made until then reach only the other two zones.
     pub(super) fn begin_outage(&mut self) {
-        let zone = self.chaos.below(3) as u16;
-        let delay = self.chaos.between(2_000, 20_000);
-        self.cut_for(self.nodes_of_zone(zone), &[Way::In, Way::Out], delay);
+        let zone = self.fault_rng.below(3) as u16;
+        let delay = self.fault_rng.between(2_000, 20_000);
+        self.cut_for(
+            self.nodes_of_zone(zone),
+            &[Direction::In, Direction::Out],
+            delay,
+        );
         self.ends_after(delay, End::Outage(zone));
     }
 
     /// Cuts the power of all machines. `behind` is the zone that was partitioned beforehand.
     pub(super) fn fail_power(&mut self, behind: u16) {
         self.note(format_args!("the power fails everywhere"));
-        let damaged = (behind + 1 + self.chaos.below(2) as u16) % 3;
+        let damaged = (behind + 1 + self.fault_rng.below(2) as u16) % 3;
         let late = self.nodes_of_zone(3 - behind - damaged);
-        let late_us = match self.chaos.chance(150) {
-            true => 3 * CRASHED_US,
-            false => self.chaos.between(CRASHED_US / 3, CRASHED_US * 3 / 4),
+        let late_us = match self.fault_rng.chance(150) {
+            true => 3 * POST_CRASH_WAIT_US,
+            false => self
+                .fault_rng
+                .between(POST_CRASH_WAIT_US / 3, POST_CRASH_WAIT_US * 3 / 4),
         };
         for (id, machine) in self.home.clone() {
             if self.machines[machine].up {
-                self.machines[machine].crash(self.chaos.bits());
+                self.machines[machine].crash(self.fault_rng.bits());
                 let delay = if late.contains(id) { late_us } else { 1_000 };
                 self.queue.after(delay, Event::Boot { machine });
             }
         }
         for id in self.nodes_of_zone(damaged) {
-            if self.chaos.chance(900) && !self.harmed.contains(id) && self.tolerates_loss(id) {
+            if self.fault_rng.chance(900)
+                && !self.data_loss_nodes.contains(id)
+                && self.tolerates_loss(id)
+            {
                 self.lose_wal_end(id);
             }
         }
-        self.writer_dies();
+        self.kill_writer();
     }
 
     fn lose_wal_end(&mut self, id: NodeId) {
-        self.harmed.insert(id);
+        self.data_loss_nodes.insert(id);
         let machine = &mut self.machines[self.home[&id]];
         machine.forget(id);
         let disk = machine.disk.mem().clone();
-        let bytes = self.chaos.between(1, 2 * BLOCK_BYTES as u64) as usize;
-        let filler = *self.chaos.pick(&[0, 0, 0xa5]);
+        let bytes = self.fault_rng.between(1, 2 * BLOCK_BYTES as u64) as usize;
+        let filler = *self.fault_rng.pick(&[0, 0, 0xa5]);
         overwrite_end(&disk, bytes, filler).expect("a crashed disk has no faults");
         self.note(format_args!(
             "the last {bytes} bytes of {id}'s WAL read as {filler}"
@@ -68,7 +77,7 @@ impl World {
 
     /// Sends each node the LSNs that its copies must reach, according to the writer. A node that has crashed may have
     /// lost WAL writes, so recovery trusts it again only once it has reached them.
-    pub(crate) fn vouch_for_crashed(&mut self) {
+    pub(crate) fn send_required_lsns(&mut self) {
         let writing = self.writer().and_then(|id| self.instances[&id].written());
         let Some(writing) = writing else { return };
         for (id, machine) in &self.home {
@@ -87,7 +96,7 @@ impl World {
         if latest.state != VolumeState::Open || latest.epoch != instance.epoch {
             return true;
         }
-        let has_waited = self.queue.now_us() - instance.began_us >= CRASHED_US;
+        let has_waited = self.queue.now_us() - instance.began_us >= POST_CRASH_WAIT_US;
         let lost = self.lsn_lost_by_recovery(&latest, instance);
         if let Some(lsn) = lost.filter(|_| !has_waited) {
             self.fail(format!(

@@ -3,10 +3,10 @@
 use aurora_proto::{NodeId, NodeSet};
 
 use crate::config::NODES;
-use crate::env::net::{InstanceId, Way};
+use crate::env::net::{Direction, InstanceId};
+use crate::simulation::Simulation;
+use crate::simulation::messages::Event;
 use crate::storage::machine::{LOG_DIR, node_dir};
-use crate::world::World;
-use crate::world::messages::Event;
 
 /// The size of a WAL block, which is also the disk's write unit.
 const LOG_BLOCK_BYTES: u64 = 4096;
@@ -14,11 +14,11 @@ const LOG_BLOCK_BYTES: u64 = 4096;
 /// How a fault ends.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum End {
-    Link(NodeId, Way),
+    Link(NodeId, Direction),
     FastLink(NodeId),
     Isolation(InstanceId),
     FastDisk(usize),
-    Room(usize),
+    DiskSpace(usize),
     Power(usize),
     /// The isolation of this zone ends with a power failure of all machines.
     Outage(u16),
@@ -31,7 +31,7 @@ pub(crate) enum Process {
     Instance(InstanceId),
 }
 
-impl World {
+impl Simulation {
     pub(crate) fn ends_after(&mut self, delay_us: u64, end: End) {
         let number = self.ends_begun;
         self.ends_begun += 1;
@@ -45,11 +45,11 @@ impl World {
         };
         self.note(format_args!("ends: {end:?}"));
         match end {
-            End::Link(node, way) => self.net.cut_way(node, way, false),
+            End::Link(node, way) => self.net.set_link_cut(node, way, false),
             End::FastLink(node) => self.net.slow_down(node, 1),
             End::Isolation(instance) => self.net.isolate(instance, false),
             End::FastDisk(machine) => self.restore_disk_speed(machine),
-            End::Room(machine) => self.machines[machine].disk.mem().set_capacity(None),
+            End::DiskSpace(machine) => self.machines[machine].disk.mem().set_capacity(None),
             End::Power(machine) if self.machines[machine].up => self.crash(machine),
             End::Power(_) => {}
             End::Outage(zone) => self.fail_power(zone),
@@ -76,22 +76,22 @@ impl World {
         for machine in 0..self.machines.len() {
             self.restore_disk_speed(machine);
             let machine = &self.machines[machine];
-            machine.disk.disarm();
+            machine.disk.cancel_misdirected_write();
             machine.disk.mem().set_capacity(None);
         }
     }
 
-    fn cut(&mut self, nodes: NodeSet, ways: &[Way]) {
-        let most = self.config.pace * 60_000;
-        let delay = self.chaos.between(self.config.pace * 2_000, most);
+    fn cut(&mut self, nodes: NodeSet, ways: &[Direction]) {
+        let most = self.config.time_scale * 60_000;
+        let delay = self.fault_rng.between(self.config.time_scale * 2_000, most);
         self.cut_for(nodes, ways, delay);
     }
 
-    pub(crate) fn cut_for(&mut self, nodes: NodeSet, ways: &[Way], delay: u64) {
+    pub(crate) fn cut_for(&mut self, nodes: NodeSet, ways: &[Direction], delay: u64) {
         self.note(format_args!("{nodes} are cut off: {ways:?}"));
         for node in nodes {
             for way in ways {
-                self.net.cut_way(node, *way, true);
+                self.net.set_link_cut(node, *way, true);
                 self.ends_after(delay, End::Link(node, *way));
             }
         }
@@ -100,22 +100,22 @@ impl World {
     /// Partitions up to three nodes from the rest.
     pub(crate) fn cut_off(&mut self) {
         let all = u64::from(self.config.nodes);
-        let nodes = (0..self.chaos.between(1, 3)).map(|_| self.chaos.below(all));
+        let nodes = (0..self.fault_rng.between(1, 3)).map(|_| self.fault_rng.below(all));
         let nodes = nodes.map(|n| NodeId(n as u16)).collect();
-        self.cut(nodes, &[Way::In, Way::Out]);
+        self.cut(nodes, &[Direction::In, Direction::Out]);
     }
 
     /// Partitions a whole zone from the rest.
     pub(crate) fn cut_zone(&mut self) {
-        let zone = self.chaos.below(3) as u16;
-        self.cut(self.nodes_of_zone(zone), &[Way::In, Way::Out]);
+        let zone = self.fault_rng.below(3) as u16;
+        self.cut(self.nodes_of_zone(zone), &[Direction::In, Direction::Out]);
     }
 
     /// Cuts the links of up to three nodes in one direction.
     pub(crate) fn cut_one_way(&mut self) {
-        let way = *self.chaos.pick(&[Way::In, Way::Out]);
+        let way = *self.fault_rng.pick(&[Direction::In, Direction::Out]);
         let all = u64::from(self.config.nodes);
-        let nodes = (0..self.chaos.between(1, 3)).map(|_| self.chaos.below(all));
+        let nodes = (0..self.fault_rng.between(1, 3)).map(|_| self.fault_rng.below(all));
         let nodes = nodes.map(|n| NodeId(n as u16)).collect();
         self.cut(nodes, &[way]);
     }
@@ -125,73 +125,80 @@ impl World {
         let Some(id) = self.writer() else { return };
         self.note(format_args!("{id} is isolated"));
         self.net.isolate(id, true);
-        let delay = self
-            .chaos
-            .between(self.config.pace * 2_000, self.config.pace * 60_000);
+        let delay = self.fault_rng.between(
+            self.config.time_scale * 2_000,
+            self.config.time_scale * 60_000,
+        );
         self.ends_after(delay, End::Isolation(id));
-        if !self.config.kind.is_managed() && self.chaos.chance(700) {
+        if !self.config.kind.is_managed() && self.fault_rng.chance(700) {
             self.start_instance();
         }
     }
 
     /// Slows the links of a random node.
     pub(crate) fn slow_link(&mut self) {
-        let node = NodeId(self.chaos.below(u64::from(self.config.nodes)) as u16);
-        let times = self.chaos.between(5, 50);
+        let node = NodeId(self.fault_rng.below(u64::from(self.config.nodes)) as u16);
+        let times = self.fault_rng.between(5, 50);
         self.note(format_args!("the links of {node} are {times} times slower"));
         self.net.slow_down(node, times);
-        let delay = self
-            .chaos
-            .between(self.config.pace * 5_000, self.config.pace * 100_000);
+        let delay = self.fault_rng.between(
+            self.config.time_scale * 5_000,
+            self.config.time_scale * 100_000,
+        );
         self.ends_after(delay, End::FastLink(node));
     }
 
     /// Slows every operation of a random disk.
     pub(crate) fn slow_disk(&mut self) {
-        let machine = self.chaos.index(self.machines.len());
-        let times = self.chaos.between(10, 500);
+        let machine = self.fault_rng.index(self.machines.len());
+        let times = self.fault_rng.between(10, 500);
         self.note(format_args!(
             "the disk of m{machine} is {times} times slower"
         ));
         self.machines[machine].slow = times;
-        let delay = self
-            .chaos
-            .between(self.config.pace * 5_000, self.config.pace * 100_000);
+        let delay = self.fault_rng.between(
+            self.config.time_scale * 5_000,
+            self.config.time_scale * 100_000,
+        );
         self.ends_after(delay, End::FastDisk(machine));
     }
 
     /// Leaves a random disk with almost no free space.
     pub(crate) fn fill_disk(&mut self) {
-        let machine = self.chaos.index(self.machines.len());
+        let machine = self.fault_rng.index(self.machines.len());
         if !self.machines[machine].up {
             return;
         }
-        let room = self.chaos.below(40_000);
+        let room = self.fault_rng.below(40_000);
         self.note(format_args!(
             "the disk of m{machine} has room for {room} bytes"
         ));
         let disk = self.machines[machine].disk.mem();
         disk.set_capacity(Some(disk.used_bytes() + room));
-        let delay = self
-            .chaos
-            .between(self.config.pace * 5_000, self.config.pace * 60_000);
-        self.ends_after(delay, End::Room(machine));
+        let delay = self.fault_rng.between(
+            self.config.time_scale * 5_000,
+            self.config.time_scale * 60_000,
+        );
+        self.ends_after(delay, End::DiskSpace(machine));
     }
 
     /// Suspends the writer's process or a machine. It later resumes unaware of the pause.
     pub(crate) fn pause(&mut self) {
-        let (now, pace) = (self.queue.now_us(), self.config.pace);
-        let until = now + self.chaos.between(pace * 1_000, pace * 50_000);
+        let (now, time_scale) = (self.queue.now_us(), self.config.time_scale);
+        let until = now
+            + self
+                .fault_rng
+                .between(time_scale * 1_000, time_scale * 50_000);
         let process = match self.writer() {
-            Some(id) if self.chaos.chance(500) => Process::Instance(id),
-            _ => Process::Machine(self.chaos.index(self.machines.len())),
+            Some(id) if self.fault_rng.chance(500) => Process::Instance(id),
+            _ => Process::Machine(self.fault_rng.index(self.machines.len())),
         };
         self.note(format_args!("{process:?} stands still until {until}"));
         self.paused.insert(process, until);
         // Simulate a failure detector that declares the writer dead.
         if matches!(process, Process::Instance(_))
             && !self.config.kind.is_managed()
-            && self.chaos.chance(600)
+            && self.fault_rng.chance(600)
         {
             self.start_instance();
         }
@@ -199,7 +206,7 @@ impl World {
 
     /// Makes the writer's clock jump forward or back.
     pub(crate) fn jump_clock(&mut self) {
-        let by = self.chaos.between(0, 4_000_000) as i64 - 2_000_000;
+        let by = self.fault_rng.between(0, 4_000_000) as i64 - 2_000_000;
         let Some(session) = self.session() else {
             return;
         };
@@ -209,13 +216,13 @@ impl World {
 
     /// Misdirects one of a node's next writes to another offset of the same file.
     pub(crate) fn misdirect(&mut self) {
-        let Some(node) = self.pick_node_to_harm() else {
+        let Some(node) = self.pick_node_to_corrupt() else {
             return;
         };
-        let by = *self.chaos.pick(&[512, 4096, 8192]);
-        let after = self.chaos.below(12);
+        let by = *self.fault_rng.pick(&[512, 4096, 8192]);
+        let after = self.fault_rng.below(12);
         self.note(format_args!("a write of {node} will be {by} bytes off"));
-        self.harmed.insert(node);
+        self.data_loss_nodes.insert(node);
         let machine = &mut self.machines[self.home[&node]];
         machine.forget(node);
         machine.disk.misdirect(node_dir(node), after, by);
@@ -224,30 +231,30 @@ impl World {
     /// Misdirects a WAL write by a few blocks, then cuts the power, because the WAL is only read at startup. If less
     /// than a whole stripe is overwritten, the other nodes' blocks repair it.
     pub(crate) fn misdirect_log(&mut self) {
-        let index = self.chaos.index(self.machines.len());
+        let index = self.fault_rng.index(self.machines.len());
         let machine = &self.machines[index];
         let (ids, up) = (
             machine.ids,
             machine.up && !machine.log_is_flipped && !machine.wal_is_misdirected,
         );
-        let blocks = self.chaos.between(1, 8);
+        let blocks = self.fault_rng.between(1, 8);
         let heals = blocks < ids.len() as u64;
         let lost = if heals { NodeSet::EMPTY } else { ids };
         if !up || !self.tolerates_loss_of_all(lost) {
             return;
         }
-        let (after, soon) = (self.chaos.below(6), self.chaos.between(100, 20_000));
+        let (after, soon) = (self.fault_rng.below(6), self.fault_rng.between(100, 20_000));
         self.note(format_args!(
             "a write of m{index}'s log will be {blocks} blocks off"
         ));
-        self.harmed = self.harmed.union(lost);
+        self.data_loss_nodes = self.data_loss_nodes.union(lost);
         let machine = &mut self.machines[index];
         lost.iter().for_each(|id| machine.forget(id));
         machine.wal_is_misdirected = true;
         machine
             .disk
             .misdirect(LOG_DIR.into(), after, blocks * LOG_BLOCK_BYTES);
-        self.ends_after(soon * self.config.pace, End::Power(index));
+        self.ends_after(soon * self.config.time_scale, End::Power(index));
     }
 
     /// Whether losing all of `nodes` stays within the fault model.
@@ -255,22 +262,23 @@ impl World {
         let Some(last) = nodes.iter().last() else {
             return true;
         };
-        let harmed = self.harmed.union(nodes);
-        let room = harmed.len() <= self.harmed_max() && self.meta.latest().out().is_empty();
+        let data_loss_nodes = self.data_loss_nodes.union(nodes);
+        let room = data_loss_nodes.len() <= self.data_loss_nodes_max()
+            && self.meta.latest().excluded_nodes().is_empty();
         self.config.beyond
             || (room
-                && self.harmed.intersection(nodes).is_empty()
+                && self.data_loss_nodes.intersection(nodes).is_empty()
                 && self.tolerates_loss(last)
-                && self.leaves_full(harmed))
+                && self.full_copy_survives(data_loss_nodes))
     }
 
     /// Picks a node whose data may be corrupted within the fault model of one zone plus one node.
-    pub(crate) fn pick_node_to_harm(&mut self) -> Option<NodeId> {
-        let node = NodeId(self.chaos.below(u64::from(self.config.nodes)) as u16);
-        (!self.harmed.contains(node) && self.tolerates_loss(node)).then_some(node)
+    pub(crate) fn pick_node_to_corrupt(&mut self) -> Option<NodeId> {
+        let node = NodeId(self.fault_rng.below(u64::from(self.config.nodes)) as u16);
+        (!self.data_loss_nodes.contains(node) && self.tolerates_loss(node)).then_some(node)
     }
 
-    pub(crate) fn harmed_max(&self) -> usize {
+    pub(crate) fn data_loss_nodes_max(&self) -> usize {
         match self.config.beyond {
             true => usize::from(self.config.nodes),
             // Limit data loss to three nodes, so that a group keeps half of its copies even if all three are its
@@ -281,7 +289,7 @@ impl World {
 
     /// Injects one of the additional faults of database runs.
     pub(crate) fn transient_fault(&mut self) {
-        match self.chaos.below(100) {
+        match self.fault_rng.below(100) {
             0..12 => self.cut_zone(),
             12..24 => self.cut_one_way(),
             24..36 => self.isolate_writer(),
@@ -301,12 +309,16 @@ impl World {
         }
         let process = match event {
             Event::ToNode { node, .. } => Process::Machine(self.home[node]),
-            Event::Sync { machine, .. } | Event::Tend { machine, .. } => Process::Machine(*machine),
+            Event::Sync { machine, .. } | Event::Maintenance { machine, .. } => {
+                Process::Machine(*machine)
+            }
             Event::ToInstance(reply) => Process::Instance(reply.to.into()),
             Event::Tick(id) | Event::Follow(id, _) => Process::Instance(*id),
-            Event::Wake { task, .. } => {
-                Process::Instance(self.base.as_ref().and_then(|base| base.process_of(*task))?)
-            }
+            Event::Wake { task, .. } => Process::Instance(
+                self.database
+                    .as_ref()
+                    .and_then(|database| database.process_of(*task))?,
+            ),
             _ => return None,
         };
         let until = *self.paused.get(&process)?;

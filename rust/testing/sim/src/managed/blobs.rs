@@ -8,13 +8,13 @@ use aurora_redo::PgId;
 use super::Occurrence;
 use crate::env::net::InstanceId;
 use crate::injected_bug::InjectedBug;
-use crate::world::World;
-use crate::world::messages::payload_bytes;
+use crate::simulation::Simulation;
+use crate::simulation::messages::payload_bytes;
 
-impl World {
+impl Simulation {
     /// Transfers the blobs that a copy needs for a chunk, and returns their size. If the source cannot supply one, the
     /// copy will reject the chunk.
-    pub(super) fn bring_blobs_for(
+    pub(super) fn transfer_blobs_for(
         &mut self,
         chunk: &ToNode,
         (pg, from, to): (PgId, NodeId, NodeId),
@@ -34,13 +34,13 @@ impl World {
             if let Some(Out::Peer { message, .. }) = outs.pop() {
                 bytes += payload_bytes(&message);
                 self.on_node_message(to, writer, message);
-                self.count(self.occasion_of_blob(pg, to));
+                self.count(self.blob_occurrence(pg, to));
             }
         }
         bytes
     }
 
-    fn occasion_of_blob(&self, pg: PgId, to: NodeId) -> Occurrence {
+    fn blob_occurrence(&self, pg: PgId, to: NodeId) -> Occurrence {
         let members = &self.meta.latest().pgs[pg.0 as usize];
         match members.moves().any(|(_, newcomer)| newcomer == to) {
             true => Occurrence::BlobMoved,

@@ -7,15 +7,15 @@ use aurora_redo::PgId;
 
 use super::streaks::Streaks;
 use super::{HANG_TICKS, Occurrence, REPLACE_TICKS};
-use crate::world::World;
+use crate::simulation::Simulation;
 
 /// The maximum number of groups that may move copies concurrently, according to the design.
 const MOVING_MAX: usize = 8;
 
 #[derive(Debug, Default)]
-pub(super) struct Seen {
+pub(super) struct MoveChecker {
     hanging: Streaks,
-    mute: Streaks,
+    unresponsive: Streaks,
     /// Whether a copy has been outside its home zone since the mover was last idle. If so, seemingly needless moves are
     /// allowed: the mover planned them while that copy added to the other zone's load.
     pub(super) was_displaced: bool,
@@ -28,28 +28,32 @@ fn is_even(manifest: &Manifest, nodes: NodeSet) -> bool {
     nodes.iter().map(load).max() <= nodes.iter().map(|id| load(id) + 1).min()
 }
 
-impl World {
+impl Simulation {
     /// Checks that a disk is declared hung after the timeout, and not before.
     pub(super) fn check_hang_detection(&mut self) {
-        let (hanging, mute) = (self.hanging(), self.presence().mute);
+        let (hanging, unresponsive) = (self.hanging(), self.presence().unresponsive);
         let seen = &mut self.managed.seen;
         seen.hanging.note(hanging);
-        seen.mute.note(mute);
-        let (due, silent) = (seen.hanging.above(HANG_TICKS), self.managed.disks.silent);
+        seen.unresponsive.note(unresponsive);
+        let (due, declared_hung) = (
+            seen.hanging.above(HANG_TICKS),
+            self.managed.disks.declared_hung,
+        );
         // Require every overdue disk to be declared hung only while at most two nodes are unavailable, which a
         // four-of-six quorum always tolerates.
-        let keeps_quorum = mute.union(due).len() <= 2 && self.meta.latest().out().is_empty();
-        if !silent.is_subset(due) || keeps_quorum && silent != due {
+        let keeps_quorum =
+            unresponsive.union(due).len() <= 2 && self.meta.latest().excluded_nodes().is_empty();
+        if !declared_hung.is_subset(due) || keeps_quorum && declared_hung != due {
             self.fail(format!(
-                "silence: the disks of {due} hang, those of {silent} are given up"
+                "silence: the disks of {due} hang, those of {declared_hung} are given up"
             ));
         }
     }
 
     /// Counts groups in which a second member has just failed while the first is being replaced.
     pub(super) fn count_second_failures(&mut self) {
-        let earlier = self.managed.seen.mute.above(1);
-        let now = self.managed.seen.mute.above(0).difference(earlier);
+        let earlier = self.managed.seen.unresponsive.above(1);
+        let now = self.managed.seen.unresponsive.above(0).difference(earlier);
         for members in &self.meta.latest().pgs {
             let replaces = members.moves().any(|(from, _)| earlier.contains(from));
             if replaces && !members.nodes().intersection(now).is_empty() {
@@ -64,8 +68,8 @@ impl World {
             return Ok(());
         }
         let (manifest, nodes) = (self.meta.latest(), self.presence());
-        let away = self.managed.seen.mute.above(REPLACE_TICKS);
-        let leaving = away.union(manifest.draining());
+        let long_unresponsive = self.managed.seen.unresponsive.above(REPLACE_TICKS);
+        let leaving = long_unresponsive.union(manifest.draining());
         let moving = manifest.pgs.iter().filter(|pg| !pg.settled()).count() + steps.len();
         if moving > MOVING_MAX {
             return Err(format!("too many at once, {moving}"));
@@ -75,7 +79,11 @@ impl World {
             .flat_map(|step| step.next.moves().map(|begun| (step.pg, begun)));
         for (pg, (from, to)) in begun {
             if self.zone_of(from) != self.zone_of(to) {
-                self.check_crossing(manifest.pgs[pg.0 as usize].nodes(), (from, to), leaving)?;
+                self.check_cross_zone_move(
+                    manifest.pgs[pg.0 as usize].nodes(),
+                    (from, to),
+                    leaving,
+                )?;
                 continue;
             }
             let zone = self.zone_peers(from);
@@ -89,12 +97,12 @@ impl World {
                 return Err(format!("a copy is taken without need from {from}"));
             }
         }
-        if !nodes.lost.is_subset(away) || !manifest.out().is_empty() {
+        if !nodes.lost.is_subset(long_unresponsive) || !manifest.excluded_nodes().is_empty() {
             return Ok(());
         }
         if moving == 0 {
             self.managed.seen.was_displaced = false;
-            self.check_idle(&manifest, away, leaving)?;
+            self.check_idle(&manifest, long_unresponsive, leaving)?;
         }
         let can_move = |id: NodeId, members: NodeSet| {
             let others = self.zone_peers(id).difference(leaving);
@@ -102,12 +110,12 @@ impl World {
             // one more node than usual.
             let has_room =
                 others.len() >= self.copies_per_zone_and_kind() && !others.is_subset(members);
-            has_room && others.intersection(nodes.mute).is_empty()
+            has_room && others.intersection(nodes.unresponsive).is_empty()
         };
         let copies = |pg: PgId| {
             manifest.pgs[pg.0 as usize]
                 .nodes()
-                .difference(nodes.mute)
+                .difference(nodes.unresponsive)
                 .len()
         };
         for (pg, members) in (0..).map(PgId).zip(&manifest.pgs) {
@@ -142,7 +150,7 @@ impl World {
 
     /// The nodes in the zone of `id` that are of the same kind (full or log-only), including `id`.
     fn zone_peers(&self, id: NodeId) -> NodeSet {
-        self.zone_around(id)
+        self.nodes_in_same_zone(id)
             .intersection(self.nodes_of_same_kind(id))
     }
 

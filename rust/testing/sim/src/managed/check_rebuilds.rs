@@ -10,10 +10,10 @@ use aurora_redo::PgId;
 use super::streaks::Streaks;
 use super::{Occurrence, REBUILD_TICKS};
 use crate::env::net::InstanceId;
-use crate::world::World;
+use crate::simulation::Simulation;
 
 #[derive(Debug, Default)]
-pub(super) struct Renewed {
+pub(super) struct RebuildChecker {
     lost: Streaks,
     /// The lost nodes whose rebuild nothing blocks.
     due: Streaks,
@@ -21,7 +21,7 @@ pub(super) struct Renewed {
     hydrating: BTreeMap<NodeId, (InstanceId, u64)>,
 }
 
-impl World {
+impl Simulation {
     /// Checks for overdue rebuilds and tracks hydration. Runs at each control tick, before rebuilds start.
     pub(super) fn check_losses(&mut self, writer: Option<InstanceId>) {
         let lost = self.presence().lost;
@@ -39,9 +39,9 @@ impl World {
             let is_same =
                 machine.incarnation(id) == Some(incarnation) && !machine.wal_is_misdirected;
             if self.writer() != Some(by) {
-                self.count(Occurrence::FailoverWhileRenewing);
-            } else if is_same && !self.harmed.contains(id) {
-                self.count(Occurrence::RenewedNodeFilled);
+                self.count(Occurrence::FailoverWhileRebuilding);
+            } else if is_same && !self.data_loss_nodes.contains(id) {
+                self.count(Occurrence::RebuiltNodeHydrated);
             } else if is_same {
                 self.check_counted(by, id, None);
                 self.managed.renewed.hydrating.insert(id, (by, incarnation));
@@ -53,7 +53,8 @@ impl World {
     /// write quorum of the others is complete.
     fn rebuildable(&self, writer: InstanceId, lost: NodeSet) -> NodeSet {
         let writing = self.instances[&writer].written();
-        let Some(writing) = writing.filter(|_| !lost.is_empty() && !self.is_regrouping(writer))
+        let Some(writing) =
+            writing.filter(|_| !lost.is_empty() && !self.is_changing_members(writer))
         else {
             return NodeSet::EMPTY;
         };
@@ -86,7 +87,8 @@ impl World {
             // Count nodes that lost data to an injected fault after they acknowledged it. Make no such exception for a
             // rebuilt node that is hydrating, because its acknowledgements are accurate.
             let is_excused = |id: &NodeId| {
-                self.harmed.contains(*id) && !self.managed.renewed.hydrating.contains_key(id)
+                self.data_loss_nodes.contains(*id)
+                    && !self.managed.renewed.hydrating.contains_key(id)
             };
             let has_all = |id: &NodeId| is_excused(id) || self.acked(*id, pg) >= tail;
             let others = members.nodes().difference(ids);
@@ -101,8 +103,8 @@ impl World {
 
     /// Starts tracking a rebuilt node that has entered the manifest.
     pub(super) fn watch_rebuilt(&mut self, writer: InstanceId, info: &NodeInfo) {
-        self.count(Occurrence::NodeRenewed);
-        self.count_if_tail(info.id, Occurrence::TailRenewed);
+        self.count(Occurrence::NodeRebuilt);
+        self.count_if_tail(info.id, Occurrence::TailRebuilt);
         let hydrating = &mut self.managed.renewed.hydrating;
         hydrating.insert(info.id, (writer, info.incarnation));
         self.check_counted(writer, info.id, None);
@@ -118,8 +120,8 @@ impl World {
     }
 
     /// Whether a node was rebuilt online and is still hydrating.
-    pub(super) fn is_being_filled(&self, id: NodeId) -> bool {
-        self.harmed.contains(id) && self.managed.renewed.hydrating.contains_key(&id)
+    pub(super) fn is_hydrating(&self, id: NodeId) -> bool {
+        self.data_loss_nodes.contains(id) && self.managed.renewed.hydrating.contains_key(&id)
     }
 
     /// Checks that the writer counts a node as complete only as far as its current incarnation has acknowledged.

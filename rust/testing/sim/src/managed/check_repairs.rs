@@ -9,7 +9,7 @@ use aurora_redo::PgId;
 
 use super::Occurrence;
 use crate::env::net::InstanceId;
-use crate::world::World;
+use crate::simulation::Simulation;
 
 /// The maximum number of concurrent repairs, according to the design.
 const CONCURRENT_MAX: usize = 4;
@@ -23,12 +23,12 @@ type Health = BTreeMap<PgId, RangeInclusive<usize>>;
 /// A leaky bucket that checks the repair rate limit. Transferred bytes fill it, and it drains at the budgeted rate, so
 /// the limit is checked over every time interval.
 #[derive(Debug, Default)]
-pub(super) struct Meter {
+pub(super) struct LeakyBucket {
     bytes: u64,
     at_us: u64,
 }
 
-impl Meter {
+impl LeakyBucket {
     pub(super) fn add(&mut self, bytes: u64) {
         self.bytes += bytes;
     }
@@ -43,15 +43,15 @@ pub(super) struct Failure {
     failed_source: Option<(NodeId, NodeSet)>,
 }
 
-impl World {
+impl Simulation {
     /// Computes the bounds on the number of healthy copies of each group under repair, at the start of a round.
     pub(super) fn health_of(&self, repairs: &[Job], writer: InstanceId) -> Health {
         let Some(writing) = self.instances[&writer].written() else {
             return Health::new();
         };
-        let (manifest, mute) = (self.meta.latest(), self.presence().mute);
+        let (manifest, unresponsive) = (self.meta.latest(), self.presence().unresponsive);
         let health = |pg: PgId| {
-            let members = manifest.pgs[pg.0 as usize].nodes().difference(mute);
+            let members = manifest.pgs[pg.0 as usize].nodes().difference(unresponsive);
             let having = |lsn: Lsn| {
                 members
                     .iter()
@@ -119,7 +119,7 @@ impl World {
                     "repairs: the source that failed is asked again, {failed} for {pg} at {to} and none of {others}"
                 ));
             } else if from != Some(failed) && !has_failed {
-                self.count(Occurrence::RepairTurned);
+                self.count(Occurrence::RepairSwitchedSource);
             }
         }
         if has_failed {
@@ -138,7 +138,7 @@ impl World {
         if count != all.min(CONCURRENT_MAX) {
             self.fail(format!("repairs: a wrong number at once, {count} of {all}"));
         } else if count == CONCURRENT_MAX {
-            self.count(Occurrence::RepairsAtOnce);
+            self.count(Occurrence::RepairsAtConcurrencyLimit);
         }
         let is_worse = |a: &Job, b: &Job| health[&a.pg].end() < health[&b.pg].start();
         for first in served {
@@ -154,7 +154,7 @@ impl World {
         let meter = &mut self.managed.meter;
         let drained = (now_us - meter.at_us) * budget / self.config.tick_us();
         let bytes = meter.bytes.saturating_sub(drained);
-        *meter = Meter {
+        *meter = LeakyBucket {
             bytes,
             at_us: now_us,
         };

@@ -5,16 +5,16 @@ use aurora_proto::{Manifest, NodeId, NodeSet};
 use aurora_redo::PgId;
 
 use super::Occurrence;
-use crate::world::World;
+use crate::simulation::Simulation;
 
-impl World {
+impl Simulation {
     /// Checks that every zone holds one to three copies of each group, whether its moves complete or revert.
     pub(super) fn check_zones(&mut self) {
         let manifest = self.meta.latest();
-        let may_be_uneven = self.config.across_zones && manifest.out().is_empty();
+        let may_be_uneven = self.config.across_zones && manifest.excluded_nodes().is_empty();
         for (pg, members) in (0..).map(PgId).zip(&manifest.pgs) {
-            for group in members.groups() {
-                let mut copies = self.copies_by_zone(group.union(members.out()));
+            for group in members.quorum_sets() {
+                let mut copies = self.copies_by_zone(group.union(members.excluded_nodes()));
                 copies.sort_unstable();
                 self.managed.seen.was_displaced |= copies != [2, 2, 2];
                 if copies != [2, 2, 2] && !(may_be_uneven && copies == [1, 2, 3]) {
@@ -22,7 +22,8 @@ impl World {
                         "zones: a group lies as {copies:?}, {pg} {members:?}"
                     ));
                 }
-                if self.config.tails && !self.has_both_kinds(group.union(members.out())) {
+                if self.config.tails && !self.has_both_kinds(group.union(members.excluded_nodes()))
+                {
                     self.fail(format!(
                         "zones: tails are misplaced, {} in {pg} {members:?}",
                         self.tails
@@ -41,14 +42,14 @@ impl World {
     }
 
     /// Checks that a move to another zone is necessary and has a valid target.
-    pub(super) fn check_crossing(
+    pub(super) fn check_cross_zone_move(
         &self,
         members: NodeSet,
         (from, to): (NodeId, NodeId),
         leaving: NodeSet,
     ) -> Result<(), String> {
         let free = self
-            .free_for(members, leaving)
+            .eligible_targets(members, leaving)
             .intersection(self.nodes_of_same_kind(from));
         if !free.contains(to) {
             return Err(format!("a wrong receiver, {to} is none of {free}"));
@@ -58,8 +59,8 @@ impl World {
         if (source, target) == (3, 1) {
             return Ok(());
         }
-        let is_copy_still = source == 2 && !self.presence().mute.contains(from);
-        let has_room = !free.intersection(self.zone_around(from)).is_empty();
+        let is_copy_still = source == 2 && !self.presence().unresponsive.contains(from);
+        let has_room = !free.intersection(self.nodes_in_same_zone(from)).is_empty();
         if !leaving.contains(from) || is_copy_still || has_room {
             return Err(format!(
                 "a copy leaves its zone without need, {from} for {to} while {leaving} leave"
@@ -72,15 +73,19 @@ impl World {
     pub(super) fn check_idle(
         &self,
         manifest: &Manifest,
-        away: NodeSet,
+        long_unresponsive: NodeSet,
         leaving: NodeSet,
     ) -> Result<(), String> {
         for (pg, members) in (0..).map(PgId).zip(&manifest.pgs) {
             let members = members.nodes();
-            let free = self.free_for(members, leaving);
-            let neighbours = |id| members.intersection(self.zone_around(id)).without(id);
+            let free = self.eligible_targets(members, leaving);
+            let neighbours = |id| {
+                members
+                    .intersection(self.nodes_in_same_zone(id))
+                    .without(id)
+            };
             if let Some(alone) = members.iter().find(|id| neighbours(*id).is_empty()) {
-                let mut home = free.intersection(self.zone_around(alone));
+                let mut home = free.intersection(self.nodes_in_same_zone(alone));
                 if self.config.tails {
                     home = home.difference(self.nodes_of_same_kind(alone));
                 }
@@ -95,7 +100,7 @@ impl World {
             let has_replacement =
                 |id: &NodeId| !free.intersection(self.nodes_of_same_kind(*id)).is_empty();
             let due = members
-                .intersection(away)
+                .intersection(long_unresponsive)
                 .iter()
                 .filter(is_due)
                 .find(has_replacement);
@@ -107,22 +112,22 @@ impl World {
     }
 
     /// Counts a completed move between zones. `members` is the group after the move.
-    pub(super) fn count_crossing(&mut self, members: NodeSet, (from, to): (NodeId, NodeId)) {
+    pub(super) fn count_cross_zone_move(&mut self, members: NodeSet, (from, to): (NodeId, NodeId)) {
         if self.zone_of(from) != self.zone_of(to) {
             self.count(match self.copies_by_zone(members) {
-                [2, 2, 2] => Occurrence::CopyBack,
+                [2, 2, 2] => Occurrence::CopyReturnedToZone,
                 _ => Occurrence::CopyDisplaced,
             });
         }
     }
 
     /// The nodes that could take a copy of a group with these members.
-    fn free_for(&self, members: NodeSet, leaving: NodeSet) -> NodeSet {
-        let taken = members.union(leaving).union(self.presence().mute);
+    fn eligible_targets(&self, members: NodeSet, leaving: NodeSet) -> NodeSet {
+        let taken = members.union(leaving).union(self.presence().unresponsive);
         self.meta.nodes().difference(taken)
     }
 
-    pub(super) fn zone_around(&self, node: NodeId) -> NodeSet {
+    pub(super) fn nodes_in_same_zone(&self, node: NodeId) -> NodeSet {
         self.nodes_of_zone(self.zone_of(node))
     }
 

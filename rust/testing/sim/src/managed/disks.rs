@@ -5,35 +5,35 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use aurora_control::liveness::{Absences, Calls, newly_hung};
-use aurora_control::moves::Presence;
+use aurora_control::liveness::{Downtimes, PendingCalls, newly_hung};
+use aurora_control::moves::Availability;
 use aurora_proto::{NodeId, NodeInfo, NodeSet};
 
 use super::{HANG_TICKS, Occurrence, REPLACE_TICKS};
 use crate::faults::transient::Process;
 use crate::injected_bug::InjectedBug;
-use crate::world::World;
+use crate::simulation::Simulation;
 
 #[derive(Debug, Default)]
 pub(super) struct Disks {
     /// The outstanding calls of each hung disk.
-    calls: BTreeMap<NodeId, Calls>,
+    calls: BTreeMap<NodeId, PendingCalls>,
     /// The nodes that were declared hung. Nothing is sent to them.
-    pub(super) silent: NodeSet,
-    absences: Absences,
+    pub(super) declared_hung: NodeSet,
+    absences: Downtimes,
 }
 
-impl World {
+impl Simulation {
     /// Hangs a random disk, either briefly or for so long that its copies are moved elsewhere.
     pub(super) fn hang_disk(&mut self) {
         let Some(node) = self.any_of(self.meta.nodes().difference(self.hanging())) else {
             return;
         };
         let ticks_max = *self
-            .chaos
+            .fault_rng
             .pick(&[HANG_TICKS + REPLACE_TICKS, 5 * REPLACE_TICKS]);
         let until = self.queue.now_us()
-            + self.chaos.between(ticks_max / 5, ticks_max) * self.config.tick_us();
+            + self.fault_rng.between(ticks_max / 5, ticks_max) * self.config.tick_us();
         self.note(format_args!("the disk of {node} hangs until {until}"));
         self.paused
             .insert(Process::Machine(self.home[&node]), until);
@@ -46,29 +46,31 @@ impl World {
     }
 
     pub(crate) fn is_declared_hung(&self, node: NodeId) -> bool {
-        self.managed.disks.silent.contains(node)
+        self.managed.disks.declared_hung.contains(node)
     }
 
     /// Detects newly hung disks and those that have recovered.
     pub(super) fn detect_hung_disks(&mut self) {
         let hanging = self.hanging();
-        for id in self.managed.disks.silent.difference(hanging) {
+        for id in self.managed.disks.declared_hung.difference(hanging) {
             self.note(format_args!("{id} is back"));
-            self.managed.disks.silent.remove(id);
-            if !self.away_for(REPLACE_TICKS).contains(id) {
+            self.managed.disks.declared_hung.remove(id);
+            if !self.unreachable_for(REPLACE_TICKS).contains(id) {
                 self.count(Occurrence::DiskBackInTime);
             }
         }
-        let overdue = self.overdue(hanging).difference(self.managed.disks.silent);
+        let overdue = self
+            .overdue(hanging)
+            .difference(self.managed.disks.declared_hung);
         let groups = self.meta.latest().pgs.clone();
         let is_blocked = |without| groups.iter().any(|pg| pg.write_quorum().blocked(without));
-        for id in newly_hung(overdue, self.presence().mute, is_blocked) {
+        for id in newly_hung(overdue, self.presence().unresponsive, is_blocked) {
             self.note(format_args!("{id} is silent"));
-            self.managed.disks.silent.insert(id);
-            self.count(Occurrence::DiskSilent);
+            self.managed.disks.declared_hung.insert(id);
+            self.count(Occurrence::DiskHung);
         }
-        let (passed, mute) = (self.ticks(1), self.presence().mute);
-        self.managed.disks.absences.tick(passed, mute);
+        let (passed, unresponsive) = (self.ticks(1), self.presence().unresponsive);
+        self.managed.disks.absences.tick(passed, unresponsive);
     }
 
     /// The nodes with an overdue disk call. A hung disk always has a call, because maintenance does I/O in every round.
@@ -87,7 +89,7 @@ impl World {
 
     /// The control plane's view of the nodes. As in production, losses and partitions are known at once, but hangs only
     /// after detection.
-    pub(crate) fn presence(&self) -> Presence {
+    pub(crate) fn presence(&self) -> Availability {
         let is_lost = |info: &&NodeInfo| {
             let machine = &self.machines[self.home[&info.id]];
             machine.up && machine.incarnation(info.id) != Some(info.incarnation)
@@ -100,15 +102,17 @@ impl World {
             .filter(is_lost)
             .map(|info| info.id)
             .collect();
-        let mute = lost.union(self.silent()).union(self.managed.disks.silent);
-        let away = match self.config.has(InjectedBug::ReplacedAtOnce) {
-            true => self.away_for(0),
-            false => self.away_for(REPLACE_TICKS),
+        let unresponsive = lost
+            .union(self.unreachable_nodes())
+            .union(self.managed.disks.declared_hung);
+        let long_unresponsive = match self.config.has(InjectedBug::ReplacedAtOnce) {
+            true => self.unreachable_for(0),
+            false => self.unreachable_for(REPLACE_TICKS),
         };
-        Presence {
-            mute: mute.intersection(self.meta.nodes()),
+        Availability {
+            unresponsive: unresponsive.intersection(self.meta.nodes()),
             lost,
-            away,
+            long_unresponsive,
             across_zones: match self.config.bug {
                 Some(InjectedBug::ZoneNeverLeft) => false,
                 Some(InjectedBug::ZoneLeftUnasked) => true,
@@ -117,7 +121,7 @@ impl World {
         }
     }
 
-    pub(super) fn away_for(&self, ticks: u64) -> NodeSet {
+    pub(super) fn unreachable_for(&self, ticks: u64) -> NodeSet {
         self.managed.disks.absences.at_least(self.ticks(ticks))
     }
 

@@ -5,12 +5,12 @@ use aurora_page::Lsn;
 use super::Occurrence;
 use crate::env::net::InstanceId;
 use crate::injected_bug::InjectedBug;
-use crate::world::World;
+use crate::simulation::Simulation;
 
-impl World {
+impl Simulation {
     /// Preallocates a segment if needed. Checks that this happens exactly at the first control tick after the writer
     /// reaches the last quarter of the last segment.
-    pub(super) fn grow_ahead(&mut self, writer: InstanceId) {
+    pub(super) fn preallocate_segment(&mut self, writer: InstanceId) {
         let (is_due, before) = (
             self.is_in_last_quarter(writer),
             self.meta.latest().pgs.len(),
@@ -41,12 +41,12 @@ impl World {
     }
 
     fn count_growth(&mut self, writer: InstanceId) {
-        self.count(Occurrence::GrownAhead);
+        self.count(Occurrence::Preallocated);
         if writer != InstanceId(1) {
-            self.count(Occurrence::GrownAheadAfterFailover);
+            self.count(Occurrence::PreallocatedAfterFailover);
         }
-        if !self.presence().mute.is_empty() {
-            self.count(Occurrence::GrownAheadWithoutNode);
+        if !self.presence().unresponsive.is_empty() {
+            self.count(Occurrence::PreallocatedWithNodeDown);
         }
     }
 }

@@ -10,7 +10,7 @@ use crate::config::Config;
 use crate::env::net::InstanceId;
 use crate::faults::transient::Process;
 use crate::injected_bug::InjectedBug;
-use crate::world::World;
+use crate::simulation::Simulation;
 use crate::writer::instance::Instance;
 
 #[derive(Debug)]
@@ -35,11 +35,11 @@ fn is_fenced(instance: &Instance) -> bool {
         .is_some_and(|writing| writing.writer().fenced_by().is_some())
 }
 
-impl World {
+impl Simulation {
     /// Whether an instance is running, connected and not known to be fenced.
     pub(super) fn is_reachable(&self, id: InstanceId) -> bool {
         let instance = &self.instances[&id];
-        instance.lives()
+        instance.is_alive()
             && !is_fenced(instance)
             && !self.net.is_isolated(id)
             && !self.is_paused(Process::Instance(id))
@@ -57,8 +57,8 @@ impl World {
             self.managed
                 .heartbeats
                 .detector
-                .heard(&id.to_string(), now_us as i64);
-            self.managed.outages.heard(id, now_us);
+                .record_heartbeat(&id.to_string(), now_us as i64);
+            self.managed.outages.record_heartbeat(id, now_us);
         }
     }
 
@@ -75,7 +75,7 @@ impl World {
         if self.writer() == Some(id) {
             self.managed.heartbeats.suspected.push(id);
             self.count(Occurrence::WriterSuspected);
-        } else if !self.instances[&id].lives() {
+        } else if !self.instances[&id].is_alive() {
             self.count(Occurrence::WriterDead);
         }
         self.count_if_moving(Occurrence::FailoverWhileMoving);

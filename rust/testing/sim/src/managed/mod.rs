@@ -1,19 +1,19 @@
 //! Managed runs: the simulator only injects faults, and `aurora-control` detects them and reacts.
 //!
 //! The checkers do not call `aurora-control`. Times are counted in control ticks, so the same limits apply at every
-//! time scale (`Config::pace`).
+//! time scale (`Config::time_scale`).
 //!
 //! | Module | Drives | Checked by |
 //! |---|---|---|
 //! | `heartbeats` | `Detector`: a new instance replaces an unresponsive writer process | `outages` |
 //! | `promotions` | `Detector` and `choose`: a replica replaces an unresponsive engine | itself |
-//! | `disks` | `Calls` and `Absences`: detection of hung disks and long absences | `check_moves` |
-//! | `nodes` | `Mover`, `geometry`, and an operator who adds and drains nodes | `check_moves`, `check_zones` |
+//! | `disks` | `PendingCalls` and `Downtimes`: detection of hung disks and long absences | `check_moves` |
+//! | `nodes` | `Mover`, `next_quorum_change`, and an operator who adds and drains nodes | `check_moves`, `check_zones` |
 //! | `repairs` | `RepairQueue`, `Group` and `Budget`: the scheduling of repairs | `check_repairs` |
 //! | `rebuilds` | `rebuild`: a lost node is rebuilt in place | `check_rebuilds` |
 //! | `tails` | the repair of a log-only copy, which skips records | `check_repairs`, `check_discarded` |
 //! | `blobs` | the transfer of blobs ahead of a repair chunk | `check_references` |
-//! | `growth` | `ahead_from`: preallocation of the next segment | itself |
+//! | `growth` | `growth_trigger_page`: preallocation of the next segment | itself |
 
 mod blobs;
 mod check_moves;
@@ -38,9 +38,9 @@ use aurora_proto::{NodeId, NodeSet};
 use aurora_redo::PgId;
 
 use crate::config::Config;
-use crate::env::net::{InstanceId, Way};
-use crate::world::World;
-use crate::world::messages::Event;
+use crate::env::net::{Direction, InstanceId};
+use crate::simulation::Simulation;
+use crate::simulation::messages::Event;
 
 /// Ticks without a heartbeat until an instance is declared dead.
 const DETECTION_TICKS: u64 = 10;
@@ -73,15 +73,15 @@ pub enum Occurrence {
     /// An unresponsive replica was restarted.
     ReplicaRestarted,
     /// A disk was found to hang.
-    DiskSilent,
+    DiskHung,
     /// A hung disk recovered before its copies were due to move.
     DiskBackInTime,
     /// A copy on a disk that hangs was replaced.
-    SilentCopyReplaced,
+    HungCopyReplaced,
     /// A copy moved to another node.
     CopyMoved,
     /// The maximum number of repairs ran concurrently.
-    RepairsAtOnce,
+    RepairsAtConcurrencyLimit,
     /// A repair took priority over the repair of a group with more healthy copies.
     RepairPreferred,
     /// Repairs waited for their budget.
@@ -89,7 +89,7 @@ pub enum Occurrence {
     /// A repair that had failed was left out of a round.
     RepairBackedOff,
     /// A failed repair made progress with another source.
-    RepairTurned,
+    RepairSwitchedSource,
     /// A node was added.
     NodeAdded,
     /// A node was drained and removed.
@@ -99,29 +99,29 @@ pub enum Occurrence {
     /// A copy moved out of its home zone.
     CopyDisplaced,
     /// A group has two copies in each zone again.
-    CopyBack,
+    CopyReturnedToZone,
     /// A lost node was rebuilt online.
-    NodeRenewed,
+    NodeRebuilt,
     /// A rebuilt node finished hydrating under the same writer.
-    RenewedNodeFilled,
+    RebuiltNodeHydrated,
     /// A rebuild waited for a write quorum of the other nodes to become complete.
-    RenewalWaited,
+    RebuildWaited,
     /// The writer died between creating a node and adding it to the manifest.
-    RenewalCutShort,
+    RebuildInterrupted,
     /// The writer was replaced while a node that it had rebuilt was hydrating.
-    FailoverWhileRenewing,
+    FailoverWhileRebuilding,
     /// A segment was preallocated.
-    GrownAhead,
+    Preallocated,
     /// A segment was preallocated after a failover.
-    GrownAheadAfterFailover,
+    PreallocatedAfterFailover,
     /// A segment was preallocated while a node was unresponsive.
-    GrownAheadWithoutNode,
+    PreallocatedWithNodeDown,
     /// A reader was routed to a replica because another replica lagged more.
     ReaderByLag,
     /// A reader was routed to the replica with fewer connections.
     ReaderByConnections,
     /// A reader was routed by round robin.
-    ReaderByTurn,
+    ReaderByRoundRobin,
     /// A reader was routed to the writer because no replica was alive.
     ReadAtWriter,
     /// A session waited for a replica to reach the LSN that it had last read.
@@ -131,9 +131,9 @@ pub enum Occurrence {
     /// A log-only copy moved to another node.
     TailMoved,
     /// A lost log-only node was rebuilt online.
-    TailRenewed,
+    TailRebuilt,
     /// The repair of a log-only copy skipped records that the full copies have.
-    TailPassedOver,
+    TailSkippedRange,
     /// The repair of a full copy was dropped because it no longer had a source.
     RepairLeftToTails,
     /// A repair brought a blob to a member of its group.
@@ -173,12 +173,12 @@ pub(crate) struct Managed {
     outages: outages::Outages,
     disks: disks::Disks,
     mover: Mover,
-    seen: check_moves::Seen,
+    seen: check_moves::MoveChecker,
     repairs: repairs::Repairs,
-    meter: check_repairs::Meter,
+    meter: check_repairs::LeakyBucket,
     failures: BTreeMap<(PgId, NodeId), check_repairs::Failure>,
     losses: rebuilds::Losses,
-    renewed: check_rebuilds::Renewed,
+    renewed: check_rebuilds::RebuildChecker,
 }
 
 impl Managed {
@@ -188,12 +188,12 @@ impl Managed {
             outages: outages::Outages::default(),
             disks: disks::Disks::default(),
             mover: Mover::default(),
-            seen: check_moves::Seen::default(),
+            seen: check_moves::MoveChecker::default(),
             repairs: repairs::Repairs::default(),
-            meter: check_repairs::Meter::default(),
+            meter: check_repairs::LeakyBucket::default(),
             failures: BTreeMap::new(),
             losses: rebuilds::Losses::default(),
-            renewed: check_rebuilds::Renewed::default(),
+            renewed: check_rebuilds::RebuildChecker::default(),
         }
     }
 }
@@ -201,30 +201,30 @@ impl Managed {
 impl Config {
     /// The interval between control ticks.
     pub(crate) fn tick_us(&self) -> u64 {
-        2_000 * self.pace
+        2_000 * self.time_scale
     }
 }
 
-impl World {
+impl Simulation {
     /// Runs one round of the work of production's control and maintenance threads.
     pub(crate) fn on_control_tick(&mut self) {
         // Faults on nodes outside the cluster do not count against the fault model.
-        self.harmed = self.harmed.intersection(self.meta.nodes());
+        self.data_loss_nodes = self.data_loss_nodes.intersection(self.meta.nodes());
         self.detect_dead_writer();
         self.check_outage();
         // Rebuild before counting absences, because a rebuilt node is no longer absent.
         if self.config.kind.rebuilds_online() {
-            self.check_losses(self.writer_at_work());
-            self.rebuild_lost(self.writer_at_work());
+            self.check_losses(self.active_writer());
+            self.rebuild_lost(self.active_writer());
         }
         self.detect_hung_disks();
         self.check_hang_detection();
         self.count_second_failures();
         self.check_zones();
-        let writer = self.writer_at_work();
+        let writer = self.active_writer();
         if let Some(writer) = writer {
-            if self.config.kind.grows_ahead() {
-                self.grow_ahead(writer);
+            if self.config.kind.preallocates_segments() {
+                self.preallocate_segment(writer);
             }
             self.remove_drained();
             self.rearrange(writer);
@@ -233,39 +233,43 @@ impl World {
         self.queue.after(self.config.tick_us(), Event::ControlTick);
     }
 
-    fn writer_at_work(&self) -> Option<InstanceId> {
+    fn active_writer(&self) -> Option<InstanceId> {
         self.writer().filter(|id| self.is_reachable(*id))
     }
 
     /// Wipes a node, or partitions a node or zone for long enough to overlap with the next fault.
-    pub(crate) fn take_nodes(&mut self) {
+    pub(crate) fn wipe_or_partition_nodes(&mut self) {
         let Some(node) = self.any_of(self.meta.nodes()) else {
             return;
         };
-        let nodes = match self.chaos.below(100) {
+        let nodes = match self.fault_rng.below(100) {
             0..50 => return self.wipe_node(node),
             50..85 => NodeSet::one(node),
-            _ => self.zone_around(node),
+            _ => self.nodes_in_same_zone(node),
         };
         let ticks = self
-            .chaos
+            .fault_rng
             .between(EXCLUDE_ZONE_TICKS, 4 * EXCLUDE_ZONE_TICKS);
-        self.cut_for(nodes, &[Way::In, Way::Out], ticks * self.config.tick_us());
+        self.cut_for(
+            nodes,
+            &[Direction::In, Direction::Out],
+            ticks * self.config.tick_us(),
+        );
     }
 
     /// Injects one of the additional faults or operator actions of managed runs.
     pub(crate) fn managed_fault(&mut self) {
-        match self.chaos.below(100) {
+        match self.fault_rng.below(100) {
             0..30 => self.hang_disk(),
             30..50 => self.add_node(),
             50..70 => self.drain_node(),
             // In runs that test preallocation, kill the writer instead of growing the volume: random growth would keep
             // the last segment from ever filling.
-            70..80 if self.config.kind.grows_ahead() => self.writer_dies(),
+            70..80 if self.config.kind.preallocates_segments() => self.kill_writer(),
             70..80 => self.grow(),
             80..87 => self.isolate_writer(),
             87..92 => self.pause(),
-            92..97 => self.writer_dies(),
+            92..97 => self.kill_writer(),
             _ => self.cut_zone(),
         }
     }

@@ -3,17 +3,17 @@
 use aurora_control::moves::Step;
 use aurora_control::nodes::{with_node, without_node};
 use aurora_control::placement::has_spare;
-use aurora_control::{Geometry, geometry};
+use aurora_control::{QuorumChange, next_quorum_change};
 use aurora_coordinator::Change;
 use aurora_proto::{Manifest, MetaStore, NodeId, NodeInfo, NodeSet};
 
 use super::{EXCLUDE_ZONE_TICKS, Occurrence};
 use crate::env::net::InstanceId;
 use crate::injected_bug::InjectedBug;
-use crate::world::{World, node_info};
+use crate::simulation::{Simulation, node_info};
 use crate::writer::instance::Instance;
 
-impl World {
+impl Simulation {
     /// Adds an empty node to the cluster, on a spare machine.
     pub(super) fn add_node(&mut self) {
         let all: NodeSet = self.home.keys().copied().collect();
@@ -29,7 +29,7 @@ impl World {
         }
         let incarnation = self.incarnations[&id] + 1;
         self.incarnations.insert(id, incarnation);
-        self.machines[home].disk.disarm();
+        self.machines[home].disk.cancel_misdirected_write();
         if let Err(error) = self.machines[home].create_node(id, incarnation, Some(&latest)) {
             return self.on_disk_failure(home, error);
         }
@@ -73,7 +73,7 @@ impl World {
             self.note(format_args!("{id} is removed"));
             self.count(Occurrence::NodeRemoved);
             self.lose(id);
-            self.harmed.remove(id);
+            self.data_loss_nodes.remove(id);
         }
     }
 
@@ -93,12 +93,12 @@ impl World {
     }
 
     pub(super) fn any_of(&mut self, nodes: NodeSet) -> Option<NodeId> {
-        nodes.iter().nth(self.chaos.index(nodes.len().max(1)))
+        nodes.iter().nth(self.fault_rng.index(nodes.len().max(1)))
     }
 
     /// Prepares the next membership change, unless the previous one is still waiting for its quorums.
     pub(super) fn rearrange(&mut self, writer: InstanceId) {
-        if self.is_regrouping(writer) {
+        if self.is_changing_members(writer) {
             return self.ask_all_members(writer);
         }
         if let Some(change) = self.next_change(writer) {
@@ -112,15 +112,20 @@ impl World {
             manifest = (*manifest).clone().with_draining(NodeSet::EMPTY).into();
         }
         let writing = self.instances[&writer].written()?;
-        let scls = self.scls(nodes.mute);
+        let scls = self.scls(nodes.unresponsive);
         let has_all = |pg, id| scls.get(&(pg, id)) >= Some(&writing.writer().pgcl(pg));
         // Count a responsive node as complete in an empty group, even if it has no copy yet. The simulator creates a
         // copy at the group's first message, whereas production creates it with the segment.
         let is_whole = |pg, id| {
-            has_all(pg, id) || writing.writer().pgcl(pg).is_none() && !nodes.mute.contains(id)
+            has_all(pg, id)
+                || writing.writer().pgcl(pg).is_none() && !nodes.unresponsive.contains(id)
         };
-        match geometry(&manifest, self.away_for(EXCLUDE_ZONE_TICKS), is_whole) {
-            Some(Geometry::Narrow { nodes, .. }) if !self.may_narrow(nodes) => {}
+        match next_quorum_change(
+            &manifest,
+            self.unreachable_for(EXCLUDE_ZONE_TICKS),
+            is_whole,
+        ) {
+            Some(QuorumChange::ExcludeZone { nodes, .. }) if !self.may_exclude_zone(nodes) => {}
             Some(change) => return Some(Change::Zones(change)),
             None => {}
         }
@@ -138,10 +143,11 @@ impl World {
             if let Some(moved) = moves.find(|(from, _)| *from == step.leaves) {
                 self.count(Occurrence::CopyMoved);
                 self.count_if_tail(step.leaves, Occurrence::TailMoved);
-                self.count_crossing(step.next.nodes(), moved);
-                if self.is_declared_hung(step.leaves) && self.presence().away.contains(step.leaves)
+                self.count_cross_zone_move(step.next.nodes(), moved);
+                if self.is_declared_hung(step.leaves)
+                    && self.presence().long_unresponsive.contains(step.leaves)
                 {
-                    self.count(Occurrence::SilentCopyReplaced);
+                    self.count(Occurrence::HungCopyReplaced);
                 }
             }
         }

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use super::{DETECTION_TICKS, Occurrence};
 use crate::env::net::InstanceId;
 use crate::faults::transient::End;
-use crate::world::World;
+use crate::simulation::Simulation;
 
 /// The maximum number of ticks from the loss of a writer until its successor has opened the volume. It covers
 /// detection, startup and a recovery with message loss.
@@ -15,7 +15,7 @@ const OUTAGE_TICKS_MAX: u64 = DETECTION_TICKS + 40;
 #[derive(Debug, Default)]
 pub(super) struct Outages {
     /// The time of each instance's last heartbeat, or the time at which the checker first saw the instance.
-    heard_us: BTreeMap<InstanceId, u64>,
+    last_heartbeat_us: BTreeMap<InstanceId, u64>,
     /// The last working writer, whose failover is being timed. `None` if a fault has since hit storage or the
     /// successor, which voids the time limit.
     writer: Option<InstanceId>,
@@ -24,16 +24,21 @@ pub(super) struct Outages {
 }
 
 impl Outages {
-    pub(super) fn heard(&mut self, id: InstanceId, now_us: u64) {
-        self.heard_us.insert(id, now_us);
+    pub(super) fn record_heartbeat(&mut self, id: InstanceId, now_us: u64) {
+        self.last_heartbeat_us.insert(id, now_us);
     }
 }
 
-impl World {
+impl Simulation {
     fn ticks_since_heartbeat(&mut self, id: InstanceId) -> u64 {
         let now_us = self.queue.now_us();
-        let heard_us = self.managed.outages.heard_us.entry(id).or_insert(now_us);
-        (now_us - *heard_us) / self.config.tick_us()
+        let last_heartbeat_us = self
+            .managed
+            .outages
+            .last_heartbeat_us
+            .entry(id)
+            .or_insert(now_us);
+        (now_us - *last_heartbeat_us) / self.config.tick_us()
     }
 
     /// Checks that an instance is not declared dead before the timeout.
@@ -66,7 +71,7 @@ impl World {
         } else if let Some(old) = writer {
             let is_successor = newest.0 == old.0 + 1 && self.is_reachable(newest);
             self.managed.outages.ticks += 1;
-            if !(self.is_storage_well() && (newest == old || is_successor)) {
+            if !(self.is_storage_healthy() && (newest == old || is_successor)) {
                 self.managed.outages.writer = None;
             } else if ticks > OUTAGE_TICKS_MAX {
                 self.fail(format!("failover: no writer {ticks} looks after {old}"));
@@ -74,15 +79,15 @@ impl World {
         }
     }
 
-    fn is_storage_well(&self) -> bool {
+    fn is_storage_healthy(&self) -> bool {
         let lasts = self
             .ends
             .values()
             .any(|end| !matches!(end, End::Isolation(_)));
         !lasts
             && self
-                .harmed
-                .union(self.presence().mute)
+                .data_loss_nodes
+                .union(self.presence().unresponsive)
                 .union(self.hanging())
                 .is_empty()
     }

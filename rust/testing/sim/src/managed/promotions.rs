@@ -7,7 +7,7 @@ use std::rc::Rc;
 use aurora_control::{Candidate, Detector, choose};
 
 use super::{DETECTION_TICKS, Occurrence};
-use crate::config::{Config, Kind};
+use crate::config::{Config, Scenario};
 use crate::database::failover::fail_over;
 use crate::database::session::{Client, Session};
 use crate::injected_bug::InjectedBug;
@@ -47,20 +47,20 @@ pub(crate) async fn watch_engines(client: Client, session: Rc<Session>, config: 
         bug: config.bug,
     };
     while session.alive.get() && !(client.ending() && watch.missed.is_empty()) {
-        let now_us = client.hub.now_us.get();
+        let now_us = client.context.now_us.get();
         if let Err(what) = watch.poll_heartbeats(now_us as i64).await {
             return client.fail(format!("promotion: {what}"));
         }
         if !client.ending() && client.chance(40) {
             watch.stop_one_heartbeat();
         }
-        if config.kind == Kind::Elastic && !client.ending() && client.chance(5) {
-            watch.break_replicas();
+        if config.kind == Scenario::Elastic && !client.ending() && client.chance(5) {
+            watch.crash_replicas();
         }
         client.sleep(POLL_US).await;
         // Do not count time during which the monitor itself was paused or waiting for a failover.
-        let pause_us = (client.hub.now_us.get() - now_us).saturating_sub(POLL_US);
-        watch.detector.excuse(pause_us as i64);
+        let pause_us = (client.context.now_us.get() - now_us).saturating_sub(POLL_US);
+        watch.detector.extend_deadlines(pause_us as i64);
     }
 }
 
@@ -68,41 +68,45 @@ impl Monitor {
     /// Stops an engine's heartbeats. The engine either crashes or keeps working.
     fn stop_one_heartbeat(&mut self) {
         let members = &self.session.members;
-        let seat = match self.client.chance(500) {
+        let engine_index = match self.client.chance(500) {
             true => members.writer(),
             false => self.client.below(members.count() as u64) as usize,
         };
         // Leave at least one engine to promote.
         if self.missed.len() + 1 < members.count() {
             self.client
-                .note(format_args!("{:?} falls silent", members.at(seat)));
-            self.missed.entry(seat).or_default();
+                .note(format_args!("{:?} falls silent", members.at(engine_index)));
+            self.missed.entry(engine_index).or_default();
             if self.client.chance(500) {
-                members.at(seat).crash();
+                members.at(engine_index).crash();
             }
         }
     }
 
     /// Crashes all replicas, so that readers have only the writer.
-    fn break_replicas(&mut self) {
+    fn crash_replicas(&mut self) {
         let members = &self.session.members;
         if !self.missed.is_empty() {
             return;
         }
         self.client.note(format_args!("all replicas break down"));
-        for seat in (0..members.count()).filter(|seat| *seat != members.writer()) {
-            self.missed.insert(seat, 0);
-            members.at(seat).crash();
+        for engine_index in
+            (0..members.count()).filter(|engine_index| *engine_index != members.writer())
+        {
+            self.missed.insert(engine_index, 0);
+            members.at(engine_index).crash();
         }
     }
 
     async fn poll_heartbeats(&mut self, now_us: i64) -> Result<(), String> {
         let members = Rc::clone(&self.session.members);
         let mut dead = Vec::new();
-        for seat in 0..members.count() {
-            let name = &members.at(seat).name;
-            self.missed.entry(seat).and_modify(|ticks| *ticks += 1);
-            let ticks = self.missed.get(&seat).copied().unwrap_or(0);
+        for engine_index in 0..members.count() {
+            let name = &members.at(engine_index).name;
+            self.missed
+                .entry(engine_index)
+                .and_modify(|ticks| *ticks += 1);
+            let ticks = self.missed.get(&engine_index).copied().unwrap_or(0);
             let is_dead = self.detector.check(name, ticks == 0, now_us).is_some();
             if is_dead != (ticks >= DETECTION_TICKS) {
                 return Err(format!(
@@ -110,19 +114,19 @@ impl Monitor {
                 ));
             }
             if is_dead {
-                dead.push(seat);
+                dead.push(engine_index);
             }
         }
-        for seat in dead {
-            if seat == members.writer() {
+        for engine_index in dead {
+            if engine_index == members.writer() {
                 fail_over(&self.client, &self.session, Some(self.successor()?), true).await?;
             } else {
-                members.at(seat).crash();
-                members.add_follower(Some(seat))?;
+                members.at(engine_index).crash();
+                members.add_follower(Some(engine_index))?;
                 self.client.count(Occurrence::ReplicaRestarted);
             }
-            self.missed.remove(&seat);
-            self.detector.watch(&members.at(seat).name, now_us);
+            self.missed.remove(&engine_index);
+            self.detector.watch(&members.at(engine_index).name, now_us);
         }
         Ok(())
     }
@@ -130,18 +134,19 @@ impl Monitor {
     /// Chooses the replica to promote, and checks its rank.
     fn successor(&self) -> Result<usize, String> {
         let members = &self.session.members;
-        let beating = || (0..members.count()).filter(|seat| !self.missed.contains_key(seat));
-        let candidate = |seat: usize| Candidate {
-            name: members.at(seat).name.clone(),
+        let beating =
+            || (0..members.count()).filter(|engine_index| !self.missed.contains_key(engine_index));
+        let candidate = |engine_index: usize| Candidate {
+            name: members.at(engine_index).name.clone(),
             tier: match self.bug {
                 Some(InjectedBug::TierIgnored) => 0,
-                _ => self.ranks[seat].tier,
+                _ => self.ranks[engine_index].tier,
             },
-            class: self.ranks[seat].class,
-            applied: members.at(seat).readable(),
+            class: self.ranks[engine_index].class,
+            applied: members.at(engine_index).readable(),
         };
         let candidates: Vec<Candidate> = beating().map(candidate).collect();
-        let chosen = choose(&candidates).and_then(|chosen| members.seat_of(&chosen.name));
+        let chosen = choose(&candidates).and_then(|chosen| members.index_of(&chosen.name));
         let chosen = chosen.ok_or("no replica is chosen")?;
         beating().try_for_each(|other| self.check_rank(self.ranks[chosen], self.ranks[other]))?;
         Ok(chosen)

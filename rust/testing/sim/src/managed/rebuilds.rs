@@ -1,24 +1,24 @@
 //! Drives [`rebuild`] for lost nodes. `repairs` then fills them like any empty copy.
 
-use aurora_control::liveness::Absences;
-use aurora_control::{Seen, renewals};
+use aurora_control::liveness::Downtimes;
+use aurora_control::{ProbeResult, rebuildable_nodes};
 use aurora_coordinator::{Rebuilder, rebuild};
 use aurora_proto::{Ack, Manifest, NodeId, NodeInfo, NodeSet};
 
 use super::{Occurrence, REBUILD_TICKS};
 use crate::env::net::InstanceId;
 use crate::injected_bug::InjectedBug;
-use crate::world::World;
+use crate::simulation::Simulation;
 use crate::writer::instance::Writing;
 
 /// For how long nodes have been lost.
 #[derive(Debug, Default)]
-pub(super) struct Losses(Absences);
+pub(super) struct Losses(Downtimes);
 
-impl World {
+impl Simulation {
     /// Deletes a node's directory without starting a recovery.
     pub(super) fn wipe_node(&mut self, node: NodeId) {
-        if !self.harmed.contains(node) && self.tolerates_loss(node) {
+        if !self.data_loss_nodes.contains(node) && self.tolerates_loss(node) {
             self.note(format_args!("{node} loses its directory"));
             self.lose(node);
         }
@@ -46,12 +46,12 @@ impl World {
             incarnation: info.incarnation.max(self.incarnations[&info.id] + 1),
             ..info
         };
-        let successors = renewals(&manifest, &seen)
+        let successors = rebuildable_nodes(&manifest, &seen)
             .into_iter()
             .map(|it| successor(it.with));
         let successors: Vec<_> = successors.filter(|it| ready.contains(it.id)).collect();
-        let mut rebuilt = Rebuilt {
-            world: self,
+        let mut rebuilt = RebuildDriver {
+            sim: self,
             writer,
             manifest: (*manifest).clone(),
             unchecked: successors.iter().map(|it| it.id).collect(),
@@ -61,45 +61,45 @@ impl World {
     }
 
     /// Simulates a probe of a lost node's directory. The node is reported as lost only if its disk is writable.
-    fn probe_lost_node(&self, info: &NodeInfo) -> Seen {
+    fn probe_lost_node(&self, info: &NodeInfo) -> ProbeResult {
         match self.is_disk_writable(info.id) {
-            true => Seen::Lost {
+            true => ProbeResult::Lost {
                 device: info.device,
             },
-            false => Seen::Unknown,
+            false => ProbeResult::Unknown,
         }
     }
 
     /// Whether the disk of a node can be written to.
     pub(super) fn is_disk_writable(&self, id: NodeId) -> bool {
         let is_misdirected = self.machines[self.home[&id]].wal_is_misdirected;
-        !is_misdirected && !self.hanging().union(self.silent()).contains(id)
+        !is_misdirected && !self.hanging().union(self.unreachable_nodes()).contains(id)
     }
 }
 
 /// The simulator's implementation of [`Rebuilder`].
-struct Rebuilt<'w> {
-    world: &'w mut World,
+struct RebuildDriver<'w> {
+    sim: &'w mut Simulation,
     writer: InstanceId,
     manifest: Manifest,
     /// The lost nodes, until the checker has verified that rebuilding them is safe.
     unchecked: NodeSet,
 }
 
-impl Rebuilder for Rebuilt<'_> {
+impl Rebuilder for RebuildDriver<'_> {
     type Node = NodeInfo;
     type Error = ();
 
     fn forget(&mut self, nodes: NodeSet) -> bool {
-        let still_counts = self.world.config.has(InjectedBug::LostStillCounts);
-        let Some(writing) = self.world.writing_of(self.writer) else {
+        let still_counts = self.sim.config.has(InjectedBug::LostStillCounts);
+        let Some(writing) = self.sim.writing_of(self.writer) else {
             return false;
         };
         if !writing.writer().forget(nodes) {
-            self.world.count(Occurrence::RenewalWaited);
+            self.sim.count(Occurrence::RebuildWaited);
             // Poll the members for their SCLs. In an idle group, the writer would otherwise not learn that gossip has
             // caught them up.
-            self.world.ask_all_members(self.writer);
+            self.sim.ask_all_members(self.writer);
             return false;
         }
         if still_counts {
@@ -110,41 +110,41 @@ impl Rebuilder for Rebuilt<'_> {
     }
 
     fn create(&mut self, info: &NodeInfo) -> Result<NodeInfo, ()> {
-        let world = &mut *self.world;
+        let sim = &mut *self.sim;
         if !self.unchecked.is_empty() {
-            world.check_rebuild(self.writer, std::mem::take(&mut self.unchecked));
+            sim.check_rebuild(self.writer, std::mem::take(&mut self.unchecked));
         }
-        world.incarnations.insert(info.id, info.incarnation);
-        let home = world.home[&info.id];
+        sim.incarnations.insert(info.id, info.incarnation);
+        let home = sim.home[&info.id];
         let created =
-            world.machines[home].create_node(info.id, info.incarnation, Some(&self.manifest));
-        created.map_err(|error| world.on_disk_failure(home, error))?;
+            sim.machines[home].create_node(info.id, info.incarnation, Some(&self.manifest));
+        created.map_err(|error| sim.on_disk_failure(home, error))?;
         Ok(info.clone())
     }
 
     fn record(&mut self, nodes: &[NodeInfo]) -> Result<(), ()> {
         // A control tick is one atomic event, so a crash at this point must be injected here.
-        if !self.world.ending && self.world.chaos.chance(100) {
-            self.world.count(Occurrence::RenewalCutShort);
-            self.world.writer_dies();
+        if !self.sim.ending && self.sim.fault_rng.chance(100) {
+            self.sim.count(Occurrence::RebuildInterrupted);
+            self.sim.kill_writer();
             return Err(());
         }
         (self
-            .world
-            .advance(self.manifest.renewed(nodes))
+            .sim
+            .advance(self.manifest.with_rebuilt_nodes(nodes))
             .then_some(()))
         .ok_or(())
     }
 
     fn join(&mut self, info: NodeInfo) {
-        let (world, writer) = (&mut *self.world, self.writer);
-        if let Some(writing) = world.writing_of(writer) {
+        let (sim, writer) = (&mut *self.sim, self.writer);
+        if let Some(writing) = sim.writing_of(writer) {
             writing.roster.uninstalled.insert(info.id);
         }
-        world.note(format_args!("{writer} rebuilds {}", info.id));
-        world.forget_repairs(|job| job.to == info.id);
-        world.repeat_old_acks(info.id, None);
-        world.watch_rebuilt(writer, &info);
+        sim.note(format_args!("{writer} rebuilds {}", info.id));
+        sim.forget_repairs(|job| job.to == info.id);
+        sim.repeat_old_acks(info.id, None);
+        sim.watch_rebuilt(writer, &info);
     }
 }
 

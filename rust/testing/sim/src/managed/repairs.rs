@@ -16,8 +16,8 @@ use aurora_redo::PgId;
 use super::Occurrence;
 use crate::env::net::InstanceId;
 use crate::injected_bug::InjectedBug;
-use crate::world::World;
-use crate::world::messages::{name, payload_bytes};
+use crate::simulation::Simulation;
+use crate::simulation::messages::{name, payload_bytes};
 
 /// The duration of a control tick for back-off purposes. Every run uses the tick length of database runs.
 const TICK: Duration = Duration::from_millis(200);
@@ -31,7 +31,7 @@ pub(super) struct Repairs {
     /// The epoch in which the repairs were queued. A new epoch clears the queue, because its timeline may differ.
     epoch: u64,
     /// The nodes that were unresponsive at the last control tick.
-    mute: NodeSet,
+    unresponsive: NodeSet,
     budget: Budget,
 }
 
@@ -41,13 +41,13 @@ impl Default for Repairs {
             queue: RepairQueue::new(Vec::new()),
             groups: BTreeMap::new(),
             epoch: 0,
-            mute: NodeSet::EMPTY,
+            unresponsive: NodeSet::EMPTY,
             budget: Budget::default(),
         }
     }
 }
 
-impl World {
+impl Simulation {
     /// Whether a copy has a queued repair.
     pub(crate) fn has_queued_repair(&self, pg: PgId, node: NodeId) -> bool {
         self.managed.repairs.queue.has(pg, node)
@@ -94,7 +94,12 @@ impl World {
 
     /// Builds the status of a protection group as an embedded cluster's writer sees it. A hung disk counts as
     /// responsive until it is detected.
-    fn group(&self, (manifest, mute): (&Manifest, NodeSet), pg: PgId, writer: InstanceId) -> Group {
+    fn group(
+        &self,
+        (manifest, unresponsive): (&Manifest, NodeSet),
+        pg: PgId,
+        writer: InstanceId,
+    ) -> Group {
         let members = manifest.pgs[pg.0 as usize].nodes();
         let status = |id| {
             let store = self.present(id, manifest)?.store.as_ref()?;
@@ -102,9 +107,9 @@ impl World {
                 node: id,
                 scl: self.scl(pg, id)?,
                 released: manifest.history.floor(store.released(pg)),
-                answers: !mute.contains(id),
+                answers: !unresponsive.contains(id),
                 has_log: true,
-                acknowledges: !mute.contains(id),
+                acknowledges: !unresponsive.contains(id),
             })
         };
         let writer = self.instances[&writer].written().map(|it| it.writer());
@@ -114,7 +119,7 @@ impl World {
             pg,
             copies: members.iter().filter_map(status).collect(),
             tails: self.tails,
-            awaited: full.filter(|id| !self.is_being_filled(*id)).collect(),
+            awaited: full.filter(|id| !self.is_hydrating(*id)).collect(),
             vdl,
             durable: pgcl.min(vdl),
         }
@@ -171,7 +176,7 @@ impl World {
     ) -> Stepped<ToNode> {
         let (Job { pg, to, .. }, manifest) = (task.job, self.meta.latest());
         let (floor, now) = (manifest.collection_floor, self.back_off_time());
-        let group = self.group((&manifest, self.presence().mute), pg, writer);
+        let group = self.group((&manifest, self.presence().unresponsive), pg, writer);
         let before = self.scl(pg, to);
         match task.revise(&group, floor, now) {
             Verdict::Go if before < Some(task.job.upto) => {}
@@ -203,24 +208,24 @@ impl World {
             return;
         }
         match self.has_grown_in_repair() {
-            true if self.chaos.chance(500) => self.writer_dies(),
-            false if self.chaos.chance(100) => self.grow(),
+            true if self.fault_rng.chance(500) => self.kill_writer(),
+            false if self.fault_rng.chance(100) => self.grow(),
             _ => {}
         }
     }
 
     /// Queues the copies that are empty or below the GC horizon.
     fn find_repairs(&mut self, writer: InstanceId) {
-        let (manifest, mute) = (self.meta.latest(), self.presence().mute);
+        let (manifest, unresponsive) = (self.meta.latest(), self.presence().unresponsive);
         let groups = (0..manifest.pgs.len() as u32).map(PgId);
         let groups: Vec<_> = groups
-            .map(|pg| self.group((&manifest, mute), pg, writer))
+            .map(|pg| self.group((&manifest, unresponsive), pg, writer))
             .collect();
         let (repairs, floor) = (&mut self.managed.repairs, manifest.collection_floor);
         if std::mem::replace(&mut repairs.epoch, manifest.epoch) != manifest.epoch {
             repairs.queue.retain(|_| false);
         }
-        if std::mem::replace(&mut repairs.mute, mute) != mute {
+        if std::mem::replace(&mut repairs.unresponsive, unresponsive) != unresponsive {
             repairs.queue.end_back_offs();
             self.managed.failures.clear();
         }
@@ -288,7 +293,7 @@ impl World {
         );
         let mut outs = self.machines[self.home[&from]].handle(from, caller, request);
         let part = Out::take_for_peer(&mut outs)?;
-        let of_blobs = self.bring_blobs_for(&part, (pg, from, to), writer);
+        let of_blobs = self.transfer_blobs_for(&part, (pg, from, to), writer);
         let (bytes, home) = (of_blobs + payload_bytes(&part), self.home[&to]);
         self.managed.meter.add(bytes);
         self.note(format_args!("{to} <- {from} {}", name(&part)));

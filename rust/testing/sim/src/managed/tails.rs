@@ -7,10 +7,10 @@ use aurora_proto::{Job, NodeId, NodeSet};
 use aurora_redo::PgId;
 
 use super::{EXCLUDE_ZONE_TICKS, Occurrence};
-use crate::env::net::{InstanceId, Way};
-use crate::world::World;
+use crate::env::net::{Direction, InstanceId};
+use crate::simulation::Simulation;
 
-impl World {
+impl Simulation {
     /// Repairs a log-only copy by skipping to `upto`, provided that enough full copies (`having`) hold the range.
     pub(super) fn skip_to(
         &mut self,
@@ -30,7 +30,7 @@ impl World {
         );
         drop(writing);
         self.check_skip(pg, last, upto);
-        if !self.settle_full(writer, (epoch, vdl)) {
+        if !self.persist_vdl_on_full_copies(writer, (epoch, vdl)) {
             return None;
         }
         self.on_node_message(
@@ -44,7 +44,7 @@ impl World {
                 last,
             },
         );
-        self.count(Occurrence::TailPassedOver);
+        self.count(Occurrence::TailSkippedRange);
         let home = self.home[&tail];
         self.on_sync(home, self.machines[home].boot);
         Some(())
@@ -53,19 +53,23 @@ impl World {
     /// Partitions two full copies of a group, or raises the GC horizon. Together these faults leave some records only
     /// on log-only copies.
     pub(crate) fn leave_full_behind(&mut self) {
-        if self.chaos.chance(600) {
+        if self.fault_rng.chance(600) {
             return self.raise_floor();
         }
         let latest = self.meta.latest();
-        let full = self.chaos.pick(&latest.pgs).nodes().difference(self.tails);
+        let full = self
+            .fault_rng
+            .pick(&latest.pgs)
+            .nodes()
+            .difference(self.tails);
         let Some(stays) = self.any_of(full) else {
             return;
         };
         let delay = self
-            .chaos
+            .fault_rng
             .between(EXCLUDE_ZONE_TICKS / 2, 2 * EXCLUDE_ZONE_TICKS)
             * self.config.tick_us();
-        self.cut_for(full.without(stays), &[Way::In, Way::Out], delay);
+        self.cut_for(full.without(stays), &[Direction::In, Direction::Out], delay);
     }
 
     /// Sometimes wipes the only source of a repair. Repairs are too short for random faults to hit this case.
@@ -80,7 +84,7 @@ impl World {
             sources.first().filter(|_| sources.len() == 1)
         };
         if let Some(source) = repairs.iter().find_map(only_source)
-            && self.chaos.chance(300)
+            && self.fault_rng.chance(300)
         {
             self.wipe_node(source);
         }

@@ -20,14 +20,14 @@ use aurora_redo::PgId;
 use crate::check::model::Table;
 use crate::config::Config;
 use crate::env::digest::Contents;
-use crate::env::meta::{Fate, MetaLink, SimMeta};
+use crate::env::meta::{MetaLink, SimMeta, WriteOutcome};
 use crate::env::net::InstanceId;
 use crate::env::rng::Rng;
+use crate::simulation::ORIGIN;
+use crate::simulation::messages::payload_bytes;
 use crate::storage::machine::{CLUSTER, Machine, node_dir};
-use crate::world::ORIGIN;
-use crate::world::messages::payload_bytes;
-use crate::writer::instance::{Instance, PATIENCE_US, Phase, Step};
-use crate::writer::random_mtrs::{self, Heads};
+use crate::writer::instance::{Instance, Phase, STRAGGLER_WAIT_US, Step};
+use crate::writer::random_mtrs::{self, LatestPages};
 
 pub use rebuild::RebuildCosts;
 
@@ -202,7 +202,7 @@ struct Volume<'a> {
     instance: Instance,
     rng: Rng,
     table: Table,
-    heads: Heads,
+    latest_pages: LatestPages,
     time_us: i64,
     traffic: Traffic,
     /// Nodes whose messages are dropped.
@@ -234,7 +234,7 @@ impl<'a> Volume<'a> {
             meta,
             rng: Rng::new(7),
             table: Table::new(config.page_bytes),
-            heads: Heads::new(),
+            latest_pages: LatestPages::new(),
             time_us: 1_000_000,
             traffic: Traffic::default(),
             down: NodeSet::EMPTY,
@@ -288,8 +288,13 @@ impl<'a> Volume<'a> {
     fn commit(&mut self, costs: &mut CommitCosts, receivers: NodeSet) -> Result<(), String> {
         self.time_us += 1;
         let pages = TOUCHED * SEGMENT_PAGES;
-        let draft =
-            random_mtrs::draft(&mut self.rng, &self.table, &self.heads, pages, self.time_us);
+        let draft = random_mtrs::draft(
+            &mut self.rng,
+            &self.table,
+            &self.latest_pages,
+            pages,
+            self.time_us,
+        );
         let before = std::mem::take(&mut self.traffic);
         let began = (self.clock)();
         let writing = self.instance.writing().ok_or("there is no writer")?;
@@ -302,11 +307,11 @@ impl<'a> Volume<'a> {
         sends.retain(|(node, _)| receivers.contains(*node));
         let mut lsn = numbered.base;
         for (page, _) in &draft.changes {
-            self.heads.entry(*page).or_default().0 = lsn;
+            self.latest_pages.entry(*page).or_default().0 = lsn;
             lsn = lsn.next();
         }
         for (page, content) in draft.after {
-            self.heads.entry(page).or_default().1 = content;
+            self.latest_pages.entry(page).or_default().1 = content;
         }
         let answers = self.deliver(sends)?;
         let began = (self.clock)();
@@ -369,7 +374,7 @@ impl<'a> Volume<'a> {
         self.instance = Instance::new(InstanceId(2), None, 1);
         checked(
             self.instance
-                .take_epoch(MetaLink(&self.meta, Fate::Answered), &[], 0),
+                .take_epoch(MetaLink(&self.meta, WriteOutcome::Answered), &[], 0),
         )?;
         costs.instance_s += (self.clock)() - began;
         while !matches!(self.instance.phase, Phase::Writing(_)) {
@@ -391,7 +396,7 @@ impl<'a> Volume<'a> {
     fn round(&mut self, costs: &mut RecoveryCosts) -> Result<(), String> {
         let (mut sends, began) = (Vec::new(), (self.clock)());
         let step = self.instance.tick(
-            MetaLink(&self.meta, Fate::Answered),
+            MetaLink(&self.meta, WriteOutcome::Answered),
             self.now_us,
             &mut sends,
         );
@@ -401,7 +406,7 @@ impl<'a> Volume<'a> {
             return Ok(());
         }
         costs.rounds += 1;
-        self.now_us += PATIENCE_US + 1;
+        self.now_us += STRAGGLER_WAIT_US + 1;
         let fenced: NodeSet = sends
             .iter()
             .filter(|(_, message)| matches!(message, ToNode::Fence { .. }))

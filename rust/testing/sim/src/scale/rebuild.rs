@@ -199,7 +199,7 @@ impl Rebuilder for Volume<'_> {
     }
 
     fn record(&mut self, nodes: &[NodeInfo]) -> Result<(), String> {
-        let next = self.meta.latest().renewed(nodes);
+        let next = self.meta.latest().with_rebuilt_nodes(nodes);
         self.meta
             .cas(next.version - 1, &next)
             .map_err(|it| it.to_string())?;

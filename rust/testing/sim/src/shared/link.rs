@@ -13,7 +13,7 @@ use aurora_engine::{
 use aurora_page::Lsn;
 use aurora_proto::NodeId;
 
-use crate::env::net::Way;
+use crate::env::net::Direction;
 use crate::shared::Cluster;
 
 const RETRANSMIT_US: u64 = 2_000;
@@ -104,7 +104,7 @@ impl<M> Stream<M> {
         for (_, arrival_us) in state.messages.iter_mut().filter(|(_, at)| at.is_none()) {
             let mut attempts = (cluster.now_us.get()..).step_by(RETRANSMIT_US as usize);
             *arrival_us = attempts.find_map(|sent_us| {
-                let first = net.arrivals(NodeId(0), Way::In).min()?;
+                let first = net.arrivals(NodeId(0), Direction::In).min()?;
                 Some(sent_us + first)
             });
         }

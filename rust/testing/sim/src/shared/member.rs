@@ -305,7 +305,7 @@ impl Member {
                 position,
                 ticket,
             } => {
-                volume.set(lsn.max(volume.vdl()), volume.numbered());
+                volume.set(lsn.max(volume.vdl()), volume.last_assigned_lsn());
                 if lsn >= self.feed_start.get() {
                     self.position.set(position);
                 }

@@ -35,8 +35,8 @@ use crate::shared::client::Lists;
 use crate::shared::member::Process;
 use crate::shared::owner::Owner;
 use crate::shared::volume::ModelVolume;
-use crate::world::caught;
-use crate::world::trace::Trace;
+use crate::simulation::caught;
+use crate::simulation::trace::Trace;
 
 /// Every process takes a step at this interval.
 const STEP_US: u64 = 100;
@@ -44,7 +44,7 @@ const STEP_US: u64 = 100;
 const TICK_US: u64 = 10_000;
 const LEASE_US: u64 = 100_000;
 /// After the faults have ended, all transactions must end and release their locks within this time.
-const REST_US: u64 = 3_000_000;
+const QUIESCE_US: u64 = 3_000_000;
 const MEMBERS: usize = 4;
 
 /// What the processes of a run share.
@@ -102,11 +102,11 @@ pub(crate) fn run(config: Config, trace: Trace) -> Report {
     }
 }
 
-fn play(cluster: &Rc<Cluster>, mut chaos: Rng) -> Result<(), String> {
+fn play(cluster: &Rc<Cluster>, mut fault_rng: Rng) -> Result<(), String> {
     let config = &cluster.config;
     *cluster.owner.borrow_mut() = Some(Owner::create(cluster)?);
     let mut processes: Vec<Process> = (0..MEMBERS).map(|_| Process::new(cluster)).collect();
-    let (mut fault_us, mut takeover_us) = (config.chaos_us, 0);
+    let (mut fault_us, mut takeover_us) = (config.fault_interval_us, 0);
     while cluster.report.borrow().failure.is_none() {
         let now_us = cluster.now_us.get() + STEP_US;
         cluster.now_us.set(now_us);
@@ -115,17 +115,17 @@ fn play(cluster: &Rc<Cluster>, mut chaos: Rng) -> Result<(), String> {
             && cluster.report.borrow().faults < config.faults_max
         {
             cluster.report.borrow_mut().faults += 1;
-            fault_us = now_us + chaos.between(1, 2 * config.chaos_us);
-            takeover_us = now_us + chaos.between(1_000, 20_000);
-            let victim = &mut processes[chaos.index(MEMBERS)];
-            match chaos.below(10) {
+            fault_us = now_us + fault_rng.between(1, 2 * config.fault_interval_us);
+            takeover_us = now_us + fault_rng.between(1_000, 20_000);
+            let victim = &mut processes[fault_rng.index(MEMBERS)];
+            match fault_rng.below(10) {
                 0..=2 => cluster.owner.take().map_or((), |owner| owner.kill(cluster)),
                 3 | 4 => cluster
                     .owner
                     .take()
                     .map_or((), |owner| owner.hand_over(cluster)),
                 5 => victim.break_link(cluster),
-                6 => victim.pause(cluster, chaos.between(1, 2 * LEASE_US)),
+                6 => victim.pause(cluster, fault_rng.between(1, 2 * LEASE_US)),
                 7 | 8 => victim.fail_waits(cluster),
                 _ => victim.restart(cluster),
             }
@@ -149,7 +149,7 @@ fn play(cluster: &Rc<Cluster>, mut chaos: Rng) -> Result<(), String> {
         {
             return cluster.lists.borrow_mut().check(owner);
         }
-        if now_us > config.end_us + REST_US {
+        if now_us > config.end_us + QUIESCE_US {
             return Err("[14] shared: transactions or their locks do not end".into());
         }
     }

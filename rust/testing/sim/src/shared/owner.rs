@@ -53,7 +53,7 @@ struct Peer {
     number: u32,
     guest: Arc<Guest>,
     link: Rc<Link>,
-    heard_us: u64,
+    last_heartbeat_us: u64,
     /// Pending commit replies: the LSN that must be durable before sending, the member's commit slot, and the reply.
     replies: Vec<(Lsn, u32, CommitReply<CommitError>)>,
     /// Pending sync requests: the LSN that must be durable before replying, and the request's ticket (sequence number).
@@ -169,7 +169,7 @@ impl Owner {
     /// Reads a page as of an LSN for a member.
     pub fn page(&self, page: PageId, at: Lsn) -> Result<Page, EngineError> {
         let volume = self.engine.volume();
-        if volume.history().origin_of(at).is_none() || at > volume.numbered() {
+        if volume.history().origin_of(at).is_none() || at > volume.last_assigned_lsn() {
             return Err(EngineError::Branched { at });
         }
         self.run(|engine| engine.page_at(page, at))
@@ -238,7 +238,7 @@ impl Owner {
             number,
             guest: Arc::new(guest),
             link,
-            heard_us: cluster.now_us.get(),
+            last_heartbeat_us: cluster.now_us.get(),
             replies: Vec::new(),
             syncs: Vec::new(),
         });
@@ -258,14 +258,14 @@ impl Owner {
         let (now_us, mut disconnected) = (cluster.now_us.get(), Vec::new());
         for index in 0..self.peers.len() {
             while let Some(message) = self.peers[index].link.to_owner.next(cluster) {
-                self.peers[index].heard_us = now_us;
+                self.peers[index].last_heartbeat_us = now_us;
                 if let Err(violation) = self.serve(cluster, index, message) {
                     cluster.fail(format!("[16] {violation}"));
                 }
                 self.send_events(cluster);
             }
             let peer = &self.peers[index];
-            let has_expired = now_us - peer.heard_us > LEASE_US;
+            let has_expired = now_us - peer.last_heartbeat_us > LEASE_US;
             if has_expired {
                 cluster.count(Occurrence::LeaseExpired);
             }

@@ -4,11 +4,11 @@ use std::collections::BTreeMap;
 
 use aurora_engine::{Attempt, Engine, EngineError, Stop};
 use aurora_page::{Geometry, Lsn, Page, PageId, VolumeId};
-use aurora_proto::{NodeSet, Numbered, Refused, Volume};
+use aurora_proto::{AssignedLsns, NodeSet, Refused, Volume};
 use aurora_redo::{History, Mtr, Record, apply};
 use parking_lot::Mutex;
 
-use crate::world::ORIGIN;
+use crate::simulation::ORIGIN;
 
 /// The number of LSNs that a recovery skips.
 const WINDOW: u64 = 100_000;
@@ -31,7 +31,7 @@ struct Log {
 }
 
 impl Log {
-    fn numbered(&self) -> Lsn {
+    fn last_assigned_lsn(&self) -> Lsn {
         self.mtrs.last().map_or(Lsn::NONE, |(last, _)| *last)
     }
 }
@@ -139,8 +139,8 @@ impl Volume for ModelVolume {
         self.log.lock().vdl
     }
 
-    fn numbered(&self) -> Lsn {
-        self.log.lock().numbered()
+    fn last_assigned_lsn(&self) -> Lsn {
+        self.log.lock().last_assigned_lsn()
     }
 
     fn geometry(&self) -> Geometry {
@@ -151,9 +151,12 @@ impl Volume for ModelVolume {
         self.log.lock().segments
     }
 
-    fn append(&self, mtr: Mtr) -> Result<Numbered, Refused> {
+    fn append(&self, mtr: Mtr) -> Result<AssignedLsns, Refused> {
         let mut log = self.log.lock();
-        let base = log.numbered().next().max(log.history.first_new_lsn());
+        let base = log
+            .last_assigned_lsn()
+            .next()
+            .max(log.history.first_new_lsn());
         let last = base.offset(mtr.len() as u64 - 1);
         for (index, change) in mtr.records.iter().enumerate() {
             let lsn = base.offset(index as u64);
@@ -176,7 +179,7 @@ impl Volume for ModelVolume {
             versions.push(page);
         }
         log.mtrs.push((last, mtr.time_us));
-        Ok(Numbered { base, last })
+        Ok(AssignedLsns { base, last })
     }
 }
 
@@ -213,7 +216,7 @@ impl Volume for FollowedVolume {
         Lsn::MAX
     }
 
-    fn numbered(&self) -> Lsn {
+    fn last_assigned_lsn(&self) -> Lsn {
         self.points.lock().1
     }
 
@@ -225,7 +228,7 @@ impl Volume for FollowedVolume {
         0
     }
 
-    fn append(&self, _: Mtr) -> Result<Numbered, Refused> {
+    fn append(&self, _: Mtr) -> Result<AssignedLsns, Refused> {
         let missing = NodeSet::EMPTY;
         Err(Refused::QuorumLost { missing })
     }

@@ -17,12 +17,12 @@ use crate::database::TaskId;
 use crate::database::session::{Response, Session};
 use crate::env::net::InstanceId;
 use crate::managed::Occurrence;
-use crate::world::World;
-use crate::world::messages::Event;
+use crate::simulation::Simulation;
+use crate::simulation::messages::Event;
 use crate::writer::instance::Writing;
 
 /// The interval at which a blob is resent to copies that have not answered.
-const STORE_AGAIN_US: u64 = 100_000;
+const UPLOAD_RETRY_US: u64 = 100_000;
 /// The timeout for reaching a write quorum, after which the load is aborted.
 const STORE_US_MAX: u64 = 6_000_000;
 /// The number of references sampled in each check.
@@ -30,7 +30,7 @@ const SAMPLE: usize = 4;
 
 /// A blob on its way to a write quorum.
 #[derive(Debug)]
-pub(crate) struct Storing {
+pub(crate) struct PendingUpload {
     pub(crate) task: TaskId,
     pub(crate) ticket: u64,
     pub(crate) session: Rc<Session>,
@@ -38,23 +38,30 @@ pub(crate) struct Storing {
     pub(crate) began_us: u64,
 }
 
-impl World {
+impl Simulation {
     /// Sends a blob to every copy that has not answered yet.
     pub(crate) fn store_blob(&mut self, ticket: u64) {
-        let Some(base) = &self.base else { return };
-        let Some(storing) = base.stores.get(&ticket) else {
+        let Some(database) = &self.database else {
+            return;
+        };
+        let Some(storing) = database.stores.get(&ticket) else {
             return;
         };
         let from = storing.session.id;
-        match self.lacking_requests(from, &storing.upload) {
+        match self.pending_blob_requests(from, &storing.upload) {
             Some(sends) => self.send(from, sends),
             None => return self.end_store(ticket, Response::Done),
         }
-        self.queue.after(STORE_AGAIN_US, Event::StoreAgain(ticket));
+        self.queue
+            .after(UPLOAD_RETRY_US, Event::RetryBlobUpload(ticket));
     }
 
     /// The requests that an upload still needs, or `None` once a write quorum has its blob.
-    pub(crate) fn lacking_requests(&self, by: InstanceId, upload: &Upload) -> Option<Vec<Send>> {
+    pub(crate) fn pending_blob_requests(
+        &self,
+        by: InstanceId,
+        upload: &Upload,
+    ) -> Option<Vec<Send>> {
         let instance = &self.instances[&by];
         let Some(writing) = instance.written() else {
             return Some(Vec::new());
@@ -64,9 +71,11 @@ impl World {
         Some(lacking.iter().map(request).collect())
     }
 
-    pub(crate) fn on_store_again(&mut self, ticket: u64) {
-        let Some(base) = &self.base else { return };
-        let Some(storing) = base.stores.get(&ticket) else {
+    pub(crate) fn on_retry_blob_upload(&mut self, ticket: u64) {
+        let Some(database) = &self.database else {
+            return;
+        };
+        let Some(storing) = database.stores.get(&ticket) else {
             return;
         };
         if self.queue.now_us() - storing.began_us > STORE_US_MAX {
@@ -77,20 +86,20 @@ impl World {
 
     fn end_store(&mut self, ticket: u64, response: Response) {
         let storing = self
-            .base
+            .database
             .as_mut()
-            .and_then(|base| base.stores.remove(&ticket));
-        if let Some(Storing { task, ticket, .. }) = storing {
+            .and_then(|database| database.stores.remove(&ticket));
+        if let Some(PendingUpload { task, ticket, .. }) = storing {
             self.on_wake(task, ticket, response);
         }
     }
 
     /// Handles a copy's acknowledgement of a blob. Resumes the load once a write quorum has it.
     pub(crate) fn on_blob_stored(&mut self, to: InstanceId, from: (NodeId, u64), blob: BlobId) {
-        let Some(base) = &mut self.base else {
+        let Some(database) = &mut self.database else {
             return self.on_load_stored(to, from, blob);
         };
-        let mut stores = base.stores.values_mut();
+        let mut stores = database.stores.values_mut();
         let Some(storing) = stores.find(|it| it.session.id == to && it.upload.blob.id == blob)
         else {
             return;
@@ -106,7 +115,7 @@ impl World {
 
     /// Checks that a write quorum acknowledged each blob before `records` referred to it. Returns the violation, if
     /// any.
-    pub(crate) fn unstored(&self, epoch: u64, records: &[Record]) -> Option<String> {
+    pub(crate) fn find_unstored_blob(&self, epoch: u64, records: &[Record]) -> Option<String> {
         let latest = self.meta.latest();
         // A superseded writer's records are not checked.
         if epoch != latest.epoch {
@@ -124,7 +133,10 @@ impl World {
                 .map(|(node, _)| *node)
                 .collect();
             let members = latest.membership(pg)?;
-            if !members.write_quorum().satisfied(stored.union(self.harmed)) {
+            if !members
+                .write_quorum()
+                .satisfied(stored.union(self.data_loss_nodes))
+            {
                 let lsn = record.lsn;
                 return Some(format!(
                     "record {lsn} refers to blob {blob}, which only {stored} have"
@@ -151,7 +163,7 @@ impl World {
             .nodes
             .get(&node)
             .and_then(|node| node.store.as_deref());
-        let is_sound = machine.up && !self.harmed.contains(node);
+        let is_sound = machine.up && !self.data_loss_nodes.contains(node);
         is_sound && store.is_some_and(|store| store.is_alive() && !store.has_blob(blob))
     }
 
@@ -164,12 +176,12 @@ impl World {
             .model
             .references()
             .filter(|(lsn, ..)| {
-                *lsn >= floor && latest.history.contains(crate::world::ORIGIN, *lsn)
+                *lsn >= floor && latest.history.contains(crate::simulation::ORIGIN, *lsn)
             })
             .collect();
         // Runs without loads draw no random number here, so this check does not affect their seeds.
         while open.len() > SAMPLE {
-            open.swap_remove(self.chaos.index(open.len()));
+            open.swap_remove(self.fault_rng.index(open.len()));
         }
         for (lsn, page, blob) in open {
             let pg = PgId((page.0 / self.config.segment_pages) as u32);
@@ -179,7 +191,10 @@ impl World {
                     let Some(store) = node.store.as_deref().filter(|store| store.is_alive()) else {
                         continue;
                     };
-                    if !passed || self.harmed.contains(node.id) || node.installed != latest.epoch {
+                    if !passed
+                        || self.data_loss_nodes.contains(node.id)
+                        || node.installed != latest.epoch
+                    {
                         continue;
                     }
                     let is_tail = self.tails.contains(node.id);

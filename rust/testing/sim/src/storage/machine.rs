@@ -17,7 +17,7 @@ use aurora_store::{
     Disk, LayerKind, LogEntry, MemDisk, NodeConfig, NodeIdentity, NodeStore, WalSet,
 };
 
-use crate::config::{Config, Kind};
+use crate::config::{Config, Scenario};
 use crate::env::digest::Contents;
 use crate::env::disk::FaultyDisk;
 use crate::injected_bug::InjectedBug;
@@ -212,7 +212,7 @@ impl Machine {
         let synced = || ["", "layers", "blobs"].into_iter().try_for_each(sync);
         let removed = self.try_remove(dir);
         removed
-            .and_then(|()| self.disk.mem().undisturbed(synced))
+            .and_then(|()| self.disk.mem().without_faults(synced))
             .expect("no fault of the memory disk hits a removal");
     }
 
@@ -224,7 +224,7 @@ impl Machine {
         let parents: BTreeSet<&Path> = files.iter().filter_map(|file| file.parent()).collect();
         // Suspend injected faults, because a crash partway through would leave a partial node, such as its identity
         // file without its blobs.
-        self.disk.mem().undisturbed(|| {
+        self.disk.mem().without_faults(|| {
             self.disk.remove_dir_all(dir)?;
             parents
                 .into_iter()
@@ -233,7 +233,7 @@ impl Machine {
     }
 
     /// Records a healed node's SCLs and blobs as acknowledged, so that the checkers hold it to them again.
-    pub fn vouch(&mut self, id: NodeId) {
+    pub fn record_as_acknowledged(&mut self, id: NodeId) {
         let Some(node) = self.host.nodes.get(&id) else {
             return;
         };
@@ -291,7 +291,7 @@ impl Machine {
             self.nodes.values_mut().for_each(|node| node.store = None);
             return Ok(notes);
         };
-        let is_doubtful = self.config.kind == Kind::Outages;
+        let is_doubtful = self.config.kind == Scenario::Outages;
         for node in self.nodes.values_mut() {
             if is_doubtful {
                 node.doubt();
@@ -381,7 +381,7 @@ impl Machine {
 
     /// Whether an injected misdirected write has yet to happen, or has hit a file that a scrub does not read. A scrub
     /// reads only live layers, blobs, the state file and the layer list.
-    pub fn is_armed(&self, id: NodeId) -> bool {
+    pub fn has_hidden_misdirected_write(&self, id: NodeId) -> bool {
         let store = self.nodes.get(&id).and_then(|node| node.store.as_deref());
         let layers = store.map(|store| store.layers()).unwrap_or_default();
         let names: Vec<String> = layers
@@ -396,7 +396,10 @@ impl Machine {
             })
         };
         // A misdirected WAL write also stays hidden, because the WAL is only read at startup.
-        self.wal_is_misdirected || self.disk.is_armed(&node_dir(id), in_use)
+        self.wal_is_misdirected
+            || self
+                .disk
+                .has_hidden_misdirected_write(&node_dir(id), in_use)
     }
 }
 

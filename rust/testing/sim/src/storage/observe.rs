@@ -42,9 +42,9 @@ impl Machine {
         };
         self.inject_into_wal(&mut group.entries);
         self.disk
-            .lie(self.config.has(InjectedBug::AcknowledgeBeforeSync));
+            .set_skip_syncs(self.config.has(InjectedBug::AcknowledgeBeforeSync));
         let appended = group.append();
-        self.disk.lie(false);
+        self.disk.set_skip_syncs(false);
         let finish = || {
             let mut outs = self.host.finish_sync(group, appended?);
             outs.extend(self.host.write_owed_states()?);

@@ -4,13 +4,13 @@ use aurora_node::{Caller, Out};
 use aurora_proto::{MetaStore, NodeId};
 use aurora_store::NodeStore;
 
-use crate::world::World;
+use crate::simulation::Simulation;
 use crate::writer::instance::Instance;
 
-impl World {
+impl Simulation {
     /// Completes a scrub pass on each harmed node.
-    pub(crate) fn scrub_harmed(&mut self) {
-        for id in self.harmed {
+    pub(crate) fn scrub_corrupted_nodes(&mut self) {
+        for id in self.data_loss_nodes {
             let machine = &mut self.machines[self.home[&id]];
             if let Some(store) = machine.alive(id).and_then(|node| node.store.clone()) {
                 // Ignore an I/O error, because the next periodic check scrubs again.
@@ -25,7 +25,7 @@ impl World {
 
     /// Runs one round of corruption repair on a node.
     pub(crate) fn repair_corruption(&mut self, id: NodeId, from: Caller) {
-        if !self.harmed.contains(id) {
+        if !self.data_loss_nodes.contains(id) {
             return;
         }
         let (home, manifest) = (self.home[&id], self.meta.latest());
@@ -62,11 +62,11 @@ impl World {
     /// as in an embedded cluster.
     fn mark_abandoned_incomplete(&mut self, id: NodeId) {
         let latest = self.meta.latest();
-        let known_as = (
+        let node_incarnation = (
             id,
             self.machines[self.home[&id]].incarnation(id).unwrap_or(0),
         );
-        let next = latest.lost_by(known_as);
+        let next = latest.with_incomplete_node(node_incarnation);
         if next.abandoned == latest.abandoned || self.meta.cas(latest.version, &next).is_err() {
             return;
         }

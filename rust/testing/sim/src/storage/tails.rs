@@ -8,14 +8,14 @@ use aurora_redo::PgId;
 
 use crate::env::net::InstanceId;
 use crate::injected_bug::InjectedBug;
-use crate::world::World;
+use crate::simulation::Simulation;
 use crate::writer::instance::{Instance, Writing};
 use crate::writer::loads::Loads;
 
 /// The number of consecutive checks with corruption after which a log-only node is rebuilt.
 const CORRUPT_CHECKS_MAX: u32 = 10;
 
-impl World {
+impl Simulation {
     /// Updates the set of log-only nodes after a membership change.
     pub(crate) fn set_tails(&mut self, tails: NodeSet) {
         self.tails = tails;
@@ -44,7 +44,7 @@ impl World {
                 .clone()
                 .filter(answers)
                 .collect::<NodeSet>()
-                .difference(self.silent()),
+                .difference(self.unreachable_nodes()),
             with_layers: all.filter(has_layers).collect(),
             is_loading: self.is_loading(),
         };
@@ -78,7 +78,11 @@ impl World {
     }
 
     /// Makes the full copies persist a VDL now. Returns whether all running ones did.
-    pub(crate) fn settle_full(&mut self, writer: InstanceId, (epoch, vdl): (u64, Lsn)) -> bool {
+    pub(crate) fn persist_vdl_on_full_copies(
+        &mut self,
+        writer: InstanceId,
+        (epoch, vdl): (u64, Lsn),
+    ) -> bool {
         let (latest, from) = (self.meta.latest(), self.caller(writer));
         latest.full().iter().all(|id| {
             if self.present(id, &latest).is_none() {
@@ -157,7 +161,7 @@ impl World {
 
     /// Rebuilds log-only nodes whose corruption persists. Usually it disappears when the layer is trimmed.
     pub(crate) fn rebuild_corrupt_tails(&mut self) {
-        for id in self.harmed.intersection(self.tails) {
+        for id in self.data_loss_nodes.intersection(self.tails) {
             let store = self.machines[self.home[&id]]
                 .nodes
                 .get(&id)
@@ -181,7 +185,7 @@ impl World {
     /// may have no other source for them [10].
     pub(crate) fn check_discarded(&mut self) {
         let latest = self.meta.latest();
-        let sound = |id: &NodeId| !self.harmed.contains(*id);
+        let sound = |id: &NodeId| !self.data_loss_nodes.contains(*id);
         let present = |id: NodeId| self.present(id, &latest);
         for tail in self.tails.iter().filter(sound).filter_map(present) {
             for full in latest.full().iter().filter(sound).filter_map(present) {

@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use aurora_proto::NodeSet;
 use aurora_store::{
-    Disk, DurableWrite, KnownEnd, LogConfig, LogEntry, LogError, WalLayout, WalPlace, WalSet,
+    Disk, DurableWrite, KnownEnd, LogConfig, LogEntry, LogError, WalLayout, WalLocation, WalSet,
     atomic_file,
 };
 
@@ -38,7 +38,7 @@ impl Machine {
     }
 
     pub(crate) fn wal_layout(&self, per_zone: bool) -> WalLayout {
-        let place = |dir, blocks: NodeSet| WalPlace {
+        let place = |dir, blocks: NodeSet| WalLocation {
             dir,
             blocks,
             config: LogConfig {
@@ -69,7 +69,7 @@ impl Machine {
         let text = |error: LogError| error.to_string();
         let layout = self.wal_layout(self.has_zone_wals());
         let found = WalSet::open(layout, KnownEnd::default()).map_err(text)?;
-        let (entries, healed) = (found.entries.len(), &found.healed_blocks);
+        let (entries, healed) = (found.entries.len(), &found.repaired_blocks);
         notes.push(format!("{entries} entries, healed {healed:?}"));
         notes.extend(found.set.faults().into_iter().map(|(_, fault)| fault));
         if !found.is_complete {
@@ -80,7 +80,7 @@ impl Machine {
     }
 
     /// Repairs corrupt WALs, and converts a shared WAL to one per zone.
-    pub(crate) fn tend_wals(&mut self) -> Result<(), String> {
+    pub(crate) fn repair_and_convert_wals(&mut self) -> Result<(), String> {
         let text = |error: LogError| error.to_string();
         let Some(wals) = &self.log else { return Ok(()) };
         for (index, _) in wals.faults() {

@@ -9,9 +9,9 @@ use aurora_page::{DataType, Value};
 
 use super::graph::{History, Transaction};
 use super::{
-    client, first, get, get_to_change, int, level, make_table, read_mode, rows, table, upsert,
+    client, first, get, get_for_write, int, level, make_table, read_mode, rows, table, upsert,
 };
-use crate::database::session::{Client, Fail, Hub, Session, Task};
+use crate::database::session::{Client, ClientContext, Fail, Session, Task};
 
 /// The number of lists in use at a time, and the length at which a list is retired.
 pub(crate) const LISTS: u64 = 5;
@@ -27,14 +27,14 @@ struct State {
 
 type Shared = Rc<RefCell<State>>;
 
-pub(super) fn start(hub: &Rc<Hub>) -> Vec<Task> {
+pub(super) fn start(context: &Rc<ClientContext>) -> Vec<Task> {
     let shared = Shared::default();
     let seen = shared.clone();
     let verify =
         async move |client: &Client, session: &Rc<Session>| verify(client, session, &seen).await;
-    let mut tasks = vec![first(hub, setup, verify)];
+    let mut tasks = vec![first(context, setup, verify)];
     let work = async move |client: &Client| transaction(client, &shared).await;
-    tasks.extend((1..=5).map(|number| client(hub, number, work.clone())));
+    tasks.extend((1..=5).map(|number| client(context, number, work.clone())));
     tasks
 }
 
@@ -67,7 +67,7 @@ async fn transaction(client: &Client, shared: &Shared) {
     let session = client.session().await;
     let txn_index = {
         let mut state = shared.borrow_mut();
-        let began = client.hub.next_order();
+        let began = client.context.next_order();
         state.history.transactions.push(Transaction {
             began,
             ended: u64::MAX,
@@ -79,7 +79,7 @@ async fn transaction(client: &Client, shared: &Shared) {
     };
     let done = run(client, &session, shared, txn_index).await;
     let mut state = shared.borrow_mut();
-    let (ended, strict) = (client.hub.next_order(), client.is_current(&session));
+    let (ended, strict) = (client.context.next_order(), client.is_current(&session));
     let noted = &mut state.history.transactions[txn_index];
     noted.ended = ended;
     match done {
@@ -119,7 +119,7 @@ async fn run(
         touched.push(key);
         let row = match reads_only {
             true => get(client, session, &txn, &lists, key).await?,
-            false => get_to_change(client, session, &mut txn, &lists, key).await?,
+            false => get_for_write(client, session, &mut txn, &lists, key).await?,
         };
         let mut list = parse(row.as_ref());
         shared.borrow_mut().history.transactions[txn_index]

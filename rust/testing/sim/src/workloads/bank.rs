@@ -6,21 +6,21 @@ use aurora_engine::{IndexSpec, TableSpec, Txn};
 use aurora_page::{DataType, Value};
 
 use super::{
-    clients, first, get_to_change, int, level, make_table_with, populate, read_mode, rows,
+    clients, first, get_for_write, int, level, make_table_with, populate, read_mode, rows,
     rows_by_index, schema, set, table,
 };
-use crate::database::session::{Client, Fail, Hub, Session, Task};
+use crate::database::session::{Client, ClientContext, Fail, Session, Task};
 
 const ACCOUNTS: i64 = 12;
 const INITIAL_BALANCE: i64 = 1000;
 
-pub(super) fn start(hub: &Rc<Hub>) -> Vec<Task> {
-    let mut tasks = vec![first(hub, setup, check_rows)];
+pub(super) fn start(context: &Rc<ClientContext>) -> Vec<Task> {
+    let mut tasks = vec![first(context, setup, check_rows)];
     let work = async |client: &Client, session: &Rc<Session>| match client.chance(250) {
         true => check_rows(client, session).await,
         false => transfer(client, session).await,
     };
-    tasks.extend(clients(hub, 1..=5, "bank", work));
+    tasks.extend(clients(context, 1..=5, "bank", work));
     tasks
 }
 
@@ -42,7 +42,7 @@ pub(super) async fn transfer(client: &Client, session: &Rc<Session>) -> Result<(
     let bank = table(client, session, &txn, "bank").await?;
     let mut balances = [0; 2];
     for (id, balance) in [from, to].into_iter().zip(&mut balances) {
-        let row = get_to_change(client, session, &mut txn, &bank, id).await?;
+        let row = get_for_write(client, session, &mut txn, &bank, id).await?;
         *balance = row.map_or(i64::MIN, |row| int(&row, 1));
         client.pause(100, 40_000).await;
     }

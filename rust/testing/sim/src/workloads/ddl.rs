@@ -10,7 +10,7 @@ use aurora_engine::{EngineError, Mode};
 use aurora_page::{DataType, Value};
 
 use super::{check_refusal, client, first, int, make_table, rows, schema, upsert};
-use crate::database::session::{Client, Fail, Hub, Session, Task};
+use crate::database::session::{Client, ClientContext, Fail, Session, Task};
 
 const TABLES: u64 = 4;
 
@@ -26,18 +26,22 @@ pub(super) struct ExpectedTable {
 
 pub(super) type Tables = Rc<RefCell<BTreeMap<String, ExpectedTable>>>;
 
-pub(super) fn start(hub: &Rc<Hub>) -> Vec<Task> {
+pub(super) fn start(context: &Rc<ClientContext>) -> Vec<Task> {
     let known = Tables::default();
     let seen = known.clone();
     let verify =
         async move |client: &Client, session: &Rc<Session>| verify(client, session, &seen).await;
-    let mut tasks = vec![first(hub, setup, verify)];
-    tasks.extend(clients(hub, &known, 1..=3));
+    let mut tasks = vec![first(context, setup, verify)];
+    tasks.extend(clients(context, &known, 1..=3));
     tasks
 }
 
 /// Starts the clients. Each has its own tables, so it knows their state. They share the catalogue and the extents.
-pub(super) fn clients(hub: &Rc<Hub>, known: &Tables, numbers: RangeInclusive<u32>) -> Vec<Task> {
+pub(super) fn clients(
+    context: &Rc<ClientContext>,
+    known: &Tables,
+    numbers: RangeInclusive<u32>,
+) -> Vec<Task> {
     let known = known.clone();
     let work = async move |client: &Client| {
         let name = format!("t{}_{}", client.number, client.below(TABLES));
@@ -50,7 +54,7 @@ pub(super) fn clients(hub: &Rc<Hub>, known: &Tables, numbers: RangeInclusive<u32
         };
         check_refusal(client, &format!("ddl: {name}"), done);
     };
-    numbers.map(|n| client(hub, n, work.clone())).collect()
+    numbers.map(|n| client(context, n, work.clone())).collect()
 }
 
 pub(super) async fn setup(client: &Client, session: &Rc<Session>) -> Result<(), Fail> {

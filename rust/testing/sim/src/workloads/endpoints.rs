@@ -12,7 +12,7 @@ use aurora_proto::Volume;
 
 use super::{allow_read_only, bank, clients, first, get, int, make_table, table, upsert};
 use crate::database::reader_endpoint::{Connection, Endpoint};
-use crate::database::session::{Client, Fail, Hub, Session, Task};
+use crate::database::session::{Client, ClientContext, Fail, Session, Task};
 use crate::injected_bug::InjectedBug;
 use crate::managed::Occurrence;
 
@@ -28,22 +28,22 @@ struct LastRead {
     length: Cell<i64>,
 }
 
-pub(super) fn start(hub: &Rc<Hub>) -> Vec<Task> {
-    let mut tasks = vec![first(hub, setup, bank::check_rows)];
+pub(super) fn start(context: &Rc<ClientContext>) -> Vec<Task> {
+    let mut tasks = vec![first(context, setup, bank::check_rows)];
     let write = async |client: &Client, session: &Rc<Session>| {
         allow_read_only(match client.number {
             1 => bank::transfer(client, session).await,
             _ => append(client, session).await,
         })
     };
-    tasks.extend(clients(hub, 1..=2, "endpoints", write));
+    tasks.extend(clients(context, 1..=2, "endpoints", write));
     // Each reader has its own copy of `last_read`.
     let (endpoint, last_read) = (Rc::new(Endpoint::default()), LastRead::default());
     let work = async move |client: &Client, session: &Rc<Session>| {
         let reader = session.by(endpoint.pick(client, session));
         allow_read_only(view(client, &reader, &last_read).await)
     };
-    tasks.extend(clients(hub, 3..=6, "endpoints", work));
+    tasks.extend(clients(context, 3..=6, "endpoints", work));
     tasks
 }
 
@@ -83,7 +83,7 @@ async fn catch_up(client: &Client, reader: &Session, last_read: &LastRead) -> bo
     if member.readable() < seen {
         client.count(Occurrence::SessionWaited);
     }
-    while member.readable() < seen.max(client.hub.ready_at.get()) {
+    while member.readable() < seen.max(client.context.ready_at.get()) {
         client.sleep(20_000).await;
         let is_gone = member.is_crashed() || !Rc::ptr_eq(&member, &reader.engine());
         if is_gone || !reader.alive.get() || client.ending() {

@@ -8,23 +8,23 @@ use std::rc::Rc;
 use aurora_engine::{Isolation, Mode};
 
 use super::{clients, ddl, first, load, rows};
-use crate::database::session::{Client, Fail, Hub, Session, Task};
+use crate::database::session::{Client, ClientContext, Fail, Session, Task};
 
 /// The ids of the DDL clients and the readers. Lower ids belong to the load workload.
 const DDL_CLIENTS: std::ops::RangeInclusive<u32> = 6..=7;
 const READERS: std::ops::RangeInclusive<u32> = 11..=12;
 
-pub(super) fn start(hub: &Rc<Hub>) -> Vec<Task> {
+pub(super) fn start(context: &Rc<ClientContext>) -> Vec<Task> {
     let (loaded, made) = (load::Shared::default(), ddl::Tables::default());
     let (seen_loaded, seen_made) = (loaded.clone(), made.clone());
     let verify = async move |client: &Client, session: &Rc<Session>| {
         load::verify(client, session, &seen_loaded).await?;
         ddl::verify(client, session, &seen_made).await
     };
-    let mut tasks = vec![first(hub, ddl::setup, verify)];
-    tasks.extend(load::clients(hub, &loaded));
-    tasks.extend(ddl::clients(hub, &made, DDL_CLIENTS));
-    tasks.extend(clients(hub, READERS, "followed", compare));
+    let mut tasks = vec![first(context, ddl::setup, verify)];
+    tasks.extend(load::clients(context, &loaded));
+    tasks.extend(ddl::clients(context, &made, DDL_CLIENTS));
+    tasks.extend(clients(context, READERS, "followed", compare));
     tasks
 }
 
@@ -32,7 +32,7 @@ pub(super) fn start(hub: &Rc<Hub>) -> Vec<Task> {
 async fn compare(client: &Client, session: &Rc<Session>) -> Result<(), Fail> {
     let reader = session.by(client.below(session.members.count() as u64) as usize);
     // Skip a lagging replica that has not applied the workload's setup yet.
-    if reader.engine().readable() < client.hub.ready_at.get() {
+    if reader.engine().readable() < client.context.ready_at.get() {
         return Ok(());
     }
     let name = reader.engine().name.clone();

@@ -58,16 +58,16 @@ pub struct History {
 
 /// An anomaly in a history.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Found {
+pub struct Anomaly {
     /// The anomaly's standard name, such as G1c.
     pub name: &'static str,
     /// A description of the transactions involved.
-    pub story: String,
+    pub description: String,
 }
 
-impl fmt::Display for Found {
+impl fmt::Display for Anomaly {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}: {}", self.name, self.story)
+        write!(f, "{}: {}", self.name, self.description)
     }
 }
 
@@ -83,7 +83,7 @@ type Graph = Vec<BTreeMap<usize, Edge>>;
 
 impl History {
     /// Returns the first anomaly, if any.
-    pub fn check(&self) -> Result<(), Found> {
+    pub fn check(&self) -> Result<(), Anomaly> {
         let writers = self.check_values()?;
         let graph = self.graph(&writers);
         self.check_cycles(&graph)
@@ -91,7 +91,7 @@ impl History {
 
     /// Checks for duplicate, lost and aborted values, and that each committed read is a prefix of the final list.
     /// Returns the writer of each value.
-    fn check_values(&self) -> Result<BTreeMap<i64, usize>, Found> {
+    fn check_values(&self) -> Result<BTreeMap<i64, usize>, Anomaly> {
         let mut writers = BTreeMap::new();
         for (index, transaction) in self.transactions.iter().enumerate() {
             for (_, value) in &transaction.appends {
@@ -111,26 +111,26 @@ impl History {
             for (key, seen) in &transaction.reads {
                 let list = self.lists.get(key).map_or(&[][..], |list| &list[..]);
                 if transaction.committed == Some(true) && !list.starts_with(seen) {
-                    let story = format!(
+                    let description = format!(
                         "T{index} saw list {key} as {seen:?}, which is not the beginning of what it became: {list:?}"
                     );
-                    return found("[15] G1a, a read of what did not happen", story);
+                    return found("[15] G1a, a read of what did not happen", description);
                 }
             }
             for (key, value) in &transaction.appends {
                 let is_present = self.lists.get(key).is_some_and(|list| list.contains(value));
                 match transaction.committed {
                     Some(true) if !is_present => {
-                        let story = format!(
+                        let description = format!(
                             "T{index} was told that {value} is in list {key}, and it is not"
                         );
-                        return found("[10] lost", story);
+                        return found("[10] lost", description);
                     }
                     Some(false) if is_present => {
-                        let story = format!(
+                        let description = format!(
                             "T{index} was told that it did not happen, and {value} is in list {key}"
                         );
-                        return found("[15] G1a", story);
+                        return found("[15] G1a", description);
                     }
                     _ => {}
                 }
@@ -216,7 +216,7 @@ impl History {
         }
     }
 
-    fn check_cycles(&self, graph: &Graph) -> Result<(), Found> {
+    fn check_cycles(&self, graph: &Graph) -> Result<(), Anomaly> {
         // A topological order exists exactly if the ww, wr and rt edges have no cycle.
         let Some(order) = order(graph, Edge::Rt) else {
             for (limit, name) in [
@@ -226,7 +226,7 @@ impl History {
             ] {
                 for from in 0..graph.len() {
                     if let Some(path) = self.path(graph, from, from, limit, |_| true) {
-                        return found(name, self.story(graph, &path));
+                        return found(name, self.description(graph, &path));
                     }
                 }
             }
@@ -242,7 +242,7 @@ impl History {
                 let between = |at: usize| order[at] <= order[from];
                 if let Some(mut path) = self.path(graph, *to, from, Edge::Rt, between) {
                     path.insert(0, from);
-                    return found("G-single", self.story(graph, &path));
+                    return found("G-single", self.description(graph, &path));
                 }
             }
         }
@@ -252,7 +252,7 @@ impl History {
         }
         for from in (0..graph.len()).filter(|index| serializable(*index)) {
             if let Some(path) = self.path(graph, from, from, Edge::Rw, serializable) {
-                return found("G2", self.story(graph, &path));
+                return found("G2", self.description(graph, &path));
             }
         }
         Ok(())
@@ -292,7 +292,7 @@ impl History {
         None
     }
 
-    fn story(&self, graph: &Graph, path: &[usize]) -> String {
+    fn description(&self, graph: &Graph, path: &[usize]) -> String {
         let mut out = String::new();
         for pair in path.windows(2) {
             let word = match graph[pair[0]].get(&pair[1]) {
@@ -344,8 +344,8 @@ fn order_of(graph: &Graph, limit: Edge, of: impl Fn(usize) -> bool) -> Option<Ve
     (next == some.len()).then_some(position)
 }
 
-fn found<T>(name: &'static str, story: String) -> Result<T, Found> {
-    Err(Found { name, story })
+fn found<T>(name: &'static str, description: String) -> Result<T, Anomaly> {
+    Err(Anomaly { name, description })
 }
 
 #[cfg(test)]

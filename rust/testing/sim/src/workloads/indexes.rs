@@ -13,7 +13,7 @@ use super::{
     check_refusal, client, clients, first, index_rows, int, level, make_table_with, read_mode,
     rows, schema, table,
 };
-use crate::database::session::{Client, Fail, Hub, Session, Task};
+use crate::database::session::{Client, ClientContext, Fail, Session, Task};
 
 /// The number of distinct primary keys, and of distinct values for the unique column.
 const KEYS: u64 = 400;
@@ -23,20 +23,20 @@ const OWNERS: u64 = 6;
 const UNIQUE: &str = "by_tag";
 const BUILT: &str = "by_owner";
 
-pub(super) fn start(hub: &Rc<Hub>) -> Vec<Task> {
+pub(super) fn start(context: &Rc<ClientContext>) -> Vec<Task> {
     let verify = async |client: &Client, session: &Rc<Session>| {
         let txn = client.begin(session, Mode::ReadWrite).await?;
         check_rows(client, session, &txn).await.map(drop)
     };
-    let mut tasks = vec![first(hub, setup, verify)];
+    let mut tasks = vec![first(context, setup, verify)];
     let work = async |client: &Client, session: &Rc<Session>| {
         allow(match client.chance(200) {
             true => read(client, session).await,
             false => write(client, session).await,
         })
     };
-    tasks.extend(clients(hub, 1..=4, "indexes", work));
-    tasks.push(client(hub, 5, async |client| {
+    tasks.extend(clients(context, 1..=4, "indexes", work));
+    tasks.push(client(context, 5, async |client| {
         let session = client.session().await;
         check_refusal(client, "indexes", allow(build(client, &session).await));
         client.pause(50_000, 3_000_000).await;

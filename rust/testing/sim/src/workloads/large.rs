@@ -9,26 +9,26 @@ use aurora_engine::Mode;
 use aurora_page::{DataType, Value};
 
 use super::{clients, first, make_table, note_seeds, read_mode, rows, seeds, table};
-use crate::database::session::{Client, Fail, Hub, Session, Task};
+use crate::database::session::{Client, ClientContext, Fail, Session, Task};
 
 const ROWS: u64 = 24;
 
 /// The possible version seeds of each row, with 0 for no row. There are several while a commit is in doubt.
 type Rows = Rc<RefCell<BTreeMap<i64, Vec<i64>>>>;
 
-pub(super) fn start(hub: &Rc<Hub>) -> Vec<Task> {
+pub(super) fn start(context: &Rc<ClientContext>) -> Vec<Task> {
     let known = Rows::default();
     let seen = known.clone();
     let verify = async move |client: &Client, session: &Rc<Session>| {
         check_rows(client, session, Some(&seen)).await
     };
-    let mut tasks = vec![first(hub, setup, verify)];
+    let mut tasks = vec![first(context, setup, verify)];
     let work = async move |client: &Client, session: &Rc<Session>| match client.chance(200) {
         true => check_rows(client, session, None).await,
         false => write(client, session, &known).await,
     };
     // Each client writes its own rows, so it knows their expected values.
-    tasks.extend(clients(hub, 1..=3, "large", work));
+    tasks.extend(clients(context, 1..=3, "large", work));
     tasks
 }
 

@@ -15,7 +15,7 @@ use aurora_engine::{EngineError, Load, Mode, Table};
 use aurora_page::{DataType, Value};
 
 use super::{first, make_table, note_seeds, rows, seeds, table};
-use crate::database::session::{Client, Fail, Hub, Session, Task};
+use crate::database::session::{Client, ClientContext, Fail, Session, Task};
 
 /// The number of clients that run bulk loads. Each has its own tables.
 const LOADERS: u32 = 2;
@@ -55,25 +55,25 @@ impl Known {
     }
 }
 
-pub(super) fn start(hub: &Rc<Hub>) -> Vec<Task> {
-    start_with(hub, &Shared::default())
+pub(super) fn start(context: &Rc<ClientContext>) -> Vec<Task> {
+    start_with(context, &Shared::default())
 }
 
 /// Starts the workload with a table registry that the caller can read.
-pub(super) fn start_with(hub: &Rc<Hub>, known: &Shared) -> Vec<Task> {
+pub(super) fn start_with(context: &Rc<ClientContext>, known: &Shared) -> Vec<Task> {
     let seen = known.clone();
     let verify =
         async move |client: &Client, session: &Rc<Session>| verify(client, session, &seen).await;
-    let mut tasks = vec![first(hub, async |_, _| Ok(()), verify)];
-    tasks.extend(clients(hub, known));
+    let mut tasks = vec![first(context, async |_, _| Ok(()), verify)];
+    tasks.extend(clients(context, known));
     tasks
 }
 
 /// Creates the loaders, and one client that changes rows in transactions.
-pub(super) fn clients(hub: &Rc<Hub>, known: &Shared) -> Vec<Task> {
+pub(super) fn clients(context: &Rc<ClientContext>, known: &Shared) -> Vec<Task> {
     let known = known.clone();
     super::clients(
-        hub,
+        context,
         1..=LOADERS + 1,
         "load",
         async move |client, session| {
@@ -379,7 +379,7 @@ async fn check_rows(
         contents.even_states = vec![even];
     }
     // Odd keys change concurrently, so they are checked only after the run has quiesced.
-    if client.hub.rested.get() {
+    if client.context.quiesced.get() {
         for (id, may_be) in &contents.odd {
             let seed = odd.get(id).copied().unwrap_or(0);
             if !may_be.contains(&seed) {

@@ -30,9 +30,9 @@ use aurora_engine::{
 };
 use aurora_page::{Column, DataType, KeyPart, Lsn, Schema, Value};
 
-use crate::database::session::{Client, Fail, Hub, Session, Task};
+use crate::database::session::{Client, ClientContext, Fail, Session, Task};
 
-pub use graph::{Found, History, Transaction};
+pub use graph::{Anomaly, History, Transaction};
 
 /// A client workload.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -95,30 +95,30 @@ impl Workload {
     }
 
     /// Creates the workload's tasks: the setup first, then the clients.
-    pub(crate) fn start(self, hub: &Rc<Hub>) -> Vec<Task> {
+    pub(crate) fn start(self, context: &Rc<ClientContext>) -> Vec<Task> {
         match self {
-            Workload::Ring => ring::start(hub),
-            Workload::Bank => bank::start(hub),
-            Workload::Append => append::start(hub),
-            Workload::Register => register::start(hub),
-            Workload::Large => large::start(hub),
-            Workload::Ddl => ddl::start(hub),
-            Workload::Snapshots => snapshots::start(hub),
-            Workload::Indexes => indexes::start(hub),
-            Workload::Load => load::start(hub),
-            Workload::Replicas => replicas::start(hub),
-            Workload::Undo => undo::start(hub),
-            Workload::Scans => scans::start(hub),
-            Workload::Followed => followed::start(hub),
-            Workload::Endpoints => endpoints::start(hub),
+            Workload::Ring => ring::start(context),
+            Workload::Bank => bank::start(context),
+            Workload::Append => append::start(context),
+            Workload::Register => register::start(context),
+            Workload::Large => large::start(context),
+            Workload::Ddl => ddl::start(context),
+            Workload::Snapshots => snapshots::start(context),
+            Workload::Indexes => indexes::start(context),
+            Workload::Load => load::start(context),
+            Workload::Replicas => replicas::start(context),
+            Workload::Undo => undo::start(context),
+            Workload::Scans => scans::start(context),
+            Workload::Followed => followed::start(context),
+            Workload::Endpoints => endpoints::start(context),
         }
     }
 }
 
 /// Creates a client task that waits for the setup and then repeats `work` until the faults end.
-fn client(hub: &Rc<Hub>, number: u32, work: impl AsyncFn(&Client) + 'static) -> Task {
+fn client(context: &Rc<ClientContext>, number: u32, work: impl AsyncFn(&Client) + 'static) -> Task {
     let client = Client {
-        hub: hub.clone(),
+        context: context.clone(),
         number,
     };
     Box::pin(async move {
@@ -133,7 +133,7 @@ fn client(hub: &Rc<Hub>, number: u32, work: impl AsyncFn(&Client) + 'static) -> 
 /// Creates one [`client`] for each id in `numbers`, which runs `work` on the newest writer. A non-retryable engine
 /// error fails the run, with `name` in the message.
 fn clients(
-    hub: &Rc<Hub>,
+    context: &Rc<ClientContext>,
     numbers: RangeInclusive<u32>,
     name: &'static str,
     work: impl AsyncFn(&Client, &Rc<Session>) -> Result<(), Fail> + Clone + 'static,
@@ -142,7 +142,7 @@ fn clients(
         let session = client.session().await;
         check_refusal(client, name, work(client, &session).await);
     };
-    numbers.map(|n| client(hub, n, turn.clone())).collect()
+    numbers.map(|n| client(context, n, turn.clone())).collect()
 }
 
 fn check_refusal(client: &Client, name: &str, done: Result<(), Fail>) {
@@ -161,12 +161,12 @@ fn allow_read_only(done: Result<(), Fail>) -> Result<(), Fail> {
 
 /// Creates the first client task. It runs `setup`, and then `verify` once the run has quiesced.
 fn first(
-    hub: &Rc<Hub>,
+    context: &Rc<ClientContext>,
     setup: impl AsyncFn(&Client, &Rc<Session>) -> Result<(), Fail> + 'static,
     verify: impl AsyncFn(&Client, &Rc<Session>) -> Result<(), Fail> + 'static,
 ) -> Task {
     let client = Client {
-        hub: hub.clone(),
+        context: context.clone(),
         number: 0,
     };
     Box::pin(async move {
@@ -191,13 +191,13 @@ fn first(
             }
         }
         client.note(format_args!("the setup is done"));
-        if let Some(session) = &*client.hub.newest.borrow() {
-            client.hub.ready_at.set(session.engine().published());
+        if let Some(session) = &*client.context.newest.borrow() {
+            client.context.ready_at.set(session.engine().published());
         }
-        client.hub.ready.set(true);
-        while !client.hub.verified.get() {
+        client.context.ready.set(true);
+        while !client.context.verified.get() {
             client.sleep(200_000).await;
-            if !client.ending() || !client.hub.rested.get() {
+            if !client.ending() || !client.context.quiesced.get() {
                 continue;
             }
             let session = client.session().await;
@@ -206,7 +206,7 @@ fn first(
                 list_extents(&client, &session).await
             };
             match done.await {
-                Ok(()) => client.hub.verified.set(true),
+                Ok(()) => client.context.verified.set(true),
                 Err(Fail::Refused(error)) => {
                     return client.fail(format!("the last look is refused: {error}"));
                 }
@@ -235,7 +235,7 @@ async fn list_extents(client: &Client, session: &Rc<Session>) -> Result<(), Fail
             listed.push((tree, runs));
         }
     }
-    *client.hub.tables.borrow_mut() = listed;
+    *client.context.tables.borrow_mut() = listed;
     Ok(())
 }
 
@@ -423,7 +423,7 @@ async fn get(
         .await
 }
 
-/// A random isolation level. Every level prevents lost updates if rows are read with [`get_to_change`].
+/// A random isolation level. Every level prevents lost updates if rows are read with [`get_for_write`].
 fn level(client: &Client) -> Isolation {
     match client.below(4) {
         0 => Isolation::ReadCommitted,
@@ -434,7 +434,7 @@ fn level(client: &Client) -> Isolation {
 
 /// Reads a row for a read-modify-write. Always locks it at READ COMMITTED, where nothing else detects a concurrent
 /// change, and sometimes at other levels.
-async fn get_to_change(
+async fn get_for_write(
     client: &Client,
     session: &Rc<Session>,
     txn: &mut Txn,
@@ -483,7 +483,7 @@ async fn rows(
         let Some(block) = block else { break };
         all.extend(block);
     }
-    client.hub.reads.set(client.hub.reads.get() + 1);
+    client.context.reads.set(client.context.reads.get() + 1);
     Ok(all)
 }
 

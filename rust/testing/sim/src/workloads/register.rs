@@ -8,28 +8,33 @@ use std::rc::Rc;
 use aurora_engine::{EngineError, Mode};
 use aurora_page::{DataType, Value};
 
-use super::{client, first, get_to_change, int, level, make_table, populate, rows, set, table};
-use crate::database::session::{Client, Fail, Hub, Session, Task};
+use super::{client, first, get_for_write, int, level, make_table, populate, rows, set, table};
+use crate::database::session::{Client, ClientContext, Fail, Session, Task};
 
 const COUNTERS: i64 = 4;
 
 /// The number of committed increments, by counter id.
 pub(super) type Counts = Rc<RefCell<BTreeMap<i64, i64>>>;
 
-pub(super) fn start(hub: &Rc<Hub>) -> Vec<Task> {
+pub(super) fn start(context: &Rc<ClientContext>) -> Vec<Task> {
     let counts = Counts::default();
     let seen = counts.clone();
     let verify =
         async move |client: &Client, session: &Rc<Session>| verify(client, session, &seen).await;
-    let mut tasks = vec![first(hub, setup, verify)];
-    tasks.extend((1..=4).map(|number| incrementer(hub, number, 'c', &counts)));
+    let mut tasks = vec![first(context, setup, verify)];
+    tasks.extend((1..=4).map(|number| incrementer(context, number, 'c', &counts)));
     tasks
 }
 
 /// Creates a client that increments counters. Its idempotency tokens start with `prefix`.
-pub(super) fn incrementer(hub: &Rc<Hub>, number: u32, prefix: char, counts: &Counts) -> Task {
+pub(super) fn incrementer(
+    context: &Rc<ClientContext>,
+    number: u32,
+    prefix: char,
+    counts: &Counts,
+) -> Task {
     let (counts, turn) = (counts.clone(), Cell::new(0u64));
-    client(hub, number, async move |client| {
+    client(context, number, async move |client| {
         turn.set(turn.get() + 1);
         let token = format!("{prefix}{number}-{}", turn.get());
         increment(client, &token, &counts).await;
@@ -77,7 +82,7 @@ async fn increment(client: &Client, token: &str, counts: &Counts) {
 async fn attempt(client: &Client, session: &Rc<Session>, id: i64, token: &str) -> Result<(), Fail> {
     let mut txn = client.begin_isolated(session, level(client)).await?;
     let table = table(client, session, &txn, "counters").await?;
-    let row = get_to_change(client, session, &mut txn, &table, id).await?;
+    let row = get_for_write(client, session, &mut txn, &table, id).await?;
     let n = row.map_or(i64::MIN, |row| int(&row, 1));
     if client.chance(300) {
         client.pause(100, 60_000).await;

@@ -11,21 +11,21 @@ use aurora_page::{DataType, Value};
 use super::{
     allow_read_only, bank, clients, first, get, int, make_table, populate, register, set, table,
 };
-use crate::database::session::{Client, Fail, Hub, Session, Task};
+use crate::database::session::{Client, ClientContext, Fail, Session, Task};
 
 /// The number of clients that check read-your-writes, each on its own row.
 const OWNERS: i64 = 2;
 /// The maximum number of polls while a reader waits for a replica.
 const POLLS_MAX: u32 = 40;
 
-pub(super) fn start(hub: &Rc<Hub>) -> Vec<Task> {
+pub(super) fn start(context: &Rc<ClientContext>) -> Vec<Task> {
     let counts = register::Counts::default();
     let seen = counts.clone();
     let verify = async move |client: &Client, session: &Rc<Session>| {
         bank::check_rows(client, session).await?;
         register::verify(client, session, &seen).await
     };
-    let mut tasks = vec![first(hub, setup, verify)];
+    let mut tasks = vec![first(context, setup, verify)];
     let work = async |client: &Client, session: &Rc<Session>| {
         allow_read_only(match client.number {
             1..=3 if client.chance(100) => {
@@ -36,9 +36,9 @@ pub(super) fn start(hub: &Rc<Hub>) -> Vec<Task> {
             owner => read_own(client, session, i64::from(owner) - 8).await,
         })
     };
-    tasks.extend(clients(hub, 1..=3, "replicas", work));
-    tasks.extend((4..=5).map(|number| register::incrementer(hub, number, 'r', &counts)));
-    tasks.extend(clients(hub, 6..=7 + OWNERS as u32, "replicas", work));
+    tasks.extend(clients(context, 1..=3, "replicas", work));
+    tasks.extend((4..=5).map(|number| register::incrementer(context, number, 'r', &counts)));
+    tasks.extend(clients(context, 6..=7 + OWNERS as u32, "replicas", work));
     tasks
 }
 
@@ -59,7 +59,7 @@ async fn setup(client: &Client, session: &Rc<Session>) -> Result<(), Fail> {
 /// Checks the bank on the session's engine, and that the snapshot is durable.
 async fn check_rows(client: &Client, session: &Rc<Session>) -> Result<(), Fail> {
     // Skip a lagging replica that has not applied the workload's setup yet.
-    if session.engine().readable() < client.hub.ready_at.get() {
+    if session.engine().readable() < client.context.ready_at.get() {
         return Ok(());
     }
     let txn = client.begin_at(session, Isolation::Snapshot, false).await?;

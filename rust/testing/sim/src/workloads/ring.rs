@@ -6,19 +6,19 @@ use std::rc::Rc;
 use aurora_page::{DataType, Value};
 
 use super::{
-    clients, first, get_to_change, int, level, make_table, populate, read_mode, rows, set, table,
+    clients, first, get_for_write, int, level, make_table, populate, read_mode, rows, set, table,
 };
-use crate::database::session::{Client, Fail, Hub, Session, Task};
+use crate::database::session::{Client, ClientContext, Fail, Session, Task};
 
 const ROWS: i64 = 40;
 
-pub(super) fn start(hub: &Rc<Hub>) -> Vec<Task> {
-    let mut tasks = vec![first(hub, setup, check_rows)];
+pub(super) fn start(context: &Rc<ClientContext>) -> Vec<Task> {
+    let mut tasks = vec![first(context, setup, check_rows)];
     let work = async |client: &Client, session: &Rc<Session>| match client.chance(250) {
         true => check_rows(client, session).await,
         false => swap(client, session).await,
     };
-    tasks.extend(clients(hub, 1..=4, "ring", work));
+    tasks.extend(clients(context, 1..=4, "ring", work));
     tasks
 }
 
@@ -34,7 +34,7 @@ async fn swap(client: &Client, session: &Rc<Session>) -> Result<(), Fail> {
     let a = client.below(ROWS as u64) as i64;
     let mut ids = [a, 0, 0, 0];
     for n in 1..4 {
-        let row = get_to_change(client, session, &mut txn, &ring, ids[n - 1]).await?;
+        let row = get_for_write(client, session, &mut txn, &ring, ids[n - 1]).await?;
         let Some(row) = row else {
             client.fail(format!(
                 "ring: row {} is not there at {}",

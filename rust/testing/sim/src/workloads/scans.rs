@@ -13,14 +13,14 @@ use aurora_store::ScanPage;
 
 use super::load::{self, Known};
 use super::{clients, rows};
-use crate::database::session::{Client, Fail, Hub, Session, Task};
+use crate::database::session::{Client, ClientContext, Fail, Session, Task};
 
 /// The ids of the scanning clients.
 const SCANNERS: std::ops::RangeInclusive<u32> = 11..=12;
 
-pub(super) fn start(hub: &Rc<Hub>) -> Vec<Task> {
+pub(super) fn start(context: &Rc<ClientContext>) -> Vec<Task> {
     let known = load::Shared::default();
-    let mut tasks = load::start_with(hub, &known);
+    let mut tasks = load::start_with(context, &known);
     let work = async move |client: &Client, session: &Rc<Session>| {
         let names = Known::names(&known);
         match names.get(client.below(names.len() as u64) as usize) {
@@ -28,7 +28,7 @@ pub(super) fn start(hub: &Rc<Hub>) -> Vec<Task> {
             None => Ok(()),
         }
     };
-    tasks.extend(clients(hub, SCANNERS, "scans", work));
+    tasks.extend(clients(context, SCANNERS, "scans", work));
     tasks
 }
 
@@ -70,13 +70,13 @@ async fn check_rows(client: &Client, session: &Rc<Session>, name: &str) -> Resul
 fn count(client: &Client, counters: &Counters) {
     let (sealed, patched) = (counters.pages_sealed, counters.pages_patched);
     let plain = counters.pages - sealed - patched;
-    let [all_sealed, all_patched, all_plain] = client.hub.pages_scanned.get();
+    let [all_sealed, all_patched, all_plain] = client.context.pages_scanned.get();
     let all = [
         all_sealed + sealed,
         all_patched + patched,
         all_plain + plain,
     ];
-    client.hub.pages_scanned.set(all);
+    client.context.pages_scanned.set(all);
 }
 
 fn sorted(rows: &[Vec<Value>]) -> Vec<String> {

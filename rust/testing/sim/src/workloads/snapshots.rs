@@ -6,18 +6,18 @@ use aurora_engine::Mode;
 use aurora_page::{DataType, Value};
 
 use super::{clients, first, make_table, populate, rows, set, table};
-use crate::database::session::{Client, Fail, Hub, Session, Task};
+use crate::database::session::{Client, ClientContext, Fail, Session, Task};
 
 const ROWS: i64 = 60;
 
-pub(super) fn start(hub: &Rc<Hub>) -> Vec<Task> {
+pub(super) fn start(context: &Rc<ClientContext>) -> Vec<Task> {
     let verify = async |client: &Client, session: &Rc<Session>| hold(client, session, 1).await;
-    let mut tasks = vec![first(hub, setup, verify)];
-    tasks.extend(clients(hub, 1..=2, "snapshots", change));
+    let mut tasks = vec![first(context, setup, verify)];
+    tasks.extend(clients(context, 1..=2, "snapshots", change));
     let work = async |client: &Client, session: &Rc<Session>| {
         hold(client, session, client.between(2, 5)).await
     };
-    tasks.extend(clients(hub, 3..=5, "snapshots", work));
+    tasks.extend(clients(context, 3..=5, "snapshots", work));
     tasks
 }
 

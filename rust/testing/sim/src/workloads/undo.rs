@@ -10,8 +10,8 @@ use aurora_page::{DataType, Lsn, Value};
 use aurora_redo::History;
 
 use super::{clients, first, int, make_table, read_mode, rows, table, upsert};
-use crate::database::session::{Client, Fail, Hub, Session, Task};
-use crate::world::ORIGIN;
+use crate::database::session::{Client, ClientContext, Fail, Session, Task};
+use crate::simulation::ORIGIN;
 
 const ROWS: u64 = 80;
 const NAME: &str = "undo";
@@ -21,18 +21,18 @@ type RowChange = (i64, Option<i64>);
 /// Every commit that was assigned an LSN, on any timeline.
 type CommitLog = Rc<RefCell<BTreeMap<Lsn, Vec<RowChange>>>>;
 
-pub(super) fn start(hub: &Rc<Hub>) -> Vec<Task> {
+pub(super) fn start(context: &Rc<ClientContext>) -> Vec<Task> {
     let done = CommitLog::default();
     let seen = done.clone();
     let verify = async move |client: &Client, session: &Rc<Session>| {
         check_rows(client, session, &seen).await
     };
-    let mut tasks = vec![first(hub, setup, verify)];
+    let mut tasks = vec![first(context, setup, verify)];
     let work = async move |client: &Client, session: &Rc<Session>| match client.number {
         1..4 => change(client, session, &done).await,
         _ => check_rows(client, session, &done).await,
     };
-    tasks.extend(clients(hub, 1..=5, "undo", work));
+    tasks.extend(clients(context, 1..=5, "undo", work));
     tasks
 }
 

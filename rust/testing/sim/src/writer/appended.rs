@@ -6,27 +6,29 @@ use aurora_node::reference;
 use aurora_page::{Lsn, PageId, unseal};
 use aurora_redo::{History, Record};
 
-use crate::check::model::{Change, Numbered};
-use crate::world::{ORIGIN, World};
+use crate::check::model::{Change, ModelMtr};
+use crate::simulation::{ORIGIN, Simulation};
 
-impl World {
+impl Simulation {
     /// Checks the engines' new MTRs, records them in the model and sends them to the copies.
     pub(crate) fn collect_appended(&mut self) {
-        let Some(base) = &self.base else { return };
-        for session in base.sessions.clone() {
+        let Some(database) = &self.database else {
+            return;
+        };
+        for session in database.sessions.clone() {
             let appended = session.volume.take_appended();
             if appended.is_empty() {
                 continue;
             }
             for one in appended {
                 let (id, epoch) = (session.id, session.epoch);
-                let aurora_proto::Numbered { base, last } = one.numbered;
+                let aurora_proto::AssignedLsns { base, last } = one.numbered;
                 self.note(format_args!("{id} numbers {base}..{last}"));
                 let page_bytes = self.config.page_bytes;
-                if let Some(what) = self.unchained(&session.history, &one.records) {
+                if let Some(what) = self.find_broken_back_link(&session.history, &one.records) {
                     self.fail(what);
                 }
-                if let Some(what) = self.unstored(epoch, &one.records) {
+                if let Some(what) = self.find_unstored_blob(epoch, &one.records) {
                     self.fail(what);
                 }
                 let changes: Vec<(PageId, Change)> = one
@@ -34,7 +36,7 @@ impl World {
                     .into_iter()
                     .map(|record| (record.page, self.change_of(record, page_bytes)))
                     .collect();
-                let mtr = Numbered {
+                let mtr = ModelMtr {
                     origin: ORIGIN,
                     base,
                     last,
@@ -50,7 +52,7 @@ impl World {
                         mtr.time_us
                     ));
                 }
-                if let Err(what) = self.model.numbered(mtr, &changes) {
+                if let Err(what) = self.model.record_mtr(mtr, &changes) {
                     self.fail(what);
                 }
             }
@@ -64,9 +66,9 @@ impl World {
 
     /// Converts a record to a change of the model. A blob reference is resolved to its page.
     fn change_of(&self, record: Record, page_bytes: usize) -> Change {
-        let base = self.base.as_ref();
+        let database = self.database.as_ref();
         let loaded = reference(&record).and_then(|(blob, index)| {
-            let blobs = base?.hub.blobs.borrow();
+            let blobs = database?.context.blobs.borrow();
             let sealed = blobs.get(&blob)?.pages.get(index)?.clone();
             unseal(&sealed, record.page, page_bytes).ok()
         });
@@ -77,7 +79,7 @@ impl World {
     }
 
     /// Reports a record whose back link is not its page's newest change [5].
-    fn unchained(&self, history: &History, records: &[Record]) -> Option<String> {
+    fn find_broken_back_link(&self, history: &History, records: &[Record]) -> Option<String> {
         let mut newest: BTreeMap<PageId, Lsn> = BTreeMap::new();
         for record in records {
             let before = newest.insert(record.page, record.lsn);

@@ -6,14 +6,14 @@
 //!
 //! The model needs no update: it keeps every record, and the timeline selects the valid ones.
 
-use aurora_control::forget_before_us;
+use aurora_control::timeline_expiry_cutoff_us;
 use aurora_page::Lsn;
 use aurora_proto::{Manifest, MetaStore, NodeSet};
 use aurora_redo::History;
 
-use crate::check::model::Numbered;
+use crate::check::model::ModelMtr;
 use crate::injected_bug::InjectedBug;
-use crate::world::World;
+use crate::simulation::Simulation;
 use crate::writer::instance::{Instance, Phase};
 
 /// How long database runs retain abandoned timelines.
@@ -25,17 +25,17 @@ const RECENT: usize = 30;
 #[derive(Clone, Debug)]
 enum Target {
     /// The current timeline.
-    Present,
+    Current,
     /// The abandoned timeline with this index.
-    Left(usize),
+    Abandoned(usize),
     /// A named snapshot.
     Snapshot(String),
 }
 
-impl World {
+impl Simulation {
     /// Randomly backtracks, creates or deletes a snapshot, or expires old history.
     pub(crate) fn backtrack_fault(&mut self) {
-        match self.chaos.below(100) {
+        match self.fault_rng.below(100) {
             0..60 => self.backtrack_anywhere(),
             60..75 => self.snapshot(),
             _ if self.is_database() => self.expire_abandoned(),
@@ -49,8 +49,8 @@ impl World {
         self.check_nothing_lost();
         let Some(id) = self.writer() else { return };
         let latest = self.meta.latest();
-        let before_us = forget_before_us(self.queue.now_us() as i64, WINDOW_US);
-        let Some(next) = latest.forgetting(before_us) else {
+        let before_us = timeline_expiry_cutoff_us(self.queue.now_us() as i64, WINDOW_US);
+        let Some(next) = latest.without_expired_timelines(before_us) else {
             return;
         };
         if self.meta.cas(latest.version, &next).is_err() {
@@ -59,7 +59,7 @@ impl World {
         self.note(format_args!(
             "what was left before {before_us} is forgotten"
         ));
-        self.model.give_up(|origin, lsn| {
+        self.model.expire_mtrs(|origin, lsn| {
             next.histories()
                 .any(|history| history.contains(origin, lsn))
         });
@@ -73,10 +73,10 @@ impl World {
         let Some((latest, vdl)) = self.as_open() else {
             return;
         };
-        let Some(at) = self.pick_target_lsn(&latest, &Target::Present, vdl) else {
+        let Some(at) = self.pick_target_lsn(&latest, &Target::Current, vdl) else {
             return;
         };
-        self.backtrack_to(&latest, vdl, &Target::Present, at);
+        self.backtrack_to(&latest, vdl, &Target::Current, at);
     }
 
     /// Backtracks to a random target: on the current timeline, on an abandoned one, or a snapshot.
@@ -85,12 +85,12 @@ impl World {
             return;
         };
         let (left, snapshots) = (latest.abandoned.len(), latest.snapshots.len());
-        let target = match self.chaos.below(10) {
-            0..5 if left > 0 => Target::Left(self.chaos.index(left)),
+        let target = match self.fault_rng.below(10) {
+            0..5 if left > 0 => Target::Abandoned(self.fault_rng.index(left)),
             5..7 if snapshots > 0 => {
-                Target::Snapshot(self.chaos.pick(&latest.snapshots).name.clone())
+                Target::Snapshot(self.fault_rng.pick(&latest.snapshots).name.clone())
             }
-            _ => Target::Present,
+            _ => Target::Current,
         };
         let Some(at) = self.pick_target_lsn(&latest, &target, vdl) else {
             return;
@@ -102,7 +102,11 @@ impl World {
     /// unfinished.
     pub(crate) fn as_open(&mut self) -> Option<(Manifest, Lsn)> {
         // Wait for the workload's setup, so that no backtrack removes the tables that its clients need.
-        if self.base.as_ref().is_some_and(|base| !base.hub.ready.get()) {
+        if self
+            .database
+            .as_ref()
+            .is_some_and(|database| !database.context.ready.get())
+        {
             return None;
         }
         let (_, vdl, _) = self.writer_position()?;
@@ -112,8 +116,8 @@ impl World {
     /// Picks a recent commit in `target` that is a valid target.
     fn pick_target_lsn(&mut self, latest: &Manifest, target: &Target, vdl: Lsn) -> Option<Lsn> {
         let history = match target {
-            Target::Present => latest.history.clip(vdl),
-            Target::Left(past) => latest.abandoned[*past].history.clone(),
+            Target::Current => latest.history.clip(vdl),
+            Target::Abandoned(past) => latest.abandoned[*past].history.clone(),
             Target::Snapshot(name) => {
                 let kept = latest.snapshot(name).map(|kept| kept.lsn);
                 return kept.filter(|lsn| *lsn >= self.setup_lsn());
@@ -122,7 +126,7 @@ impl World {
         let least = latest.collection_floor.max(self.setup_lsn());
         let shared = match target {
             // Skip commits that are on the current timeline too: they would not resume the abandoned one.
-            Target::Left(_) => history.common_prefix(&latest.history),
+            Target::Abandoned(_) => history.common_prefix(&latest.history),
             _ => Lsn::NONE,
         };
         let commits = self.model.mtrs().filter(|mtr| {
@@ -130,26 +134,26 @@ impl World {
         });
         let commits: Vec<Lsn> = commits.map(|mtr| mtr.last).collect();
         let recent = &commits[commits.len().saturating_sub(RECENT)..];
-        (!recent.is_empty()).then(|| *self.chaos.pick(recent))
+        (!recent.is_empty()).then(|| *self.fault_rng.pick(recent))
     }
 
     /// The LSN at which the workload's setup ended. No backtrack may go below it.
     fn setup_lsn(&self) -> Lsn {
-        let base = self.base.as_ref();
-        base.map_or(Lsn::NONE, |base| base.hub.ready_at.get())
+        let database = self.database.as_ref();
+        database.map_or(Lsn::NONE, |database| database.context.ready_at.get())
     }
 
     fn backtrack_to(&mut self, latest: &Manifest, vdl: Lsn, target: &Target, at: Lsn) {
         let now_us = self.abandon_time_us();
         let edited = match target {
-            Target::Present => latest.backtracked(at, vdl, now_us),
-            Target::Left(past) => latest.forwarded(*past, at, vdl, now_us),
+            Target::Current => latest.backtracked(at, vdl, now_us),
+            Target::Abandoned(past) => latest.forwarded(*past, at, vdl, now_us),
             Target::Snapshot(name) => latest.backtracked_to(name, vdl, now_us),
         };
         let Ok(next) = edited else { return };
         let left = match target {
-            Target::Present => latest.history.clone(),
-            Target::Left(past) => latest.abandoned[*past].history.clone(),
+            Target::Current => latest.history.clone(),
+            Target::Abandoned(past) => latest.abandoned[*past].history.clone(),
             Target::Snapshot(name) => match latest.snapshot(name) {
                 Some(kept) => kept.history.clone(),
                 None => return,
@@ -170,7 +174,7 @@ impl World {
             let acked = machine.acked.values_mut();
             acked.for_each(|acked| *acked = shared.min(*acked));
         }
-        self.report.travels += 1;
+        self.report.backtracks += 1;
         self.report.resumed += u64::from(!next.resumed().is_none());
         self.note(format_args!(
             "from {vdl} to {at}, {target:?}: {}",
@@ -184,7 +188,7 @@ impl World {
 
     /// Checks that the new timeline has exactly the MTRs of `history` up to `at` [3]. Returns the violation, if any.
     fn timeline_mismatch(&self, history: &History, at: Lsn, next: &Manifest) -> Option<String> {
-        let differs = |mtr: &&Numbered| {
+        let differs = |mtr: &&ModelMtr| {
             let happened = |lsn: Lsn| lsn <= at && history.contains(mtr.origin, lsn);
             let counts = |lsn: Lsn| next.history.contains(mtr.origin, lsn);
             [mtr.base, mtr.last]

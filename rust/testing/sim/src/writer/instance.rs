@@ -18,14 +18,14 @@ use parking_lot::MutexGuard;
 use crate::env::meta::MetaLink;
 use crate::env::net::InstanceId;
 use crate::injected_bug::InjectedBug;
-use crate::writer::random_mtrs::Heads;
+use crate::writer::random_mtrs::LatestPages;
 use crate::writer::volume::SimVolume;
 
 /// How long a recovery waits for the remaining copies once it has a quorum.
-pub(crate) const PATIENCE_US: u64 = 30_000;
+pub(crate) const STRAGGLER_WAIT_US: u64 = 30_000;
 /// How long a recovery waits for the remaining copies if those that answered have crashed and so may have lost WAL
-/// writes. Applies only with `is_cautious`.
-pub(crate) const CRASHED_US: u64 = 120_000;
+/// writes. Applies only with `distrusts_crashed_nodes`.
+pub(crate) const POST_CRASH_WAIT_US: u64 = 120_000;
 /// How long a recovery re-replicates before it starts over.
 const COPYING_US_MAX: u64 = 200_000;
 
@@ -49,7 +49,7 @@ pub struct Writing {
     /// The volume with the production writer.
     pub volume: Arc<SimVolume>,
     /// The latest version of each page, including changes that are not durable yet.
-    pub heads: Heads,
+    pub latest_pages: LatestPages,
     /// The writer's manifest, and its view of each node's epoch and progress.
     pub roster: Roster,
     /// The state of the trimming of log-only copies.
@@ -103,7 +103,7 @@ pub struct Instance {
     /// starts over much later, which is safe but too slow for the bound on failover time.
     pub(crate) awaits_quorum: bool,
     /// Whether recovery assumes that a crashed node may have lost the last writes to its WAL.
-    pub(crate) is_cautious: bool,
+    pub(crate) distrusts_crashed_nodes: bool,
     /// When it took its epoch.
     pub(crate) began_us: u64,
     /// The LSN of each group's last record, as found by this instance's recovery.
@@ -112,17 +112,17 @@ pub struct Instance {
     /// The manifest that the instance has read, and will replace by CAS to claim the next epoch.
     read: Option<Manifest>,
     bug: Option<InjectedBug>,
-    pace: u64,
+    time_scale: u64,
 }
 
 impl Instance {
     /// Creates an instance that will recover the volume.
-    pub fn new(id: InstanceId, bug: Option<InjectedBug>, pace: u64) -> Instance {
+    pub fn new(id: InstanceId, bug: Option<InjectedBug>, time_scale: u64) -> Instance {
         Instance {
             id,
             manifests: ManifestWriter::new(id.0.into()),
             bug,
-            pace,
+            time_scale,
             ..Instance::default()
         }
     }
@@ -132,17 +132,17 @@ impl Instance {
         id: InstanceId,
         manifest: &Manifest,
         bug: Option<InjectedBug>,
-        pace: u64,
+        time_scale: u64,
     ) -> Instance {
         let start = WriterStart::of_new(manifest, BYTES_IN_FLIGHT_MAX);
-        let mut first = Instance::new(id, bug, pace);
+        let mut first = Instance::new(id, bug, time_scale);
         first.epoch = manifest.epoch;
         first.phase = Phase::Writing(Box::new(Writing::new(start, manifest.clone(), bug)));
         first
     }
 
     /// Whether the instance has not ended.
-    pub fn lives(&self) -> bool {
+    pub fn is_alive(&self) -> bool {
         !matches!(self.phase, Phase::Dead)
     }
 
@@ -198,16 +198,16 @@ impl Instance {
             _ => replace,
         };
         let patience = Patience {
-            stragglers_us: PATIENCE_US,
+            stragglers_us: STRAGGLER_WAIT_US,
             write_quorum_us: u64::from(self.awaits_quorum) * COPYING_US_MAX,
-            copying_us: COPYING_US_MAX * self.pace.min(20),
+            copying_us: COPYING_US_MAX * self.time_scale.min(20),
         };
         match Opener::new(&next, replace, patience, now_us) {
             Ok(mut opener) => {
-                if self.is_cautious {
+                if self.distrusts_crashed_nodes {
                     opener.beware(Caution {
-                        crashed_us: CRASHED_US,
-                        damaged_us: Some(CRASHED_US),
+                        crashed_us: POST_CRASH_WAIT_US,
+                        damaged_us: Some(POST_CRASH_WAIT_US),
                         ..Caution::default()
                     });
                 }
@@ -241,7 +241,7 @@ impl Instance {
         }
     }
 
-    /// Runs one tick of the recovery. Does nothing for a writer, whose ticks `World` runs.
+    /// Runs one tick of the recovery. Does nothing for a writer, whose ticks `Simulation` runs.
     pub fn tick(&mut self, meta: MetaLink<'_>, now_us: u64, sends: &mut Vec<Send>) -> Step {
         let (id, Phase::Recovering(opener)) = (self.id, &mut self.phase) else {
             return Step::Nothing;
@@ -254,8 +254,8 @@ impl Instance {
                 self.phase = Phase::Start;
                 Step::Note(format!("{id} starts over"))
             }
-            Err(error @ (RecoveryError::Hole { .. } | RecoveryError::Lacking { .. }))
-                if self.is_cautious =>
+            Err(error @ (RecoveryError::Hole { .. } | RecoveryError::MissingCommit { .. }))
+                if self.distrusts_crashed_nodes =>
             {
                 self.phase = Phase::Start;
                 Step::Note(format!("{id} starts over: {error}"))
@@ -311,8 +311,8 @@ impl Instance {
             let kept = opened.history.clip(plan.vdl());
             opened.history = kept.branch(plan.vdl(), opened.origin, 0);
         }
-        if let Some(cut) = plan.cut().filter(|_| self.is_cautious) {
-            opened.note_cut(cut);
+        if let Some(cut) = plan.cut().filter(|_| self.distrusts_crashed_nodes) {
+            opened.record_cut(cut);
         }
         let groups = (0..opened.pgs.len() as u32).map(PgId);
         let found = groups.map(|pg| plan.tail(pg)).collect();
@@ -349,9 +349,9 @@ impl Instance {
     }
 
     /// Tells the recovery that a fenced node has crashed, and so may have lost acknowledged records.
-    pub fn on_doubt(&mut self, node: NodeId) {
+    pub fn on_crash_reported(&mut self, node: NodeId) {
         if let Phase::Recovering(opener) = &mut self.phase {
-            opener.on_doubt(node);
+            opener.on_crash_reported(node);
         }
     }
 
@@ -365,10 +365,10 @@ impl Instance {
             return Step::Violation(format!("an inventory is refused: {error}"));
         }
         if self.bug == Some(InjectedBug::RecoveryFromTwo) {
-            let mut silent = opener.unfenced();
-            silent.retain(|(of, _)| *of == pg);
+            let mut unfenced = opener.unfenced();
+            unfenced.retain(|(of, _)| *of == pg);
             // Once two of six have answered, forge empty inventories for the rest.
-            for (pg, node) in silent.iter().copied().filter(|_| silent.len() == 4) {
+            for (pg, node) in unfenced.iter().copied().filter(|_| unfenced.len() == 4) {
                 let nothing = Inventory {
                     pg,
                     node,
@@ -393,7 +393,7 @@ impl Instance {
                 let before = writing.writer().vdl();
                 writing.writer().on_ack(from, ack);
                 if three {
-                    writing.forge_fourth(ack);
+                    writing.forge_fourth_ack(ack);
                 }
                 let points = writing.writer().points();
                 if !points.ordered() {
@@ -434,7 +434,7 @@ impl Writing {
         let (writer, geometry) = (Writer::new(start), manifest.geometry());
         Writing {
             volume: SimVolume::new(writer, &manifest.history, geometry, bug),
-            heads: Heads::new(),
+            latest_pages: LatestPages::new(),
             roster: Roster::new(manifest),
             tail_trim: TailTrim::default(),
             appended: 0,
@@ -466,7 +466,7 @@ impl Writing {
     }
 
     /// For the injected bug `QuorumOfThree`: forges acknowledgements, so that records on three copies count as durable.
-    fn forge_fourth(&mut self, ack: &Ack) {
+    fn forge_fourth_ack(&mut self, ack: &Ack) {
         let Some(nodes) = self.writer().membership(ack.pg).map(|m| m.nodes()) else {
             return;
         };

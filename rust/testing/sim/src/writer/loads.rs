@@ -15,7 +15,7 @@ use aurora_redo::{BlobId, Mtr, PgId, Prev};
 use crate::check::model::{Change, Content, Row};
 use crate::env::net::InstanceId;
 use crate::env::rng::Rng;
-use crate::world::World;
+use crate::simulation::Simulation;
 use crate::writer::instance::Instance;
 use crate::writer::random_mtrs::Draft;
 
@@ -53,9 +53,9 @@ impl Loads {
     }
 }
 
-impl World {
+impl Simulation {
     /// Starts and advances loads. A load whose writer is gone is dropped, and GC removes its blob.
-    pub(crate) fn tend_loads(&mut self) {
+    pub(crate) fn tick_loads(&mut self) {
         let writer = self.writer().filter(|_| !self.ending);
         let Some(mut loads) = self.loads.take() else {
             return;
@@ -116,12 +116,12 @@ impl World {
         let Some(load) = loads.open.get(&blob) else {
             return;
         };
-        if let Some(sends) = self.lacking_requests(id, &load.upload) {
+        if let Some(sends) = self.pending_blob_requests(id, &load.upload) {
             return self.send(id, sends);
         }
         if let Some(load) = loads.open.remove(&blob) {
             let draft = self.refer(load);
-            self.number(id, draft);
+            self.append_and_record(id, draft);
         }
     }
 

@@ -13,7 +13,7 @@ use aurora_proto::NodeSet;
 
 use crate::env::net::InstanceId;
 use crate::env::rng::Rng;
-use crate::world::World;
+use crate::simulation::Simulation;
 use crate::writer::volume::SimVolume;
 
 /// The number of request rounds after which a query is dropped.
@@ -22,7 +22,7 @@ const WRITERS_MAX: usize = 2;
 
 /// The queries of a run.
 #[derive(Debug)]
-pub(crate) struct Questions {
+pub(crate) struct ServerQueries {
     rng: Rng,
     writers: BTreeMap<InstanceId, Arc<SimVolume>>,
     asked: u64,
@@ -35,11 +35,11 @@ struct Open {
     by: InstanceId,
     volume: Arc<SimVolume>,
     rounds: u32,
-    question: Question,
+    question: ServerQuery,
 }
 
 #[derive(Debug)]
-enum Question {
+enum ServerQuery {
     /// A writer's check that its epoch is still current. The second field is a later epoch that had already
     /// acknowledged a commit, if any. The check must then not succeed.
     Epoch(EpochCheck, Option<u64>),
@@ -47,9 +47,9 @@ enum Question {
     Commit(CommitSearch, Lsn),
 }
 
-impl Questions {
-    pub(crate) fn new(rng: Rng) -> Questions {
-        Questions {
+impl ServerQueries {
+    pub(crate) fn new(rng: Rng) -> ServerQueries {
+        ServerQueries {
             rng,
             writers: BTreeMap::new(),
             asked: 0,
@@ -58,9 +58,9 @@ impl Questions {
     }
 }
 
-impl World {
+impl Simulation {
     /// Starts new queries, and resends the requests of unanswered ones.
-    pub(crate) fn ask_questions(&mut self) {
+    pub(crate) fn send_server_queries(&mut self) {
         let Some(mut questions) = self.questions.take() else {
             return;
         };
@@ -86,11 +86,11 @@ impl World {
         for (&read, open) in &mut questions.open {
             open.rounds += 1;
             let (request, nodes): (_, NodeSet) = match &open.question {
-                Question::Epoch(check, _) => {
+                ServerQuery::Epoch(check, _) => {
                     let nodes = self.home.keys().copied().filter(|it| check.awaits(*it));
                     (ToNode::Confirm { read }, nodes.collect())
                 }
-                Question::Commit(search, _) => search.request(&open.volume.writer(), read),
+                ServerQuery::Commit(search, _) => search.request(&open.volume.writer(), read),
             };
             let sends = nodes.iter().map(|node| (node, request.clone()));
             self.send(open.by, sends.collect());
@@ -98,15 +98,15 @@ impl World {
         self.questions = Some(questions);
     }
 
-    fn epoch_check(&self, volume: &SimVolume) -> Question {
+    fn epoch_check(&self, volume: &SimVolume) -> ServerQuery {
         let acknowledged = self.model.mtrs().filter(|mtr| mtr.acknowledged);
         let later = acknowledged.map(|mtr| mtr.epoch).max();
         let later = later.filter(|epoch| *epoch > volume.writer().epoch());
-        Question::Epoch(EpochCheck::default(), later)
+        ServerQuery::Epoch(EpochCheck::default(), later)
     }
 
     /// Creates a search for a commit so recent that some copies may not have it yet.
-    fn search(&self, rng: &mut Rng) -> Option<Question> {
+    fn search(&self, rng: &mut Rng) -> Option<ServerQuery> {
         let (id, vdl, history) = self.writer_position()?;
         let at = Lsn(vdl.0.saturating_sub(rng.below(20)));
         let commits = self.model.mtrs().filter(|mtr| mtr.last <= at);
@@ -114,7 +114,7 @@ impl World {
         let expected = commits.map(|mtr| mtr.last).max()?;
         let writer = self.instances[&id].written()?.writer();
         let search = CommitSearch::new(CommitQuery::AtLsn(at), history, &writer);
-        Some(Question::Commit(search, expected))
+        Some(ServerQuery::Commit(search, expected))
     }
 
     /// Handles a node's reply to a query, and checks the result once the query is complete.
@@ -128,13 +128,13 @@ impl World {
         };
         let (by, writer) = (open.by, open.volume.writer());
         let violation = match (&mut open.question, message) {
-            (Question::Epoch(check, later), ToInstance::Promised { epoch, .. }) => {
+            (ServerQuery::Epoch(check, later), ToInstance::Promised { epoch, .. }) => {
                 if !check.on_promised(&writer, node, epoch) {
                     return;
                 }
                 later.map(|it| format!("[18] {by} confirms its epoch after a commit of e{it}"))
             }
-            (Question::Commit(search, expected), ToInstance::Commit { found: Ok(it), .. }) => {
+            (ServerQuery::Commit(search, expected), ToInstance::Commit { found: Ok(it), .. }) => {
                 search.on_found(&writer, node, &it);
                 if !search.is_done() {
                     return;

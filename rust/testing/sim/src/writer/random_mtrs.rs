@@ -9,7 +9,7 @@ use crate::check::model::{Change, Content, NOTE_BYTES_MAX, Row, Table};
 use crate::env::rng::Rng;
 
 /// The writer's latest version of every page, durable or not.
-pub type Heads = BTreeMap<PageId, (Lsn, Content)>;
+pub type LatestPages = BTreeMap<PageId, (Lsn, Content)>;
 
 /// An MTR that has no LSNs yet, and its effects.
 #[derive(Debug)]
@@ -23,7 +23,13 @@ pub struct Draft {
 }
 
 /// Generates a random MTR that changes pages with ids below `pages`.
-pub fn draft(rng: &mut Rng, table: &Table, heads: &Heads, pages: u64, time_us: i64) -> Draft {
+pub fn draft(
+    rng: &mut Rng,
+    table: &Table,
+    latest_pages: &LatestPages,
+    pages: u64,
+    time_us: i64,
+) -> Draft {
     let mut draft = Draft {
         mtr: Mtr::new(time_us),
         changes: Vec::new(),
@@ -38,7 +44,7 @@ pub fn draft(rng: &mut Rng, table: &Table, heads: &Heads, pages: u64, time_us: i
     };
     for _ in 0..records {
         let page = PageId(hot_or_cold(rng, pages));
-        let (lsn, numbered) = heads.get(&page).cloned().unwrap_or_default();
+        let (lsn, numbered) = latest_pages.get(&page).cloned().unwrap_or_default();
         let content = draft.after.entry(page).or_insert(numbered);
         let change = draw(rng, table, content);
         let prev = match last.get(&page) {

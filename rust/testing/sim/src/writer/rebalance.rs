@@ -2,7 +2,7 @@
 
 use aurora_control::moves::Step;
 use aurora_control::nodes::next_members;
-use aurora_control::{Geometry, geometry};
+use aurora_control::{QuorumChange, next_quorum_change};
 use aurora_coordinator::{Change, MemberChange, Members, Outcome};
 use aurora_page::injected_bug::Bug;
 use aurora_proto::{Manifest, Membership, MetaStore, NodeId, NodeSet};
@@ -10,15 +10,15 @@ use aurora_redo::PgId;
 
 use crate::env::net::InstanceId;
 use crate::injected_bug::InjectedBug;
-use crate::world::World;
+use crate::simulation::Simulation;
 use crate::writer::instance::{self, Instance};
 
 /// A membership change in progress, and the writer that started it.
-pub(crate) type Regrouping = (InstanceId, MemberChange);
+pub(crate) type PendingMemberChange = (InstanceId, MemberChange);
 
 /// The simulator's implementation of [`Members`], for the current writer.
 struct MembershipDriver<'w> {
-    world: &'w mut World,
+    sim: &'w mut Simulation,
     writer: InstanceId,
     manifest: Manifest,
 }
@@ -33,28 +33,24 @@ impl Members for MembershipDriver<'_> {
     fn advance(&mut self, next: Manifest) -> Result<(), ()> {
         // Occasionally simulate a metadata store error, after which the writer cannot know whether the change was
         // stored.
-        if !self.world.ending && self.world.chaos.chance(50) {
+        if !self.sim.ending && self.sim.fault_rng.chance(50) {
             return Err(());
         }
-        self.world
+        self.sim
             .meta
             .cas(self.manifest.version, &next)
             .map_err(drop)?;
-        self.world
-            .writing_of(self.writer)
-            .ok_or(())?
-            .roster
-            .manifest = next.clone();
+        self.sim.writing_of(self.writer).ok_or(())?.roster.manifest = next.clone();
         self.manifest = next;
         Ok(())
     }
 
     fn prepare(&mut self, next: &[(PgId, Membership)]) -> bool {
-        (self.world.writing_of(self.writer)).is_some_and(|it| it.writer().prepare_all(next))
+        (self.sim.writing_of(self.writer)).is_some_and(|it| it.writer().prepare_all(next))
     }
 
     fn set(&mut self, members: &[(PgId, Membership)]) {
-        let Some(writing) = self.world.writing_of(self.writer) else {
+        let Some(writing) = self.sim.writing_of(self.writer) else {
             return;
         };
         let (from, mut to) = (writing.writer().vdl(), None);
@@ -62,39 +58,39 @@ impl Members for MembershipDriver<'_> {
             writing.roster.uninstalled = writing.roster.uninstalled.union(members.nodes());
             to = writing.writer().set_membership(*pg, members.clone()).or(to);
         }
-        self.world.check_quorum_of_opening(from);
+        self.sim.check_quorum_of_opening(from);
         if let Some(to) = to {
-            (self.world).on_step(self.writer, instance::Step::Durable { from, to });
+            (self.sim).on_step(self.writer, instance::Step::Durable { from, to });
         }
     }
 
     fn create_copy(&mut self, pg: PgId, node: NodeId) -> Result<(), ()> {
         // Drop any stale copy first. The node still has one if its machine was down when an earlier copy moved away.
-        self.world.drop_copy(pg, node);
-        let machine = &mut self.world.machines[self.world.home[&node]];
+        self.sim.drop_copy(pg, node);
+        let machine = &mut self.sim.machines[self.sim.home[&node]];
         machine.alive(node).ok_or(())?.copy(pg);
         Ok(())
     }
 
     fn drop_copy(&mut self, pg: PgId, node: NodeId) {
         if !self.has_servers() {
-            self.world.drop_copy(pg, node);
-            if let Some(writing) = self.world.writing_of(self.writer) {
+            self.sim.drop_copy(pg, node);
+            if let Some(writing) = self.sim.writing_of(self.writer) {
                 writing.roster.drop_copy(pg, node);
             }
         }
     }
 
     fn has_servers(&self) -> bool {
-        self.world.servers.is_some()
+        self.sim.servers.is_some()
     }
 
     fn admit(&mut self, copies: &[(PgId, NodeId)], version: u64) -> bool {
-        self.world.admit(self.writer, copies, version)
+        self.sim.admit(self.writer, copies, version)
     }
 }
 
-impl World {
+impl Simulation {
     /// The zone of a node.
     pub(crate) fn zone_of(&self, node: NodeId) -> u16 {
         (u32::from(node.0) * 3 / u32::from(self.config.nodes)) as u16
@@ -110,21 +106,23 @@ impl World {
         if self.config.beyond {
             return true;
         }
-        let out = self.meta.latest().out();
-        let harmed = self.harmed.with(node);
-        let counted = harmed.difference(out).len();
-        let room = self.harmed.len() < self.harmed_max() && (out.is_empty() || counted <= 2);
+        let out = self.meta.latest().excluded_nodes();
+        let data_loss_nodes = self.data_loss_nodes.with(node);
+        let counted = data_loss_nodes.difference(out).len();
+        let room = self.data_loss_nodes.len() < self.data_loss_nodes_max()
+            && (out.is_empty() || counted <= 2);
         // Count an excluded zone as lost too, because it lacks the records that log-only copies have discarded since
         // its exclusion.
-        room && self.leaves_full(harmed.union(out))
+        room && self.full_copy_survives(data_loss_nodes.union(out))
     }
 
-    /// Whether a full copy survives the loss of `harmed`. With log-only copies, only one zone plus one node may be
+    /// Whether a full copy survives the loss of `data_loss_nodes`. With log-only copies, only one zone plus one node may be
     /// lost, not any three nodes.
-    pub(crate) fn leaves_full(&self, harmed: NodeSet) -> bool {
-        let one_more = |zone: u16| harmed.difference(self.nodes_of_zone(zone)).len() <= 1;
+    pub(crate) fn full_copy_survives(&self, data_loss_nodes: NodeSet) -> bool {
+        let one_more = |zone: u16| data_loss_nodes.difference(self.nodes_of_zone(zone)).len() <= 1;
         // If copies may change zones, one zone plus one node may hold all three full copies.
-        let may_be_all = self.config.across_zones && harmed.difference(self.tails).len() > 2;
+        let may_be_all =
+            self.config.across_zones && data_loss_nodes.difference(self.tails).len() > 2;
         self.tails.is_empty() || (0..3).any(one_more) && !may_be_all
     }
 
@@ -138,9 +136,10 @@ impl World {
     }
 
     /// Chooses a membership change and prepares it.
-    pub(crate) fn begin_regrouping(&mut self) {
+    pub(crate) fn begin_member_change(&mut self) {
         let Some(writer) = self.writer() else { return };
-        if !self.config.regroup || self.config.kind.is_managed() || self.is_regrouping(writer) {
+        if !self.config.regroup || self.config.kind.is_managed() || self.is_changing_members(writer)
+        {
             return;
         }
         self.ask_members(writer);
@@ -150,8 +149,8 @@ impl World {
     }
 
     /// Whether this writer has a membership change that is still waiting for its quorums.
-    pub(crate) fn is_regrouping(&self, writer: InstanceId) -> bool {
-        self.regrouping
+    pub(crate) fn is_changing_members(&self, writer: InstanceId) -> bool {
+        self.member_change
             .as_ref()
             .is_some_and(|(by, _)| *by == writer)
     }
@@ -161,7 +160,7 @@ impl World {
         let manifest = self.meta.latest();
         let epoch = self.writing_of(writer)?.writer().epoch();
         (epoch == manifest.epoch).then_some(MembershipDriver {
-            world: self,
+            sim: self,
             writer,
             manifest: (*manifest).clone(),
         })
@@ -174,12 +173,12 @@ impl World {
             return;
         };
         let newcomers = begun.is_admitted().then(|| begun.change().newcomers());
-        self.regrouping = Some((writer, begun));
+        self.member_change = Some((writer, begun));
         self.regroup();
-        self.check_newcomers(writer, &newcomers.unwrap_or_default());
+        self.check_new_members(writer, &newcomers.unwrap_or_default());
     }
 
-    fn check_newcomers(&mut self, writer: InstanceId, newcomers: &[(PgId, NodeId)]) {
+    fn check_new_members(&mut self, writer: InstanceId, newcomers: &[(PgId, NodeId)]) {
         for &(pg, to) in newcomers {
             self.repeat_old_acks(to, Some(pg));
             self.check_counted(writer, to, Some(pg));
@@ -190,7 +189,7 @@ impl World {
     /// otherwise never learn of hydration progress or lost acknowledgements.
     fn ask_members(&mut self, writer: InstanceId) {
         let manifest = self.meta.latest();
-        if !manifest.out().is_empty() || !manifest.pgs.iter().all(Membership::settled) {
+        if !manifest.excluded_nodes().is_empty() || !manifest.pgs.iter().all(Membership::settled) {
             self.ask_all_members(writer);
         }
     }
@@ -227,14 +226,16 @@ impl World {
             };
             return Some(one_step(pg, next.ok()?, leaves, false));
         }
-        match geometry(&manifest, self.silent(), complete) {
-            Some(Geometry::Narrow { nodes, .. }) if self.ending || !self.may_narrow(nodes) => {
+        match next_quorum_change(&manifest, self.unreachable_nodes(), complete) {
+            Some(QuorumChange::ExcludeZone { nodes, .. })
+                if self.ending || !self.may_exclude_zone(nodes) =>
+            {
                 return None;
             }
             Some(change) => return Some(Change::Zones(change)),
             None => {}
         }
-        if self.ending || !manifest.out().is_empty() {
+        if self.ending || !manifest.excluded_nodes().is_empty() {
             return None;
         }
         // Sometimes exclude a healthy zone. A false suspicion must not affect correctness.
@@ -243,8 +244,8 @@ impl World {
             let nodes = self.nodes_of_zone(zone).intersection(manifest.members());
             let zone = zone.to_string();
             return self
-                .may_narrow(nodes)
-                .then_some(Change::Zones(Geometry::Narrow { zone, nodes }));
+                .may_exclude_zone(nodes)
+                .then_some(Change::Zones(QuorumChange::ExcludeZone { zone, nodes }));
         }
         let pg = PgId(self.work.index(manifest.pgs.len()) as u32);
         let members: Vec<NodeId> = manifest.membership(pg)?.nodes().iter().collect();
@@ -264,7 +265,7 @@ impl World {
         if !self.config.regroup || self.servers.is_some() {
             return;
         }
-        let coming = (self.regrouping.as_ref()).map(|(_, it)| it.change().newcomers());
+        let coming = (self.member_change.as_ref()).map(|(_, it)| it.change().newcomers());
         let (coming, all): (_, NodeSet) = (
             coming.unwrap_or_default(),
             self.home.keys().copied().collect(),
@@ -289,23 +290,23 @@ impl World {
     }
 
     /// The nodes whose outgoing links are cut or whose machine is down.
-    pub(crate) fn silent(&self) -> NodeSet {
+    pub(crate) fn unreachable_nodes(&self) -> NodeSet {
         let silent =
             |(id, home): &(&NodeId, &usize)| self.net.is_cut(**id) || !self.machines[**home].up;
         self.home.iter().filter(silent).map(|(id, _)| *id).collect()
     }
 
-    pub(crate) fn may_narrow(&self, zone: NodeSet) -> bool {
+    pub(crate) fn may_exclude_zone(&self, zone: NodeSet) -> bool {
         // Require an intact full copy outside the zone, because log-only copies do not retain records for an excluded
         // zone.
-        let keeps_full =
-            !self.config.kind.is_managed() || self.leaves_full(self.harmed.union(zone));
-        self.config.beyond || self.harmed.difference(zone).len() <= 2 && keeps_full
+        let keeps_full = !self.config.kind.is_managed()
+            || self.full_copy_survives(self.data_loss_nodes.union(zone));
+        self.config.beyond || self.data_loss_nodes.difference(zone).len() <= 2 && keeps_full
     }
 
     /// Advances the pending membership change. Runs at each writer tick.
     pub(crate) fn regroup(&mut self) {
-        let Some((writer, mut change)) = self.regrouping.take() else {
+        let Some((writer, mut change)) = self.member_change.take() else {
             return;
         };
         let was_admitted = change.is_admitted();
@@ -316,10 +317,10 @@ impl World {
             return;
         };
         if !was_admitted && change.is_admitted() {
-            self.check_newcomers(writer, &change.change().newcomers());
+            self.check_new_members(writer, &change.change().newcomers());
         }
         match outcome {
-            Ok(Outcome::Waiting) | Err(()) => self.regrouping = Some((writer, change)),
+            Ok(Outcome::Waiting) | Err(()) => self.member_change = Some((writer, change)),
             Ok(Outcome::GivenUp) => self.note(format_args!("{writer} gives up {change:?}")),
             Ok(Outcome::Made(before)) => {
                 self.note(format_args!("{writer} makes {change:?}"));

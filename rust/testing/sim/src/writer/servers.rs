@@ -8,7 +8,7 @@ use aurora_redo::PgId;
 
 use crate::env::net::InstanceId;
 use crate::env::rng::Rng;
-use crate::world::World;
+use crate::simulation::Simulation;
 use crate::writer::instance::Instance;
 
 /// The manifests that the servers have received.
@@ -26,19 +26,22 @@ impl Servers {
     }
 }
 
-impl World {
+impl Simulation {
     /// Delivers the current manifest to some servers. Each server then acts on the manifest that it has.
-    pub(crate) fn tend_servers(&mut self) {
+    pub(crate) fn tick_servers(&mut self) {
         let Some(mut servers) = self.servers.take() else {
             return;
         };
-        let (latest, silent) = (self.writer().map(|_| self.meta.latest()), self.silent());
+        let (latest, unreachable) = (
+            self.writer().map(|_| self.meta.latest()),
+            self.unreachable_nodes(),
+        );
         for (id, machine) in self.home.clone() {
             let (is_up, boot) = (self.machines[machine].up, self.machines[machine].boot);
             let manifests = &mut servers.manifests;
             manifests.retain(|node, (since, _)| *node != id || is_up && *since == boot);
             if let Some(latest) = &latest
-                && !silent.contains(id)
+                && !unreachable.contains(id)
                 && servers.rng.chance(400)
             {
                 manifests.insert(id, (boot, Manifest::clone(latest)));
@@ -76,10 +79,10 @@ impl World {
         copies: &[(PgId, NodeId)],
         version: u64,
     ) -> bool {
-        let (silent, servers) = (self.silent(), self.servers.as_ref());
+        let (unreachable, servers) = (self.unreachable_nodes(), self.servers.as_ref());
         let reported = |node| {
             let heard = servers?.manifests.get(&node)?;
-            (!silent.contains(node)).then_some(heard.1.version)
+            (!unreachable.contains(node)).then_some(heard.1.version)
         };
         let writing = self.instances.get_mut(&writer).and_then(Instance::writing);
         writing.is_some_and(|it| it.roster.admit(copies, version, reported))

@@ -5,9 +5,9 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, Ordering};
 
-use aurora_control::growth::ahead_from;
+use aurora_control::growth::growth_trigger_page;
 use aurora_page::{Geometry, Lsn, VolumeId};
-use aurora_proto::{Next, Numbered, Redo, RedoLog, Refused, Volume, Writer};
+use aurora_proto::{AssignedLsns, Next, Redo, RedoLog, Refused, Volume, Writer};
 use aurora_redo::{History, Mtr, MtrRecord, Op, PgBatch, Record};
 use parking_lot::{Mutex, MutexGuard};
 
@@ -17,7 +17,7 @@ use crate::injected_bug::InjectedBug;
 #[derive(Clone, Debug)]
 pub struct Appended {
     /// Its LSNs.
-    pub numbered: Numbered,
+    pub numbered: AssignedLsns,
     /// Its commit time.
     pub time_us: i64,
     /// Its records.
@@ -115,7 +115,7 @@ impl SimVolume {
     /// Starts the redo stream if necessary. Returns the LSN after which a new replica receives every MTR.
     pub fn join_stream(&self) -> Lsn {
         let writer = self.writer.lock();
-        let tip = writer.numbered();
+        let tip = writer.last_assigned_lsn();
         let mut stream = self.stream.lock();
         stream.get_or_insert_with(|| RedoLog::new(STREAM_BYTES_MAX, tip));
         tip
@@ -143,7 +143,7 @@ impl SimVolume {
     }
 
     /// Adds an MTR to the redo stream. The caller holds the lock under which its LSNs were assigned.
-    fn publish_redo(&self, numbered: Numbered, origin: VolumeId, mtr: Mtr) {
+    fn publish_redo(&self, numbered: AssignedLsns, origin: VolumeId, mtr: Mtr) {
         let mut stream = self.stream.lock();
         let Some(log) = &mut *stream else { return };
         let mut push = |numbered, mtr| {
@@ -153,16 +153,16 @@ impl SimVolume {
         if self.bug == Some(InjectedBug::RedoInParts) && mtr.records.len() > 1 {
             let (first, second) = halves(mtr);
             let middle = numbered.base.offset(first.records.len() as u64 - 1);
-            let Numbered { base, last } = numbered;
-            let of_first = Numbered { base, last: middle };
+            let AssignedLsns { base, last } = numbered;
+            let of_first = AssignedLsns { base, last: middle };
             push(of_first, first);
             let base = middle.next();
-            return push(Numbered { base, last }, second(of_first));
+            return push(AssignedLsns { base, last }, second(of_first));
         }
         push(numbered, mtr);
     }
 
-    fn assign_lsns(&self, mtr: Mtr) -> Result<Numbered, Refused> {
+    fn assign_lsns(&self, mtr: Mtr) -> Result<AssignedLsns, Refused> {
         let time_us = mtr.time_us;
         let copy = mtr.clone();
         let mut writer = self.writer.lock();
@@ -171,7 +171,7 @@ impl SimVolume {
         self.publish_redo(numbered, origin, copy.clone());
         drop(writer);
         self.commits.lock().push((numbered.last, time_us));
-        let from = ahead_from(&self.geometry, self.segments());
+        let from = growth_trigger_page(&self.geometry, self.segments());
         if copy.records.iter().any(|record| record.page >= from) {
             self.nearly_full.store(true, Ordering::Relaxed);
         }
@@ -198,7 +198,7 @@ impl SimVolume {
 }
 
 /// Splits an MTR in half, for an injected bug.
-fn halves(mtr: Mtr) -> (Mtr, impl FnOnce(Numbered) -> Mtr) {
+fn halves(mtr: Mtr) -> (Mtr, impl FnOnce(AssignedLsns) -> Mtr) {
     let at = mtr.records.len() / 2;
     parts(mtr, at)
 }
@@ -211,11 +211,11 @@ fn split_point(mtr: &Mtr) -> Option<usize> {
 }
 
 /// Splits an MTR at record `at`. The second part is built once the first has its LSNs.
-fn parts(mut mtr: Mtr, at: usize) -> (Mtr, impl FnOnce(Numbered) -> Mtr) {
+fn parts(mut mtr: Mtr, at: usize) -> (Mtr, impl FnOnce(AssignedLsns) -> Mtr) {
     use aurora_redo::Prev;
     let rest = mtr.records.split_off(at);
     let time_us = mtr.time_us;
-    let second = move |first: Numbered| {
+    let second = move |first: AssignedLsns| {
         let mut mtr = Mtr::new(time_us);
         for mut record in rest {
             record.prev = match record.prev {
@@ -241,12 +241,12 @@ impl Volume for SimVolume {
         self.writer.lock().vdl()
     }
 
-    fn numbered(&self) -> Lsn {
-        self.writer.lock().numbered()
+    fn last_assigned_lsn(&self) -> Lsn {
+        self.writer.lock().last_assigned_lsn()
     }
 
     fn spent(&self) -> Lsn {
-        self.numbered().max(self.spent)
+        self.last_assigned_lsn().max(self.spent)
     }
 
     fn geometry(&self) -> Geometry {
@@ -257,7 +257,7 @@ impl Volume for SimVolume {
         self.segments.load(Ordering::Relaxed)
     }
 
-    fn append(&self, mut mtr: Mtr) -> Result<Numbered, Refused> {
+    fn append(&self, mut mtr: Mtr) -> Result<AssignedLsns, Refused> {
         let at = match self.bug {
             Some(InjectedBug::CommitInTwoParts) if mtr.records.len() > 1 => {
                 Some(mtr.records.len() / 2)
@@ -277,7 +277,7 @@ impl Volume for SimVolume {
             second.time_us += 1;
             self.splits.fetch_add(1, Ordering::Relaxed);
             let second = self.assign_lsns(second)?;
-            return Ok(Numbered {
+            return Ok(AssignedLsns {
                 base: first.base,
                 last: second.last,
             });

@@ -39,7 +39,7 @@ pub enum Event {
     /// An instance does its periodic work.
     Tick(InstanceId),
     /// A machine runs gossip, corruption repair and compaction.
-    Tend {
+    Maintenance {
         /// The machine.
         machine: usize,
         /// The machine's boot count. The event is ignored after a restart.
@@ -55,10 +55,10 @@ pub enum Event {
         response: Response,
     },
     /// The retry timer of the read with this id fires. If the read is still unanswered, it goes to another copy.
-    AskAgain(u64),
+    RetryRead(u64),
     /// The retry timer of the blob upload with this id fires. The blob is resent to copies that have not acknowledged
     /// it.
-    StoreAgain(u64),
+    RetryBlobUpload(u64),
     /// The transient fault with this id ends.
     FaultEnds(u64),
     /// The replica with this index polls for redo.
@@ -68,7 +68,7 @@ pub enum Event {
     /// A control tick of a managed run.
     ControlTick,
     /// A random fault is injected.
-    Chaos,
+    InjectFault,
     /// The periodic checkers run.
     Check,
 }

@@ -1,18 +1,18 @@
 //! The fault-free activity of a run: writes, compaction and node rebuilds.
 
-use aurora_control::{Opening, Policy, Seen, opening};
+use aurora_control::{OpenDecision, Policy, ProbeResult, opening};
 use aurora_coordinator::Send;
 use aurora_node::Out;
 use aurora_node::ToNode;
 use aurora_proto::{Manifest, NodeId, NodeInfo, NodeSet, Refused, Replacement};
 use aurora_store::NodeStore;
 
-use crate::check::model::Numbered;
-use crate::config::Kind;
-use crate::env::meta::{Fate, MetaLink};
+use crate::check::model::ModelMtr;
+use crate::config::Scenario;
+use crate::env::meta::{MetaLink, WriteOutcome};
 use crate::env::net::InstanceId;
-use crate::world::messages::Event;
-use crate::world::{ORIGIN, World};
+use crate::simulation::messages::Event;
+use crate::simulation::{ORIGIN, Simulation};
 use crate::writer::instance::{Instance, Phase, Step};
 use crate::writer::random_mtrs::{self, Draft};
 
@@ -22,15 +22,15 @@ const POLICY: Policy = Policy {
     accept_loss: false,
 };
 
-impl World {
+impl Simulation {
     /// Probes the state of each node in the manifest.
-    fn seen(&self, manifest: &Manifest) -> Vec<(NodeId, Seen)> {
+    fn seen(&self, manifest: &Manifest) -> Vec<(NodeId, ProbeResult)> {
         let seen = |info: &NodeInfo| {
             let machine = &self.machines[self.home[&info.id]];
             match machine.incarnation(info.id) {
-                _ if !machine.up => Seen::Unknown,
-                Some(incarnation) if incarnation == info.incarnation => Seen::Living,
-                _ => Seen::Lost {
+                _ if !machine.up => ProbeResult::Unknown,
+                Some(incarnation) if incarnation == info.incarnation => ProbeResult::Intact,
+                _ => ProbeResult::Lost {
                     device: info.device,
                 },
             }
@@ -48,12 +48,12 @@ impl World {
         let manifest = self.meta.latest();
         let of = manifest.members().len();
         match opening(&manifest, &self.seen(&manifest), POLICY) {
-            Opening::RecreateAndHydrate { .. } => None,
-            Opening::ReadOnly { missing } => Some(format!(
+            OpenDecision::RecreateAndHydrate { .. } => None,
+            OpenDecision::ReadOnly { missing } => Some(format!(
                 "read-only: {} of {of} copies left, missing {missing}",
                 of - missing.len()
             )),
-            Opening::Refuse { missing } => Some(format!(
+            OpenDecision::Refuse { missing } => Some(format!(
                 "the opening is refused: {} of {of} copies left, missing {missing}",
                 of - missing.len()
             )),
@@ -65,10 +65,10 @@ impl World {
     pub(crate) fn recreate_lost(&mut self) -> Option<Vec<Replacement>> {
         let manifest = self.meta.latest();
         let lost: NodeSet = match opening(&manifest, &self.seen(&manifest), POLICY) {
-            Opening::RecreateAndHydrate { replace, .. } => {
+            OpenDecision::RecreateAndHydrate { replace, .. } => {
                 replace.iter().map(|replacement| replacement.lost).collect()
             }
-            Opening::ReadOnly { .. } | Opening::Refuse { .. } => return None,
+            OpenDecision::ReadOnly { .. } | OpenDecision::Refuse { .. } => return None,
         };
         let recovering = manifest.recovering();
         let mut replace = Vec::new();
@@ -88,7 +88,7 @@ impl World {
                     }
                     continue;
                 }
-                self.harmed.insert(info.id);
+                self.data_loss_nodes.insert(info.id);
             }
             let store = machine
                 .nodes
@@ -110,11 +110,15 @@ impl World {
 
     /// Randomly chooses whether the next manifest write or its reply is lost. Nothing is lost in runs that check
     /// failover times.
-    pub(crate) fn fate_of_write(&mut self) -> Fate {
-        let fates = [Fate::Repeated, Fate::AnswerLost, Fate::RequestLost];
-        match self.may_disturb_meta() && self.chaos.chance(60) {
-            true => *self.chaos.pick(&fates),
-            false => Fate::Answered,
+    pub(crate) fn draw_write_outcome(&mut self) -> WriteOutcome {
+        let fates = [
+            WriteOutcome::Repeated,
+            WriteOutcome::AnswerLost,
+            WriteOutcome::RequestLost,
+        ];
+        match self.may_disturb_meta() && self.fault_rng.chance(60) {
+            true => *self.fault_rng.pick(&fates),
+            false => WriteOutcome::Answered,
         }
     }
 
@@ -128,8 +132,8 @@ impl World {
         if self.meta.is_lost() {
             return Step::Nothing;
         }
-        let pauses = self.may_disturb_meta() && self.chaos.chance(40);
-        let (fate, now_us) = (self.fate_of_write(), self.queue.now_us());
+        let pauses = self.may_disturb_meta() && self.fault_rng.chance(40);
+        let (fate, now_us) = (self.draw_write_outcome(), self.queue.now_us());
         // If too few copies are reachable, the instance waits for its next tick.
         let replace = self.recreate_lost();
         let Some((replace, instance)) = replace.zip(self.instances.get_mut(&id)) else {
@@ -197,15 +201,15 @@ impl World {
         let draft = random_mtrs::draft(
             &mut self.work,
             &self.table,
-            &writing.heads,
+            &writing.latest_pages,
             pages,
             self.commit_us,
         );
-        self.number(id, draft);
+        self.append_and_record(id, draft);
     }
 
     /// Has the writer assign LSNs to an MTR, and records the MTR in the model.
-    pub(crate) fn number(&mut self, id: InstanceId, draft: Draft) {
+    pub(crate) fn append_and_record(&mut self, id: InstanceId, draft: Draft) {
         let Some(instance) = self.instances.get_mut(&id) else {
             return;
         };
@@ -215,18 +219,18 @@ impl World {
         };
         let appended = writing.writer().append(draft.mtr);
         match appended {
-            Ok(aurora_proto::Numbered { base, last }) => {
+            Ok(aurora_proto::AssignedLsns { base, last }) => {
                 writing.appended += 1;
                 let mut lsn = base;
                 for (page, _) in &draft.changes {
-                    writing.heads.entry(*page).or_default().0 = lsn;
+                    writing.latest_pages.entry(*page).or_default().0 = lsn;
                     lsn = lsn.next();
                 }
                 for (page, content) in draft.after {
-                    writing.heads.entry(page).or_default().1 = content;
+                    writing.latest_pages.entry(page).or_default().1 = content;
                 }
                 let time_us = self.commit_us;
-                let mtr = Numbered {
+                let mtr = ModelMtr {
                     origin: ORIGIN,
                     base,
                     last,
@@ -238,7 +242,7 @@ impl World {
                     "{id} numbers {base}..{last}: {:?}",
                     draft.changes
                 ));
-                if let Err(what) = self.model.numbered(mtr, &draft.changes) {
+                if let Err(what) = self.model.record_mtr(mtr, &draft.changes) {
                     self.fail(what);
                 }
             }
@@ -254,7 +258,7 @@ impl World {
         }
     }
 
-    pub(crate) fn on_tend(&mut self, machine: usize, boot: u64) {
+    pub(crate) fn on_maintenance(&mut self, machine: usize, boot: u64) {
         if !self.machines[machine].up || self.machines[machine].boot != boot {
             return;
         }
@@ -293,13 +297,14 @@ impl World {
                 return self.fail(what);
             }
         }
-        let delay = self.work.between(3_000, 9_000) * self.config.pace;
-        self.queue.after(delay, Event::Tend { machine, boot });
+        let delay = self.work.between(3_000, 9_000) * self.config.time_scale;
+        self.queue
+            .after(delay, Event::Maintenance { machine, boot });
     }
 
     /// Cuts a machine's power and schedules its restart. If it is the only machine, all instances die too.
     pub(crate) fn crash(&mut self, machine: usize) {
-        let seed = self.chaos.bits();
+        let seed = self.fault_rng.bits();
         self.note(format_args!("m{machine} crashes"));
         self.machines[machine].crash(seed);
         if self.machines.len() == 1 {
@@ -312,7 +317,7 @@ impl World {
         let delay = if self.ending {
             1_000
         } else {
-            self.chaos.between(1_000, 60_000) * self.config.pace
+            self.fault_rng.between(1_000, 60_000) * self.config.time_scale
         };
         self.queue.after(delay, Event::Boot { machine });
     }
@@ -328,14 +333,16 @@ impl World {
                 .for_each(|what| self.note(format_args!("m{machine} starts: {what}"))),
             Err(error) => return self.fail(format!("m{machine} cannot start: {error}")),
         }
-        if self.config.kind == Kind::ZoneWals && !self.tend_wals(machine) {
+        if self.config.kind == Scenario::ZoneWals && !self.repair_and_convert_wals(machine) {
             return;
         }
         self.note_lost(machine);
         self.check_acknowledged(machine);
         self.count_replay(machine);
         let boot = self.machines[machine].boot;
-        self.queue
-            .after(self.config.net.delay_us_max, Event::Tend { machine, boot });
+        self.queue.after(
+            self.config.net.delay_us_max,
+            Event::Maintenance { machine, boot },
+        );
     }
 }

@@ -19,9 +19,9 @@ use aurora_redo::{History, PgId};
 use crate::backup::{Backup, BackupEvent};
 use crate::check::model::{Model, Table};
 use crate::clones::Clones;
-use crate::config::{Config, Kind};
-use crate::database::Base;
-use crate::database::session::Hub;
+use crate::config::{Config, Scenario};
+use crate::database::DatabaseLayer;
+use crate::database::session::ClientContext;
 use crate::env::meta::{MetaLink, SimMeta};
 use crate::env::net::{InstanceId, Net};
 use crate::env::queue::Queue;
@@ -31,26 +31,26 @@ use crate::faults::transient::{End, Process};
 use crate::injected_bug::InjectedBug;
 use crate::managed::Managed;
 use crate::report::Report;
+use crate::simulation::budget::WorkDone;
+use crate::simulation::messages::Event;
+use crate::simulation::trace::Trace;
 use crate::storage::machine::{CLUSTER, Machine, node_dir};
-use crate::world::budget::Effort;
-use crate::world::messages::Event;
-use crate::world::trace::Trace;
 use crate::writer::instance::{Instance, Phase, Step, Writing};
 use crate::writer::loads::Loads;
-use crate::writer::questions::Questions;
-use crate::writer::rebalance::Regrouping;
+use crate::writer::questions::ServerQueries;
+use crate::writer::rebalance::PendingMemberChange;
 use crate::writer::servers::Servers;
 
 /// The origin (volume id) of the records of a run.
 pub const ORIGIN: VolumeId = VolumeId(1);
-/// The time allowed for quiescing after the faults end, before scaling by `pace`.
-const REST_US_MAX: u64 = 2_000_000;
+/// The time allowed for quiescing after the faults end, before scaling by `time_scale`.
+const QUIESCE_US_MAX: u64 = 2_000_000;
 
 /// The whole state of one simulation run.
 #[derive(Debug)]
-pub struct World {
+pub struct Simulation {
     pub(crate) config: Config,
-    pub(crate) chaos: Rng,
+    pub(crate) fault_rng: Rng,
     pub(crate) work: Rng,
     pub(crate) queue: Queue<Event>,
     pub(crate) trace: Trace,
@@ -67,38 +67,38 @@ pub struct World {
     pub(crate) model: Model,
     pub(crate) table: Table,
     /// Nodes whose data may be missing or corrupt. The fault model allows one zone plus one node.
-    pub(crate) harmed: NodeSet,
+    pub(crate) data_loss_nodes: NodeSet,
     pub(crate) incarnations: BTreeMap<NodeId, u64>,
     pub(crate) ending: bool,
     pub(crate) report: Report,
     pub(crate) commit_us: i64,
-    pub(crate) base: Option<Base>,
+    pub(crate) database: Option<DatabaseLayer>,
     pub(crate) backup: Option<Backup>,
     pub(crate) clones: Option<Clones>,
     pub(crate) loads: Option<Loads>,
     pub(crate) servers: Option<Servers>,
     pub(crate) manifest_loss: Option<ManifestLoss>,
-    pub(crate) questions: Option<Questions>,
+    pub(crate) questions: Option<ServerQueries>,
     pub(crate) ends: BTreeMap<u64, End>,
     pub(crate) ends_begun: u64,
     pub(crate) paused: BTreeMap<Process, u64>,
-    pub(crate) regrouping: Option<Regrouping>,
+    pub(crate) member_change: Option<PendingMemberChange>,
     pub(crate) managed: Managed,
     /// The highest VDL reached so far.
     pub(crate) durable: Lsn,
-    effort: Effort,
+    effort: WorkDone,
     failure: Option<String>,
 }
 
-impl World {
+impl Simulation {
     /// Runs a configuration to its end.
     pub fn run(config: Config) -> Report {
-        World::run_caught(config, Trace::default())
+        Simulation::run_caught(config, Trace::default())
     }
 
-    /// Like [`World::run`], but keeps the text of the trace in the report.
+    /// Like [`Simulation::run`], but keeps the text of the trace in the report.
     pub fn run_traced(config: Config) -> Report {
-        World::run_caught(config, Trace::kept())
+        Simulation::run_caught(config, Trace::kept())
     }
 
     /// Runs with the configured bug enabled. A panic is reported like any other failure, with the trace up to that
@@ -109,8 +109,8 @@ impl World {
             _ => None,
         });
         let report = match config.kind {
-            Kind::Shared => crate::shared::run(config, trace),
-            _ => World::run_volume(config, trace),
+            Scenario::Shared => crate::shared::run(config, trace),
+            _ => Simulation::run_volume(config, trace),
         };
         aurora_page::injected_bug::set(None);
         report
@@ -118,12 +118,12 @@ impl World {
 
     fn run_volume(config: Config, trace: Trace) -> Report {
         let seed = config.seed;
-        match caught(|| World::new(config, trace)) {
-            Ok(Ok(mut world)) => {
-                if let Err(what) = caught(|| world.play()) {
-                    world.fail(what);
+        match caught(|| Simulation::new(config, trace)) {
+            Ok(Ok(mut sim)) => {
+                if let Err(what) = caught(|| sim.play()) {
+                    sim.fail(what);
                 }
-                world.finish()
+                sim.finish()
             }
             Ok(Err(what)) | Err(what) => Report {
                 failure: Some(format!("the world cannot begin: {what}")),
@@ -145,7 +145,7 @@ impl World {
         }
     }
 
-    fn new(config: Config, trace: Trace) -> Result<World, String> {
+    fn new(config: Config, trace: Trace) -> Result<Simulation, String> {
         let mut rng = Rng::new(config.seed);
         let mut machines = Vec::new();
         let mut home = BTreeMap::new();
@@ -164,9 +164,9 @@ impl World {
             .iter_mut()
             .for_each(|machine| machine.tails = tails);
         meta.cas(0, &manifest).map_err(|e| e.to_string())?;
-        let first = Instance::first(InstanceId(1), &manifest, config.bug, config.pace);
-        let mut world = World {
-            chaos: rng.fork(),
+        let first = Instance::first(InstanceId(1), &manifest, config.bug, config.time_scale);
+        let mut sim = Simulation {
+            fault_rng: rng.fork(),
             work: rng.fork(),
             queue: Queue::default(),
             trace,
@@ -180,57 +180,59 @@ impl World {
             instances: BTreeMap::from([(first.id, first)]),
             model: Model::default(),
             table: Table::new(config.page_bytes),
-            harmed: NodeSet::EMPTY,
+            data_loss_nodes: NodeSet::EMPTY,
             incarnations: (0..config.nodes).map(|n| (NodeId(n), 1)).collect(),
             ending: false,
             report: Report::blank(config.seed),
             commit_us: 1_000_000,
-            base: None,
+            database: None,
             backup: None,
             clones: None,
             loads: None,
             servers: None,
-            manifest_loss: (config.kind == Kind::LostManifest).then(ManifestLoss::default),
+            manifest_loss: (config.kind == Scenario::LostManifest).then(ManifestLoss::default),
             questions: None,
             ends: BTreeMap::new(),
             ends_begun: 0,
             paused: BTreeMap::new(),
-            regrouping: None,
+            member_change: None,
             managed: Managed::new(&config),
             durable: Lsn::NONE,
-            effort: Effort::default(),
+            effort: WorkDone::default(),
             failure: None,
             config,
         };
-        if let Some(workload) = world.config.kind.workload() {
-            world.base = Some(Base::new(Hub::new(rng.fork()), workload));
+        if let Some(workload) = sim.config.kind.workload() {
+            sim.database = Some(DatabaseLayer::new(ClientContext::new(rng.fork()), workload));
         }
-        if world.config.kind == Kind::Backup {
-            world.backup = Some(Backup::new(rng.fork()));
-            world.queue.after(0, Event::Backup(BackupEvent::Tend));
+        if sim.config.kind == Scenario::Backup {
+            sim.backup = Some(Backup::new(rng.fork()));
+            sim.queue.after(0, Event::Backup(BackupEvent::Maintenance));
         }
-        if world.config.kind.clones() {
-            world.clones = Some(Clones::new(rng.fork()));
+        if sim.config.kind.clones() {
+            sim.clones = Some(Clones::new(rng.fork()));
         }
-        if world.config.kind.loads() {
-            world.loads = Some(Loads::new(rng.fork()));
+        if sim.config.kind.loads() {
+            sim.loads = Some(Loads::new(rng.fork()));
         }
-        if world.config.kind == Kind::Servers {
-            world.servers = Some(Servers::new(rng.fork()));
-            world.questions = Some(Questions::new(rng.fork()));
+        if sim.config.kind == Scenario::Servers {
+            sim.servers = Some(Servers::new(rng.fork()));
+            sim.questions = Some(ServerQueries::new(rng.fork()));
         }
-        if world.config.kind.is_managed() {
-            world.queue.after(0, Event::ControlTick);
+        if sim.config.kind.is_managed() {
+            sim.queue.after(0, Event::ControlTick);
         }
-        world.queue.after(0, Event::Tick(InstanceId(1)));
-        for machine in 0..world.machines.len() {
-            world
-                .queue
-                .after(3_000 + machine as u64, Event::Tend { machine, boot: 1 });
+        sim.queue.after(0, Event::Tick(InstanceId(1)));
+        for machine in 0..sim.machines.len() {
+            sim.queue.after(
+                3_000 + machine as u64,
+                Event::Maintenance { machine, boot: 1 },
+            );
         }
-        world.queue.after(world.config.chaos_us, Event::Chaos);
-        world.queue.after(5_000 * world.config.pace, Event::Check);
-        Ok(world)
+        sim.queue
+            .after(sim.config.fault_interval_us, Event::InjectFault);
+        sim.queue.after(5_000 * sim.config.time_scale, Event::Check);
+        Ok(sim)
     }
 
     fn finish(mut self) -> Report {
@@ -241,12 +243,16 @@ impl World {
         self.report.now_us = self.queue.now_us();
         self.report.effort = [self.effort.events, self.effort.pages];
         self.report.objects_deleted = self.backup.as_ref().map_or(0, Backup::deleted);
-        if let Some(base) = &self.base {
-            let hub = &base.hub;
-            self.report.clients = [hub.commits.get(), hub.in_doubt.get(), hub.reads.get()];
-            self.report.pages_scanned = hub.pages_scanned.get();
-            self.report.occurred.extend(hub.occurred.take());
-            self.report.locks = [hub.lock_waits.get(), hub.lock_fails.get()];
+        if let Some(database) = &self.database {
+            let context = &database.context;
+            self.report.clients = [
+                context.commits.get(),
+                context.in_doubt.get(),
+                context.reads.get(),
+            ];
+            self.report.pages_scanned = context.pages_scanned.get();
+            self.report.occurred.extend(context.occurred.take());
+            self.report.locks = [context.lock_waits.get(), context.lock_fails.get()];
         }
         self.report.failure = self.failure;
         self.report.trace = self.trace.tail(usize::MAX);
@@ -292,22 +298,22 @@ impl World {
             Event::Sync { machine, boot } => self.on_sync(machine, boot),
             Event::Boot { machine } => self.boot(machine),
             Event::Tick(id) => self.on_tick(id),
-            Event::Tend { machine, boot } => self.on_tend(machine, boot),
+            Event::Maintenance { machine, boot } => self.on_maintenance(machine, boot),
             Event::Wake {
                 task,
                 ticket,
                 response,
             } => self.on_wake(task, ticket, response),
-            Event::AskAgain(ticket) => self.on_ask_again(ticket),
-            Event::StoreAgain(ticket) => self.on_store_again(ticket),
+            Event::RetryRead(ticket) => self.on_retry_read(ticket),
+            Event::RetryBlobUpload(ticket) => self.on_retry_blob_upload(ticket),
             Event::FaultEnds(number) => self.on_fault_ends(number),
-            Event::Follow(id, seat) => self.on_follow(id, seat),
+            Event::Follow(id, engine_index) => self.on_follow(id, engine_index),
             Event::Backup(event) => {
                 self.trace.sent_to_store(&event);
                 self.on_backup(event);
             }
             Event::ControlTick => self.on_control_tick(),
-            Event::Chaos => self.on_chaos(),
+            Event::InjectFault => self.inject_random_fault(),
             Event::Check => self.on_check(),
         }
     }
@@ -336,7 +342,7 @@ impl World {
         };
         for page in pages {
             writing
-                .heads
+                .latest_pages
                 .insert(page, self.model.content(page, vdl, &history));
         }
         self.note(format_args!("{id} opens at {vdl}: {history}"));
@@ -365,7 +371,7 @@ impl World {
     }
 
     fn on_tick(&mut self, id: InstanceId) {
-        if !self.instances[&id].lives() {
+        if !self.instances[&id].is_alive() {
             return;
         }
         if self.config.kind.is_managed() {
@@ -381,8 +387,8 @@ impl World {
                 self.write(id, &mut sends);
             }
             _ => {
-                let (now, fate) = (self.queue.now_us(), self.fate_of_write());
-                let checks_recovery = self.config.kind == Kind::Outages && self.is_opening(id);
+                let (now, fate) = (self.queue.now_us(), self.draw_write_outcome());
+                let checks_recovery = self.config.kind == Scenario::Outages && self.is_opening(id);
                 if let Some(instance) = self.instances.get_mut(&id) {
                     step = instance.tick(MetaLink(&self.meta, fate), now, &mut sends);
                 }
@@ -395,9 +401,9 @@ impl World {
         self.send(id, sends);
         let recovering = matches!(self.instances[&id].phase, Phase::Recovering(_));
         let delay = if recovering {
-            4_000 * self.config.pace.min(10)
+            4_000 * self.config.time_scale.min(10)
         } else {
-            self.work.between(300, 2_000) * self.config.pace
+            self.work.between(300, 2_000) * self.config.time_scale
         };
         self.queue.after(delay, Event::Tick(id));
     }
@@ -405,11 +411,11 @@ impl World {
     /// Starts a new instance, which will recover the volume.
     pub(crate) fn start_instance(&mut self) -> InstanceId {
         let id = InstanceId(self.newest_instance().0 + 1);
-        let mut instance = Instance::new(id, self.config.bug, self.config.pace);
-        instance.is_cautious = self.config.kind == Kind::Outages;
+        let mut instance = Instance::new(id, self.config.bug, self.config.time_scale);
+        instance.distrusts_crashed_nodes = self.config.kind == Scenario::Outages;
         instance.awaits_quorum = self.config.kind.is_managed();
         self.instances.insert(id, instance);
-        let delay = self.chaos.between(100, 5_000) * self.config.pace;
+        let delay = self.fault_rng.between(100, 5_000) * self.config.time_scale;
         self.queue.after(delay, Event::Tick(id));
         id
     }
@@ -448,9 +454,9 @@ impl World {
         self.instances.get_mut(&id)?.writing()
     }
 
-    pub(crate) fn rest_deadline(&self) -> u64 {
+    pub(crate) fn quiesce_deadline(&self) -> u64 {
         let since = self.report.lossless_since_us.unwrap_or(self.config.end_us);
-        since + REST_US_MAX * self.config.pace.min(15)
+        since + QUIESCE_US_MAX * self.config.time_scale.min(15)
     }
 
     /// Returns the range of page ids that a protection group covers.
@@ -508,7 +514,7 @@ fn first_manifest(config: &Config) -> Manifest {
     let members = |pg| placement.place(PgId(pg));
     let placed: Result<_, _> = (0..config.segments as u32).map(members).collect();
     manifest.pgs = placed.expect("each zone has two nodes at the least");
-    match config.regroup || usize::from(config.nodes) > manifest.pgs[0].places.len() {
+    match config.regroup || usize::from(config.nodes) > manifest.pgs[0].slots.len() {
         true => manifest.spread(),
         false => manifest,
     }

@@ -10,7 +10,7 @@ use aurora_node::{Reply, ToInstance};
 use aurora_proto::NodeId;
 use aurora_redo::PgId;
 
-use crate::world::World;
+use crate::simulation::Simulation;
 
 /// The last acknowledgement that arrived from each copy.
 #[derive(Debug, Default)]
@@ -24,7 +24,7 @@ impl Stragglers {
     }
 }
 
-impl World {
+impl Simulation {
     /// Redelivers the last acknowledgements of a node's previous copies, just after it got an empty copy of `pg` (or of
     /// all groups).
     pub(crate) fn repeat_old_acks(&mut self, node: NodeId, pg: Option<PgId>) {

@@ -90,7 +90,7 @@ impl MessageHasher {
                 self.bytes(bytes);
             }
             BackupEvent::Arrive(.., request) => self.text(format_args!("{request:?}")),
-            BackupEvent::Tend | BackupEvent::Answer(..) => {}
+            BackupEvent::Maintenance | BackupEvent::Answer(..) => {}
         }
         self.crc
     }
@@ -170,7 +170,7 @@ mod tests {
     use aurora_redo::{PgId, Record};
 
     use super::*;
-    use crate::world::messages::name;
+    use crate::simulation::messages::name;
 
     fn batch(op: &'static [u8]) -> Arc<PgBatch> {
         let record = Record {
@@ -217,7 +217,7 @@ mod tests {
     }
 
     #[test]
-    fn the_order_of_writes_and_their_places_count() {
+    fn the_hash_covers_the_order_and_offsets_of_writes() {
         let sum = |writes: [(u64, &[u8]); 2]| {
             let contents = Contents::default();
             for (offset, bytes) in writes {

@@ -8,7 +8,7 @@ use aurora_node::{ToInstance, ToNode};
 
 use crate::backup::BackupEvent;
 use crate::env::digest::Contents;
-use crate::world::message_digest::MessageHasher;
+use crate::simulation::message_digest::MessageHasher;
 
 const KEPT_LINES: usize = 200_000;
 

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 
 use aurora_node::{ToInstance, ToNode};
 
-use crate::world::messages::Event;
+use crate::simulation::messages::Event;
 
 /// The maximum number of events in a run.
 pub const EVENTS_MAX: u64 = 3_000_000;
@@ -16,13 +16,13 @@ pub const PAGES_MAX: u64 = 250_000;
 
 /// The work that a run has done so far.
 #[derive(Debug, Default)]
-pub(crate) struct Effort {
+pub(crate) struct WorkDone {
     pub(crate) events: u64,
     pub(crate) pages: u64,
     kinds: BTreeMap<&'static str, u64>,
 }
 
-impl Effort {
+impl WorkDone {
     /// Counts an event. Returns a failure message if the budget is exceeded.
     pub(crate) fn spend(&mut self, event: &Event) -> Option<String> {
         self.events += 1;
@@ -96,14 +96,14 @@ fn kind(event: &Event) -> &'static str {
         Event::Boot { .. } => "a start",
         Event::Backup(_) => "a step of a backup",
         Event::Tick(_) => "a tick",
-        Event::Tend { .. } => "care for layers",
+        Event::Maintenance { .. } => "care for layers",
         Event::Wake { .. } => "the end of a wait",
-        Event::AskAgain(_) => "a late read",
-        Event::StoreAgain(_) => "a late blob",
+        Event::RetryRead(_) => "a late read",
+        Event::RetryBlobUpload(_) => "a late blob",
         Event::FaultEnds(_) => "the end of a fault",
         Event::Follow(..) => "a look for redo",
         Event::ControlTick => "a look after the cluster",
-        Event::Chaos => "a fault",
+        Event::InjectFault => "a fault",
         Event::Check => "a check",
     }
 }
@@ -121,11 +121,11 @@ mod tests {
 
     #[test]
     fn exceeding_the_event_budget_reports_the_commonest_events() {
-        let mut effort = Effort::default();
-        effort.spend(&Event::Chaos);
+        let mut effort = WorkDone::default();
+        effort.spend(&Event::InjectFault);
         let mut failure = None;
         while failure.is_none() {
-            failure = effort.spend(&Event::AskAgain(1));
+            failure = effort.spend(&Event::RetryRead(1));
         }
         assert_eq!(effort.events, EVENTS_MAX + 1);
         let expected = "the world does not come to an end: 3000001 events, 0 pages given from node to node; \
@@ -167,7 +167,7 @@ mod tests {
                 },
             },
         };
-        let mut effort = Effort::default();
+        let mut effort = WorkDone::default();
         let fits = PAGES_MAX / 2000;
         for _ in 0..fits {
             assert_eq!(effort.spend(&transfer), None);

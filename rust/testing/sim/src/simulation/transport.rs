@@ -6,15 +6,15 @@ use aurora_coordinator::Send;
 use aurora_node::{Caller, Out, Reply, ToInstance, ToNode};
 use aurora_proto::NodeId;
 
-use crate::env::net::{InstanceId, Way};
-use crate::world::World;
-use crate::world::messages::{Event, name};
+use crate::env::net::{Direction, InstanceId};
+use crate::simulation::Simulation;
+use crate::simulation::messages::{Event, name};
 use crate::writer::instance::Step;
 
 /// The duration of one operation on a slow disk, per unit of its slowdown factor.
 const OPERATION_US: u64 = 20;
 
-impl World {
+impl Simulation {
     /// Returns the sender identity to attach to a request that instance `id` sends now.
     pub(crate) fn caller(&self, id: InstanceId) -> Caller {
         self.instances[&id].caller()
@@ -33,9 +33,9 @@ impl World {
             name(&message)
         ));
         let before = self.machines[machine].disk.operations();
-        let used = |world: &World| {
+        let used = |sim: &Simulation| {
             Some(
-                world.machines[machine]
+                sim.machines[machine]
                     .nodes
                     .get(&node)?
                     .store
@@ -106,7 +106,7 @@ impl World {
                         continue;
                     }
                     self.trace.sent_to_instance(&reply.message);
-                    for delay in self.net.arrivals(reply.node, Way::Out) {
+                    for delay in self.net.arrivals(reply.node, Direction::Out) {
                         let event = Event::ToInstance(reply.clone());
                         self.queue.after(late_us + delay, event);
                     }
@@ -146,7 +146,7 @@ impl World {
 
     fn send_late(&mut self, from: Caller, (node, message): Send, late_us: u64) {
         self.trace.sent_to_node(&message);
-        for delay in self.net.arrivals(node, Way::In) {
+        for delay in self.net.arrivals(node, Direction::In) {
             let message = message.clone();
             let event = Event::ToNode {
                 node,
@@ -167,7 +167,7 @@ impl World {
         let Some(instance) = self
             .instances
             .get_mut(&to)
-            .filter(|instance| instance.lives())
+            .filter(|instance| instance.is_alive())
         else {
             return;
         };
@@ -185,7 +185,7 @@ impl World {
                 is_doubtful,
             } => {
                 if is_doubtful {
-                    instance.on_doubt(node);
+                    instance.on_crash_reported(node);
                 }
                 let what = format!(
                     "inventory {} scl {} hint {}, released to {released:?}",
