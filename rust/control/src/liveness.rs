@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use aurora_proto::{NodeId, NodeSet};
 
-/// The I/O calls in progress on one disk. They age only through [`PendingCalls::tick`], so a pause of the whole process does
-/// not make a disk look hung.
+/// The I/O calls in progress on one disk. They age only through [`PendingCalls::tick`], so a pause of the whole process
+/// does not make a disk look hung.
 #[derive(Debug, Default)]
 pub struct PendingCalls {
     ages: BTreeMap<u64, Duration>,

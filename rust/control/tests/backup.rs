@@ -1,5 +1,5 @@
-//! A model test of backup retention, with random bases, log ranges, backtracks and snapshots. After `select_retained`, all
-//! snapshots and all commits in the retention period must still be restorable.
+//! A model test of backup retention, with random bases, log ranges, backtracks and snapshots. After `select_retained`,
+//! all snapshots and all commits in the retention period must still be restorable.
 
 use aurora_control::backup::{self, BaseFacts, Era, RangeFacts};
 use aurora_page::{Lsn, VolumeId};

@@ -108,8 +108,8 @@ impl Group {
         })
     }
 
-    /// The repair of a copy that is below the GC horizon `floor`. Its source is the first of `peers` that has everything,
-    /// or else the one that has most.
+    /// The repair of a copy that is below the GC horizon `floor`. Its source is the first of `peers` that has
+    /// everything, or else the one that has most.
     pub fn catch_up(&self, node: NodeId, peers: &[NodeId], floor: Lsn) -> Option<Job> {
         let peers = || peers.iter().filter_map(|peer| self.copy(*peer));
         let full = || peers().filter(|peer| !self.is_tail(peer));

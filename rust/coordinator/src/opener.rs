@@ -38,7 +38,8 @@ pub struct Caution {
     pub crashed_us: u64,
     /// The nodes that it does not wait for in that way, because the driver has done so, or knows that they are empty.
     pub given_up: NodeSet,
-    /// How long it waits for any absent node once the answers prove a loss. Then it fails. With `None` it accepts the loss.
+    /// How long it waits for any absent node once the answers prove a loss. Then it fails. With `None` it accepts the
+    /// loss.
     pub damaged_us: Option<u64>,
     /// See [`Recovery::closed_at`].
     pub closed_at: Option<Lsn>,
@@ -102,7 +103,8 @@ impl Request {
         }
     }
 
-    /// Whether the part above `after` is requested now. The pause doubles with each repeat, and halves with each new part.
+    /// Whether the part above `after` is requested now. The pause doubles with each repeat, and halves with each new
+    /// part.
     fn is_due(&mut self, after: Lsn, now_us: u64, pause_us_max: u64) -> bool {
         let waited_us = now_us - self.sent_us;
         self.pause_us = match after == self.after {

@@ -1,8 +1,8 @@
 //! The queue of copies that are filled a chunk at a time. Groups with the fewest healthy copies go first, and a repair
 //! that has failed waits and then asks another source.
 //!
-//! The driver takes [`RepairQueue::next`], lets each task [`RepairTask::revise`] itself, moves one chunk, and reports the
-//! result with [`RepairTask::end_step`] and [`RepairQueue::put_back`]. Times are counted from any one moment.
+//! The driver takes [`RepairQueue::next`], lets each task [`RepairTask::revise`] itself, moves one chunk, and reports
+//! the result with [`RepairTask::end_step`] and [`RepairQueue::put_back`]. Times are counted from any one moment.
 
 use std::collections::VecDeque;
 use std::time::Duration;

@@ -2,8 +2,8 @@
 //!
 //! 1. Each copy periodically sends its [`Summary`] to its peers.
 //! 2. A peer [`asks`] for the ranges that it lacks and the summary lists.
-//! 3. The first copy reads those records from its store, up to [`Copy::complete_prefix_end`], and builds an [`answer`] of bounded
-//!    size.
+//! 3. The first copy reads those records from its store, up to [`Copy::complete_prefix_end`], and builds an [`answer`]
+//!    of bounded size.
 //! 4. The peer handles the batch like one from the writer (receive, write, persisted). It then calls `Copy::hydrating`
 //!    up to `complete_to`, because the answer omits no record in that range.
 //!
@@ -166,8 +166,8 @@ fn overlap(a: &Gap, b: &Gap) -> Option<Gap> {
 }
 
 /// Builds the answer to `ask` from ascending `records`. It stops at about `max_bytes`, but always includes the first
-/// record. `upto` is the end of the range that `records` covers: [`Copy::complete_prefix_end`], or less if the store stopped
-/// earlier.
+/// record. `upto` is the end of the range that `records` covers: [`Copy::complete_prefix_end`], or less if the store
+/// stopped earlier.
 pub fn answer(
     ask: &Ask,
     history: &History,

@@ -248,7 +248,7 @@ impl Manifest {
         self.nodes.iter().find(|node| node.id == id)
     }
 
-    /// Members of a protection group.
+    /// Returns the members of a protection group.
     pub fn membership(&self, pg: PgId) -> Option<&Membership> {
         self.pgs.get(pg.0 as usize)
     }

@@ -1,9 +1,9 @@
 //! The members of a protection group, and how one is replaced without stopping I/O [14].
 //!
-//! A membership is a list of quorum slots ([`QuorumSlot`]). A slot holds one node, or two while one replaces the other. Each
-//! way of choosing one node per slot is a *quorum set* ([`Membership::quorum_sets`]). A write needs a quorum in every set,
-//! and a recovery needs one in any set. Each change increments the membership epoch and can be reverted. To replace f
-//! with g:
+//! A membership is a list of quorum slots ([`QuorumSlot`]). A slot holds one node, or two while one replaces the other.
+//! Each way of choosing one node per slot is a *quorum set* ([`Membership::quorum_sets`]). A write needs a quorum in
+//! every set, and a recovery needs one in any set. Each change increments the membership epoch and can be reverted. To
+//! replace f with g:
 //!
 //! ```text
 //!   epoch   slots            write quorum                      read quorum
@@ -12,8 +12,9 @@
 //!     3     a b c d e g      4 of abcdeg                       3 of abcdeg
 //! ```
 //!
-//! During a long zone outage, the zone's two slots may be *excluded* ([`QuorumSlot::Excluded`]). They are still sent every
-//! record, but count towards no quorum. Writes then need three of four and recovery two, so one more node may fail [9].
+//! During a long zone outage, the zone's two slots may be *excluded* ([`QuorumSlot::Excluded`]). They are still sent
+//! every record, but count towards no quorum. Writes then need three of four and recovery two, so one more node may
+//! fail [9].
 //!
 //! A change takes three steps, so that a recovery finds every durable record whichever membership it reads [4]:
 //!
@@ -30,7 +31,7 @@ use crate::quorum::{NodeId, NodeSet, Quorum};
 /// A quorum slot in a protection group.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum QuorumSlot {
-    /// Held by one node.
+    /// The normal case: one node occupies the slot.
     Held(NodeId),
     /// `from` is being replaced by `to`, which hydrates.
     Moving {

@@ -29,8 +29,8 @@
 //! The old writer can commit nothing more, because no unfenced write quorum remains [12].
 //!
 //! This assumes that copies keep what they acknowledged. After a crash, a WAL that has lost its end looks intact. So
-//! the driver reports which nodes have crashed ([`Recovery::on_crash_reported`]), waits a while for [`Plan::possibly_ahead`], and
-//! records [`Plan::cut`] in step 5.
+//! the driver reports which nodes have crashed ([`Recovery::on_crash_reported`]), waits a while for
+//! [`Plan::possibly_ahead`], and records [`Plan::cut`] in step 5.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -111,7 +111,7 @@ pub enum RecoveryError {
         /// The inclusive end of that range.
         upto: Lsn,
     },
-    /// The copies that answered have lost the ends of their logs.
+    /// A commit that is known to be durable was not found, so the copies that replied have lost the ends of their logs.
     #[error("the commit at LSN {lsn} was acknowledged, but is on none of the nodes that responded")]
     MissingCommit {
         /// The LSN of the commit that is known to be durable but was not found.
@@ -422,7 +422,7 @@ impl Recovery {
             .collect();
         plan.jobs.sort_by_key(|job| {
             if skipping.contains(&(job.pg, job.to)) {
-                // Equal keys keep these jobs in their dependency order.
+                // Give these jobs equal sort keys, so that the stable sort keeps them in their dependency order.
                 return (true, true, true, u64::MAX);
             }
             let is_tail = tails.contains(job.to);

@@ -67,10 +67,12 @@ impl HeldError {
         self.lsn
     }
 
-    /// The error to report, given the outcome that `Cluster::notify_durable` delivered. A blocking call reports the same.
+    /// The error to report, given the outcome that `Cluster::notify_durable` delivered. A blocking call reports the
+    /// same.
     pub fn release(self, cluster: &Backend, outcome: Result<(), aurora_runtime::Error>) -> Error {
         match outcome {
-            // The outcome is the committer's, who also gets an error if the writer crashed after the commit became durable.
+            // The outcome is the committer's, who also gets an error if the writer crashed after the commit became
+            // durable.
             Err(failure) if !cluster.is_durable_in_timeline(self.lsn) => failure.into(),
             _ => (*self.error).into(),
         }

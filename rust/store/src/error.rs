@@ -41,11 +41,11 @@ pub enum LogError {
     Damaged {
         /// The file.
         path: PathBuf,
-        /// Where in the file.
+        /// The byte offset in the file.
         offset: u64,
-        /// What should be there.
+        /// A description of the expected content.
         expected: String,
-        /// What is there.
+        /// A description of the actual content.
         got: String,
     },
     /// A file is shorter than when it was created, so records may be missing from its end.
@@ -143,9 +143,9 @@ pub enum StoreError {
     Corrupt {
         /// The file.
         path: PathBuf,
-        /// Where in the file.
+        /// The byte offset in the file.
         offset: u64,
-        /// What is wrong there.
+        /// A description of the corruption.
         fault: String,
     },
     /// Records of a page are missing here: the caller reads another copy and has this one repaired.
@@ -203,7 +203,7 @@ pub enum StoreError {
     Identity {
         /// The file.
         path: PathBuf,
-        /// Whose directory it should be.
+        /// The expected identity of the node.
         expected: String,
         /// What was found.
         got: String,

@@ -40,8 +40,8 @@ pub struct Fork<'a> {
 /// Creates nodes that hard-link the layers of their sources. The identity file is written last and makes a directory a
 /// valid node.
 ///
-/// The new nodes still read blobs from the sources' directories. Call [`link_borrowed_blobs`](NodeStore::link_borrowed_blobs) on each
-/// before relying on its durability.
+/// The new nodes still read blobs from the sources' directories. Call
+/// [`link_borrowed_blobs`](NodeStore::link_borrowed_blobs) on each before relying on its durability.
 pub fn fork_linked(forks: &[Fork<'_>]) -> Result<Vec<NodeStore>, StoreError> {
     // Capture the memory layers before the layer files, so that a concurrent flush cannot hide records. Freeze all
     // sources together, so that their memory layers are likely to be identical and are encoded once.

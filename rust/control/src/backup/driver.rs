@@ -26,7 +26,7 @@ pub enum Fault {
     Missing,
     /// An object differs from what was uploaded.
     Corrupt,
-    /// A create-only write found an object.
+    /// A create-only write failed because the object already exists.
     Exists,
     /// The store does not allow the request.
     Denied,
@@ -34,7 +34,7 @@ pub enum Fault {
     Stopped,
     /// A node's file is corrupt.
     CorruptSource,
-    /// Anything else.
+    /// Any other failure.
     Other,
 }
 
@@ -201,7 +201,7 @@ pub trait Driver: Sized {
 
     /// Fails if this owner may no longer write.
     async fn check_writable(&self) -> Result<(), Self::Error>;
-    /// The cluster as it is now.
+    /// Reads the cluster's current manifest and VDL.
     async fn cluster(&self) -> Result<ClusterState, Self::Error>;
     /// The highest LSN that has been assigned, durable or not.
     async fn assigned_lsn(&self) -> Result<Lsn, Self::Error>;

@@ -182,8 +182,8 @@ impl<V: Volume> Engine<V> {
         Engine::with(volume, config, Role::Writer, shared, (vdl, numbered))
     }
 
-    /// An engine that follows a sequencer in another process, from [`Volume::last_assigned_lsn`] on. It starts on `branch`, and
-    /// looks up again any table definition that was found on an earlier one.
+    /// An engine that follows a sequencer in another process, from [`Volume::last_assigned_lsn`] on. It starts on
+    /// `branch`, and looks up again any table definition that was found on an earlier one.
     pub fn follower(
         volume: Arc<V>,
         config: EngineConfig,

@@ -1,4 +1,5 @@
-//! Backups: where they go, how they do, what can be restored. Plain dictionaries; `aurora_engine.backup` gives them their shape.
+//! Backups: where they go, how they do, what can be restored. Plain dictionaries; `aurora_engine.backup` gives them
+//! their shape.
 
 use std::time::Duration;
 
@@ -149,7 +150,8 @@ pub fn restore_wait(
     })
 }
 
-/// Calls with the interpreter free. `report` is told how many bytes of how many are done; what it or a signal raises ends the call.
+/// Calls with the interpreter free. `report` is told how many bytes of how many are done; what it or a signal raises
+/// ends the call.
 fn watched<T: Send>(
     py: Python<'_>,
     report: Option<&Bound<'_, PyAny>>,

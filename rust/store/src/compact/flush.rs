@@ -115,7 +115,8 @@ impl NodeStore {
 
     /// Like [`flush`](Self::flush), but lets the next open skip the indexes of layers below `oldest_tracked_lsn` [13].
     ///
-    /// `oldest_tracked_lsn` is the oldest record that any copy has above `min(SCL, VDL hint)`, captured together with `states`.
+    /// `oldest_tracked_lsn` is the oldest record that any copy has above `min(SCL, VDL hint)`, captured together with
+    /// `states`.
     pub fn flush_with_skip_hint(
         &self,
         states: &[CopyState],

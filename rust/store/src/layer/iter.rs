@@ -55,7 +55,7 @@ impl LayerRecords {
     }
 }
 
-/// Records of a delta layer, or of memory.
+/// A sorted source of records: a delta layer file, or the memory layer.
 #[derive(Debug)]
 pub(crate) enum Records {
     Layer(LayerRecords),

@@ -43,8 +43,8 @@ pub(crate) struct State {
 }
 
 impl State {
-    /// The LSN up to which layers can be skipped when restoring `copy`. This is `skippable_lsn`, unless the copy's LSNs or
-    /// timeline have changed so that it needs records that it did not need when the state was written.
+    /// The LSN up to which layers can be skipped when restoring `copy`. This is `skippable_lsn`, unless the copy's LSNs
+    /// or timeline have changed so that it needs records that it did not need when the state was written.
     pub(crate) fn skippable_upto(&self, copy: &CopyState) -> Lsn {
         let floor = |c: &CopyState| c.scl.min(c.vdl_hint);
         match self.copies.iter().find(|c| c.pg == copy.pg) {

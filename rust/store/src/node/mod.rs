@@ -12,8 +12,8 @@
 //!    [`freeze`](NodeStore::freeze) each node's memory. Then [`flush_together`](crate::flush_together) all nodes of the
 //!    device, and trim the WAL to that position.
 //! 3. Call [`compact`](NodeStore::compact), [`collect`](NodeStore::collect) and [`scrub`](NodeStore::scrub) with the
-//!    current byte budget for background work. Call [`reclaim_if_unused`](NodeStore::reclaim_if_unused) for a group once the GC horizon has
-//!    passed its last record.
+//!    current byte budget for background work. Call [`reclaim_if_unused`](NodeStore::reclaim_if_unused) for a group
+//!    once the GC horizon has passed its last record.
 //! 4. When [`damage`](NodeStore::damage) is not empty, fetch the pages from another copy and
 //!    [`repair`](NodeStore::repair).
 

@@ -147,7 +147,7 @@ impl LogDevice {
         )
     }
 
-    /// Makes an empty log that counts everything before `start` as trimmed.
+    /// Creates an empty WAL that begins at position `start`, as if all earlier appends had been trimmed.
     pub(super) fn create_at(
         disk: Arc<dyn Disk>,
         dir: &Path,

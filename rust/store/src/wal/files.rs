@@ -230,7 +230,7 @@ impl LogFiles {
         Ok(true)
     }
 
-    /// Fills a file with zeros up to an offset at least, before anything is written there.
+    /// Zero-fills a file at least up to the given offset. Call this before writing to that part of the file.
     pub(super) fn fill(&self, file: &LogFile, upto: u64) -> Result<(), LogError> {
         while file.filled() < upto.min(self.file_bytes) {
             // Lock for one step at a time, because an append may be waiting.

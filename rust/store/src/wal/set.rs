@@ -89,7 +89,7 @@ pub struct WalSet {
 }
 
 impl WalSet {
-    /// Makes empty WALs.
+    /// Creates an empty WAL at each location of the layout.
     pub fn create(layout: WalLayout) -> Result<WalSet, LogError> {
         let create = |index| {
             Ok(Member::Healthy(
@@ -277,7 +277,7 @@ impl WalSet {
         self.healthy().iter().map(|(_, log)| log.used_bytes()).sum()
     }
 
-    /// Where the WALs are.
+    /// The locations of the WALs.
     pub fn layout(&self) -> &WalLayout {
         &self.layout
     }

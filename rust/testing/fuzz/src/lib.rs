@@ -1,11 +1,12 @@
 //! Wrong bytes for every decoder that reads disk or network: no panic, no allocation that the input does not justify.
 //!
 //! ```text
-//!   seed, number ──> target ──> sample, mutated  or  random bytes ──> checksum made right, mostly ──> decode, read all of it
+//!   seed, number ──> target ──> sample, mutated  or  random bytes ──> checksum made right, mostly ──> decode, read all
+//!   of it
 //! ```
-//! A checksum finds nearly every wrong byte, so what lies behind it would never be reached: most inputs get a right one. Where
-//! one cannot be made from outside - blocks of layers, fragments of the log - the mistakes that leave it out are built in
-//! ([`aurora_page::injected_bug`]). The same seed and number give the same input on every machine.
+//! A checksum finds nearly every wrong byte, so what lies behind it would never be reached: most inputs get a right
+//! one. Where one cannot be made from outside - blocks of layers, fragments of the log - the mistakes that leave it out
+//! are built in ([`aurora_page::injected_bug`]). The same seed and number give the same input on every machine.
 //!
 //! | module | part |
 //! |---|---|

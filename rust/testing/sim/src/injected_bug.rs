@@ -30,7 +30,7 @@ pub enum InjectedBug {
     NoReplication,
     /// Some record is applied differently by one copy.
     CopyDiverges,
-    /// A commit is two MTRs.
+    /// A commit is split into two MTRs, so that it is no longer atomic.
     CommitInTwoParts,
     /// Pages are read from copies that may not have them yet.
     ReadAnywhere,
@@ -48,7 +48,7 @@ pub enum InjectedBug {
     PagesFoldedTwice,
     /// A machine that starts for the fourth time panics.
     PanicAtStart,
-    /// The failure detector never misses a writer's heartbeat.
+    /// The failure detector never notices that a writer's heartbeats have stopped.
     SilenceUnnoticed,
     /// Promotion ignores the replicas' tiers.
     TierIgnored,

@@ -7,14 +7,14 @@
 //!
 //! Terms used in this crate:
 //!
-//! - A *run* (`Simulation`) is one simulation of one seed. Its *scenario* (`Scenario`) sets the topology, workload and faults.
+//! - A *run* (`Simulation`) is one simulation of one seed. Its `Scenario` sets the topology, workload and faults.
 //! - A *page-level* run has no database engine: it writes random mini-transactions (MTRs) straight to the volume.
 //! - In a *managed* run, `aurora-control` detects failures and reacts, once per *control tick*.
 //! - The *model* records every MTR that was assigned LSNs. *Checkers* compare the system with it.
-//! - The *fault model* allows data loss in one zone plus one more node. A *harmed* node is one whose data the simulator
-//!   has deleted or corrupted, and which has not been repaired yet.
+//! - The *fault model* allows data loss in one zone plus one more node. `data_loss_nodes` lists the nodes whose data
+//!   the simulator has deleted or corrupted, and which have not been repaired yet.
 //! - After the faults end, a run must *quiesce*: a writer is open, every MTR is durable and every copy is complete.
-//! - An *instance* is a database process. Its *members* are its engines, a writer and replicas, indexed by *seat*.
+//! - An *instance* is a database process. Its *members* are its engines: a writer and its replicas.
 //! - A number in square brackets refers to an invariant in `docs/design/invariants.md`.
 //!
 //! The folders group code by topic. Most of them extend `Simulation`, so only `env` is a strict layer.

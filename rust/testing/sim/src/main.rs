@@ -194,7 +194,7 @@ fn report_failure(config: &Config, report: Report) {
 /// Runs the seeds on `jobs` threads. Calls `each` as runs finish, and starts no more once it returns false.
 #[expect(
     clippy::disallowed_methods,
-    reason = "each world has one thread; only the program uses several"
+    reason = "each run has one thread; only the program uses several"
 )]
 fn run(
     seeds: Range<u64>,
@@ -233,7 +233,7 @@ fn run(
 
 #[expect(
     clippy::disallowed_methods,
-    reason = "only the program measures how long worlds take"
+    reason = "only the program measures how long runs take"
 )]
 fn run_seeds(arguments: &Arguments, jobs: usize) -> bool {
     let began = Instant::now();

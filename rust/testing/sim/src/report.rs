@@ -22,7 +22,7 @@ pub struct Report {
     pub acknowledged: usize,
     /// Recoveries that opened the volume.
     pub opened: u64,
-    /// Starts of machines after crashes.
+    /// The number of machine restarts after crashes.
     pub boots: u64,
     /// Page versions that were compared with the model.
     pub compared: u64,
@@ -32,7 +32,7 @@ pub struct Report {
     pub named: u64,
     /// Objects of a backup that were deleted.
     pub objects_deleted: u64,
-    /// Backtracks.
+    /// The number of backtracks.
     pub backtracks: u64,
     /// Backtracks that resumed an abandoned timeline.
     pub resumed: u64,

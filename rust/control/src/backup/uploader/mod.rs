@@ -4,7 +4,7 @@
 //!
 //! 1. Call [`Uploader::connect`] until it succeeds.
 //! 2. Call [`Uploader::round`] at each interval, and after a pause if the round failed.
-//! 3. Stop at an error that [`Failure::refused`] made.
+//! 3. Stop permanently if the backup belongs to another owner ([`Failure::refused`]).
 
 use std::collections::{BTreeMap, BTreeSet};
 

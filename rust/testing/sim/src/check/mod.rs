@@ -136,7 +136,7 @@ impl Simulation {
             };
             let members = &latest.pgs[pg.0 as usize];
             let nodes: NodeSet = members.nodes().iter().filter(|id| has(*id)).collect();
-            // Also count nodes with injected data loss (`data_loss_nodes`), because the fault may have destroyed records that
+            // Also count nodes with injected data loss, because the fault may have destroyed records that
             // they did receive.
             let nodes = nodes.union(self.data_loss_nodes);
             if !tail.is_none() && !members.write_quorum().satisfied(nodes) {
@@ -318,7 +318,7 @@ impl Simulation {
         Some(node.store.as_deref()?.materialise(page, at, &node.history))
     }
 
-    /// Removes nodes from `data_loss_nodes`, the set of nodes with injected data loss, once they are complete and intact again.
+    /// Removes nodes from `data_loss_nodes` once they are complete and intact again.
     fn note_repaired_nodes(&mut self) {
         let Some((_, vdl, history)) = self.writer_position() else {
             return;

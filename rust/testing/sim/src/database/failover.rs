@@ -70,7 +70,7 @@ async fn switch_writer(client: &Client, session: &Rc<Session>) -> Result<(), Str
     }
 }
 
-/// Promotes the engine at index `engine_index`. With `None`, restarts the writer.
+/// Promotes the engine at `engine_index`. With `None`, restarts the writer.
 pub(crate) async fn fail_over(
     client: &Client,
     session: &Rc<Session>,

@@ -53,7 +53,7 @@ impl std::fmt::Debug for Member {
     }
 }
 
-/// The engines of an instance. A seat is an index into this list, and survives an engine's restart.
+/// The engines of an instance. An engine keeps its index in this list when it restarts.
 #[derive(Debug)]
 pub struct Members {
     engines: RefCell<Vec<Rc<Member>>>,
@@ -97,17 +97,17 @@ impl Members {
         self.engines.borrow().len()
     }
 
-    /// The seat of the current or most recent writer.
+    /// The index of the current or most recent writer.
     pub fn writer(&self) -> usize {
         self.writer.get()
     }
 
-    /// The engine in a seat.
+    /// The engine at an index.
     pub fn at(&self, engine_index: usize) -> Rc<Member> {
         self.engines.borrow()[engine_index].clone()
     }
 
-    /// The seat of the member of this name.
+    /// The index of the engine with this name.
     pub(crate) fn index_of(&self, name: &str) -> Option<usize> {
         self.engines
             .borrow()
@@ -125,7 +125,7 @@ impl Members {
         oldest.unwrap_or(Lsn::NONE)
     }
 
-    /// Starts a replica with an empty cache. It replaces the engine in `engine_index`, or gets a new seat.
+    /// Starts a replica with an empty cache. It replaces the engine at `engine_index`, or is appended.
     pub(crate) fn add_follower(&self, engine_index: Option<usize>) -> Result<usize, String> {
         let writer = self.at(self.writer());
         let joined = writer.volume().join_stream();
@@ -176,12 +176,12 @@ impl Members {
         }
     }
 
-    /// Records that the engine in `engine_index` has been promoted to writer.
+    /// Records that the engine at `engine_index` has been promoted to writer.
     pub(crate) fn set_writer(&self, engine_index: usize) {
         self.writer.set(engine_index);
     }
 
-    /// Returns the seat of an engine. Panics if the engine has been replaced.
+    /// Returns the index of an engine. Panics if the engine has been replaced.
     pub(crate) fn engine_index(&self, member: &Member) -> usize {
         self.index_of(&member.name).expect("the member has a seat")
     }
@@ -292,7 +292,7 @@ impl Simulation {
 
     /// Starts a session's replicas.
     pub(crate) fn start_following(&mut self, session: &Rc<Session>) {
-        // Schedule redo polls for the writer's seat too, because a failover turns that engine into a replica.
+        // Schedule redo polls for the writer too, because a failover turns that engine into a replica.
         self.queue.after(1_000, Event::Follow(session.id, 0));
         for _ in 0..REPLICAS {
             match session.members.add_follower(None) {

@@ -60,7 +60,7 @@ impl Session {
         self.members.at(engine_index)
     }
 
-    /// A session on the same instance that uses the engine at index `engine_index`.
+    /// A session on the same instance that uses the engine at `engine_index`.
     pub fn by(&self, engine_index: usize) -> Rc<Session> {
         let engine_index = Some(engine_index);
         Rc::new(Session {

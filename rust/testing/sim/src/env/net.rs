@@ -23,7 +23,7 @@ pub struct NetConfig {
     pub duplicates: u32,
 }
 
-/// Which way a message goes, seen from its node.
+/// The direction of a message relative to the storage node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Direction {
     /// To the node.

@@ -11,7 +11,7 @@ use crate::storage::machine::{LOG_DIR, node_dir};
 /// The size of a WAL block, which is also the disk's write unit.
 const LOG_BLOCK_BYTES: u64 = 4096;
 
-/// How a fault ends.
+/// The action that ends a transient fault. Most variants name the link, disk or instance to restore.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum End {
     Link(NodeId, Direction),
@@ -24,7 +24,7 @@ pub(crate) enum End {
     Outage(u16),
 }
 
-/// What can be paused.
+/// A process that a fault can suspend: a storage machine or a database instance.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Process {
     Machine(usize),

@@ -8,7 +8,7 @@
 //! | `heartbeats` | `Detector`: a new instance replaces an unresponsive writer process | `outages` |
 //! | `promotions` | `Detector` and `choose`: a replica replaces an unresponsive engine | itself |
 //! | `disks` | `PendingCalls` and `Downtimes`: detection of hung disks and long absences | `check_moves` |
-//! | `nodes` | `Mover`, `next_quorum_change`, and an operator who adds and drains nodes | `check_moves`, `check_zones` |
+//! | `nodes` | `Mover`, `next_quorum_change`, and adding and draining nodes | `check_moves`, `check_zones` |
 //! | `repairs` | `RepairQueue`, `Group` and `Budget`: the scheduling of repairs | `check_repairs` |
 //! | `rebuilds` | `rebuild`: a lost node is rebuilt in place | `check_rebuilds` |
 //! | `tails` | the repair of a log-only copy, which skips records | `check_repairs`, `check_discarded` |
@@ -136,15 +136,15 @@ pub enum Occurrence {
     TailSkippedRange,
     /// The repair of a full copy was dropped because it no longer had a source.
     RepairLeftToTails,
-    /// A repair brought a blob to a member of its group.
+    /// A repair copied a blob to a member of its group.
     BlobRepaired,
-    /// A repair brought a blob to the target of a move.
+    /// A repair copied a blob to the target of a move.
     BlobMoved,
     /// A bulk load's blob reached its write quorum while copies were moving.
     LoadWhileMoving,
     /// A machine replayed a WAL shared with an added or rebuilt node.
     SharedLogReplayed,
-    /// While a member that had failed was being replaced, another one of its group failed.
+    /// A second member of a protection group failed while the first was being replaced.
     SecondFailureInStep,
     /// A failover began in the middle of a repair during which the volume had grown.
     FailoverInRepairInGrowth,

@@ -93,7 +93,7 @@ pub struct RecoveryCosts {
     pub jobs: u64,
     /// The bytes of records that those requests copied.
     pub job_bytes: u64,
-    /// Messages that tell nodes of the new epoch.
+    /// The number of messages that install the new epoch on nodes.
     pub installs: u64,
     /// Processor time of the recovering instance, in seconds.
     pub instance_s: f64,

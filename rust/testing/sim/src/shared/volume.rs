@@ -94,7 +94,7 @@ impl ModelVolume {
         }
     }
 
-    /// Drops what is not durable, and starts a new interval of LSNs.
+    /// Simulates a recovery: discards the MTRs above the VDL, and continues the timeline in a new LSN interval.
     pub(super) fn recover(&self) {
         let mut log = self.log.lock();
         let vdl = log.vdl;

@@ -28,7 +28,7 @@ const STORE_US_MAX: u64 = 6_000_000;
 /// The number of references sampled in each check.
 const SAMPLE: usize = 4;
 
-/// A blob on its way to a write quorum.
+/// A blob upload that a write quorum has not acknowledged yet.
 #[derive(Debug)]
 pub(crate) struct PendingUpload {
     pub(crate) task: TaskId,

@@ -122,8 +122,8 @@ impl Machine {
             salt,
             config: config.clone(),
         };
-        // A storage server has a second peer confirm the pages that it copies. Managed runs switch that off, because they
-        // imitate an embedded cluster, where the repair queue drives the transfers.
+        // A storage server has a second peer confirm the pages that it copies. Managed runs switch that off, because
+        // they imitate an embedded cluster, where the repair queue drives the transfers.
         machine.host.checks_refills = !config.kind.is_managed() && config.seed >= CHECKED_FROM_SEED;
         machine.create_log()?;
         for id in ids {
@@ -353,8 +353,8 @@ impl Machine {
             else {
                 continue;
             };
-            // List the groups whose extent maps compaction may check for allocated pages. Exclude the first group, which
-            // holds the catalogue, and all groups of page-level runs, which have no extent maps.
+            // List the groups whose extent maps compaction may check for allocated pages. Exclude the first group,
+            // which holds the catalogue, and all groups of page-level runs, which have no extent maps.
             let has_maps = self.config.kind.workload().is_some();
             let groups = node.copies.keys().filter(|pg| has_maps && pg.0 > 0);
             Compaction::new(&roots, 64 << 10)

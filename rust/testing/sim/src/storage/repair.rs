@@ -1,4 +1,4 @@
-//! Drives scrubbing and repair on the nodes whose data an injected fault has corrupted (the harmed nodes).
+//! Drives scrubbing and repair on the nodes whose data an injected fault has corrupted.
 
 use aurora_node::{Caller, Out};
 use aurora_proto::{MetaStore, NodeId};
@@ -8,7 +8,7 @@ use crate::simulation::Simulation;
 use crate::writer::instance::Instance;
 
 impl Simulation {
-    /// Completes a scrub pass on each harmed node.
+    /// Completes a scrub pass on each node with injected data loss.
     pub(crate) fn scrub_corrupted_nodes(&mut self) {
         for id in self.data_loss_nodes {
             let machine = &mut self.machines[self.home[&id]];

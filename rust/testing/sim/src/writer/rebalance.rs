@@ -116,8 +116,8 @@ impl Simulation {
         room && self.full_copy_survives(data_loss_nodes.union(out))
     }
 
-    /// Whether a full copy survives the loss of `data_loss_nodes`. With log-only copies, only one zone plus one node may be
-    /// lost, not any three nodes.
+    /// Whether a full copy survives the loss of `data_loss_nodes`. With log-only copies, only one zone plus one node
+    /// may be lost, not any three nodes.
     pub(crate) fn full_copy_survives(&self, data_loss_nodes: NodeSet) -> bool {
         let one_more = |zone: u16| data_loss_nodes.difference(self.nodes_of_zone(zone)).len() <= 1;
         // If copies may change zones, one zone plus one node may hold all three full copies.
