@@ -359,7 +359,7 @@ impl Pool {
         };
         let result = result.filter(|_| self.source.read().strong_count() > 0);
         if let Some(new) = result.and_then(|page| page.upgrade()) {
-            slot.shard.write().replace_head(new, last);
+            slot.shard.write().replace_head(new);
             return true;
         }
         let replayed = match begins {

@@ -176,9 +176,10 @@ impl Shard {
         self.sweep(vdl);
     }
 
-    pub fn replace_head(&mut self, new: Arc<Page>, vdl: Lsn) {
+    pub fn replace_head(&mut self, new: Arc<Page>) {
         self.change(new.id(), |frame| frame.replace_head(new));
-        self.sweep(vdl);
+        // The sequencer can serve every version. A constant bound also lets `sweep` see that a repeat is futile.
+        self.sweep(Lsn::MAX);
     }
 
     pub fn supersede(&mut self, page: PageId, lsn: Lsn, vdl: Lsn) {
