@@ -274,7 +274,7 @@ pub struct ModelMtr {
     /// The volume that assigned the LSNs.
     pub origin: VolumeId,
     /// LSN of its first record.
-    pub database: Lsn,
+    pub base: Lsn,
     /// LSN of its last record.
     pub last: Lsn,
     /// Commit time.
@@ -314,7 +314,7 @@ impl Model {
         changes: &[(PageId, Change)],
     ) -> Result<(), String> {
         if let Some((_, later)) = self.mtrs.range(mtr.base..).next()
-            && later.database <= mtr.last
+            && later.base <= mtr.last
         {
             return Err(format!(
                 "[3] LSNs {}..{} are given again: {later:?}",
