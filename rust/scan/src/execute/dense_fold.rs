@@ -6,7 +6,8 @@
 use crate::aggregate::state::{FEW_GROUPS, NOT_COUNTED, PageGroups, State, sum_is_small};
 use crate::error::{ReadLong, ScanError};
 use crate::eval::vector::{Rows, Vector};
-use crate::execute::fold::{Job, Partial};
+use crate::execute::job::Job;
+use crate::execute::partial::Partial;
 use crate::expr::Typed;
 use crate::view::PageView;
 

@@ -6,7 +6,7 @@ use aurora_page::{DataType, KeyBuf, Value, encode_part};
 
 use crate::aggregate::group::value_of;
 use crate::eval::conditions::Test;
-use crate::execute::fold::Job;
+use crate::execute::job::Job;
 use crate::expr::{Comparison, Node, Typed};
 
 impl Job {

@@ -12,7 +12,8 @@ use aurora_page::{OverflowRef, Schema, SealedRef, Value};
 use crate::arrow::export::{AppendError, BatchBuilder, ToArrowError};
 use crate::error::ScanError;
 use crate::eval::arrow_kernels::KernelResults;
-use crate::execute::fold::{Counters, Job, page_row};
+use crate::execute::job::{Job, page_row};
+use crate::execute::partial::Counters;
 use crate::view::PageView;
 
 /// Below this average run length, gathering single rows is faster than copying runs.

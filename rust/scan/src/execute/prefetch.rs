@@ -6,7 +6,7 @@
 use aurora_page::{SealedData, SealedRef, prefetch};
 
 use crate::cpu::prefetch::{LINE_BYTES, prefetch_all};
-use crate::execute::fold::Job;
+use crate::execute::job::Job;
 
 /// The maximum number of cache lines prefetched per buffer. The hardware prefetcher takes over from there.
 const LINES_MAX: usize = 12;

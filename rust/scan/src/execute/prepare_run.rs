@@ -2,7 +2,7 @@
 
 use aurora_page::RunHead;
 
-use crate::execute::fold::Job;
+use crate::execute::job::Job;
 use crate::view::LeafView;
 use crate::view::run::{LeafRun, RunColumn, TEXT_BYTES_MAX, TEXTS_MAX};
 

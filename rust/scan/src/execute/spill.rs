@@ -31,7 +31,7 @@ use crate::aggregate::group::value_of;
 use crate::aggregate::sketch::{DistinctSketch, SizeSketch};
 use crate::aggregate::state::{State, StateKind};
 use crate::error::ScanError;
-use crate::execute::fold::Partial;
+use crate::execute::partial::Partial;
 use crate::expr::{Datum, Kind, put_tagged};
 
 const CORRUPT: &str = "cannot decode a group from a spill file";

@@ -2,7 +2,7 @@
 
 use aurora_page::{DataType, RunHead, SealedRef};
 
-use crate::execute::fold::Job;
+use crate::execute::job::Job;
 use crate::view::ColumnView;
 
 /// The type and value range of each column across a set of sealed (compressed) leaves.
