@@ -164,7 +164,7 @@ impl MemberChange {
         };
         let members = self.change.members_in(&next);
         let is_settled = self.is_admitted() && volume.prepare(&members);
-        inject_bug!(StepUnsettled => let is_settled = self.is_admitted());
+        inject_bug!(MembershipChangedEarly => let is_settled = self.is_admitted());
         if !is_settled {
             self.steps_taken += 1;
             let may_wait = self.steps_taken <= self.change.patience();

@@ -125,7 +125,7 @@ impl Roster {
         reported: impl Fn(NodeId) -> Option<u64>,
     ) -> bool {
         let are_told = (copies.iter()).all(|(_, node)| reported(*node) >= Some(version));
-        inject_bug!(AdmittedUntold => let are_told = true);
+        inject_bug!(AdmittedBeforeNotified => let are_told = true);
         if are_told {
             (copies.iter()).for_each(|(pg, node)| self.drop_copy(*pg, *node));
         }

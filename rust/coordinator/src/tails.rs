@@ -32,7 +32,7 @@ pub fn release_point(
     pgcl: impl Fn(PgId) -> Lsn,
     scl: impl Fn(PgId, NodeId) -> Lsn,
 ) -> Lsn {
-    inject_bug!(TailReleasesAll => return vdl);
+    inject_bug!(LogOnlyCopyTrimsEarly => return vdl);
     let (full, mut upto) = (
         manifest.full(),
         vdl.min(manifest.trim_limit_for_backtrack()),

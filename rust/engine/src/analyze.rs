@@ -26,7 +26,7 @@ use crate::storage::overflow::{Chains, var_bytes};
 use crate::txn::{Commit, Isolation};
 
 /// The base-2 logarithm of the number of registers in a HyperLogLog sketch.
-const SKETCH_LG: u8 = 12;
+const SKETCH_REGISTERS_LOG2: u8 = 12;
 /// Strings and byte values longer than this are ignored for the minimum and maximum.
 const BOUND_BYTES_MAX: usize = 64;
 
@@ -69,7 +69,7 @@ struct Counter {
 
 impl Counter {
     fn new(data_type: DataType) -> Attempt<Counter> {
-        let sketch = HllSketch::new(SKETCH_LG, HllType::Hll8).map_err(|error| {
+        let sketch = HllSketch::new(SKETCH_REGISTERS_LOG2, HllType::Hll8).map_err(|error| {
             EngineError::corrupt(
                 Default::default(),
                 Lsn::NONE,
@@ -198,7 +198,7 @@ impl<V: Volume> Engine<V> {
     }
 
     /// Stores the result of a finished analysis in the catalog.
-    pub fn keep_analysis(
+    pub fn store_analysis(
         &self,
         analysis: &Analysis,
         now_us: i64,

@@ -1,10 +1,10 @@
 //! Adds a constraint to a table that has rows, validating those rows, and drops constraints.
 //!
 //! ```text
-//!   begin_rule     commits start to record the keys that they change in the table and in its parent
-//!   rule_step      validates a snapshot, a leaf at a time; then the rows changed meanwhile, at a newer snapshot;
+//!   begin_constraint_build     commits start to record the keys that they change in the table and in its parent
+//!   constraint_build_step      validates a snapshot, a leaf at a time; then the rows changed meanwhile, at a newer snapshot;
 //!                  repeats until few are left. The first violation ends the build
-//!   finish_rule    one MTR under the commit lock: validates the remaining rows and stores the new definition
+//!   finish_constraint_build    one MTR under the commit lock: validates the remaining rows and stores the new definition
 //! ```
 //! Nothing is stored before the last step, so an abort or a crash leaves nothing behind. An open transaction that has
 //! already written to the table gets `SchemaChanged`, because its rows were not validated.
@@ -21,7 +21,7 @@ use crate::index::build::BuildProgress;
 use crate::index::maintain::long_value;
 use crate::read::cursor::{Cursor, RangeSpec};
 use crate::schema::constraints::{Check, Reference, check_values, constraint_fault};
-use crate::schema::evolve::NewRule;
+use crate::schema::evolve::NewConstraint;
 use crate::schema::index::Index;
 use crate::schema::table::{Table, same_definition, show_values};
 use crate::storage::btree::descend_to_prefix;
@@ -39,10 +39,10 @@ const BATCH: usize = 256;
 const ROUNDS_MAX: usize = 100;
 /// A watch records the keys that commits change in a table. This bit is set in the watch ids of constraint builds, so
 /// that they never collide with those of bulk loads.
-const FIRST_WATCH: u64 = 1 << 63;
+const CONSTRAINT_WATCH_BIT: u64 = 1 << 63;
 
 /// A constraint, prepared for validating rows.
-enum Rule {
+enum PreparedConstraint {
     /// A copy of the table's definition whose only check constraint is the new one.
     Check(Box<Table>),
     Reference {
@@ -51,16 +51,16 @@ enum Rule {
         index: Arc<Index>,
     },
     NotNull {
-        place: u16,
+        position: u16,
         column: Column,
     },
 }
 
 /// The state of a constraint that is being added.
-pub struct RuleBuild {
+pub struct ConstraintBuild {
     table: Arc<Table>,
-    new: NewRule,
-    rule: Rule,
+    new: NewConstraint,
+    rule: PreparedConstraint,
     watch: u64,
     /// The snapshot that is being validated.
     at: Lsn,
@@ -79,12 +79,14 @@ pub struct RuleBuild {
     branch: u64,
 }
 
-impl RuleBuild {
+impl ConstraintBuild {
     /// Returns the table that the new foreign key references. `None` for a self-reference or another kind of
     /// constraint.
     fn parent(&self) -> Option<&Arc<Table>> {
         match &self.rule {
-            Rule::Reference { parent, .. } if parent.id != self.table.id => Some(parent),
+            PreparedConstraint::Reference { parent, .. } if parent.id != self.table.id => {
+                Some(parent)
+            }
             _ => None,
         }
     }
@@ -92,10 +94,14 @@ impl RuleBuild {
 
 impl<V: Volume> Engine<V> {
     /// Begins to add a constraint.
-    pub fn begin_rule(&self, table: &Table, new: &NewRule) -> Attempt<RuleBuild> {
-        let table = self.head_table(table)?;
-        let rule = self.rule_of(&table, new)?;
-        let mut build = RuleBuild {
+    pub fn begin_constraint_build(
+        &self,
+        table: &Table,
+        new: &NewConstraint,
+    ) -> Attempt<ConstraintBuild> {
+        let table = self.latest_definition(table)?;
+        let rule = self.prepare_constraint(&table, new)?;
+        let mut build = ConstraintBuild {
             new: new.clone(),
             rule,
             watch: 0,
@@ -111,9 +117,11 @@ impl<V: Volume> Engine<V> {
             table,
         };
         let mut committing = self.committing.lock();
-        committing.rules += 1;
+        committing.constraint_builds += 1;
         // The LSN keeps the id unique across a failover: no two writers begin at the same LSN.
-        build.watch = FIRST_WATCH | self.volume.spent().0 << 10 | committing.rules & 1023;
+        build.watch = CONSTRAINT_WATCH_BIT
+            | self.volume.spent().0 << 10
+            | committing.constraint_builds & 1023;
         let conflicts = &mut committing.conflicts;
         conflicts.watch_parents(build.table.id, build.watch);
         if let Some(parent) = build.parent() {
@@ -124,17 +132,21 @@ impl<V: Volume> Engine<V> {
         Ok(build)
     }
 
-    fn rule_of(&self, table: &Arc<Table>, new: &NewRule) -> Attempt<Rule> {
+    fn prepare_constraint(
+        &self,
+        table: &Arc<Table>,
+        new: &NewConstraint,
+    ) -> Attempt<PreparedConstraint> {
         match new {
-            NewRule::Check(spec) => {
+            NewConstraint::Check(spec) => {
                 let check = Check::resolve(table, &Check::def_of(table, spec)?)?;
                 let mut probe = (**table).clone();
                 probe.checks = vec![check];
-                Ok(Rule::Check(Box::new(probe)))
+                Ok(PreparedConstraint::Check(Box::new(probe)))
             }
-            NewRule::NotNull { column } => {
-                let place = table.schema.column_index(column);
-                let Some(place) = place else {
+            NewConstraint::NotNull { column } => {
+                let position = table.schema.column_index(column);
+                let Some(position) = position else {
                     // Let the schema produce the error.
                     let source = table.schema.with_nullable(column, false).err();
                     let fault = "the column does not exist";
@@ -146,15 +158,15 @@ impl<V: Volume> Engine<V> {
                 };
                 let column = Column {
                     nullable: false,
-                    ..table.schema.columns()[place].clone()
+                    ..table.schema.columns()[position].clone()
                 };
-                let place = place as u16;
-                Ok(Rule::NotNull { place, column })
+                let position = position as u16;
+                Ok(PreparedConstraint::NotNull { position, column })
             }
-            NewRule::Reference(spec) => {
+            NewConstraint::Reference(spec) => {
                 let parent = match &spec.parent {
                     own if *own == table.name => table.clone(),
-                    name => self.head_named(name)?,
+                    name => self.latest_table_named(name)?,
                 };
                 if spec.parent_index.is_some() {
                     let fault =
@@ -171,7 +183,7 @@ impl<V: Volume> Engine<V> {
                 Reference::check_spec(table, &parent, spec)?;
                 let wanted = spec.index();
                 let is_supporting_index =
-                    |index: &&Arc<Index>| index.is_ready() && index.is_as(table, &wanted);
+                    |index: &&Arc<Index>| index.is_ready() && index.matches_spec(table, &wanted);
                 let index = table.indexes.iter().find(is_supporting_index).cloned();
                 let index = index.ok_or_else(|| {
                     let expected = "a non-unique index with the same name and columns";
@@ -183,7 +195,7 @@ impl<V: Volume> Engine<V> {
                         "none",
                     )
                 })?;
-                Ok(Rule::Reference {
+                Ok(PreparedConstraint::Reference {
                     columns: spec.columns.clone(),
                     parent,
                     index,
@@ -192,8 +204,8 @@ impl<V: Volume> Engine<V> {
         }
     }
 
-    /// Validates a batch of rows. After a violation, the caller must call [`Engine::abandon_rule`].
-    pub fn rule_step(&self, build: &mut RuleBuild) -> Attempt<BuildProgress> {
+    /// Validates a batch of rows. After a violation, the caller must call [`Engine::abandon_constraint_build`].
+    pub fn constraint_build_step(&self, build: &mut ConstraintBuild) -> Attempt<BuildProgress> {
         if !build.is_scanned {
             self.validate_next_leaf(build)?;
         } else if !build.changed.is_empty() || !build.parents.is_empty() {
@@ -210,12 +222,12 @@ impl<V: Volume> Engine<V> {
     }
 
     /// Validates the next leaf of the initial scan.
-    fn validate_next_leaf(&self, build: &mut RuleBuild) -> Attempt<()> {
+    fn validate_next_leaf(&self, build: &mut ConstraintBuild) -> Attempt<()> {
         self.open_snapshot(build)?;
-        let Some((txn, place)) = &mut build.reading else {
+        let Some((txn, scan)) = &mut build.reading else {
             return Ok(());
         };
-        let cursor = match place {
+        let cursor = match scan {
             Some(cursor) => cursor,
             none => none.insert(self.range(txn, &build.table, RangeSpec::default())?),
         };
@@ -236,7 +248,7 @@ impl<V: Volume> Engine<V> {
         Ok(())
     }
 
-    fn open_snapshot(&self, build: &mut RuleBuild) -> Attempt<()> {
+    fn open_snapshot(&self, build: &mut ConstraintBuild) -> Attempt<()> {
         if build.reading.is_none() {
             let at = Some(build.at);
             build.reading = Some((self.begin(Mode::ReadOnly { at })?, None));
@@ -246,7 +258,7 @@ impl<V: Volume> Engine<V> {
 
     /// Starts a catch-up round: queues the changed keys and takes a new snapshot. If the watch has overflowed, the full
     /// scan restarts.
-    fn take_changed(&self, build: &mut RuleBuild) {
+    fn take_changed(&self, build: &mut ConstraintBuild) {
         let mut committing = self.committing.lock();
         let conflicts = &mut committing.conflicts;
         let own = conflicts.take_watched(build.table.id, build.watch);
@@ -261,7 +273,7 @@ impl<V: Volume> Engine<V> {
         match (own, parents) {
             (Some(own), Some(parents)) => {
                 build.changed.extend(own);
-                if matches!(build.rule, Rule::Reference { .. }) {
+                if matches!(build.rule, PreparedConstraint::Reference { .. }) {
                     build.parents.extend(parents);
                 }
             }
@@ -270,7 +282,7 @@ impl<V: Volume> Engine<V> {
     }
 
     /// Validates a batch of the changed rows.
-    fn validate_changed_rows(&self, build: &mut RuleBuild) -> Attempt<()> {
+    fn validate_changed_rows(&self, build: &mut ConstraintBuild) -> Attempt<()> {
         self.open_snapshot(build)?;
         let view = self.view(build.at);
         for _ in 0..BATCH {
@@ -288,7 +300,13 @@ impl<V: Volume> Engine<V> {
     }
 
     /// Validates the row with this key, if it exists.
-    fn validate_key(&self, view: &View<'_>, table: &Table, rule: &Rule, key: &[u8]) -> Attempt<()> {
+    fn validate_key(
+        &self,
+        view: &View<'_>,
+        table: &Table,
+        rule: &PreparedConstraint,
+        key: &[u8],
+    ) -> Attempt<()> {
         match RowView::find(view, table, key)? {
             Some(row) => self.validate_row(view, table, rule, &row),
             None => Ok(()),
@@ -299,18 +317,20 @@ impl<V: Volume> Engine<V> {
         &self,
         view: &View<'_>,
         table: &Table,
-        rule: &Rule,
+        rule: &PreparedConstraint,
         row: &RowView,
     ) -> Attempt<()> {
         let broken = match rule {
-            Rule::Check(probe) => check_values(probe, row.values()?, |column, reference| {
-                long_value(view, table, column as u16, reference)
-            }),
-            Rule::NotNull { place, column } => {
-                let checked = column.check(row.value(usize::from(*place))?);
+            PreparedConstraint::Check(probe) => {
+                check_values(probe, row.values()?, |column, reference| {
+                    long_value(view, table, column as u16, reference)
+                })
+            }
+            PreparedConstraint::NotNull { position, column } => {
+                let checked = column.check(row.value(usize::from(*position))?);
                 checked.map_err(|source| table.value_error(source).into())
             }
-            Rule::Reference {
+            PreparedConstraint::Reference {
                 columns,
                 parent,
                 index,
@@ -319,7 +339,7 @@ impl<V: Volume> Engine<V> {
         match broken {
             Err(Stop::Failed(source)) => {
                 let key = table.key_of(&row.values()?)?;
-                Err(row_breaks(table, &key, source).into())
+                Err(row_violation(table, &key, source).into())
             }
             other => other,
         }
@@ -330,10 +350,10 @@ impl<V: Volume> Engine<V> {
         &self,
         view: &View<'_>,
         table: &Table,
-        rule: &Rule,
+        rule: &PreparedConstraint,
         key: &[u8],
     ) -> Attempt<()> {
-        let Rule::Reference { parent, index, .. } = rule else {
+        let PreparedConstraint::Reference { parent, index, .. } = rule else {
             return Ok(());
         };
         if RowView::find(view, parent, key)?.is_some() {
@@ -353,13 +373,13 @@ impl<V: Volume> Engine<V> {
             parent.show_key(key),
             &parent.key_values(key)?,
         );
-        Err(row_breaks(table, &child, source).into())
+        Err(row_violation(table, &child, source).into())
     }
 
-    /// Commits the constraint. Returns `None` if [`Engine::rule_step`] must validate more rows first.
-    pub fn finish_rule(
+    /// Commits the constraint. Returns `None` if [`Engine::constraint_build_step`] must validate more rows first.
+    pub fn finish_constraint_build(
         &self,
-        build: &mut RuleBuild,
+        build: &mut ConstraintBuild,
         now_us: i64,
     ) -> Attempt<Option<(Arc<Table>, Option<Commit>)>> {
         let mut chains = Chains::default();
@@ -394,7 +414,7 @@ impl<V: Volume> Engine<V> {
                 for key in build.parents.iter().chain(parents) {
                     self.check_no_orphan(&view, &build.table, &build.rule, key)?;
                 }
-                self.add_rule(edit, &head, &build.new, &mut chains)
+                self.store_constraint(edit, &head, &build.new, &mut chains)
                     .map(Some)
             };
             let note = |_: &mut Conflicts, _: Lsn, made: &Option<Changed>| {
@@ -407,7 +427,7 @@ impl<V: Volume> Engine<V> {
         };
         match made {
             (Some((table, _)), commit) => {
-                self.abandon_rule(build);
+                self.abandon_constraint_build(build);
                 Ok(Some((table, commit)))
             }
             // Too many rows changed to validate under the lock, or the watch has overflowed.
@@ -416,28 +436,28 @@ impl<V: Volume> Engine<V> {
     }
 
     /// Ends the build by removing its watch. There is nothing else to clean up.
-    pub fn abandon_rule(&self, build: &RuleBuild) {
+    pub fn abandon_constraint_build(&self, build: &ConstraintBuild) {
         self.committing.lock().conflicts.unwatch(build.watch);
     }
 
     /// Stores the table's definition with the new constraint, and updates its parent's.
-    fn add_rule(
+    fn store_constraint(
         &self,
         edit: &mut Edit<'_>,
         head: &Arc<Table>,
-        new: &NewRule,
+        new: &NewConstraint,
         chains: &mut Chains,
     ) -> Attempt<Changed> {
         let since = self.volume.spent().next();
         let table = Arc::new(Table {
             since,
-            ..head.with_rule(new)?
+            ..head.with_constraint(new)?
         });
         let mut parent = None;
-        if let NewRule::Reference(spec) = new
+        if let NewConstraint::Reference(spec) = new
             && spec.parent != head.name
         {
-            let known = self.head_in(edit, &spec.parent)?;
+            let known = self.latest_table_locked(edit, &spec.parent)?;
             Reference::check_spec(head, &known, spec)?;
             if !known.definition.referenced.contains(&head.name) {
                 parent = Some(Arc::new(known.redefined(|of| of.note_child(&head.name))?));
@@ -454,7 +474,7 @@ impl<V: Volume> Engine<V> {
         name: &str,
         now_us: i64,
     ) -> Attempt<(Arc<Table>, Option<Commit>)> {
-        let known = self.head_table(table)?;
+        let known = self.latest_definition(table)?;
         let mut chains = Chains::default();
         let drop = |edit: &mut Edit<'_>, _: &Conflicts| {
             let head = self.check_still_live(&known, edit.at)?;
@@ -466,7 +486,7 @@ impl<V: Volume> Engine<V> {
                 edit.free_object(object)?;
             }
             let forget = |name: String| {
-                self.head_in(edit, &name)?
+                self.latest_table_locked(edit, &name)?
                     .redefined(|of| of.forget_child(&head.name))
             };
             let (table, parent) = (
@@ -516,8 +536,8 @@ fn check_parent(
         .into())
 }
 
-pub(crate) fn row_breaks(table: &Table, key: &[u8], source: EngineError) -> EngineError {
-    EngineError::RowBreaks {
+pub(crate) fn row_violation(table: &Table, key: &[u8], source: EngineError) -> EngineError {
+    EngineError::RowViolation {
         key: table.show_key(key),
         source: Box::new(source),
     }

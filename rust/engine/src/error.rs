@@ -15,11 +15,11 @@ use aurora_redo::RedoError;
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
-use crate::lock_wait::{LockWait, TxnId, WaitsFor, locked_thing};
+use crate::lock_wait::{LockWait, TxnId, WaitsFor, describe_lock_target};
 
 /// One value of a key or a row.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
-pub struct ShownCell {
+pub struct DisplayCell {
     /// The name of its column, or the text of an index's expression.
     pub column: String,
     /// The value without quotes; `None` for null. Bytes are hexadecimal.
@@ -44,8 +44,8 @@ pub enum Stop {
     /// A commit wants to combine several changes of a leaf into one redo record, which needs a newer format. Try to
     /// raise the volume's feature level, pass the outcome to `allow_combined_records`, and call again.
     NeedFeatureLevel,
-    /// In a follower: have the sequencer reserve auto-increment values, `install_numbers` them, call again.
-    NeedNumbers {
+    /// In a follower: have the sequencer reserve auto-increment values, `install_reserved_range` them, call again.
+    NeedAutoValues {
         /// The table.
         table: ObjectId,
         /// The lowest value that the reserved range may contain.
@@ -58,7 +58,7 @@ pub enum Stop {
     /// A large commit blocks this step. Call again once `Engine::wait_for_large_commit` returns `None`.
     WaitCommit,
     /// Another transaction holds the lock: wait to be woken, call again. The transaction stays queued until then, or
-    /// until `Engine::leave_lock`.
+    /// until `Engine::cancel_lock_wait`.
     WaitLock(LockWait),
     /// The step failed. An unchanged retry fails again.
     Failed(EngineError),
@@ -127,7 +127,7 @@ pub enum EngineError {
         cycle: Vec<WaitsFor>,
     },
     /// Another transaction has locked the row, and the caller does not wait.
-    #[error("{} is locked by {holder}", locked_thing(table, key))]
+    #[error("{} is locked by {holder}", describe_lock_target(table, key))]
     LockNotAvailable {
         /// The table.
         table: String,
@@ -139,7 +139,7 @@ pub enum EngineError {
     /// The lock was not granted within the timeout.
     #[error(
         "lock timeout after {waited_ms} ms: {} is locked by {holder}",
-        locked_thing(table, key)
+        describe_lock_target(table, key)
     )]
     LockTimeout {
         /// The table.
@@ -221,7 +221,7 @@ pub enum EngineError {
         /// The row's key.
         key: String,
         /// The key's values, by column.
-        parts: Box<[ShownCell]>,
+        parts: Box<[DisplayCell]>,
         /// The LSN at which the row was seen. The error is final once the VDL reaches it [15].
         seen: Lsn,
     },
@@ -415,7 +415,7 @@ pub enum EngineError {
         /// The values that make the condition false, or the reason why it could not be evaluated.
         got: Box<str>,
         /// The whole row.
-        row: Box<[ShownCell]>,
+        row: Box<[DisplayCell]>,
     },
     /// A row references a parent that does not exist.
     #[error(
@@ -431,7 +431,7 @@ pub enum EngineError {
         /// The key that the parent should have.
         key: String,
         /// The key's values, labelled with the child table's column names.
-        parts: Box<[ShownCell]>,
+        parts: Box<[DisplayCell]>,
     },
     /// A parent row cannot be deleted or have its key changed, because child rows still reference it.
     #[error(
@@ -451,7 +451,7 @@ pub enum EngineError {
         /// The parent's key.
         key: String,
         /// The key's values, labelled with the child table's column names.
-        parts: Box<[ShownCell]>,
+        parts: Box<[DisplayCell]>,
     },
     /// A table cannot be dropped while another table references it, nor renamed while it is at either end of a foreign
     /// key.
@@ -478,7 +478,7 @@ pub enum EngineError {
     },
     /// A row violates a constraint that is being added, or one row of a batch violates an existing constraint.
     #[error("row with key {key}: {source}")]
-    RowBreaks {
+    RowViolation {
         /// The row's key.
         key: String,
         /// The violation.
@@ -745,11 +745,11 @@ impl EngineError {
     /// Replaces the table name in the error with `name`. DDL builds its result in a hidden scratch table, whose name
     /// would mean nothing to the user.
     #[must_use]
-    pub fn about_table(mut self, name: &str) -> EngineError {
+    pub fn with_table_name(mut self, name: &str) -> EngineError {
         use EngineError::*;
         match &mut self {
-            LoadRow { source, .. } | RowBreaks { source, .. } => {
-                **source = source.clone().about_table(name)
+            LoadRow { source, .. } | RowViolation { source, .. } => {
+                **source = source.clone().with_table_name(name)
             }
             DuplicateKey { table, .. }
             | LoadDuplicate { table, .. }
@@ -785,7 +785,7 @@ impl EngineError {
     }
 
     /// Whether the error is caused by a particular row.
-    pub(crate) fn blames_a_row(&self) -> bool {
+    pub(crate) fn is_caused_by_row(&self) -> bool {
         matches!(
             self,
             EngineError::CheckViolation { .. }
@@ -799,11 +799,11 @@ impl EngineError {
 
     /// The LSN of the other transaction's commit that the error depends on, if any. Report the error only once the VDL
     /// has reached it, because until then a crash could undo its cause [15].
-    pub fn rests_on(&self) -> Lsn {
+    pub fn depends_on_lsn(&self) -> Lsn {
         match self {
             EngineError::DuplicateKey { seen, .. } | EngineError::TokenUsed { seen, .. } => *seen,
-            EngineError::LoadRow { source, .. } | EngineError::RowBreaks { source, .. } => {
-                source.rests_on()
+            EngineError::LoadRow { source, .. } | EngineError::RowViolation { source, .. } => {
+                source.depends_on_lsn()
             }
             EngineError::WriteConflict { by, .. }
             | EngineError::SerializationFailure { by, .. } => *by,

@@ -5,8 +5,8 @@
 //! The driver's duties, for one failover at a time:
 //!
 //! 1. Choose the target. In a planned failover, let it catch up while the old writer still writes.
-//! 2. Call [`Succession::begin`]. Nobody can write from then on.
-//! 3. Wait until [`Succession::last_assigned_lsn`] is durable, and pass the outcome to [`Succession::finish`].
+//! 2. Call [`WriterFailover::begin`]. Nobody can write from then on.
+//! 3. Wait until [`WriterFailover::last_assigned_lsn`] is durable, and pass the outcome to [`WriterFailover::finish`].
 //! 4. Do with the old writer what [`OldWriter`] says.
 
 use std::ops::Deref;
@@ -17,7 +17,7 @@ use aurora_proto::Volume;
 use crate::engine::Engine;
 use crate::engine::replica::{HandOver, Role};
 
-/// The operations that a [`Succession`] needs from its driver. No method waits for storage.
+/// The operations that a [`WriterFailover`] needs from its driver. No method waits for storage.
 pub trait InstanceSet {
     /// The volume that the instances share.
     type Volume: Volume;
@@ -52,21 +52,21 @@ pub enum OldWriter {
 
 /// A failover in progress: the old writer has stopped writing, and the new one is not promoted yet.
 #[must_use = "nobody can write until it is finished"]
-pub struct Succession<S: InstanceSet> {
+pub struct WriterFailover<S: InstanceSet> {
     old: S::Instance,
     target: Option<S::Instance>,
-    handed: HandOver,
+    handover: HandOver,
     is_forced: bool,
-    numbered: Lsn,
+    last_assigned_lsn: Lsn,
 }
 
-impl<S: InstanceSet> Succession<S> {
+impl<S: InstanceSet> WriterFailover<S> {
     /// Retires the old writer. Without a target, the writer is restarted.
     pub fn begin(old: S::Instance, target: Option<S::Instance>, is_forced: bool) -> Self {
         let writer = S::name(target.as_ref().unwrap_or(&old)).into();
-        Succession {
-            handed: old.retire(Role::Fenced { writer }),
-            numbered: old.volume().last_assigned_lsn(),
+        WriterFailover {
+            handover: old.retire(Role::Fenced { writer }),
+            last_assigned_lsn: old.volume().last_assigned_lsn(),
             old,
             target,
             is_forced,
@@ -75,7 +75,7 @@ impl<S: InstanceSet> Succession<S> {
 
     /// The old writer's last LSN. The next writer begins after it.
     pub fn last_assigned_lsn(&self) -> Lsn {
-        self.numbered
+        self.last_assigned_lsn
     }
 
     /// Promotes the target, and calls `install` so that the driver routes writes to it.
@@ -89,27 +89,30 @@ impl<S: InstanceSet> Succession<S> {
         durable: Result<(), S::Error>,
         install: impl FnOnce(S::Instance, OldWriter) -> T,
     ) -> Result<(T, OldWriter), S::Error> {
-        let (old, handed) = (self.old, self.handed);
+        let (old, handover) = (self.old, self.handover);
         // After a forced failover or a crash, only the old writer's last commit time is kept, because commit times must
         // rise.
-        let is_trusted = !self.is_forced && handed.is_trusted();
+        let is_trusted = !self.is_forced && handover.is_trusted();
         let follows = is_trusted && self.target.is_some();
         let caught_up = durable.and_then(|()| {
             let target = self.target.map_or_else(|| set.restart(&old), Ok)?;
-            skip_if_bug!(PromotedBehind, catch_up(set, &target, self.numbered)?);
+            skip_if_bug!(
+                PromotedBehind,
+                catch_up(set, &target, self.last_assigned_lsn)?
+            );
             Ok(target)
         });
         let target = match caught_up {
             Ok(target) => target,
             Err(error) => {
-                old.resume(handed);
+                old.resume(handover);
                 return Err(error);
             }
         };
         // Subscribe the old writer to the redo stream before the promotion, so that it misses no MTR of the new writer.
         let joined = follows.then(|| set.join_stream(&old));
-        let (name, last_time_us) = (S::name(&target).to_owned(), handed.last_time_us());
-        target.promote(is_trusted.then_some(handed), last_time_us);
+        let (name, last_time_us) = (S::name(&target).to_owned(), handover.last_time_us());
+        target.promote(is_trusted.then_some(handover), last_time_us);
         for replica in set.replicas().iter().filter(|it| S::name(it) != name) {
             replica.set_writer(&name);
         }

@@ -37,7 +37,7 @@
 //!    drafts, assigns LSNs and publishes the pages. The commit is durable once the VDL reaches its LSN, and the driver
 //!    waits for that outside the lock. A row is locked from its first change until the commit has its LSN.
 //! 3. **A snapshot is an LSN.** Read-only work reads at or below the VDL. Only read-write transactions see commits that
-//!    are not durable yet. Their results are final once [`Commit::after`] or [`EngineError::rests_on`] is durable [15].
+//!    are not durable yet. Their results are final once [`Commit::after`] or [`EngineError::depends_on_lsn`] is durable [15].
 //! 4. **Pages are identical everywhere** [5]. Every change goes through `redo::apply_op`, which storage nodes also use
 //!    to replay it.
 //!
@@ -47,9 +47,9 @@
 //! 2. [`Stop::NeedSegment`]: grow the volume. [`Stop::NeedFeatureLevel`]: try to raise its feature level, and pass the
 //!    outcome to [`Engine::allow_combined_records`].
 //! 3. [`Stop::WaitLsn`]: wait for the VDL. [`Stop::WaitLock`]: wait until the [`LockWaker`] wakes the transaction, or
-//!    cancel the wait with [`Engine::leave_lock`]. [`Stop::WaitCommit`]: poll [`Engine::wait_for_large_commit`].
+//!    cancel the wait with [`Engine::cancel_lock_wait`]. [`Stop::WaitCommit`]: poll [`Engine::wait_for_large_commit`].
 //! 4. Acknowledge a commit only after the VDL has reached [`Commit::lsn`]. Report an error only after the VDL has
-//!    reached [`EngineError::rests_on`].
+//!    reached [`EngineError::depends_on_lsn`].
 //! 5. Keep the GC horizon at or below [`Engine::oldest_read_point`]. Call [`Engine::sweep`], [`Engine::purge_tokens`]
 //!    and [`Engine::purge_changes`] periodically.
 //! 6. Let only one engine write a volume at a time ([`Role`]). The others apply its redo ([`Engine::apply`]). When the
@@ -112,7 +112,7 @@ mod txn;
 mod write;
 
 pub use analyze::{Analysis, TableSize};
-pub use catalog::reclaim::Swept;
+pub use catalog::reclaim::SweepProgress;
 pub use catalog::sequence::SHORT_RANGE_ROWS_MAX;
 pub use catalog::spec::TableSpec;
 pub use catalog::temporary::TemporaryLease;
@@ -124,14 +124,14 @@ pub use changes::read::{LogBounds, LogReply, LogRequest};
 pub use changes::tables::{
     Chunk, LOG_ATTACHMENTS, LOG_ENTRIES, READ_ONLY, RETENTION, STARTED, chunk_schema,
 };
-pub use constraint_build::RuleBuild;
+pub use constraint_build::ConstraintBuild;
 pub use ddl::{EncodedRows, RowScan, SchemaChange};
-pub use engine::counters::{CounterState, Range as NumberRange, UnusedNumbers};
+pub use engine::counters::{CounterState, Range as NumberRange, UnusedAutoValues};
 pub use engine::feed::{BranchUpdate, MtrUpdate, Subscriber, Update};
 pub use engine::replica::{HandOver, Role};
 pub use engine::{Engine, EngineConfig, Prefetch};
-pub use error::{Attempt, EngineError, ErrorClass, ShownCell, Stop};
-pub use failover::{InstanceSet, OldWriter, Succession};
+pub use error::{Attempt, DisplayCell, EngineError, ErrorClass, Stop};
+pub use failover::{InstanceSet, OldWriter, WriterFailover};
 pub use index::build::{BuildProgress, IndexBuild};
 pub use index::cursor::IndexCursor;
 pub use index::intersection::RowSet;
@@ -140,16 +140,16 @@ pub use lock_wait::{LockName, LockWait, TxnId, WaitsFor};
 pub use locks::remote::{
     DirectRequest, HeldLocks, LockChannel, LockReply, LockRequest, RemoteLocks,
 };
-pub use locks::{COMMIT_GATE, LockEntry, LockMode, LockWaiting, LockWaker, WRITERS_GATE};
+pub use locks::{COMMIT_GATE, LockEntry, LockMode, LockWaitPolicy, LockWaker, WRITERS_GATE};
 pub use naming::{
     INTERNAL_PREFIX, INTERNAL_TEMPORARY_PREFIX, LOG_STATE, QUALIFIED_PREFIX, TABLE_NAME_BYTES_MAX,
     TEMPORARY_PREFIX, check_new_name, temporary_owner,
 };
 pub use pool::{CacheStats, PageReads};
 pub use read::cursor::{Block, Cursor, RangeSpec};
-pub use read::leaf_walk::{LeafPlace, LeafWalk};
+pub use read::leaf_walk::{LeafInRange, LeafWalk};
 pub use remote::admission::{Admission, FeedStart, LockClaims};
-pub use remote::follower::OldestPoints;
+pub use remote::follower::OldestReadPoints;
 pub use remote::forwarder::{CommitChannel, CommitReply, CommitRequest, Forwarder};
 pub use remote::publisher::Publisher;
 pub use remote::sequencer::{Guest, Received, Violation};
@@ -161,7 +161,7 @@ pub use schema::definition::{
     ReferenceAction, ReferenceDef, Subject, Timing,
 };
 pub use schema::enforcement::{DELETE_SETS, FOREIGN_KEYS_DISABLED, MATCH_FULL, NOT_VALID, VARYING};
-pub use schema::evolve::{Alter, NewRule};
+pub use schema::evolve::{Alter, NewConstraint};
 pub use schema::generated::{Generated, Generation};
 pub use schema::index::{INDEX_NAME_BYTES_MAX, Index, IndexOn, IndexSource, IndexSpec};
 pub use schema::statistics::{ColumnStatistics, Statistics};

@@ -39,7 +39,7 @@ pub struct LockName {
 }
 
 /// Names a locked row, or a locked table if `key` is empty.
-pub(crate) fn locked_thing(table: &str, key: &str) -> String {
+pub(crate) fn describe_lock_target(table: &str, key: &str) -> String {
     match key {
         "" => format!("table {table:?}"),
         key => format!("key {key} in table {table:?}"),

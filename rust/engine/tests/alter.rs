@@ -150,7 +150,9 @@ impl Fixture {
                 return value;
             };
             let mut reader = aurora_engine::OverflowReader::new(reference, at);
-            let bytes = self.db.run(|engine| engine.read_overflow_on(&mut reader));
+            let bytes = self
+                .db
+                .run(|engine| engine.resume_overflow_read(&mut reader));
             Value::Text(String::from_utf8(bytes.unwrap()).unwrap())
         };
         view.values().unwrap().into_iter().map(resolve).collect()
@@ -576,10 +578,10 @@ fn a_default_keeps_its_value_when_its_column_is_widened_first() {
         initial: Value::Null,
     })
     .unwrap();
-    let default = |made_for| Alter::SetDefault {
+    let default = |value_type| Alter::SetDefault {
         name: "price".into(),
         to: Value::Decimal(150),
-        made_for,
+        value_type,
     };
     let (table, _) = alter(default(decimal(10, 2))).unwrap();
     assert_eq!(table.default_of(3), Value::Decimal(15_000));

@@ -318,7 +318,7 @@ fn long_values_live_in_overflow_pages_and_go_with_their_rows() {
             ValueRef::Overflow(reference) => {
                 let mut reader = aurora_engine::OverflowReader::new(reference, txn.snapshot());
                 String::from_utf8(
-                    db.run(|engine| engine.read_overflow_on(&mut reader))
+                    db.run(|engine| engine.resume_overflow_read(&mut reader))
                         .unwrap(),
                 )
                 .unwrap()

@@ -44,7 +44,7 @@ fn truncations_and_renames_survive_a_timeline_switch() {
     branch(&db, at, check);
     check();
     assert_eq!(
-        db.run(|engine| engine.head_table(&renamed)).unwrap(),
+        db.run(|engine| engine.latest_definition(&renamed)).unwrap(),
         rename
     );
 }

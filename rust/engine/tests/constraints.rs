@@ -436,7 +436,7 @@ fn numbers_are_never_given_twice_also_after_a_crash() {
         let table = numbered(&db);
         for _ in 0..700 {
             let mut row = vec![Value::Null, Value::Null];
-            db.run(|engine| engine.number_row(&table, &mut row, db.now()))
+            db.run(|engine| engine.assign_auto_increment(&table, &mut row, db.now()))
                 .unwrap();
             let Value::Int(number) = row[0] else {
                 panic!("{row:?}")
@@ -446,11 +446,11 @@ fn numbers_are_never_given_twice_also_after_a_crash() {
         // A row with an explicit auto-increment value.
         let brought = given.last().unwrap() + [5, 1500][round % 2];
         let mut row = vec![Value::Int(brought), Value::Null];
-        db.run(|engine| engine.number_row(&table, &mut row, db.now()))
+        db.run(|engine| engine.assign_auto_increment(&table, &mut row, db.now()))
             .unwrap();
         given.insert(brought);
         let mut row = vec![Value::Null, Value::Null];
-        db.run(|engine| engine.number_row(&table, &mut row, db.now()))
+        db.run(|engine| engine.assign_auto_increment(&table, &mut row, db.now()))
             .unwrap();
         assert_eq!(row[0], Value::Int(brought + 1));
         given.insert(brought + 1);
@@ -474,12 +474,12 @@ fn a_column_of_few_bits_runs_out_of_numbers() {
         .unwrap();
     for expected in 1..=127 {
         let mut row = vec![Value::Null];
-        db.run(|engine| engine.number_row(&table, &mut row, db.now()))
+        db.run(|engine| engine.assign_auto_increment(&table, &mut row, db.now()))
             .unwrap();
         assert_eq!(row[0], Value::Int(expected));
     }
     let ended = db
-        .run(|engine| engine.number_row(&table, &mut [Value::Null], db.now()))
+        .run(|engine| engine.assign_auto_increment(&table, &mut [Value::Null], db.now()))
         .unwrap_err();
     assert!(ended.to_string().contains("after 127"), "{ended}");
 }

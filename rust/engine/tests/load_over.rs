@@ -47,7 +47,7 @@ fn read(db: &Db, txn: &Txn, table: &Arc<Table>) -> Model {
             if let Value::Overflow(reference) = values[1] {
                 let mut reader = OverflowReader::new(reference, txn.snapshot());
                 let bytes = db
-                    .run(|engine| engine.read_overflow_on(&mut reader))
+                    .run(|engine| engine.resume_overflow_read(&mut reader))
                     .unwrap();
                 values[1] = Value::Text(String::from_utf8(bytes).unwrap());
             }
@@ -86,7 +86,7 @@ pub fn write(db: &Db, table: &Arc<Table>, model: &mut Model, ids: &[i64], versio
 /// Acts as the driver: pushes the rows at the base merged with the new rows, which win.
 pub fn merge(db: &Db, table: &Arc<Table>, new: &Model) -> (Load, Txn) {
     let mut load = db
-        .run(|engine| engine.begin_load_over(table, db.now()))
+        .run(|engine| engine.begin_merging_load(table, db.now()))
         .unwrap();
     let at = load.base();
     assert!(at.is_some());

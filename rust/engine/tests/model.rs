@@ -159,7 +159,7 @@ impl Fixture {
             let mut reader = aurora_engine::OverflowReader::new(reference, at);
             Value::Bytes(
                 self.db
-                    .run(|engine| engine.read_overflow_on(&mut reader))
+                    .run(|engine| engine.resume_overflow_read(&mut reader))
                     .unwrap(),
             )
         };

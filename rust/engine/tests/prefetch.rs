@@ -141,7 +141,7 @@ fn nothing_is_prefetched_beyond_the_bound_or_the_limit() {
 fn an_index_scan_prefetches_a_round_of_rows() {
     let (db, table) = filled();
     let (db, prefetched) = cold(db);
-    let table = db.run(|engine| engine.head_table(&table)).unwrap();
+    let table = db.run(|engine| engine.latest_definition(&table)).unwrap();
     let txn = db
         .run(|engine| engine.begin(Mode::ReadOnly { at: None }))
         .unwrap();

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use aurora_engine::{
     Attempt, Commit, CommitId, DirectRequest, Engine, EngineError, Guest, Isolation, LockChannel,
-    LockMode, LockRequest, LockWaiting, RemoteLocks, Stop, Subscriber, Table, Txn, Update,
+    LockMode, LockRequest, LockWaitPolicy, RemoteLocks, Stop, Subscriber, Table, Txn, Update,
     WriteSet,
 };
 use aurora_page::{Column, DataType, Geometry, KeyPart, Lsn, Schema, Value, VolumeId};
@@ -224,7 +224,7 @@ impl Follower {
     fn gets_row_directly(&self, db: &Db, id: i64) -> bool {
         let key = self.table.key(&[Value::Int(id)]).unwrap();
         self.gets_directly(db, |txn| {
-            let row = (self.engine).get_for_update(txn, &self.table, &key, LockWaiting::Wait);
+            let row = (self.engine).get_for_update(txn, &self.table, &key, LockWaitPolicy::Wait);
             row.map(drop)
         })
     }
@@ -295,7 +295,7 @@ fn a_lock_is_taken_directly_only_if_it_is_free_and_its_last_holder_is_known() {
     assert!(!b.gets_row_directly(&db, 2));
     let whole = |txn: &mut Txn| {
         b.engine
-            .lock_table(txn, "t", LockMode::Share, LockWaiting::Wait)
+            .lock_table(txn, "t", LockMode::Share, LockWaitPolicy::Wait)
     };
     assert!(!b.gets_directly(&db, whole));
     b.follow();
@@ -312,7 +312,7 @@ fn a_lock_that_only_guarded_other_rows_is_not_taken_ahead_of_their_commit() {
         a.table.key(&[Value::Int(3)]).unwrap(),
     );
     a.run(&db, |engine| {
-        engine.get_for_update(&mut holder, &a.table, &key, LockWaiting::Wait)
+        engine.get_for_update(&mut holder, &a.table, &key, LockWaitPolicy::Wait)
     })
     .unwrap();
     a.set(&db, &mut holder, 2, 10).unwrap();

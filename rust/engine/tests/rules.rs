@@ -6,8 +6,8 @@ use crate::common;
 use std::sync::Arc;
 
 use aurora_engine::{
-    CheckSpec, EngineError, IndexSpec, Mode, NewRule, ReferenceAction, ReferenceSpec, RuleBuild,
-    Table, TableSpec,
+    CheckSpec, ConstraintBuild, EngineError, IndexSpec, Mode, NewConstraint, ReferenceAction,
+    ReferenceSpec, Table, TableSpec,
 };
 use aurora_page::{DataType, Geometry, Schema, Value};
 use aurora_scan::expr::{Comparison, Expr};
@@ -52,15 +52,15 @@ fn filled() -> (Db, Arc<Table>, Arc<Table>) {
     (db, parents, rows)
 }
 
-fn not_negative() -> NewRule {
-    NewRule::Check(CheckSpec {
+fn not_negative() -> NewConstraint {
+    NewConstraint::Check(CheckSpec {
         name: "not_negative".into(),
         condition: Expr::column("n").compare(Comparison::Ge, Expr::int(0)),
     })
 }
 
-fn to_parents() -> NewRule {
-    NewRule::Reference(ReferenceSpec {
+fn to_parents() -> NewConstraint {
+    NewConstraint::Reference(ReferenceSpec {
         name: "n_fk".into(),
         columns: vec![1],
         parent: "parents".into(),
@@ -72,15 +72,15 @@ fn to_parents() -> NewRule {
 /// Runs a constraint build to its end. `between` runs after every step.
 fn run_build(
     db: &Db,
-    build: &mut RuleBuild,
+    build: &mut ConstraintBuild,
     mut between: impl FnMut(u64),
 ) -> Result<(), EngineError> {
     loop {
-        let progress = db.run(|engine| engine.rule_step(build))?;
+        let progress = db.run(|engine| engine.constraint_build_step(build))?;
         between(progress.rows);
         if progress.done
             && db
-                .run(|engine| engine.finish_rule(build, db.now()))?
+                .run(|engine| engine.finish_constraint_build(build, db.now()))?
                 .is_some()
         {
             return Ok(());
@@ -90,7 +90,7 @@ fn run_build(
 
 fn broken_key(error: EngineError) -> String {
     match error {
-        EngineError::RowBreaks { key, .. } => key,
+        EngineError::RowViolation { key, .. } => key,
         other => panic!("expected a row that breaks it, got {other}"),
     }
 }
@@ -99,7 +99,7 @@ fn broken_key(error: EngineError) -> String {
 fn rows_committed_during_a_build_are_validated() {
     let (db, _, rows) = filled();
     let mut build = db
-        .run(|engine| engine.begin_rule(&rows, &not_negative()))
+        .run(|engine| engine.begin_constraint_build(&rows, &not_negative()))
         .unwrap();
     // Change a row that the scan has already passed.
     let mut done = false;
@@ -112,10 +112,10 @@ fn rows_committed_during_a_build_are_validated() {
         broken_key(run_build(&db, &mut build, between).unwrap_err()),
         "(3)"
     );
-    db.engine.abandon_rule(&build);
+    db.engine.abandon_constraint_build(&build);
     put(&db, &rows, [(3, Value::Null)].into_iter()).unwrap();
     let mut build = db
-        .run(|engine| engine.begin_rule(&rows, &not_negative()))
+        .run(|engine| engine.begin_constraint_build(&rows, &not_negative()))
         .unwrap();
     let mut number = 0;
     run_build(&db, &mut build, |_| {
@@ -133,7 +133,7 @@ fn rows_committed_during_a_build_are_validated() {
         matches!(refused, Err(EngineError::SchemaChanged { .. })),
         "{refused:?}"
     );
-    let head = db.run(|engine| engine.head_table(&rows)).unwrap();
+    let head = db.run(|engine| engine.latest_definition(&rows)).unwrap();
     let refused = put(&db, &head, [(4, Value::Int(-4))].into_iter());
     assert!(
         matches!(refused, Err(EngineError::CheckViolation { .. })),
@@ -148,7 +148,7 @@ fn deleting_a_parent_fails_the_build_only_if_it_is_referenced() {
     put(&db, &parents, [(99, Value::Null)].into_iter()).unwrap();
     for (gone, lost) in [(99, None), (7, Some("(7)"))] {
         let mut build = db
-            .run(|engine| engine.begin_rule(&rows, &to_parents()))
+            .run(|engine| engine.begin_constraint_build(&rows, &to_parents()))
             .unwrap();
         let mut done = false;
         let between = |passed: u64| {
@@ -158,13 +158,13 @@ fn deleting_a_parent_fails_the_build_only_if_it_is_referenced() {
         };
         let looked = run_build(&db, &mut build, between);
         assert_eq!(looked.err().map(broken_key).as_deref(), lost);
-        db.engine.abandon_rule(&build);
+        db.engine.abandon_constraint_build(&build);
         if lost.is_none() {
-            let head = db.run(|engine| engine.head_table(&rows)).unwrap();
+            let head = db.run(|engine| engine.latest_definition(&rows)).unwrap();
             db.run(|engine| engine.drop_constraint(&head, "n_fk", db.now()))
                 .unwrap();
             assert_eq!(
-                db.run(|engine| engine.head_table(&rows))
+                db.run(|engine| engine.latest_definition(&rows))
                     .unwrap()
                     .indexes
                     .len(),
@@ -194,9 +194,10 @@ fn deleting_a_parent_fails_the_build_only_if_it_is_referenced() {
 fn a_crash_loses_an_unfinished_constraint_and_keeps_a_finished_one() {
     let (db, _, rows) = filled();
     let mut build = db
-        .run(|engine| engine.begin_rule(&rows, &not_negative()))
+        .run(|engine| engine.begin_constraint_build(&rows, &not_negative()))
         .unwrap();
-    db.run(|engine| engine.rule_step(&mut build)).unwrap();
+    db.run(|engine| engine.constraint_build_step(&mut build))
+        .unwrap();
     drop(build);
     let db = db.crash();
     let rows = db
@@ -204,9 +205,9 @@ fn a_crash_loses_an_unfinished_constraint_and_keeps_a_finished_one() {
         .unwrap()
         .unwrap();
     put(&db, &rows, [(4, Value::Int(-4))].into_iter()).unwrap();
-    let not_null = NewRule::NotNull { column: "n".into() };
+    let not_null = NewConstraint::NotNull { column: "n".into() };
     let mut build = db
-        .run(|engine| engine.begin_rule(&rows, &not_null))
+        .run(|engine| engine.begin_constraint_build(&rows, &not_null))
         .unwrap();
     run_build(&db, &mut build, |_| {}).unwrap();
     let db = db.crash();
@@ -235,7 +236,7 @@ fn a_build_that_stops_for_a_page_of_the_parent_skips_no_row() {
     let (db, _, rows) = filled();
     put(&db, &rows, [(1, Value::Int(77))].into_iter()).unwrap();
     let mut build = db
-        .run(|engine| engine.begin_rule(&rows, &to_parents()))
+        .run(|engine| engine.begin_constraint_build(&rows, &to_parents()))
         .unwrap();
     db.engine.evict_all();
     let failed = run_build(&db, &mut build, |_| {}).unwrap_err();

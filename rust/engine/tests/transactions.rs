@@ -7,7 +7,7 @@ use std::ops::Bound;
 use std::sync::Arc;
 
 use aurora_engine::{
-    Attempt, EngineError, ErrorClass, Isolation, LockWaiting, LockWaker, LockingCursor, Mode,
+    Attempt, EngineError, ErrorClass, Isolation, LockWaitPolicy, LockWaker, LockingCursor, Mode,
     RangeSpec, RowView, Savepoint, Stop, Table, Txn, TxnId,
 };
 use aurora_page::{Geometry, KeyBuf, Lsn, Value, ValueRef};
@@ -105,7 +105,7 @@ impl Fixture {
         &self,
         txn: &mut Txn,
         id: i64,
-        waiting: LockWaiting,
+        waiting: LockWaitPolicy,
     ) -> Result<Option<i64>, EngineError> {
         let key = self.key(id);
         let row = self.run(txn, |engine, txn| {
@@ -139,7 +139,7 @@ impl Fixture {
         &self,
         txn: &mut Txn,
         spec: RangeSpec,
-        waiting: LockWaiting,
+        waiting: LockWaitPolicy,
     ) -> Result<Vec<(i64, i64)>, EngineError> {
         let mut cursor = LockingCursor::new(self.table.clone(), spec, waiting);
         self.db.engine.begin_statement(txn);
@@ -200,7 +200,7 @@ fn a_lock_is_handed_over_in_order_when_the_commit_is_numbered() {
     let mut txns: Vec<Txn> = (0..3).map(|_| fixture.begin(Isolation::Snapshot)).collect();
     let key = fixture.key(1);
     let bump = |txn: &mut Txn, by: i64| -> Attempt<()> {
-        let row = engine.get_for_update(txn, &fixture.table, &key, LockWaiting::Wait)?;
+        let row = engine.get_for_update(txn, &fixture.table, &key, LockWaitPolicy::Wait)?;
         let now = count(&row.unwrap());
         engine
             .update(txn, &fixture.table, &key, vec![(2, Value::Int(now + by))])
@@ -245,7 +245,7 @@ fn a_rolled_back_transaction_gives_its_locks_and_its_place_back() {
     let key = fixture.key(1);
     let lock = |txn: &mut Txn| {
         engine
-            .get_for_update(txn, &fixture.table, &key, LockWaiting::Wait)
+            .get_for_update(txn, &fixture.table, &key, LockWaitPolicy::Wait)
             .map(drop)
     };
     let mut txns: Vec<Txn> = (0..4).map(|_| fixture.begin(Isolation::Snapshot)).collect();
@@ -272,7 +272,7 @@ fn a_busy_lock_fails_is_skipped_or_times_out() {
     assert!(fixture.set(&mut holder, 1, 5).unwrap());
     let mut other = fixture.begin(Isolation::Snapshot);
     let error = fixture
-        .lock(&mut other, 1, LockWaiting::NoWait)
+        .lock(&mut other, 1, LockWaitPolicy::NoWait)
         .unwrap_err();
     assert_eq!(
         error.to_string(),
@@ -280,7 +280,7 @@ fn a_busy_lock_fails_is_skipped_or_times_out() {
     );
     assert_eq!(error.class(), ErrorClass::Retry);
     assert_eq!(
-        fixture.lock(&mut other, 1, LockWaiting::Skip).unwrap(),
+        fixture.lock(&mut other, 1, LockWaitPolicy::Skip).unwrap(),
         None
     );
     let error = fixture.set(&mut other, 1, 6).unwrap_err();
@@ -310,13 +310,13 @@ fn the_transaction_that_closes_a_cycle_gets_the_deadlock_error() {
     );
     assert!(fixture.set(&mut a, 1, 1).unwrap() && fixture.set(&mut b, 2, 2).unwrap());
     let waits = |engine: &aurora_engine::Engine<_>, txn: &mut Txn, id: i64| {
-        engine.get_for_update(txn, &fixture.table, &fixture.key(id), LockWaiting::Wait)
+        engine.get_for_update(txn, &fixture.table, &fixture.key(id), LockWaitPolicy::Wait)
     };
     assert!(matches!(
         waits(&fixture.db.engine, &mut a, 2),
         Err(Stop::WaitLock(_))
     ));
-    let error = fixture.lock(&mut b, 1, LockWaiting::Wait).unwrap_err();
+    let error = fixture.lock(&mut b, 1, LockWaitPolicy::Wait).unwrap_err();
     assert_eq!(
         error.to_string(),
         format!(
@@ -342,7 +342,9 @@ fn the_first_committer_wins() {
             fixture.set(&mut slow, 1, 8),
             fixture.delete(&mut slow, 1),
             fixture.upsert(&mut slow, 1, 8).map(|()| true),
-            fixture.lock(&mut slow, 1, LockWaiting::Wait).map(|_| true),
+            fixture
+                .lock(&mut slow, 1, LockWaitPolicy::Wait)
+                .map(|_| true),
         ] {
             let error = attempt.unwrap_err();
             assert!(
@@ -376,7 +378,7 @@ fn the_first_lock_advances_an_unread_snapshot() {
         let mut late = fixture.begin(isolation);
         fixture.set_alone(1, 55);
         assert_eq!(
-            fixture.lock(&mut late, 1, LockWaiting::Wait).unwrap(),
+            fixture.lock(&mut late, 1, LockWaitPolicy::Wait).unwrap(),
             Some(55)
         );
         assert!(fixture.set(&mut late, 1, 56).unwrap());
@@ -563,7 +565,11 @@ fn ranges_for_update_lock_skip_and_count() {
     let fixture = Fixture::new();
     let mut first = fixture.begin(Isolation::ReadCommitted);
     let rows = fixture
-        .lock_range(&mut first, fixture.spec(0, 100, Some(2)), LockWaiting::Skip)
+        .lock_range(
+            &mut first,
+            fixture.spec(0, 100, Some(2)),
+            LockWaitPolicy::Skip,
+        )
         .unwrap();
     assert_eq!(rows, [(0, 100), (1, 100)]);
     let mut second = fixture.begin(Isolation::ReadCommitted);
@@ -571,13 +577,17 @@ fn ranges_for_update_lock_skip_and_count() {
         .lock_range(
             &mut second,
             fixture.spec(0, 100, Some(3)),
-            LockWaiting::Skip,
+            LockWaitPolicy::Skip,
         )
         .unwrap();
     assert_eq!(rows, [(2, 100), (3, 100), (4, 100)]);
     let mut third = fixture.begin(Isolation::ReadCommitted);
     assert!(matches!(
-        fixture.lock_range(&mut third, fixture.spec(0, 100, None), LockWaiting::NoWait),
+        fixture.lock_range(
+            &mut third,
+            fixture.spec(0, 100, None),
+            LockWaitPolicy::NoWait
+        ),
         Err(EngineError::LockNotAvailable { .. })
     ));
     assert!(fixture.delete(&mut first, 0).unwrap());
@@ -590,7 +600,7 @@ fn ranges_for_update_lock_skip_and_count() {
     };
     assert_eq!(
         fixture
-            .lock_range(&mut again, back, LockWaiting::Skip)
+            .lock_range(&mut again, back, LockWaitPolicy::Skip)
             .unwrap(),
         [(1, 5)]
     );
@@ -604,12 +614,16 @@ fn the_first_row_of_a_locked_range_moves_the_snapshot() {
     for isolation in LEVELS {
         let mut worker = fixture.begin(isolation);
         let mut first = fixture.begin(Isolation::Snapshot);
-        let low = fixture.lock_range(&mut first, fixture.spec(0, 100, Some(1)), LockWaiting::Wait);
+        let low = fixture.lock_range(
+            &mut first,
+            fixture.spec(0, 100, Some(1)),
+            LockWaitPolicy::Wait,
+        );
         let (low, _) = low.unwrap()[0];
         let mut cursor = LockingCursor::new(
             fixture.table.clone(),
             fixture.spec(0, 100, Some(1)),
-            LockWaiting::Wait,
+            LockWaitPolicy::Wait,
         );
         let stop = cursor.next(&fixture.db.engine, &mut worker).unwrap_err();
         assert!(matches!(stop, Stop::WaitLock(_)), "{stop:?}");
@@ -865,7 +879,7 @@ fn a_read_only_transaction_locks_nothing() {
         .run(|engine| engine.begin(Mode::ReadOnly { at: None }))
         .unwrap();
     assert!(matches!(
-        fixture.lock(&mut txn, 1, LockWaiting::Wait),
+        fixture.lock(&mut txn, 1, LockWaitPolicy::Wait),
         Err(EngineError::ReadOnlyTransaction { .. })
     ));
     // At READ COMMITTED, a read-only transaction sees each commit once it is durable.

@@ -480,7 +480,7 @@ fn swapped_values_are_locked_and_a_duplicate_error_awaits_durability() {
     let error = fixture.upsert(&mut second, &wanted).unwrap_err();
     assert!(matches!(error, EngineError::DuplicateKey { .. }), "{error}");
     // Until the other commit is durable, a crash could undo the duplicate [15].
-    assert!(error.rests_on() > fixture.db.volume.vdl());
+    assert!(error.depends_on_lsn() > fixture.db.volume.vdl());
     fixture
         .upsert(&mut second, &numbered([(1, 10), (2, 30), (3, 20)]))
         .unwrap();
@@ -500,14 +500,14 @@ fn explicit_values_advance_the_auto_increment_counter() {
     let now = fixture.db.now();
     fixture
         .db
-        .run(|engine| engine.pass_numbers(&rows, now))
+        .run(|engine| engine.advance_counter_past_batch(&rows, now))
         .unwrap();
     fixture.write(&mut txn, &mut rows, false).unwrap();
     let mut row = vec![Value::Null, Value::Null, Value::Int(0)];
     let now = fixture.db.now();
     fixture
         .db
-        .run(|engine| engine.number_row(&fixture.table, &mut row, now))
+        .run(|engine| engine.assign_auto_increment(&fixture.table, &mut row, now))
         .unwrap();
     assert_eq!(row[0], Value::Int(5_001));
 }

@@ -37,7 +37,7 @@ pub(crate) fn slice_at(bytes: &[u8], at: usize, len: usize) -> &[u8] {
 #[inline(always)]
 pub(crate) fn put(bytes: &mut [u8], at: usize, new: &[u8]) {
     match bytes.get_mut(at..at + new.len()) {
-        Some(place) => place.copy_from_slice(new),
+        Some(target) => target.copy_from_slice(new),
         None => debug_assert!(
             false,
             "write of {} bytes at {at} outside the page",

@@ -351,18 +351,18 @@ impl ColumnMap {
                 expected: format!("{} or a narrower type", column.data_type),
                 got,
             };
-            let place = stored.iter().position(|(id, ..)| *id == column.id);
-            let Some(place) = place else {
+            let position = stored.iter().position(|(id, ..)| *id == column.id);
+            let Some(position) = position else {
                 return Ok(Source::Initial(schema.initial(index)));
             };
             // Ignore nullability: a column that became non-nullable may still hold nulls in historical rows.
-            let (_, from, _) = stored[place];
+            let (_, from, _) = stored[position];
             let to = column.data_type;
             if from != to && !widens(from, to) {
                 return Err(wrong(from.to_string()));
             }
             Ok(Source::Stored {
-                column: place,
+                column: position,
                 from,
                 to,
             })

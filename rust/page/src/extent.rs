@@ -319,7 +319,7 @@ impl Geometry {
     }
 
     /// The map page that describes an extent, and the extent's index in it.
-    pub const fn map_place(&self, extent: u64) -> (PageId, usize) {
+    pub const fn map_position(&self, extent: u64) -> (PageId, usize) {
         let per_page = extents_per_map_page(self.page_bytes) as u64;
         let within = extent % self.extents();
         let page = extent / self.extents() * self.segment_pages + within / per_page;
@@ -384,11 +384,11 @@ mod tests {
                     extent / geometry.extents()
                 );
             }
-            let (map, index) = geometry.map_place(extent);
+            let (map, index) = geometry.map_position(extent);
             let segment = geometry.segment_of(map);
             let (_, first, count) = geometry
                 .map_layout(segment)
-                .find(|place| place.0 == map)
+                .find(|position| position.0 == map)
                 .unwrap();
             assert_eq!(first + index as u64, extent);
             assert!(index < count as usize);

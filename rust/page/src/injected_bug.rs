@@ -58,7 +58,7 @@ macro_rules! bug_is_active {
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Bug {
     /// Engine: a read-only transaction reads at the highest assigned LSN instead of the durable one.
-    ReadOnlyAtNumbered,
+    ReadOnlyAboveVdl,
     /// Engine: a commit skips the first-committer-wins check.
     FirstCommitterIgnored,
     /// Engine: a commit's keys are not remembered for later conflict checks.
@@ -66,11 +66,11 @@ pub enum Bug {
     /// Engine: a row counts as unchanged when the record of changed keys does not reach back far enough.
     ConflictFloorIgnored,
     /// Engine: a row lock is released as soon as the transaction takes another one.
-    LockNotKept,
+    LockReleasedEarly,
     /// Engine: a serializable commit does not validate its reads.
     ReadsNotChecked,
     /// Engine: a result is returned before the data that it depends on is durable.
-    AfterForgotten,
+    ReadDependencyNotAwaited,
     /// Engine: a commit does not write its idempotency token.
     TokenNotWritten,
     /// Engine: open read points do not hold back the GC horizon.
@@ -86,9 +86,9 @@ pub enum Bug {
     /// Engine: commit times follow the clock even when it goes backwards.
     ClockTrusted,
     /// Engine: a commit changes rows and not the indexes.
-    IndexNotKept,
+    IndexNotMaintained,
     /// Engine: commits do not maintain an index that is being built.
-    BuildNotKept,
+    BuildingIndexNotMaintained,
     /// Engine: a unique index accepts a duplicate.
     UniqueIgnored,
     /// Engine: the cleanup of abandoned bulk loads frees the extents of running ones.
@@ -96,7 +96,7 @@ pub enum Bug {
     /// Engine: after a forced failover, the new writer does not know of running bulk loads.
     LoadsForgotten,
     /// Engine: a bulk load into a non-empty table loses concurrent commits.
-    CarryForgotten,
+    LoadLosesConcurrentCommits,
     /// Engine: a replica that has missed redo keeps its cache.
     RejoinKeepsPages,
     /// Engine: a replica does not record that it skipped redo for an uncached page.
@@ -135,11 +135,11 @@ pub enum Bug {
     /// Protocol: a copy's SCL advances over a gap.
     SclOverGap,
     /// Protocol: recovery after an undone backtrack does not tell the copies that they hold the resumed timeline.
-    LeftNotRecalled,
+    ResumedTimelineNotAnnounced,
     /// Protocol: a branch keeps one record beyond its branch point.
     BranchTakesNext,
     /// Store: versions are garbage collected up to the VDL, even if they are still being read.
-    CollectIgnoresFloor,
+    GcIgnoresHorizon,
     /// Store: pages from layers are not checked against their CRC.
     CrcIgnored,
     /// Store: a layer is not synced before the WAL is truncated.
@@ -163,17 +163,17 @@ pub enum Bug {
     /// Backup: a hole in the log is ignored.
     RangeHoleAccepted,
     /// Backup: a base backup is used for any timeline, even one that it does not hold.
-    BaseServesAny,
+    BaseUsedForAnyTimeline,
     /// Backup: a node that lacks part of an abandoned timeline counts as complete.
-    LeftCountsAsKnown,
+    PartialTimelineCountsAsComplete,
     /// Backup: a time on an abandoned timeline is resolved on the current one.
-    AbandonedCounts,
+    TimeResolvedOnWrongTimeline,
     /// Backup: objects older than the retention period are dropped, even if a retained point needs them.
-    RetireTakesNeeded,
+    RetentionDropsNeededObjects,
     /// Backup: log upload continues after the last range, although later records were garbage collected.
-    LogGoesOnOverCollected,
+    UploadSkipsCollectedRecords,
     /// Backup: a restored or cloned volume assigns LSNs below the GC horizon of its nodes.
-    BranchBelowFloor,
+    BranchBelowGcHorizon,
     /// Backup: an object is deleted as soon as the newest manifest does not name it.
     DeletedAtOnce,
     /// Backup: a manifest is written before the objects that it lists.
@@ -197,7 +197,7 @@ pub enum Bug {
     /// Node: layers get page images that include changes above the VDL.
     ImageAboveVdl,
     /// Node: a log-only copy acts as if it had not truncated any records.
-    TailPassesForFull,
+    LogOnlyCopyHidesTruncation,
     /// Node: a returning node discards records that a recovery missed, and raises no alarm.
     DiscardedUnnoticed,
     /// Coordinator: a recovery does not wait for absent nodes, although those that answer have crashed.
@@ -216,7 +216,7 @@ pub enum Bug {
     AnyNodeKnowsTheCommit,
     /// Coordinator: a new copy counts towards the quorum before its node has been notified that it must not delete the
     /// copy.
-    AdmittedUntold,
+    AdmittedBeforeNotified,
     /// Coordinator: a manifest does not name its author, so two processes that make the same edit both win.
     AuthorNotNamed,
     /// Coordinator: a lost manifest is rebuilt from the first copy, and not from the newest.
@@ -226,7 +226,7 @@ pub enum Bug {
     /// Coordinator and node: a new writer assumes that its copies have installed the epoch, and they serve without it.
     InstallAssumed,
     /// Coordinator: members change before the durable records have met the quorums of both memberships.
-    StepUnsettled,
+    MembershipChangedEarly,
     /// Coordinator: a node is rebuilt before a write quorum of the others has everything.
     RebuiltBeforeQuorum,
     /// Coordinator: repairs run in the order in which they were found.
@@ -240,19 +240,19 @@ pub enum Bug {
     /// Coordinator: the repair of a full copy waits for a source, although only log-only copies have what it lacks.
     LostSourceAwaited,
     /// Coordinator: a log-only copy trims durable records that a full copy still lacks.
-    TailReleasesAll,
+    LogOnlyCopyTrimsEarly,
 }
 
 impl Bug {
     /// Every bug.
     pub const ALL: [Bug; 90] = [
-        Bug::ReadOnlyAtNumbered,
+        Bug::ReadOnlyAboveVdl,
         Bug::FirstCommitterIgnored,
         Bug::ConflictNotNoted,
         Bug::ConflictFloorIgnored,
-        Bug::LockNotKept,
+        Bug::LockReleasedEarly,
         Bug::ReadsNotChecked,
-        Bug::AfterForgotten,
+        Bug::ReadDependencyNotAwaited,
         Bug::TokenNotWritten,
         Bug::ReadPointIgnored,
         Bug::FetchOverNewer,
@@ -260,12 +260,12 @@ impl Bug {
         Bug::PageNotReleased,
         Bug::SplitLosesRow,
         Bug::ClockTrusted,
-        Bug::IndexNotKept,
-        Bug::BuildNotKept,
+        Bug::IndexNotMaintained,
+        Bug::BuildingIndexNotMaintained,
         Bug::UniqueIgnored,
         Bug::SweepTakesLoads,
         Bug::LoadsForgotten,
-        Bug::CarryForgotten,
+        Bug::LoadLosesConcurrentCommits,
         Bug::RejoinKeepsPages,
         Bug::RedoNotNoted,
         Bug::RetiredWrites,
@@ -283,9 +283,9 @@ impl Bug {
         Bug::DropKeepsExtents,
         Bug::LalIgnored,
         Bug::SclOverGap,
-        Bug::LeftNotRecalled,
+        Bug::ResumedTimelineNotAnnounced,
         Bug::BranchTakesNext,
-        Bug::CollectIgnoresFloor,
+        Bug::GcIgnoresHorizon,
         Bug::CrcIgnored,
         Bug::LayerNotSynced,
         Bug::TornTailAccepted,
@@ -297,12 +297,12 @@ impl Bug {
         Bug::ForkForgetsMemory,
         Bug::ForkWithoutBlobs,
         Bug::RangeHoleAccepted,
-        Bug::BaseServesAny,
-        Bug::LeftCountsAsKnown,
-        Bug::AbandonedCounts,
-        Bug::RetireTakesNeeded,
-        Bug::LogGoesOnOverCollected,
-        Bug::BranchBelowFloor,
+        Bug::BaseUsedForAnyTimeline,
+        Bug::PartialTimelineCountsAsComplete,
+        Bug::TimeResolvedOnWrongTimeline,
+        Bug::RetentionDropsNeededObjects,
+        Bug::UploadSkipsCollectedRecords,
+        Bug::BranchBelowGcHorizon,
         Bug::DeletedAtOnce,
         Bug::ManifestBeforeObjects,
         Bug::DeletedBeforeManifest,
@@ -314,7 +314,7 @@ impl Bug {
         Bug::ReferenceWithoutBlob,
         Bug::GossipWithoutBlob,
         Bug::ImageAboveVdl,
-        Bug::TailPassesForFull,
+        Bug::LogOnlyCopyHidesTruncation,
         Bug::DiscardedUnnoticed,
         Bug::CrashedNodesTrusted,
         Bug::IncompleteCopyServes,
@@ -323,19 +323,19 @@ impl Bug {
         Bug::ReferenceBeforeQuorum,
         Bug::EpochConfirmedByOne,
         Bug::AnyNodeKnowsTheCommit,
-        Bug::AdmittedUntold,
+        Bug::AdmittedBeforeNotified,
         Bug::AuthorNotNamed,
         Bug::FirstManifestTaken,
         Bug::ManifestCopyUnchecked,
         Bug::InstallAssumed,
-        Bug::StepUnsettled,
+        Bug::MembershipChangedEarly,
         Bug::RebuiltBeforeQuorum,
         Bug::RepairsUnordered,
         Bug::RepairsOneByOne,
         Bug::FailedRepairForgotten,
         Bug::FailedSourceKept,
         Bug::LostSourceAwaited,
-        Bug::TailReleasesAll,
+        Bug::LogOnlyCopyTrimsEarly,
     ];
 }
 

@@ -420,7 +420,7 @@ impl PartReader<'_> {
 
     fn array<const N: usize>(&mut self) -> Result<[u8; N], KeyError> {
         let Some(bytes) = self.key.get(self.offset..self.offset + N) else {
-            return Err(self.wrong("a value of its type", self.end()));
+            return Err(self.decode_error("a value of its type", self.end()));
         };
         self.offset += N;
         let mut array = [0; N];
@@ -437,7 +437,7 @@ impl PartReader<'_> {
             [1] => Ok(true),
             [other] => {
                 self.offset -= 1;
-                Err(self.wrong(expected, other.to_string()))
+                Err(self.decode_error(expected, other.to_string()))
             }
         }
     }
@@ -447,7 +447,7 @@ impl PartReader<'_> {
         loop {
             let rest = &self.key[self.offset..];
             let Some(run) = rest.iter().position(|byte| byte ^ self.mask == 0) else {
-                return Err(self.wrong("a terminator", self.end()));
+                return Err(self.decode_error("a terminator", self.end()));
             };
             out.extend(rest[..run].iter().map(|byte| byte ^ self.mask));
             self.offset += run;
@@ -456,7 +456,7 @@ impl PartReader<'_> {
                 [0, ESCAPED] => out.push(0),
                 [_, other] => {
                     self.offset -= 1;
-                    return Err(self.wrong("00 or FF after 00", format!("{other:02X}")));
+                    return Err(self.decode_error("00 or FF after 00", format!("{other:02X}")));
                 }
             }
         }
@@ -466,7 +466,7 @@ impl PartReader<'_> {
         let start = self.offset;
         String::from_utf8(self.escaped()?).map_err(|error| {
             self.offset = start;
-            self.wrong("UTF-8", error.utf8_error().to_string())
+            self.decode_error("UTF-8", error.utf8_error().to_string())
         })
     }
 
@@ -477,7 +477,7 @@ impl PartReader<'_> {
         )
     }
 
-    fn wrong(&self, expected: &'static str, got: String) -> KeyError {
+    fn decode_error(&self, expected: &'static str, got: String) -> KeyError {
         KeyError::Encoding {
             offset: self.offset,
             column: self.column.name.clone(),

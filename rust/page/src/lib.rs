@@ -16,7 +16,7 @@
 //! | Heap | The part of a page that holds variable-length values. |
 //! | Layout | The encoded description of a leaf: schema version, capacity, columns and key. |
 //! | Zone | A zone map entry: the bounds of a column's values. It is unrelated to availability zones. |
-//! | Shape | A hash of column ids and types. (The private `Shape` in `leaf` holds region offsets instead.) |
+//! | Shape | A hash of column ids and types. |
 //! | Object | A table or an index. |
 //!
 //! # Guarantees
@@ -100,11 +100,11 @@ pub use row::{
 pub use row_batch::RowBatch;
 pub use schema::{Column, KeyPart, Schema, SchemaError, ValueError};
 pub use sealed::{
-    Compression, Opened, PackedArray, PackedColumn, PatchedLeaf, RowChange, RunEdits, RunHead,
+    Compression, Opened, PackedArray, PackedColumn, PatchedLeaf, RowChange, RunEdits, RunHeader,
     RunLeaf, SEALED_HEADER_BYTES, SealedColumn, SealedData, SealedHeader, SealedRef, canonical,
-    plan_blocks, run_head_bytes, seal, seal_block, seal_with, sealed_header, unseal,
+    plan_blocks, run_header_bytes, seal, seal_block, seal_with, sealed_header, unseal,
 };
-pub use spare::{SpareKeeper, page_buffer};
+pub use spare::{BufferReuseGuard, page_buffer};
 pub use types::{
     DATE_DAYS, DECIMAL_PRECISION_MAX, DataType, TIME_US_END, TIMESTAMP_US, decimal_max,
 };

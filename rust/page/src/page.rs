@@ -77,7 +77,7 @@ impl Clone for Page {
 impl Drop for Page {
     #[inline]
     fn drop(&mut self) {
-        spare::keep(&mut self.bytes);
+        spare::recycle(&mut self.bytes);
     }
 }
 

@@ -38,9 +38,9 @@ impl RowBatch {
     ) -> bool {
         let index = self.next_column;
         self.next_column += 1;
-        for (place, row) in self.rows.iter_mut().enumerate() {
-            match value(place) {
-                Some(value) if column.takes(value) && is_short(row, value) => {
+        for (position, row) in self.rows.iter_mut().enumerate() {
+            match value(position) {
+                Some(value) if column.accepts(value) && is_short(row, value) => {
                     put_row_value(row, index, column.data_type, value);
                 }
                 _ => return false,

@@ -236,8 +236,8 @@ impl Schema {
 
     pub(crate) fn set_initial(&mut self, id: u16, bytes: Vec<u8>) {
         self.forget_initial(id);
-        let place = self.initials.partition_point(|(of, _)| *of < id);
-        self.initials.insert(place, (id, bytes));
+        let position = self.initials.partition_point(|(of, _)| *of < id);
+        self.initials.insert(position, (id, bytes));
     }
 
     pub(crate) fn forget_initial(&mut self, id: u16) {
@@ -304,7 +304,7 @@ impl Schema {
         let mut reader = Reader { bytes, offset: 0 };
         let format = reader.u8("a format byte")?;
         if format != SCHEMA_FORMAT && format != SCHEMA_FORMAT_EVOLVED {
-            return Err(reader.wrong(0, "schema format 1 or 2", format!("format {format}")));
+            return Err(reader.decode_error(0, "schema format 1 or 2", format!("format {format}")));
         }
         let version = reader.u32("the schema version")?;
         let column_count = reader.u16("the number of columns")?;
@@ -315,11 +315,15 @@ impl Schema {
         let key = (0..part_count)
             .map(|_| reader.key_part())
             .collect::<Result<Vec<_>, _>>()?;
-        let changed = (format == SCHEMA_FORMAT_EVOLVED).then(|| reader.changed());
+        let changed = (format == SCHEMA_FORMAT_EVOLVED).then(|| reader.evolved_fields());
         let changed = changed.transpose()?;
         if reader.offset != bytes.len() {
             let rest = bytes.len() - reader.offset;
-            return Err(reader.wrong(reader.offset, "the end", format!("{rest} trailing bytes")));
+            return Err(reader.decode_error(
+                reader.offset,
+                "the end",
+                format!("{rest} trailing bytes"),
+            ));
         }
         let schema = Schema::new(version, columns, key)?;
         Ok(match changed {
@@ -358,21 +362,21 @@ impl Schema {
 impl Column {
     /// Whether this value may be stored in the column.
     #[inline(always)]
-    pub fn takes(&self, value: ValueRef<'_>) -> bool {
+    pub fn accepts(&self, value: ValueRef<'_>) -> bool {
         match value {
             ValueRef::Null => self.nullable,
             value => fits(self.data_type, value),
         }
     }
 
-    /// Like [`Column::takes`], but returns an error that explains the mismatch.
+    /// Like [`Column::accepts`], but returns an error that explains the mismatch.
     pub fn check(&self, value: ValueRef<'_>) -> Result<(), ValueError> {
-        if self.takes(value) {
+        if self.accepts(value) {
             return Ok(());
         }
         let or_null = if self.nullable { " or null" } else { "" };
         let column = self.name.clone();
-        let expected = format!("{}{or_null}", takes(self.data_type));
+        let expected = format!("{}{or_null}", allowed_values(self.data_type));
         Err(match value {
             ValueRef::Null => ValueError::Null { column, expected },
             value => ValueError::Mismatch {
@@ -410,7 +414,7 @@ fn fits(data_type: DataType, value: ValueRef<'_>) -> bool {
 }
 
 /// Describes a type's allowed values, for an error message.
-fn takes(data_type: DataType) -> String {
+fn allowed_values(data_type: DataType) -> String {
     match (data_type.int_range(), data_type) {
         (Some((min, max)), _) => format!("{data_type} ({min} to {max})"),
         (None, DataType::Time) => "time (below 24 hours)".to_owned(),
@@ -513,7 +517,7 @@ impl<'a> Reader<'a> {
     fn take(&mut self, len: usize, expected: &'static str) -> Result<&'a [u8], SchemaError> {
         let rest = &self.bytes[self.offset..];
         let Some(taken) = rest.get(..len) else {
-            return Err(self.wrong(
+            return Err(self.decode_error(
                 self.offset,
                 expected,
                 format!("the end after {} bytes", rest.len()),
@@ -546,7 +550,7 @@ impl<'a> Reader<'a> {
         match self.u8(expected)? {
             0 => Ok(false),
             1 => Ok(true),
-            other => Err(self.wrong(offset, expected, other.to_string())),
+            other => Err(self.decode_error(offset, expected, other.to_string())),
         }
     }
 
@@ -556,7 +560,7 @@ impl<'a> Reader<'a> {
         let code = self.u8("a type code")?;
         let param = self.u16("a type parameter")?;
         let data_type = DataType::from_code(code, param).ok_or_else(|| {
-            self.wrong(
+            self.decode_error(
                 offset,
                 "a known type",
                 format!("code {code}, parameter {param}"),
@@ -566,7 +570,7 @@ impl<'a> Reader<'a> {
         let name_bytes = self.u8("the length of a name")?;
         let offset = self.offset;
         let name = std::str::from_utf8(self.take(usize::from(name_bytes), "a column name")?)
-            .map_err(|error| self.wrong(offset, "a name in UTF-8", error.to_string()))?;
+            .map_err(|error| self.decode_error(offset, "a name in UTF-8", error.to_string()))?;
         Ok(Column {
             id,
             name: name.to_owned(),
@@ -575,7 +579,7 @@ impl<'a> Reader<'a> {
         })
     }
 
-    fn changed(&mut self) -> Result<EvolvedFields, SchemaError> {
+    fn evolved_fields(&mut self) -> Result<EvolvedFields, SchemaError> {
         let next_id = self.u32("the next column id")?;
         let count = self.u16("the number of initial values")?;
         let initials = (0..count).map(|_| {
@@ -595,7 +599,7 @@ impl<'a> Reader<'a> {
         })
     }
 
-    fn wrong(&self, offset: usize, expected: &'static str, got: String) -> SchemaError {
+    fn decode_error(&self, offset: usize, expected: &'static str, got: String) -> SchemaError {
         SchemaError::Encoding {
             offset,
             expected,

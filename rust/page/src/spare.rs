@@ -10,26 +10,26 @@ const SPARES_MAX: usize = 4096;
 /// How often to try the lock when freeing the spares. Other threads hold it only for one push or pop.
 const LOCK_TRIES: usize = 10_000;
 
-static KEEPERS: AtomicUsize = AtomicUsize::new(0);
+static ACTIVE_GUARDS: AtomicUsize = AtomicUsize::new(0);
 /// The pool of reusable page buffers. It is only locked with `try_lock`, because a process fork may have left it
 /// locked. If locking fails, the caller uses the allocator.
 static SPARES: Mutex<Vec<Vec<u8>>> = Mutex::new(Vec::new());
 
-/// While a `SpareKeeper` exists, the buffers of dropped pages are kept for reuse.
+/// While a `BufferReuseGuard` exists, the buffers of dropped pages are kept for reuse.
 #[derive(Debug)]
-pub struct SpareKeeper(());
+pub struct BufferReuseGuard(());
 
-impl Default for SpareKeeper {
-    fn default() -> SpareKeeper {
-        KEEPERS.fetch_add(1, Ordering::Relaxed);
-        SpareKeeper(())
+impl Default for BufferReuseGuard {
+    fn default() -> BufferReuseGuard {
+        ACTIVE_GUARDS.fetch_add(1, Ordering::Relaxed);
+        BufferReuseGuard(())
     }
 }
 
-impl Drop for SpareKeeper {
+impl Drop for BufferReuseGuard {
     fn drop(&mut self) {
         // Free the spares even if other batches are open, because one of those may stay open for a long time.
-        KEEPERS.fetch_sub(1, Ordering::Relaxed);
+        ACTIVE_GUARDS.fetch_sub(1, Ordering::Relaxed);
         let locked = (0..LOCK_TRIES).find_map(|_| SPARES.try_lock().ok());
         let spares = locked.map(|mut spares| std::mem::take(&mut *spares));
         drop(spares);
@@ -47,7 +47,7 @@ pub fn page_buffer(page_bytes: usize) -> Vec<u8> {
 
 /// Keeps the buffer of a dropped page, if reuse is enabled and the pool is not full.
 #[inline]
-pub(crate) fn keep(bytes: &mut Box<[u8]>) {
+pub(crate) fn recycle(bytes: &mut Box<[u8]>) {
     if is_reuse_enabled()
         && let Ok(mut spares) = SPARES.try_lock()
         && spares.len() < SPARES_MAX
@@ -60,7 +60,7 @@ pub(crate) fn keep(bytes: &mut Box<[u8]>) {
 
 #[inline]
 fn is_reuse_enabled() -> bool {
-    KEEPERS.load(Ordering::Relaxed) > 0
+    ACTIVE_GUARDS.load(Ordering::Relaxed) > 0
 }
 
 #[cfg(test)]
@@ -70,7 +70,7 @@ mod tests {
 
     #[test]
     fn a_page_in_reused_memory_has_nothing_of_the_one_before() {
-        let (fresh, _keeper) = (Page::empty(PageId(1), 1024), SpareKeeper::default());
+        let (fresh, _keeper) = (Page::empty(PageId(1), 1024), BufferReuseGuard::default());
         for page_bytes in [1024, 2048] {
             let mut used = Page::empty(PageId(2), page_bytes);
             used.stamp(VolumeId(3), Lsn(4));

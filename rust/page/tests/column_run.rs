@@ -1,9 +1,9 @@
 //! A column run decodes to its original leaves, and row changes affect its columns as they affect the leaves.
 
 use aurora_page::{
-    Geometry, LeafMut, LeafRef, ObjectId, PackedColumn, Page, PageId, RowChange, RunEdits, RunHead,
-    Schema, SealedRef, Value, canonical, encode_changes, encode_key, encode_row, format_leaf,
-    leaf_layout, plan_blocks, seal, seal_block, unseal,
+    Geometry, LeafMut, LeafRef, ObjectId, PackedColumn, Page, PageId, RowChange, RunEdits,
+    RunHeader, Schema, SealedRef, Value, canonical, encode_changes, encode_key, encode_row,
+    format_leaf, leaf_layout, plan_blocks, seal, seal_block, unseal,
 };
 use proptest::prelude::*;
 use proptest::sample::Index;
@@ -32,9 +32,9 @@ fn leaf(id: u64, schema: &Schema, rows: &[Vec<Value>]) -> Page {
     page
 }
 
-fn run_of(pages: &[Page]) -> (RunHead, Vec<u8>) {
+fn run_of(pages: &[Page]) -> (RunHeader, Vec<u8>) {
     let run = seal_block(pages, &(0..pages.len()).collect::<Vec<_>>());
-    (RunHead::parse(&run, pages[0].id()).unwrap(), run)
+    (RunHeader::parse(&run, pages[0].id()).unwrap(), run)
 }
 
 /// Asserts that the column has the leaves' values, an exact zone, and a covering zone for each leaf's rows.

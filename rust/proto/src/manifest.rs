@@ -497,7 +497,7 @@ impl Manifest {
         let shared = |past: &Abandoned| self.shared_with(past);
         let last = self.abandoned.last().map_or(Lsn::NONE, shared);
         let most = self.abandoned.iter().map(shared).max();
-        inject_bug!(LeftNotRecalled => return Lsn::NONE);
+        inject_bug!(ResumedTimelineNotAnnounced => return Lsn::NONE);
         most.filter(|most| *most > last).unwrap_or(Lsn::NONE)
     }
 

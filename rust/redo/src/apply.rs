@@ -108,7 +108,7 @@ pub fn apply_reference(
     mut content: Page,
     page_bytes: usize,
 ) -> Result<Page, RedoError> {
-    let found = PageFacts {
+    let found = CheckedHeader {
         page: content.id(),
         object: content.object(),
         page_bytes: content.bytes().len(),
@@ -131,7 +131,7 @@ pub fn patch_leaf(
     page_bytes: usize,
 ) -> Result<PatchedLeaf, RedoError> {
     let header = *sealed.header();
-    let found = PageFacts {
+    let found = CheckedHeader {
         page: header.id,
         object: header.object,
         page_bytes: header.page_bytes,
@@ -213,7 +213,7 @@ fn check_follows_page(
     if initializes_page {
         return match record.prev_page {
             Lsn::NONE => Ok(()),
-            got => Err(RedoError::LifeHasPrev { page, lsn, got }),
+            got => Err(RedoError::InitHasBackLink { page, lsn, got }),
         };
     }
     if page_lsn != record.prev_page {
@@ -228,14 +228,14 @@ fn check_follows_page(
 }
 
 /// The header fields of a blob's page or a sealed leaf that are validated.
-struct PageFacts {
+struct CheckedHeader {
     page: PageId,
     object: ObjectId,
     page_bytes: usize,
     lsn: Lsn,
 }
 
-impl PageFacts {
+impl CheckedHeader {
     fn corrupt(&self, what: &'static str, expected: u64, got: u64) -> RedoError {
         PageError::Corrupt {
             page: self.page,
@@ -251,7 +251,7 @@ impl PageFacts {
 /// record names. It must have no LSN, because the blob was written before one was assigned.
 fn check_reference(
     record: &Record,
-    content: &PageFacts,
+    content: &CheckedHeader,
     page_bytes: usize,
 ) -> Result<(), RedoError> {
     let op = Op::parse(&record.op)?;
@@ -276,7 +276,7 @@ fn check_reference(
     Ok(())
 }
 
-fn check_page_bytes(content: &PageFacts, page_bytes: usize) -> Result<(), RedoError> {
+fn check_page_bytes(content: &CheckedHeader, page_bytes: usize) -> Result<(), RedoError> {
     if content.page_bytes == page_bytes {
         return Ok(());
     }

@@ -97,7 +97,7 @@ pub enum RedoError {
     #[error(
         "record {lsn} initializes page {page}, so it cannot have a predecessor, but it links to LSN {got}"
     )]
-    LifeHasPrev {
+    InitHasBackLink {
         /// The page.
         page: PageId,
         /// The record.

@@ -224,7 +224,7 @@ static LEAF_DELETES: [[u8; 3]; 4096] = {
 };
 
 /// A buffer for an op's tag and its fields other than the payload. The longest (`Reference`) has 1 + 10 + 5 + 16 bytes.
-type Head = SmallVec<[u8; 36]>;
+type FieldBuffer = SmallVec<[u8; 36]>;
 
 impl<'a> Op<'a> {
     /// Whether this op initializes its page. Its record then has no previous LSN, and older content is irrelevant.
@@ -234,7 +234,7 @@ impl<'a> Op<'a> {
 
     /// [`Op::initializes_page`] for an encoded op. Reads only the tag.
     #[inline]
-    pub fn bytes_start_life(bytes: &[u8]) -> bool {
+    pub fn encoded_initializes_page(bytes: &[u8]) -> bool {
         matches!(
             bytes.first(),
             Some(tag::FORMAT_LEAF..=tag::LAST_INITIALIZING)
@@ -243,13 +243,13 @@ impl<'a> Op<'a> {
 
     /// Whether an encoded op frees its page. Reads only the tag.
     #[inline]
-    pub fn bytes_end_life(bytes: &[u8]) -> bool {
+    pub fn encoded_frees_page(bytes: &[u8]) -> bool {
         bytes.first() == Some(&tag::FREE)
     }
 
     /// Whether an encoded op changes nothing but a leaf's rows. Reads only the tag.
     #[inline]
-    pub fn bytes_change_rows(bytes: &[u8]) -> bool {
+    pub fn encoded_changes_only_rows(bytes: &[u8]) -> bool {
         Op::can_combine(bytes) || bytes.first() == Some(&tag::LEAF_CHANGES)
     }
 
@@ -307,7 +307,7 @@ impl<'a> Op<'a> {
         }
     }
 
-    fn fields(&self, head: &mut Head) {
+    fn fields(&self, head: &mut FieldBuffer) {
         let mut put = |value: u64| put_u64(head, value);
         match *self {
             Op::FormatLeaf {
@@ -396,7 +396,7 @@ impl<'a> Op<'a> {
         {
             return Bytes::from_static(if rank < 0x80 { &bytes[..2] } else { bytes });
         }
-        let mut head = Head::new();
+        let mut head = FieldBuffer::new();
         head.push(self.tag());
         self.fields(&mut head);
         if let Op::Reference { blob, .. } = self {

@@ -66,7 +66,7 @@ impl Record {
 
     /// Whether this record initializes its page. Reads only the op's tag, and returns false for an invalid one.
     pub fn initializes_page(&self) -> bool {
-        Op::bytes_start_life(&self.op)
+        Op::encoded_initializes_page(&self.op)
     }
 
     /// Whether the record reinitializes its page with unchanged rows, so that a cache may keep the page.

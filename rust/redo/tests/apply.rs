@@ -194,7 +194,7 @@ fn an_out_of_order_record_is_rejected_and_changes_nothing() {
         expected: Lsn(204),
         got: Lsn(205),
     };
-    let init = RedoError::LifeHasPrev {
+    let init = RedoError::InitHasBackLink {
         page: PAGE,
         lsn: Lsn(206),
         got: Lsn(205),

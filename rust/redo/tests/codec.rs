@@ -15,7 +15,7 @@ fn every_op_round_trips() {
         let bytes = op.encode();
         assert_eq!(Op::parse(&bytes).as_ref(), Ok(&op));
         assert_eq!(
-            Op::bytes_start_life(&bytes),
+            Op::encoded_initializes_page(&bytes),
             op.initializes_page(),
             "{op:?}"
         );

@@ -183,11 +183,14 @@ fn records_that_do_not_fit_are_refused() {
     // Ops that change more than rows require the plain page.
     let content = leaf_upgrade(&schema(), 20);
     for op in [Op::LeafUpgrade { content: &content }, Op::Free] {
-        assert!(!Op::bytes_change_rows(&op.encode()));
+        assert!(!Op::encoded_changes_only_rows(&op.encode()));
         let error = patch_leaf(sealed(&page), None, &[record(21, 20, op)], BYTES).unwrap_err();
         assert!(matches!(error, RedoError::Unknown { .. }), "{error}");
     }
-    assert!(good.iter().all(|good| Op::bytes_change_rows(&good.op)));
+    assert!(
+        good.iter()
+            .all(|good| Op::encoded_changes_only_rows(&good.op))
+    );
 }
 
 fn combined(parts: &[Record]) -> Record {
@@ -205,7 +208,7 @@ fn a_combined_record_does_what_its_parts_do() {
     let patched = patch_leaf(sealed(&page), None, &one, BYTES).unwrap();
     assert!(canonical(&patched.unseal().unwrap()) == canonical(&expected));
     assert!(canonical(&applied(page, &one).unwrap()) == canonical(&expected));
-    assert!(Op::bytes_change_rows(&one[0].op));
+    assert!(Op::encoded_changes_only_rows(&one[0].op));
     assert_eq!(Record::count_ops(&one), changes().len());
 }
 

@@ -48,4 +48,4 @@ impl ScanError {
 }
 
 /// A callback that reads a value from its overflow pages.
-pub type ReadLong<'f> = &'f mut dyn FnMut(OverflowRef) -> Result<Vec<u8>, String>;
+pub type OverflowFetcher<'f> = &'f mut dyn FnMut(OverflowRef) -> Result<Vec<u8>, String>;

@@ -17,7 +17,7 @@ const LEVELS_MAX: usize = 1000;
 /// A message with the start of the input and the fault.
 pub(crate) fn check_json(text: &str) -> Result<(), String> {
     // Try the fast pass first. It is recursive, so serde_json aborts it beyond 127 levels.
-    let Err(error) = serde_json::from_str::<Anything>(text) else {
+    let Err(error) = serde_json::from_str::<ValidatedDocument>(text) else {
         return Ok(());
     };
     let checked = match serde_json::from_str::<IgnoredAny>(text) {
@@ -46,7 +46,7 @@ fn check_tokens(text: &str) -> Result<(), String> {
             b',' | b':' | b' ' | b'\t' | b'\n' | b'\r' => {}
             _ => {
                 let mut scalars = serde_json::Deserializer::from_str(&text[at..]).into_iter();
-                let _: Option<Anything> = (scalars.next().transpose())
+                let _: Option<ValidatedDocument> = (scalars.next().transpose())
                     .map_err(|error| format!("{error} of the value at byte {at}"))?;
                 at += scalars.byte_offset();
                 continue;
@@ -58,53 +58,56 @@ fn check_tokens(text: &str) -> Result<(), String> {
 }
 
 /// Accepts and discards any document. Unlike [`IgnoredAny`], it makes serde_json validate numbers and escapes.
-struct Anything;
+struct ValidatedDocument;
 
-impl<'de> Deserialize<'de> for Anything {
-    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Anything, D::Error> {
-        deserializer.deserialize_any(Anything)
+impl<'de> Deserialize<'de> for ValidatedDocument {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<ValidatedDocument, D::Error> {
+        deserializer.deserialize_any(ValidatedDocument)
     }
 }
 
-impl<'de> Visitor<'de> for Anything {
-    type Value = Anything;
+impl<'de> Visitor<'de> for ValidatedDocument {
+    type Value = ValidatedDocument;
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("JSON")
     }
 
-    fn visit_unit<E>(self) -> Result<Anything, E> {
-        Ok(Anything)
+    fn visit_unit<E>(self) -> Result<ValidatedDocument, E> {
+        Ok(ValidatedDocument)
     }
 
-    fn visit_bool<E>(self, _: bool) -> Result<Anything, E> {
-        Ok(Anything)
+    fn visit_bool<E>(self, _: bool) -> Result<ValidatedDocument, E> {
+        Ok(ValidatedDocument)
     }
 
-    fn visit_i64<E>(self, _: i64) -> Result<Anything, E> {
-        Ok(Anything)
+    fn visit_i64<E>(self, _: i64) -> Result<ValidatedDocument, E> {
+        Ok(ValidatedDocument)
     }
 
-    fn visit_u64<E>(self, _: u64) -> Result<Anything, E> {
-        Ok(Anything)
+    fn visit_u64<E>(self, _: u64) -> Result<ValidatedDocument, E> {
+        Ok(ValidatedDocument)
     }
 
-    fn visit_f64<E>(self, _: f64) -> Result<Anything, E> {
-        Ok(Anything)
+    fn visit_f64<E>(self, _: f64) -> Result<ValidatedDocument, E> {
+        Ok(ValidatedDocument)
     }
 
-    fn visit_str<E>(self, _: &str) -> Result<Anything, E> {
-        Ok(Anything)
+    fn visit_str<E>(self, _: &str) -> Result<ValidatedDocument, E> {
+        Ok(ValidatedDocument)
     }
 
-    fn visit_seq<A: SeqAccess<'de>>(self, mut items: A) -> Result<Anything, A::Error> {
-        while items.next_element::<Anything>()?.is_some() {}
-        Ok(Anything)
+    fn visit_seq<A: SeqAccess<'de>>(self, mut items: A) -> Result<ValidatedDocument, A::Error> {
+        while items.next_element::<ValidatedDocument>()?.is_some() {}
+        Ok(ValidatedDocument)
     }
 
-    fn visit_map<A: MapAccess<'de>>(self, mut entries: A) -> Result<Anything, A::Error> {
-        while entries.next_entry::<Anything, Anything>()?.is_some() {}
-        Ok(Anything)
+    fn visit_map<A: MapAccess<'de>>(self, mut entries: A) -> Result<ValidatedDocument, A::Error> {
+        while entries
+            .next_entry::<ValidatedDocument, ValidatedDocument>()?
+            .is_some()
+        {}
+        Ok(ValidatedDocument)
     }
 }
 

@@ -166,9 +166,9 @@ impl GroupScope {
 
     /// Whether `columns` are exactly the group keys followed by the aggregates, so that nothing needs computing.
     fn is_all(&self, columns: &[BoundExpr]) -> bool {
-        let mut places = columns.iter().enumerate();
+        let mut outputs = columns.iter().enumerate();
         columns.len() == self.keys.len() + self.aggregates.len()
-            && places.all(|(place, column)| column.root().node == Node::Column(place))
+            && outputs.all(|(position, column)| column.root().node == Node::Column(position))
     }
 }
 

@@ -12,8 +12,8 @@ use aurora_page::{
 };
 use aurora_scan::expr::{Arithmetic, Comparison, Expr, Kind, Literal};
 use aurora_scan::{
-    Aggregate, AggregateFunction, BoundPlan, Interpolation, Job, KeySetBuilder, LeafRun, LeafView,
-    Output, PageView, Partial, Plan, RowOrder, ScanError, SemiJoin, Share, decode_row, sort_key,
+    Aggregate, AggregateFunction, BoundPlan, Fraction, Interpolation, Job, KeySetBuilder, LeafRun,
+    LeafView, Output, PageView, Partial, Plan, RowOrder, ScanError, SemiJoin, decode_row, sort_key,
     sort_rows,
 };
 use proptest::prelude::*;
@@ -141,8 +141,8 @@ fn value_expr(schema: &Schema) -> BoxedStrategy<Expr> {
         .boxed()
 }
 
-fn share(of: f64) -> Share {
-    Share::new(of).unwrap()
+fn share(of: f64) -> Fraction {
+    Fraction::new(of).unwrap()
 }
 
 fn function() -> impl Strategy<Value = AggregateFunction> {
@@ -347,9 +347,9 @@ fn fold(
 /// Combines the leaves into a run, if a run can hold every column that the plan reads.
 fn run_of(job: &Job, leaves: &[LeafView<'_>]) -> Option<LeafRun> {
     let run = LeafRun::new(leaves)?;
-    assert!(!run.knows(job) || job.plan().columns().is_empty());
+    assert!(!run.is_prepared_for(job) || job.plan().columns().is_empty());
     assert_eq!(run.make(job, leaves), run.bytes());
-    assert!(run.knows(job));
+    assert!(run.is_prepared_for(job));
     run.serves(job).then_some(run)
 }
 
@@ -565,7 +565,7 @@ proptest! {
                 given.push((key.to_vec(), given.len(), row.to_vec()));
                 Ok::<(), ScanError>(())
             }).unwrap();
-            prop_assert_eq!((partial.rows_kept(), partial.bytes()), (0, 0));
+            prop_assert_eq!((partial.buffered_row_count(), partial.bytes()), (0, 0));
         }
         given.sort();
         let rows = given.iter().take(limit.unwrap_or(usize::MAX));

@@ -130,7 +130,10 @@ fn leaves_are_cut_into_runs_of_the_same_columns() {
             assert_eq!(LeafRun::cut(&mixed), [0..3, 3..4, 4..6]);
             let run = LeafRun::new(&leaves[..3]).unwrap();
             let job = largest(&schemas[1], "id");
-            assert!(run.knows(&job) && !run.serves(&job), "of another schema");
+            assert!(
+                run.is_prepared_for(&job) && !run.serves(&job),
+                "of another schema"
+            );
             assert_eq!(run.make(&job, &leaves[..3]), 0);
         });
     });
@@ -175,11 +178,14 @@ fn runs_cache_numbers_and_repeated_strings() {
         let job = largest(&schema, name);
         with_leaves(&schema, rows, 150, |leaves| {
             let run = LeafRun::new(leaves).unwrap();
-            assert!(!run.knows(&job) && !run.serves(&job) && run.bytes() == 0);
-            let most = run.most_bytes(&job);
+            assert!(!run.is_prepared_for(&job) && !run.serves(&job) && run.bytes() == 0);
+            let most = run.build_bytes_max(&job);
             assert_eq!(run.make(&job, leaves), run.bytes());
-            assert!(run.bytes() <= most && run.most_bytes(&job) == 0);
-            assert!(run.knows(&job) && run.make(&job, leaves) == 0, "made once");
+            assert!(run.bytes() <= most && run.build_bytes_max(&job) == 0);
+            assert!(
+                run.is_prepared_for(&job) && run.make(&job, leaves) == 0,
+                "made once"
+            );
             run.serves(&job).then(|| run.bytes())
         })
     };

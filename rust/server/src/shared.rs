@@ -80,7 +80,7 @@ struct State {
     /// The ids of those that have not logged in, oldest first.
     starting: BTreeMap<u64, i32>,
     logged_in: usize,
-    next_number: u64,
+    next_auto_value: u64,
     is_stopping: bool,
     /// Why nobody may log in for now.
     refusal: Option<String>,
@@ -170,8 +170,8 @@ impl Shared {
             Arc::new(Activity::new(id, peer, wake)),
             u32::from_ne_bytes(random()?),
         );
-        let number = state.next_number;
-        state.next_number += 1;
+        let number = state.next_auto_value;
+        state.next_auto_value += 1;
         state.connections.insert(id, (activity.clone(), secret));
         state.starting.insert(number, id);
         Ok(Place {

@@ -147,7 +147,7 @@ impl Backend {
         interrupt: Interrupt<'_>,
     ) -> Result<Vec<u8>, Error> {
         let mut reader = OverflowReader::new(reference, at);
-        self.run(interrupt, |engine| engine.read_overflow_on(&mut reader))
+        self.run(interrupt, |engine| engine.resume_overflow_read(&mut reader))
     }
 
     #[inline]
@@ -214,10 +214,10 @@ impl Backend {
         either!(self, it => it.notify_lock(wait, id));
     }
 
-    pub fn leave_lock(&self, wait: &LockWait, waited: Duration) -> Result<(), Error> {
+    pub fn cancel_lock_wait(&self, wait: &LockWait, waited: Duration) -> Result<(), Error> {
         match self {
-            Backend::Local(cluster, _) => return cluster.leave_lock(wait, waited),
-            Backend::Member(member) => member.leave_lock(wait, waited),
+            Backend::Local(cluster, _) => return cluster.cancel_lock_wait(wait, waited),
+            Backend::Member(member) => member.cancel_lock_wait(wait, waited),
         }
         Ok(())
     }

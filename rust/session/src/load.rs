@@ -4,7 +4,7 @@
 
 use std::sync::Arc;
 
-use aurora_engine::{Table, TableRef, UnusedNumbers};
+use aurora_engine::{Table, TableRef, UnusedAutoValues};
 use aurora_page::{KeyBuf, Value, encode_key_from, read_row, wire};
 use aurora_runtime::{
     CallEvent, Cluster, Courier, Error, Ingest, LoadOptions, LoadPhase, Loaded, Member, OpenCall,
@@ -63,7 +63,7 @@ struct Batch {
     #[serde(with = "wire::bytes")]
     bytes: Vec<u8>,
     /// With the end of the rows: the rest of the member's auto-increment range, which the load would make it skip.
-    unused: Option<UnusedNumbers>,
+    unused: Option<UnusedAutoValues>,
 }
 
 impl Backend {
@@ -137,7 +137,7 @@ impl Load<'_> {
             Kind::Forwarded(load) => (load.member, &load.table),
         };
         member.run(interrupt, |engine| {
-            engine.number_row(table, row, wall_us())?;
+            engine.assign_auto_increment(table, row, wall_us())?;
             Ok(table.generate(row)?)
         })
     }
@@ -187,7 +187,7 @@ impl Load<'_> {
             load.send(interrupt)?;
         }
         // An empty batch ends the rows.
-        load.batch.unused = load.member.engine().give_up_range(load.table.id);
+        load.batch.unused = load.member.engine().release_reserved_range(load.table.id);
         load.send(interrupt)?;
         loop {
             match load.conversation.next::<Outcome<Loaded>>(interrupt)? {
@@ -218,7 +218,7 @@ impl Own<'_> {
         if self.call.has_lost_owner() {
             return Err(Error::WriterCrashed);
         }
-        let unused = self.member.engine().give_up_range(self.table.id);
+        let unused = self.member.engine().release_reserved_range(self.table.id);
         let tell = |phase, rows, bytes| self.call.has_lost_owner() || tell(phase, rows, bytes);
         let gives_up = || self.call.has_lost_owner() || interrupt();
         let loaded = self
@@ -270,22 +270,22 @@ impl MemberRows {
     fn finish(
         self,
         cluster: &Cluster,
-        unused: Option<UnusedNumbers>,
+        unused: Option<UnusedAutoValues>,
         tell: &dyn Fn(LoadPhase, u64, u64) -> bool,
         interrupt: &dyn Fn() -> bool,
     ) -> Result<Loaded, Error> {
         let table = self.table.id;
         // A failure only skips numbers.
-        let take_back = |unused: Option<UnusedNumbers>| {
-            let _ = unused.map(|unused| cluster.take_back_numbers(&unused));
+        let take_back = |unused: Option<UnusedAutoValues>| {
+            let _ = unused.map(|unused| cluster.reclaim_unused_auto_values(&unused));
         };
-        let own_range = || cluster.engine().give_up_range(table);
+        let own_range = || cluster.engine().release_reserved_range(table);
         // The rows have made the owner reserve a range above the member's. They may also have numbers from the member's rest.
         take_back(own_range());
         take_back(unused);
         if let Some(number) = self.highest {
             cluster.run(interrupt, |engine| {
-                engine.pass_number(table, number, wall_us())
+                engine.advance_counter_past(table, number, wall_us())
             })?;
         }
         let loaded = self.ingest.finish(tell, interrupt);

@@ -184,8 +184,10 @@ impl Wait {
             Halt::Failed(error) => return Err(error),
             Halt::Stop(Stop::WaitLock(wait)) => return Ok(Wait::Lock(wait)),
             Halt::Stop(Stop::Failed(error)) => match error {
-                _ if !cluster.is_durable_in_timeline(error.rests_on()) => {
-                    let lsn = error.rests_on().min(instance.volume().last_assigned_lsn());
+                _ if !cluster.is_durable_in_timeline(error.depends_on_lsn()) => {
+                    let lsn = error
+                        .depends_on_lsn()
+                        .min(instance.volume().last_assigned_lsn());
                     let error = Box::new(error);
                     return Ok(Wait::Failure(HeldError { error, lsn }));
                 }

@@ -3,7 +3,7 @@
 use std::ops::Bound::Unbounded;
 use std::sync::Arc;
 
-use aurora_engine::{Alter, CheckSpec, IndexSpec, NewRule, RangeSpec, Table, TableSpec};
+use aurora_engine::{Alter, CheckSpec, IndexSpec, NewConstraint, RangeSpec, Table, TableSpec};
 use aurora_page::Value;
 use aurora_scan::expr::{Comparison, Expr, Literal};
 use aurora_session::{Error, Order, Result, Scan, Thread, index_spec};
@@ -15,9 +15,9 @@ fn by(bank: &Bank, column: &str, unique: bool) -> Result<IndexSpec> {
     index_spec("accounts", &bank.table.schema, "by", parts, unique)
 }
 
-fn balance_above(unscaled: i128) -> NewRule {
+fn balance_above(unscaled: i128) -> NewConstraint {
     let limit = Expr::Literal(Literal::Exact { unscaled, scale: 0 });
-    NewRule::Check(CheckSpec {
+    NewConstraint::Check(CheckSpec {
         name: "funded".into(),
         condition: Expr::Compare(Comparison::Gt, Expr::column("balance").into(), limit.into()),
     })
@@ -118,7 +118,7 @@ fn a_constraint_is_validated_against_existing_rows() {
     };
     let checks = || {
         bank.db
-            .head_table(Thread, &bank.handle())
+            .latest_definition(Thread, &bank.handle())
             .unwrap()
             .checks
             .len()

@@ -128,8 +128,8 @@ fn error_after(
         panic!("the error was not held")
     };
     let error = released(bank, held);
-    assert!(bank.cluster().vdl() >= error.rests_on());
-    assert!(error.rests_on() <= cause.durable_at().unwrap());
+    assert!(bank.cluster().vdl() >= error.depends_on_lsn());
+    assert!(error.depends_on_lsn() <= cause.durable_at().unwrap());
     error
 }
 
@@ -166,5 +166,5 @@ fn a_serialization_failure_is_reported_only_once_its_cause_is_durable() {
     assert!(!txn.is_open());
     let error = released(&bank, held);
     assert!(matches!(error, EngineError::SerializationFailure { .. }));
-    assert!(bank.cluster().vdl() >= error.rests_on());
+    assert!(bank.cluster().vdl() >= error.depends_on_lsn());
 }

@@ -54,7 +54,7 @@ impl Volume {
     }
 
     fn set(&mut self, extent: u64, owner: u64, state: ExtentState) {
-        let (map, index) = geometry().map_place(extent);
+        let (map, index) = geometry().map_position(extent);
         let (first, count, owner, load) = (index as u32, 1, ObjectId(owner), 0);
         self.write(
             map.0,
@@ -70,7 +70,7 @@ impl Volume {
 
     fn fill(&mut self, extent: u64) -> u64 {
         self.set(extent, 9, ExtentState::Linked);
-        let (map, index) = geometry().map_place(extent);
+        let (map, index) = geometry().map_position(extent);
         for (bit, page) in (0..).zip(pages(extent)) {
             self.write(
                 map.0,

@@ -141,7 +141,7 @@ fn base_covers(base: &BaseFacts, history: &History, first: Lsn, last: Lsn) -> bo
     }
     let wanted = history.clip(last);
     let known = base.histories.iter().any(|kept| kept.includes(&wanted));
-    inject_bug!(BaseServesAny => let known = true);
+    inject_bug!(BaseUsedForAnyTimeline => let known = true);
     first >= base.floor && known
 }
 
@@ -291,14 +291,14 @@ pub fn eras(known: &[Era], abandoned: &[Era], present: &Era) -> Vec<Era> {
 pub fn era_at(eras: &[Era], time_us: i64) -> Option<&Era> {
     let holds =
         |era: &&Era| time_us >= era.since_us && era.until_us.is_none_or(|until| time_us < until);
-    inject_bug!(AbandonedCounts => return eras.last());
+    inject_bug!(TimeResolvedOnWrongTimeline => return eras.last());
     eras.iter().rev().find(holds).or_else(|| eras.first())
 }
 
 /// The timeline of a clone or restore that branches at `at`, on nodes with GC horizon `floor`. New LSNs start above the
 /// horizon, or reads of the new volume's own commits would be below it.
 pub fn branched(history: &History, at: Lsn, floor: Lsn, origin: VolumeId, window: u64) -> History {
-    inject_bug!(BranchBelowFloor => let floor = Lsn::NONE);
+    inject_bug!(BranchBelowGcHorizon => let floor = Lsn::NONE);
     history.branch_past(at, floor, origin, window)
 }
 
@@ -375,7 +375,7 @@ pub fn select_retained(
     retained.ranges.extend(ranges.len().checked_sub(1));
     // Skip points that cannot be restored anyway, such as those from before the backup began.
     let mut needs = |parts: Result<RestoreParts, MissingPart>| {
-        inject_bug!(RetireTakesNeeded => return);
+        inject_bug!(RetentionDropsNeededObjects => return);
         if let Ok(parts) = parts {
             retained.bases.insert(bases[parts.base].id);
             retained.ranges.extend(parts.ranges);

@@ -37,7 +37,7 @@ pub fn log_from(
     collection_floor: Lsn,
 ) -> Option<Lsn> {
     let floor = collection_floor;
-    inject_bug!(LogGoesOnOverCollected => let floor = Lsn::NONE);
+    inject_bug!(UploadSkipsCollectedRecords => let floor = Lsn::NONE);
     match ranges.iter().map(|range| range.to).max() {
         Some(last) if last >= floor => Some(last),
         // There is no range yet, or records after the last one may be garbage collected. Continue from a base.
@@ -68,7 +68,7 @@ pub fn known_histories(manifest: &Manifest, nodes: &[NodeIncarnation]) -> Vec<Hi
     let known = known.map(|past| &past.history).chain([&manifest.history]);
     let known: Vec<&History> = known.collect();
     let has = |history: &&History| {
-        inject_bug!(LeftCountsAsKnown => return true);
+        inject_bug!(PartialTimelineCountsAsComplete => return true);
         known.iter().any(|known| known.includes(history))
     };
     manifest.histories().filter(has).cloned().collect()

@@ -45,7 +45,7 @@ impl<V: Volume> Engine<V> {
         }
         let mut chains = Chains::default();
         let alter = |edit: &mut Edit<'_>, _: &_| {
-            let before = at_head(edit, name)?;
+            let before = latest_committed_table(edit, name)?;
             let table = self.altered(edit, &before, change)?;
             edit.delete_entry(name, &mut chains)?;
             edit.insert_entry(&table, STATE_LIVE, &table.name)?;
@@ -76,9 +76,9 @@ impl<V: Volume> Engine<V> {
             let mut id = ObjectId(FIRST_USER_OBJECT + self.volume.spent().0);
             let mut emptied = Vec::new();
             for name in names {
-                let before = at_head(edit, name)?;
+                let before = latest_committed_table(edit, name)?;
                 let mut children = before.definition.referenced.iter();
-                refuse_link(
+                reject_if_linked(
                     &before,
                     children.find(|child| !names.contains(&child.as_str())),
                 )?;
@@ -262,7 +262,7 @@ impl<V: Volume> Engine<V> {
 }
 
 /// The latest committed definition of the table `name`.
-pub(super) fn at_head(edit: &Edit<'_>, name: &str) -> Attempt<Table> {
+pub(super) fn latest_committed_table(edit: &Edit<'_>, name: &str) -> Attempt<Table> {
     if edit.entry(name)?.is_none() {
         return Err(EngineError::unknown_table(name, edit.at).into());
     }
@@ -272,16 +272,16 @@ pub(super) fn at_head(edit: &Edit<'_>, name: &str) -> Attempt<Table> {
 /// Rejects the rename of a table that has foreign keys or is referenced by one.
 fn check_unlinked(table: &Table) -> Attempt<()> {
     let parents = table.references.iter().map(|of| &of.def.parent);
-    refuse_link(table, parents.chain(&table.definition.referenced).next())
+    reject_if_linked(table, parents.chain(&table.definition.referenced).next())
 }
 
 /// Rejects the drop of a table that another table's foreign key references.
 pub(crate) fn check_unreferenced(table: &Table) -> Attempt<()> {
     let mut referenced = table.definition.referenced.iter();
-    refuse_link(table, referenced.find(|name| **name != table.name))
+    reject_if_linked(table, referenced.find(|name| **name != table.name))
 }
 
-fn refuse_link(table: &Table, by: Option<&String>) -> Attempt<()> {
+fn reject_if_linked(table: &Table, by: Option<&String>) -> Attempt<()> {
     match by {
         None => Ok(()),
         Some(by) => Err(EngineError::TableReferenced {

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use aurora_page::{Lsn, ObjectId, PageId};
 
-use crate::catalog::alter_table::{at_head, check_unreferenced};
+use crate::catalog::alter_table::{check_unreferenced, latest_committed_table};
 use crate::catalog::spec::TableSpec;
 use crate::catalog::{index_exists, plain};
 use crate::error::Attempt;
@@ -65,7 +65,7 @@ impl Edit<'_> {
         let mut parents: Vec<Table> = Vec::new();
         for reference in &spec.references {
             check_constraint_name(&table, &definition, &reference.name)?;
-            self.refer(&table, reference, &mut definition, &mut parents)?;
+            self.register_foreign_key(&table, reference, &mut definition, &mut parents)?;
             definition.references.push(reference.def(&table));
         }
         let parents = parents.into_iter().map(Arc::new).collect();
@@ -73,7 +73,7 @@ impl Edit<'_> {
     }
 
     /// Validates a foreign key and records `table` as a child of its parent. A table may be its own parent.
-    fn refer(
+    fn register_foreign_key(
         &self,
         table: &Table,
         reference: &ReferenceSpec,
@@ -97,7 +97,7 @@ impl Edit<'_> {
             Reference::check_spec(table, parent, reference)?;
             return Ok(());
         }
-        let parent = at_head(self, &reference.parent)?;
+        let parent = latest_committed_table(self, &reference.parent)?;
         Reference::check_spec(table, &parent, reference)?;
         parents.push(parent.redefined(|known| known.referenced.push(child))?);
         Ok(())

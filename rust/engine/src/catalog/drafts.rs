@@ -12,23 +12,29 @@ use crate::txn::Txn;
 impl<V: Volume> Engine<V> {
     /// Returns the definition that the transaction must use to write to the table `name`: its own uncommitted draft, or
     /// else the latest committed one.
-    pub(crate) fn head_for(&self, txn: &Txn, name: &str) -> Attempt<Arc<Table>> {
+    pub(crate) fn latest_table_for_txn(&self, txn: &Txn, name: &str) -> Attempt<Arc<Table>> {
         match txn.drafted(name) {
-            None => self.head_named(name),
+            None => self.latest_table_named(name),
             Some(Some(table)) => Ok(table.clone()),
             Some(None) => Err(EngineError::unknown_table(name, txn.snapshot()).into()),
         }
     }
 
-    /// As [`Engine::head_for`], for a table that a foreign key links to `table`. If the linked table no longer exists,
+    /// As [`Engine::latest_table_for_txn`], for a table that a foreign key links to `table`. If the linked table no longer exists,
     /// the caller's definition of `table` is stale, so the error is `SchemaChanged`.
-    pub(crate) fn linked_head(&self, txn: &Txn, table: &Table, name: &str) -> Attempt<Arc<Table>> {
-        self.head_for(txn, name).map_err(|stop| match stop {
-            Stop::Failed(EngineError::UnknownTable { .. } | EngineError::TableDropped { .. }) => {
-                schema_changed(table, self.published()).into()
-            }
-            stop => stop,
-        })
+    pub(crate) fn latest_linked_table(
+        &self,
+        txn: &Txn,
+        table: &Table,
+        name: &str,
+    ) -> Attempt<Arc<Table>> {
+        self.latest_table_for_txn(txn, name)
+            .map_err(|stop| match stop {
+                Stop::Failed(
+                    EngineError::UnknownTable { .. } | EngineError::TableDropped { .. },
+                ) => schema_changed(table, self.published()).into(),
+                stop => stop,
+            })
     }
 
     /// Returns the transaction's uncommitted definition of a table, if it has one. Fails if `table` differs from it.

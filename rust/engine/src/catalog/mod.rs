@@ -250,7 +250,7 @@ impl<V: Volume> Engine<V> {
         now_us: i64,
         mut change: impl FnMut(&mut Edit<'_>, &Table, &mut Chains) -> Attempt<(Option<Table>, T)>,
     ) -> Attempt<(T, Arc<Table>, Option<Commit>)> {
-        let known = self.head_table(table)?;
+        let known = self.latest_definition(table)?;
         let mut chains = Chains::default();
         let make = |edit: &mut Edit<'_>, _: &_| {
             let head = self.check_still_live(&known, edit.at)?;
@@ -273,7 +273,7 @@ impl<V: Volume> Engine<V> {
 
     /// The latest definition of `table`.
     #[inline(never)]
-    pub fn head_table(&self, table: &Table) -> Attempt<Arc<Table>> {
+    pub fn latest_definition(&self, table: &Table) -> Attempt<Arc<Table>> {
         let newest = self.names.read().newest(table);
         let sought = newest.as_deref().unwrap_or(table);
         if let Some(head) = self.names.read().live.get(&sought.id) {
@@ -284,18 +284,18 @@ impl<V: Volume> Engine<V> {
         match found.filter(|found| found.id == sought.id) {
             Some(found) if self.note_live(&found) => Ok(self.newest_known(found)),
             _ => match self.successor(sought) {
-                Some(newer) => self.head_table(&newer),
+                Some(newer) => self.latest_definition(&newer),
                 None => Err(missing_table_error(table, at).into()),
             },
         }
     }
 
     /// The latest definition of the table `name`.
-    pub(crate) fn head_named(&self, name: &str) -> Attempt<Arc<Table>> {
+    pub(crate) fn latest_table_named(&self, name: &str) -> Attempt<Arc<Table>> {
         let at = self.published();
         match self.table(name, at)? {
             Some(found) if self.note_live(&found) => Ok(self.newest_known(found)),
-            Some(found) if self.successor(&found).is_some() => self.head_table(&found),
+            Some(found) if self.successor(&found).is_some() => self.latest_definition(&found),
             _ => Err(EngineError::unknown_table(name, at).into()),
         }
     }
@@ -307,8 +307,8 @@ impl<V: Volume> Engine<V> {
         self.names.read().first_after(table).cloned()
     }
 
-    /// [`Engine::head_named`] for callers that hold the commit lock.
-    pub(crate) fn head_in(&self, edit: &Edit<'_>, name: &str) -> Attempt<Arc<Table>> {
+    /// [`Engine::latest_table_named`] for callers that hold the commit lock.
+    pub(crate) fn latest_table_locked(&self, edit: &Edit<'_>, name: &str) -> Attempt<Arc<Table>> {
         let Some(entry) = edit.entry(name)? else {
             return Err(EngineError::unknown_table(name, edit.at).into());
         };
@@ -325,7 +325,7 @@ impl<V: Volume> Engine<V> {
 
     /// The table of this name at a read point.
     pub fn table(&self, name: &str, at: Lsn) -> Attempt<Option<Arc<Table>>> {
-        self.table_noting(name, at, &mut Lsn::default())
+        self.look_up_table(name, at, &mut Lsn::default())
     }
 
     /// The table of this name as a transaction sees it.
@@ -340,13 +340,13 @@ impl<V: Volume> Engine<V> {
             return Ok(drafted.cloned());
         }
         let mut newest = Lsn::NONE;
-        let table = self.table_noting(name, txn.snapshot(), &mut newest)?;
+        let table = self.look_up_table(name, txn.snapshot(), &mut newest)?;
         txn.point.note(newest);
         Ok(table)
     }
 
     #[inline(never)]
-    fn table_noting(&self, name: &str, at: Lsn, newest: &mut Lsn) -> Attempt<Option<Arc<Table>>> {
+    fn look_up_table(&self, name: &str, at: Lsn, newest: &mut Lsn) -> Attempt<Option<Arc<Table>>> {
         if !can_exist(name) {
             return Ok(None);
         }
@@ -417,7 +417,7 @@ impl<V: Volume> Engine<V> {
         }
         // Look at the latest state. This does not count as a read of the transaction's snapshot.
         let (at, mut newest) = (self.published(), Lsn::NONE);
-        let found = self.table_noting(&table.name, at, &mut newest)?;
+        let found = self.look_up_table(&table.name, at, &mut newest)?;
         txn.point.note(newest);
         match found.filter(|found| found.id == table.id) {
             Some(found) if self.note_live(&found) => {

@@ -23,7 +23,7 @@ const SWEEP_RUNS: usize = 16;
 
 /// The result of one sweep step.
 #[derive(Clone, Copy, Default, Debug)]
-pub struct Swept {
+pub struct SweepProgress {
     /// Whether the step freed any extents.
     pub has_freed: bool,
     /// Whether another step may free more.
@@ -40,9 +40,9 @@ impl<V: Volume> Engine<V> {
 
     /// Frees a batch of extents of dropped tables or failed loads. This is the part of [`Engine::sweep`] to run when an
     /// allocation finds no free space.
-    pub fn make_room(&self, now_us: i64) -> Attempt<Swept> {
+    pub fn make_room(&self, now_us: i64) -> Attempt<SweepProgress> {
         match self.sweep_scratch(now_us)? || self.sweep_dropped(now_us)? {
-            true => Ok(Swept {
+            true => Ok(SweepProgress {
                 has_freed: true,
                 has_more: true,
             }),
@@ -84,7 +84,7 @@ impl<V: Volume> Engine<V> {
     }
 
     /// Scans the next part of `aurora.extents`, and frees the runs of loads that have ended.
-    fn sweep_loads(&self, now_us: i64) -> Attempt<Swept> {
+    fn sweep_loads(&self, now_us: i64) -> Attempt<SweepProgress> {
         let from = self.committing.lock().sweep_from.clone();
         let (mut dead, next) = self.dead_loads(from)?;
         let is_all = dead.len() <= SWEEP_RUNS;
@@ -105,7 +105,7 @@ impl<V: Volume> Engine<V> {
             self.committing.lock().sweep_from = next.unwrap_or_default();
         }
         let has_freed = !dead.is_empty();
-        Ok(Swept {
+        Ok(SweepProgress {
             has_freed,
             has_more,
         })

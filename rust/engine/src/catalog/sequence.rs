@@ -13,8 +13,8 @@ use aurora_page::{LeafRef, Lsn, ObjectId, Value, ValueRef, encode_changes, encod
 use aurora_proto::Volume;
 
 use crate::engine::Engine;
-use crate::engine::claims::Turn;
-use crate::engine::counters::{CounterState, Range, UnusedNumbers};
+use crate::engine::claims::MtrConcurrency;
+use crate::engine::counters::{CounterState, Range, UnusedAutoValues};
 use crate::error::{Attempt, EngineError, Stop};
 use crate::schema::table::Table;
 use crate::storage::btree::{Pages, descend};
@@ -24,11 +24,11 @@ use crate::txn::Commit;
 /// The size of an ordinary range: the most values that one MTR reserves for single-row inserts.
 const RANGE: i64 = 1000;
 /// The size limit of a bulk range. Each reservation waits for a durable write, so a large statement reserves more at
-/// once: its row count so far, divided by `BULK_SHARE`.
+/// once: its row count so far, divided by `BULK_RANGE_DIVISOR`.
 const BULK_RANGE_MAX: i64 = 100_000;
-const BULK_SHARE: u64 = 8;
+const BULK_RANGE_DIVISOR: u64 = 8;
 /// A statement that generates values for up to this many rows reserves only ordinary ranges.
-pub const SHORT_RANGE_ROWS_MAX: u64 = RANGE as u64 * BULK_SHARE;
+pub const SHORT_RANGE_ROWS_MAX: u64 = RANGE as u64 * BULK_RANGE_DIVISOR;
 
 /// The column of `aurora.sequences` that holds the first unreserved value.
 const NEXT: usize = 1;
@@ -42,19 +42,24 @@ fn uncalled_row(id: ObjectId) -> ObjectId {
 impl<V: Volume> Engine<V> {
     /// Replaces a null in the row's auto-increment column with the next value. An explicit value advances the counter
     /// past it. A generated value is consumed even if the row is never written.
-    pub fn number_row(&self, table: &Table, row: &mut [Value], now_us: i64) -> Attempt<()> {
-        self.number_later_row(table, row, 0, now_us)
+    pub fn assign_auto_increment(
+        &self,
+        table: &Table,
+        row: &mut [Value],
+        now_us: i64,
+    ) -> Attempt<()> {
+        self.assign_auto_increment_in_batch(table, row, 0, now_us)
     }
 
-    /// As [`Engine::number_row`], in a statement that has already handled `earlier` rows.
-    pub fn number_later_row(
+    /// As [`Engine::assign_auto_increment`], in a statement that has already handled `earlier` rows.
+    pub fn assign_auto_increment_in_batch(
         &self,
         table: &Table,
         row: &mut [Value],
         earlier: u64,
         now_us: i64,
     ) -> Attempt<()> {
-        let count = (earlier / BULK_SHARE).cast_signed().max(RANGE);
+        let count = (earlier / BULK_RANGE_DIVISOR).cast_signed().max(RANGE);
         let Some(auto) = table.auto else {
             return Ok(());
         };
@@ -65,18 +70,20 @@ impl<V: Volume> Engine<V> {
             .map_or(i64::MAX, |(_, max)| max);
         match row.get(usize::from(auto)) {
             Some(Value::Null) => {
-                let number = self.take_number(table, count, now_us)?;
-                let number = number.filter(|number| *number <= last);
+                let auto_value = self.take_auto_values(table, count, now_us)?;
+                let auto_value = auto_value.filter(|auto_value| *auto_value <= last);
                 row[usize::from(auto)] =
-                    Value::Int(number.ok_or_else(|| EngineError::AutoIncrementEnd {
+                    Value::Int(auto_value.ok_or_else(|| EngineError::AutoIncrementEnd {
                         table: table.name.clone(),
                         column: column.name.clone(),
                         last,
                     })?);
                 Ok(())
             }
-            Some(Value::Int(number)) if !self.pass_reserved_number(table.id, *number) => {
-                self.reserve(table.id, (number.saturating_add(1), count), now_us)
+            Some(Value::Int(auto_value))
+                if !self.advance_within_reserved_range(table.id, *auto_value) =>
+            {
+                self.reserve(table.id, (auto_value.saturating_add(1), count), now_us)
             }
             _ => Ok(()),
         }
@@ -84,19 +91,19 @@ impl<V: Volume> Engine<V> {
 
     /// Takes the next value; `None` if the counter is exhausted. Reserves up to `count` at a time, and a crash skips
     /// the unused ones.
-    pub fn next_number(&self, table: &Table, count: i64, now_us: i64) -> Attempt<Option<i64>> {
-        self.take_number(table, count.min(RANGE), now_us)
+    pub fn next_auto_value(&self, table: &Table, count: i64, now_us: i64) -> Attempt<Option<i64>> {
+        self.take_auto_values(table, count.min(RANGE), now_us)
     }
 
     /// Takes between one and `wanted` consecutive values, or none if the counter is exhausted. A new reservation is no
     /// larger than `wanted`.
-    pub fn next_numbers(
+    pub fn next_auto_values(
         &self,
         table: &Table,
         wanted: i64,
         now_us: i64,
     ) -> Attempt<std::ops::Range<i64>> {
-        let Some(first) = self.take_number(table, wanted, now_us)? else {
+        let Some(first) = self.take_auto_values(table, wanted, now_us)? else {
             return Ok(0..0);
         };
         let mut end = first + 1;
@@ -111,14 +118,14 @@ impl<V: Volume> Engine<V> {
         Ok(first..end)
     }
 
-    fn take_number(&self, table: &Table, count: i64, now_us: i64) -> Attempt<Option<i64>> {
+    fn take_auto_values(&self, table: &Table, count: i64, now_us: i64) -> Attempt<Option<i64>> {
         let id = table.id;
         loop {
             // A rewritten table also advances the counters that it replaces. Only one transaction can see its draft, so
             // `range.next` is the value that is taken below.
             for earlier in &table.earlier_counters {
                 if let Some(range) = self.reserved_range(id) {
-                    self.pass_number(*earlier, range.next, now_us)?;
+                    self.advance_counter_past(*earlier, range.next, now_us)?;
                 }
             }
             if let Some(range) = self.sequences.lock().get_mut(&id) {
@@ -137,17 +144,17 @@ impl<V: Volume> Engine<V> {
         }
     }
 
-    /// Advances the counter past `number`, which a row has used.
-    pub fn pass_number(&self, id: ObjectId, number: i64, now_us: i64) -> Attempt<()> {
-        match self.pass_reserved_number(id, number) {
+    /// Advances the counter past `auto_value`, which a row has used.
+    pub fn advance_counter_past(&self, id: ObjectId, auto_value: i64, now_us: i64) -> Attempt<()> {
+        match self.advance_within_reserved_range(id, auto_value) {
             true => Ok(()),
-            false => self.reserve(id, (number.saturating_add(1), RANGE), now_us),
+            false => self.reserve(id, (auto_value.saturating_add(1), RANGE), now_us),
         }
     }
 
-    /// As [`Engine::pass_number`], within this engine's reserved range. Returns false if `number` is beyond it.
-    pub(crate) fn pass_reserved_number(&self, id: ObjectId, number: i64) -> bool {
-        let after = number.saturating_add(1);
+    /// As [`Engine::advance_counter_past`], within this engine's reserved range. Returns false if `auto_value` is beyond it.
+    pub(crate) fn advance_within_reserved_range(&self, id: ObjectId, auto_value: i64) -> bool {
+        let after = auto_value.saturating_add(1);
         let mut ranges = self.sequences.lock();
         let range = ranges.get_mut(&id).filter(|range| after <= range.end);
         range
@@ -157,18 +164,18 @@ impl<V: Volume> Engine<V> {
 
     /// A value above all that were handed out, without consuming it. This is the next value, unless another instance
     /// has reserved later ones.
-    pub fn peek_number(&self, table: &Table) -> Attempt<i64> {
-        self.peek_number_beside(table.id, None)
+    pub fn peek_auto_value(&self, table: &Table) -> Attempt<i64> {
+        self.peek_auto_value_with_range(table.id, None)
     }
 
-    /// As [`Engine::peek_number`], also considering a follower's range `other`.
-    pub fn peek_number_beside(&self, id: ObjectId, other: Option<Range>) -> Attempt<i64> {
+    /// As [`Engine::peek_auto_value`], also considering a follower's range `other`.
+    pub fn peek_auto_value_with_range(&self, id: ObjectId, other: Option<Range>) -> Attempt<i64> {
         let own = self.reserved_range(id);
         if let Some(own) = own.filter(|_| self.locks.remote.is_none()) {
             return Ok(own.next);
         }
         let view = self.view(self.published());
-        let stored = stored_number(&view, &self.system.sequences, id)?.unwrap_or(1);
+        let stored = stored_counter(&view, &self.system.sequences, id)?.unwrap_or(1);
         // The most recently reserved range is above those of all other followers, so its next value is the answer.
         let last = own.or(other).filter(|range| range.end >= stored);
         Ok(last.map_or(stored, |range| range.next))
@@ -177,7 +184,7 @@ impl<V: Volume> Engine<V> {
     /// Combines the counter's next value, which the caller supplies, with its stored `is_called` flag.
     pub fn counter_state(&self, id: ObjectId, next: i64) -> Attempt<CounterState> {
         let view = self.view(self.published());
-        let uncalled = stored_number(&view, &self.system.sequences, uncalled_row(id))?;
+        let uncalled = stored_counter(&view, &self.system.sequences, uncalled_row(id))?;
         let is_called = uncalled.map(|at| at != next);
         Ok(CounterState { next, is_called })
     }
@@ -201,60 +208,60 @@ impl<V: Volume> Engine<V> {
             }
             edit.set_sequence(id, next)
         };
-        let forget = |_: &mut _, lsn: Lsn, (): &()| self.forget_numbers(id, lsn);
+        let forget = |_: &mut _, lsn: Lsn, (): &()| self.invalidate_reserved_ranges(id, lsn);
         Ok(self
-            .mutate_pinning(Turn::Concurrent, now_us, set, forget)?
+            .mutate_pinning(MtrConcurrency::Concurrent, now_us, set, forget)?
             .1)
     }
 
     /// Makes every instance discard its reserved range, because the counter was set. Called under the commit lock.
-    pub(crate) fn forget_numbers(&self, id: ObjectId, lsn: Lsn) {
+    pub(crate) fn invalidate_reserved_ranges(&self, id: ObjectId, lsn: Lsn) {
         self.sequences.lock().remove(&id);
-        self.feed.note_renumbered(id, lsn);
+        self.feed.note_counter_reset(id, lsn);
     }
 
     /// Releases the unused values of all reserved ranges, so that the next writer can continue without a gap. Returns
     /// `None` if there are none.
-    pub fn give_up_numbers(&self) -> Option<UnusedNumbers> {
+    pub fn release_reserved_ranges(&self) -> Option<UnusedAutoValues> {
         self.shorten_ranges(0, |_| true)
     }
 
     /// After a large statement, releases the table's reserved values beyond the ordinary range size. This limits the
     /// gap that a crash leaves.
-    pub fn give_up_surplus(&self, table: ObjectId) -> Option<UnusedNumbers> {
+    pub fn release_surplus_values(&self, table: ObjectId) -> Option<UnusedAutoValues> {
         self.shorten_ranges(RANGE, |id| id == table)
     }
 
     /// Releases a table's unused values and forgets its range, so that the stored counter may be rewound below it.
-    pub fn give_up_range(&self, table: ObjectId) -> Option<UnusedNumbers> {
+    pub fn release_reserved_range(&self, table: ObjectId) -> Option<UnusedAutoValues> {
         let at = self.published();
         let Range { next, end, .. } = self.sequences.lock().remove(&table)?;
-        let tails = vec![(table, next, end)];
-        (next < end).then_some(UnusedNumbers { tails, at })
+        let unused_ranges = vec![(table, next, end)];
+        (next < end).then_some(UnusedAutoValues { unused_ranges, at })
     }
 
     fn shorten_ranges(
         &self,
         values_to_keep: i64,
         is_target: impl Fn(ObjectId) -> bool,
-    ) -> Option<UnusedNumbers> {
+    ) -> Option<UnusedAutoValues> {
         // Read the LSN first: a counter that was set by then has already lost its range.
         let at = self.published();
-        let mut tails = Vec::new();
+        let mut unused_ranges = Vec::new();
         for (id, range) in self.sequences.lock().iter_mut() {
             let end = range.next.saturating_add(values_to_keep);
             if end < range.end && is_target(*id) {
-                tails.push((*id, end, std::mem::replace(&mut range.end, end)));
+                unused_ranges.push((*id, end, std::mem::replace(&mut range.end, end)));
             }
         }
-        tails.sort_unstable();
-        (!tails.is_empty()).then_some(UnusedNumbers { tails, at })
+        unused_ranges.sort_unstable();
+        (!unused_ranges.is_empty()).then_some(UnusedAutoValues { unused_ranges, at })
     }
 
     /// Rewinds counters over the values that this engine or a follower has released, unless later ones are reserved.
-    pub fn take_back_numbers(
+    pub fn reclaim_unused_auto_values(
         &self,
-        unused: &UnusedNumbers,
+        unused: &UnusedAutoValues,
         now_us: i64,
     ) -> Attempt<Option<Commit>> {
         let store = |edit: &mut Edit<'_>, _: &_| {
@@ -263,7 +270,7 @@ impl<V: Volume> Engine<V> {
             if self.feed.counters_set() > unused.at {
                 return Ok(());
             }
-            for (id, first, end) in &unused.tails {
+            for (id, first, end) in &unused.unused_ranges {
                 if edit.sequence(*id)? == Some(*end) {
                     edit.set_sequence(*id, *first)?;
                 }
@@ -271,7 +278,7 @@ impl<V: Volume> Engine<V> {
             Ok(())
         };
         Ok(self
-            .mutate_pinning(Turn::Concurrent, now_us, store, |_, _, _| {})?
+            .mutate_pinning(MtrConcurrency::Concurrent, now_us, store, |_, _, _| {})?
             .1)
     }
 
@@ -279,7 +286,7 @@ impl<V: Volume> Engine<V> {
     ///
     /// A range belongs to the source's present timeline, so one that was reserved by `at` is the clone's last
     /// reservation.
-    pub fn continue_numbers_of(&self, source: &Engine<V>, at: Lsn) {
+    pub fn inherit_reserved_ranges(&self, source: &Engine<V>, at: Lsn) {
         let mut ranges = source.sequences.lock().clone();
         // Copy ranges only from a live writer, because the last reservation of a crashed one may have been lost.
         ranges.retain(|_, range| range.reserved <= at && source.is_writer());
@@ -290,7 +297,7 @@ impl<V: Volume> Engine<V> {
     #[inline(never)]
     fn reserve(&self, id: ObjectId, (least, count): (i64, i64), now_us: i64) -> Attempt<()> {
         if self.locks.remote.is_some() {
-            return Err(Stop::NeedNumbers {
+            return Err(Stop::NeedAutoValues {
                 table: id,
                 least,
                 count,
@@ -301,7 +308,7 @@ impl<V: Volume> Engine<V> {
             .map(drop)
     }
 
-    /// Answers a follower's [`Stop::NeedNumbers`]. The follower may use the range once it is durable.
+    /// Answers a follower's [`Stop::NeedAutoValues`]. The follower may use the range once it is durable.
     pub fn reserve_for_follower(
         &self,
         id: ObjectId,
@@ -315,7 +322,7 @@ impl<V: Volume> Engine<V> {
 
     /// Installs a range that the sequencer has reserved for this follower. Ignores it if [`Engine::branch`] is no
     /// longer `branch`, or if a later range is already installed.
-    pub fn install_numbers(&self, branch: u64, id: ObjectId, range: Range) {
+    pub fn install_reserved_range(&self, branch: u64, id: ObjectId, range: Range) {
         let committing = self.committing.lock();
         let mut ranges = self.sequences.lock();
         let is_newest = ranges.get(&id).is_none_or(|own| own.end <= range.next);
@@ -351,13 +358,14 @@ impl<V: Volume> Engine<V> {
             reserved,
         };
         let note = |_: &mut _, lsn: Lsn, ends: &(i64, i64)| noted(range(lsn, *ends));
-        let (ends, commit) = self.mutate_pinning(Turn::Concurrent, now_us, reserve, note)?;
+        let (ends, commit) =
+            self.mutate_pinning(MtrConcurrency::Concurrent, now_us, reserve, note)?;
         Ok(range(commit.map_or(Lsn::NONE, |commit| commit.lsn), ends))
     }
 }
 
 #[inline(never)]
-fn stored_number(pages: &impl Pages, sequences: &Table, id: ObjectId) -> Attempt<Option<i64>> {
+fn stored_counter(pages: &impl Pages, sequences: &Table, id: ObjectId) -> Attempt<Option<i64>> {
     let key = key_of(sequences, id)?;
     let page = descend(pages, sequences, &key, &mut Lsn::default())?;
     let leaf = LeafRef::new(&page)?;
@@ -371,21 +379,21 @@ fn stored_number(pages: &impl Pages, sequences: &Table, id: ObjectId) -> Attempt
 
 impl Edit<'_> {
     pub fn sequence(&self, id: ObjectId) -> Attempt<Option<i64>> {
-        stored_number(self, &self.system.sequences, id)
+        stored_counter(self, &self.system.sequences, id)
     }
 
     pub fn set_sequence(&mut self, id: ObjectId, next: i64) -> Attempt<()> {
         if self.effects.is_watched() {
-            self.effects.numbers.push((id, next));
+            self.effects.auto_values.push((id, next));
         }
-        self.store_number(id, next)
+        self.store_counter(id, next)
     }
 
     fn set_uncalled(&mut self, id: ObjectId, at: i64) -> Attempt<()> {
         if self.effects.is_watched() {
-            self.effects.numbers.push((id, -at));
+            self.effects.auto_values.push((id, -at));
         }
-        self.store_number(uncalled_row(id), at)
+        self.store_counter(uncalled_row(id), at)
     }
 
     /// Returns a counter's stored `is_called` state and next value, encoded for the change log as in
@@ -407,7 +415,7 @@ impl Edit<'_> {
         }
     }
 
-    fn store_number(&mut self, id: ObjectId, next: i64) -> Attempt<()> {
+    fn store_counter(&mut self, id: ObjectId, next: i64) -> Attempt<()> {
         let table = self.system.sequences.clone();
         let key = key_of(&table, id)?;
         let found = self.find(&table, &key)?;

@@ -89,7 +89,7 @@ impl TableSpec {
     }
 
     /// Whether the table's definition will have SQL declarations or functions, which older releases cannot read.
-    pub fn declares(&self) -> bool {
+    pub fn needs_sql_format(&self) -> bool {
         self.key_name.is_some()
             || self.declarations.iter().any(|(_, of)| !of.is_empty())
             || self
@@ -136,7 +136,7 @@ fn index_difference(table: &Table, spec: &TableSpec) -> Option<String> {
         let Some(have) = table.index(&want.name) else {
             return Some(format!("it has no index {:?}", want.name));
         };
-        if !have.is_as(table, want) {
+        if !have.matches_spec(table, want) {
             return Some(format!("index {:?} is defined differently", want.name));
         }
     }

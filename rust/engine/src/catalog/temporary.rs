@@ -10,7 +10,7 @@ use aurora_proto::Volume;
 use crate::catalog::reclaim::first_named;
 use crate::engine::Engine;
 use crate::error::{Attempt, EngineError, Stop};
-use crate::locks::{LockMode, LockWaiting, TxnLockSet, table_lock};
+use crate::locks::{LockMode, LockWaitPolicy, TxnLockSet, table_lock};
 use crate::naming::{INTERNAL_TEMPORARY_PREFIX, TEMPORARY_PREFIX, temporary_owner};
 use crate::storage::edit::Edit;
 use crate::storage::overflow::Chains;
@@ -38,7 +38,7 @@ impl<V: Volume> Engine<V> {
             txn,
             &lock_name(owner),
             LockMode::Exclusive,
-            LockWaiting::NoWait,
+            LockWaitPolicy::NoWait,
         ) {
             Err(Stop::Failed(EngineError::LockNotAvailable { .. })) => return Ok(None),
             locked => locked?,
@@ -56,7 +56,7 @@ impl<V: Volume> Engine<V> {
     }
 
     /// Whether a lease still protects its tables. A backtrack ends it, and so does the loss of a follower's locks.
-    pub fn honors(&self, lease: &TemporaryLease) -> bool {
+    pub fn is_lease_valid(&self, lease: &TemporaryLease) -> bool {
         lease.branch == self.branch()
     }
 

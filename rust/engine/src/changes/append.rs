@@ -9,7 +9,7 @@ use aurora_proto::Volume;
 use crate::changes::format::{EntryHeader, encode_definition, put_bytes, put_schema_change, tag};
 use crate::changes::tables::{LOG_ATTACHMENTS, LOG_ENTRIES, READ_ONLY, last_id};
 use crate::engine::Engine;
-use crate::engine::log_head::{Attached, LogHead};
+use crate::engine::log_head::{DefinitionLocation, LogHead};
 use crate::error::{Attempt, EngineError};
 use crate::naming::{INTERNAL_PREFIX, LOG_STATE, is_replicated};
 use crate::schema::definition::Subject;
@@ -26,14 +26,14 @@ const DEFINITION_ENTRIES: u64 = 1 << 16;
 /// The entry position and the definitions that an MTR has added to the change log.
 pub(crate) struct Appended {
     position: u64,
-    definitions: Vec<((ObjectId, u64), Attached)>,
+    definitions: Vec<((ObjectId, u64), DefinitionLocation)>,
 }
 
 fn read_only_reason(state: &Table) -> Option<&str> {
     state.definition.annotation(Subject::Table, READ_ONLY)
 }
 
-pub(crate) fn refusal(reason: &str) -> EngineError {
+pub(crate) fn rejection_error(reason: &str) -> EngineError {
     let reason = reason.to_owned();
     EngineError::ReadOnlyCluster { reason }
 }
@@ -41,10 +41,10 @@ pub(crate) fn refusal(reason: &str) -> EngineError {
 impl<V: Volume> Engine<V> {
     /// Whether the cluster rejects all changes except those replicated from its source.
     pub fn is_read_only_cluster(&self) -> Attempt<bool> {
-        Ok(self.read_only_refusal()?.is_some())
+        Ok(self.read_only_error()?.is_some())
     }
 
-    fn read_only_refusal(&self) -> Attempt<Option<EngineError>> {
+    fn read_only_error(&self) -> Attempt<Option<EngineError>> {
         let state = self.table(LOG_STATE, self.published())?;
         Ok(state.as_deref().and_then(read_only_reason).map(refusal))
     }
@@ -54,7 +54,7 @@ impl<V: Volume> Engine<V> {
         if !self.config.replication || txn.applied.is_some() || !is_replicated(table) {
             return Ok(());
         }
-        self.read_only_refusal()?
+        self.read_only_error()?
             .map_or(Ok(()), |error| Err(error.into()))
     }
 
@@ -135,7 +135,7 @@ impl Edit<'_> {
             && !effects.is_applied
             && (has_others || effects.changes_rows)
         {
-            return Err(refusal(reason).into());
+            return Err(rejection_error(reason).into());
         }
         let log = match effects.changes_policy {
             true => self.log_tables()?,
@@ -185,17 +185,17 @@ impl Edit<'_> {
 
     /// Encodes the change-log events for auto-increment counters and idempotency tokens.
     fn counter_and_token_events(&self, effects: &Effects) -> Attempt<Vec<u8>> {
-        let (mut out, mut numbers) = (Vec::new(), Vec::new());
+        let (mut out, mut auto_values) = (Vec::new(), Vec::new());
         // Log the counter of each new or rewritten table. It may have advanced while the table was being built under a
         // hidden name, which is not logged.
         let is_new = |table: &&Table| effects.removed.iter().all(|old| old.id != table.id);
         for table in effects.added.iter().filter(is_new) {
-            numbers.extend(
+            auto_values.extend(
                 self.encoded_counter_values(table.id)?
                     .map(|encoded| (table.id, encoded)),
             );
         }
-        for (id, next) in numbers.iter().chain(&effects.numbers) {
+        for (id, next) in auto_values.iter().chain(&effects.auto_values) {
             let name = match effects.added.iter().find(|table| table.id == *id) {
                 Some(table) => Some(table.name.clone()),
                 None => self.name_of(*id)?,
@@ -270,14 +270,14 @@ impl Edit<'_> {
         (head, position): (&LogHead, u64),
         tables: impl Iterator<Item = &'t Arc<Table>>,
         entry: &mut Vec<u8>,
-    ) -> Attempt<Vec<((ObjectId, u64), Attached)>> {
+    ) -> Attempt<Vec<((ObjectId, u64), DefinitionLocation)>> {
         let (mut added, mut bytes) = (Vec::new(), Vec::new());
         let (attachment, until) = (self.time_us, position + DEFINITION_ENTRIES);
         for table in tables {
             let key = (table.id, table.version);
             let known = head.definitions.get(&key).filter(|of| of.until >= position);
             let location = known.copied().unwrap_or_else(|| {
-                let location = Attached {
+                let location = DefinitionLocation {
                     attachment,
                     index: added.len(),
                     until,

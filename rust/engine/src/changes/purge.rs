@@ -6,7 +6,7 @@ use crate::changes::format::EntryHeader;
 use crate::changes::read::entry_from;
 use crate::changes::tables::{RETENTION, first_from, key_of, last_id, setting, visit_from};
 use crate::engine::Engine;
-use crate::engine::claims::Turn;
+use crate::engine::claims::MtrConcurrency;
 use crate::error::Attempt;
 use crate::schema::table::Table;
 use crate::storage::edit::{Edit, View};
@@ -30,7 +30,7 @@ type Keys = Vec<(i64, i64)>;
 impl<V: Volume> Engine<V> {
     /// Deletes one batch of chunks. Returns `None` once nothing is left to delete.
     pub fn purge_changes(&self, before: PurgeBefore, now_us: i64) -> Attempt<Option<Commit>> {
-        let Some(log) = self.policy(Turn::Concurrent, now_us)?.log else {
+        let Some(log) = self.policy(MtrConcurrency::Concurrent, now_us)?.log else {
             return Ok(None);
         };
         let (position, time_us) = match before {
@@ -55,7 +55,7 @@ impl<V: Volume> Engine<V> {
                 .try_for_each(|(id, chunk)| edit.delete_row(table, &key_of(table, id, chunk)?))
         };
         Ok(self
-            .mutate_pinning(Turn::Concurrent, now_us, delete, |_, _, _| {})?
+            .mutate_pinning(MtrConcurrency::Concurrent, now_us, delete, |_, _, _| {})?
             .1)
     }
 

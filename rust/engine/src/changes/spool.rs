@@ -15,7 +15,7 @@ use aurora_scan::long_value;
 use crate::catalog::spec::TableSpec;
 use crate::changes::format::put_row_change;
 use crate::engine::Engine;
-use crate::engine::claims::Turn;
+use crate::engine::claims::MtrConcurrency;
 use crate::error::{Attempt, Stop};
 use crate::naming::is_replicated;
 use crate::read::cursor::{Cursor, RangeSpec};
@@ -31,7 +31,7 @@ use crate::txn::{Isolation, Txn};
 const PART_BYTES: usize = 1 << 20;
 
 /// One side of the comparison: a table's rows in key order. Keeps its position across a stop.
-pub(crate) struct Side {
+pub(crate) struct ComparedRows {
     table: Arc<Table>,
     at: Lsn,
     rows: VecDeque<RowView>,
@@ -42,10 +42,15 @@ pub(crate) struct Side {
     next: Option<(KeyBuf, Vec<u8>)>,
 }
 
-impl Side {
+impl ComparedRows {
     /// Creates a side that yields `rows` first, and then the rows of each cursor. The cursors must read at `at`.
-    pub fn new(table: &Arc<Table>, at: Lsn, rows: Vec<RowView>, cursors: Vec<Cursor>) -> Side {
-        Side {
+    pub fn new(
+        table: &Arc<Table>,
+        at: Lsn,
+        rows: Vec<RowView>,
+        cursors: Vec<Cursor>,
+    ) -> ComparedRows {
+        ComparedRows {
             table: table.clone(),
             at,
             rows: rows.into(),
@@ -63,7 +68,8 @@ impl Side {
                 for (value, column) in values.iter_mut().zip(self.table.schema.columns()) {
                     if let Value::Overflow(reference) = *value {
                         let start = || OverflowReader::new(reference, self.at);
-                        let bytes = engine.read_overflow_on(self.long.get_or_insert_with(start))?;
+                        let bytes =
+                            engine.resume_overflow_read(self.long.get_or_insert_with(start))?;
                         (*value, self.long) = (long_value(Kind::of(column.data_type), bytes), None);
                     }
                 }
@@ -90,8 +96,8 @@ impl Side {
 /// An attachment that is being written.
 pub(crate) struct Spool {
     log: Arc<LogTables>,
-    old: Side,
-    new: Side,
+    old: ComparedRows,
+    new: ComparedRows,
     is_difference: bool,
     buffer: Vec<u8>,
     /// The attachment's id and the index of its next chunk. `None` until the first chunk is written.
@@ -101,7 +107,7 @@ pub(crate) struct Spool {
 }
 
 impl Spool {
-    pub fn new(log: &Arc<LogTables>, old: Side, new: Side) -> Spool {
+    pub fn new(log: &Arc<LogTables>, old: ComparedRows, new: ComparedRows) -> Spool {
         Spool {
             log: log.clone(),
             old,
@@ -141,7 +147,7 @@ impl Spool {
 impl<V: Volume> Engine<V> {
     /// Returns the replication settings: whether the change log is on, and whether the cluster is read-only. If they
     /// are not cached, an empty MTR reads them.
-    pub(crate) fn policy(&self, turn: Turn, now_us: i64) -> Attempt<Policy> {
+    pub(crate) fn policy(&self, turn: MtrConcurrency, now_us: i64) -> Attempt<Policy> {
         if let Some(head) = &self.committing.lock().log {
             return Ok(head.policy.clone());
         }
@@ -155,11 +161,11 @@ impl<V: Volume> Engine<V> {
         table: &Arc<Table>,
         trees: &[Arc<Table>],
         at: Lsn,
-    ) -> Attempt<Side> {
+    ) -> Attempt<ComparedRows> {
         let view = self.begin_txn(Isolation::Snapshot, false, || at);
         let open = |tree| self.range(&view, tree, RangeSpec::default());
         let cursors = trees.iter().map(open).collect::<Attempt<_>>()?;
-        Ok(Side::new(table, at, Vec::new(), cursors))
+        Ok(ComparedRows::new(table, at, Vec::new(), cursors))
     }
 
     /// Writes the rest of an attachment. A retry after a [`Stop`] resumes where it left off.
@@ -185,7 +191,8 @@ impl<V: Volume> Engine<V> {
                 spools.retain(|_, alive| alive.strong_count() > 0);
                 spools.insert(*id, Arc::downgrade(&spool.alive));
             };
-            let (next_chunk, _) = self.mutate_pinning(Turn::Concurrent, now_us, write, keep)?;
+            let (next_chunk, _) =
+                self.mutate_pinning(MtrConcurrency::Concurrent, now_us, write, keep)?;
             spool.next_chunk = Some(next_chunk);
             spool.buffer.clear();
         }
@@ -196,7 +203,7 @@ impl<V: Volume> Engine<V> {
         if txn.writes.scratch.is_empty() {
             return Ok(());
         }
-        let policy = self.policy(Turn::Concurrent, now_us)?;
+        let policy = self.policy(MtrConcurrency::Concurrent, now_us)?;
         let Some(log) = &policy.log else {
             return Ok(());
         };
@@ -234,7 +241,7 @@ impl<V: Volume> Engine<V> {
             };
             let base: Vec<_> = draft.base.iter().filter(is_alike).cloned().collect();
             let old = self.side_at(table, &base, at)?;
-            let new = Side::new(
+            let new = ComparedRows::new(
                 table,
                 at,
                 Vec::new(),

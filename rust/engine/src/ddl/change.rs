@@ -9,7 +9,7 @@ use crate::engine::Engine;
 use crate::error::{Attempt, EngineError};
 use crate::schema::constraints::Reference;
 use crate::schema::definition::{Definition, Subject, Timing};
-use crate::schema::evolve::{Alter, NewRule};
+use crate::schema::evolve::{Alter, NewConstraint};
 use crate::schema::table::Table;
 use crate::txn::Txn;
 use crate::txn::deferred::Pending;
@@ -20,7 +20,7 @@ pub enum SchemaChange {
     /// Changes the table's columns or name.
     Alter(Alter),
     /// Adds a constraint. A foreign key needs its index first.
-    AddRule(NewRule),
+    AddConstraint(NewConstraint),
     /// Drops a check, or a foreign key with its index.
     DropConstraint(String),
     /// Drops an index.
@@ -75,9 +75,9 @@ impl<V: Volume> Engine<V> {
                 self.check_fits(&altered)?;
                 altered
             }
-            SchemaChange::AddRule(rule) => {
-                let changed = table.with_rule(rule)?;
-                if let NewRule::Reference(spec) = rule {
+            SchemaChange::AddConstraint(rule) => {
+                let changed = table.with_constraint(rule)?;
+                if let NewConstraint::Reference(spec) = rule {
                     Reference::check_spec(&table, &*self.draft_existing(txn, &spec.parent)?, spec)?;
                     self.change_linked(txn, &table, [&spec.parent], |of| of.note_child(name))?;
                 }
@@ -92,7 +92,7 @@ impl<V: Volume> Engine<V> {
                 table
                     .index(index)
                     .ok_or_else(|| table.unknown_index(index, txn.snapshot(), "does not exist"))?;
-                let children = children(&table).map(|child| self.head_for(txn, child));
+                let children = children(&table).map(|child| self.latest_table_for_txn(txn, child));
                 table.check_unused(index, &children.collect::<Attempt<Vec<_>>>()?)?;
                 table.redefined(|of| of.indexes.retain(|def| def.name != *index))?
             }

@@ -7,7 +7,7 @@ use aurora_proto::Volume;
 
 use crate::engine::Engine;
 use crate::error::{Attempt, EngineError};
-use crate::locks::{LockMode, LockWaiting};
+use crate::locks::{LockMode, LockWaitPolicy};
 use crate::naming::check_draft_name;
 use crate::read::row_values;
 use crate::schema::table::{Table, same_definition};
@@ -25,7 +25,7 @@ impl<V: Volume> Engine<V> {
             return Ok(drafted.cloned());
         }
         self.check_cluster_writable(txn, name)?;
-        self.lock_table(txn, name, LockMode::Exclusive, LockWaiting::Wait)?;
+        self.lock_table(txn, name, LockMode::Exclusive, LockWaitPolicy::Wait)?;
         self.move_snapshot(txn)?;
         let Some(base) = self.table_in(txn, name)? else {
             return Ok(None);
@@ -39,7 +39,7 @@ impl<V: Volume> Engine<V> {
             base: Some(base.clone()),
             table: Some(base.clone()),
             locked_at,
-            tightened: Vec::new(),
+            newly_not_null: Vec::new(),
             fresh: Vec::new(),
             is_settled: false,
         });
@@ -139,7 +139,7 @@ impl<V: Volume> Engine<V> {
                 base: None,
                 table: None,
                 locked_at: Lsn::NONE,
-                tightened: Vec::new(),
+                newly_not_null: Vec::new(),
                 fresh: Vec::new(),
                 is_settled: false,
             });
@@ -152,8 +152,8 @@ impl<V: Volume> Engine<V> {
         };
         let same_tree = after.as_ref().filter(|after| after.id == before.id);
         match same_tree {
-            Some(after) => draft.tightened.extend(tightened(before, after)),
-            None => draft.tightened.clear(),
+            Some(after) => draft.newly_not_null.extend(newly_not_null(before, after)),
+            None => draft.newly_not_null.clear(),
         }
         txn.writes.redefine(before, after.as_ref());
         if let Some(after) = same_tree {
@@ -225,7 +225,7 @@ impl<V: Volume> Engine<V> {
 }
 
 /// Returns the ids of the columns that are nullable in `before` and NOT NULL in `after`.
-fn tightened<'t>(before: &'t Table, after: &'t Table) -> impl Iterator<Item = u16> + 't {
+fn newly_not_null<'t>(before: &'t Table, after: &'t Table) -> impl Iterator<Item = u16> + 't {
     let nullable = before
         .schema
         .columns()

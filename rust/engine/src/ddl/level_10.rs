@@ -7,7 +7,7 @@
 
 use crate::catalog::spec::TableSpec;
 use crate::schema::definition::{Annotations, Subject};
-use crate::schema::evolve::NewRule;
+use crate::schema::evolve::NewConstraint;
 use crate::schema::index::{IndexOn, IndexSpec};
 use crate::txn::Txn;
 
@@ -45,11 +45,11 @@ impl IndexSpec {
     }
 }
 
-impl NewRule {
+impl NewConstraint {
     /// Whether storing the constraint needs feature level 10. For a foreign key, [`IndexSpec::needs_level_10`] of its
     /// index decides.
     pub fn needs_level_10(&self) -> bool {
-        matches!(self, NewRule::Check(check) if check.condition.has_sql_call())
+        matches!(self, NewConstraint::Check(check) if check.condition.has_sql_call())
     }
 }
 

@@ -30,18 +30,18 @@ impl Txn {
     }
 
     /// Queues a new value for a table's auto-increment counter, to be set at commit.
-    pub fn mirror_number(&mut self, table: String, next: i64) {
+    pub fn mirror_counter_value(&mut self, table: String, next: i64) {
         self.applied
             .get_or_insert_default()
-            .numbers
+            .auto_values
             .push((table, next));
     }
 
-    /// As [`Txn::mirror_number`], with the counter's `is_called`.
+    /// As [`Txn::mirror_counter_value`], with the counter's `is_called`.
     pub fn mirror_counter(&mut self, table: &str, CounterState { next, is_called }: CounterState) {
         let uncalled = is_called.map(|is_called| if is_called { 0 } else { -next });
         for mark in uncalled.into_iter().chain([next]) {
-            self.mirror_number(table.to_owned(), mark);
+            self.mirror_counter_value(table.to_owned(), mark);
         }
     }
 }
@@ -123,7 +123,7 @@ impl<V: Volume> Engine<V> {
         for (at, column) in source.schema.columns().iter().enumerate() {
             let is_new = tree.schema.columns().iter().all(|old| old.id != column.id);
             if is_new && !column.nullable && source.schema.initial(at).is_null() {
-                draft.tightened.push(column.id);
+                draft.newly_not_null.push(column.id);
             }
         }
         Ok(())

@@ -8,13 +8,13 @@ use aurora_proto::Volume;
 use smallvec::SmallVec;
 
 use super::EncodedRows;
-use crate::constraint_build::row_breaks;
+use crate::constraint_build::row_violation;
 use crate::engine::Engine;
 use crate::error::{Attempt, EngineError, Stop};
 use crate::index::maintain::long_value;
 use crate::read::cursor::{Block, Cursor, RangeSpec};
 use crate::schema::constraints::{Check, Reference, check_values};
-use crate::schema::evolve::NewRule;
+use crate::schema::evolve::NewConstraint;
 use crate::schema::index::{Entry, Index};
 use crate::schema::table::Table;
 use crate::storage::row::RowView;
@@ -157,7 +157,7 @@ impl RowScan {
             *holds = false;
             return Ok(false);
         }
-        let parent = engine.head_for(txn, &reference.def.parent)?;
+        let parent = engine.latest_table_for_txn(txn, &reference.def.parent)?;
         let mut found = std::mem::take(&mut self.parent);
         let step = self.step(engine, txn, |row| {
             let is_same = |(column, value): (usize, &Value)| {
@@ -186,12 +186,12 @@ impl RowScan {
         &mut self,
         engine: &Engine<V>,
         txn: &Txn,
-        rule: &NewRule,
+        rule: &NewConstraint,
         is_excused: &mut dyn FnMut(&KeyBuf) -> bool,
     ) -> Attempt<bool> {
         let table = self.tree.clone();
         let holds: RowTest<'_> = match rule {
-            NewRule::Check(spec) => {
+            NewConstraint::Check(spec) => {
                 let checks = vec![Check::resolve(&table, &Check::def_of(&table, spec)?)?];
                 let (probe, view) = (
                     Table {
@@ -206,7 +206,7 @@ impl RowScan {
                     })
                 })
             }
-            NewRule::NotNull { column } => {
+            NewConstraint::NotNull { column } => {
                 let position = table
                     .schema
                     .find(column)
@@ -224,8 +224,8 @@ impl RowScan {
                         .map_err(|source| table.value_error(source))?)
                 })
             }
-            NewRule::Reference(_) if !txn.checks_foreign_keys() => return Ok(false),
-            NewRule::Reference(spec) => {
+            NewConstraint::Reference(_) if !txn.checks_foreign_keys() => return Ok(false),
+            NewConstraint::Reference(spec) => {
                 let unknown = || EngineError::UnknownConstraint {
                     table: table.name.clone(),
                     constraint: spec.name.clone(),
@@ -235,24 +235,24 @@ impl RowScan {
                     .iter()
                     .find(|of| of.def.name == spec.name)
                     .ok_or_else(unknown)?;
-                let (parent, table) = (engine.head_for(txn, &spec.parent)?, &table);
-                Box::new(
-                    move |row| match engine.referred_by(txn, table, reference, row)? {
+                let (parent, table) = (engine.latest_table_for_txn(txn, &spec.parent)?, &table);
+                Box::new(move |row| {
+                    match engine.foreign_key_values(txn, table, reference, row)? {
                         Some(values) if !engine.has_parent(txn, reference, &parent, &values)? => {
                             let values = reference.readable(&values, |column| row.shown(column));
                             Err(reference.parent_missing(table, &parent, &values).into())
                         }
                         _ => Ok(()),
-                    },
-                )
+                    }
+                })
             }
         };
         self.step(engine, txn, |row| match holds(row) {
             Err(Stop::Failed(source)) => {
                 let key = table.key_of(&row.values()?)?;
-                match source.blames_a_row() && is_excused(&key) {
+                match source.is_caused_by_row() && is_excused(&key) {
                     true => Ok(()),
-                    false => Err(row_breaks(&table, &key, source).into()),
+                    false => Err(row_violation(&table, &key, source).into()),
                 }
             }
             other => other,

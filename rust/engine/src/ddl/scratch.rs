@@ -13,11 +13,11 @@ use crate::catalog::spec::TableSpec;
 use crate::engine::Engine;
 use crate::error::{Attempt, EngineError};
 use crate::lock_wait::LockName;
-use crate::locks::{LockWaiting, scratch_lock};
+use crate::locks::{LockWaitPolicy, scratch_lock};
 use crate::naming::SCRATCH_PREFIX;
 use crate::schema::constraints::{Reference, ReferenceSpec};
 use crate::schema::definition::{IndexDef, IndexState};
-use crate::schema::evolve::NewRule;
+use crate::schema::evolve::NewConstraint;
 use crate::schema::index::{Index, IndexSpec};
 use crate::schema::table::Table;
 use crate::txn::{Commit, Row, Txn, Write};
@@ -52,7 +52,7 @@ impl<V: Volume> Engine<V> {
             key: String::new(),
         };
         txn.locks
-            .take(scratch_lock(name), LockWaiting::Wait, named)?;
+            .take(scratch_lock(name), LockWaitPolicy::Wait, named)?;
         txn.writes.scratch.push(name.clone());
         Ok(name.clone())
     }
@@ -115,7 +115,7 @@ impl<V: Volume> Engine<V> {
                 .then(|| self.draft_existing(txn, &spec.parent))
                 .transpose()?;
             Reference::check_spec(&table, other.as_deref().unwrap_or(&table), spec)?;
-            table = table.with_rule(&NewRule::Reference(spec.clone()))?;
+            table = table.with_constraint(&NewConstraint::Reference(spec.clone()))?;
         }
         for child in children(&table).filter(|child| *child != name) {
             let child = self.draft_existing(txn, child)?;
@@ -127,7 +127,7 @@ impl<V: Volume> Engine<V> {
         self.change_linked(txn, &table, former, |of| of.forget_child(name))?;
         self.change_linked(txn, &table, parents(&table), |of| of.note_child(name))?;
         self.redraft(txn, before.as_ref(), Some(table))?;
-        self.head_for(txn, name)
+        self.latest_table_for_txn(txn, name)
     }
 
     /// Notes that a table which was just adopted continues the auto-increment numbers of the one that it replaces.
@@ -143,7 +143,7 @@ impl<V: Volume> Engine<V> {
             ..Table::clone(&before)
         };
         self.redraft(txn, Some(&before), Some(after))?;
-        self.head_for(txn, name)
+        self.latest_table_for_txn(txn, name)
     }
 
     /// Turns a scratch table's tree into an index of the table `name`. The tree and the extra entries in `more` must

@@ -92,7 +92,7 @@ impl<V: Volume> Engine<V> {
         for (position, reference) in table.references.iter().enumerate() {
             if let Some(after) = &after
                 && let Some(values) =
-                    self.newly_referred(txn, table, reference, before.as_ref(), after)?
+                    self.changed_foreign_key_values(txn, table, reference, before.as_ref(), after)?
             {
                 let child = table.clone();
                 self.confirm_link(txn, &Link { child, position }, &values, Cause::Child)?;
@@ -111,7 +111,7 @@ impl<V: Volume> Engine<V> {
     }
 
     fn confirm_link(&self, txn: &Txn, link: &Link, values: &[Value], cause: Cause) -> Attempt<()> {
-        let parent = self.linked_head(txn, &link.child, &link.reference().def.parent)?;
+        let parent = self.latest_linked_table(txn, &link.child, &link.reference().def.parent)?;
         if !parent.enforces_foreign_keys || !link.child.enforces_foreign_keys {
             return Ok(());
         }

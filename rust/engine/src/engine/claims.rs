@@ -37,7 +37,7 @@ pub(crate) struct Claimed {
 
 /// How an MTR relates to a large commit that is being built.
 #[derive(Clone, Copy)]
-pub(crate) enum Turn {
+pub(crate) enum MtrConcurrency {
     /// The MTR may change definitions or whole trees, so it waits for the large commit.
     Serial,
     /// The MTR overtakes the large commit, unless it changes a claimed page.
@@ -46,7 +46,7 @@ pub(crate) enum Turn {
     Large,
 }
 
-impl Turn {
+impl MtrConcurrency {
     /// Runs `make` under the commit lock, unless the MTR has to wait.
     #[inline]
     pub fn take<T>(
@@ -56,11 +56,11 @@ impl Turn {
         make: impl FnOnce(&mut Edit<'_>) -> Attempt<T>,
     ) -> Attempt<T> {
         // A backtrack or a change of the writer ends the claims, and the large commit starts again.
-        if let (Turn::Serial, Some(_)) | (Turn::Large, None) = (self, claimed) {
+        if let (MtrConcurrency::Serial, Some(_)) | (MtrConcurrency::Large, None) = (self, claimed) {
             return Err(Stop::WaitCommit);
         }
         let made = make(edit);
-        let (Turn::Concurrent, Some(claimed)) = (self, claimed) else {
+        let (MtrConcurrency::Concurrent, Some(claimed)) = (self, claimed) else {
             return made;
         };
         inject_bug!("a claimed page is changed" => return made);
@@ -123,7 +123,8 @@ impl<V: Volume> Claimant for Claims<'_, V> {
 
     fn reserve(&self, object: ObjectId, near: PageId) -> Attempt<Reservation> {
         let reserve = |edit: &mut Edit<'_>, _: &_| edit.reserve_extent(object, near);
-        let reserved = (self.engine).mutate(Turn::Large, self.now_us, reserve, |_, _, _| {});
+        let reserved =
+            (self.engine).mutate(MtrConcurrency::Large, self.now_us, reserve, |_, _, _| {});
         Ok(reserved?.0)
     }
 }

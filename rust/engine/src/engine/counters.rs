@@ -65,9 +65,9 @@ pub struct Range {
 
 /// Reserved auto-increment values that an engine returns to the writer.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub struct UnusedNumbers {
+pub struct UnusedAutoValues {
     /// The unused ranges, as (table, start, exclusive end).
-    pub(crate) tails: Vec<(ObjectId, i64, i64)>,
+    pub(crate) unused_ranges: Vec<(ObjectId, i64, i64)>,
     /// The engine's published LSN when it released the values.
     pub(crate) at: Lsn,
 }

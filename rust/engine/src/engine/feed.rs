@@ -50,10 +50,10 @@ pub struct MtrUpdate {
     pub(crate) catalog: Vec<CatalogChange>,
     /// The auto-increment values of the written rows, by table. Followers must skip them, because an explicit value may
     /// fall in a range that they have reserved.
-    pub(crate) numbers: Vec<(ObjectId, i64)>,
+    pub(crate) auto_values: Vec<(ObjectId, i64)>,
     /// Tables whose reserved auto-increment ranges followers must discard: the counter was set, or the sequencer itself
-    /// wrote rows (as in a small load) whose values `numbers` does not list.
-    pub(crate) renumbered: Vec<ObjectId>,
+    /// wrote rows (as in a small load) whose values `auto_values` does not list.
+    pub(crate) reset_counters: Vec<ObjectId>,
     /// The name of the follower that ran the transaction.
     pub(crate) writer: Option<String>,
 }
@@ -135,8 +135,8 @@ struct State {
     /// This field and the next four accumulate for the MTR that is being built.
     keys: ChangedKeys,
     catalog: Vec<CatalogChange>,
-    numbers: Vec<(ObjectId, i64)>,
-    renumbered: Vec<ObjectId>,
+    auto_values: Vec<(ObjectId, i64)>,
+    reset_counters: Vec<ObjectId>,
     writer: Option<String>,
     /// The last MTR with a [`CatalogChange`], or the start of the feed.
     catalog_changed: Lsn,
@@ -156,20 +156,20 @@ impl Feed {
             state.keys = keys;
             if let Some(forwarded) = forwarded {
                 state.writer = Some(forwarded.writer.clone());
-                state.numbers.clone_from(&forwarded.numbers);
+                state.auto_values.clone_from(&forwarded.auto_values);
             } else {
                 let numbered = writes.tables().filter(|table| table.auto.is_some());
-                state.renumbered = numbered.map(|table| table.id).collect();
+                state.reset_counters = numbered.map(|table| table.id).collect();
             }
         }
     }
 
     /// Records that the MTR at `lsn` sets this table's counter, so that followers discard their reserved ranges.
-    pub fn note_renumbered(&self, id: ObjectId, lsn: Lsn) {
+    pub fn note_counter_reset(&self, id: ObjectId, lsn: Lsn) {
         let mut state = self.state.lock();
         state.counters_set = lsn;
         if self.is_on() {
-            state.renumbered.push(id);
+            state.reset_counters.push(id);
         }
     }
 
@@ -203,8 +203,8 @@ impl Feed {
             pages,
             keys: std::mem::take(&mut state.keys),
             catalog: std::mem::take(&mut state.catalog),
-            numbers: std::mem::take(&mut state.numbers),
-            renumbered: std::mem::take(&mut state.renumbered),
+            auto_values: std::mem::take(&mut state.auto_values),
+            reset_counters: std::mem::take(&mut state.reset_counters),
             writer: state.writer.take(),
         };
         let subscriber = state.subscriber.clone();

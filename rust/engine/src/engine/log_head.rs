@@ -7,7 +7,7 @@ use crate::storage::effects::Policy;
 
 /// The location of a table definition in the change log's attachments.
 #[derive(Clone, Copy)]
-pub(crate) struct Attached {
+pub(crate) struct DefinitionLocation {
     pub attachment: i64,
     pub index: usize,
     /// The position of the last log entry that may reference this copy of the definition.
@@ -25,5 +25,5 @@ pub(crate) struct LogHead {
     /// timeline may have used that position.
     pub is_own: bool,
     /// The locations of the definitions already stored in the log, by table id and version.
-    pub definitions: FxHashMap<(ObjectId, u64), Attached>,
+    pub definitions: FxHashMap<(ObjectId, u64), DefinitionLocation>,
 }

@@ -12,7 +12,7 @@ use aurora_page::{Geometry, KeyBuf, Lsn, Page, PageId, inject_bug};
 use aurora_proto::Volume;
 use aurora_redo::History;
 
-use crate::engine::claims::{Claimed, Turn};
+use crate::engine::claims::{Claimed, MtrConcurrency};
 use crate::engine::counters::{RowCounts, Sequences};
 use crate::engine::feed::{BranchUpdate, Feed};
 use crate::engine::log_head::LogHead;
@@ -89,7 +89,7 @@ pub(crate) struct CommitState {
     pub last_time_us: i64,
     pub counts: RowCounts,
     /// The number of constraint builds begun, used to give each a unique watch id.
-    pub rules: u64,
+    pub constraint_builds: u64,
     /// The keys at which the token purge and the extent sweep resume.
     pub purge_from: KeyBuf,
     pub sweep_from: KeyBuf,
@@ -109,7 +109,7 @@ impl CommitState {
             conflicts: Conflicts::new(config.conflict_bytes, newest),
             last_time_us,
             counts: RowCounts::default(),
-            rules: 0,
+            constraint_builds: 0,
             purge_from: KeyBuf::new(),
             sweep_from: KeyBuf::new(),
             branch,
@@ -294,7 +294,7 @@ impl<V: Volume> Engine<V> {
     pub fn readable(&self) -> Lsn {
         // Both LSNs only rise, so their minimum is still published and durable when it is returned.
         let published = self.published();
-        inject_bug!(ReadOnlyAtNumbered => return published);
+        inject_bug!(ReadOnlyAboveVdl => return published);
         self.volume.vdl().min(published)
     }
 
@@ -489,13 +489,13 @@ impl<V: Volume> Engine<V> {
         make: impl FnOnce(&mut Edit<'_>, &Conflicts) -> Attempt<T>,
         noted: impl FnOnce(&mut Conflicts, Lsn, &T),
     ) -> Attempt<(T, Option<Commit>)> {
-        self.mutate_pinning(Turn::Serial, now_us, make, noted)
+        self.mutate_pinning(MtrConcurrency::Serial, now_us, make, noted)
     }
 
-    /// [`Engine::mutate_system`] with an explicit [`Turn`].
+    /// [`Engine::mutate_system`] with an explicit [`MtrConcurrency`].
     pub(crate) fn mutate_pinning<T>(
         &self,
-        turn: Turn,
+        turn: MtrConcurrency,
         now_us: i64,
         make: impl FnOnce(&mut Edit<'_>, &Conflicts) -> Attempt<T>,
         noted: impl FnOnce(&mut Conflicts, Lsn, &T),
@@ -542,7 +542,7 @@ impl<V: Volume> Engine<V> {
     /// is released. An empty MTR is not appended and has no commit.
     pub(crate) fn mutate<T>(
         &self,
-        turn: Turn,
+        turn: MtrConcurrency,
         now_us: i64,
         make: impl FnOnce(&mut Edit<'_>, &Conflicts) -> Attempt<T>,
         noted: impl FnOnce(&mut Conflicts, Lsn, &T),

@@ -70,17 +70,17 @@ impl RoleCell {
 
     /// Sets the role unconditionally. Returns whether the engine had crashed.
     fn set(&self, role: Role) -> bool {
-        let mut place = self.role.write();
+        let mut current = self.role.write();
         self.writes.store(writes(&role), Ordering::Release);
-        matches!(std::mem::replace(&mut *place, role), Role::Crashed)
+        matches!(std::mem::replace(&mut *current, role), Role::Crashed)
     }
 
     /// Sets the role, unless the engine has crashed. A crashed engine can only be replaced.
     fn set_unless_crashed(&self, role: Role) {
-        let mut place = self.role.write();
-        if !matches!(*place, Role::Crashed) {
+        let mut current = self.role.write();
+        if !matches!(*current, Role::Crashed) {
             self.writes.store(writes(&role), Ordering::Release);
-            *place = role;
+            *current = role;
         }
     }
 }
@@ -194,10 +194,10 @@ impl<V: Volume> Engine<V> {
     }
 
     /// Undoes [`Engine::retire`] after a failover in which no instance took over.
-    pub fn resume(&self, handed: HandOver) {
+    pub fn resume(&self, handover: HandOver) {
         let mut committing = self.committing.lock();
-        *committing = handed.committing;
-        match handed.crashed {
+        *committing = handover.committing;
+        match handover.crashed {
             true => drop(self.role.set(Role::Crashed)),
             false => self.role.set_unless_crashed(Role::Writer),
         }
@@ -248,13 +248,13 @@ impl<V: Volume> Engine<V> {
     /// As [`Engine::apply`], where `results` has the finished versions of some of the MTR's pages.
     pub(crate) fn apply_with(&self, redo: &Redo, mut results: Offered) -> usize {
         let mut by_page: SmallVec<[(PageId, SmallVec<[Record; 2]>); 4]> = SmallVec::new();
-        let mut places = FxHashMap::default();
+        let mut index_of_page = FxHashMap::default();
         for record in redo.records() {
-            let place = *places.entry(record.page).or_insert_with(|| {
+            let index = *index_of_page.entry(record.page).or_insert_with(|| {
                 by_page.push((record.page, SmallVec::new()));
                 by_page.len() - 1
             });
-            by_page[place].1.push(record);
+            by_page[index].1.push(record);
         }
         let mut changed = 0;
         for (page, records) in by_page {
@@ -311,16 +311,16 @@ impl<V: Volume> Engine<V> {
 
     /// Promotes a replica that has applied the whole log, which must end at the VDL. Without a handover the recent
     /// changes are unknown, so open transactions fail whenever a conflict cannot be ruled out.
-    pub fn promote(&self, handed: Option<HandOver>, last_time_us: i64) {
+    pub fn promote(&self, handover: Option<HandOver>, last_time_us: i64) {
         let mut committing = self.committing.lock();
         let at = self.volume.vdl();
         let last_time_us = committing.last_time_us.max(last_time_us);
-        inject_bug!(LoadsForgotten => self.names.write().loads.retain(|_| handed.is_some()));
-        *committing = match handed {
-            Some(handed) => CommitState {
+        inject_bug!(LoadsForgotten => self.names.write().loads.retain(|_| handover.is_some()));
+        *committing = match handover {
+            Some(handover) => CommitState {
                 // Restart the sweep: a load that ended during the handover has only reset the old writer's position.
                 sweep_from: KeyBuf::new(),
-                ..handed.committing
+                ..handover.committing
             },
             None => CommitState::new(&self.config, at, last_time_us, self.branch()),
         };

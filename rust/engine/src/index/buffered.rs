@@ -15,7 +15,7 @@ use aurora_proto::Volume;
 use crate::engine::Engine;
 use crate::error::{Attempt, Stop};
 use crate::index::maintain::indexed_value;
-use crate::locks::LockWaiting;
+use crate::locks::LockWaitPolicy;
 use crate::read::cursor::RangeSpec;
 use crate::schema::index::{Entry, Index};
 use crate::schema::table::Table;
@@ -25,7 +25,7 @@ use crate::txn::{EntryWrites, Isolation, Row, Txn, Write};
 
 /// Unique index entries that collided with another row when they were added. The rows of a batch may swap values, so
 /// these are checked again at the end of the batch.
-pub(crate) type Contested = Vec<(Arc<Index>, Entry)>;
+pub(crate) type UniqueCollisions = Vec<(Arc<Index>, Entry)>;
 
 impl<V: Volume> Engine<V> {
     /// Derives the index changes of a row write. Checks constraints and uniqueness against the transaction's view.
@@ -39,8 +39,8 @@ impl<V: Volume> Engine<V> {
         self.derive_entry_writes_with(txn, table, key, write, true, None)
     }
 
-    /// Derives the index changes of a row write, checking foreign keys only if `parents` is set. If `contested` is
-    /// given, a duplicate is recorded there for [`Engine::check_contested`] instead of failing.
+    /// Derives the index changes of a row write, checking foreign keys only if `parents` is set. If `collisions` is
+    /// given, a duplicate is recorded there for [`Engine::recheck_collisions`] instead of failing.
     pub(crate) fn derive_entry_writes_with(
         &self,
         txn: &Txn,
@@ -48,7 +48,7 @@ impl<V: Volume> Engine<V> {
         key: &[u8],
         write: &Write,
         parents: bool,
-        mut contested: Option<&mut Contested>,
+        mut collisions: Option<&mut UniqueCollisions>,
     ) -> Attempt<EntryWrites> {
         let mut entries = EntryWrites::default();
         // Buffer removals if the table may have an index created by this transaction, whose buffered entries the commit
@@ -95,11 +95,11 @@ impl<V: Volume> Engine<V> {
                     )
                 };
                 if added.unique_prefix() != same
-                    && self.is_taken(txn, table, index, added)?
+                    && self.has_duplicate(txn, table, index, added)?
                     && !postpone()
                 {
-                    match &mut contested {
-                        Some(contested) => contested.push((index.clone(), added.clone())),
+                    match &mut collisions {
+                        Some(collisions) => collisions.push((index.clone(), added.clone())),
                         None => {
                             let value =
                                 |column| Some(after.as_ref()?.value(column).ok()?.to_owned());
@@ -156,7 +156,7 @@ impl<V: Volume> Engine<V> {
                 None => None,
             };
             if had.as_ref().and_then(Entry::unique_prefix) != Some(prefix) {
-                self.lock(txn, &index.tree, prefix, LockWaiting::Wait)?;
+                self.lock(txn, &index.tree, prefix, LockWaitPolicy::Wait)?;
                 // The lock may have been granted during a wait, before the retry asked for the row's lock. So always
                 // refresh the snapshot.
                 self.refresh_snapshot(txn);
@@ -168,7 +168,7 @@ impl<V: Volume> Engine<V> {
     /// At READ COMMITTED, waits for whoever is writing a value of a unique index, and keeps others from writing it.
     pub fn lock_unique_value(&self, txn: &mut Txn, index: &Index, value: &[u8]) -> Attempt<()> {
         if txn.isolation == Isolation::ReadCommitted {
-            self.lock(txn, &index.tree, value, LockWaiting::Wait)?;
+            self.lock(txn, &index.tree, value, LockWaitPolicy::Wait)?;
             self.refresh_snapshot(txn);
         }
         Ok(())
@@ -200,14 +200,14 @@ impl<V: Volume> Engine<V> {
     }
 
     /// Checks, at the end of a batch, that a contested unique value belongs to only one row.
-    pub(crate) fn check_contested(
+    pub(crate) fn recheck_collisions(
         &self,
         txn: &Txn,
         table: &Table,
         index: &Index,
         entry: &Entry,
     ) -> Attempt<()> {
-        match self.is_taken(txn, table, index, entry)? {
+        match self.has_duplicate(txn, table, index, entry)? {
             true => Err(index.duplicate(table, entry, txn.newest_read()).into()),
             false => Ok(()),
         }
@@ -216,7 +216,13 @@ impl<V: Volume> Engine<V> {
     /// Whether another visible row has the entry's unique values. If the index is not readable at the snapshot, the
     /// check is left to the commit.
     #[inline(never)]
-    fn is_taken(&self, txn: &Txn, table: &Table, index: &Index, entry: &Entry) -> Attempt<bool> {
+    fn has_duplicate(
+        &self,
+        txn: &Txn,
+        table: &Table,
+        index: &Index,
+        entry: &Entry,
+    ) -> Attempt<bool> {
         let Some(prefix) = entry.unique_prefix() else {
             return Ok(false);
         };

@@ -180,7 +180,7 @@ impl<V: Volume> Engine<V> {
                 .definition
                 .referenced
                 .iter()
-                .map(|name| self.head_in(edit, name));
+                .map(|name| self.latest_table_locked(edit, name));
             head.check_unused(index.name(), &children.collect::<Attempt<Vec<_>>>()?)?;
             let mut definition = head.definition.clone();
             definition.indexes.retain(|def| def.id != id);

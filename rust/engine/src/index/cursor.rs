@@ -74,7 +74,12 @@ impl<V: Volume> Engine<V> {
     }
 
     /// Looks up `known` at the transaction's snapshot. Fails if the index of that name has a different definition.
-    pub fn index_as(&self, txn: &Txn, table: &Arc<Table>, known: &Index) -> Attempt<Arc<Index>> {
+    pub fn matching_index(
+        &self,
+        txn: &Txn,
+        table: &Arc<Table>,
+        known: &Index,
+    ) -> Attempt<Arc<Index>> {
         let found = self.index_at(txn, table, known.name())?;
         let is_same_filter = found.def.filter == known.def.filter;
         if (&found.def.parts, found.def.unique) == (&known.def.parts, known.def.unique)
@@ -169,7 +174,7 @@ impl<V: Volume> Engine<V> {
         txn.check_open("index")?;
         // The index is unusable if the transaction wrote rows before it was created or after it was dropped, because
         // those writes buffered no entries for it.
-        let lacks_entries = txn.writes.lack_entries(table.id, index.tree.id);
+        let lacks_entries = txn.writes.misses_index_entries(table.id, index.tree.id);
         if index.is_readable(txn.snapshot()) && !lacks_entries {
             return Ok(());
         }
@@ -217,7 +222,7 @@ impl IndexCursor {
     }
 
     /// Hints that the reader may need only `rows` rows. Rounds then start at that size and grow.
-    pub fn beginning_with(mut self, rows: usize) -> IndexCursor {
+    pub fn with_expected_rows(mut self, rows: usize) -> IndexCursor {
         self.entries.expect(rows);
         self.round_rows = rows.clamp(1, ROUND);
         self

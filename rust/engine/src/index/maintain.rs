@@ -53,7 +53,7 @@ pub(crate) struct IndexChanges<'t> {
 }
 
 /// Looks up the latest definition of a table.
-pub(crate) type Heads<'h> = dyn Fn(&Edit<'_>, &str) -> Attempt<Arc<Table>> + 'h;
+pub(crate) type DefinitionLookup<'h> = dyn Fn(&Edit<'_>, &str) -> Attempt<Arc<Table>> + 'h;
 
 impl<'t> IndexChanges<'t> {
     /// Creates an empty set of changes for a commit with the schema changes `drafts`.
@@ -106,7 +106,7 @@ impl<'t> IndexChanges<'t> {
         for ((index, before), after) in table.indexes.iter().zip(before).zip(after) {
             let same =
                 before.as_ref().map(|entry| &entry.key) == after.as_ref().map(|entry| &entry.key);
-            inject_bug!(BuildNotKept => let same = same || !index.is_ready());
+            inject_bug!(BuildingIndexNotMaintained => let same = same || !index.is_ready());
             if same {
                 continue;
             }
@@ -138,7 +138,7 @@ impl<'t> IndexChanges<'t> {
 
     /// Returns the keys that [`IndexChanges::apply`] will look up, for prefetching. Skips tables whose definitions
     /// cannot be read without I/O.
-    pub fn probes(&self, edit: &Edit<'_>, heads: &Heads<'_>) -> Probes {
+    pub fn probes(&self, edit: &Edit<'_>, heads: &DefinitionLookup<'_>) -> Probes {
         let removed = self.removed.iter().map(|(index, key)| (index, key));
         let added = self
             .added
@@ -175,7 +175,7 @@ impl<'t> IndexChanges<'t> {
         edit: &mut Edit<'_>,
         snapshot: Lsn,
         noted: &mut ChangedKeys,
-        heads: &Heads<'_>,
+        heads: &DefinitionLookup<'_>,
     ) -> Attempt<()> {
         sort_entries(&mut self.removed, |(index, key)| (index.tree.id, key));
         sort_entries(&mut self.added, |(_, index, entry)| {
@@ -221,7 +221,7 @@ impl Edit<'_> {
     /// The index entries of the row with this key, in the MTR's current state. A value that cannot be indexed is an
     /// error only if `strict`: a row that predates the index may have such a value, and then has no entry.
     pub fn row_entries(&self, table: &Table, key: &[u8], strict: bool) -> Attempt<RowEntries> {
-        if !table.is_followed() {
+        if !table.has_indexes_or_constraints() {
             return Ok(RowEntries::default());
         }
         self.row_entries_at(table, &self.find(table, key)?, strict)
@@ -300,7 +300,7 @@ impl Edit<'_> {
         (parent, index): (&Arc<Table>, Option<&str>),
         values: &[Value],
         snapshot: Lsn,
-        heads: &Heads<'_>,
+        heads: &DefinitionLookup<'_>,
     ) -> Attempt<()> {
         for name in &parent.definition.referenced {
             let child = heads(self, name)?;

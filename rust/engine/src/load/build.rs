@@ -18,19 +18,19 @@ const FILL_PERCENT: usize = 92;
 
 /// The page ids that a load has reserved and not used yet, in ascending order.
 #[derive(Default)]
-pub(super) struct Ids {
+pub(super) struct ReservedPageIds {
     ranges: VecDeque<Range<u64>>,
 }
 
-impl From<Range<u64>> for Ids {
-    fn from(range: Range<u64>) -> Ids {
-        Ids {
+impl From<Range<u64>> for ReservedPageIds {
+    fn from(range: Range<u64>) -> ReservedPageIds {
+        ReservedPageIds {
             ranges: VecDeque::from([range]),
         }
     }
 }
 
-impl Ids {
+impl ReservedPageIds {
     pub fn add(&mut self, range: Range<u64>) {
         self.ranges.push_back(range);
     }
@@ -159,7 +159,7 @@ impl Builder {
         table: &Table,
         key: &KeyBuf,
         row: &[u8],
-        ids: &mut Ids,
+        ids: &mut ReservedPageIds,
         done: &mut Vec<Page>,
     ) -> Attempt<()> {
         let heap = row_heap_bytes(&table.schema, row).map_err(|source| PageError::Row {
@@ -202,7 +202,12 @@ impl Builder {
         row.len() <= row_heap_max(self.page_bytes)
     }
 
-    fn end_leaf(&mut self, table: &Table, ids: &mut Ids, done: &mut Vec<Page>) -> Attempt<()> {
+    fn end_leaf(
+        &mut self,
+        table: &Table,
+        ids: &mut ReservedPageIds,
+        done: &mut Vec<Page>,
+    ) -> Attempt<()> {
         let Some(leaf) = self.leaf.take() else {
             return Ok(());
         };
@@ -227,7 +232,7 @@ impl Builder {
         level: usize,
         low: KeyBuf,
         child: PageId,
-        ids: &mut Ids,
+        ids: &mut ReservedPageIds,
         done: &mut Vec<Page>,
     ) -> Attempt<()> {
         let page_bytes = self.page_bytes;
@@ -257,7 +262,7 @@ impl Builder {
     pub fn finish(
         &mut self,
         table: &Table,
-        ids: &mut Ids,
+        ids: &mut ReservedPageIds,
         done: &mut Vec<Page>,
     ) -> Attempt<Option<Root>> {
         if self.inner.is_empty() {
@@ -297,7 +302,7 @@ pub(super) fn chain(
     table: &Table,
     bytes: &[u8],
     page_bytes: usize,
-    ids: &mut Ids,
+    ids: &mut ReservedPageIds,
     done: &mut Vec<Page>,
 ) -> Attempt<OverflowRef> {
     let chunks: Vec<&[u8]> = bytes.chunks(chunk_capacity(page_bytes)).collect();

@@ -28,10 +28,10 @@ impl<V: Volume> Engine<V> {
         }
         self.spool_load(load, now_us)?;
         let (id, branch, spool) = (load.id, load.branch, load.spool.as_ref());
-        let stored = load.over.as_ref().map_or(0, |over| over.rows);
+        let stored = load.merge.as_ref().map_or(0, |merge| merge.rows);
         let grown = load.rows as i64 - stored as i64;
         let table = load.table().clone();
-        let (trees, over) = (&load.trees, &mut load.over);
+        let (trees, merge) = (&load.trees, &mut load.merge);
         let (parents, referred) = (&load.parents, &load.referred);
         let link = |edit: &mut Edit<'_>, conflicts: &Conflicts| {
             edit.check_branch(branch)?;
@@ -41,13 +41,13 @@ impl<V: Volume> Engine<V> {
                 .try_for_each(|parent| self.check_still_live(parent, edit.at).map(drop))?;
             if self.loads_by_transaction(
                 &head,
-                over.as_ref().is_some_and(|over| over.has_overlaps()),
+                merge.as_ref().is_some_and(|merge| merge.has_overlaps()),
             )? {
                 return Err(table.load_conflict().into());
             }
-            let carried = match over {
-                Some(over) => {
-                    let carried = self.changed_since(edit, conflicts, id, &table, over)?;
+            let carried = match merge {
+                Some(merge) => {
+                    let carried = self.changed_since(edit, conflicts, id, &table, merge)?;
                     for tree in trees {
                         edit.retire_tree(&tree.table, id)?;
                     }
@@ -58,21 +58,21 @@ impl<V: Volume> Engine<V> {
                     return Err(table.load_conflict().into());
                 }
             };
-            edit.check_referred(conflicts, id, &table, parents, referred)?;
+            edit.check_parents_still_exist(conflicts, id, &table, parents, referred)?;
             edit.log_spool(spool, &head)?;
             edit.count(table.id, grown);
             for tree in trees {
                 for run in &tree.runs {
                     edit.link_run(tree.table.id, *run)?;
                 }
-                match (&tree.root, &over) {
+                match (&tree.root, &merge) {
                     (Some(root), _) => edit.fill_root(&tree.table, root)?,
                     (None, Some(_)) => edit.empty_root(&tree.table)?,
                     (None, None) => {}
                 }
             }
-            match over {
-                Some(over) => self.carry_over(edit, &head, over, &carried, referred),
+            match merge {
+                Some(merge) => self.carry_over(edit, &head, merge, &carried, referred),
                 None => Ok(()),
             }
         };

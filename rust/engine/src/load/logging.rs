@@ -6,9 +6,9 @@ use aurora_page::{PageError, decode_row};
 use aurora_proto::Volume;
 
 use super::Load;
-use crate::changes::spool::{Side, Spool};
+use crate::changes::spool::{ComparedRows, Spool};
 use crate::engine::Engine;
-use crate::engine::claims::Turn;
+use crate::engine::claims::MtrConcurrency;
 use crate::error::Attempt;
 use crate::naming::is_replicated;
 use crate::schema::table::Table;
@@ -24,14 +24,14 @@ impl<V: Volume> Engine<V> {
         if !is_replicated(&table.name) {
             return Ok(());
         }
-        let policy = self.policy(Turn::Concurrent, now_us)?;
+        let policy = self.policy(MtrConcurrency::Concurrent, now_us)?;
         let Some(log) = &policy.log else {
             return Ok(());
         };
         // Check that the load is still valid before reading its pages. Otherwise its extents may have been freed.
         let check =
             |edit: &mut Edit<'_>, _: &_| self.check_loadable(edit, load.id, &table).map(drop);
-        self.mutate(Turn::Concurrent, now_us, check, |_, _, _| {})?;
+        self.mutate(MtrConcurrency::Concurrent, now_us, check, |_, _, _| {})?;
         let spool = match load.spool.take().filter(|spool| spool.is_for(&policy)) {
             Some(spool) => spool,
             None => {
@@ -45,7 +45,7 @@ impl<V: Volume> Engine<V> {
 
     /// Opens a scan of the loaded tree. Its root is only in memory so far, so the scan reads the root's subtrees, or
     /// the root's own rows if it is a leaf.
-    fn built_side(&self, load: &Load) -> Attempt<Side> {
+    fn built_side(&self, load: &Load) -> Attempt<ComparedRows> {
         let (table, at) = (load.table(), self.published());
         let subtree = |root| {
             Arc::new(Table {
@@ -67,6 +67,6 @@ impl<V: Volume> Engine<V> {
         let decode = |row: &Vec<u8>| decode_row(&table.schema, row).map(RowView::own);
         let rows = rows.iter().map(decode).collect::<Result<_, _>>();
         let rows = rows.map_err(|source| PageError::Row { page, source })?;
-        Ok(Side::new(table, at, rows, Vec::new()))
+        Ok(ComparedRows::new(table, at, rows, Vec::new()))
     }
 }

@@ -2,7 +2,7 @@
 //! new rows, and the merged tree replaces the old one.
 //!
 //! ```text
-//!   begin_load_over   commits after the LSN `base` record which keys of the table they change
+//!   begin_merging_load   commits after the LSN `base` record which keys of the table they change
 //!   load_push ...     the rows at `base` and the new rows, merged in key order
 //!   load_link         one MTR retires the old extents, links the new ones, fills the root, and carries over
 //!                     (reapplies) the changes committed since `base`
@@ -73,24 +73,24 @@ impl MergeState {
 impl Load {
     /// The LSN as of which existing rows must be merged in. `None` for a load into an empty table.
     pub fn base(&self) -> Option<Lsn> {
-        self.over.as_ref().map(|over| over.base)
+        self.merge.as_ref().map(|merge| merge.base)
     }
 
     /// Records the table's row count as of [`Load::base`].
     pub fn note_base_rows(&mut self, rows: u64) {
-        if let Some(over) = &mut self.over {
-            over.rows = rows;
+        if let Some(merge) = &mut self.merge {
+            merge.rows = rows;
         }
     }
 
     /// Records that a loaded key also exists at the base, no matter which of the two rows is kept.
     pub fn note_overlap(&mut self, key: &[u8]) {
         let object = self.table().id;
-        if let Some(over) = &mut self.over {
-            if over.overlaps.len() < OVERLAPS_MAX {
-                over.overlaps.insert(key_hash(object, key));
+        if let Some(merge) = &mut self.merge {
+            if merge.overlaps.len() < OVERLAPS_MAX {
+                merge.overlaps.insert(key_hash(object, key));
             } else {
-                over.overlaps_full = true;
+                merge.overlaps_full = true;
             }
         }
     }
@@ -117,22 +117,22 @@ impl<V: Volume> Engine<V> {
         conflicts: &Conflicts,
         load: u32,
         table: &Table,
-        over: &mut MergeState,
+        merge: &mut MergeState,
     ) -> Attempt<Vec<ConcurrentChange>> {
         let conflict = || table.load_conflict();
         let changed = conflicts
             .watched(table.id, u64::from(load))
             .ok_or_else(conflict)?;
-        inject_bug!(CarryForgotten => return Ok(Vec::new()));
+        inject_bug!(LoadLosesConcurrentCommits => return Ok(Vec::new()));
         let mut carried = Vec::with_capacity(changed.len());
         for key in changed {
-            let existed_at_base = match over.base_lookups.get(key) {
+            let existed_at_base = match merge.base_lookups.get(key) {
                 Some(existed_at_base) => *existed_at_base,
                 None => {
-                    let view = self.view(over.base);
+                    let view = self.view(merge.base);
                     let page = descend(&view, table, key, &mut Lsn::default())?;
                     let existed_at_base = LeafRef::new(&page)?.search(key).is_ok();
-                    over.base_lookups.insert(key.clone(), existed_at_base);
+                    merge.base_lookups.insert(key.clone(), existed_at_base);
                     existed_at_base
                 }
             };
@@ -173,7 +173,7 @@ impl<V: Volume> Engine<V> {
         &self,
         edit: &mut Edit<'_>,
         table: &Arc<Table>,
-        over: &mut MergeState,
+        merge: &mut MergeState,
         carried: &[ConcurrentChange],
         referred: &Parents,
     ) -> Attempt<()> {
@@ -187,7 +187,7 @@ impl<V: Volume> Engine<V> {
         {
             let found = edit.find(table, key)?;
             let loaded = if *existed_at_base {
-                over.overlaps_full || over.overlaps.contains(&key_hash(table.id, key))
+                merge.overlaps_full || merge.overlaps.contains(&key_hash(table.id, key))
             } else {
                 found.rank.is_ok()
             };
@@ -201,7 +201,7 @@ impl<V: Volume> Engine<V> {
                 edit: &mut *edit,
                 table,
                 key,
-                chains: &mut over.chains,
+                chains: &mut merge.chains,
             };
             match (row, found.rank) {
                 (None, Err(_)) => {}
@@ -211,7 +211,7 @@ impl<V: Volume> Engine<V> {
             }
             derived.note(table, key, before, edit.row_entries(table, key, true)?)?;
         }
-        let heads = |edit: &Edit<'_>, name: &str| self.head_in(edit, name);
+        let heads = |edit: &Edit<'_>, name: &str| self.latest_table_locked(edit, name);
         let at = edit.at;
         match derived.apply(edit, at, &mut ChangedKeys::default(), &heads) {
             // Report a load conflict, so that the driver retries. The retry merges the current rows and reports the
@@ -269,7 +269,7 @@ impl Edit<'_> {
             return Err(EngineError::inconsistent(table.root, self.at, fault));
         }
         let root = table.root.0 - self.geometry.page_range(root_extent).start;
-        let (map, index) = self.geometry.map_place(root_extent);
+        let (map, index) = self.geometry.map_position(root_extent);
         for bit in 0..self.geometry.extent_pages {
             if bit != root && entry.used >> bit & 1 == 1 {
                 let release = Op::ExtentRelease {

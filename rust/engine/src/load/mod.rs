@@ -80,14 +80,14 @@ pub struct Load {
     rows: u64,
     /// The greatest auto-increment value seen by [`Load::push_within_leaf`]. The table's counter must still advance
     /// past it.
-    number: Option<i64>,
+    auto_value: Option<i64>,
     /// The [`Engine::branch`] when the load began, to detect a timeline switch.
     branch: u64,
     state: State,
     /// The load's snapshot. Concurrent changes after it are tracked.
     seen: Lsn,
     /// Set for a load into a non-empty table.
-    over: Option<MergeState>,
+    merge: Option<MergeState>,
     /// Writes the loaded rows to the change log, if that is enabled.
     spool: Option<Spool>,
     page_bytes: usize,
@@ -108,16 +108,16 @@ impl Load {
     /// finishes no page. Otherwise returns false, and the caller uses [`Engine::load_push_encoded`].
     #[must_use]
     pub fn push_within_leaf(&mut self, key: &KeyBuf, row: &[u8]) -> bool {
-        let (tree, mut number) = (&mut self.trees[0], self.number);
+        let (tree, mut auto_value) = (&mut self.trees[0], self.auto_value);
         let is_pushed = self.state == State::Building
             && (tree.accepts_without_decoding(row)
-                || tree.accepts_after_checks(key, row, &mut number))
+                || tree.accepts_after_checks(key, row, &mut auto_value))
             && tree.last_key.as_ref().is_some_and(|last| last < key)
             && tree.builder.push_within_leaf(&tree.table, key, row);
         if is_pushed {
-            tree.pass(key);
+            tree.set_last_key(key);
             self.rows += 1;
-            self.number = number;
+            self.auto_value = auto_value;
         }
         is_pushed
     }
@@ -143,7 +143,7 @@ impl Load {
     }
 
     /// Stops building pages, but keeps validating pushed rows. The load can no longer be finished.
-    pub fn only_check(&mut self) {
+    pub fn validate_only(&mut self) {
         if self.state == State::Building {
             self.state = State::Checking;
         }
@@ -211,7 +211,7 @@ impl<V: Volume> Engine<V> {
         let is_to_index = |of: &Reference| of.def.parent_index.is_some();
         let children = head.definition.referenced.iter().filter(|_| may_replace);
         for name in children {
-            let child = match self.head_named(name) {
+            let child = match self.latest_table_named(name) {
                 // The child was dropped after `head` was read, and its foreign keys with it.
                 Err(Stop::Failed(EngineError::UnknownTable { .. })) => continue,
                 child => child?,
@@ -233,12 +233,12 @@ impl<V: Volume> Engine<V> {
     }
 
     /// Begins a load into a table that may have rows. The caller must merge in the rows at [`Load::base`].
-    pub fn begin_load_over(&self, table: &Arc<Table>, now_us: i64) -> Attempt<Load> {
+    pub fn begin_merging_load(&self, table: &Arc<Table>, now_us: i64) -> Attempt<Load> {
         self.start_load(table, true, now_us)
     }
 
-    fn start_load(&self, table: &Arc<Table>, over: bool, now_us: i64) -> Attempt<Load> {
-        self.head_table(table)?;
+    fn start_load(&self, table: &Arc<Table>, merge: bool, now_us: i64) -> Attempt<Load> {
+        self.latest_definition(table)?;
         let take = |edit: &mut Edit<'_>, _: &_| {
             let head = self.check_still_live(table, edit.at)?;
             same_definition(&head, table)?;
@@ -254,7 +254,7 @@ impl<V: Volume> Engine<V> {
             {
                 return Err(table.load_conflict().into());
             }
-            if !over && !is_empty_leaf(&*edit.page(table.root)?) {
+            if !merge && !is_empty_leaf(&*edit.page(table.root)?) {
                 return Err(EngineError::TableNotEmpty {
                     table: table.name.clone(),
                 }
@@ -272,7 +272,7 @@ impl<V: Volume> Engine<V> {
             }
             let parents = head.references.iter().map(|of| match &of.def.parent {
                 own if *own == head.name => Ok(head.clone()),
-                name => self.head_in(edit, name),
+                name => self.latest_table_locked(edit, name),
             });
             let parents = parents.collect::<Attempt<Vec<_>>>()?;
             Ok((serial, id, trees, parents, edit.branch))
@@ -286,7 +286,7 @@ impl<V: Volume> Engine<V> {
         let mut committing = self.committing.lock();
         // The commit lock is held, so the watch sees every commit after this LSN.
         let seen = self.published();
-        let over = over.then(|| {
+        let merge = merge.then(|| {
             committing.conflicts.watch_for_load(table.id, u64::from(id));
             MergeState::new(seen)
         });
@@ -304,11 +304,11 @@ impl<V: Volume> Engine<V> {
             parts: Parts::new(serial, self.geometry),
             referenced: Lsn::NONE,
             rows: 0,
-            number: None,
+            auto_value: None,
             branch,
             state: State::Building,
             seen,
-            over,
+            merge,
             spool: None,
             page_bytes,
         })
@@ -333,10 +333,10 @@ impl<V: Volume> Engine<V> {
             ..self.geometry.page_range(run.first + run.count - 1).end
     }
 
-    fn pass_loaded_numbers(&self, load: &mut Load, now_us: i64) -> Attempt<()> {
-        if let Some(number) = load.number {
-            self.pass_number(load.table().id, number, now_us)?;
-            load.number = None;
+    fn advance_counter_past_load(&self, load: &mut Load, now_us: i64) -> Attempt<()> {
+        if let Some(auto_value) = load.auto_value {
+            self.advance_counter_past(load.table().id, auto_value, now_us)?;
+            load.auto_value = None;
         }
         Ok(())
     }
@@ -357,13 +357,13 @@ impl<V: Volume> Engine<V> {
         load.trees[0].check_order(&key)?;
         let columns = spill(&table, &key, row, self.geometry.page_bytes)?;
         if load.state == State::Checking {
-            load.trees[0].pass(&key);
+            load.trees[0].set_last_key(&key);
             return Ok(());
         }
         if table.auto.is_some() {
-            self.pass_loaded_numbers(load, now_us)?;
+            self.advance_counter_past_load(load, now_us)?;
             // Advances the auto-increment counter past the row's value.
-            self.number_row(&table, &mut row.to_vec(), now_us)?;
+            self.assign_auto_increment(&table, &mut row.to_vec(), now_us)?;
         }
         let chunk = aurora_page::chunk_capacity(self.geometry.page_bytes);
         let bytes =
@@ -418,7 +418,7 @@ impl<V: Volume> Engine<V> {
         }
         load.trees[0].check_order(key)?;
         if load.state == State::Checking {
-            load.trees[0].pass(key);
+            load.trees[0].set_last_key(key);
             return Ok(());
         }
         self.push_to_tree(load, 0, key, row, now_us)?;
@@ -443,7 +443,7 @@ impl<V: Volume> Engine<V> {
         blob: BlobId,
         now_us: i64,
     ) -> Attempt<(Commit, bool)> {
-        let Some(pages) = load.parts.unreferred(blob) else {
+        let Some(pages) = load.parts.unreferenced_pages(blob) else {
             let expected = "a blob that was taken and is not stored yet";
             return Err(load
                 .out_of_order(expected, "a stored or unknown blob")
@@ -478,7 +478,7 @@ impl<V: Volume> Engine<V> {
         };
         let (_, commit) = self.mutate_system(now_us, refer, |_, _, _| {})?;
         let referred = pages.len();
-        let is_whole = load.parts.refer(blob, referred);
+        let is_whole = load.parts.mark_referenced(blob, referred);
         let commit = commit.unwrap_or(load.unchanged(now_us));
         load.referenced = load.referenced.max(commit.lsn);
         Ok((commit, is_whole))
@@ -487,7 +487,7 @@ impl<V: Volume> Engine<V> {
     /// Ends the input. The caller must then store the remaining parts from [`Load::take_part`].
     pub fn load_finish(&self, load: &mut Load, now_us: i64) -> Attempt<()> {
         load.check(State::Building, "load_link", "load_finish")?;
-        self.pass_loaded_numbers(load, now_us)?;
+        self.advance_counter_past_load(load, now_us)?;
         for which in 0..load.trees.len() {
             let pages = load.trees[which].builder.pages_needed() as u64;
             self.load_reserve(load, which, pages, now_us)?;

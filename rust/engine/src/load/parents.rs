@@ -69,7 +69,7 @@ impl Load {
 
 impl Edit<'_> {
     /// Checks that no referenced parent row has been deleted since it was looked up.
-    pub(super) fn check_referred(
+    pub(super) fn check_parents_still_exist(
         &self,
         conflicts: &Conflicts,
         load: u32,

@@ -55,13 +55,13 @@ pub(super) type BlobPage = (PageId, ObjectId, u32);
 /// A blob of which parts are still to come.
 struct OpenBlob {
     id: BlobId,
-    places: Vec<BlobPage>,
+    blob_pages: Vec<BlobPage>,
     blocks: u32,
 }
 
 /// A complete blob, and how many of its pages have reference records.
 struct CompleteBlob {
-    places: Vec<BlobPage>,
+    blob_pages: Vec<BlobPage>,
     referred: usize,
 }
 
@@ -140,14 +140,14 @@ impl Parts {
         let id = blob.id;
         let blocks = plan_blocks(&pages, &self.geometry);
         for block in &blocks {
-            let place = |at: &usize| (pages[*at].id(), pages[*at].object(), blob.blocks);
-            blob.places.extend(block.iter().map(place));
+            let blob_page = |at: &usize| (pages[*at].id(), pages[*at].object(), blob.blocks);
+            blob.blob_pages.extend(block.iter().map(blob_page));
             blob.blocks += 1;
         }
-        let is_last = blob.places.len() + PART_PAGES > BLOB_PAGES || (ends && is_rest);
+        let is_last = blob.blob_pages.len() + PART_PAGES > BLOB_PAGES || (ends && is_rest);
         if is_last {
             let waiting = CompleteBlob {
-                places: blob.places,
+                blob_pages: blob.blob_pages,
                 referred: 0,
             };
             self.waiting.insert(id, waiting);
@@ -179,7 +179,7 @@ impl Parts {
         self.begun += 1;
         OpenBlob {
             id,
-            places: Vec::new(),
+            blob_pages: Vec::new(),
             blocks: 0,
         }
     }
@@ -203,10 +203,13 @@ impl Parts {
     }
 
     /// The next batch of a blob's pages that need reference records. `None` unless the blob is waiting.
-    pub fn unreferred(&self, blob: BlobId) -> Option<&[BlobPage]> {
-        let CompleteBlob { places, referred } = self.waiting.get(&blob)?;
-        let end = places.len().min(referred + REFERENCES_MAX);
-        Some(&places[*referred..end])
+    pub fn unreferenced_pages(&self, blob: BlobId) -> Option<&[BlobPage]> {
+        let CompleteBlob {
+            blob_pages,
+            referred,
+        } = self.waiting.get(&blob)?;
+        let end = blob_pages.len().min(referred + REFERENCES_MAX);
+        Some(&blob_pages[*referred..end])
     }
 
     /// The complete blobs that have no referenced page.
@@ -216,12 +219,12 @@ impl Parts {
     }
 
     /// Counts `pages` more pages as referenced. Returns whether the whole blob now is.
-    pub fn refer(&mut self, blob: BlobId, pages: usize) -> bool {
+    pub fn mark_referenced(&mut self, blob: BlobId, pages: usize) -> bool {
         let Some(waiting) = self.waiting.get_mut(&blob) else {
             return true;
         };
         waiting.referred += pages;
-        let is_whole = waiting.referred >= waiting.places.len();
+        let is_whole = waiting.referred >= waiting.blob_pages.len();
         if is_whole {
             self.waiting.remove(&blob);
         }

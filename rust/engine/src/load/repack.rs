@@ -54,10 +54,11 @@ impl<V: Volume> Engine<V> {
         is_unchanged: &dyn Fn(PageId) -> bool,
         now_us: i64,
     ) -> Attempt<()> {
-        while let Some(places) = repack.parts.unreferred(blob) {
+        while let Some(blob_pages) = repack.parts.unreferenced_pages(blob) {
             let refer = |edit: &mut Edit<'_>, _: &_| {
                 edit.check_branch(repack.branch)?;
-                for &(page, object, index) in places.iter().filter(|(page, ..)| is_unchanged(*page))
+                for &(page, object, index) in
+                    blob_pages.iter().filter(|(page, ..)| is_unchanged(*page))
                 {
                     let reference = Op::Reference {
                         object,
@@ -69,8 +70,8 @@ impl<V: Volume> Engine<V> {
                 Ok(())
             };
             self.mutate_system(now_us, refer, |_, _, _| {})?;
-            let referred = places.len();
-            repack.parts.refer(blob, referred);
+            let referred = blob_pages.len();
+            repack.parts.mark_referenced(blob, referred);
         }
         Ok(())
     }

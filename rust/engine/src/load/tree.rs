@@ -7,7 +7,7 @@ use aurora_page::{KeyBuf, Page, ValueRef, encode_row, read_row};
 use aurora_proto::Volume;
 use smallvec::SmallVec;
 
-use super::build::{Builder, Ids, copy_key};
+use super::build::{Builder, ReservedPageIds, copy_key};
 use super::{Load, State, TAKE_EXTENTS_MAX};
 use crate::engine::Engine;
 use crate::error::{Attempt, EngineError, Stop};
@@ -23,7 +23,7 @@ pub(super) struct Tree {
     pub table: Arc<Table>,
     pub runs: Vec<Run>,
     /// Pages of the runs that are not used yet.
-    pub free: Ids,
+    pub free: ReservedPageIds,
     pub builder: Builder,
     pub last_key: Option<KeyBuf>,
     /// The future content of the root page. `None` until the tree is finished, or if it has no rows.
@@ -40,7 +40,7 @@ impl Tree {
         Ok(Tree {
             table: table.clone(),
             runs: vec![run],
-            free: Ids::from(pages),
+            free: ReservedPageIds::from(pages),
             builder: Builder::new(table, page_bytes)?,
             last_key: None,
             root: None,
@@ -68,7 +68,7 @@ impl Tree {
     pub fn push(&mut self, key: &KeyBuf, row: &[u8], done: &mut Vec<Page>) -> Attempt<()> {
         self.builder
             .push(&self.table, key, row, &mut self.free, done)?;
-        self.pass(key);
+        self.set_last_key(key);
         Ok(())
     }
 
@@ -78,11 +78,16 @@ impl Tree {
     }
 
     /// Whether an encoded row needs no overflow pages, passes the checks and has its auto-increment value. Raises
-    /// `number` to that value.
-    pub fn accepts_after_checks(&self, key: &[u8], row: &[u8], number: &mut Option<i64>) -> bool {
-        match self.table.number_of(key, row) {
+    /// `auto_value` to that value.
+    pub fn accepts_after_checks(
+        &self,
+        key: &[u8],
+        row: &[u8],
+        auto_value: &mut Option<i64>,
+    ) -> bool {
+        match self.table.auto_value_of(key, row) {
             None if self.table.auto.is_some() => return false,
-            own => *number = (*number).max(own),
+            own => *auto_value = (*auto_value).max(own),
         }
         self.builder.is_short(row) && (self.table.checks.is_empty() || self.passes_checks(row))
     }
@@ -102,7 +107,7 @@ impl Tree {
     }
 
     /// Records `key` as the last one. The next key must be greater.
-    pub fn pass(&mut self, key: &KeyBuf) {
+    pub fn set_last_key(&mut self, key: &KeyBuf) {
         match &mut self.last_key {
             Some(last) => copy_key(last, key),
             none => *none = Some(key.clone()),

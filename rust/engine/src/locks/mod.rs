@@ -5,7 +5,7 @@
 //! ([`TxnLockSet`]), and the driver's [`LockWaker`], which is notified of grants outside the mutex.
 //!
 //! A step that must wait joins the queue and returns `Stop::WaitLock`. The driver retries the step when it is woken, or
-//! calls [`Engine::leave_lock`] on a timeout.
+//! calls [`Engine::cancel_lock_wait`] on a timeout.
 
 pub(crate) mod commit_gate;
 pub(crate) mod remote;
@@ -37,7 +37,7 @@ const LOCK_BATCH_MAX: usize = 1024;
 
 /// What to do about a row that another transaction has locked.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
-pub enum LockWaiting {
+pub enum LockWaitPolicy {
     /// Wait for it.
     #[default]
     Wait,
@@ -125,11 +125,11 @@ pub(crate) fn scratch_lock(name: &str) -> LockSpec {
 
 /// The outcome of taking a lock.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) enum Taken {
+pub(crate) enum Acquisition {
     /// The lock was newly acquired.
-    Now,
+    Acquired,
     /// The transaction already held the lock.
-    Before,
+    AlreadyHeld,
     /// Another transaction holds the lock, and the caller chose to skip it.
     Skipped,
 }
@@ -191,12 +191,12 @@ impl TxnLockSet {
         &mut self,
         (id, table): ((ObjectId, Lsn), LockSpec),
         row: LockSpec,
-        waiting: LockWaiting,
+        waiting: LockWaitPolicy,
         name: impl Fn() -> LockName,
-    ) -> Result<Taken, Stop> {
+    ) -> Result<Acquisition, Stop> {
         // `SKIP LOCKED` applies only to rows, so wait for the table's lock.
-        let for_table = if waiting == LockWaiting::Skip {
-            LockWaiting::Wait
+        let for_table = if waiting == LockWaitPolicy::Skip {
+            LockWaitPolicy::Wait
         } else {
             waiting
         };
@@ -220,14 +220,14 @@ impl TxnLockSet {
     pub fn take(
         &mut self,
         spec: LockSpec,
-        waiting: LockWaiting,
+        waiting: LockWaitPolicy,
         name: impl Fn() -> LockName,
-    ) -> Result<Taken, Stop> {
+    ) -> Result<Acquisition, Stop> {
         if let Some(remote) = &self.locks.remote {
             self.is_remote = true;
             return remote.take(self.txn, (spec, waiting), name);
         }
-        inject_bug!(LockNotKept => self.release_batch(None));
+        inject_bug!(LockReleasedEarly => self.release_batch(None));
         let (mut table, mut granted) = (self.locks.table.lock(), Vec::new());
         if let Some(earlier) = self.waiting.take_if(|earlier| *earlier != spec) {
             // The step that waited for `earlier` was abandoned, so leave that queue. Keep the lock if it was granted
@@ -240,7 +240,7 @@ impl TxnLockSet {
         }
         let is_new = self.waiting.is_some() || !table.holds(self.txn, spec);
         let queue_as: Option<&dyn Fn() -> LockName> =
-            (waiting == LockWaiting::Wait).then_some(&name);
+            (waiting == LockWaitPolicy::Wait).then_some(&name);
         let is_stopped =
             queue_as.is_some() && table.is_stopped(self.txn, spec) && commit_gate::stops(&name());
         let asked = if is_stopped {
@@ -248,7 +248,7 @@ impl TxnLockSet {
         } else if self.lock_ids.is_empty() && table.is_gated(self.txn, spec) {
             table.wait_at_gate(self.txn, spec, queue_as)
         } else {
-            table.ask(self.txn, spec, queue_as)
+            table.request(self.txn, spec, queue_as)
         };
         drop(table);
         self.locks.wake(&granted);
@@ -257,16 +257,16 @@ impl TxnLockSet {
                 self.waiting = None;
                 if is_new {
                     self.lock_ids.push(spec.lock_id);
-                    Ok(Taken::Now)
+                    Ok(Acquisition::Acquired)
                 } else {
-                    Ok(Taken::Before)
+                    Ok(Acquisition::AlreadyHeld)
                 }
             }
             RequestOutcome::Queued => {
                 self.waiting = Some(spec);
                 Err(Stop::WaitLock(LockWait { txn: self.txn }))
             }
-            RequestOutcome::Busy(_) if waiting == LockWaiting::Skip => Ok(Taken::Skipped),
+            RequestOutcome::Busy(_) if waiting == LockWaitPolicy::Skip => Ok(Acquisition::Skipped),
             RequestOutcome::Busy(holder) => {
                 let LockName { table, key } = name();
                 Err(EngineError::LockNotAvailable { table, key, holder }.into())
@@ -277,16 +277,16 @@ impl TxnLockSet {
 
     /// Takes locks in order until one is busy. Returns how many of `specs` are now held, and whether any is new. Takes
     /// none while the transaction waits for a lock or the commit gate is closed.
-    pub fn take_free(&mut self, specs: impl ExactSizeIterator<Item = LockSpec>) -> (usize, bool) {
-        self.take_free_unless(specs, LockTable::stops_commits)
+    pub fn try_acquire(&mut self, specs: impl ExactSizeIterator<Item = LockSpec>) -> (usize, bool) {
+        self.try_acquire_unless(specs, LockTable::stops_commits)
     }
 
-    /// As [`TxnLockSet::take_free`], for locks that the commit gate has already let through.
+    /// As [`TxnLockSet::try_acquire`], for locks that the commit gate has already let through.
     pub fn take_admitted(&mut self, specs: impl ExactSizeIterator<Item = LockSpec>) -> usize {
-        self.take_free_unless(specs, |_| false).0
+        self.try_acquire_unless(specs, |_| false).0
     }
 
-    fn take_free_unless(
+    fn try_acquire_unless(
         &mut self,
         specs: impl ExactSizeIterator<Item = LockSpec>,
         is_stopped: impl FnOnce(&LockTable) -> bool,
@@ -297,7 +297,7 @@ impl TxnLockSet {
                 self.take_new_grant(),
             );
         }
-        inject_bug!(LockNotKept => return (0, false));
+        inject_bug!(LockReleasedEarly => return (0, false));
         if self.waiting.is_some() {
             return (0, false);
         }
@@ -312,7 +312,7 @@ impl TxnLockSet {
             if self.lock_ids.is_empty() && table.is_gated(self.txn, spec) {
                 break;
             }
-            match table.take_free(self.txn, spec) {
+            match table.try_acquire(self.txn, spec) {
                 Some(true) => self.lock_ids.push(spec.lock_id),
                 Some(false) => {}
                 None => break,

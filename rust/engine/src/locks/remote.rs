@@ -14,11 +14,11 @@ use smallvec::SmallVec;
 
 use crate::error::{EngineError, Stop};
 use crate::lock_wait::{LockName, LockWait, TxnId};
-use crate::locks::{LockId, LockMode, LockSpec, LockWaiting, Taken};
+use crate::locks::{Acquisition, LockId, LockMode, LockSpec, LockWaitPolicy};
 use crate::sync::Mutex;
 
 /// The most locks that one request acquires in advance.
-const AHEAD_MAX: usize = 16 << 10;
+const ADVANCE_LOCKS_MAX: usize = 16 << 10;
 
 /// Carries requests to the sequencer, in order. It must not block. It may drop requests while there is no sequencer.
 pub trait LockChannel: Send + Sync {
@@ -56,7 +56,7 @@ impl LockRequest {
 pub(crate) enum LockAction {
     Take(Take),
     /// Cancels the wait, unless the lock was already granted. Holds the milliseconds waited, for the timeout error.
-    Leave(u64),
+    CancelWait(u64),
     Release,
 }
 
@@ -68,7 +68,7 @@ pub(crate) struct Take {
     /// wait.
     pub table: Option<LockSpec>,
     pub spec: LockSpec,
-    pub waiting: LockWaiting,
+    pub waiting: LockWaitPolicy,
     pub name: LockName,
     /// Locks that the statement needs next. They are taken in order for as long as they are free.
     pub ahead: Vec<LockId>,
@@ -159,9 +159,9 @@ impl RemoteLocks {
     pub(crate) fn take(
         &self,
         txn: TxnId,
-        asked: (LockSpec, LockWaiting),
+        asked: (LockSpec, LockWaitPolicy),
         name: impl Fn() -> LockName,
-    ) -> Result<Taken, Stop> {
+    ) -> Result<Acquisition, Stop> {
         loop {
             if let Some(taken) = self.request(txn, None, asked, &name)? {
                 return Ok(taken);
@@ -174,9 +174,9 @@ impl RemoteLocks {
         &self,
         txn: TxnId,
         table: LockSpec,
-        asked: (LockSpec, LockWaiting),
+        asked: (LockSpec, LockWaitPolicy),
         name: impl Fn() -> LockName,
-    ) -> Result<Option<Taken>, Stop> {
+    ) -> Result<Option<Acquisition>, Stop> {
         let needs_own_request = self.txns.lock().get(&txn).is_some_and(|locks| {
             let is_open = locks
                 .open
@@ -195,9 +195,9 @@ impl RemoteLocks {
         &self,
         txn: TxnId,
         table: Option<LockSpec>,
-        (spec, waiting): (LockSpec, LockWaiting),
+        (spec, waiting): (LockSpec, LockWaitPolicy),
         name: impl Fn() -> LockName,
-    ) -> Result<Option<Taken>, Stop> {
+    ) -> Result<Option<Acquisition>, Stop> {
         let mut txns = self.txns.lock();
         let locks = txns.entry(txn).or_default();
         let is_same = |open: &OpenRequest| (open.take.spec, open.take.waiting) == (spec, waiting);
@@ -208,14 +208,14 @@ impl RemoteLocks {
                 .ok_or(Stop::WaitLock(LockWait { txn }))?;
             locks.open = None;
             return match outcome {
-                Outcome::Granted(_) => Ok(Some(Taken::Now)),
-                Outcome::Skipped => Ok(Some(Taken::Skipped)),
+                Outcome::Granted(_) => Ok(Some(Acquisition::Acquired)),
+                Outcome::Skipped => Ok(Some(Acquisition::Skipped)),
                 Outcome::TableBusy => Ok(None),
                 Outcome::Failed(error) => Err(Stop::Failed(*error)),
             };
         }
         if locks.has(spec) {
-            return Ok(Some(Taken::Before));
+            return Ok(Some(Acquisition::AlreadyHeld));
         }
         locks.requests += 1;
         let is_next = |first: &LockId| *first == spec.lock_id;
@@ -236,7 +236,7 @@ impl RemoteLocks {
                     .for_each(|spec| note_granted(&mut locks.granted, *spec));
                 locks.expected.clear();
                 locks.has_new_grant = true;
-                return Ok(Some(Taken::Now));
+                return Ok(Some(Acquisition::Acquired));
             }
         }
         let name = name();
@@ -281,7 +281,7 @@ impl RemoteLocks {
         }
         locks.expected = lock_ids
             .filter(|lock_id| !has(lock_id))
-            .take(AHEAD_MAX)
+            .take(ADVANCE_LOCKS_MAX)
             .collect();
         held
     }
@@ -343,7 +343,7 @@ impl RemoteLocks {
             .and_then(|locks| locks.open.as_mut());
         if let Some(open) = open.filter(|open| open.outcome.is_none() && open.left.is_none()) {
             open.left = Some(waited_ms);
-            self.send(wait.txn, LockAction::Leave(waited_ms));
+            self.send(wait.txn, LockAction::CancelWait(waited_ms));
         }
     }
 
@@ -354,7 +354,7 @@ impl RemoteLocks {
             return;
         };
         if locks.open.take().is_some() {
-            self.send(wait.txn, LockAction::Leave(0));
+            self.send(wait.txn, LockAction::CancelWait(0));
         }
     }
 
@@ -394,7 +394,7 @@ impl RemoteLocks {
             if let Some(open) = locks.open.as_ref().filter(|open| open.outcome.is_none()) {
                 self.send(*txn, LockAction::Take(open.take.clone()));
                 if let Some(waited_ms) = open.left {
-                    self.send(*txn, LockAction::Leave(waited_ms));
+                    self.send(*txn, LockAction::CancelWait(waited_ms));
                 }
             }
         }
@@ -406,7 +406,7 @@ impl RemoteLocks {
         for (txn, locks) in self.txns.lock().iter_mut() {
             if let Some(open) = locks.open.as_mut().filter(|open| open.outcome.is_none()) {
                 open.outcome = Some(Outcome::Failed(Box::new(error.clone())));
-                self.send(*txn, LockAction::Leave(0));
+                self.send(*txn, LockAction::CancelWait(0));
                 failed.push(*txn);
             }
         }

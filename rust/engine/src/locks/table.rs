@@ -190,7 +190,7 @@ pub(crate) struct LockTable {
 impl LockTable {
     /// Requests a lock. If it is busy, the request is queued only when `name` is given. Repeating a queued request
     /// keeps its position.
-    pub fn ask(
+    pub fn request(
         &mut self,
         txn: TxnId,
         spec: LockSpec,
@@ -303,7 +303,7 @@ impl LockTable {
     fn open_gate(&mut self, granted: &mut Vec<TxnId>) {
         for (txn, spec) in std::mem::take(&mut self.at_gate) {
             if let Some(wait) = self.waits.remove(&txn)
-                && self.ask(txn, spec, Some(&|| wait.name.clone())) == RequestOutcome::Granted
+                && self.request(txn, spec, Some(&|| wait.name.clone())) == RequestOutcome::Granted
             {
                 granted.push(txn);
             }
@@ -311,13 +311,13 @@ impl LockTable {
     }
 
     /// Tries to take a lock without waiting. Returns `None` if it is busy, and otherwise whether it was newly acquired.
-    pub fn take_free(&mut self, txn: TxnId, spec: LockSpec) -> Option<bool> {
+    pub fn try_acquire(&mut self, txn: TxnId, spec: LockSpec) -> Option<bool> {
         if let Entry::Vacant(free) = self.locks.entry(spec.lock_id) {
             free.insert(Lock::new(txn, spec.mode));
             return Some(true);
         }
         let is_new = !self.holds(txn, spec);
-        (self.ask(txn, spec, None) == RequestOutcome::Granted).then_some(is_new)
+        (self.request(txn, spec, None) == RequestOutcome::Granted).then_some(is_new)
     }
 
     /// Reserves capacity for `locks` more locks.

@@ -27,7 +27,7 @@ enum Step {
         txn: u64,
         spec: LockSpec,
     },
-    Leave {
+    CancelWait {
         txn: u64,
     },
     Release {
@@ -43,7 +43,7 @@ fn steps() -> impl Strategy<Value = Vec<Step>> {
     let step = prop_oneof![
         8 => (0..6u64, spec(), prop::bool::weighted(0.8)).prop_map(|(txn, spec, waits)| Step::Ask { txn, spec, waits }),
         2 => (0..6u64, spec()).prop_map(|(txn, spec)| Step::TakeFree { txn, spec }),
-        1 => (0..6u64).prop_map(|txn| Step::Leave { txn }),
+        1 => (0..6u64).prop_map(|txn| Step::CancelWait { txn }),
         2 => (0..6u64).prop_map(|txn| Step::Release { txn }),
     ];
     prop::collection::vec(step, 1..80)
@@ -156,12 +156,12 @@ proptest! {
                     let named = || name(spec.lock_id);
                     let queue_as: Option<&dyn Fn() -> LockName> = waits.then_some(&named);
                     let after = model.asked(txn, spec);
-                    match (table.ask(TxnId(txn), spec, queue_as), after.wait_of(txn)) {
+                    match (table.request(TxnId(txn), spec, queue_as), after.wait_of(txn)) {
                         (RequestOutcome::Granted, None) => model = after,
                         (RequestOutcome::Busy(by), Some((_, blockers))) => prop_assert!(!waits && blockers.contains(&by.0)),
                         (RequestOutcome::Queued, Some(_)) => {
                             prop_assert!(waits && !after.waits_for_itself(txn));
-                            prop_assert_eq!(table.ask(TxnId(txn), spec, queue_as), RequestOutcome::Queued);
+                            prop_assert_eq!(table.request(TxnId(txn), spec, queue_as), RequestOutcome::Queued);
                             model = after;
                         }
                         (RequestOutcome::Deadlock(cycle), Some(_)) => {
@@ -178,12 +178,12 @@ proptest! {
                 Step::TakeFree { txn, spec } => {
                     let after = model.asked(txn, spec);
                     let is_free = after.wait_of(txn).is_none();
-                    prop_assert_eq!(table.take_free(TxnId(txn), spec), is_free.then_some(!model.holds(txn, spec)));
+                    prop_assert_eq!(table.try_acquire(TxnId(txn), spec), is_free.then_some(!model.holds(txn, spec)));
                     if is_free {
                         model = after;
                     }
                 }
-                Step::Leave { txn } => {
+                Step::CancelWait { txn } => {
                     match (table.leave(TxnId(txn), &mut granted), model.wait_of(txn)) {
                         (Some((lock, by)), Some((lock_id, blockers))) => prop_assert!(lock == name(lock_id) && blockers.contains(&by.0)),
                         (left, wait) => prop_assert!(left.is_none() && wait.is_none()),
@@ -213,20 +213,20 @@ fn a_deadlock_of_three_names_each_edge() {
     let mut table = LockTable::default();
     for txn in 1..=3 {
         assert_eq!(
-            table.ask(TxnId(txn), LockSpec::exclusive(txn), None),
+            table.request(TxnId(txn), LockSpec::exclusive(txn), None),
             RequestOutcome::Granted
         );
     }
     assert_eq!(
-        table.ask(TxnId(1), LockSpec::exclusive(2), Some(&|| name(2))),
+        table.request(TxnId(1), LockSpec::exclusive(2), Some(&|| name(2))),
         RequestOutcome::Queued
     );
     assert_eq!(
-        table.ask(TxnId(2), LockSpec::exclusive(3), Some(&|| name(3))),
+        table.request(TxnId(2), LockSpec::exclusive(3), Some(&|| name(3))),
         RequestOutcome::Queued
     );
     let RequestOutcome::Deadlock(circle) =
-        table.ask(TxnId(3), LockSpec::exclusive(1), Some(&|| name(1)))
+        table.request(TxnId(3), LockSpec::exclusive(1), Some(&|| name(1)))
     else {
         panic!("expected a deadlock");
     };

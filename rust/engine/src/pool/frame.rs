@@ -21,7 +21,7 @@ const HOT_TAIL_MIN: usize = 3;
 
 /// A frame's tail (its redo between base and head) is trimmed as soon as possible once it has this many records. The
 /// head of a continuously updated page is never durable, so the tail would otherwise grow without bound.
-pub(super) const TAIL_CUT_AT: usize = 64;
+pub(super) const TAIL_TRIM_RECORDS: usize = 64;
 
 /// The most redo to buffer for a page without a head. It covers the changes to a hot page during one fetch.
 const UNAPPLIED_BYTES_MAX: usize = 256 << 10;
@@ -152,7 +152,7 @@ impl Frame {
     }
 
     /// Caches an older version. If `old` is full, evicts the version whose range ends first.
-    pub fn keep(&mut self, page: Arc<Page>, upto: Lsn) {
+    pub fn cache_old_version(&mut self, page: Arc<Page>, upto: Lsn) {
         if let Some(same) = self
             .old
             .iter_mut()
@@ -241,7 +241,7 @@ impl Frame {
 
     /// Considers a former head that is not durable yet as `recent`, and trims a long tail.
     fn note_recent(&mut self, version: Arc<Page>, vdl: Lsn) {
-        let is_long = self.tail.len() >= TAIL_CUT_AT;
+        let is_long = self.tail.len() >= TAIL_TRIM_RECORDS;
         if let Some(base) = self.recent.take_if(|recent| is_long && recent.lsn() <= vdl) {
             self.tail.drop_upto(base.lsn());
             self.base = Some(base);
@@ -261,7 +261,7 @@ impl Frame {
 
     fn take_recent(&mut self) -> Option<(Page, Vec<Record>)> {
         let since = &self.tail[self.tail.count_upto(self.recent.as_ref()?.lsn())..];
-        if self.tail.len() >= TAIL_CUT_AT || !is_quick_to_replay(since) {
+        if self.tail.len() >= TAIL_TRIM_RECORDS || !is_quick_to_replay(since) {
             return None;
         }
         Some((take_unshared(&mut self.recent)?, since.to_vec()))
@@ -328,8 +328,8 @@ impl Frame {
     }
 }
 
-/// Takes ownership of the version in `place`, unless a reader also holds it.
-fn take_unshared(place: &mut Option<Arc<Page>>) -> Option<Page> {
-    let taken = Arc::try_unwrap(place.take()?);
-    taken.map_err(|shared| *place = Some(shared)).ok()
+/// Takes ownership of the version in `cached`, unless a reader also holds it.
+fn take_unshared(cached: &mut Option<Arc<Page>>) -> Option<Page> {
+    let taken = Arc::try_unwrap(cached.take()?);
+    taken.map_err(|shared| *cached = Some(shared)).ok()
 }

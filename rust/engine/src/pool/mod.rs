@@ -186,7 +186,9 @@ impl Pool {
             } => {
                 slot.hits.fetch_add(1, Ordering::Relaxed);
                 let version = self.rebuild(page, base, &records)?;
-                slot.shard.write().keep(page, at, version.clone(), upto);
+                slot.shard
+                    .write()
+                    .cache_old_version(page, at, version.clone(), upto);
                 Ok(version)
             }
             Lookup::Miss => {

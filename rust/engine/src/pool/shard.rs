@@ -12,9 +12,9 @@ use crate::error::EngineError;
 
 /// The number of evictable frames to keep when unevictable ones fill the whole budget.
 const KEEP_MIN: usize = 12;
-/// An over-budget shard with more frames than this is swept again only after growing by 1/[`SLACK_PART`].
+/// An over-budget shard with more frames than this is swept again only after growing by 1/[`SLACK_DIVISOR`].
 const SLACK_FRAMES_MIN: usize = 96;
-const SLACK_PART: usize = 16;
+const SLACK_DIVISOR: usize = 16;
 
 /// An older version with the records that lead to the head.
 pub(super) type Base = (Page, Vec<Record>);
@@ -39,7 +39,7 @@ pub(super) struct Shard {
     bytes: usize,
     bytes_max: usize,
     /// Whether the last eviction sweep ended over budget.
-    starved: bool,
+    is_over_budget: bool,
     /// The VDL at the last sweep and the bytes that it left. Cleared when a page is unpinned.
     swept: Option<(Lsn, usize)>,
     /// An upper bound on the LSN of every page of this shard that has no cached head, except those in `superseded`.
@@ -137,9 +137,9 @@ impl Shard {
     }
 
     /// Caches an older version, if the page still has a frame.
-    pub fn keep(&mut self, page: PageId, at: Lsn, version: Arc<Page>, upto: Lsn) {
+    pub fn cache_old_version(&mut self, page: PageId, at: Lsn, version: Arc<Page>, upto: Lsn) {
         if self.check(at).is_ok() && self.index.contains_key(&page) {
-            self.change(page, |frame| frame.keep(version, upto));
+            self.change(page, |frame| frame.cache_old_version(version, upto));
         }
     }
 
@@ -158,7 +158,7 @@ impl Shard {
             Some(head) if head.lsn() <= at => {}
             None if at >= floor => frame.set_head(version),
             _ => {
-                frame.keep(version.clone(), at);
+                frame.cache_old_version(version.clone(), at);
                 frame.catch_up(&version);
             }
         });
@@ -253,7 +253,7 @@ impl Shard {
         self.index.clear();
         self.frames.clear();
         self.superseded.clear();
-        (self.hand, self.bytes, self.starved) = (0, 0, false);
+        (self.hand, self.bytes, self.is_over_budget) = (0, 0, false);
         self.floor = floor;
     }
 
@@ -286,14 +286,16 @@ impl Shard {
         // Skip the sweep if the last one failed and little has changed. A large commit adds many unevictable pages, and
         // sweeping once for each would take quadratic time.
         let is_futile = |(swept_at, left): (Lsn, usize)| {
-            swept_at == vdl && self.bytes < left + left / SLACK_PART
+            swept_at == vdl && self.bytes < left + left / SLACK_DIVISOR
         };
-        if self.starved && self.frames.len() > SLACK_FRAMES_MIN && self.swept.is_some_and(is_futile)
+        if self.is_over_budget
+            && self.frames.len() > SLACK_FRAMES_MIN
+            && self.swept.is_some_and(is_futile)
         {
             return;
         }
         let (first_round, mut steps) = (self.frames.len(), 0);
-        let mut spare = if self.starved {
+        let mut spare = if self.is_over_budget {
             self.droppable(vdl).saturating_sub(KEEP_MIN)
         } else {
             usize::MAX
@@ -325,7 +327,7 @@ impl Shard {
             self.bytes = self.bytes + frame.weight() - frame.recharge();
             self.hand += 1;
         }
-        self.starved = self.bytes > self.bytes_max;
+        self.is_over_budget = self.bytes > self.bytes_max;
         self.swept = Some((vdl, self.bytes));
     }
 

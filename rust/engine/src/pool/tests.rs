@@ -5,7 +5,7 @@ use std::sync::Arc;
 use aurora_page::{Lsn, Page, PageId, VolumeId};
 use aurora_redo::{Op, Record, apply};
 
-use super::frame::TAIL_CUT_AT;
+use super::frame::TAIL_TRIM_RECORDS;
 use super::{PAGES_MIN, Pool};
 use crate::error::Stop;
 
@@ -219,7 +219,7 @@ fn a_page_that_is_not_what_was_asked_for_is_refused() {
 /// that memory.
 #[test]
 fn a_page_whose_head_is_never_durable_keeps_a_short_tail() {
-    for in_flight in [2, 16, 3 * TAIL_CUT_AT] {
+    for in_flight in [2, 16, 3 * TAIL_TRIM_RECORDS] {
         let (pool, mut versions) = (
             Pool::new(0, 8 * BYTES, Lsn(0)),
             vec![Page::empty(ID, 8 * BYTES)],
@@ -236,7 +236,7 @@ fn a_page_whose_head_is_never_durable_keeps_a_short_tail() {
             vec![format.clone()],
             Lsn(0),
         );
-        let bytes_max = 8 * 8 * BYTES + 2 * (TAIL_CUT_AT + in_flight) * format.weight();
+        let bytes_max = 8 * 8 * BYTES + 2 * (TAIL_TRIM_RECORDS + in_flight) * format.weight();
         let lsn = |n: usize| Lsn(n as u64 + 1);
         for n in 1..2_000_usize {
             let durable = n.saturating_sub(in_flight);

@@ -313,19 +313,19 @@ impl Cursor {
     /// The next rows; `None` at the end. The cursor keeps its position across a stop.
     pub fn next_block<V: Volume>(&mut self, engine: &Engine<V>) -> Attempt<Option<Block>> {
         while !self.done {
-            let piece = self.next_piece(engine)?;
+            let leaf_slice = self.next_leaf_slice(engine)?;
             // Everything that can return a stop runs before the position advances.
-            let own = self.own_within(&piece.fences);
-            let is_old = piece.page.schema_version() != self.table.schema.version;
+            let own = self.own_within(&leaf_slice.fences);
+            let is_old = leaf_slice.page.schema_version() != self.table.schema.version;
             let mut rows = if own.is_empty() && !is_old {
                 Rows::Leaf {
-                    page: piece.page.clone(),
-                    ranks: piece.ranks.clone(),
+                    page: leaf_slice.page.clone(),
+                    ranks: leaf_slice.ranks.clone(),
                 }
             } else {
-                Rows::Merged(self.merge(&piece, &self.own[own])?)
+                Rows::Merged(self.merge(&leaf_slice, &self.own[own])?)
             };
-            let (low, high) = self.within(&piece.fences);
+            let (low, high) = self.within(&leaf_slice.fences);
             let mut read = self.reads.is_some().then(|| ReadRange {
                 table: self.table.clone(),
                 low: low.cloned(),
@@ -341,7 +341,7 @@ impl Cursor {
             }
             self.left -= rows.len();
             self.ahead.expected = self.ahead.expected.saturating_sub(rows.len());
-            self.advance(piece.fences);
+            self.advance(leaf_slice.fences);
             self.done |= self.left == 0;
             let block = Block {
                 rows,
@@ -360,17 +360,17 @@ impl Cursor {
     }
 
     /// Reads the next leaf. After the first cache miss, also prefetches the following leaves.
-    fn next_piece<V: Volume>(&mut self, engine: &Engine<V>) -> Attempt<LeafSlice> {
-        let piece = self.piece(engine);
-        match &piece {
-            Ok(piece) => self.ahead.leaf_rows = piece.ranks.len().max(1),
+    fn next_leaf_slice<V: Volume>(&mut self, engine: &Engine<V>) -> Attempt<LeafSlice> {
+        let leaf_slice = self.leaf_slice(engine);
+        match &leaf_slice {
+            Ok(leaf_slice) => self.ahead.leaf_rows = leaf_slice.ranks.len().max(1),
             Err(Stop::NeedPage { .. }) => self.ahead.is_cold = true,
             Err(_) => {}
         }
         if self.ahead.is_cold {
             self.prefetch_next_leaves(engine);
         }
-        piece
+        leaf_slice
     }
 
     fn prefetch_next_leaves<V: Volume>(&self, engine: &Engine<V>) {
@@ -403,7 +403,7 @@ impl Cursor {
         }
     }
 
-    fn piece<V: Volume>(&self, engine: &Engine<V>) -> Attempt<LeafSlice> {
+    fn leaf_slice<V: Volume>(&self, engine: &Engine<V>) -> Attempt<LeafSlice> {
         let view = engine.view_of(&self.point);
         let mut newest = Lsn::NONE;
         let choose = |inner: &InnerRef<'_>| self.next_child(inner);
@@ -437,29 +437,29 @@ impl Cursor {
 
     fn own_within(&self, fences: &Fences) -> Range<usize> {
         let (low, high) = self.within(fences);
-        let place = |key: &KeyBuf| self.own.partition_point(|(own, _)| own < key);
-        let start = low.map_or(0, place);
-        start..high.map_or(self.own.len(), place).max(start)
+        let position = |key: &KeyBuf| self.own.partition_point(|(own, _)| own < key);
+        let start = low.map_or(0, position);
+        start..high.map_or(self.own.len(), position).max(start)
     }
 
     /// Merges the leaf's rows with the transaction's buffered changes, in scan order.
-    fn merge(&self, piece: &LeafSlice, own: &[(KeyBuf, Write)]) -> Attempt<Vec<RowView>> {
-        let leaf = LeafRef::new(&piece.page)?;
-        let map = column_map(&self.table, &piece.page, &leaf)?.map(Arc::new);
+    fn merge(&self, leaf_slice: &LeafSlice, own: &[(KeyBuf, Write)]) -> Attempt<Vec<RowView>> {
+        let leaf = LeafRef::new(&leaf_slice.page)?;
+        let map = column_map(&self.table, &leaf_slice.page, &leaf)?.map(Arc::new);
         let stored =
-            |rank: usize| RowView::mapped(piece.page.clone(), leaf.slot(rank), map.as_ref());
+            |rank: usize| RowView::mapped(leaf_slice.page.clone(), leaf.slot(rank), map.as_ref());
         let (mut rows, mut rank) = (
-            Vec::with_capacity(piece.ranks.len() + own.len()),
-            piece.ranks.start,
+            Vec::with_capacity(leaf_slice.ranks.len() + own.len()),
+            leaf_slice.ranks.start,
         );
         for (key, write) in own {
             let found = leaf.search(key);
-            let place = found.unwrap_or_else(|place| place);
-            rows.extend((rank..place.max(rank)).map(stored));
-            rank = place.max(rank) + usize::from(found.is_ok());
+            let position = found.unwrap_or_else(|position| position);
+            rows.extend((rank..position.max(rank)).map(stored));
+            rank = position.max(rank) + usize::from(found.is_ok());
             rows.extend(merged(&self.table, found.ok().map(stored), write)?);
         }
-        rows.extend((rank..piece.ranks.end).map(stored));
+        rows.extend((rank..leaf_slice.ranks.end).map(stored));
         if self.reverse {
             rows.reverse();
         }

@@ -16,7 +16,7 @@ use crate::storage::btree::{LEVELS_MAX, Pages, too_deep, tree_page};
 
 /// A leaf that overlaps the key range.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct LeafPlace {
+pub struct LeafInRange {
     /// The page.
     pub page: PageId,
     /// Whether the leaf is at an end of the range, and so may hold rows outside [`LeafWalk::range`].
@@ -37,7 +37,7 @@ pub struct LeafWalk {
 
 /// The leaves of the range under one inner page.
 struct Found {
-    leaves: Vec<LeafPlace>,
+    leaves: Vec<LeafInRange>,
     /// The first key of the next inner page; `None` at the end of the tree.
     upper: Option<KeyBuf>,
 }
@@ -73,7 +73,7 @@ impl LeafWalk {
     pub fn next_leaves<V: Volume>(
         &mut self,
         engine: &Engine<V>,
-    ) -> Attempt<Option<Vec<LeafPlace>>> {
+    ) -> Attempt<Option<Vec<LeafInRange>>> {
         if self.done {
             return Ok(None);
         }
@@ -111,7 +111,7 @@ impl LeafWalk {
             if page.kind() == PageKind::Leaf {
                 self.point.note(newest);
                 let is_cut = self.low.is_some() || self.high.is_some();
-                let leaves = vec![LeafPlace { page: id, is_cut }];
+                let leaves = vec![LeafInRange { page: id, is_cut }];
                 return Ok(Found {
                     leaves,
                     upper: None,
@@ -138,7 +138,7 @@ impl LeafWalk {
         inner: &InnerRef<'_>,
         first: usize,
         upper: Option<&KeyBuf>,
-    ) -> Vec<LeafPlace> {
+    ) -> Vec<LeafInRange> {
         let is_first = self.next.is_none();
         let begins_before_high = |pos: usize| {
             pos == first
@@ -158,7 +158,7 @@ impl LeafWalk {
         };
         (first..=inner.len())
             .take_while(|pos| begins_before_high(*pos))
-            .map(|pos| LeafPlace {
+            .map(|pos| LeafInRange {
                 page: inner.child(pos),
                 is_cut: (is_first && pos == first && self.low.is_some()) || ends_after_high(pos),
             })

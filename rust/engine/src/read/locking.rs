@@ -8,7 +8,9 @@ use aurora_proto::Volume;
 use crate::engine::Engine;
 use crate::error::{Attempt, EngineError};
 use crate::lock_wait::{LockName, LockWait};
-use crate::locks::{LockEntry, LockMode, LockSpec, LockWaiting, LockWaker, Taken, table_lock};
+use crate::locks::{
+    Acquisition, LockEntry, LockMode, LockSpec, LockWaitPolicy, LockWaker, table_lock,
+};
 use crate::read::merged;
 use crate::schema::table::Table;
 use crate::storage::btree::descend;
@@ -48,7 +50,7 @@ impl<V: Volume> Engine<V> {
         txn: &mut Txn,
         table: &Arc<Table>,
         key: &[u8],
-        waiting: LockWaiting,
+        waiting: LockWaitPolicy,
     ) -> Attempt<Option<RowView>> {
         self.get_locked(txn, table, key, (LockMode::Exclusive, waiting))
     }
@@ -59,10 +61,10 @@ impl<V: Volume> Engine<V> {
         txn: &mut Txn,
         table: &Arc<Table>,
         key: &[u8],
-        how: (LockMode, LockWaiting),
+        how: (LockMode, LockWaitPolicy),
     ) -> Attempt<Option<RowView>> {
         self.prepare(txn, table, "get for update")?;
-        if self.lock_as(txn, table, key, how)? == Taken::Skipped {
+        if self.lock_as(txn, table, key, how)? == Acquisition::Skipped {
             return Ok(None);
         }
         self.current(txn, table, key)
@@ -76,9 +78,9 @@ impl<V: Volume> Engine<V> {
             return Ok(false);
         }
         let (spec, name) = row_lock(table, key, LockMode::Share);
-        let taken = txn.locks.take(spec, LockWaiting::Wait, name)?;
+        let taken = txn.locks.take(spec, LockWaitPolicy::Wait, name)?;
         self.refresh_after_lock(txn, taken);
-        Ok(taken == Taken::Now)
+        Ok(taken == Acquisition::Acquired)
     }
 
     /// Locks a table's name until the transaction ends, whether or not there is such a table.
@@ -87,7 +89,7 @@ impl<V: Volume> Engine<V> {
         txn: &mut Txn,
         name: &str,
         mode: LockMode,
-        waiting: LockWaiting,
+        waiting: LockWaitPolicy,
     ) -> Attempt<()> {
         let taken = self.take_table_lock(txn, name, mode, waiting)?;
         self.refresh_after_lock(txn, taken);
@@ -97,7 +99,7 @@ impl<V: Volume> Engine<V> {
     /// Takes an intention lock on a table, which blocks other transactions' schema changes. Does not advance the
     /// snapshot.
     pub fn hold_table(&self, txn: &mut Txn, name: &str) -> Attempt<()> {
-        self.take_table_lock(txn, name, LockMode::Write, LockWaiting::Wait)
+        self.take_table_lock(txn, name, LockMode::Write, LockWaitPolicy::Wait)
             .map(drop)
     }
 
@@ -106,13 +108,13 @@ impl<V: Volume> Engine<V> {
         txn: &mut Txn,
         name: &str,
         mode: LockMode,
-        waiting: LockWaiting,
-    ) -> Attempt<Taken> {
+        waiting: LockWaitPolicy,
+    ) -> Attempt<Acquisition> {
         txn.check_writable("lock table")
             .map_err(|error| self.with_writer(error))?;
         self.check_keeps_locks(txn)?;
         if mode == LockMode::Write && txn.borrowed.iter().any(|table| table == name) {
-            return Ok(Taken::Before);
+            return Ok(Acquisition::AlreadyHeld);
         }
         let named = || LockName {
             table: name.to_owned(),
@@ -128,8 +130,8 @@ impl<V: Volume> Engine<V> {
         txn: &mut Txn,
         table: &Table,
         key: &[u8],
-        waiting: LockWaiting,
-    ) -> Attempt<Taken> {
+        waiting: LockWaitPolicy,
+    ) -> Attempt<Acquisition> {
         self.lock_as(txn, table, key, (LockMode::Exclusive, waiting))
     }
 
@@ -139,11 +141,11 @@ impl<V: Volume> Engine<V> {
         txn: &mut Txn,
         table: &Table,
         key: &[u8],
-        (mode, waiting): (LockMode, LockWaiting),
-    ) -> Attempt<Taken> {
+        (mode, waiting): (LockMode, LockWaitPolicy),
+    ) -> Attempt<Acquisition> {
         self.check_keeps_locks(txn)?;
         if txn.has_drafted(table) {
-            return Ok(Taken::Before);
+            return Ok(Acquisition::AlreadyHeld);
         }
         let (row, name) = row_lock(table, key, mode);
         // An index entry needs no table lock, because locking its row has already taken one.
@@ -174,9 +176,9 @@ impl<V: Volume> Engine<V> {
 
     /// After a new lock, advances the snapshot past the previous holder's commit, if the snapshot may still move.
     #[inline]
-    fn refresh_after_lock(&self, txn: &mut Txn, taken: Taken) {
-        let handed = txn.locks.take_new_grant();
-        if (taken == Taken::Now || handed) && txn.reads_newest() {
+    fn refresh_after_lock(&self, txn: &mut Txn, taken: Acquisition) {
+        let has_new_grant = txn.locks.take_new_grant();
+        if (taken == Acquisition::Acquired || has_new_grant) && txn.reads_newest() {
             self.refresh_snapshot(txn);
         }
     }
@@ -197,7 +199,7 @@ impl<V: Volume> Engine<V> {
             txn.locks.expect(lock_ids);
             return 0;
         }
-        let (locked, is_new) = txn.locks.take_free(lock_ids.map(LockSpec::exclusive));
+        let (locked, is_new) = txn.locks.try_acquire(lock_ids.map(LockSpec::exclusive));
         if is_new && txn.reads_newest() {
             self.refresh_snapshot(txn);
         }
@@ -339,7 +341,7 @@ impl<V: Volume> Engine<V> {
     }
 
     /// Cancels a lock wait, and returns the timeout error. Returns `None` if the lock was granted after all.
-    pub fn leave_lock(&self, wait: &LockWait, waited_ms: u64) -> Option<EngineError> {
+    pub fn cancel_lock_wait(&self, wait: &LockWait, waited_ms: u64) -> Option<EngineError> {
         let mut granted = Vec::new();
         let left = self.locks.table.lock().leave(wait.txn, &mut granted);
         self.locks.wake(&granted);

@@ -141,11 +141,11 @@ impl<V: Volume> Engine<V> {
     /// Reads an overflow value at a read point at which a row refers to it. Each call starts over, so keep an
     /// [`OverflowReader`] for values that may exceed the cache.
     pub fn read_overflow(&self, at: Lsn, reference: OverflowRef) -> Attempt<Vec<u8>> {
-        self.read_overflow_on(&mut OverflowReader::new(reference, at))
+        self.resume_overflow_read(&mut OverflowReader::new(reference, at))
     }
 
     /// Resumes reading an overflow value.
-    pub fn read_overflow_on(&self, reader: &mut OverflowReader) -> Attempt<Vec<u8>> {
+    pub fn resume_overflow_read(&self, reader: &mut OverflowReader) -> Attempt<Vec<u8>> {
         reader.read(&self.pool, self.volume.fetchable())
     }
 }

@@ -96,23 +96,23 @@ impl<V: Volume> Engine<V> {
 ///
 /// A concurrent commit may be publishing its pages, so a path can mix old and new versions. The result is only used to
 /// choose pages to fetch.
-struct Search<'v> {
+struct MissingPageSearch<'v> {
     heads: View<'v>,
     missing: Vec<PageId>,
     /// Where the last descent ended. Keys are sorted, so the next descent often ends there too.
-    last: Option<Reached>,
+    last: Option<DescentResult>,
     /// Bounds the walk of an overflow chain, because a mix of old and new page versions may form a cycle.
     chain_pages_max: u64,
 }
 
 /// The result of a descent: the leaf, or `None` if a page was missing, and the key range that leads to the same page.
-struct Reached {
+struct DescentResult {
     tree: ObjectId,
     keys: Fences,
     leaf: Option<Arc<Page>>,
 }
 
-impl Reached {
+impl DescentResult {
     fn has(&self, tree: &Table, key: &[u8]) -> bool {
         let Fences { lower, upper } = &self.keys;
         self.tree == tree.id
@@ -121,7 +121,7 @@ impl Reached {
     }
 }
 
-impl Search<'_> {
+impl MissingPageSearch<'_> {
     /// Records a missing page. Other errors are ignored: if they are real, the commit finds them under the lock.
     fn note<T>(&mut self, step: Attempt<T>) -> Option<T> {
         match step {
@@ -141,7 +141,7 @@ impl Search<'_> {
             let choose = |inner: &InnerRef<'_>| inner.child_for(key).0;
             let leaf = descend_within(&self.heads, tree, choose, &mut Lsn::default(), &mut keys);
             let (tree, leaf) = (tree.id, self.note(leaf));
-            self.last = Some(Reached { tree, keys, leaf });
+            self.last = Some(DescentResult { tree, keys, leaf });
         }
         self.last.as_ref()?.leaf.clone()
     }
@@ -191,7 +191,7 @@ fn values_read(
     let Ok(rank) = leaf.search(key) else {
         return Vec::new();
     };
-    let first = |column: usize| Some(outside(leaf.value_at(rank, column))?.first);
+    let first = |column: usize| Some(overflow_ref(leaf.value_at(rank, column))?.first);
     match write {
         Write::Update { changes, .. } if !is_logged => {
             let changed = changes.iter().map(|(column, _)| usize::from(*column));
@@ -279,7 +279,7 @@ impl<V: Volume> Engine<V> {
     /// The first missing page on the path to each key that the commit needs. Pages below those are not known yet.
     fn missing_for(&self, txn: &Txn) -> Vec<PageId> {
         let (mut search, writes, probes) = (self.search(), &txn.writes, &*txn.probes.lock());
-        let is_logged = txn.has_missed_image.load(Ordering::Relaxed);
+        let is_logged = txn.has_before_image_miss.load(Ordering::Relaxed);
         // Skip the rows if an earlier attempt listed index and foreign key lookups (probes): it already had the rows'
         // pages.
         for table in writes.applied_tables().filter(|_| probes.is_empty()) {
@@ -309,8 +309,8 @@ impl<V: Volume> Engine<V> {
         self.still_missing(search.missing)
     }
 
-    fn search(&self) -> Search<'_> {
-        Search {
+    fn search(&self) -> MissingPageSearch<'_> {
+        MissingPageSearch {
             heads: self.view(Lsn::MAX),
             missing: Vec::new(),
             last: None,

@@ -18,7 +18,7 @@ use crate::txn::{Commit, Txn};
 
 /// The oldest read points of a follower. The sequencer holds them on its behalf.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
-pub struct OldestPoints {
+pub struct OldestReadPoints {
     pub(crate) reader: Lsn,
     pub(crate) writer: Lsn,
 }
@@ -53,10 +53,10 @@ impl<V: Volume> Engine<V> {
         }
         conflicts.note(&update.keys, lsn);
         conflicts.trim(oldest);
-        for (id, number) in update.numbers {
-            self.pass_reserved_number(id, number);
+        for (id, number) in update.auto_values {
+            self.advance_within_reserved_range(id, number);
         }
-        for id in &update.renumbered {
+        for id in &update.reset_counters {
             self.sequences.lock().remove(id);
         }
         if let Some(writer) = update.writer {
@@ -107,8 +107,8 @@ impl<V: Volume> Engine<V> {
     }
 
     /// The read points to report to the sequencer.
-    pub fn oldest_points(&self) -> OldestPoints {
-        OldestPoints {
+    pub fn oldest_points(&self) -> OldestReadPoints {
+        OldestReadPoints {
             reader: self.oldest_read_point(),
             writer: self.points.oldest_writer(self.published()),
         }
@@ -135,7 +135,7 @@ impl<V: Volume> Engine<V> {
             return Err(EngineError::Branched { at: txn.snapshot() }.into());
         }
         let since = txn.loads_since();
-        let heads = self.heads_of(&txn.writes, at)?.into_iter();
+        let heads = self.latest_definitions(&txn.writes, at)?.into_iter();
         for (id, head) in heads.filter(|(_, head)| !txn.has_drafted(head)) {
             let load = conflicts.load_since(id, since);
             if load.is_none() && conflicts.tree_since(id, txn.snapshot()) == Verdict::Unchanged {

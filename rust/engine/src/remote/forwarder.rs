@@ -19,7 +19,7 @@ use serde::{Deserialize, Serialize};
 use crate::engine::Engine;
 use crate::error::{EngineError, Stop};
 use crate::lock_wait::LockWait;
-use crate::locks::{COMMIT_GATE, LockWaiting};
+use crate::locks::{COMMIT_GATE, LockWaitPolicy};
 use crate::remote::write_set::{CommitId, WriteSet};
 use crate::txn::{Commit, Txn};
 
@@ -229,7 +229,7 @@ impl<C: CommitChannel> Forwarder<C> {
     }
 
     fn pass_gate(&mut self, channel: &C, mut commit: InFlight<C::Caller>) {
-        match commit.txn.pass_commit_gate(LockWaiting::Wait) {
+        match commit.txn.pass_commit_gate(LockWaitPolicy::Wait) {
             Ok(()) => self.send(channel, commit),
             Err(Stop::Failed(error)) => self.finish(channel, commit, Err(error.into())),
             Err(_) => {

@@ -19,11 +19,12 @@ use crate::locks::remote::{
     DirectRequest, HeldLocks, LockAction, LockReply, LockRequest, Outcome, Take,
 };
 use crate::locks::{
-    LockMode, LockSpec, LockWaiting, LockWaker, Locks, Taken, TxnLockSet, scratch_lock, table_lock,
+    Acquisition, LockMode, LockSpec, LockWaitPolicy, LockWaker, Locks, TxnLockSet, scratch_lock,
+    table_lock,
 };
 use crate::naming::{SCRATCH_PREFIX, check_draft_name};
 use crate::pool::read_points::{ReadPoint, ReadPoints};
-use crate::remote::follower::OldestPoints;
+use crate::remote::follower::OldestReadPoints;
 use crate::remote::write_set::{CommitId, RowChange, RowWrite, SetRows, TableRef, WriteSet};
 use crate::schema::table::Table;
 use crate::storage::overflow::Spill;
@@ -56,7 +57,7 @@ pub struct Guest {
 
 impl Guest {
     /// Holds the follower's read points until its next report.
-    pub fn report(&self, points: OldestPoints) {
+    pub fn report(&self, points: OldestReadPoints) {
         let reader = self.points.open(false, || points.reader);
         let writer = self.points.open(true, || points.writer);
         *self.oldest.lock() = vec![reader, writer];
@@ -115,7 +116,7 @@ impl Guest {
         let held = txns
             .entry(txn)
             .or_insert_with(|| TxnLockSet::of(&self.locks, txn));
-        let has_all = held.take_free(specs.iter().copied()).0 == specs.len();
+        let has_all = held.try_acquire(specs.iter().copied()).0 == specs.len();
         // Check after acquiring: once the locks are held, no conflicting holder can still release them.
         let table = self.locks.table.lock();
         has_all && specs.iter().all(|spec| table.released_at(*spec) <= applied)
@@ -129,11 +130,12 @@ impl Guest {
             .entry(txn)
             .or_insert_with(|| TxnLockSet::of(&self.locks, txn));
         let name = || take.name.clone();
-        let has_table = (take.table)
-            .is_none_or(|table| held.take(table, LockWaiting::Skip, name) != Ok(Taken::Skipped));
+        let has_table = (take.table).is_none_or(|table| {
+            held.take(table, LockWaitPolicy::Skip, name) != Ok(Acquisition::Skipped)
+        });
         let outcome = match has_table.then(|| held.take(take.spec, take.waiting, name)) {
             None => Outcome::TableBusy,
-            Some(Ok(Taken::Skipped)) => Outcome::Skipped,
+            Some(Ok(Acquisition::Skipped)) => Outcome::Skipped,
             Some(Ok(_)) => Outcome::Granted(
                 held.take_admitted(take.ahead.iter().copied().map(LockSpec::exclusive)),
             ),
@@ -182,7 +184,7 @@ impl<V: Volume> Engine<V> {
             oldest: Mutex::default(),
             watch: Mutex::default(),
         };
-        guest.report(OldestPoints {
+        guest.report(OldestReadPoints {
             reader: Lsn::NONE,
             writer: self.published(),
         });
@@ -201,8 +203,8 @@ impl<V: Volume> Engine<V> {
         }
         Ok(match request.action {
             LockAction::Take(take) => guest.take(txn, take),
-            LockAction::Leave(waited_ms) => {
-                let error = self.leave_lock(&LockWait { txn }, waited_ms);
+            LockAction::CancelWait(waited_ms) => {
+                let error = self.cancel_lock_wait(&LockWait { txn }, waited_ms);
                 error.and_then(|error| {
                     let (number, _) = guest.queued.lock().remove(&txn)?;
                     let outcome = Outcome::Failed(Box::new(error));
@@ -268,12 +270,12 @@ impl<V: Volume> Engine<V> {
         if let Err(violation) = self.buffer_rows(&mut txn, &set.rows)? {
             return Ok(Err(violation));
         }
-        let (mut keys, mut numbers) = (Vec::with_capacity(txn.changes()), Vec::new());
+        let (mut keys, mut auto_values) = (Vec::with_capacity(txn.changes()), Vec::new());
         for table in txn.writes.tables() {
             let needs_locks = !txn.has_drafted(table);
             for (key, write) in txn.writes.of(table.id) {
                 keys.extend(needs_locks.then(|| key_hash(table.id, key)));
-                numbers.extend(number_of(table, write).map(|number| (table.id, number)));
+                auto_values.extend(auto_value_of(table, write).map(|number| (table.id, number)));
             }
         }
         let is_own = set.txn.follower() == guest.follower;
@@ -297,7 +299,7 @@ impl<V: Volume> Engine<V> {
                 .collect(),
             identity: id.token(),
             writer: guest.name.clone(),
-            numbers,
+            auto_values,
         }));
         let of_follower = set.txn;
         Ok(Ok(Received { txn, of_follower }))
@@ -381,7 +383,7 @@ impl<V: Volume> Engine<V> {
     ) -> Attempt<Commit> {
         // Proceed if the follower's transaction already holds the commit gate's lock. A session that wants to close the
         // gate may be queued behind it, which makes this second request fail.
-        if let Err(closed) = received.txn.pass_commit_gate(LockWaiting::NoWait)
+        if let Err(closed) = received.txn.pass_commit_gate(LockWaitPolicy::NoWait)
             && !self
                 .locks
                 .table
@@ -405,11 +407,11 @@ impl<V: Volume> Engine<V> {
 }
 
 /// The auto-increment value that a write gives its row.
-fn number_of(table: &Table, write: &Write) -> Option<i64> {
+fn auto_value_of(table: &Table, write: &Write) -> Option<i64> {
     let auto = table.auto?;
     let value = match write {
         Write::Put { row, .. } => match row {
-            Row::Inline(row) => return table.number_in(row),
+            Row::Inline(row) => return table.auto_value_in_row(row),
             Row::Spilled { values, .. } => values.get(usize::from(auto))?,
         },
         Write::Update { changes, .. } => &changes.iter().find(|(column, _)| *column == auto)?.1,

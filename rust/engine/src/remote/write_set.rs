@@ -60,7 +60,7 @@ impl<V: Volume> Engine<V> {
     /// reference was made.
     pub fn resolve(&self, table: &TableRef) -> Attempt<Arc<Table>> {
         let live = self.names.read().live.get(&table.id).cloned();
-        let head = live.map_or_else(|| self.head_named(&table.name), Ok)?;
+        let head = live.map_or_else(|| self.latest_table_named(&table.name), Ok)?;
         if (head.id, head.since) == (table.id, table.since) {
             return Ok(head);
         }

@@ -2,14 +2,14 @@
 
 use aurora_page::{DataType, Value};
 
-use crate::error::ShownCell;
+use crate::error::DisplayCell;
 use crate::schema::table::{Table, show_value};
 
 /// Values are truncated to this many characters, or bytes for a binary value.
 const LENGTH_MAX: usize = 2048;
 
-impl ShownCell {
-    pub(crate) fn new(column: String, value: &Value, data_type: DataType) -> ShownCell {
+impl DisplayCell {
+    pub(crate) fn new(column: String, value: &Value, data_type: DataType) -> DisplayCell {
         let text = (!value.is_null()).then(|| match value {
             Value::Text(text) | Value::Json(text) => text.chars().take(LENGTH_MAX).collect(),
             Value::Bytes(bytes) if data_type == DataType::Bytes => {
@@ -23,14 +23,14 @@ impl ShownCell {
             Value::Bytes(_) => "?".to_owned(),
             value => show_value(value, data_type),
         });
-        ShownCell { column, text }
+        DisplayCell { column, text }
     }
 }
 
 impl Table {
-    pub(crate) fn cell(&self, position: usize, value: &Value) -> ShownCell {
+    pub(crate) fn cell(&self, position: usize, value: &Value) -> DisplayCell {
         let column = &self.schema.columns()[position];
-        ShownCell::new(column.name.clone(), value, column.data_type)
+        DisplayCell::new(column.name.clone(), value, column.data_type)
     }
 
     /// Formats `values`, labelling each with the name of the column at the matching entry of `positions`.
@@ -38,7 +38,7 @@ impl Table {
         &self,
         positions: impl Iterator<Item = u16>,
         values: &[Value],
-    ) -> Box<[ShownCell]> {
+    ) -> Box<[DisplayCell]> {
         positions
             .zip(values)
             .map(|(position, value)| self.cell(position.into(), value))

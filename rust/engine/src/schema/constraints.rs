@@ -129,7 +129,7 @@ pub(crate) fn constraint_fault(
 impl ReferenceSpec {
     /// Converts the specification to its stored form, which identifies columns by id.
     pub(crate) fn def(&self, table: &Table) -> ReferenceDef {
-        let column = |place: &u16| table.schema.columns()[usize::from(*place)].id;
+        let column = |position: &u16| table.schema.columns()[usize::from(*position)].id;
         self.with_column_ids(self.columns.iter().map(column).collect())
     }
 
@@ -146,7 +146,7 @@ impl ReferenceSpec {
     }
 
     /// Whether storing the foreign key needs a format that the first release cannot read.
-    pub fn declares(&self) -> bool {
+    pub fn needs_sql_format(&self) -> bool {
         self.with_column_ids(Vec::new()).is_extended()
     }
 
@@ -154,8 +154,8 @@ impl ReferenceSpec {
     pub fn index(&self) -> IndexSpec {
         let columns: Vec<_> = self.columns.iter().map(|column| (*column, false)).collect();
         let mut index = IndexSpec::by(&self.name, &columns, false);
-        for (place, key) in &self.keys {
-            if let Some((on, _)) = index.parts.get_mut(*place) {
+        for (position, key) in &self.keys {
+            if let Some((on, _)) = index.parts.get_mut(*position) {
                 *on = IndexOn::Expr(key.clone());
             }
         }
@@ -183,12 +183,13 @@ impl Check {
     pub(crate) fn resolve(table: &Table, def: &CheckDef) -> Result<Check, EngineError> {
         let damaged = |got: String| {
             let expected = format!("a condition on the table's columns in check {:?}", def.name);
-            table.damaged(expected, got)
+            table.corrupt_definition(expected, got)
         };
-        let expr = Expr::decode(&def.expr).map_err(|error| damaged(error.to_string()))?;
+        let expr =
+            Expr::decode(&def.expr).map_err(|error| corrupt_definition(error.to_string()))?;
         let condition = expr
             .bind(&table.schema)
-            .map_err(|error| damaged(error.to_string()))?;
+            .map_err(|error| corrupt_definition(error.to_string()))?;
         let name = def.name.clone();
         Ok(Check {
             text_limit: None,
@@ -324,7 +325,7 @@ impl Reference {
             return Ok(parent);
         };
         let missing = || {
-            parent.damaged(
+            parent.corrupt_definition(
                 format!("index {name:?} for foreign key {:?}", self.def.name),
                 "none",
             )
@@ -342,9 +343,9 @@ impl Reference {
         value: impl Fn(usize) -> Option<Value>,
     ) -> Vec<Value> {
         let mut shown = values.to_vec();
-        for (place, _) in &self.keys {
-            if let Some(own) = value(self.columns[*place].into()) {
-                shown[*place] = match (own, self.types[*place]) {
+        for (position, _) in &self.keys {
+            if let Some(own) = value(self.columns[*position].into()) {
+                shown[*position] = match (own, self.types[*position]) {
                     // Format the decimal here with the child's scale, because the parent's column may have another.
                     (Value::Decimal(unscaled), DataType::Decimal { scale, .. }) => {
                         Value::Text(format_decimal(unscaled, scale))
@@ -387,12 +388,12 @@ impl Reference {
         let index = indexes.iter().position(|index| index.name() == def.name);
         let missing = || {
             let expected = format!("an index for foreign key {:?}", def.name);
-            table.damaged(expected, format!("{} other indexes", indexes.len()))
+            table.corrupt_definition(expected, format!("{} other indexes", indexes.len()))
         };
         let index = index.ok_or_else(missing)?;
         let parts = indexes[index].parts().enumerate();
-        let keys = parts.filter_map(|(place, (source, _))| match source {
-            IndexSource::Expr(key) => Some((place, key.expr().clone())),
+        let keys = parts.filter_map(|(position, (source, _))| match source {
+            IndexSource::Expr(key) => Some((position, key.expr().clone())),
             IndexSource::Column(_) => None,
         });
         let delete_sets = definition
@@ -452,17 +453,17 @@ impl Reference {
             .parent_index
             .as_ref()
             .and_then(|name| parent.index(name));
-        for (place, (column, part)) in spec.columns.iter().zip(key).enumerate() {
+        for (position, (column, part)) in spec.columns.iter().zip(key).enumerate() {
             let Some(column) = table.schema.columns().get(usize::from(*column)) else {
                 return wrong("a column of the table".into(), column.to_string());
             };
             let target = &parent.schema.columns()[usize::from(part)];
-            let key = spec.keys.iter().find(|(own, _)| *own == place);
+            let key = spec.keys.iter().find(|(own, _)| *own == position);
             let is_converted = (key.and_then(|(_, key)| key.as_key())).is_some_and(|(call, _)| {
                 call.result != DataType::Bytes && can_refer(call.result, target.data_type)
             });
             if (key.is_some() && !is_converted)
-                != index.is_some_and(|index| index.def.parts[place].expr.is_some())
+                != index.is_some_and(|index| index.def.parts[position].expr.is_some())
             {
                 let expected = format!(
                     "column {:?} to compare like column {:?} of table {:?}",

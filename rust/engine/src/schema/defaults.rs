@@ -25,14 +25,14 @@ impl Table {
 }
 
 impl Definition {
-    /// Sets a column's default, or removes it if `value` is null. `made_for` is the value's type, in case the column
+    /// Sets a column's default, or removes it if `value` is null. `value_type` is the value's type, in case the column
     /// has been widened since.
     pub(crate) fn set_default(
         &mut self,
         table: &Table,
         name: &str,
         value: &Value,
-        made_for: Option<DataType>,
+        value_type: Option<DataType>,
     ) -> Result<(), EngineError> {
         let refused = |source| table.alter_error(source);
         let index = table.schema.find(name).map_err(refused)?;
@@ -44,16 +44,16 @@ impl Definition {
                 by: "auto-increment".to_owned(),
             });
         }
-        let made_for = made_for.unwrap_or(column.data_type);
-        if made_for != column.data_type && !widens(made_for, column.data_type) {
+        let value_type = value_type.unwrap_or(column.data_type);
+        if value_type != column.data_type && !widens(value_type, column.data_type) {
             // The type changed other than by widening, so the column was replaced by another of the same name.
             return Err(refused(EvolveError::NotWider {
                 column: column.name.clone(),
-                have: made_for,
+                have: value_type,
                 got: column.data_type,
             }));
         }
-        let value = widen(value.as_ref(), made_for, column.data_type).to_owned();
+        let value = widen(value.as_ref(), value_type, column.data_type).to_owned();
         if !value.is_null() {
             column
                 .check(value.as_ref())

@@ -167,7 +167,7 @@ impl Definition {
         };
         let format = reader.u8("a format byte")?;
         if format != FORMAT {
-            return Err(reader.wrong(0, "definition format 1", format!("format {format}")));
+            return Err(reader.decode_error(0, "definition format 1", format!("format {format}")));
         }
         let mut definition = Definition::default();
         while reader.offset < bytes.len() {
@@ -220,12 +220,12 @@ impl Definition {
                 tag::STATISTICS => definition.statistics = Some(Statistics::decode(&mut reader)?),
                 other => {
                     let got = format!("tag {other}, written by a newer version of aurora-engine");
-                    return Err(reader.wrong(offset, "a tag from 1 to 12, or 32", got));
+                    return Err(reader.decode_error(offset, "a tag from 1 to 12, or 32", got));
                 }
             }
             if reader.offset != end {
                 let got = format!("{} bytes", reader.offset.abs_diff(end));
-                return Err(reader.wrong(offset, "a section of its declared length", got));
+                return Err(reader.decode_error(offset, "a section of its declared length", got));
             }
         }
         Ok(definition)
@@ -388,7 +388,7 @@ impl DefaultDef {
         let value = reader.take(length, "a value")?.to_vec();
         if decode_value(data_type, &value).is_none() {
             let expected = format!("a value of type {data_type}");
-            return Err(reader.wrong(offset, &expected, format!("{length} other bytes")));
+            return Err(reader.decode_error(offset, &expected, format!("{length} other bytes")));
         }
         Ok(DefaultDef {
             column,
@@ -529,7 +529,7 @@ impl<'a> Reader<'a> {
         let rest = &self.bytes[self.offset..];
         let Some(taken) = rest.get(..len) else {
             let got = format!("the end after {} bytes", rest.len());
-            return Err(self.wrong(self.offset, expected, got));
+            return Err(self.decode_error(self.offset, expected, got));
         };
         self.offset += len;
         Ok(taken)
@@ -565,7 +565,7 @@ impl<'a> Reader<'a> {
         let offset = self.offset;
         match self.u8(expected)? {
             flags if flags <= max => Ok(flags),
-            other => Err(self.wrong(offset, expected, other.to_string())),
+            other => Err(self.decode_error(offset, expected, other.to_string())),
         }
     }
 
@@ -578,7 +578,7 @@ impl<'a> Reader<'a> {
     fn text(&mut self, expected: &str) -> Result<String, EngineError> {
         let offset = self.offset;
         String::from_utf8(self.bytes("a length", expected)?)
-            .map_err(|error| self.wrong(offset, "UTF-8", error.utf8_error().to_string()))
+            .map_err(|error| self.decode_error(offset, "UTF-8", error.utf8_error().to_string()))
     }
 
     fn code<T: Copy>(&mut self, expected: &str, all: &[T]) -> Result<T, EngineError> {
@@ -590,7 +590,7 @@ impl<'a> Reader<'a> {
         let (code, param) = (self.u8("a type code")?, self.u16("a type parameter")?);
         DataType::from_code(code, param).ok_or_else(|| {
             let got = format!("code {code}, parameter {param}");
-            self.wrong(offset, "a known type", got)
+            self.decode_error(offset, "a known type", got)
         })
     }
 
@@ -599,10 +599,10 @@ impl<'a> Reader<'a> {
         let len = usize::from(self.u16(expected)?);
         let bytes = self.take(len, expected)?;
         String::from_utf8(bytes.to_vec())
-            .map_err(|error| self.wrong(offset, "UTF-8", error.utf8_error().to_string()))
+            .map_err(|error| self.decode_error(offset, "UTF-8", error.utf8_error().to_string()))
     }
 
-    fn wrong(&self, offset: usize, expected: &str, got: String) -> EngineError {
+    fn decode_error(&self, offset: usize, expected: &str, got: String) -> EngineError {
         EngineError::Definition {
             table: self.table.to_owned(),
             offset,

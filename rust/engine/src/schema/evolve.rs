@@ -59,7 +59,7 @@ pub enum Alter {
         /// The new default; null for none.
         to: Value,
         /// The column's type when the value was built. The column may be widened before this change runs.
-        made_for: DataType,
+        value_type: DataType,
     },
     /// Renames the table.
     Rename {
@@ -118,7 +118,7 @@ pub enum Alter {
 
 impl Alter {
     /// Whether the change stores a SQL declaration, which older releases cannot read.
-    pub fn declares(&self) -> bool {
+    pub fn needs_sql_format(&self) -> bool {
         match self {
             Alter::AddDeclaredColumn {
                 declaration: to, ..
@@ -134,9 +134,11 @@ impl Alter {
     /// Applies the change to `definition`. `table` must already have the new columns.
     fn define(&self, table: &Table, definition: &mut Definition) -> Result<(), EngineError> {
         match self {
-            Alter::SetDefault { name, to, made_for } => {
-                definition.set_default(table, name, to, Some(*made_for))
-            }
+            Alter::SetDefault {
+                name,
+                to,
+                value_type,
+            } => definition.set_default(table, name, to, Some(*value_type)),
             Alter::SetDefaultExpression { name, to } => {
                 definition.set_default(table, name, &Value::Null, None)?;
                 definition.declare(table, name, |of| of.default = Some(to.clone()))
@@ -220,7 +222,7 @@ impl Alter {
 
 /// A constraint that is to be added.
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
-pub enum NewRule {
+pub enum NewConstraint {
     /// A condition that no row may make false.
     Check(CheckSpec),
     /// A foreign key. An index with its name and columns must already exist.
@@ -232,13 +234,13 @@ pub enum NewRule {
     },
 }
 
-impl NewRule {
+impl NewConstraint {
     /// Whether storing the constraint needs a format that the first release cannot read.
-    pub fn declares(&self) -> bool {
+    pub fn needs_sql_format(&self) -> bool {
         match self {
-            NewRule::Check(check) => check.condition.uses_sql_function(),
-            NewRule::Reference(reference) => reference.declares(),
-            NewRule::NotNull { .. } => false,
+            NewConstraint::Check(check) => check.condition.uses_sql_function(),
+            NewConstraint::Reference(reference) => reference.needs_sql_format(),
+            NewConstraint::NotNull { .. } => false,
         }
     }
 }
@@ -266,14 +268,14 @@ impl Table {
 
     /// Returns the table's next version, with a constraint added. The caller validates the rows, and updates a foreign
     /// key's parent if that is another table.
-    pub(crate) fn with_rule(&self, new: &NewRule) -> Attempt<Table> {
+    pub(crate) fn with_constraint(&self, new: &NewConstraint) -> Attempt<Table> {
         let (mut schema, mut definition) = (self.schema.clone(), self.definition.clone());
         match new {
-            NewRule::Check(spec) => {
+            NewConstraint::Check(spec) => {
                 check_constraint_name(self, &definition, &spec.name)?;
                 definition.checks.push(Check::def_of(self, spec)?);
             }
-            NewRule::NotNull { column } => {
+            NewConstraint::NotNull { column } => {
                 let refused = |source| self.alter_error(source);
                 let before = &self.schema.columns()[schema.find(column).map_err(refused)?];
                 schema = schema.with_nullable(column, false).map_err(refused)?;
@@ -283,7 +285,7 @@ impl Table {
                     part.null_mark |= before.nullable;
                 }
             }
-            NewRule::Reference(spec) => {
+            NewConstraint::Reference(spec) => {
                 check_constraint_name(self, &definition, &spec.name)?;
                 definition.references.push(spec.def(self));
                 if spec.parent == self.name {
@@ -425,23 +427,23 @@ fn check_column_dependents(table: &Table, change: &Alter) -> Attempt<()> {
         return Ok(());
     };
     let columns = table.schema.columns();
-    let Some(place) = columns.iter().position(|column| column.name == *name) else {
+    let Some(position) = columns.iter().position(|column| column.name == *name) else {
         return Ok(());
     };
-    let id = columns[place].id;
+    let id = columns[position].id;
     let nullable = matches!(change, Alter::Nullable { .. });
     let uses = |def: &&IndexDef| {
         let mut parts = def.parts.iter();
         // Keys that already have a null marker stay valid when the column becomes nullable.
         parts.any(|part| part.is_column(id) && !(nullable && part.null_mark))
     };
-    let computes = |index: &&Arc<Index>| !nullable && index.computes_from(place);
+    let computes = |index: &&Arc<Index>| !nullable && index.computes_from(position);
     let computed = table.indexes.iter().find(computes).map(|index| &index.def);
     let index = table.definition.indexes.iter().find(uses).or(computed);
     let check = table
         .checks
         .iter()
-        .find(|check| !check.is_implied && check.condition.columns().contains(&place));
+        .find(|check| !check.is_implied && check.condition.columns().contains(&position));
     let dropped = matches!(change, Alter::DropColumn { .. });
     let mut generated = table.generated.iter();
     let by = match (index, check) {
@@ -449,12 +451,12 @@ fn check_column_dependents(table: &Table, change: &Alter) -> Attempt<()> {
         (None, Some(check)) if !nullable => format!("check {:?}", check.name),
         _ if !nullable
             && generated.any(|of| {
-                of.expr.columns().contains(&place) || !dropped && of.position == place
+                of.expr.columns().contains(&position) || !dropped && of.position == position
             }) =>
         {
             "a generated column".to_owned()
         }
-        _ if (dropped || nullable) && table.auto == Some(place as u16) => {
+        _ if (dropped || nullable) && table.auto == Some(position as u16) => {
             "auto-increment".to_owned()
         }
         _ => return Ok(()),

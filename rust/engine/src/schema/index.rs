@@ -20,7 +20,7 @@ use aurora_scan::expr::{BoundExpr, EvalError, Expr, Function, Node};
 use serde::{Deserialize, Serialize};
 use smallvec::SmallVec;
 
-use crate::error::{Attempt, EngineError, ShownCell};
+use crate::error::{Attempt, DisplayCell, EngineError};
 use crate::schema::definition::{IndexDef, IndexPart, IndexState, Timing};
 use crate::schema::table::Table;
 
@@ -61,7 +61,7 @@ pub struct IndexSpec {
 
 impl IndexSpec {
     /// Whether storing the index needs a format that the first release cannot read.
-    pub fn declares(&self) -> bool {
+    pub fn needs_sql_format(&self) -> bool {
         let mut parts = self.parts.iter();
         self.filter.is_some()
             || self.timing != Timing::Immediate
@@ -116,8 +116,8 @@ impl IndexSource {
         }
     }
 
-    fn is_column(&self, place: u16) -> bool {
-        matches!(self, IndexSource::Column(column) if *column == place)
+    fn is_column(&self, position: u16) -> bool {
+        matches!(self, IndexSource::Column(column) if *column == position)
     }
 }
 
@@ -174,7 +174,7 @@ impl Index {
     }
 
     /// Whether the index matches `spec`.
-    pub fn is_as(&self, table: &Table, spec: &IndexSpec) -> bool {
+    pub fn matches_spec(&self, table: &Table, spec: &IndexSpec) -> bool {
         let Ok(want) = Index::def_of(table, spec, self.def.id, self.def.state) else {
             return false;
         };
@@ -221,25 +221,25 @@ impl Index {
     }
 
     /// Whether one of its expressions, or its condition, reads the column at this position.
-    pub fn computes_from(&self, place: usize) -> bool {
+    pub fn computes_from(&self, position: usize) -> bool {
         self.filter()
-            .is_some_and(|filter| filter.columns().contains(&place))
+            .is_some_and(|filter| filter.columns().contains(&position))
             || self.sources.iter().any(|source| match source {
-                IndexSource::Expr(expr) => expr.columns().contains(&place),
+                IndexSource::Expr(expr) => expr.columns().contains(&position),
                 IndexSource::Column(_) => false,
             })
     }
 
     /// Whether the index key contains the column at this position directly, and not through an expression.
-    pub(crate) fn has_column(&self, place: u16) -> bool {
-        self.sources.iter().any(|source| source.is_column(place))
+    pub(crate) fn has_column(&self, position: u16) -> bool {
+        self.sources.iter().any(|source| source.is_column(position))
     }
 
     /// Builds the in-memory index from its stored definition, binding it to the table's current columns.
     pub(crate) fn resolve(table: &Table, def: &IndexDef) -> Result<Index, EngineError> {
         let missing = |what: &dyn std::fmt::Display| {
             let expected = format!("columns of the table in index {:?}", def.name);
-            table.damaged(expected, what)
+            table.corrupt_definition(expected, what)
         };
         let schema = &table.schema;
         let mut made = Parts::default();
@@ -250,12 +250,13 @@ impl Index {
                     .map_err(|got| missing(&got))?;
                 continue;
             }
-            let place = schema
+            let position = schema
                 .columns()
                 .iter()
                 .position(|column| column.id == part.column);
-            let place = place.ok_or_else(|| missing(&format!("column id {}", part.column)))?;
-            made.push_column(table, place as u16, part.descending, part.null_mark);
+            let position =
+                position.ok_or_else(|| missing(&format!("column id {}", part.column)))?;
+            made.push_column(table, position as u16, part.descending, part.null_mark);
         }
         let mut key = Vec::new();
         for part in schema.key() {
@@ -423,8 +424,8 @@ impl Index {
         entry: impl Fn(usize) -> Attempt<ValueRef<'v>>,
     ) -> Attempt<KeyBuf> {
         let mut key = KeyBuf::new();
-        for (place, part) in self.key.iter().zip(table.schema.key()) {
-            let (value, column) = (entry(*place)?, table.schema.key_column(*part));
+        for (position, part) in self.key.iter().zip(table.schema.key()) {
+            let (value, column) = (entry(*position)?, table.schema.key_column(*part));
             column
                 .check(value)
                 .map_err(|source| table.key_error(source.into()))?;
@@ -465,7 +466,7 @@ impl Index {
         crate::schema::table::show_values(&values[..self.def.parts.len()])
     }
 
-    pub(crate) fn cells(&self, table: &Table, values: &[Value]) -> Box<[ShownCell]> {
+    pub(crate) fn cells(&self, table: &Table, values: &[Value]) -> Box<[DisplayCell]> {
         let parts = self
             .sources
             .iter()
@@ -484,7 +485,7 @@ impl Index {
                                 Expr::Column(_) | Expr::Call(Function::CollationKey, _),
                                 [position],
                             ) => table.cell(*position, value),
-                            _ => ShownCell::new(shown.to_string(), value, stored.data_type),
+                            _ => DisplayCell::new(shown.to_string(), value, stored.data_type),
                         }
                     }
                 });
@@ -582,11 +583,11 @@ struct Parts {
 }
 
 impl Parts {
-    fn push_column(&mut self, table: &Table, place: u16, descending: bool, null_mark: bool) {
-        let column = table.schema.columns()[usize::from(place)].clone();
+    fn push_column(&mut self, table: &Table, position: u16, descending: bool, null_mark: bool) {
+        let column = table.schema.columns()[usize::from(position)].clone();
         let nullable = column.nullable || null_mark;
         let column = Column { nullable, ..column };
-        self.push(IndexSource::Column(place), column, descending);
+        self.push(IndexSource::Column(position), column, descending);
     }
 
     fn push_expr(
@@ -669,7 +670,7 @@ fn check_spec(table: &Table, spec: &IndexSpec) -> Result<(), EngineError> {
         return Err(wrong("at least one column".into(), "0".into()));
     }
     let columns = table.schema.columns();
-    for (place, (on, _)) in spec.parts.iter().enumerate() {
+    for (position, (on, _)) in spec.parts.iter().enumerate() {
         let name = match on {
             IndexOn::Column(column) => match columns.get(usize::from(*column)) {
                 Some(found) => format!("column {:?}", found.name),
@@ -683,7 +684,11 @@ fn check_spec(table: &Table, spec: &IndexSpec) -> Result<(), EngineError> {
         // Exempt SQL calls from the duplicate check. SQL allows indexing a column twice, and passes the repeat as a
         // call.
         let is_call = matches!(on, IndexOn::Expr(expr) if expr.has_sql_call());
-        if !is_call && spec.parts[..place].iter().any(|(earlier, _)| earlier == on) {
+        if !is_call
+            && spec.parts[..position]
+                .iter()
+                .any(|(earlier, _)| earlier == on)
+        {
             return Err(wrong("distinct columns".into(), format!("{name} twice")));
         }
     }

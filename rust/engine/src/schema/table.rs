@@ -196,7 +196,7 @@ impl Table {
     }
 
     /// Whether a row change needs index maintenance or constraint checks.
-    pub fn is_followed(&self) -> bool {
+    pub fn has_indexes_or_constraints(&self) -> bool {
         !self.indexes.is_empty()
             || !self.checks.is_empty()
             || !self.definition.referenced.is_empty()
@@ -344,7 +344,7 @@ impl Table {
     }
 
     /// The error for a stored definition that decodes but is inconsistent with the table.
-    pub(crate) fn damaged(&self, expected: String, got: impl ToString) -> EngineError {
+    pub(crate) fn corrupt_definition(&self, expected: String, got: impl ToString) -> EngineError {
         EngineError::Definition {
             table: self.name.clone(),
             offset: 0,
@@ -401,9 +401,10 @@ impl Table {
 /// The position of the column of this id.
 pub(crate) fn column_of(table: &Table, id: u16, what: &str) -> Result<u16, EngineError> {
     let columns = table.schema.columns();
-    let place = columns.iter().position(|column| column.id == id);
-    let missing = || table.damaged(format!("{what} of the table"), format!("column id {id}"));
-    place.map(|place| place as u16).ok_or_else(missing)
+    let position = columns.iter().position(|column| column.id == id);
+    let missing =
+        || table.corrupt_definition(format!("{what} of the table"), format!("column id {id}"));
+    position.map(|position| position as u16).ok_or_else(missing)
 }
 
 /// Formats a value of this type for a message.

@@ -24,7 +24,7 @@ pub(crate) enum CombinePermission {
 
 impl CombinePermission {
     /// Whether the next large commit may combine its records. Counts down the back-off after a failure.
-    pub fn take_turn(&mut self) -> bool {
+    pub fn may_combine_next(&mut self) -> bool {
         let CombinePermission::Refused(builds) = *self else {
             return true;
         };

@@ -51,7 +51,7 @@ pub(crate) struct Effects {
     pub row_bytes: u64,
     pub spooled: Vec<Spooled>,
     /// The new values of auto-increment counters, encoded as in `LogEvent::Numbers`.
-    pub numbers: Vec<(ObjectId, i64)>,
+    pub auto_values: Vec<(ObjectId, i64)>,
     pub tokens: Vec<String>,
 }
 

@@ -124,7 +124,7 @@ impl Edit<'_> {
     /// Reformats the extent maps of a reserved extent's segment if they are gone. That happens if another commit
     /// empties the segment, and the segment is released, while the reservation is held.
     pub(super) fn restore_map_of(&mut self, extent: u64) -> Attempt<()> {
-        let (map, _) = self.geometry.map_place(extent);
+        let (map, _) = self.geometry.map_position(extent);
         if self.page(map)?.kind() == PageKind::Free {
             self.format_maps(self.geometry.segment_of(map))?;
         }
@@ -234,7 +234,7 @@ impl Edit<'_> {
     }
 
     /// The extent of a page, and the page's position in it.
-    pub(crate) fn place_of(&self, page: PageId) -> Attempt<(u64, u64)> {
+    pub(crate) fn extent_position_of(&self, page: PageId) -> Attempt<(u64, u64)> {
         let Some(extent) = self.geometry.extent_of(page) else {
             let (expected, got) = ("a page of an extent", "a page outside every extent");
             return Err(EngineError::corrupt(page, self.at, expected, got).into());
@@ -244,8 +244,8 @@ impl Edit<'_> {
 
     /// Marks a page as used.
     pub fn mark_used(&mut self, page: PageId) -> Attempt<()> {
-        let (extent, bit) = self.place_of(page)?;
-        let (map, index) = self.geometry.map_place(extent);
+        let (extent, bit) = self.extent_position_of(page)?;
+        let (map, index) = self.geometry.map_position(extent);
         self.change(
             map,
             &Op::ExtentUse {
@@ -258,8 +258,8 @@ impl Edit<'_> {
     /// Marks a page as free. Freeing the last used page also frees the extent.
     pub fn release(&mut self, page: PageId) -> Attempt<()> {
         inject_bug!(PageNotReleased => return Ok(()));
-        let (extent, bit) = self.place_of(page)?;
-        let (map, index) = self.geometry.map_place(extent);
+        let (extent, bit) = self.extent_position_of(page)?;
+        let (map, index) = self.geometry.map_position(extent);
         self.change(
             map,
             &Op::ExtentRelease {
@@ -280,7 +280,7 @@ impl Edit<'_> {
 
     /// Reads an extent's entry in the extent map.
     pub fn extent(&self, extent: u64) -> Attempt<ExtentEntry> {
-        let (map, index) = self.geometry.map_place(extent);
+        let (map, index) = self.geometry.map_position(extent);
         let page = self.page(map)?;
         if page.kind() == PageKind::Free {
             return Ok(ExtentEntry::default());
@@ -419,7 +419,7 @@ impl Edit<'_> {
     pub fn set_run(&mut self, run: Run, owner: ObjectId, state: ExtentState) -> Attempt<()> {
         let (mut next, end) = (run.first, run.first + run.count);
         while next < end {
-            let (map, index) = self.geometry.map_place(next);
+            let (map, index) = self.geometry.map_position(next);
             let on_page = ExtentRef::new(&*self.page(map)?)?.len() - index;
             let count = (end - next).min(on_page as u64);
             let (first, extents) = (index as u32, count as u32);
@@ -438,7 +438,7 @@ impl Edit<'_> {
         if state == ExtentState::Free {
             self.space.note_free(
                 self.geometry
-                    .segment_of(self.geometry.map_place(run.first).0),
+                    .segment_of(self.geometry.map_position(run.first).0),
                 0,
             );
         }
@@ -540,7 +540,7 @@ impl Edit<'_> {
     }
 
     fn no_entry(&self, extent: u64, fault: &str) -> Stop {
-        let (map, index) = self.geometry.map_place(extent);
+        let (map, index) = self.geometry.map_position(extent);
         let fault = format!("extent {extent} (entry {index}) {fault}");
         EngineError::inconsistent(map, self.at, fault)
     }

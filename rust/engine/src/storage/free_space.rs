@@ -71,12 +71,12 @@ impl FreeSpace {
     /// segment known to have free extents, then an unknown one, which uses up one of `probes_left`. If the segment is
     /// full, call [`FreeSpace::note_full`] before asking again.
     pub fn candidate(&self, near: Option<u64>, probes_left: &mut usize) -> Option<(u64, u64)> {
-        let place = |segment: usize| match self.segments.get(segment)? {
+        let free_map_page = |segment: usize| match self.segments.get(segment)? {
             Hint::Free { map_page } => Some((segment as u64, *map_page)),
             _ => None,
         };
-        let near = near.and_then(|segment| place(usize::try_from(segment).ok()?));
-        if let Some(found) = near.or_else(|| (0..self.segments.len()).find_map(place)) {
+        let near = near.and_then(|segment| free_map_page(usize::try_from(segment).ok()?));
+        if let Some(found) = near.or_else(|| (0..self.segments.len()).find_map(free_map_page)) {
             return Some(found);
         }
         *probes_left = probes_left.checked_sub(1)?;
@@ -213,7 +213,7 @@ impl FreeSpace {
     pub fn end_reservations(&mut self, geometry: &Geometry) {
         for (extent, object) in std::mem::take(&mut self.reserved) {
             self.note_gap(object, extent);
-            self.restore_free_hint(geometry.segment_of(geometry.map_place(extent).0), 0);
+            self.restore_free_hint(geometry.segment_of(geometry.map_position(extent).0), 0);
         }
     }
 

@@ -416,7 +416,7 @@ impl<'p> MtrBuilder<'p> {
     ) -> Attempt<(AssignedLsns, Offered)> {
         let numbered = volume
             .append(self.mtr(time_us)?)
-            .map_err(|refused| refusal(refused, volume))?;
+            .map_err(|refused| rejection_error(refused, volume))?;
         Ok((
             numbered,
             self.publish(numbered, volume.vdl(), time_us, offers),
@@ -425,7 +425,7 @@ impl<'p> MtrBuilder<'p> {
 
     fn publish(&mut self, numbered: AssignedLsns, vdl: Lsn, time_us: i64, offers: bool) -> Offered {
         let mut by_page: SmallVec<[(PageId, Vec<Record>); 4]> = SmallVec::new();
-        let mut place: FxHashMap<PageId, usize> = FxHashMap::default();
+        let mut index_of_page: FxHashMap<PageId, usize> = FxHashMap::default();
         for (index, record) in std::mem::take(&mut self.records).into_iter().enumerate() {
             let lsn = numbered.base.offset(index as u64);
             let prev_page = match record.prev {
@@ -443,7 +443,7 @@ impl<'p> MtrBuilder<'p> {
                 cpl,
                 op,
             };
-            let at = *place.entry(page).or_insert_with(|| {
+            let at = *index_of_page.entry(page).or_insert_with(|| {
                 by_page.push((page, Vec::new()));
                 by_page.len() - 1
             });
@@ -487,7 +487,7 @@ fn comes_last(leaf: &Page, op: &Op<'_>) -> bool {
     LeafRef::new(leaf).is_ok_and(|leaf| leaf.len() == usize::from(*rank))
 }
 
-fn refusal<V: Volume + ?Sized>(refused: Refused, volume: &V) -> Stop {
+fn rejection_error<V: Volume + ?Sized>(refused: Refused, volume: &V) -> Stop {
     match refused {
         Refused::NeedSegment => Stop::NeedSegment,
         // Waiting helps only while other MTRs are in flight. Otherwise this MTR itself is too large.

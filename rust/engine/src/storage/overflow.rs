@@ -34,7 +34,7 @@ pub(crate) fn var_bytes<'v>(value: ValueRef<'v>) -> Option<&'v [u8]> {
 }
 
 /// The overflow reference of a value that is stored outside its leaf.
-pub(crate) fn outside(value: ValueRef<'_>) -> Option<OverflowRef> {
+pub(crate) fn overflow_ref(value: ValueRef<'_>) -> Option<OverflowRef> {
     match value {
         ValueRef::Overflow(reference) => Some(reference),
         _ => None,
@@ -213,7 +213,7 @@ impl Edit<'_> {
     ) -> Attempt<Vec<OverflowRef>> {
         let page = self.page(found.leaf)?;
         let leaf = LeafRef::new(&page)?;
-        let of = |column| outside(leaf.value_at(rank, column));
+        let of = |column| overflow_ref(leaf.value_at(rank, column));
         Ok(columns.into_iter().filter_map(of).collect())
     }
 }

@@ -71,7 +71,7 @@ pub(crate) struct ActionProgress {
 
 /// The `SET CONSTRAINTS` state: a choice for all deferrable constraints, with overrides by name.
 #[derive(Clone, Default, PartialEq, Eq)]
-pub(crate) struct Choices {
+pub(crate) struct ConstraintModes {
     all: Option<bool>,
     named: FxHashMap<String, bool>,
 }
@@ -85,14 +85,14 @@ pub(crate) struct Deferred {
     /// The running actions: those of one write, and those that they cascade to.
     pub running_actions: VecDeque<(ParentChange, u64)>,
     /// The progress of the first running action. If `None`, its child rows are looked up again.
-    pub acting: Option<Box<ActionProgress>>,
+    pub action_progress: Option<Box<ActionProgress>>,
     /// The number of child rows that actions have found since `running_actions` was last empty.
-    pub acted: u64,
+    pub action_row_count: u64,
     /// The number of rows that actions have changed, keyed by (table's stable id, whether they were deleted).
     pub action_counts: FxHashMap<(u64, bool), u64>,
     /// Foreign keys and deferrable unique indexes are checked at the end of the present statement.
     pub until_statement_ends: bool,
-    pub choices: Choices,
+    pub choices: ConstraintModes,
     pub pending: Mutex<Vec<Pending>>,
     /// The number of entries in `pending` that the last check left for the commit.
     pub seen: usize,
@@ -107,7 +107,7 @@ pub(crate) struct Deferred {
 impl Deferred {
     /// Whether a constraint's check is currently deferred to the commit.
     pub fn defers(&self, constraint: &str, timing: Timing) -> bool {
-        let Choices { all, named } = &self.choices;
+        let ConstraintModes { all, named } = &self.choices;
         let chosen = named.get(constraint).copied().or(*all);
         timing != Timing::Immediate && chosen.unwrap_or(timing == Timing::Deferred)
     }

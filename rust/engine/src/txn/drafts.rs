@@ -23,7 +23,7 @@ pub(crate) struct Draft<T = Arc<Table>> {
     pub locked_at: Lsn,
     /// Ids of the columns that the transaction has made NOT NULL. The stored versions of rows that it changes may still
     /// have nulls there.
-    pub tightened: Vec<u16>,
+    pub newly_not_null: Vec<u16>,
     /// Indexes that the transaction has built from its own view of the rows. Their buffered entries are applied as they
     /// are.
     pub fresh: Vec<ObjectId>,
@@ -53,7 +53,7 @@ impl<T> Draft<T> {
             base: self.base.as_ref().map(&convert).transpose()?,
             table: self.table.as_ref().map(&convert).transpose()?,
             locked_at: self.locked_at,
-            tightened: self.tightened.clone(),
+            newly_not_null: self.newly_not_null.clone(),
             fresh: self.fresh.clone(),
             is_settled: self.is_settled,
         })

@@ -13,7 +13,7 @@ mod writes;
 use std::any::Any;
 use std::sync::Arc;
 
-use aurora_page::{KeyBuf, Lsn, ObjectId, PageId, SpareKeeper};
+use aurora_page::{BufferReuseGuard, KeyBuf, Lsn, ObjectId, PageId};
 use serde::{Deserialize, Serialize};
 use smallvec::SmallVec;
 
@@ -102,9 +102,9 @@ pub struct Txn {
     pub(crate) probes: Mutex<Probes>,
     /// Whether a commit attempt had a cache miss while reading a row's before image for the change log. If so, the
     /// rows' overflow pages are fetched too.
-    pub(crate) has_missed_image: AtomicBool,
+    pub(crate) has_before_image_miss: AtomicBool,
     /// Set by a large batch write, so that freed page buffers are kept for reuse until the transaction ends.
-    pub(crate) spares: Option<SpareKeeper>,
+    pub(crate) spares: Option<BufferReuseGuard>,
     pub(crate) locks: TxnLockSet,
     /// The engine's count of timeline switches when the transaction began.
     pub(crate) branch: u64,
@@ -153,7 +153,7 @@ impl Txn {
             pins,
             commit_fetch: None,
             probes: Mutex::default(),
-            has_missed_image: AtomicBool::new(false),
+            has_before_image_miss: AtomicBool::new(false),
             spares: None,
             branch,
             locks,
@@ -353,7 +353,7 @@ pub(crate) struct Applied {
     pub tokens: Vec<String>,
     /// The values of auto-increment counters by table name, encoded as in `LogEvent::Numbers`. A later one overrides an
     /// earlier one.
-    pub numbers: Vec<(String, i64)>,
+    pub auto_values: Vec<(String, i64)>,
 }
 
 /// The data, apart from the writes, that the sequencer validates and stores for a follower's transaction.
@@ -367,5 +367,5 @@ pub(crate) struct Forwarded {
     pub identity: String,
     pub writer: String,
     /// The auto-increment values of its rows, by table.
-    pub numbers: Vec<(ObjectId, i64)>,
+    pub auto_values: Vec<(ObjectId, i64)>,
 }

@@ -12,7 +12,7 @@ use crate::txn::changed_keys::key_hash;
 use crate::txn::conflicts::Watch;
 
 /// The overhead in bytes of a read set entry, excluding its key.
-const NOTE_BYTES: u64 = 96;
+const ENTRY_OVERHEAD_BYTES: u64 = 96;
 
 /// A key range that was read: `low` inclusive, `high` exclusive. `None` is unbounded.
 #[derive(Clone)]
@@ -23,7 +23,7 @@ pub(crate) struct ReadRange {
 }
 
 #[derive(Default)]
-struct Noted {
+struct ReadSetEntries {
     keys: FxHashMap<u64, (Arc<Table>, KeyBuf)>,
     ranges: Vec<ReadRange>,
     bytes: u64,
@@ -31,7 +31,7 @@ struct Noted {
 
 /// The keys and ranges that a transaction has read, within a budget. Shared with its cursors.
 pub(crate) struct Reads {
-    noted: Mutex<Noted>,
+    noted: Mutex<ReadSetEntries>,
     bytes_max: u64,
     /// Makes the conflict index keep the ordered keys that the ranges are validated against.
     _watch: Watch,
@@ -81,8 +81,8 @@ impl Reads {
         Ok(())
     }
 
-    fn charge(&self, noted: &mut Noted, key_bytes: usize) -> Result<(), EngineError> {
-        let got = noted.bytes + NOTE_BYTES + key_bytes as u64;
+    fn charge(&self, noted: &mut ReadSetEntries, key_bytes: usize) -> Result<(), EngineError> {
+        let got = noted.bytes + ENTRY_OVERHEAD_BYTES + key_bytes as u64;
         if got > self.bytes_max {
             return Err(EngineError::TransactionTooLarge {
                 what: "bytes of keys in the read set of a serializable transaction",

@@ -4,7 +4,7 @@ use aurora_page::{KeyBuf, ObjectId};
 use rustc_hash::FxHashMap;
 
 use crate::error::EngineError;
-use crate::txn::deferred::Choices;
+use crate::txn::deferred::ConstraintModes;
 use crate::txn::drafts::Draft;
 use crate::txn::{Txn, Write, Writes, Written};
 
@@ -20,7 +20,7 @@ pub(crate) struct SavepointState {
     replaced: FxHashMap<(ObjectId, KeyBuf), Option<Write>>,
     /// The value of [`Writes::unbuffered`] when the savepoint was created.
     unbuffered: usize,
-    choices: Choices,
+    choices: ConstraintModes,
     /// The table definitions to restore on rollback. Saved at the first schema change after the savepoint.
     pub schema: Option<(Vec<Draft>, FxHashMap<ObjectId, Written>)>,
 }
@@ -93,7 +93,7 @@ impl Txn {
                 running_actions.partition_point(|(_, savepoints)| *savepoints < savepoint.0),
             );
         }
-        self.deferred.acting = None;
+        self.deferred.action_progress = None;
         let choices = &self.writes.savepoint_stack[at].choices;
         if self.deferred.choices != *choices {
             (self.deferred.choices, self.deferred.seen) = (choices.clone(), 0);

@@ -341,7 +341,7 @@ impl Writes {
 
     /// Checks that a row change and its index changes fit the transaction's limits, counting each as an additional
     /// change.
-    pub fn check_room(
+    pub fn check_change_fits(
         &self,
         table: &Table,
         key: &KeyBuf,
@@ -364,7 +364,12 @@ impl Writes {
     }
 
     /// Whether `count` more changes with `bytes` in total are within the limits, whatever their keys.
-    pub fn room_for(&self, bytes: u64, count: usize, (bytes_max, count_max): (u64, u64)) -> bool {
+    pub fn fits_limits(
+        &self,
+        bytes: u64,
+        count: usize,
+        (bytes_max, count_max): (u64, u64),
+    ) -> bool {
         let all = bytes + (CHANGE_BYTES * count) as u64;
         // Allow for a savepoint's undo entries, which hold each key and the write that it replaces, if any.
         let kept = if self.savepoint_stack.is_empty() {
@@ -377,7 +382,7 @@ impl Writes {
     }
 
     /// Restores a key's previous buffered write.
-    pub fn put_back(&mut self, table: &Table, key: KeyBuf, before: Option<Write>) {
+    pub fn restore_write(&mut self, table: &Table, key: KeyBuf, before: Option<Write>) {
         self.remove(table, &key);
         if let Some(write) = before {
             self.bytes += weight(&key, &write);
@@ -432,7 +437,7 @@ impl Writes {
     }
 
     /// Whether some buffered changes of `table` have no entries for its index `tree`.
-    pub fn lack_entries(&self, table: ObjectId, tree: ObjectId) -> bool {
+    pub fn misses_index_entries(&self, table: ObjectId, tree: ObjectId) -> bool {
         let written = self.tables.get(&table);
         written.is_some_and(|written| !written.maintained_indexes.contains(&tree))
     }

@@ -20,7 +20,7 @@ use aurora_proto::Volume;
 use crate::engine::Engine;
 use crate::error::{Attempt, EngineError, Stop};
 use crate::index::maintain::long_value;
-use crate::locks::LockWaiting;
+use crate::locks::LockWaitPolicy;
 use crate::schema::constraints::as_referring;
 use crate::schema::definition::ReferenceAction;
 use crate::schema::table::Table;
@@ -162,12 +162,12 @@ impl<V: Volume> Engine<V> {
                     return Ok(true);
                 };
                 txn.deferred.running_actions.push_back(next);
-                txn.deferred.acted = 0;
+                txn.deferred.action_row_count = 0;
             }
             txn.deferred.until_statement_ends = true;
-            let mut acting = txn.deferred.acting.take();
-            let done = self.atomically(txn, |txn| self.next_action(txn, &mut acting));
-            txn.deferred.acting = acting;
+            let mut action_progress = txn.deferred.action_progress.take();
+            let done = self.atomically(txn, |txn| self.next_action(txn, &mut action_progress));
+            txn.deferred.action_progress = action_progress;
             done?;
         }
         Ok(false)
@@ -179,12 +179,12 @@ impl<V: Volume> Engine<V> {
         first: impl FnOnce(&mut Txn) -> Attempt<bool>,
     ) -> Attempt<bool> {
         if txn.deferred.running_actions.is_empty() {
-            txn.deferred.acted = 0;
+            txn.deferred.action_row_count = 0;
         }
         self.atomically(txn, |txn| {
-            let (is_found, mut acting) = (first(txn)?, None);
+            let (is_found, mut action_progress) = (first(txn)?, None);
             while !txn.deferred.actions_wait && !txn.deferred.running_actions.is_empty() {
-                self.next_action(txn, &mut acting)?;
+                self.next_action(txn, &mut action_progress)?;
             }
             Ok(is_found)
         })
@@ -192,9 +192,13 @@ impl<V: Volume> Engine<V> {
 
     /// Advances the first queued action by one step: finds its child rows, changes one of them, or ends it.
     #[inline(never)]
-    fn next_action(&self, txn: &mut Txn, acting: &mut Option<Box<ActionProgress>>) -> Attempt<()> {
-        let Some(action) = acting else {
-            *acting = self.begin_action(txn)?;
+    fn next_action(
+        &self,
+        txn: &mut Txn,
+        action_progress: &mut Option<Box<ActionProgress>>,
+    ) -> Attempt<()> {
+        let Some(action) = action_progress else {
+            *action_progress = self.begin_action(txn)?;
             return Ok(());
         };
         let (child, rest) = (
@@ -207,14 +211,14 @@ impl<V: Volume> Engine<V> {
             if !action.has_waited {
                 txn.deferred.running_actions.pop_front();
             }
-            *acting = None;
+            *action_progress = None;
             return Ok(());
         };
         if action.done.is_multiple_of(LOCKS_AHEAD) {
             self.expect_locks(txn, child, rest.iter().take(LOCKS_AHEAD));
         }
-        let acted = self.act(txn, &action.parent_change, key);
-        match &acted {
+        let action_row_count = self.act(txn, &action.parent_change, key);
+        match &action_row_count {
             Ok(()) => action.done += 1,
             Err(Stop::WaitLock(_)) => action.has_waited = true,
             Err(Stop::NeedPage { page, .. }) => {
@@ -223,7 +227,7 @@ impl<V: Volume> Engine<V> {
             }
             Err(_) => {}
         }
-        acted
+        action_row_count
     }
 
     /// Finds the child rows of the first queued action. If there are none, dequeues it.
@@ -234,7 +238,7 @@ impl<V: Volume> Engine<V> {
         if txn.deferred.waits_for_foreign_keys && parent_change.only_checks() {
             let first = |txn: &Txn| {
                 Ok(self
-                    .referring(txn, &parent_change.link, &parent_change.old, 1)?
+                    .child_keys(txn, &parent_change.link, &parent_change.old, 1)?
                     .pop())
             };
             self.share_lock_found(txn, &parent_change.link.child, first)?;
@@ -245,9 +249,9 @@ impl<V: Volume> Engine<V> {
             return Ok(None);
         }
         // Limit the total rows of a cascade, which also terminates a cycle of cascading updates.
-        txn.deferred.acted += keys.len() as u64;
+        txn.deferred.action_row_count += keys.len() as u64;
         let limits = (u64::MAX, self.config.tx_records_max);
-        check_limits(0, txn.deferred.acted, limits)?;
+        check_limits(0, txn.deferred.action_row_count, limits)?;
         Ok(Some(Box::new(ActionProgress {
             parent_change,
             keys,
@@ -264,7 +268,7 @@ impl<V: Volume> Engine<V> {
         } = parent_change;
         let (action, cause) = parent_change.action();
         let only_checks = parent_change.only_checks();
-        let keys = self.referring(txn, link, old, if only_checks { 1 } else { usize::MAX })?;
+        let keys = self.child_keys(txn, link, old, if only_checks { 1 } else { usize::MAX })?;
         match action {
             _ if keys.is_empty() => {}
             // The default may itself be the removed parent key, so `SET DEFAULT` is checked too.
@@ -280,13 +284,13 @@ impl<V: Volume> Engine<V> {
 
     fn act(&self, txn: &mut Txn, parent_change: &ParentChange, key: &[u8]) -> Attempt<()> {
         let (child, reference) = (&parent_change.link.child, parent_change.link.reference());
-        self.lock(txn, child, key, LockWaiting::Wait)?;
+        self.lock(txn, child, key, LockWaitPolicy::Wait)?;
         // The previous lock holder may have deleted the row, or given it another parent.
         let Some(row) = self.current(txn, child, key)? else {
             return Ok(());
         };
         let key_of = |values: &[Value]| child.indexes[reference.index].tree.key(values).ok();
-        let Some(values) = self.referred_by(txn, child, reference, &row)? else {
+        let Some(values) = self.foreign_key_values(txn, child, reference, &row)? else {
             return Ok(());
         };
         if key_of(&values) != key_of(&parent_change.old)
@@ -337,7 +341,7 @@ impl<V: Volume> Engine<V> {
         key: &[u8],
         mut changes: Vec<(u16, Value)>,
     ) -> Attempt<bool> {
-        self.lock(txn, table, key, LockWaiting::Wait)?;
+        self.lock(txn, table, key, LockWaitPolicy::Wait)?;
         let Some(before) = self.current(txn, table, key)? else {
             return Ok(false);
         };

@@ -49,7 +49,7 @@ impl<V: Volume> Engine<V> {
             };
             let table = published.for_leaves(table);
             let (found, is_logged) = (edit.find(table, key)?, edit.logs_rows_of(head));
-            if let Some(row) = new_row(write).filter(|_| !head.is_followed()) {
+            if let Some(row) = new_row(write).filter(|_| !head.has_indexes_or_constraints()) {
                 let run = changes.clone().take_while(|(of, _, _)| *of == object);
                 let rest = run.map_while(|(_, key, write)| Some((key, new_row(write)?)));
                 let taken = edit.append_run(table, &found, (key, row), rest)?;
@@ -64,15 +64,15 @@ impl<V: Volume> Engine<V> {
                     continue;
                 }
             }
-            let is_followed = !matches!(write, Write::Update { .. })
+            let has_indexes_or_constraints = !matches!(write, Write::Update { .. })
                 || head.indexes.iter().any(|index| write.may_change(index));
-            let before = is_followed.then(|| match write {
+            let before = has_indexes_or_constraints.then(|| match write {
                 Write::Delete => edit.row_entries_for_delete(head, &found),
                 _ => edit.row_entries_at(head, &found, false),
             });
             let before = before.transpose()?;
             let old = is_logged.then(|| edit.image(table, &found, Some(chains)));
-            let note_miss = |_: &_| txn.has_missed_image.store(true, Ordering::Relaxed);
+            let note_miss = |_: &_| txn.has_before_image_miss.store(true, Ordering::Relaxed);
             let old = old.transpose().inspect_err(note_miss)?;
             let mut change = Change {
                 edit: &mut *edit,
@@ -110,9 +110,12 @@ impl<V: Volume> Engine<V> {
         };
         let head_of = |edit: &Edit<'_>, name: &str| {
             let new = published.tables().find(|table| table.name == name);
-            new.map_or_else(|| self.head_in(edit, name), |new| Ok(new.clone()))
+            new.map_or_else(
+                || self.latest_table_locked(edit, name),
+                |new| Ok(new.clone()),
+            )
         };
-        inject_bug!(IndexNotKept => return Ok(noted));
+        inject_bug!(IndexNotMaintained => return Ok(noted));
         let applied = derived.apply(edit, seen, &mut noted, &head_of);
         if let Err(Stop::NeedPage { .. }) = applied {
             let probes = derived.probes(edit, &head_of);

@@ -27,9 +27,9 @@ use smallvec::SmallVec;
 
 use crate::engine::Engine;
 use crate::error::{Attempt, EngineError, Stop};
-use crate::index::buffered::Contested;
+use crate::index::buffered::UniqueCollisions;
 use crate::lock_wait::TxnId;
-use crate::locks::LockWaiting;
+use crate::locks::LockWaitPolicy;
 use crate::read::row_values;
 use crate::schema::table::Table;
 use crate::storage::btree::descend_with;
@@ -52,7 +52,7 @@ pub struct NewRows {
     limits: (u64, u64),
     page_bytes: usize,
     /// The highest auto-increment value among the rows.
-    number: Option<i64>,
+    auto_value: Option<i64>,
     /// Whether a row has an infinite date or timestamp. The caller of [`NewRows::push_encoded`] must set it.
     pub has_infinity: bool,
     progress: Progress,
@@ -104,7 +104,7 @@ impl NewRows {
 
     /// The position of the row that caused `error`, with which this batch has just failed. `None` if no single row did.
     pub fn refused(&self, error: &EngineError) -> Option<usize> {
-        error.blames_a_row().then_some(self.progress.checked)
+        error.is_caused_by_row().then_some(self.progress.checked)
     }
 
     /// Adds the offending row's position and key to `error`. A duplicate primary key error already names the key.
@@ -114,7 +114,7 @@ impl NewRows {
         };
         let source = match error {
             EngineError::DuplicateKey { index: None, .. } => error,
-            error => EngineError::RowBreaks {
+            error => EngineError::RowViolation {
                 key: self.table.show_key(&self.rows[position].key),
                 source: Box::new(error),
             },
@@ -156,10 +156,10 @@ impl NewRows {
             .filter_map(|value| var_bytes(*value))
             .map(<[u8]>::len)
             .sum();
-        if let Some(ValueRef::Int(number)) =
+        if let Some(ValueRef::Int(auto_value)) =
             table.auto.and_then(|auto| values.get(usize::from(auto)))
         {
-            self.number = self.number.max(Some(*number));
+            self.auto_value = self.auto_value.max(Some(*auto_value));
         }
         let key =
             encode_key_from(&table.schema, values).map_err(|source| table.key_error(source))?;
@@ -214,7 +214,7 @@ impl NewRows {
     }
 
     fn take(&mut self) -> Vec<NewRow> {
-        (self.bytes, self.number, self.progress) = (0, None, Progress::default());
+        (self.bytes, self.auto_value, self.progress) = (0, None, Progress::default());
         std::mem::take(&mut self.rows)
     }
 
@@ -258,16 +258,16 @@ impl<V: Volume> Engine<V> {
             bytes: 0,
             limits: (self.config.tx_bytes_max, self.config.tx_records_max),
             page_bytes: self.geometry.page_bytes,
-            number: None,
+            auto_value: None,
             has_infinity: false,
             progress: Progress::default(),
         }
     }
 
     /// Advances the table's auto-increment counter past the values in the batch.
-    pub fn pass_numbers(&self, rows: &NewRows, now_us: i64) -> Attempt<()> {
-        match rows.number {
-            Some(number) => self.pass_number(rows.table.id, number, now_us),
+    pub fn advance_counter_past_batch(&self, rows: &NewRows, now_us: i64) -> Attempt<()> {
+        match rows.auto_value {
+            Some(auto_value) => self.advance_counter_past(rows.table.id, auto_value, now_us),
             None => Ok(()),
         }
     }
@@ -350,7 +350,7 @@ impl<V: Volume> Engine<V> {
             rows.progress.locked += self.lock_uncontended(txn, table, keys);
             // The next key needs the slow path, which may wait.
             if let Some(position) = rows.progress.order.get(rows.progress.locked) {
-                self.lock(txn, table, rows.key(*position), LockWaiting::Wait)?;
+                self.lock(txn, table, rows.key(*position), LockWaitPolicy::Wait)?;
                 rows.progress.locked += 1;
             }
         }
@@ -394,8 +394,10 @@ impl<V: Volume> Engine<V> {
         }
         let next = done.max(rows.progress.prefetched)..rows.len().min(done + ROWS_AHEAD);
         rows.progress.prefetched = next.end;
-        let places = rows.progress.order[next].iter();
-        let keys: Vec<KeyBuf> = places.map(|position| rows.key(*position).clone()).collect();
+        let positions = rows.progress.order[next].iter();
+        let keys: Vec<KeyBuf> = positions
+            .map(|position| rows.key(*position).clone())
+            .collect();
         self.prefetch_rows(&txn.point, table, &keys, missed);
     }
 
@@ -438,9 +440,15 @@ impl<V: Volume> Engine<V> {
             let row = row.clone();
             let write = Write::Put { row, new: false };
             // Tolerate duplicates, so that the remaining indexes are still read.
-            let mut contested = Contested::new();
-            match self.derive_entry_writes_with(txn, table, key, &write, true, Some(&mut contested))
-            {
+            let mut collisions = UniqueCollisions::new();
+            match self.derive_entry_writes_with(
+                txn,
+                table,
+                key,
+                &write,
+                true,
+                Some(&mut collisions),
+            ) {
                 Ok(_) | Err(Stop::Failed(_)) => rows.progress.fetched += 1,
                 Err(stop) => return Err(stop),
             }
@@ -461,7 +469,9 @@ impl<V: Volume> Engine<V> {
         txn.writes.has_infinity |= rows.has_infinity;
         // Fast path: without indexes or constraints, a batch that is sure to fit the limits cannot fail and needs no
         // undo.
-        if !table.is_followed() && txn.writes.room_for(rows.bytes, rows.len(), limits) {
+        if !table.has_indexes_or_constraints()
+            && txn.writes.fits_limits(rows.bytes, rows.len(), limits)
+        {
             let unique = rows.progress.first_duplicate.is_none();
             let mut writes = rows.take().into_iter().zip(new).map(|(row, new)| {
                 let (key, row, new) = (row.key, row.row, *new);
@@ -486,7 +496,7 @@ impl<V: Volume> Engine<V> {
             Ok(()) => drop(rows.take()),
             Err(stop) => {
                 for (table, key, before) in undo.into_iter().rev() {
-                    txn.writes.put_back(&table, key, before);
+                    txn.writes.restore_write(&table, key, before);
                 }
                 txn.writes.unbuffered = unbuffered;
                 rows.progress.is_cold = !matches!(stop, Stop::Failed(_));
@@ -499,16 +509,16 @@ impl<V: Volume> Engine<V> {
     /// Adds the locks that [`Engine::lock_uniques`] will need to a follower's next lock request. Otherwise each lock
     /// would cost a round trip and restart the batch.
     fn expect_uniques(&self, txn: &mut Txn, table: &Table, rows: &NewRows) {
-        let mut places = Vec::new();
+        let mut positions = Vec::new();
         for index in table.indexes.iter().filter(|index| index.def.unique) {
             let lock_id_of = |new: &NewRow| {
                 let row = RowView::own(row_values(table, &new.row).ok()?);
                 let entry = self.entry_of(txn, table, index, &row).ok()??;
                 Some(key_hash(index.tree.id, entry.unique_prefix()?))
             };
-            places.extend(rows.rows.iter().filter_map(lock_id_of));
+            positions.extend(rows.rows.iter().filter_map(lock_id_of));
         }
-        txn.locks.expect(places.into_iter());
+        txn.locks.expect(positions.into_iter());
     }
 
     /// Buffers the rows and checks their constraints, recording each change in `undo`.
@@ -520,7 +530,7 @@ impl<V: Volume> Engine<V> {
         new: &[bool],
         undo: &mut Undo,
     ) -> Attempt<()> {
-        let (mut contested, mut contestants) = (Contested::new(), Vec::new());
+        let (mut collisions, mut contestants) = (UniqueCollisions::new(), Vec::new());
         for (position, (row, new)) in rows.rows.iter().zip(new).enumerate() {
             // A row that a later row of the batch replaces is skipped unchecked.
             if !rows.progress.is_last[position] {
@@ -531,12 +541,12 @@ impl<V: Volume> Engine<V> {
                 new: *new,
             };
             rows.progress.checked = position;
-            self.put_one(txn, table, &row.key, write, undo, &mut contested)?;
-            contestants.resize(contested.len(), position);
+            self.put_one(txn, table, &row.key, write, undo, &mut collisions)?;
+            contestants.resize(collisions.len(), position);
         }
-        for ((index, entry), position) in contested.iter().zip(contestants) {
+        for ((index, entry), position) in collisions.iter().zip(contestants) {
             rows.progress.checked = position;
-            self.check_contested(txn, table, index, entry)?;
+            self.recheck_collisions(txn, table, index, entry)?;
         }
         self.check_all_parents(txn, table, rows)
     }
@@ -565,17 +575,17 @@ impl<V: Volume> Engine<V> {
         key: &KeyBuf,
         write: Write,
         undo: &mut Undo,
-        contested: &mut Contested,
+        collisions: &mut UniqueCollisions,
     ) -> Attempt<()> {
         let limits = (self.config.tx_bytes_max, self.config.tx_records_max);
-        let entries = if table.is_followed() {
+        let entries = if table.has_indexes_or_constraints() {
             self.lock_uniques(txn, table, key, &write)?;
-            self.derive_entry_writes_with(txn, table, key, &write, false, Some(contested))?
+            self.derive_entry_writes_with(txn, table, key, &write, false, Some(collisions))?
         } else {
             EntryWrites::default()
         };
         txn.writes
-            .check_room(table, key, &write, &entries, limits)?;
+            .check_change_fits(table, key, &write, &entries, limits)?;
         txn.writes.unbuffered += entries.unbuffered;
         let mut put = |table: &Arc<Table>, key: KeyBuf, write| -> Attempt<()> {
             let before = txn.writes.get(table, &key).cloned();

@@ -30,11 +30,11 @@ use aurora_page::{KeyBuf, Lsn, ObjectId, inject_bug, skip_if_bug};
 use aurora_proto::Volume;
 
 use crate::engine::Engine;
-use crate::engine::claims::Turn;
+use crate::engine::claims::MtrConcurrency;
 use crate::error::{Attempt, EngineError, Stop};
 use crate::lock_wait::LockName;
 use crate::locks::commit_gate::COMMIT_GATE_LOCK;
-use crate::locks::{COMMIT_GATE, LockWaiting};
+use crate::locks::{COMMIT_GATE, LockWaitPolicy};
 use crate::naming::is_replicated;
 use crate::schema::table::{Table, same_definition};
 use crate::storage::edit::Edit;
@@ -70,7 +70,7 @@ impl<V: Volume> Engine<V> {
             self.check_deferred(txn)?;
         }
         if txn.forwarded.is_none() {
-            txn.pass_commit_gate(LockWaiting::Wait)?;
+            txn.pass_commit_gate(LockWaitPolicy::Wait)?;
         }
         if txn.commit_fetch.is_some() {
             self.fetch_commit_pages(txn)?;
@@ -104,7 +104,7 @@ impl<V: Volume> Engine<V> {
 
     fn close_unchanged(&self, txn: &mut Txn, now_us: i64) -> Commit {
         let after = txn.newest_read();
-        inject_bug!(AfterForgotten => let after = Lsn::NONE);
+        inject_bug!(ReadDependencyNotAwaited => let after = Lsn::NONE);
         txn.close();
         Commit {
             lsn: after,
@@ -116,7 +116,7 @@ impl<V: Volume> Engine<V> {
     fn try_commit(&self, request: Request<'_>, chains: &mut Chains) -> Attempt<Option<Commit>> {
         let txn = request.txn;
         if txn.has_drafts() {
-            return self.commit_with(Turn::Serial, request, |edit, conflicts, heads| {
+            return self.commit_with(MtrConcurrency::Serial, request, |edit, conflicts, heads| {
                 let published = self.publish_drafts(edit, (&txn.writes, chains), conflicts)?;
                 heads.extend(published.tables().map(|table| (table.id, table.clone())));
                 edit.log_draft_spools(txn, published.tables())?;
@@ -124,7 +124,7 @@ impl<V: Volume> Engine<V> {
                 Ok((keys, published))
             });
         }
-        self.commit_with(Turn::Concurrent, request, |edit, _, heads| {
+        self.commit_with(MtrConcurrency::Concurrent, request, |edit, _, heads| {
             let nothing = Published::default();
             Ok((
                 self.apply_writes(edit, (txn, chains), heads, &nothing)?,
@@ -137,7 +137,7 @@ impl<V: Volume> Engine<V> {
     #[inline]
     pub(super) fn commit_with(
         &self,
-        turn: Turn,
+        turn: MtrConcurrency,
         Request { txn, now_us, token }: Request<'_>,
         change: impl FnOnce(
             &mut Edit<'_>,
@@ -160,25 +160,25 @@ impl<V: Volume> Engine<V> {
                 tokens::insert(edit, token)?;
                 edit.log_token(token);
             }
-            let renumbered = txn
+            let reset_counters = txn
                 .applied
                 .as_deref()
                 .map(|applied| edit.apply_tokens_and_counters(applied));
-            let renumbered = renumbered.transpose()?.unwrap_or_default();
+            let reset_counters = reset_counters.transpose()?.unwrap_or_default();
             if let Some(forwarded) = forwarded {
                 skip_if_bug!(IdentityNotStored, tokens::stamp(edit, &forwarded.identity)?);
             }
-            Ok((published, renumbered))
+            Ok((published, reset_counters))
         };
         let note = |conflicts: &mut Conflicts, lsn: Lsn, made: &(Published, Vec<ObjectId>)| {
-            let ((published, renumbered), keys) = (made, changed.take());
+            let ((published, reset_counters), keys) = (made, changed.take());
             self.note_published(published, lsn);
             skip_if_bug!(ConflictNotNoted, conflicts.note(&keys, lsn));
             conflicts.trim(oldest);
             self.feed.note_keys(keys, &txn.writes, forwarded);
-            renumbered
+            reset_counters
                 .iter()
-                .for_each(|id| self.forget_numbers(*id, lsn));
+                .for_each(|id| self.invalidate_reserved_ranges(*id, lsn));
         };
         Ok(self.mutate(turn, now_us, make, note)?.1)
     }
@@ -196,7 +196,7 @@ impl<V: Volume> Engine<V> {
                 self.check_forwarded(forwarded, conflicts, at)?
             );
         }
-        let heads = self.heads_of(&txn.writes, at)?;
+        let heads = self.latest_definitions(&txn.writes, at)?;
         let (reads, since) = (&txn.reads, txn.loads_since());
         inject_bug!(ReadsNotChecked => let reads = &None);
         if let Some(reads) = reads {
@@ -213,7 +213,7 @@ impl<V: Volume> Engine<V> {
     }
 
     /// Returns the latest definitions of the written tables. Fails if one was altered or dropped after the write.
-    pub(crate) fn heads_of(&self, writes: &Writes, at: Lsn) -> Attempt<Definitions> {
+    pub(crate) fn latest_definitions(&self, writes: &Writes, at: Lsn) -> Attempt<Definitions> {
         let head_of = |table: &Arc<Table>| {
             if table.is_draft() || table.index_of.is_some() {
                 return Ok((table.id, table.clone()));
@@ -312,7 +312,7 @@ impl<V: Volume> Engine<V> {
 impl Txn {
     /// If the transaction changes a replicated table, takes the commit gate's lock. No session can then suspend commits
     /// until this one has ended.
-    pub(crate) fn pass_commit_gate(&mut self, waiting: LockWaiting) -> Attempt<()> {
+    pub(crate) fn pass_commit_gate(&mut self, waiting: LockWaitPolicy) -> Attempt<()> {
         let drafted =
             (self.writes.drafts.iter()).flat_map(|draft| draft.base.iter().chain(&draft.table));
         if !(self.writes.tables().chain(drafted))

@@ -7,7 +7,7 @@ use aurora_proto::Volume;
 
 use crate::engine::Engine;
 use crate::error::Attempt;
-use crate::locks::LockWaiting;
+use crate::locks::LockWaitPolicy;
 use crate::schema::table::Table;
 use crate::txn::{Txn, Write};
 
@@ -22,7 +22,7 @@ impl<V: Volume> Engine<V> {
         seen: Lsn,
     ) -> Attempt<bool> {
         self.prepare(txn, table, "get for update")?;
-        self.lock(txn, table, key, LockWaiting::Wait)?;
+        self.lock(txn, table, key, LockWaitPolicy::Wait)?;
         let is_unchanged = txn.snapshot() == seen
             && txn.writes.table(table.id).is_none()
             && self.locked_at(txn, table)? == seen;

@@ -9,7 +9,7 @@ use aurora_proto::Volume;
 use crate::engine::Engine;
 use crate::error::{Attempt, Stop};
 use crate::index::cursor::IndexCursor;
-use crate::locks::{LockMode, LockWaiting, Taken};
+use crate::locks::{Acquisition, LockMode, LockWaitPolicy};
 use crate::read::cursor::{Block, Cursor, RangeSpec};
 use crate::schema::index::Index;
 use crate::schema::table::Table;
@@ -26,7 +26,7 @@ pub struct LockingCursor {
     index: Option<Arc<Index>>,
     spec: RangeSpec,
     mode: LockMode,
-    waiting: LockWaiting,
+    waiting: LockWaitPolicy,
     left: usize,
     /// The remaining candidate rows of the current block, as read before locking.
     rows: VecDeque<(KeyBuf, RowView)>,
@@ -58,7 +58,7 @@ impl Candidates {
 
 impl LockingCursor {
     /// Creates a cursor positioned before the first row.
-    pub fn new(table: Arc<Table>, spec: RangeSpec, waiting: LockWaiting) -> LockingCursor {
+    pub fn new(table: Arc<Table>, spec: RangeSpec, waiting: LockWaitPolicy) -> LockingCursor {
         LockingCursor {
             table,
             index: None,
@@ -124,8 +124,10 @@ impl LockingCursor {
                 continue;
             }
             let row = match taken {
-                Taken::Skipped => None,
-                Taken::Now | Taken::Before => engine.current(txn, &self.table, key)?,
+                Acquisition::Skipped => None,
+                Acquisition::Acquired | Acquisition::AlreadyHeld => {
+                    engine.current(txn, &self.table, key)?
+                }
             };
             let qualifies = match &row {
                 Some(row) => self.is_within(engine, txn, row)? && wanted(row, txn.snapshot())?,
@@ -155,10 +157,10 @@ impl LockingCursor {
         let Some(known) = &self.index else {
             return engine.open_range(txn, table, spec).map(Candidates::ByKey);
         };
-        let index = engine.index_as(txn, table, known)?;
+        let index = engine.matching_index(txn, table, known)?;
         let cursor = engine.open_index_range(txn, table, &index, spec)?;
         Ok(Candidates::ByIndex(Box::new(
-            cursor.beginning_with(self.left),
+            cursor.with_expected_rows(self.left),
         )))
     }
 

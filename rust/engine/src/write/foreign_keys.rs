@@ -60,10 +60,12 @@ impl<V: Volume> Engine<V> {
             return Ok(());
         }
         for (position, reference) in table.references.iter().enumerate() {
-            let Some(values) = self.newly_referred(txn, table, reference, before, after)? else {
+            let Some(values) =
+                self.changed_foreign_key_values(txn, table, reference, before, after)?
+            else {
                 continue;
             };
-            let parent = self.linked_head(txn, table, &reference.def.parent)?;
+            let parent = self.latest_linked_table(txn, table, &reference.def.parent)?;
             let is_itself = parent.id == table.id
                 && match &reference.def.parent_index {
                     None => parent.key(&values).is_ok_and(|own| *own == *key),
@@ -102,9 +104,9 @@ impl<V: Volume> Engine<V> {
         let before = self.current(txn, table, key)?;
         for reference in &table.references {
             if let Some(values) =
-                self.newly_referred(txn, table, reference, before.as_ref(), &after)?
+                self.changed_foreign_key_values(txn, table, reference, before.as_ref(), &after)?
             {
-                let parent = self.linked_head(txn, table, &reference.def.parent)?;
+                let parent = self.latest_linked_table(txn, table, &reference.def.parent)?;
                 self.share_lock_found(txn, &parent, |txn| {
                     self.parent_key(txn, reference, &parent, &values)
                 })?;
@@ -156,7 +158,7 @@ impl<V: Volume> Engine<V> {
 
     /// Returns the foreign key values of `after`, or `None` if it needs no parent or they are the same as in `before`.
     #[inline(never)]
-    pub(crate) fn newly_referred(
+    pub(crate) fn changed_foreign_key_values(
         &self,
         txn: &Txn,
         table: &Table,
@@ -164,15 +166,15 @@ impl<V: Volume> Engine<V> {
         before: Option<&RowView>,
         after: &RowView,
     ) -> Attempt<Option<Vec<Value>>> {
-        let values = self.referred_by(txn, table, reference, after)?;
+        let values = self.foreign_key_values(txn, table, reference, after)?;
         Ok(match before.filter(|_| values.is_some()) {
-            Some(row) if self.referred_by(txn, table, reference, row)? == values => None,
+            Some(row) if self.foreign_key_values(txn, table, reference, row)? == values => None,
             _ => values,
         })
     }
 
     /// Returns a child row's foreign key values, or `None` if nulls exempt it from having a parent.
-    pub(crate) fn referred_by(
+    pub(crate) fn foreign_key_values(
         &self,
         txn: &Txn,
         table: &Table,
@@ -231,7 +233,7 @@ impl<V: Volume> Engine<V> {
     pub(crate) fn links_to(&self, txn: &Txn, parent: &Table) -> Attempt<Vec<Link>> {
         let mut links = Vec::new();
         for name in &parent.definition.referenced {
-            let child = self.linked_head(txn, parent, name)?;
+            let child = self.latest_linked_table(txn, parent, name)?;
             let positions = (0..child.references.len())
                 .filter(|at| child.references[*at].def.parent == parent.name);
             links.extend(positions.map(|position| Link {
@@ -256,7 +258,7 @@ impl<V: Volume> Engine<V> {
     }
 
     /// Returns the primary keys of up to `most` child rows that reference `values`.
-    pub(crate) fn referring(
+    pub(crate) fn child_keys(
         &self,
         txn: &Txn,
         link: &Link,
@@ -287,7 +289,7 @@ impl<V: Volume> Engine<V> {
     ) -> Attempt<Vec<Value>> {
         let (reference, mut row) = (link.reference(), None);
         if !reference.keys.is_empty()
-            && let Some(key) = self.referring(txn, link, values, 1)?.pop()
+            && let Some(key) = self.child_keys(txn, link, values, 1)?.pop()
         {
             row = self.get(txn, &link.child, &key)?;
         }
@@ -426,9 +428,9 @@ impl<V: Volume> Engine<V> {
         values: &[Value],
         cause: Cause,
     ) -> Attempt<Option<EngineError>> {
-        let parent = self.linked_head(txn, &link.child, &link.reference().def.parent)?;
+        let parent = self.latest_linked_table(txn, &link.child, &link.reference().def.parent)?;
         if self.has_parent(txn, link.reference(), &parent, values)?
-            || self.referring(txn, link, values, 1)?.is_empty()
+            || self.child_keys(txn, link, values, 1)?.is_empty()
         {
             return Ok(None);
         }

@@ -11,7 +11,7 @@ use aurora_page::Lsn;
 use aurora_proto::{Refused, Volume};
 
 use crate::engine::Engine;
-use crate::engine::claims::Turn;
+use crate::engine::claims::MtrConcurrency;
 use crate::error::{Attempt, EngineError, Stop};
 use crate::storage::combine::CombinePermission;
 use crate::storage::edit::Edit;
@@ -66,7 +66,7 @@ impl<V: Volume> Engine<V> {
         let mut prepared = match kept {
             Some(kept) => *kept,
             None if !self.is_writer() || txn.branch != self.branch() => return Ok(None),
-            None => match self.build_large((txn, chains), now_us, permission.take_turn()) {
+            None => match self.build_large((txn, chains), now_us, permission.may_combine_next()) {
                 Err(Stop::Failed(_)) => return Ok(None),
                 built => built?,
             },
@@ -80,12 +80,16 @@ impl<V: Volume> Engine<V> {
             txn.prepared = waits_for_storage(&stop).then(|| Box::new(prepared));
             return Err(stop);
         }
-        self.commit_with(Turn::Large, Request { txn, now_us, token }, |edit, _, _| {
-            edit.work.resume(prepared.built);
-            (edit.counted, edit.effects) = (prepared.counted, prepared.effects);
-            edit.apply_deferred(prepared.deferred)?;
-            Ok((prepared.keys, Published::default()))
-        })
+        self.commit_with(
+            MtrConcurrency::Large,
+            Request { txn, now_us, token },
+            |edit, _, _| {
+                edit.work.resume(prepared.built);
+                (edit.counted, edit.effects) = (prepared.counted, prepared.effects);
+                edit.apply_deferred(prepared.deferred)?;
+                Ok((prepared.keys, Published::default()))
+            },
+        )
     }
 
     fn build_large(
@@ -97,10 +101,10 @@ impl<V: Volume> Engine<V> {
         let (claims, mut unused) = (Arc::new(()), FreeSpace::default());
         let claimant = self.begin_claims(&claims, now_us)?;
         let mut edit = self.edit(&mut unused, now_us, txn.branch);
-        edit.effects = Effects::under(self.policy(Turn::Large, now_us)?);
+        edit.effects = Effects::under(self.policy(MtrConcurrency::Large, now_us)?);
         edit.work.detach(&claimant);
         // These definitions stay valid without the commit lock, because schema changes wait for the large commit.
-        let heads = self.heads_of(&txn.writes, edit.at)?;
+        let heads = self.latest_definitions(&txn.writes, edit.at)?;
         let mut keys =
             self.apply_writes(&mut edit, (txn, chains), &heads, &Published::default())?;
         let mut built = edit.work.suspend()?;
@@ -181,7 +185,7 @@ impl<V: Volume> Engine<V> {
             };
             prepared.is_alone &= [Lsn::NONE, self.published()].contains(&prepared.staged_to);
             let log = |edit: &mut Edit<'_>, _: &_| edit.log_stage(stage);
-            self.mutate(Turn::Large, now_us, log, |_, lsn, _| {
+            self.mutate(MtrConcurrency::Large, now_us, log, |_, lsn, _| {
                 prepared.staged_to = lsn
             })?;
             prepared.untouched.extend(stage.leaves());

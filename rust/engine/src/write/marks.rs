@@ -32,6 +32,6 @@ impl Edit<'_> {
                 .id;
             self.apply_counter_value(id, *mark).map(|()| id)
         };
-        applied.numbers.iter().map(set).collect()
+        applied.auto_values.iter().map(set).collect()
     }
 }

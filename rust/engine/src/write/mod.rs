@@ -22,7 +22,7 @@ use aurora_proto::Volume;
 use crate::engine::Engine;
 use crate::error::{Attempt, EngineError};
 use crate::index::maintain::long_value;
-use crate::locks::LockWaiting;
+use crate::locks::LockWaitPolicy;
 use crate::read::row_values;
 use crate::schema::constraints::{check_values, constraint_fault};
 use crate::schema::table::{Table, same_definition};
@@ -33,7 +33,7 @@ use crate::txn::{Row, Txn, Write};
 impl Table {
     /// The auto-increment value of an encoded row.
     #[inline]
-    pub fn number_in(&self, row: &[u8]) -> Option<i64> {
+    pub fn auto_value_in_row(&self, row: &[u8]) -> Option<i64> {
         let column = usize::from(self.auto?);
         match read_row(&self.schema, row).nth(column)? {
             Ok(ValueRef::Int(number)) => Some(number),
@@ -41,9 +41,9 @@ impl Table {
         }
     }
 
-    /// As [`Table::number_in`], but reads the value from the key if the key consists of just that column.
+    /// As [`Table::auto_value_in_row`], but reads the value from the key if the key consists of just that column.
     #[inline]
-    pub fn number_of(&self, key: &[u8], row: &[u8]) -> Option<i64> {
+    pub fn auto_value_of(&self, key: &[u8], row: &[u8]) -> Option<i64> {
         let auto = self.auto?;
         if let ([part], Ok(bytes)) = (self.schema.key(), <[u8; 8]>::try_from(key))
             && part.column == auto
@@ -52,7 +52,7 @@ impl Table {
             // An 8-byte integer key must be a non-nullable 64-bit value, encoded big-endian with its sign bit flipped.
             return Some(i64::from_be_bytes(bytes) ^ i64::MIN);
         }
-        self.number_in(row)
+        self.auto_value_in_row(row)
     }
 
     /// Whether an update sets a column of the key, or another one that a foreign key may refer to.
@@ -74,7 +74,7 @@ impl<V: Volume> Engine<V> {
         let table = &self.prepare(txn, table, "insert")?;
         table.generate(&mut row)?;
         let key = self.check_row(table, &row)?;
-        self.lock(txn, table, &key, LockWaiting::Wait)?;
+        self.lock(txn, table, &key, LockWaitPolicy::Wait)?;
         let new = match txn.writes.get(table, &key) {
             Some(Write::Delete) => false,
             Some(_) => return Err(duplicate(txn, table, &key).into()),
@@ -91,7 +91,7 @@ impl<V: Volume> Engine<V> {
         let table = &self.prepare(txn, table, "upsert")?;
         table.generate(&mut row)?;
         let key = self.check_row(table, &row)?;
-        self.lock(txn, table, &key, LockWaiting::Wait)?;
+        self.lock(txn, table, &key, LockWaitPolicy::Wait)?;
         if self.is_referred_by_index(txn, table)? && self.current(txn, table, &key)?.is_some() {
             return self
                 .update_row(txn, table, &key, (0..).zip(row).collect())
@@ -151,7 +151,7 @@ impl<V: Volume> Engine<V> {
             return Ok(changes);
         }
         check_values_of(table, &changes)?;
-        self.lock(txn, table, key, LockWaiting::Wait)?;
+        self.lock(txn, table, key, LockWaitPolicy::Wait)?;
         if let Some(row) = self.current(txn, table, key)? {
             let (mut row, view) = (row.values()?, self.view_of(&txn.point));
             apply(&mut row, &changes);
@@ -171,7 +171,7 @@ impl<V: Volume> Engine<V> {
         key: &[u8],
         changes: Vec<(u16, Value)>,
     ) -> Attempt<bool> {
-        self.lock(txn, table, key, LockWaiting::Wait)?;
+        self.lock(txn, table, key, LockWaitPolicy::Wait)?;
         match txn.writes.get(table, key) {
             Some(Write::Delete) => Ok(false),
             Some(Write::Put { row, new }) => {
@@ -203,7 +203,7 @@ impl<V: Volume> Engine<V> {
         if table.definition.referenced.is_empty() {
             return self.delete_row(txn, table, key);
         }
-        self.lock(txn, table, key, LockWaiting::Wait)?;
+        self.lock(txn, table, key, LockWaitPolicy::Wait)?;
         self.delete_with_actions(txn, table, key)
     }
 
@@ -215,7 +215,7 @@ impl<V: Volume> Engine<V> {
         table: &Arc<Table>,
         key: &[u8],
     ) -> Attempt<bool> {
-        self.lock(txn, table, key, LockWaiting::Wait)?;
+        self.lock(txn, table, key, LockWaitPolicy::Wait)?;
         match txn.writes.get(table, key) {
             Some(Write::Delete) => return Ok(false),
             Some(Write::Put { new: true, .. }) => {
@@ -325,14 +325,14 @@ impl<V: Volume> Engine<V> {
     fn buffer(&self, txn: &mut Txn, table: &Arc<Table>, key: KeyBuf, write: Write) -> Attempt<()> {
         let limits = self.limits_of(txn);
         txn.writes.since.get_or_insert_with(|| self.published());
-        if !table.is_followed() {
+        if !table.has_indexes_or_constraints() {
             return Ok(txn.writes.put(table, key, write, limits)?);
         }
         self.lock_uniques(txn, table, &key, &write)?;
         self.lock_parents(txn, table, &key, &write)?;
         let entries = self.derive_entry_writes(txn, table, &key, &write)?;
         txn.writes
-            .check_room(table, &key, &write, &entries, limits)?;
+            .check_change_fits(table, &key, &write, &entries, limits)?;
         txn.writes.put(table, key, write, limits)?;
         self.put_entries(txn, entries)
     }

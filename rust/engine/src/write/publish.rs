@@ -69,7 +69,7 @@ impl<V: Volume> Engine<V> {
             let head = draft
                 .base
                 .as_ref()
-                .map(|base| unchanged_head(edit, draft, base, conflicts));
+                .map(|base| check_base_unchanged(edit, draft, base, conflicts));
             let head = head.transpose()?;
             if draft.is_changed() {
                 let after = draft.table.as_ref().map(|table| {
@@ -138,14 +138,14 @@ impl<V: Volume> Engine<V> {
         {
             def.state = IndexState::Ready(edit.at);
         }
-        if !draft.tightened.is_empty() {
+        if !draft.newly_not_null.is_empty() {
             // Write this commit's leaves with an intermediate schema version in which the new NOT NULL columns are
             // nullable, because a leaf is upgraded before its nulls are replaced.
             let mut relaxed = schema.clone();
             for column in schema
                 .columns()
                 .iter()
-                .filter(|column| draft.tightened.contains(&column.id))
+                .filter(|column| draft.newly_not_null.contains(&column.id))
             {
                 relaxed = relaxed
                     .with_nullable(&column.name, true)
@@ -207,7 +207,7 @@ impl<V: Volume> Engine<V> {
 
 /// The latest definition of a draft's base table. Fails if the table has changed: loads, and schema changes outside of
 /// transactions, take no locks.
-fn unchanged_head(
+fn check_base_unchanged(
     edit: &Edit<'_>,
     draft: &Draft,
     base: &Table,

@@ -59,7 +59,7 @@ impl<V: Volume> Engine<V> {
             if !flags.as_ref().is_some_and(|flags| flags.contains(&true)) {
                 continue;
             }
-            let parent = self.linked_head(txn, &link.child, &reference.def.parent)?;
+            let parent = self.latest_linked_table(txn, &link.child, &reference.def.parent)?;
             let referred = parent
                 .referred_columns(reference.def.parent_index.as_deref())
                 .unwrap_or_default();
@@ -104,13 +104,13 @@ impl<V: Volume> Engine<V> {
         };
         let (child, reference) = (&link.child, link.reference());
         self.check_readable(txn, child, index)?;
-        let parent = self.linked_head(txn, child, &reference.def.parent)?;
+        let parent = self.latest_linked_table(txn, child, &reference.def.parent)?;
         let exact: FxHashSet<&KeyBuf> = exact.iter().collect();
         let mut found = Vec::new();
         for key in self.first_rows(txn, (child, index), &prefix, usize::MAX)? {
             if !exact.contains(&key)
                 && let Some(row) = self.get(txn, child, &key)?
-                && let Some(own) = self.referred_by(txn, child, reference, &row)?
+                && let Some(own) = self.foreign_key_values(txn, child, reference, &row)?
                 && !self.has_parent(txn, reference, &parent, &own)?
             {
                 found.push(key);

@@ -205,7 +205,7 @@ impl Volume for MemVolume {
             let newest = places
                 .last()
                 .map_or(Lsn::NONE, |place| state.records[*place].lsn);
-            let starts = Op::bytes_start_life(&record.op);
+            let starts = Op::encoded_initializes_page(&record.op);
             assert_eq!(
                 prev_page,
                 if starts { Lsn::NONE } else { newest },
@@ -346,7 +346,7 @@ impl Db {
                 self.engine.wait_for_large_commit();
                 Ok(())
             }
-            Stop::NeedNumbers { .. } => unreachable!("only a follower asks for numbers"),
+            Stop::NeedAutoValues { .. } => unreachable!("only a follower asks for numbers"),
             Stop::WaitLsn(lsn) => {
                 self.volume.advance(lsn);
                 if self.volume.vdl() < lsn {
@@ -361,7 +361,7 @@ impl Db {
                     }
                     std::thread::yield_now();
                 }
-                self.engine.leave_lock(&wait, 0).map_or(Ok(()), Err)
+                self.engine.cancel_lock_wait(&wait, 0).map_or(Ok(()), Err)
             }
             Stop::Failed(error) => Err(error),
         }

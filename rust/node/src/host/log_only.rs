@@ -19,7 +19,7 @@ pub(super) fn kept_from(store: &NodeStore, tail: Option<&CopyState>) -> Lsn {
 
 impl Host {
     pub(super) fn is_tail(&self, id: NodeId) -> bool {
-        inject_bug!(TailPassesForFull => return false);
+        inject_bug!(LogOnlyCopyHidesTruncation => return false);
         self.tails.contains(id)
     }
 

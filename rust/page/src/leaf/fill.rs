@@ -1,7 +1,7 @@
 //! Filling an empty leaf column by column, where all rows are known at once.
 
 use super::layout::{
-    Descriptor, HEAP_LIVE_AT, HEAP_LOW_AT, LEN_AT, OVERFLOW_FLAG, POINTER_BYTES, Shape,
+    Descriptor, HEAP_LIVE_AT, HEAP_LOW_AT, LEN_AT, LeafRegions, OVERFLOW_FLAG, POINTER_BYTES,
 };
 use super::write::check_cell;
 use crate::bytes_at::{put, put_bit, put_u16, put_u32, put_u64};
@@ -31,7 +31,7 @@ pub(crate) fn fill_leaf(page: &mut Page, len: usize, cells: &impl Cells) -> Resu
 /// Fills a newly formatted leaf. Fill each column exactly once, then call [`LeafFiller::finish`].
 pub(crate) struct LeafFiller<'p> {
     page: &'p mut Page,
-    shape: Shape,
+    shape: LeafRegions,
     len: usize,
     heap_low: usize,
 }
@@ -58,7 +58,7 @@ pub(crate) fn pointer(offset: usize, len: usize) -> [u8; POINTER_BYTES] {
 
 impl<'p> LeafFiller<'p> {
     pub(crate) fn new(page: &'p mut Page, len: usize) -> Result<LeafFiller<'p>, PageError> {
-        let shape = Shape::of(page)?;
+        let shape = LeafRegions::of(page)?;
         if shape.len != 0 || len > shape.capacity {
             let free = shape.capacity - shape.len;
             return Err(PageError::full(page.id(), "rows", len, free));
@@ -104,7 +104,7 @@ impl<'p> LeafFiller<'p> {
 
     /// Fills a column in bulk, and returns whether that succeeded. `fill` returns the number of bytes that it used at
     /// the heap's end, or `None` if it declined and changed nothing.
-    pub(crate) fn whole(
+    pub(crate) fn fill_in_bulk(
         &mut self,
         column: usize,
         zone: (u64, u64),

@@ -35,12 +35,12 @@ pub(crate) const VALUE_BYTES_MAX: usize = OVERFLOW_FLAG as usize - 1;
 // Layout bytes: schema version u32, capacity u16, columns u16, key parts u16, then per column id u16, code u8, flags
 // u8, parameter u16, then per key part as in the page.
 const LAYOUT_CAPACITY_AT: usize = 4;
-const LAYOUT_HEAD_BYTES: usize = 10;
+const LAYOUT_HEADER_BYTES: usize = 10;
 const LAYOUT_COLUMN_BYTES: usize = 6;
 
 /// The counts and region offsets of one leaf, computed from its leaf header.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Shape {
+pub(super) struct LeafRegions {
     pub(super) columns: usize,
     pub(super) capacity: usize,
     pub(super) len: usize,
@@ -98,10 +98,10 @@ fn fallback_type(code: u8) -> DataType {
     DataType::from_code(code, param).unwrap_or(DataType::Bytes)
 }
 
-impl Shape {
+impl LeafRegions {
     /// Reads and validates the leaf header.
     #[inline]
-    pub(super) fn of(page: &Page) -> Result<Shape, PageError> {
+    pub(super) fn of(page: &Page) -> Result<LeafRegions, PageError> {
         page.expect_kind(PageKind::Leaf)?;
         let bytes = page.bytes();
         let columns = usize::from(u16_at(bytes, COLUMNS_AT));
@@ -109,10 +109,10 @@ impl Shape {
         let len = usize::from(u16_at(bytes, LEN_AT));
         let key_parts = usize::from(u16_at(bytes, KEY_PARTS_AT));
         let heap_start = u32_at(bytes, HEAP_START_AT) as usize;
-        let shape = Shape {
+        let shape = LeafRegions {
             len,
             heap_start,
-            ..Shape::plan(columns, key_parts, capacity)
+            ..LeafRegions::plan(columns, key_parts, capacity)
         };
         let is_possible = columns > 0 && len <= capacity && heap_start <= bytes.len();
         if !is_possible || shape.columns_at() > heap_start {
@@ -150,11 +150,11 @@ impl Shape {
 
     /// Computes the offsets of the regions that precede the columns.
     #[inline(always)]
-    fn plan(columns: usize, key_parts: usize, capacity: usize) -> Shape {
+    fn plan(columns: usize, key_parts: usize, capacity: usize) -> LeafRegions {
         let zones_at = align8(key_parts_at(columns) + key_parts * 2);
         let live_at = zones_at + columns * ZONE_BYTES;
         let slots_at = live_at + align8(capacity.div_ceil(8));
-        Shape {
+        LeafRegions {
             columns,
             capacity,
             len: 0,
@@ -219,12 +219,12 @@ const fn key_parts_at(columns: usize) -> usize {
     DESCRIPTORS_AT + columns * DESCRIPTOR_BYTES
 }
 
-/// Lays out the column arrays and returns their end. Calls `place` with each column's index, null bitmap offset (0 if
+/// Lays out the column arrays and returns their end. Calls `on_column` with each column's index, null bitmap offset (0 if
 /// none) and values offset.
 fn plan_columns(
-    shape: &Shape,
+    shape: &LeafRegions,
     columns: impl Iterator<Item = (DataType, bool)>,
-    mut place: impl FnMut(usize, usize, usize),
+    mut on_column: impl FnMut(usize, usize, usize),
 ) -> usize {
     let mut at = shape.columns_at();
     for (index, (data_type, nullable)) in columns.enumerate() {
@@ -234,14 +234,14 @@ fn plan_columns(
         } else {
             0
         };
-        place(index, nulls_at, at);
+        on_column(index, nulls_at, at);
         at += align8(shape.capacity * data_type.fixed_width().unwrap_or(POINTER_BYTES));
     }
     at
 }
 
 fn heap_start_of(schema: &Schema, capacity: usize) -> usize {
-    let shape = Shape::plan(schema.columns().len(), schema.key().len(), capacity);
+    let shape = LeafRegions::plan(schema.columns().len(), schema.key().len(), capacity);
     plan_columns(
         &shape,
         schema
@@ -311,7 +311,7 @@ pub fn leaf_heap_bytes(schema: &Schema, capacity: u16, page_bytes: usize) -> usi
 pub fn leaf_layout(schema: &Schema, capacity: u16) -> Vec<u8> {
     let columns = schema.columns();
     let mut layout = Vec::with_capacity(
-        LAYOUT_HEAD_BYTES + columns.len() * LAYOUT_COLUMN_BYTES + schema.key().len() * 2,
+        LAYOUT_HEADER_BYTES + columns.len() * LAYOUT_COLUMN_BYTES + schema.key().len() * 2,
     );
     layout.extend_from_slice(&schema.version.to_le_bytes());
     layout.extend_from_slice(&capacity.to_le_bytes());
@@ -333,11 +333,11 @@ pub fn leaf_layout(schema: &Schema, capacity: u16) -> Vec<u8> {
 /// The length of the layout at the start of `bytes`, according to its counts.
 pub(super) fn layout_bytes(bytes: &[u8]) -> usize {
     let count = |at| usize::from(u16_at(bytes, at));
-    LAYOUT_HEAD_BYTES + count(6) * LAYOUT_COLUMN_BYTES + count(8) * 2
+    LAYOUT_HEADER_BYTES + count(6) * LAYOUT_COLUMN_BYTES + count(8) * 2
 }
 
 /// The layout bytes that this leaf was formatted with.
-pub(super) fn layout_of(page: &Page, shape: &Shape) -> Vec<u8> {
+pub(super) fn layout_of(page: &Page, shape: &LeafRegions) -> Vec<u8> {
     let bytes = page.bytes();
     let mut layout = Vec::new();
     layout.extend_from_slice(&page.schema_version().to_le_bytes());
@@ -432,7 +432,7 @@ pub(crate) fn layout_for(layout: &[u8], capacity: u16) -> Vec<u8> {
     layout
 }
 
-pub(super) fn reset_zone(bytes: &mut [u8], shape: &Shape, column: usize) {
+pub(super) fn reset_zone(bytes: &mut [u8], shape: &LeafRegions, column: usize) {
     put_u64(bytes, shape.zone_at(column), ZONE_EMPTY.0);
     put_u64(bytes, shape.zone_at(column) + 8, ZONE_EMPTY.1);
 }
@@ -448,9 +448,9 @@ struct Layout<'a> {
 
 impl<'a> Layout<'a> {
     /// Parses a layout, and computes the regions of an empty leaf with it.
-    fn plan(page: PageId, raw: &'a [u8]) -> Result<(Layout<'a>, Shape), PageError> {
+    fn plan(page: PageId, raw: &'a [u8]) -> Result<(Layout<'a>, LeafRegions), PageError> {
         let layout = Layout::parse(page, raw)?;
-        let mut shape = Shape::plan(layout.columns, layout.key_parts, layout.capacity);
+        let mut shape = LeafRegions::plan(layout.columns, layout.key_parts, layout.capacity);
         shape.heap_start = plan_columns(&shape, layout.types(), |_, _, _| {});
         Ok((layout, shape))
     }
@@ -514,11 +514,11 @@ impl<'a> Layout<'a> {
     }
 
     fn key_parts_at(&self) -> usize {
-        LAYOUT_HEAD_BYTES + self.columns * LAYOUT_COLUMN_BYTES
+        LAYOUT_HEADER_BYTES + self.columns * LAYOUT_COLUMN_BYTES
     }
 
     fn raw_column(&self, column: usize) -> &'a [u8] {
-        let at = LAYOUT_HEAD_BYTES + column * LAYOUT_COLUMN_BYTES;
+        let at = LAYOUT_HEADER_BYTES + column * LAYOUT_COLUMN_BYTES;
         &self.raw[at..at + LAYOUT_COLUMN_BYTES]
     }
 

@@ -1,7 +1,7 @@
 //! Reading a leaf.
 
 use super::layout::{
-    Descriptor, HEAP_LIVE_AT, HEAP_LOW_AT, OVERFLOW_FLAG, POINTER_BYTES, Shape, layout_of,
+    Descriptor, HEAP_LIVE_AT, HEAP_LOW_AT, LeafRegions, OVERFLOW_FLAG, POINTER_BYTES, layout_of,
 };
 use crate::bytes_at::{array_at, slice_at, u16_at, u32_at, u64_at};
 use crate::cell::{Cell, code, fixed_value};
@@ -17,14 +17,14 @@ use crate::value::{OverflowRef, Value, ValueRef};
 pub struct LeafRef<'a> {
     pub(super) page: &'a Page,
     pub(super) bytes: &'a [u8],
-    pub(super) shape: Shape,
+    pub(super) shape: LeafRegions,
 }
 
 impl<'a> LeafRef<'a> {
     /// Views a page as a leaf. Reads only the leaf header.
     #[inline]
     pub fn new(page: &'a Page) -> Result<LeafRef<'a>, PageError> {
-        let shape = Shape::of(page)?;
+        let shape = LeafRegions::of(page)?;
         Ok(LeafRef {
             page,
             bytes: page.bytes(),

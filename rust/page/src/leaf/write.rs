@@ -1,7 +1,7 @@
 //! Changing a leaf. Each change is fully validated before the first byte is written.
 
 use super::layout::{
-    Descriptor, HEAP_LIVE_AT, HEAP_LOW_AT, LEN_AT, OVERFLOW_FLAG, POINTER_BYTES, Shape,
+    Descriptor, HEAP_LIVE_AT, HEAP_LOW_AT, LEN_AT, LeafRegions, OVERFLOW_FLAG, POINTER_BYTES,
     VALUE_BYTES_MAX, reset_zone,
 };
 use super::read::LeafRef;
@@ -16,14 +16,14 @@ use crate::zone::cell_zone;
 /// order when the contiguous free space is too small.
 pub struct LeafMut<'a> {
     pub(super) page: &'a mut Page,
-    pub(super) shape: Shape,
+    pub(super) shape: LeafRegions,
 }
 
 impl<'a> LeafMut<'a> {
     /// Opens a page for writing as a leaf.
     pub fn new(page: &'a mut Page) -> Result<LeafMut<'a>, PageError> {
         let leaf = LeafMut {
-            shape: Shape::of(page)?,
+            shape: LeafRegions::of(page)?,
             page,
         };
         leaf.check_heap()?;
@@ -84,7 +84,7 @@ impl<'a> LeafMut<'a> {
         self.check_heap_live(live, needed)?;
         self.make_room(needed)?;
         let slot = self.lowest_free_slot()?;
-        self.place_row(slot, row)
+        self.write_row_to_slot(slot, row)
             .map_err(|source| self.row_error(source))?;
         self.set_heap_live(live);
         self.link_slot_at_rank(rank, slot);
@@ -98,8 +98,8 @@ impl<'a> LeafMut<'a> {
         let plan = self
             .check_changes(slot, changes)
             .map_err(|source| self.row_error(source))?;
-        self.check_heap_live(plan.live, plan.fresh)?;
-        if plan.fresh > self.heap_free() {
+        self.check_heap_live(plan.live, plan.appended_bytes)?;
+        if plan.appended_bytes > self.heap_free() {
             // Drop the old values first, so that compaction reclaims their space.
             self.drop_values(slot, changes)?;
             self.compact()?;
@@ -191,7 +191,7 @@ impl<'a> LeafMut<'a> {
         let leaf = self.view();
         let mut plan = UpdatePlan {
             live: leaf.heap_live_after(slot as u16, read_changes(changes))?,
-            fresh: 0,
+            appended_bytes: 0,
         };
         for change in read_changes(changes) {
             let change = change?;
@@ -211,13 +211,13 @@ impl<'a> LeafMut<'a> {
             }
             let needed = change.cell.heap_bytes();
             if needed > old.heap_bytes() {
-                plan.fresh += needed;
+                plan.appended_bytes += needed;
             }
         }
         Ok(plan)
     }
 
-    fn place_row(&mut self, slot: usize, row: &[u8]) -> Result<(), RowError> {
+    fn write_row_to_slot(&mut self, slot: usize, row: &[u8]) -> Result<(), RowError> {
         let mut cursor = RowCursor::new(self.shape.columns, row);
         for column in 0..self.shape.columns {
             let descriptor = self.shape.descriptor(self.page.bytes(), column);
@@ -420,7 +420,7 @@ struct UpdatePlan {
     /// The live heap bytes after the update.
     live: usize,
     /// The total size of the new values that are too long to overwrite the old ones.
-    fresh: usize,
+    appended_bytes: usize,
 }
 
 #[inline(always)]

@@ -60,7 +60,7 @@ const CODEC_NONE: u8 = 0;
 const CODEC_LZ4: u8 = 1;
 
 /// Compression must save more than 1/n of the body, or decompressing it is not worth the time.
-const LZ4_SAVES_AT_LEAST: usize = 8;
+const LZ4_MIN_SAVING_DIVISOR: usize = 8;
 
 /// The header fields of a sealed page.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -148,7 +148,7 @@ pub(super) fn write(header: &SealedHeader, body: &[u8], compression: Compression
 /// Compresses `body` if that saves enough. Returns the codec and the bytes to store.
 pub(super) fn compress(body: &[u8]) -> (u8, Cow<'_, [u8]>) {
     let compressed = lz4_flex::block::compress(body);
-    if compressed.len() + body.len() / LZ4_SAVES_AT_LEAST < body.len() {
+    if compressed.len() + body.len() / LZ4_MIN_SAVING_DIVISOR < body.len() {
         (CODEC_LZ4, Cow::Owned(compressed))
     } else {
         (CODEC_NONE, Cow::Borrowed(body))

@@ -35,7 +35,8 @@ pub use canonical::canonical;
 pub use frame::{Compression, SEALED_HEADER_BYTES, SealedHeader};
 pub use patched::PatchedLeaf;
 pub use run::{
-    PackedColumn, RowChange, RunEdits, RunHead, RunLeaf, plan_blocks, run_head_bytes, seal_block,
+    PackedColumn, RowChange, RunEdits, RunHeader, RunLeaf, plan_blocks, run_header_bytes,
+    seal_block,
 };
 pub use view::{PackedArray, SealedColumn, SealedData, SealedRef};
 
@@ -85,8 +86,8 @@ pub enum Opened<'a> {
 impl<'a> Opened<'a> {
     /// Opens a sealed page, or finds it in a column run. Checks all that [`Page::from_disk`] checks.
     pub fn new(bytes: &'a [u8], id: PageId) -> Result<Opened<'a>, PageError> {
-        if run_head_bytes(bytes).is_some() {
-            return RunHead::parse(bytes, id)?
+        if run_header_bytes(bytes).is_some() {
+            return RunHeader::parse(bytes, id)?
                 .leaf_in(bytes, id)
                 .map(Opened::Leaf);
         }
@@ -96,11 +97,11 @@ impl<'a> Opened<'a> {
         }
         let mut page = header.page();
         let room = &mut page.bytes_mut()[HEADER_BYTES..];
-        let Some(place) = room.get_mut(..body.len()) else {
+        let Some(target) = room.get_mut(..body.len()) else {
             let what = "body bytes, at most";
             return Err(PageError::corrupt(id, what, room.len(), body.len()));
         };
-        place.copy_from_slice(&body);
+        target.copy_from_slice(&body);
         Ok(Opened::Other(page))
     }
 
@@ -154,7 +155,7 @@ impl SealedRef<'_> {
         for index in 0..self.column_count() {
             let column = self.column(index);
             let whole = |buffers: ColumnBuffers<'_>| unpack(&column, self.len(), buffers);
-            if !filler.whole(index, column.zone, whole) {
+            if !filler.fill_in_bulk(index, column.zone, whole) {
                 filler.cells(index, &SealedCells(column))?;
             }
         }

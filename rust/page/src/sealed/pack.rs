@@ -43,26 +43,26 @@ impl Body {
     ) -> u32 {
         let at = self.align();
         self.bytes.resize(at as usize + len * usize::from(width), 0);
-        let places = &mut self.bytes[at as usize..];
+        let targets = &mut self.bytes[at as usize..];
         match width {
             0 => {}
-            1 => places
+            1 => targets
                 .iter_mut()
                 .zip(elements)
-                .for_each(|(place, element)| *place = element as u8),
+                .for_each(|(target, element)| *target = element as u8),
             2 => put_each(
-                places,
+                targets,
                 elements.map(|element| (element as u16).to_le_bytes()),
             ),
             4 => put_each(
-                places,
+                targets,
                 elements.map(|element| (element as u32).to_le_bytes()),
             ),
             8 => put_each(
-                places,
+                targets,
                 elements.map(|element| (element as u64).to_le_bytes()),
             ),
-            _ => put_each(places, elements.map(u128::to_le_bytes)),
+            _ => put_each(targets, elements.map(u128::to_le_bytes)),
         }
         at
     }
@@ -86,12 +86,12 @@ impl Body {
     }
 }
 
-fn put_each<const WIDTH: usize>(places: &mut [u8], elements: impl Iterator<Item = [u8; WIDTH]>) {
-    let (places, _) = places.as_chunks_mut::<WIDTH>();
-    places
+fn put_each<const WIDTH: usize>(targets: &mut [u8], elements: impl Iterator<Item = [u8; WIDTH]>) {
+    let (targets, _) = targets.as_chunks_mut::<WIDTH>();
+    targets
         .iter_mut()
         .zip(elements)
-        .for_each(|(place, element)| *place = element);
+        .for_each(|(target, element)| *target = element);
 }
 
 /// Appends one column of a leaf to `body` in packed form. `slots` lists the leaf's row slots in key order.
@@ -239,14 +239,14 @@ pub(super) fn is_ordered(data_type: DataType) -> bool {
     )
 }
 
-/// Computes the zone map bounds of fixed-width values. `ends` is their minimum and maximum from [`min_and_max`].
+/// Computes the zone map bounds of fixed-width values. `min_max` is their minimum and maximum from [`min_and_max`].
 pub(super) fn fixed_zone<T: Ordinal>(
     data_type: DataType,
     ordinals: &[T],
-    ends: [T; 2],
+    min_max: [T; 2],
 ) -> (u64, u64) {
     let bounding = match is_ordered(data_type) && !ordinals.is_empty() {
-        true => &ends,
+        true => &min_max,
         false => ordinals,
     };
     let native = data_type.fixed_width().unwrap_or(0);
@@ -300,23 +300,23 @@ pub(super) fn codes<T: Ord + Copy>(
         .next_power_of_two()
         .trailing_zeros();
     let mask = (1 << bits) - 1;
-    let mut places = vec![FREE; 1 << bits];
+    let mut buckets = vec![FREE; 1 << bits];
     let mut distinct: Vec<T> = Vec::new();
     let mut of_rows = Vec::with_capacity(values.size_hint().1.unwrap_or(0));
     for value in values {
-        let mut place = (hash(value) >> (64 - bits)) as usize;
+        let mut bucket = (hash(value) >> (64 - bits)) as usize;
         let code = loop {
-            match places[place] {
+            match buckets[bucket] {
                 FREE => {
                     if distinct.len() == distinct_limit {
                         return None;
                     }
-                    places[place] = distinct.len() as u32;
+                    buckets[bucket] = distinct.len() as u32;
                     distinct.push(value);
-                    break places[place];
+                    break buckets[bucket];
                 }
                 code if distinct[code as usize] == value => break code,
-                _ => place = (place + 1) & mask,
+                _ => bucket = (bucket + 1) & mask,
             }
         };
         of_rows.push(code);
@@ -476,11 +476,11 @@ fn mix(number: u64) -> u64 {
 
 /// Yields the start offset of each value when they are concatenated, followed by the end offset of the last.
 fn offsets<'v>(values: impl Iterator<Item = &'v [u8]>) -> impl Iterator<Item = u128> {
-    let ends = values.scan(0, |end, value| {
+    let min_max = values.scan(0, |end, value| {
         *end += value.len();
         Some(*end as u128)
     });
-    std::iter::once(0).chain(ends)
+    std::iter::once(0).chain(min_max)
 }
 
 fn offset_width(bytes: usize) -> u8 {

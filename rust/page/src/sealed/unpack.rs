@@ -56,8 +56,8 @@ fn unpack_fixed(
 fn put_fixed<const WIDTH: usize>(column: &SealedColumn<'_>, rows: usize, values: &mut [u8]) {
     let mut buffers = values.as_chunks_mut::<WIDTH>().0.iter_mut();
     let mut put = |bits: u128| {
-        if let (Some(place), Some(low)) = (buffers.next(), bits.to_le_bytes().first_chunk()) {
-            *place = *low;
+        if let (Some(target), Some(low)) = (buffers.next(), bits.to_le_bytes().first_chunk()) {
+            *target = *low;
         }
     };
     match column.data {
@@ -138,8 +138,8 @@ fn put_run(ends: &[u32], bytes: &[u8], buffers: &mut ColumnBuffers<'_>) -> Optio
     let at = buffers.heap.len().checked_sub(bytes.len())?;
     buffers.heap[at..].copy_from_slice(bytes);
     let at = buffers.heap_at + at;
-    for (place, pair) in (buffers.values.as_chunks_mut().0.iter_mut()).zip(ends.windows(2)) {
-        *place = pointer(at + pair[0] as usize, (pair[1] - pair[0]) as usize);
+    for (target, pair) in (buffers.values.as_chunks_mut().0.iter_mut()).zip(ends.windows(2)) {
+        *target = pointer(at + pair[0] as usize, (pair[1] - pair[0]) as usize);
     }
     Some(bytes.len())
 }
@@ -148,9 +148,9 @@ fn put_run(ends: &[u32], bytes: &[u8], buffers: &mut ColumnBuffers<'_>) -> Optio
 fn put_each(values: &[&[u8]], buffers: &mut ColumnBuffers<'_>) -> Option<usize> {
     let taken = values.iter().map(|value| value.len()).sum();
     let mut at = buffers.heap.len().checked_sub(taken)?;
-    for (place, value) in (buffers.values.as_chunks_mut().0.iter_mut()).zip(values) {
+    for (target, value) in (buffers.values.as_chunks_mut().0.iter_mut()).zip(values) {
         buffers.heap[at..][..value.len()].copy_from_slice(value);
-        *place = pointer(buffers.heap_at + at, value.len());
+        *target = pointer(buffers.heap_at + at, value.len());
         at += value.len();
     }
     Some(taken)

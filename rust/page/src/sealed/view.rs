@@ -366,7 +366,7 @@ impl<'a> SealedRef<'a> {
 
     /// The directory entry that [`SealedRef::column`] will read, for prefetching. Empty if there is no such column.
     #[inline]
-    pub fn column_head(&self, column: usize) -> &[u8] {
+    pub fn column_entry_bytes(&self, column: usize) -> &[u8] {
         let at = entry_at(column);
         self.body
             .get(at..at + ENTRY_BYTES)

@@ -140,7 +140,7 @@ pub fn raise_engine(py: Python<'_>, error: &EngineError) -> PyErr {
             E::Value { table, source } => in_table(py, raise_value(py, &message, source), table, None),
             E::Key { table, source } => in_table(py, raise_key(py, &message, source), table, None),
             E::IndexKey { table, index, source } => raise_index_key(py, &message, table, index, source),
-            E::RowBreaks { key, source } =>
+            E::RowViolation { key, source } =>
                 with_detail(py, raise_engine(py, source), &format!("row with key {key}: "), "row_key", key),
             E::LoadRow { row, source } => at_row(py, raise_engine(py, source), *row),
             E::TokenUsed { token, time_us, .. } => token_used(py, token, *time_us),

@@ -64,8 +64,16 @@ pub fn set_default(
         false => to_value(&schema.columns()[index], default)
             .map_err(|error| in_table(py, error, table, None))?,
     };
-    let (name, made_for) = (column.to_owned(), schema.columns()[index].data_type);
-    scope.alter(py, table, Alter::SetDefault { name, to, made_for })
+    let (name, value_type) = (column.to_owned(), schema.columns()[index].data_type);
+    scope.alter(
+        py,
+        table,
+        Alter::SetDefault {
+            name,
+            to,
+            value_type,
+        },
+    )
 }
 
 /// Drops a column.

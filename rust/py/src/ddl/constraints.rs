@@ -1,6 +1,6 @@
 //! Adds and drops indexes and constraints.
 
-use aurora_engine::{Alter, CheckSpec, NewRule, ReferenceSpec, SchemaChange};
+use aurora_engine::{Alter, CheckSpec, NewConstraint, ReferenceSpec, SchemaChange};
 use pyo3::prelude::*;
 
 use crate::ddl::scope::Scope;
@@ -86,7 +86,7 @@ pub fn add_check(
     add(
         &scope,
         table,
-        NewRule::Check(CheckSpec { name, condition }),
+        NewConstraint::Check(CheckSpec { name, condition }),
         report,
     )
 }
@@ -100,7 +100,7 @@ pub fn add_reference(
     report: &Bound<'_, PyAny>,
 ) -> PyResult<()> {
     let spec = reference_spec(&scope, &scope.handle(table)?, &reference)?;
-    add(&scope, table, NewRule::Reference(spec), report)
+    add(&scope, table, NewConstraint::Reference(spec), report)
 }
 
 fn reference_spec(
@@ -125,7 +125,7 @@ pub fn set_not_null(
     column: String,
     report: &Bound<'_, PyAny>,
 ) -> PyResult<()> {
-    add(&scope, table, NewRule::NotNull { column }, report)
+    add(&scope, table, NewConstraint::NotNull { column }, report)
 }
 
 /// Makes a column nullable.
@@ -155,12 +155,12 @@ pub fn drop_constraint(
 fn add(
     scope: &Scope,
     table: &Bound<'_, PyTable>,
-    rule: NewRule,
+    rule: NewConstraint,
     report: &Bound<'_, PyAny>,
 ) -> PyResult<()> {
     let (py, table) = (table.py(), scope.handle(table)?);
     match scope.editor(py) {
-        Some(editor) => editor.change(&table.get().table.name, &SchemaChange::AddRule(rule)),
+        Some(editor) => editor.change(&table.get().table.name, &SchemaChange::AddConstraint(rule)),
         None => scope
             .db
             .add_constraint(Gil(py), table.get(), &rule, progress(report)),

@@ -445,7 +445,7 @@ impl Pending {
             return Ok(());
         };
         let cluster = this.txn.core.db.cluster(py)?;
-        let Err(error) = cluster.leave_lock(&awaited.wait, awaited.begun.elapsed()) else {
+        let Err(error) = cluster.cancel_lock_wait(&awaited.wait, awaited.begun.elapsed()) else {
             // It has come after all; its wake-up is on the way.
             return Ok(());
         };

@@ -12,7 +12,7 @@ use aurora_scan::expr::{
     Arithmetic, BoundExpr, COMPUTED_BYTES_MAX, Comparison, DEPTH_MAX, EvalError, Expr as Tree,
     ExprError, Function, Literal, POW10_MAX,
 };
-use aurora_scan::{Aggregate, AggregateFunction, Interpolation, Share};
+use aurora_scan::{Aggregate, AggregateFunction, Fraction, Interpolation};
 use pyo3::basic::CompareOp;
 use pyo3::intern;
 use pyo3::prelude::*;
@@ -421,7 +421,7 @@ impl Expr {
 
     /// The median of a group, as a float. For an even count it is the mean of the middle two.
     fn median(&self, py: Python<'_>) -> PyResult<Py<Agg>> {
-        let half = Share::new(0.5).unwrap_or_else(|| unreachable!("from 0 to 1"));
+        let half = Fraction::new(0.5).unwrap_or_else(|| unreachable!("from 0 to 1"));
         self.aggregate(py, AggregateFunction::Quantile(half, Interpolation::Linear))
     }
 
@@ -477,7 +477,7 @@ fn no_modulo(modulo: Option<&Bound<'_, PyAny>>) -> PyResult<()> {
 #[pyclass(module = "aurora_engine._engine", frozen, extends = Expr)]
 pub struct Agg;
 
-fn share(py: Python<'_>, quantile: f64) -> PyResult<Share> {
+fn share(py: Python<'_>, quantile: f64) -> PyResult<Fraction> {
     let wrong = || {
         invalid_option(
             py,
@@ -486,7 +486,7 @@ fn share(py: Python<'_>, quantile: f64) -> PyResult<Share> {
             &quantile.to_string(),
         )
     };
-    Share::new(quantile).ok_or_else(wrong)
+    Fraction::new(quantile).ok_or_else(wrong)
 }
 
 /// The number of rows in a group.

@@ -143,7 +143,7 @@ impl TextFunctions {
     ) -> PyResult<Expr> {
         check_constant(py, pattern.len().max(value.len()))?;
         let arguments = match literal {
-            true => Rewrite::literally(pattern, value),
+            true => Rewrite::escape_literals(pattern, value),
             false => (pattern.to_owned(), value.to_owned()),
         };
         let arguments = vec![Tree::text(arguments.0), Tree::text(arguments.1)];

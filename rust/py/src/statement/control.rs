@@ -1,6 +1,6 @@
 //! Operations that change no row: table locks, and the timing of constraints.
 
-use aurora_engine::{LockMode, LockWaiting, Txn};
+use aurora_engine::{LockMode, LockWaitPolicy, Txn};
 use aurora_session::Engine;
 use pyo3::prelude::*;
 
@@ -10,7 +10,7 @@ use crate::table::handle::PyTable;
 use crate::table::spec::choice;
 
 /// Locks a table against writers.
-pub struct LockTable(String, LockMode, LockWaiting);
+pub struct LockTable(String, LockMode, LockWaitPolicy);
 
 impl LockTable {
     pub fn new(table: &Bound<'_, PyTable>, mode: &str, nowait: bool) -> PyResult<LockTable> {
@@ -20,9 +20,9 @@ impl LockTable {
         ];
         let mode = choice(table.py(), "mode", &modes, mode)?;
         let waiting = if nowait {
-            LockWaiting::NoWait
+            LockWaitPolicy::NoWait
         } else {
-            LockWaiting::Wait
+            LockWaitPolicy::Wait
         };
         Ok(LockTable(table.get().table.name.clone(), mode, waiting))
     }

@@ -1,6 +1,6 @@
 //! Lookups of one row by primary key or by a unique index.
 
-use aurora_engine::{LockMode, LockWaiting, Txn};
+use aurora_engine::{LockMode, LockWaitPolicy, Txn};
 use aurora_page::KeyBuf;
 use aurora_session::{Engine, IndexLookup, LongValues};
 use pyo3::prelude::*;
@@ -94,7 +94,7 @@ impl Operation for Get {
 }
 
 /// A lookup that also locks the row.
-pub struct GetForUpdate(pub Get, pub (LockMode, LockWaiting));
+pub struct GetForUpdate(pub Get, pub (LockMode, LockWaitPolicy));
 
 impl Operation for GetForUpdate {
     const WRITES: bool = true;

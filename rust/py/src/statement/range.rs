@@ -3,7 +3,7 @@
 use std::ops::Bound as Limit;
 use std::sync::Arc;
 
-use aurora_engine::{LockMode, LockWaiting, RangeSpec, Txn};
+use aurora_engine::{LockMode, LockWaitPolicy, RangeSpec, Txn};
 use aurora_page::KeyBuf;
 use aurora_session::{Engine, Filter, Order, RowCursor, Transaction};
 use parking_lot::Mutex;
@@ -234,7 +234,7 @@ impl RowIterator {
     }
 
     /// Locks each row before yielding it.
-    pub fn locking(mut self, locking: Option<(LockMode, LockWaiting)>) -> RowIterator {
+    pub fn locking(mut self, locking: Option<(LockMode, LockWaitPolicy)>) -> RowIterator {
         self.cursor.get_mut().set_locking(locking);
         self
     }

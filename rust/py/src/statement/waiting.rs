@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use aurora_engine::{Isolation, LockMode, LockWaiting};
+use aurora_engine::{Isolation, LockMode, LockWaitPolicy};
 use aurora_runtime::LOCK_TIMEOUT_DEFAULT;
 use aurora_session::Options;
 use pyo3::prelude::*;
@@ -95,7 +95,7 @@ pub fn locking(
     (for_update, for_share): (bool, bool),
     nowait: bool,
     skip_locked: bool,
-) -> PyResult<Option<(LockMode, LockWaiting)>> {
+) -> PyResult<Option<(LockMode, LockWaitPolicy)>> {
     let mode = match (for_update, for_share) {
         (true, false) => LockMode::Exclusive,
         (false, true) => LockMode::Share,
@@ -112,9 +112,9 @@ pub fn locking(
         }
     };
     let waiting = match (nowait, skip_locked) {
-        (false, false) => LockWaiting::Wait,
-        (true, false) => LockWaiting::NoWait,
-        (false, true) => LockWaiting::Skip,
+        (false, false) => LockWaitPolicy::Wait,
+        (true, false) => LockWaitPolicy::NoWait,
+        (false, true) => LockWaitPolicy::Skip,
         (true, true) => return Err(both_given(py, "for_update", "nowait or skip_locked")),
     };
     Ok(Some((mode, waiting)))

@@ -435,14 +435,13 @@ impl PyTable {
             return Ok(None);
         }
         // A new index does not make a handle stale, and its key must not be taken for a row ID.
-        let head = self
-            .db
-            .session
-            .step(Gil(py), |engine| match engine.head_table(&self.table) {
+        let head = self.db.session.step(Gil(py), |engine| {
+            match engine.latest_definition(&self.table) {
                 // The table is not committed yet, or only a view of the past has it.
                 Err(Stop::Failed(_)) => Ok(None),
                 found => found.map(Some),
-            });
+            }
+        });
         let head = head
             .or_raise(py)?
             .filter(|head| head.since == self.table.since);

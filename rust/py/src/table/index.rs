@@ -267,7 +267,8 @@ impl PyIndex {
 /// The table's newest definition.
 pub fn head(table: &Bound<'_, PyTable>) -> PyResult<Arc<Table>> {
     let (py, table) = (table.py(), table.get());
-    table
-        .draft(py)
-        .map_or_else(|| table.db.head_table(Gil(py), table).or_raise(py), Ok)
+    table.draft(py).map_or_else(
+        || table.db.latest_definition(Gil(py), table).or_raise(py),
+        Ok,
+    )
 }

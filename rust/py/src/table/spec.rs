@@ -92,7 +92,7 @@ impl IndexArgs {
     ) -> PyResult<IndexSpec> {
         let mut spec = self.by_stored_values(py, table, schema)?;
         // `exist_ok` must still find an index that an earlier release built on the text.
-        if existing.is_some_and(|of| of.indexes.iter().any(|index| index.is_as(of, &spec))) {
+        if existing.is_some_and(|of| of.indexes.iter().any(|index| index.matches_spec(of, &spec))) {
             return Ok(spec);
         }
         for ((column, _), (on, _)) in self.1.iter().zip(&mut spec.parts) {

@@ -149,8 +149,8 @@ impl Cluster {
     ///
     /// # Errors
     /// `EngineError::LockTimeout`: the transaction has left the queue, and gets no completion.
-    pub fn leave_lock(&self, wait: &LockWait, waited: Duration) -> Result<(), Error> {
-        self.parts().instances.leave_lock(wait, waited)
+    pub fn cancel_lock_wait(&self, wait: &LockWait, waited: Duration) -> Result<(), Error> {
+        self.parts().instances.cancel_lock_wait(wait, waited)
     }
 
     /// Cancels a wait of [`Cluster::notify_lock`]. If the lock was just granted, the transaction keeps it.

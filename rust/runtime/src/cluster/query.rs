@@ -49,7 +49,7 @@ impl Cluster {
         interrupt: &dyn Fn() -> bool,
     ) -> Result<Vec<u8>, Error> {
         let mut reader = OverflowReader::new(reference, at);
-        self.run(interrupt, |engine| engine.read_overflow_on(&mut reader))
+        self.run(interrupt, |engine| engine.resume_overflow_read(&mut reader))
     }
 
     /// Counters of parallel query.

@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use aurora_engine::UnusedNumbers;
+use aurora_engine::UnusedAutoValues;
 use aurora_page::Lsn;
 
 use crate::cluster::{Cluster, Parts};
@@ -24,21 +24,21 @@ impl Cluster {
     ///
     /// # Errors
     /// Any error that prevents a write. The values are then never used, which leaves a gap.
-    pub fn take_back_numbers(&self, unused: &UnusedNumbers) -> Result<Lsn, Error> {
+    pub fn reclaim_unused_auto_values(&self, unused: &UnusedAutoValues) -> Result<Lsn, Error> {
         self.check_writable()?;
         self.parts()
-            .take_back_numbers(unused, &sequence_call_deadline())
+            .reclaim_unused_auto_values(unused, &sequence_call_deadline())
     }
 }
 
 impl Parts {
-    fn take_back_numbers(
+    fn reclaim_unused_auto_values(
         &self,
-        unused: &UnusedNumbers,
+        unused: &UnusedAutoValues,
         is_late: &dyn Fn() -> bool,
     ) -> Result<Lsn, Error> {
         let commit = self.instances.run(is_late, |engine| {
-            engine.take_back_numbers(unused, wall_us())
+            engine.reclaim_unused_auto_values(unused, wall_us())
         })?;
         Ok(commit.map_or(Lsn::NONE, |commit| commit.lsn))
     }
@@ -48,8 +48,8 @@ impl Parts {
     pub(super) fn return_unused_auto_values(&self) {
         let is_late = sequence_call_deadline();
         if self.volume.failure().is_none()
-            && let Some(unused) = self.instances.writer().give_up_numbers()
-            && let Ok(lsn) = self.take_back_numbers(&unused, &is_late)
+            && let Some(unused) = self.instances.writer().release_reserved_ranges()
+            && let Ok(lsn) = self.reclaim_unused_auto_values(&unused, &is_late)
         {
             let _ = self.volume.wait(lsn, &is_late);
         }

@@ -185,7 +185,9 @@ impl Cluster {
         let shared = at.map_or(Ok(self.vdl()), |at| self.find(at).map(|(lsn, _)| lsn));
         let clone = make(options)?;
         if let Ok(shared) = shared {
-            clone.engine().continue_numbers_of(&self.engine(), shared);
+            clone
+                .engine()
+                .inherit_reserved_ranges(&self.engine(), shared);
         }
         Ok(clone)
     }

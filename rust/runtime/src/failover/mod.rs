@@ -10,7 +10,7 @@
 //! cases, the old writer's records are durable before the new one writes, because the log writer belongs to the volume
 //! and not to the engine. The new writer has applied them all, and keeps its cache.
 //!
-//! [`Succession`] has the procedure. This module chooses the target, waits for it to catch up, and updates the replica
+//! [`WriterFailover`] has the procedure. This module chooses the target, waits for it to catch up, and updates the replica
 //! threads and the stored list of instances.
 
 pub(crate) mod crash;
@@ -23,7 +23,7 @@ use std::thread::Builder;
 use std::time::{Duration, Instant};
 
 use aurora_control::{Candidate, choose, class_rank};
-use aurora_engine::{InstanceSet, OldWriter, Succession};
+use aurora_engine::{InstanceSet, OldWriter, WriterFailover};
 use aurora_page::Lsn;
 use aurora_proto::Volume;
 use parking_lot::{Mutex, MutexGuard};
@@ -212,7 +212,7 @@ impl Supervisor {
             self.wait_caught_up(&old, target, interrupt)?;
         }
         let begun = Instant::now();
-        let succession = Succession::begin(old.clone(), target, cause.forced);
+        let succession = WriterFailover::begin(old.clone(), target, cause.forced);
         // Stop waiting if an injected crash is pending, because nothing becomes durable before it.
         let ends = || interrupt() || self.storage.is_closed() || self.volume.is_halted();
         let durable = self.volume.wait(succession.last_assigned_lsn(), &ends);

@@ -124,7 +124,7 @@ impl Instances {
                 None
             };
             if let Some(error) = failed {
-                let _ = self.writer().leave_lock(wait, 0);
+                let _ = self.writer().cancel_lock_wait(wait, 0);
                 return Err(error);
             }
         }
@@ -132,7 +132,7 @@ impl Instances {
 
     fn time_out(&self, wait: &LockWait, waited: Duration) -> Result<(), Error> {
         let waited_ms = u64::try_from(waited.as_millis()).unwrap_or(u64::MAX);
-        match self.writer().leave_lock(wait, waited_ms) {
+        match self.writer().cancel_lock_wait(wait, waited_ms) {
             Some(error) => Err(error.into()),
             None => Ok(()),
         }
@@ -154,14 +154,14 @@ impl Instances {
         }
     }
 
-    pub(crate) fn leave_lock(&self, wait: &LockWait, waited: Duration) -> Result<(), Error> {
+    pub(crate) fn cancel_lock_wait(&self, wait: &LockWait, waited: Duration) -> Result<(), Error> {
         self.time_out(wait, waited).inspect_err(|_| {
             self.locks.unregister(wait.txn);
         })
     }
 
     pub(crate) fn forget_lock(&self, wait: &LockWait) {
-        let _ = self.writer().leave_lock(wait, 0);
+        let _ = self.writer().cancel_lock_wait(wait, 0);
         self.locks.unregister(wait.txn);
     }
 }

@@ -78,7 +78,7 @@ impl Instances {
     /// Reads an overflow value as of `at`, for a scan.
     pub(crate) fn read_long(&self, reference: OverflowRef, at: Lsn) -> Result<Vec<u8>, Error> {
         let mut reader = OverflowReader::new(reference, at);
-        self.serve(|engine| engine.read_overflow_on(&mut reader))
+        self.serve(|engine| engine.resume_overflow_read(&mut reader))
     }
 
     /// Services the request on which a step has stopped. `seen` is the number of segments before the step.
@@ -111,7 +111,7 @@ impl Instances {
                 Ok(())
             }
             Stop::WaitCommit => wait_for_large_commit(instance, interrupt),
-            Stop::NeedNumbers { .. } => {
+            Stop::NeedAutoValues { .. } => {
                 Err(Error::corrupt("the owner's engine acted as a follower"))
             }
             Stop::WaitLsn(lsn) if instance.is_writer() => self.volume.wait(lsn, interrupt),
@@ -162,11 +162,13 @@ impl Instances {
     /// Handles an engine error. One that depends on another transaction's row is raised only once that row is durable
     /// [15]. Under back-pressure, waits and lets the step retry.
     fn failed(&self, error: EngineError, interrupt: &dyn Fn() -> bool) -> Result<(), Error> {
-        let rests_on = error.rests_on();
+        let depends_on_lsn = error.depends_on_lsn();
         match error {
-            _ if !self.volume.is_durable_in_timeline(rests_on) => {
-                self.volume
-                    .wait(rests_on.min(self.volume.last_assigned_lsn()), interrupt)?;
+            _ if !self.volume.is_durable_in_timeline(depends_on_lsn) => {
+                self.volume.wait(
+                    depends_on_lsn.min(self.volume.last_assigned_lsn()),
+                    interrupt,
+                )?;
                 Err(error.into())
             }
             EngineError::Volume(Refused::BackPressure { vdl, .. }) => {

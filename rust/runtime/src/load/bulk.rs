@@ -72,7 +72,9 @@ impl Cluster {
         interrupt: &dyn Fn() -> bool,
     ) -> Result<BulkLoad, Error> {
         self.check_writable()?;
-        let load = self.run(interrupt, |engine| engine.begin_load_over(table, wall_us()))?;
+        let load = self.run(interrupt, |engine| {
+            engine.begin_merging_load(table, wall_us())
+        })?;
         self.drive_load(load, memory_bytes, interrupt)
     }
 
@@ -318,7 +320,7 @@ impl BulkLoad {
         step: impl FnMut(&Engine<InstanceVolume>, &mut Load) -> Result<(), Stop>,
     ) -> Result<(), Error> {
         if let Some(load) = self.load.as_mut().filter(|_| !self.first_bad.is_empty()) {
-            load.only_check();
+            load.validate_only();
         }
         match (self.step(interrupt, step), input_index) {
             // A repeated key gets here only if the input bypassed the sort, which removes duplicates. The conflicting

@@ -165,7 +165,7 @@ impl Cluster {
         self.check_writable()?;
         let storage = &self.parts().storage;
         let empty = self.run(interrupt, |engine| engine.is_empty(table))?;
-        let head = self.run(interrupt, |engine| engine.head_table(table))?;
+        let head = self.run(interrupt, |engine| engine.latest_definition(table))?;
         let allowance = Allowance::new(options.memory_bytes);
         let sort_bytes = (options.memory_bytes).min(allowance.bytes().max(SORT_BYTES_MIN));
         // Split the memory, because the sorted rows are still held while index entries are sorted.
@@ -222,7 +222,9 @@ impl Ingest {
         row: &mut [Value],
         interrupt: &dyn Fn() -> bool,
     ) -> Result<(), Error> {
-        let fill = |engine: &Engine<InstanceVolume>| engine.number_row(&self.table, row, wall_us());
+        let fill = |engine: &Engine<InstanceVolume>| {
+            engine.assign_auto_increment(&self.table, row, wall_us())
+        };
         self.cluster.run(interrupt, fill)?;
         Ok(self.table.generate(row)?)
     }
@@ -344,7 +346,7 @@ impl Ingest {
                 .run(interrupt, |engine| engine.is_empty(&table))?;
             let head = self
                 .cluster
-                .run(interrupt, |engine| engine.head_table(&table))?;
+                .run(interrupt, |engine| engine.latest_definition(&table))?;
             few &= sorter.rows() * (1 + head.indexes.len() as u64) <= FEW_CHANGES;
             let on_conflict = self.options.on_conflict;
             let may_replace = !empty && on_conflict != OnConflict::Error;

@@ -89,7 +89,9 @@ impl Ingest {
                 pushed => pushed?,
             }
         }
-        cluster.run(interrupt, |engine| engine.pass_numbers(&new, wall_us()))?;
+        cluster.run(interrupt, |engine| {
+            engine.advance_counter_past_batch(&new, wall_us())
+        })?;
         match cluster.run(interrupt, |engine| engine.upsert_many(txn, &mut new)) {
             Err(Error::Engine(error)) => match new.refused(&error) {
                 Some(index) => Ok(Some((index, error))),
@@ -117,7 +119,7 @@ impl Ingest {
             EngineError::DuplicateKey { .. } => self.counts.replaced > 0,
             _ => false,
         };
-        let broken = |row: &SortedRow, error| EngineError::RowBreaks {
+        let broken = |row: &SortedRow, error| EngineError::RowViolation {
             key: shown(row),
             source: Box::new(error),
         };

@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use aurora_page::{LeafRef, ObjectId, Page};
-use aurora_scan::{Job, Partial, ReadLong, ScanError, prefetch_value};
+use aurora_scan::{Job, OverflowFetcher, Partial, ScanError, prefetch_value};
 use aurora_store::ScanPage;
 
 use crate::error::Error;
@@ -52,7 +52,7 @@ impl ExtentEvaluator<'_> {
         &self,
         (extent_index, extent): (u64, &Arc<CachedExtent>),
         partial: &mut Partial,
-        long: ReadLong<'_>,
+        long: OverflowFetcher<'_>,
     ) -> Result<u64, QueryError> {
         let mut bytes = 0;
         for columns in (extent.column_runs.iter()).filter(|run| run.head.object() == self.table) {
@@ -99,7 +99,7 @@ impl ExtentEvaluator<'_> {
         &self,
         leaves: &[Arc<ScanPage>],
         partial: &mut Partial,
-        long: ReadLong<'_>,
+        long: OverflowFetcher<'_>,
     ) -> Result<(), QueryError> {
         for (at, leaf) in leaves.iter().enumerate() {
             self.look_ahead(&leaves[at + 1..]);

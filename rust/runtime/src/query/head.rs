@@ -38,7 +38,7 @@ pub(crate) trait Head {
         let all = runs.iter().flat_map(|run| run.first..run.first + run.count);
         let (mut maps, mut found) = (BTreeMap::new(), Vec::new());
         for extent in all.filter(|extent| wanted.is_none_or(|it| it.contains(extent))) {
-            let (map, index) = geometry.map_place(extent);
+            let (map, index) = geometry.map_position(extent);
             if let Entry::Vacant(slot) = maps.entry(map) {
                 slot.insert(self.map_at(map, at, interrupt)?);
             }

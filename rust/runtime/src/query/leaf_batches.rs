@@ -4,7 +4,7 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 
 use arrow_array::RecordBatch;
-use aurora_engine::LeafPlace;
+use aurora_engine::LeafInRange;
 use aurora_memory::Share;
 use aurora_page::{KeyBuf, LeafRef, Lsn, ObjectId, OverflowRef, Page, PageId, PageKind, Schema};
 use aurora_scan::{
@@ -86,8 +86,8 @@ pub(crate) trait Leaves: Send + Sync {
     /// returned uncompressed, because its rows are searched by key.
     fn get(
         &self,
-        leaf_ref: LeafPlace,
-        next: &VecDeque<LeafPlace>,
+        leaf_ref: LeafInRange,
+        next: &VecDeque<LeafInRange>,
         last: &mut Option<LastExtent>,
         is_cancelled: Interrupt<'_>,
     ) -> Result<LoadedLeaf, Error>;
@@ -98,14 +98,14 @@ pub(crate) trait Leaves: Send + Sync {
 
 /// A unit of work: consecutive leaves that should fill about one batch, and the progress through them.
 pub(crate) struct Part {
-    pub(crate) leaves: VecDeque<LeafPlace>,
+    pub(crate) leaves: VecDeque<LeafInRange>,
     open: Option<(LoadedLeaf, PageRows)>,
     /// The initial number of leaves.
     len: usize,
 }
 
 impl Part {
-    pub(crate) fn new(leaves: VecDeque<LeafPlace>) -> Part {
+    pub(crate) fn new(leaves: VecDeque<LeafInRange>) -> Part {
         let (open, len) = (None, leaves.len());
         Part { leaves, open, len }
     }
@@ -257,7 +257,7 @@ impl BatchMaker {
     fn begin_page(
         &self,
         page: &PageView<'_>,
-        leaf_ref: LeafPlace,
+        leaf_ref: LeafInRange,
         mut long: &dyn Fn(OverflowRef) -> Result<Vec<u8>, Error>,
     ) -> Result<PageRows, ScanError> {
         let ranks = match page {

@@ -6,7 +6,7 @@ use std::cell::Cell;
 
 use aurora_memory::{Claim, held};
 use aurora_page::OverflowRef;
-use aurora_scan::{ScanError, check_room_with};
+use aurora_scan::{ScanError, set_memory_check};
 
 use crate::error::Error;
 use crate::query::fold::QueryError;
@@ -23,7 +23,7 @@ pub struct LongReads<'a> {
 impl<'a> LongReads<'a> {
     /// Starts the accounting. Long strings that the query computes are checked against the budget too.
     pub fn new(interrupt: &'a dyn Fn() -> bool) -> LongReads<'a> {
-        check_room_with(|kept| wait_for_memory(kept, 0, &|| false));
+        set_memory_check(|kept| wait_for_memory(kept, 0, &|| false));
         LongReads {
             interrupt,
             held_before: Cell::new(held()),

@@ -11,7 +11,7 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use arrow_array::RecordBatch;
-use aurora_engine::{LeafPlace, LeafWalk};
+use aurora_engine::{LeafInRange, LeafWalk};
 use aurora_page::{Lsn, ObjectId};
 use aurora_scan::Job;
 
@@ -35,7 +35,7 @@ const THREADS_FOR_SERVERS: usize = 7;
 
 /// A callback that returns the next leaves of a B-tree traversal. The caller supplies it, because the traversal may
 /// need pages fetched.
-pub type Walk<'w> = &'w mut dyn FnMut(&mut LeafWalk) -> Result<Option<Vec<LeafPlace>>, Error>;
+pub type Walk<'w> = &'w mut dyn FnMut(&mut LeafWalk) -> Result<Option<Vec<LeafInRange>>, Error>;
 
 /// The instance at which an ordered scan runs.
 pub(crate) trait ScanHead: Leaves + ReachesServers {
@@ -72,7 +72,7 @@ pub struct OrderedScan {
     parts: Parts<Part, Result<PartOutput, OrderedError>>,
     walk: LeafWalk,
     /// Leaves that the traversal has found, and that are not assigned to a part yet.
-    leaves: VecDeque<LeafPlace>,
+    leaves: VecDeque<LeafInRange>,
     walked: bool,
     part_leaves: usize,
     threads: usize,

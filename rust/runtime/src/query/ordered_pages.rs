@@ -6,7 +6,7 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-use aurora_engine::LeafPlace;
+use aurora_engine::LeafInRange;
 use aurora_page::{Lsn, ObjectId, OverflowRef, Page, PageId};
 use aurora_proto::Volume;
 use aurora_redo::{History, PgId};
@@ -127,7 +127,7 @@ impl LeafPages {
 
     /// Returns the bitmap of an extent's used pages, or `None` if the table does not own the extent.
     fn used(&self, extent: u64) -> Result<Option<u64>, Error> {
-        let (map, index) = self.query.volume.geometry().map_place(extent);
+        let (map, index) = self.query.volume.geometry().map_position(extent);
         let known = self.maps.lock().get(&map).cloned();
         let page = match known {
             Some(page) => page,
@@ -160,8 +160,8 @@ impl LeafPages {
 impl Leaves for LeafPages {
     fn get(
         &self,
-        leaf_ref: LeafPlace,
-        next: &VecDeque<LeafPlace>,
+        leaf_ref: LeafInRange,
+        next: &VecDeque<LeafInRange>,
         last: &mut Option<LastExtent>,
         _: Interrupt<'_>,
     ) -> Result<LoadedLeaf, Error> {

@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use aurora_page::{Lsn, PackedColumn, PageId, RowChange, RunEdits, RunHead};
+use aurora_page::{Lsn, PackedColumn, PageId, RowChange, RunEdits, RunHeader};
 use aurora_redo::{Record, RedoError, edit_run};
 use aurora_scan::{Job, LeafRun, ZoneMap};
 use aurora_store::{ColumnChoice, FoundRun, RunId};
@@ -11,7 +11,7 @@ use aurora_store::{ColumnChoice, FoundRun, RunId};
 /// One version of a column run.
 pub(crate) struct ColumnRun {
     id: RunId,
-    pub(crate) head: Arc<RunHead>,
+    pub(crate) head: Arc<RunHeader>,
     /// For each leaf, the LSN of its newest log record and its row count. They are `Lsn::NONE` and 0 for a leaf that is
     /// no longer read from this run.
     leaves: Vec<(Lsn, usize)>,
@@ -193,7 +193,7 @@ impl ColumnRun {
 }
 
 fn to_leaf_run(
-    head: &RunHead,
+    head: &RunHeader,
     leaves: &[(Lsn, usize)],
     patched: &[bool],
     columns: &[Option<Arc<PackedColumn>>],
@@ -212,7 +212,7 @@ pub(super) struct MissingColumns {
 }
 
 impl ColumnChoice for MissingColumns {
-    fn head(&self, id: RunId) -> Option<Arc<RunHead>> {
+    fn head(&self, id: RunId) -> Option<Arc<RunHeader>> {
         let run = self.known.iter().find(|run| run.id == id)?;
         Some(run.head.clone())
     }

@@ -229,7 +229,7 @@ impl ScanCache {
         if runs.is_empty() {
             return;
         }
-        let most: usize = runs.iter().map(|run| run.most_bytes(job)).sum();
+        let most: usize = runs.iter().map(|run| run.build_bytes_max(job)).sum();
         {
             let mut extents = self.extents.lock();
             let kept = extents.by_number.get(&extent);

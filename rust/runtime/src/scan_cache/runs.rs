@@ -64,7 +64,11 @@ impl CachedRun {
         // Write the flag only once, so that the cores keep sharing its cache line.
         let is_known =
             self.scanned.load(Ordering::Relaxed) || self.scanned.swap(true, Ordering::Relaxed);
-        is_known && self.run.as_ref().is_some_and(|run| !run.knows(job))
+        is_known
+            && self
+                .run
+                .as_ref()
+                .is_some_and(|run| !run.is_prepared_for(job))
     }
 
     /// Extracts the columns that a plan reads.
@@ -75,8 +79,8 @@ impl CachedRun {
     }
 
     /// Returns an upper bound on the memory needed to extract the columns that a plan reads.
-    pub(crate) fn most_bytes(&self, job: &Job) -> usize {
-        self.run.as_ref().map_or(0, |run| run.most_bytes(job))
+    pub(crate) fn build_bytes_max(&self, job: &Job) -> usize {
+        self.run.as_ref().map_or(0, |run| run.build_bytes_max(job))
     }
 
     /// Returns the memory used by the columns extracted so far.

@@ -1,8 +1,8 @@
 //! The messages between an owner and its members.
 
 use aurora_engine::{
-    Admission, Commit, CommitRequest, HeldLocks, LockReply, LockRequest, OldestPoints,
-    UnusedNumbers, Update,
+    Admission, Commit, CommitRequest, HeldLocks, LockReply, LockRequest, OldestReadPoints,
+    UnusedAutoValues, Update,
 };
 use aurora_page::{Geometry, Lsn, ObjectId, PageId, VolumeId, wire};
 use serde::{Deserialize, Serialize};
@@ -77,7 +77,7 @@ pub(super) enum ToOwner {
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(super) struct Report {
-    pub points: OldestPoints,
+    pub points: OldestReadPoints,
     pub readable: Lsn,
     pub cache: CacheStatus,
     /// The median and the 99th percentile of a replica's lag.
@@ -161,7 +161,7 @@ pub(super) enum Call {
     Service(Bytes),
     /// A part of a query, for the storage nodes in the owner's process.
     Scan(ScanCall),
-    ReclaimAutoValues(UnusedNumbers),
+    ReclaimAutoValues(UnusedAutoValues),
     /// The next auto-increment value of a table, as the owner's process knows it.
     PeekNumber(ObjectId),
 }

@@ -4,7 +4,7 @@ use std::collections::VecDeque;
 use std::ops::ControlFlow;
 use std::sync::Arc;
 
-use aurora_engine::LeafPlace;
+use aurora_engine::LeafInRange;
 use aurora_net::NodeView;
 use aurora_page::{KeyBuf, Lsn, OverflowRef, PageId};
 use aurora_scan::{Job, WireBatch};
@@ -50,7 +50,7 @@ fn make(
         at: task.at,
         read: Mutex::default(),
     };
-    let leaf_ref = |&(page, is_cut)| LeafPlace { page, is_cut };
+    let leaf_ref = |&(page, is_cut)| LeafInRange { page, is_cut };
     let mut rest = Some(Part::new(task.leaves.iter().map(leaf_ref).collect()));
     let mut all = RowsResult::default();
     while let Some(part) = rest {
@@ -76,8 +76,8 @@ struct StoredLeaves<'v> {
 impl Leaves for StoredLeaves<'_> {
     fn get(
         &self,
-        leaf_ref: LeafPlace,
-        next: &VecDeque<LeafPlace>,
+        leaf_ref: LeafInRange,
+        next: &VecDeque<LeafInRange>,
         _: &mut Option<LastExtent>,
         _: Interrupt<'_>,
     ) -> Result<LoadedLeaf, Error> {
@@ -85,7 +85,7 @@ impl Leaves for StoredLeaves<'_> {
         let (mut read, geometry) = (self.read.lock(), store.geometry());
         let extent = geometry.extent_of(leaf_ref.page);
         if !leaf_ref.is_cut && !read.contains_key(&leaf_ref.page) {
-            let is_near = |it: &&LeafPlace| !it.is_cut && geometry.extent_of(it.page) == extent;
+            let is_near = |it: &&LeafInRange| !it.is_cut && geometry.extent_of(it.page) == extent;
             let near = next.iter().take_while(is_near).map(|it| it.page);
             let mut pages: Vec<PageId> = near.chain([leaf_ref.page]).collect();
             pages.sort_unstable();

@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, Barrier, Once};
 use std::time::Duration;
 
-use aurora_engine::{EngineError, LockWaiting, Mode, Role, Table, Txn};
+use aurora_engine::{EngineError, LockWaitPolicy, Mode, Role, Table, Txn};
 use aurora_runtime::{Cluster, CommitCrash, Error, OpenOptions, ReplicaSpec};
 use common::{WITHIN, accounts, balance, eventually, never, put, row};
 
@@ -113,7 +113,7 @@ fn an_open_transaction_survives_a_planned_failover() {
     put(&cluster, &table, &[(2, 3)]).unwrap();
     cluster.failover(None, false, &never).unwrap();
     let locked = cluster.run(&never, |e| {
-        e.get_for_update(&mut late, &table, &key(1), LockWaiting::NoWait)
+        e.get_for_update(&mut late, &table, &key(1), LockWaitPolicy::NoWait)
     });
     assert!(matches!(
         locked,

@@ -65,7 +65,7 @@ fn read(cluster: &Cluster, rows: i64) -> Vec<Vec<u8>> {
         };
         let mut reader = OverflowReader::new(long, txn.snapshot());
         cluster
-            .run(&never, |engine| engine.read_overflow_on(&mut reader))
+            .run(&never, |engine| engine.resume_overflow_read(&mut reader))
             .unwrap()
     };
     (0..rows).map(row).collect()

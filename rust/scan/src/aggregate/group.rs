@@ -3,10 +3,10 @@
 use aurora_page::{DataType, KeyBuf, Value, encode_part};
 use rustc_hash::FxHashMap;
 
-use crate::aggregate::number_index::Numbers;
-use crate::aggregate::state::NOT_COUNTED;
+use crate::aggregate::number_index::IntegerIndex;
+use crate::aggregate::state::FILTERED_OUT_GROUP;
 use crate::cpu::kernels;
-use crate::error::{ReadLong, ScanError};
+use crate::error::{OverflowFetcher, ScanError};
 use crate::eval::row::datum_of;
 use crate::eval::vector::{Rows, Values, Vector};
 use crate::expr::{Datum, EvalError, Kind};
@@ -59,7 +59,7 @@ impl GroupKey {
 pub(crate) struct Groups {
     index: FxHashMap<KeyBuf, u32>,
     /// The index for keys that are a single integer.
-    numbers: Numbers,
+    numbers: IntegerIndex,
     pub(crate) keys: Vec<GroupKey>,
     key_bytes: usize,
 }
@@ -109,7 +109,7 @@ impl Groups {
     }
 
     /// Sizes the integer index for a merge with `other`.
-    pub(crate) fn expect_all(&mut self, other: &Groups) {
+    pub(crate) fn reserve_for_merge(&mut self, other: &Groups) {
         if let Some((low, high)) = other.numbers.bounds() {
             let known = self.keys.len() + other.keys.len();
             self.numbers.expect(low.into(), high.into(), known);
@@ -117,7 +117,7 @@ impl Groups {
     }
 
     /// Sizes the integer index for these keys.
-    pub(crate) fn expect_numbers(&mut self, numbers: impl Iterator<Item = i64>) {
+    pub(crate) fn reserve_for_integers(&mut self, numbers: impl Iterator<Item = i64>) {
         let (mut low, mut high, mut known) = (i64::MAX, i64::MIN, self.keys.len());
         for number in numbers {
             (low, high, known) = (low.min(number), high.max(number), known + 1);
@@ -142,14 +142,14 @@ impl Groups {
         plan: &BoundPlan,
         types: &[DataType],
         rows: &Rows<'_, '_>,
-        long: ReadLong<'_>,
+        fetch: OverflowFetcher<'_>,
     ) -> Result<Vec<u32>, ScanError> {
-        if let Some(groups) = self.by_codes(plan, types, rows, None, &mut *long)? {
+        if let Some(groups) = self.by_codes(plan, types, rows, None, &mut *fetch)? {
             return Ok(groups);
         }
         let mut vectors = Vec::with_capacity(plan.keys.len());
         for key in &plan.keys {
-            let vector = rows.evaluate(key.root(), &mut *long);
+            let vector = rows.evaluate(key.root(), &mut *fetch);
             vectors.push(vector.map_err(|error| error.of(key.expr()))?);
         }
         if let [vector] = &vectors[..]
@@ -214,7 +214,7 @@ impl Groups {
     }
 
     /// Assigns groups without hashing each row, if every key is a column with few codes (dictionary codes or one-byte
-    /// offsets) in this page. Returns `None` otherwise. Rows that `mask` excludes get [`NOT_COUNTED`].
+    /// offsets) in this page. Returns `None` otherwise. Rows that `mask` excludes get [`FILTERED_OUT_GROUP`].
     ///
     /// A row's codes are combined into a mixed-radix number, which indexes a table of groups:
     ///
@@ -228,7 +228,7 @@ impl Groups {
         types: &[DataType],
         rows: &Rows<'_, '_>,
         mask: Option<&[u8]>,
-        long: ReadLong<'_>,
+        fetch: OverflowFetcher<'_>,
     ) -> Result<Option<Vec<u32>>, ScanError> {
         let is_number = |data_type: &DataType| data_type.int_range().is_some();
         let mut combined = vec![0u16; rows.positions.len()];
@@ -237,10 +237,10 @@ impl Groups {
             let crate::expr::Node::Column(column) = key.root().node else {
                 return Ok(None);
             };
-            let Some(place) = rows.places.get(column).copied().flatten() else {
+            let Some(page_column) = rows.column_map.get(column).copied().flatten() else {
                 return Ok(None);
             };
-            let view = rows.page.column(place);
+            let view = rows.page.column(page_column);
             let (codes, count) = match (&view.sealed, view.lanes) {
                 (_, Some(Lanes::Dictionary { codes, len, .. })) => (codes, len),
                 (Some(sealed), None) => match sealed.data {
@@ -299,22 +299,22 @@ impl Groups {
         let mut table = vec![UNKNOWN; combinations];
         if let Some(mask) = mask {
             kernels::fill_unselected(&mut combined, mask, combinations as u16);
-            table.push(NOT_COUNTED);
+            table.push(FILTERED_OUT_GROUP);
         }
         let mut groups = vec![0; combined.len()];
         for ((group, code), at) in groups.iter_mut().zip(&combined).zip(rows.positions) {
-            let place = &mut table[usize::from(*code)];
-            if *place == UNKNOWN {
+            let cached_group = &mut table[usize::from(*code)];
+            if *cached_group == UNKNOWN {
                 let mut keys = Vec::with_capacity(plan.keys.len());
                 for (key, data_type) in plan.keys.iter().zip(types) {
                     let row =
-                        |column: usize| rows.page.value(usize::from(*at), rows.places[column]);
-                    let value = datum_of(key.root(), &row, &mut *long)?;
+                        |column: usize| rows.page.value(usize::from(*at), rows.column_map[column]);
+                    let value = datum_of(key.root(), &row, &mut *fetch)?;
                     keys.push(value_of(value, *data_type)?);
                 }
-                *place = self.of(types, keys);
+                *cached_group = self.of(types, keys);
             }
-            *group = *place;
+            *group = *cached_group;
         }
         Ok(Some(groups))
     }

@@ -12,7 +12,7 @@ const NONE: u32 = u32::MAX;
 
 /// A map from integer keys to group numbers.
 #[derive(Clone, Default, Debug)]
-pub(crate) struct Numbers {
+pub(crate) struct IntegerIndex {
     /// The key of `table[0]`.
     low: i64,
     table: Vec<u32>,
@@ -20,7 +20,7 @@ pub(crate) struct Numbers {
     others: FxHashMap<i64, u32>,
 }
 
-impl Numbers {
+impl IntegerIndex {
     /// Grows the array to cover `low..=high`, unless that would make it too sparse. `known` is the number of keys.
     pub(crate) fn expect(&mut self, low: i128, high: i128, known: usize) {
         let own = i128::from(self.low)..i128::from(self.low) + self.table.len() as i128;
@@ -51,8 +51,8 @@ impl Numbers {
         (self.low, self.table) = (start, table);
         let (low, table) = (self.low, &mut self.table);
         self.others.retain(|number, group| {
-            let place = table.get_mut(number.wrapping_sub(low) as u64 as usize);
-            place.map(|place| *place = *group).is_none()
+            let target = table.get_mut(number.wrapping_sub(low) as u64 as usize);
+            target.map(|target| *target = *group).is_none()
         });
     }
 
@@ -81,11 +81,11 @@ impl Numbers {
             .table
             .get_mut(number.wrapping_sub(self.low) as u64 as usize)
         {
-            Some(place) => {
-                if *place == NONE {
-                    *place = next;
+            Some(target) => {
+                if *target == NONE {
+                    *target = next;
                 }
-                *place
+                *target
             }
             None => *self.others.entry(number).or_insert(next),
         }
@@ -97,7 +97,7 @@ mod tests {
     use proptest::prelude::*;
     use rustc_hash::FxHashMap;
 
-    use super::Numbers;
+    use super::IntegerIndex;
 
     fn number() -> impl Strategy<Value = i64> {
         prop_oneof![
@@ -115,7 +115,7 @@ mod tests {
             steps in prop::collection::vec((prop::option::of((number(), number())), number()), 0..200),
             known in prop_oneof![Just(1usize), Just(10_000)],
         ) {
-            let (mut numbers, mut model) = (Numbers::default(), FxHashMap::default());
+            let (mut numbers, mut model) = (IntegerIndex::default(), FxHashMap::default());
             for (range, number) in steps {
                 if let Some((low, high)) = range {
                     numbers.expect(low.into(), high.into(), known * model.len());

@@ -6,10 +6,10 @@
 use datasketches::hll::{HllSketch, HllType, HllUnion};
 use sketches_ddsketch::{Config, DDSketch};
 
-use crate::expr::{Interpolation, Share, compare_floats};
+use crate::expr::{Fraction, Interpolation, compare_floats};
 
 /// The base-2 logarithm of HyperLogLog's register count. 2^12 registers give a standard error of 1.6%.
-const SKETCH_LG: u8 = 12;
+const SKETCH_REGISTERS_LOG2: u8 = 12;
 /// Relative error of a quantile.
 const QUANTILE_ERROR: f64 = 0.01;
 /// The maximum number of buckets. It covers all floats at the chosen error, so buckets are never collapsed.
@@ -18,7 +18,11 @@ const BUCKETS_MAX: u32 = 1 << 17;
 const MAGNITUDE_MIN: f64 = 1e-300;
 
 /// Returns the exact quantile, or `None` if there are no values. NaN sorts after infinity.
-pub(crate) fn quantile(mut values: Vec<f64>, share: Share, between: Interpolation) -> Option<f64> {
+pub(crate) fn quantile(
+    mut values: Vec<f64>,
+    share: Fraction,
+    between: Interpolation,
+) -> Option<f64> {
     let last = values.len().checked_sub(1)?;
     let at = share.get() * last as f64;
     let lower = (at.floor() as usize).min(last);
@@ -58,7 +62,7 @@ impl DistinctSketch {
     /// Adds a value, given as its encoded bytes.
     pub(crate) fn add(&mut self, encoded: &[u8]) {
         if self.0.is_none() {
-            self.0 = HllSketch::new(SKETCH_LG, HllType::Hll8).ok();
+            self.0 = HllSketch::new(SKETCH_REGISTERS_LOG2, HllType::Hll8).ok();
         }
         if let Some(sketch) = &mut self.0 {
             sketch.update(encoded);
@@ -67,7 +71,7 @@ impl DistinctSketch {
 
     pub(crate) fn merge(&mut self, other: DistinctSketch) {
         self.0 = match (self.0.take(), other.0) {
-            (Some(a), Some(b)) => HllUnion::new(SKETCH_LG).ok().map(|mut union| {
+            (Some(a), Some(b)) => HllUnion::new(SKETCH_REGISTERS_LOG2).ok().map(|mut union| {
                 union.update(&a);
                 union.update(&b);
                 union.to_sketch(HllType::Hll8)
@@ -135,7 +139,7 @@ impl SizeSketch {
         let _ = self.0.merge(&other.0);
     }
 
-    pub(crate) fn quantile(&self, share: Share) -> Option<f64> {
+    pub(crate) fn quantile(&self, share: Fraction) -> Option<f64> {
         self.0.quantile(share.get()).ok().flatten()
     }
 
@@ -159,8 +163,8 @@ mod tests {
 
     use super::*;
 
-    fn share(share: f64) -> Share {
-        Share::new(share).unwrap()
+    fn share(share: f64) -> Fraction {
+        Fraction::new(share).unwrap()
     }
 
     #[test]
@@ -190,7 +194,7 @@ mod tests {
         );
         let with_nan = vec![f64::NAN, 1.0, f64::INFINITY];
         assert_eq!(quantile(with_nan, share(0.5), Nearest), Some(f64::INFINITY));
-        assert!(Share::new(1.1).is_none() && Share::new(f64::NAN).is_none());
+        assert!(Fraction::new(1.1).is_none() && Fraction::new(f64::NAN).is_none());
     }
 
     proptest! {

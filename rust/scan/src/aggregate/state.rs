@@ -19,7 +19,7 @@ use crate::expr::{
 pub(crate) const FEW_GROUPS: usize = 64;
 
 /// A dummy group for rows that fail the filter. Usable only with fewer than [`FEW_GROUPS`] real groups.
-pub(crate) const NOT_COUNTED: u32 = FEW_GROUPS as u32 - 1;
+pub(crate) const FILTERED_OUT_GROUP: u32 = FEW_GROUPS as u32 - 1;
 
 /// The group number of each selected row of a page.
 pub(crate) struct PageGroups<'a> {
@@ -291,9 +291,9 @@ impl State {
                 }
                 for index in 0..rows {
                     let datum = vector.datum(index, kind);
-                    let place = &mut values[group_of(index)];
-                    if is_better(*largest, &datum, place) {
-                        *place = datum.into_owned();
+                    let target = &mut values[group_of(index)];
+                    if is_better(*largest, &datum, target) {
+                        *target = datum.into_owned();
                     }
                 }
             }
@@ -363,10 +363,12 @@ impl State {
 
     /// Merges another partial state. `to` maps its group numbers to those of `self`.
     pub(crate) fn merge(&mut self, other: State, to: &[u32]) -> Result<(), ScanError> {
-        let places = || to.iter().map(|group| *group as usize);
+        let target_groups = || to.iter().map(|group| *group as usize);
         match (self, other) {
             (State::Count(counts), State::Count(more)) => {
-                places().zip(more).for_each(|(at, more)| counts[at] += more);
+                target_groups()
+                    .zip(more)
+                    .for_each(|(at, more)| counts[at] += more);
             }
             (
                 State::Exact { sums, counts },
@@ -375,7 +377,7 @@ impl State {
                     counts: n,
                 },
             ) => {
-                for ((at, more), n) in places().zip(more).zip(n) {
+                for ((at, more), n) in target_groups().zip(more).zip(n) {
                     sums[at] = sums[at].checked_add(more).ok_or_else(too_large)?;
                     counts[at] += n;
                 }
@@ -387,13 +389,13 @@ impl State {
                     counts: n,
                 },
             ) => {
-                for ((at, more), n) in places().zip(more).zip(n) {
+                for ((at, more), n) in target_groups().zip(more).zip(n) {
                     sums[at].merge(&more);
                     counts[at] += n;
                 }
             }
             (State::MinMax { largest, values }, State::MinMax { values: more, .. }) => {
-                for (at, more) in places().zip(more) {
+                for (at, more) in target_groups().zip(more) {
                     if is_better(*largest, &more, &values[at]) {
                         values[at] = more;
                     }
@@ -411,14 +413,14 @@ impl State {
                     bytes: n,
                 },
             ) => {
-                for (at, more) in places().zip(more_numbers) {
+                for (at, more) in target_groups().zip(more_numbers) {
                     if numbers[at].is_empty() {
                         numbers[at] = more;
                     } else {
                         numbers[at].extend(more);
                     }
                 }
-                for (at, more) in places().zip(more) {
+                for (at, more) in target_groups().zip(more) {
                     sets[at].extend(more);
                 }
                 *bytes += n;
@@ -430,14 +432,14 @@ impl State {
                     counts: n,
                 },
             ) => {
-                for ((at, more), n) in places().zip(more).zip(n) {
+                for ((at, more), n) in target_groups().zip(more).zip(n) {
                     sums[at][0].merge(&more[0]);
                     sums[at][1].merge(&more[1]);
                     counts[at] += n;
                 }
             }
             (State::Sketch(sketches), State::Sketch(more)) => {
-                places()
+                target_groups()
                     .zip(more)
                     .for_each(|(at, more)| sketches[at].merge(more));
             }
@@ -448,13 +450,13 @@ impl State {
                     kept: n,
                 },
             ) => {
-                places()
+                target_groups()
                     .zip(more)
                     .for_each(|(at, more)| values[at].extend(more));
                 *kept += n;
             }
             (State::Histogram(sketches), State::Histogram(more)) => {
-                places()
+                target_groups()
                     .zip(more)
                     .for_each(|(at, more)| sketches[at].merge(more));
             }

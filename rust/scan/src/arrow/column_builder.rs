@@ -182,7 +182,7 @@ impl ColumnBuilder {
     }
 
     /// Appends scattered rows of a sealed leaf. Returns how many were appended.
-    pub(crate) fn append_picked<E>(
+    pub(crate) fn append_scattered<E>(
         &mut self,
         column: &SealedColumn<'_>,
         ranks: &[u16],
@@ -219,7 +219,7 @@ impl ColumnBuilder {
         limit: SizeLimit,
         overflow: ReadOverflow<'_, E>,
     ) -> Result<usize, AppendError<E>> {
-        let value = value.ok_or_else(|| self.wrong("no value".to_owned()))?;
+        let value = value.ok_or_else(|| self.mismatch_error("no value".to_owned()))?;
         if let Values::Var { .. } = self.values {
             let cell = match (self.data_type, value) {
                 (_, ValueRef::Null) => VarCell::Null,
@@ -228,12 +228,12 @@ impl ColumnBuilder {
                     VarCell::Bytes(text.as_bytes())
                 }
                 (DataType::Bytes, ValueRef::Bytes(bytes)) => VarCell::Bytes(bytes),
-                (_, other) => return Err(self.wrong(other.kind_name().to_owned()).into()),
+                (_, other) => return Err(self.mismatch_error(other.kind_name().to_owned()).into()),
             };
             return self.append_vars(std::iter::once(cell), limit, overflow);
         }
         let bits = fixed_bits(self.data_type, value)
-            .ok_or_else(|| self.wrong(value.kind_name().to_owned()))?;
+            .ok_or_else(|| self.mismatch_error(value.kind_name().to_owned()))?;
         match &mut self.values {
             Values::Bool(builder) => builder.append(bits != 0),
             Values::Fixed { width, bytes } => {
@@ -334,7 +334,7 @@ impl ColumnBuilder {
     }
 
     #[cold]
-    fn wrong(&self, got: String) -> ToArrowError {
+    fn mismatch_error(&self, got: String) -> ToArrowError {
         ToArrowError::Column {
             column: self.index,
             expected: self.data_type,
@@ -408,8 +408,8 @@ fn gather(out: &mut MutableBuffer, width: usize, values: &[u8], slots: &[u16]) {
 
 fn gather_each<const WIDTH: usize>(out: &mut MutableBuffer, values: &[u8], slots: &[u16]) {
     let (values, _) = values.as_chunks::<WIDTH>();
-    for (place, slot) in grow::<WIDTH>(out, slots.len()).iter_mut().zip(slots) {
-        *place = values
+    for (target, slot) in grow::<WIDTH>(out, slots.len()).iter_mut().zip(slots) {
+        *target = values
             .get(usize::from(*slot))
             .copied()
             .unwrap_or([0; WIDTH]);

@@ -42,9 +42,9 @@ impl<'a, F: Fn(usize) -> Result<ValueRef<'a>, String> + Send + Sync> Reader<'a> 
         column: &Column,
         batch: &mut RowBatch,
     ) -> bool {
-        batch.put_column(column, |place| match nulls {
-            Some(nulls) if nulls.is_null(first + place) => Some(ValueRef::Null),
-            _ => self(first + place).ok(),
+        batch.put_column(column, |position| match nulls {
+            Some(nulls) if nulls.is_null(first + position) => Some(ValueRef::Null),
+            _ => self(first + position).ok(),
         })
     }
 }
@@ -59,7 +59,7 @@ pub(crate) struct Source<'a> {
 
 impl<'a> Source<'a> {
     /// Creates a column of nulls.
-    pub(crate) fn nothing() -> Source<'a> {
+    pub(crate) fn all_null() -> Source<'a> {
         Source {
             nulls: None,
             read: Box::new(|_| Ok(ValueRef::Null)),
@@ -84,7 +84,7 @@ impl<'a> Source<'a> {
 /// Reads `array` as values of `data_type`. Returns `None` if the types are incompatible.
 pub(crate) fn source<'a>(data_type: DataType, array: &'a dyn Array) -> Option<Source<'a>> {
     let read = match array.data_type() {
-        Arrow::Null => return Some(Source::nothing()),
+        Arrow::Null => return Some(Source::all_null()),
         Arrow::Dictionary(..) => dictionary(data_type, array)?,
         _ => match data_type {
             DataType::Bool => {
@@ -136,7 +136,7 @@ fn dictionary<'a>(data_type: DataType, array: &'a dyn Array) -> Option<Read<'a>>
     let dictionary = array.as_any_dictionary_opt()?;
     // An empty dictionary means that every row is null. Skip the type check, because its value type is arbitrary.
     if dictionary.values().is_empty() {
-        return Some(Source::nothing().read);
+        return Some(Source::all_null().read);
     }
     let values = source(data_type, dictionary.values().as_ref())?;
     // Convert the keys to `usize` once. The key of a null row is never read.

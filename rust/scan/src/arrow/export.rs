@@ -216,7 +216,7 @@ impl BatchBuilder {
     }
 
     /// Appends scattered rows of a sealed leaf, which must have the table's schema. Returns the number appended.
-    pub(crate) fn append_picked<E>(
+    pub(crate) fn append_scattered<E>(
         &mut self,
         leaf: &SealedRef<'_>,
         ranks: &[u16],
@@ -227,7 +227,7 @@ impl BatchBuilder {
             prefetch_all(leaf.body());
         }
         self.append(ranks.len(), |column, taken, limit| {
-            column.append_picked(&leaf.column(column.index), &ranks[..taken], limit, overflow)
+            column.append_scattered(&leaf.column(column.index), &ranks[..taken], limit, overflow)
         })
     }
 

@@ -210,9 +210,9 @@ impl<'a> BatchRows<'a> {
         for (column, source) in self.schema.columns().iter().zip(&self.sources) {
             let value = source
                 .value(row)
-                .map_err(|got| self.wrong(row, column, got))?;
+                .map_err(|got| self.mismatch_error(row, column, got))?;
             if let Err(error) = column.check(value) {
-                return Err(self.refused(row, column, error));
+                return Err(self.invalid_value_error(row, column, error));
             }
             let got = match value {
                 ValueRef::Text(text) | ValueRef::Json(text) => text.len(),
@@ -232,14 +232,14 @@ impl<'a> BatchRows<'a> {
     fn read_key(&self, row: usize, values: &mut [ValueRef<'a>]) -> Result<(), FromArrowError> {
         for part in self.schema.key() {
             let column = usize::from(part.column);
-            let wrong = |got| self.wrong(row, &self.schema.columns()[column], got);
+            let wrong = |got| self.mismatch_error(row, &self.schema.columns()[column], got);
             values[column] = self.sources[column].value(row).map_err(wrong)?;
         }
         Ok(())
     }
 
     #[cold]
-    fn wrong(&self, row: usize, column: &Column, got: String) -> FromArrowError {
+    fn mismatch_error(&self, row: usize, column: &Column, got: String) -> FromArrowError {
         FromArrowError::Value {
             row: self.first_row + row as u64,
             column: column.name.clone(),
@@ -249,7 +249,12 @@ impl<'a> BatchRows<'a> {
     }
 
     #[cold]
-    fn refused(&self, row: usize, column: &Column, error: ValueError) -> FromArrowError {
+    fn invalid_value_error(
+        &self,
+        row: usize,
+        column: &Column,
+        error: ValueError,
+    ) -> FromArrowError {
         let (row, column) = (self.first_row + row as u64, column.name.clone());
         let (expected, got) = match error {
             ValueError::Null { expected, .. } => {
@@ -334,7 +339,7 @@ fn bind<'a>(column: &Column, batch: &'a RecordBatch) -> Result<Source<'a>, FromA
         });
     }
     match batch.column_by_name(&column.name) {
-        None if column.nullable => Ok(Source::nothing()),
+        None if column.nullable => Ok(Source::all_null()),
         None => Err(FromArrowError::MissingColumn {
             column: column.name.clone(),
         }),

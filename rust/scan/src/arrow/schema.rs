@@ -39,7 +39,7 @@ pub const TIMESTAMP_ZONE: &str = "UTC";
 #[derive(Clone, PartialEq, Debug, Error)]
 pub enum ArrowSchemaError {
     /// An Arrow type that has no corresponding column type.
-    #[error("column {column:?}: unsupported Arrow type: expected {TAKEN}, got {got}")]
+    #[error("column {column:?}: unsupported Arrow type: expected {SUPPORTED_TYPES}, got {got}")]
     Type {
         /// The field's name.
         column: String,
@@ -65,7 +65,7 @@ pub enum ArrowSchemaError {
     Schema(#[from] SchemaError),
 }
 
-const TAKEN: &str = "bool, an integer, a float, a decimal of at most 38 digits, date, time, timestamp, utf8, binary, \
+const SUPPORTED_TYPES: &str = "bool, an integer, a float, a decimal of at most 38 digits, date, time, timestamp, utf8, binary, \
                      or a dictionary of one of these";
 
 /// Returns the Arrow schema of a table.

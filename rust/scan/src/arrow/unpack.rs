@@ -23,8 +23,8 @@ pub(crate) fn grow<const WIDTH: usize>(
 ) -> &mut [[u8; WIDTH]] {
     let start = out.len();
     out.resize(start + count * WIDTH, 0);
-    let (places, _) = out.as_slice_mut()[start..].as_chunks_mut::<WIDTH>();
-    places
+    let (targets, _) = out.as_slice_mut()[start..].as_chunks_mut::<WIDTH>();
+    targets
 }
 
 /// Appends the validity bits of a range of rows.
@@ -71,32 +71,34 @@ fn unpack_each<const WIDTH: usize>(
     column: &SealedColumn<'_>,
     ranks: Range<usize>,
 ) {
-    let places = grow::<WIDTH>(out, ranks.len());
+    let targets = grow::<WIDTH>(out, ranks.len());
     let done = match column.data {
-        SealedData::Packed { base, offsets } => widen(places, base, offsets, ranks.start),
-        SealedData::Dictionary { codes, values, .. } => look_up(places, codes, values, ranks.start),
+        SealedData::Packed { base, offsets } => widen(targets, base, offsets, ranks.start),
+        SealedData::Dictionary { codes, values, .. } => {
+            look_up(targets, codes, values, ranks.start)
+        }
         SealedData::Var { .. } | SealedData::VarDictionary { .. } => false,
     };
     if !done {
-        for (place, rank) in places.iter_mut().zip(ranks) {
-            *place = low_bytes(column.fixed_bits(rank));
+        for (target, rank) in targets.iter_mut().zip(ranks) {
+            *target = low_bytes(column.fixed_bits(rank));
         }
     }
 }
 
 /// Decodes `base + offset` values. Returns false without writing if the offset width has no fast path.
 fn widen<const WIDTH: usize>(
-    places: &mut [[u8; WIDTH]],
+    targets: &mut [[u8; WIDTH]],
     base: i128,
     offsets: PackedArray<'_>,
     start: usize,
 ) -> bool {
     let bytes = offsets.bytes();
     match offsets.width() {
-        0 => places.fill(low_bytes(base as u128)),
-        1 => widen_each(places, base, (bytes, start), u8::from_le_bytes),
-        2 => widen_each(places, base, (bytes, start), u16::from_le_bytes),
-        4 => widen_each(places, base, (bytes, start), u32::from_le_bytes),
+        0 => targets.fill(low_bytes(base as u128)),
+        1 => widen_each(targets, base, (bytes, start), u8::from_le_bytes),
+        2 => widen_each(targets, base, (bytes, start), u16::from_le_bytes),
+        4 => widen_each(targets, base, (bytes, start), u32::from_le_bytes),
         _ => return false,
     }
     true
@@ -108,7 +110,7 @@ fn from<T>(lanes: &[T], start: usize) -> &[T] {
 
 #[inline(always)]
 fn widen_each<const WIDTH: usize, const FROM: usize, T: Into<u64>>(
-    places: &mut [[u8; WIDTH]],
+    targets: &mut [[u8; WIDTH]],
     base: i128,
     (bytes, start): (&[u8], usize),
     number: impl Fn([u8; FROM]) -> T,
@@ -119,26 +121,26 @@ fn widen_each<const WIDTH: usize, const FROM: usize, T: Into<u64>>(
         (i128::from(i64::MIN)..i128::from(i64::MAX - i64::from(u32::MAX))).contains(&base);
     if WIDTH <= 8 {
         let base = base as u64;
-        for (place, lane) in places.iter_mut().zip(lanes) {
+        for (target, lane) in targets.iter_mut().zip(lanes) {
             let value = base.wrapping_add(number(*lane).into());
-            place.copy_from_slice(&value.to_le_bytes()[..WIDTH]);
+            target.copy_from_slice(&value.to_le_bytes()[..WIDTH]);
         }
     } else if is_narrow {
         let base = base as i64;
-        for (place, lane) in places.iter_mut().zip(lanes) {
+        for (target, lane) in targets.iter_mut().zip(lanes) {
             let value = base.wrapping_add(number(*lane).into() as i64);
-            *place = low_bytes(i128::from(value) as u128);
+            *target = low_bytes(i128::from(value) as u128);
         }
     } else {
-        for (place, lane) in places.iter_mut().zip(lanes) {
-            *place = low_bytes((base as u128).wrapping_add(number(*lane).into().into()));
+        for (target, lane) in targets.iter_mut().zip(lanes) {
+            *target = low_bytes((base as u128).wrapping_add(number(*lane).into().into()));
         }
     }
 }
 
 /// Decodes dictionary values. Returns false without writing if the code or value width has no fast path.
 fn look_up<const WIDTH: usize>(
-    places: &mut [[u8; WIDTH]],
+    targets: &mut [[u8; WIDTH]],
     codes: PackedArray<'_>,
     values: PackedArray<'_>,
     start: usize,
@@ -149,16 +151,16 @@ fn look_up<const WIDTH: usize>(
     let (values, _) = values.bytes().as_chunks::<WIDTH>();
     let value = |code: usize| values.get(code).copied().unwrap_or([0; WIDTH]);
     match codes.width() {
-        0 => places.fill(value(0)),
+        0 => targets.fill(value(0)),
         1 => {
-            for (place, code) in places.iter_mut().zip(from(codes.bytes(), start)) {
-                *place = value(usize::from(*code));
+            for (target, code) in targets.iter_mut().zip(from(codes.bytes(), start)) {
+                *target = value(usize::from(*code));
             }
         }
         2 => {
             let (codes, _) = codes.bytes().as_chunks::<2>();
-            for (place, code) in places.iter_mut().zip(from(codes, start)) {
-                *place = value(u16::from_le_bytes(*code).into());
+            for (target, code) in targets.iter_mut().zip(from(codes, start)) {
+                *target = value(u16::from_le_bytes(*code).into());
             }
         }
         _ => return false,
@@ -270,10 +272,10 @@ impl Texts<'_> {
             return false;
         }
         let moved = (self.bytes.len() as u64).wrapping_sub(start);
-        let places = grow::<4>(self.offsets, ends.len());
-        for (place, end) in places.iter_mut().zip(ends) {
+        let targets = grow::<4>(self.offsets, ends.len());
+        for (target, end) in targets.iter_mut().zip(ends) {
             // The offset fits, because `bytes_max` is below 2^31.
-            *place = (number(*end).into().wrapping_add(moved) as i32).to_le_bytes();
+            *target = (number(*end).into().wrapping_add(moved) as i32).to_le_bytes();
         }
         self.bytes.extend_from_slice(run);
         true
@@ -285,11 +287,11 @@ impl Texts<'_> {
         codes: impl ExactSizeIterator<Item = usize>,
     ) {
         let (start, count) = (self.bytes.len(), codes.len());
-        let places = grow::<4>(self.offsets, count);
+        let targets = grow::<4>(self.offsets, count);
         if entries.longest > SHORT {
-            for (place, code) in places.iter_mut().zip(codes) {
+            for (target, code) in targets.iter_mut().zip(codes) {
                 self.bytes.extend_from_slice(entries.get(code));
-                *place = (self.bytes.len() as i32).to_le_bytes();
+                *target = (self.bytes.len() as i32).to_le_bytes();
             }
             return;
         }
@@ -297,13 +299,13 @@ impl Texts<'_> {
             .resize(start + count * entries.longest + SHORT, 0);
         let out = self.bytes.as_slice_mut();
         let mut end = start;
-        for (place, code) in places.iter_mut().zip(codes) {
+        for (target, code) in targets.iter_mut().zip(codes) {
             let (text, len) = entries.short(code);
             if let Some(room) = out.get_mut(end..end + SHORT) {
                 room.copy_from_slice(&text);
             }
             end += len;
-            *place = (end as i32).to_le_bytes();
+            *target = (end as i32).to_le_bytes();
         }
         self.bytes.truncate(end);
     }

@@ -221,7 +221,7 @@ for_each_processor! {
     }
 
     /// Returns the minimum and maximum, or `(i64::MAX, i64::MIN)` for no values.
-    fn ends_of(values: &[i64]) -> (i64, i64) {
+    fn min_and_max(values: &[i64]) -> (i64, i64) {
         let (mut low, mut high) = (i64::MAX, i64::MIN);
         for value in values {
             (low, high) = (low.min(*value), high.max(*value));
@@ -349,7 +349,7 @@ mod tests {
             narrowed!(narrow_4, values, start as i64);
             narrowed!(narrow_8, values, start as i64);
             // SAFETY: `has_avx2` was checked above.
-            prop_assert_eq!(portable::ends_of(&values), unsafe { avx2::ends_of(&values) });
+            prop_assert_eq!(portable::min_and_max(&values), unsafe { avx2::min_and_max(&values) });
             widened!(widen_1, one, start as i64);
             widened!(widen_2, two, start as i64);
             widened!(widen_4, four, start as i64);

@@ -80,18 +80,18 @@ impl Rows<'_, '_> {
         }
         let positions = self.positions.iter().map(|at| usize::from(*at));
         if let (Node::Column(column), Kind::Text) = (&typed.node, typed.kind)
-            && let Some(place) = self.places[*column]
-            && let Some(sealed) = self.page.column(place).sealed
+            && let Some(page_column) = self.column_map[*column]
+            && let Some(sealed) = self.page.column(page_column).sealed
         {
             let text = |at| Datum::load(sealed.value(at), *column).unwrap_or(Datum::Null);
             return array_of(Kind::Text, positions.map(text));
         }
-        if let Ok(Some(vector)) = self.fast(typed) {
+        if let Ok(Some(vector)) = self.try_vectorized(typed) {
             return self.array_of_vector(typed.kind, vector);
         }
         let results = self.run_kernels([typed]);
         let value = |at| {
-            let row = |column: usize| self.page.value(at, self.places[column]);
+            let row = |column: usize| self.page.value(at, self.column_map[column]);
             typed
                 .evaluate_with(&row, &results.at(at))
                 .unwrap_or(Datum::Null)
@@ -134,7 +134,7 @@ impl Rows<'_, '_> {
             None => {
                 let numbers = arrow_cast::cast(&made, &Arrow::Int64).ok()?;
                 let values = numbers.as_primitive::<Int64Type>().values().to_vec();
-                let (low, high) = kernels::ends_of(&values);
+                let (low, high) = kernels::min_and_max(&values);
                 Values::Small {
                     values,
                     low: low.into(),

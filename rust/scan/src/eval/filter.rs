@@ -9,7 +9,7 @@ use aurora_page::{LeafRef, SealedColumn, SealedData, ValueRef, VarCell, zone_pre
 use memchr::memmem::Finder;
 
 use crate::cpu::kernels;
-use crate::error::{ReadLong, ScanError};
+use crate::error::{OverflowFetcher, ScanError};
 use crate::eval::conditions::Test;
 use crate::eval::number_set::NumberSet;
 use crate::eval::row::on_row;
@@ -66,9 +66,9 @@ impl Test {
     pub(crate) fn apply(
         &self,
         page: &PageView<'_>,
-        places: &[Option<usize>],
+        column_map: &[Option<usize>],
         mask: &mut [u8],
-        long: ReadLong<'_>,
+        fetch: OverflowFetcher<'_>,
     ) -> Result<(), ScanError> {
         match self {
             Test::Range {
@@ -77,11 +77,11 @@ impl Test {
                 high,
                 negated,
             } => {
-                let Some(place) = places[*column] else {
+                let Some(page_column) = column_map[*column] else {
                     mask.fill(0);
                     return Ok(());
                 };
-                let view = page.column(place);
+                let view = page.column(page_column);
                 clear_nulls(&view, mask);
                 if let Some(lanes) = view.lanes {
                     keep_range(&lanes, *low, *high, *negated, mask);
@@ -89,11 +89,11 @@ impl Test {
                 Ok(())
             }
             Test::Member { column, numbers } => {
-                let Some(place) = places[*column] else {
+                let Some(page_column) = column_map[*column] else {
                     mask.fill(0);
                     return Ok(());
                 };
-                keep_members(&page.column(place), numbers, mask);
+                keep_members(&page.column(page_column), numbers, mask);
                 Ok(())
             }
             Test::Matches {
@@ -102,25 +102,32 @@ impl Test {
                 condition,
                 negated,
             } => {
-                let Some(place) = places[*column] else {
+                let Some(page_column) = column_map[*column] else {
                     mask.fill(0);
                     return Ok(());
                 };
                 let mut search = |mask: &mut [u8]| {
-                    keep_with_needles(page, place, pattern.needles(), mask);
-                    by_column(condition, Some(place), page, places, mask, &mut *long)
+                    keep_with_needles(page, page_column, pattern.needles(), mask);
+                    by_column(
+                        condition,
+                        Some(page_column),
+                        page,
+                        column_map,
+                        mask,
+                        &mut *fetch,
+                    )
                 };
                 if !negated {
                     return search(mask);
                 }
-                clear_nulls(&page.column(place), mask);
+                clear_nulls(&page.column(page_column), mask);
                 let mut found = mask.to_vec();
                 search(&mut found)?;
                 deselect(mask, &found);
                 Ok(())
             }
             Test::Null { column, negated } => {
-                match places[*column].map(|place| page.column(place).nulls) {
+                match column_map[*column].map(|page_column| page.column(page_column).nulls) {
                     Some(Some(nulls)) => keep_bits(nulls, !negated, mask),
                     // A column without a bitmap has no nulls. A column that the page lacks is entirely null.
                     lacks if lacks.is_none() == *negated => mask.fill(0),
@@ -129,12 +136,19 @@ impl Test {
                 Ok(())
             }
             Test::Single { column, condition } => {
-                if let Some(place) = places[*column] {
-                    keep_listed_texts(page, place, listed_texts(condition), mask);
+                if let Some(page_column) = column_map[*column] {
+                    keep_listed_texts(page, page_column, listed_texts(condition), mask);
                 }
-                by_column(condition, places[*column], page, places, mask, long)
+                by_column(
+                    condition,
+                    column_map[*column],
+                    page,
+                    column_map,
+                    mask,
+                    fetch,
+                )
             }
-            Test::Semi(semi) => semi.apply(page, places, mask, long),
+            Test::Semi(semi) => semi.apply(page, column_map, mask, fetch),
             Test::Any(branches) => {
                 // The selected rows that have not passed a branch yet.
                 let (mut undecided, mut passed) = (mask.to_vec(), Vec::new());
@@ -142,7 +156,7 @@ impl Test {
                     passed.clone_from(&undecided);
                     for test in tests {
                         if passed.contains(&1) {
-                            test.apply(page, places, &mut passed, &mut *long)?;
+                            test.apply(page, column_map, &mut passed, &mut *fetch)?;
                         }
                     }
                     deselect(&mut undecided, &passed);
@@ -150,15 +164,15 @@ impl Test {
                 deselect(mask, &undecided);
                 Ok(())
             }
-            Test::General(condition) => by_rows(condition, page, places, mask, long),
+            Test::General(condition) => by_rows(condition, page, column_map, mask, fetch),
         }
     }
 }
 
 /// Removes the rows of `other` from `mask`.
 fn deselect(mask: &mut [u8], other: &[u8]) {
-    for (place, other) in mask.iter_mut().zip(other) {
-        *place &= other ^ 1;
+    for (selected, other) in mask.iter_mut().zip(other) {
+        *selected &= other ^ 1;
     }
 }
 
@@ -190,14 +204,14 @@ fn has_text(list: &[Datum<'_>], text: &[u8]) -> bool {
 }
 
 /// Prefilters rows: deselects strings not in `list` by comparing raw bytes, so that they need not be decoded.
-fn keep_listed_texts(page: &PageView<'_>, place: usize, list: &[Datum<'_>], mask: &mut [u8]) {
+fn keep_listed_texts(page: &PageView<'_>, page_column: usize, list: &[Datum<'_>], mask: &mut [u8]) {
     if list.is_empty() {
         return;
     }
     let is_listed = |text: &[u8]| has_text(list, text);
     if let PageView::Leaf(leaf) = page {
-        keep_leaf_texts(leaf, place, mask, is_listed);
-    } else if let Some(sealed) = page.column(place).sealed
+        keep_leaf_texts(leaf, page_column, mask, is_listed);
+    } else if let Some(sealed) = page.column(page_column).sealed
         && let SealedData::Var { offsets, bytes } = sealed.data
     {
         let rows = mask.iter_mut().enumerate().filter(|(_, keep)| **keep != 0);
@@ -209,13 +223,18 @@ fn keep_listed_texts(page: &PageView<'_>, place: usize, list: &[Datum<'_>], mask
 }
 
 /// Prefilters rows: deselects strings that lack a required substring (needle), so that they need not be decoded.
-fn keep_with_needles(page: &PageView<'_>, place: usize, needles: &[Finder<'_>], mask: &mut [u8]) {
+fn keep_with_needles(
+    page: &PageView<'_>,
+    page_column: usize,
+    needles: &[Finder<'_>],
+    mask: &mut [u8],
+) {
     let Some((longest, others)) = needles.split_first() else {
         return;
     };
     if let PageView::Leaf(leaf) = page {
-        keep_leaf_texts(leaf, place, mask, |text| has_all(text, needles));
-    } else if let Some(sealed) = page.column(place).sealed {
+        keep_leaf_texts(leaf, page_column, mask, |text| has_all(text, needles));
+    } else if let Some(sealed) = page.column(page_column).sealed {
         keep_sealed_with_needles(&sealed, longest, others, mask);
     }
 }
@@ -224,11 +243,11 @@ fn keep_with_needles(page: &PageView<'_>, place: usize, needles: &[Finder<'_>], 
 #[inline]
 fn keep_leaf_texts(
     leaf: &LeafRef<'_>,
-    place: usize,
+    page_column: usize,
     mask: &mut [u8],
     passes: impl Fn(&[u8]) -> bool,
 ) {
-    let Some(texts) = leaf.var_column(place) else {
+    let Some(texts) = leaf.var_column(page_column) else {
         return;
     };
     for (at, keep) in mask.iter_mut().enumerate().filter(|(_, keep)| **keep != 0) {
@@ -276,8 +295,8 @@ fn keep_sealed_with_needles(
             at = found + 1;
         }
     }
-    for (row, place) in mask.iter_mut().enumerate().skip(row) {
-        *place &= u8::from(sealed.is_overflow(row));
+    for (row, selected) in mask.iter_mut().enumerate().skip(row) {
+        *selected &= u8::from(sealed.is_overflow(row));
     }
 }
 
@@ -290,12 +309,12 @@ pub(crate) fn keep_members(view: &ColumnView<'_>, numbers: &NumberSet, mask: &mu
         lanes.append_first(mask.len(), &mut values);
         return numbers.keep(&values, mask);
     }
-    for (at, place) in mask
+    for (at, selected) in mask
         .iter_mut()
         .enumerate()
-        .filter(|(_, place)| **place != 0)
+        .filter(|(_, selected)| **selected != 0)
     {
-        *place = u8::from(numbers.contains(lanes.get(at)));
+        *selected = u8::from(numbers.contains(lanes.get(at)));
     }
 }
 
@@ -318,7 +337,7 @@ fn keep_bits(bits: &[u8], wanted: bool, mask: &mut [u8]) {
     let last = spread(bits.get(eights.len()).copied().unwrap_or(0)).to_le_bytes();
     rest.iter_mut()
         .zip(last)
-        .for_each(|(place, keep)| *place &= keep);
+        .for_each(|(selected, keep)| *selected &= keep);
     for (eight, bits) in eights.iter_mut().zip(bits) {
         *eight = (u64::from_le_bytes(*eight) & spread(*bits)).to_le_bytes();
     }
@@ -377,17 +396,17 @@ pub(crate) fn keep_range(lanes: &Lanes<'_>, low: i128, high: i128, negated: bool
                     (low..=high).contains(&value) != negated
                 })
                 .collect();
-            for (at, place) in mask.iter_mut().enumerate() {
+            for (at, selected) in mask.iter_mut().enumerate() {
                 let code = codes.get(at) as usize;
-                *place &= u8::from(passes.get(code).copied().unwrap_or(false));
+                *selected &= u8::from(passes.get(code).copied().unwrap_or(false));
             }
         }
     }
 }
 
 fn keep_each(lanes: &Lanes<'_>, low: i128, high: i128, negated: bool, mask: &mut [u8]) {
-    for (at, place) in mask.iter_mut().enumerate() {
-        *place &= u8::from((low..=high).contains(&lanes.get(at)) != negated);
+    for (at, selected) in mask.iter_mut().enumerate() {
+        *selected &= u8::from((low..=high).contains(&lanes.get(at)) != negated);
     }
 }
 
@@ -425,19 +444,19 @@ fn text_may_pass(condition: &Typed, column: &ColumnView<'_>) -> bool {
 /// Evaluates a single-column condition. For a dictionary column, evaluates only the first selected row with each code.
 fn by_column(
     condition: &Typed,
-    place: Option<usize>,
+    page_column: Option<usize>,
     page: &PageView<'_>,
-    places: &[Option<usize>],
+    column_map: &[Option<usize>],
     mask: &mut [u8],
-    long: ReadLong<'_>,
+    fetch: OverflowFetcher<'_>,
 ) -> Result<(), ScanError> {
-    let Some(sealed) = place.and_then(|place| page.column(place).sealed) else {
-        return by_rows(condition, page, places, mask, long);
+    let Some(sealed) = page_column.and_then(|page_column| page.column(page_column).sealed) else {
+        return by_rows(condition, page, column_map, mask, fetch);
     };
     let (SealedData::Dictionary { codes, len, .. } | SealedData::VarDictionary { codes, len, .. }) =
         sealed.data
     else {
-        return by_rows(condition, page, places, mask, long);
+        return by_rows(condition, page, column_map, mask, fetch);
     };
     // Nulls and corrupt out-of-range codes map to `len`.
     let code = |at: usize| match sealed.is_null(at) {
@@ -463,7 +482,7 @@ fn by_column(
             .take(len + usize::from(sealed.nulls.is_some()))
             .map(|at| at as u16)
             .collect();
-        let passes = passing(condition, &Rows::new(page, places, &firsts), long)?;
+        let passes = passing(condition, &Rows::new(page, column_map, &firsts), fetch)?;
         for (at, passes) in firsts.iter().zip(passes) {
             answers[code(usize::from(*at))] = passes;
         }
@@ -482,16 +501,16 @@ fn by_column(
 fn by_rows(
     condition: &Typed,
     page: &PageView<'_>,
-    places: &[Option<usize>],
+    column_map: &[Option<usize>],
     mask: &mut [u8],
-    long: ReadLong<'_>,
+    fetch: OverflowFetcher<'_>,
 ) -> Result<(), ScanError> {
     if !mask.contains(&1) {
         return Ok(());
     }
     let mut positions = Vec::new();
     kernels::positions_of(mask, &mut positions);
-    let passes = passing(condition, &Rows::new(page, places, &positions), long)?;
+    let passes = passing(condition, &Rows::new(page, column_map, &positions), fetch)?;
     if passes.len() == mask.len() {
         mask.copy_from_slice(&passes);
         return Ok(());
@@ -506,7 +525,7 @@ fn by_rows(
 fn passing(
     condition: &Typed,
     rows: &Rows<'_, '_>,
-    long: ReadLong<'_>,
+    fetch: OverflowFetcher<'_>,
 ) -> Result<Vec<u8>, ScanError> {
     if let Node::Compare(comparison, left, right) = &condition.node
         && let Some(passes) = rows.compare(*comparison, left, right)?
@@ -522,9 +541,9 @@ fn passing(
             _ => on_row(
                 condition,
                 rows.page,
-                rows.places,
+                rows.column_map,
                 at,
-                &mut *long,
+                &mut *fetch,
                 |of, row| of.test_with(row, &known),
             )?,
         };

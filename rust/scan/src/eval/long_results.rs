@@ -12,12 +12,12 @@ const LONG_BYTES: usize = 256;
 const BYTES_PER_CHECK: usize = 1 << 20;
 
 /// Fails if the memory budget does not allow continuing with this many bytes of results.
-type RoomCheck = fn(usize) -> Result<(), ScanError>;
+type MemoryCheck = fn(usize) -> Result<(), ScanError>;
 
-static CHECK: OnceLock<RoomCheck> = OnceLock::new();
+static CHECK: OnceLock<MemoryCheck> = OnceLock::new();
 
 /// Installs the process-wide memory check for long results. Only the first call has an effect.
-pub fn check_room_with(check: RoomCheck) {
+pub fn set_memory_check(check: MemoryCheck) {
     CHECK.get_or_init(|| check);
 }
 

@@ -69,20 +69,20 @@ impl NumberSet {
 
     /// Clears `mask[i]` wherever `numbers[i]` is not in the set.
     pub(crate) fn keep(&self, numbers: &[i64], mask: &mut [u8]) {
-        let places = mask.iter_mut().zip(numbers);
+        let entries = mask.iter_mut().zip(numbers);
         let ends = (self.sorted.first(), self.sorted.last());
         if let (Members::Bits { bits, .. }, (Some(low), Some(high))) = (&self.members, ends)
             && let (Ok(low), Ok(_)) = (i64::try_from(*low), i64::try_from(*high))
         {
-            for (place, number) in places {
+            for (selected, number) in entries {
                 let at = number.wrapping_sub(low) as u64;
                 let word = bits.get((at / 64) as usize).copied().unwrap_or(0);
-                *place &= (word >> (at % 64)) as u8 & 1;
+                *selected &= (word >> (at % 64)) as u8 & 1;
             }
             return;
         }
-        for (place, number) in places.filter(|(place, _)| **place != 0) {
-            *place = u8::from(self.contains((*number).into()));
+        for (selected, number) in entries.filter(|(selected, _)| **selected != 0) {
+            *selected = u8::from(self.contains((*number).into()));
         }
     }
 

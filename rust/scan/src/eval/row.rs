@@ -2,7 +2,7 @@
 
 use aurora_page::{Value, ValueRef};
 
-use crate::error::{ReadLong, ScanError};
+use crate::error::{OverflowFetcher, ScanError};
 use crate::expr::{Datum, EvalError, Kind, Node, Typed};
 use crate::view::PageView;
 
@@ -10,9 +10,9 @@ use crate::view::PageView;
 pub(crate) fn on_row<T>(
     typed: &Typed,
     page: &PageView<'_>,
-    places: &[Option<usize>],
+    column_map: &[Option<usize>],
     position: usize,
-    long: ReadLong<'_>,
+    fetch: OverflowFetcher<'_>,
     evaluate: impl for<'x> Fn(&Typed, &(dyn Fn(usize) -> ValueRef<'x> + '_)) -> Result<T, EvalError>,
 ) -> Result<T, ScanError>
 where
@@ -20,8 +20,8 @@ where
 {
     on_values(
         typed,
-        &|column| page.value(position, places.get(column).copied().flatten()),
-        long,
+        &|column| page.value(position, column_map.get(column).copied().flatten()),
+        fetch,
         |typed, row| evaluate(typed, row),
     )
 }
@@ -30,7 +30,7 @@ where
 pub(crate) fn on_values<'r, T: 'static>(
     typed: &Typed,
     row: &dyn Fn(usize) -> ValueRef<'r>,
-    long: ReadLong<'_>,
+    fetch: OverflowFetcher<'_>,
     evaluate: impl for<'x> Fn(&Typed, &(dyn Fn(usize) -> ValueRef<'x> + '_)) -> Result<T, EvalError>,
 ) -> Result<T, ScanError> {
     let mut fetched: Vec<(usize, Value)> = Vec::new();
@@ -47,7 +47,7 @@ pub(crate) fn on_values<'r, T: 'static>(
         match evaluated {
             Ok(value) => return Ok(value),
             Err(EvalError::LongValue { column, reference }) => {
-                let bytes = long(reference).map_err(ScanError::Long)?;
+                let bytes = fetch(reference).map_err(ScanError::Long)?;
                 fetched.push((column, long_value(kind_of(typed, column), bytes)));
             }
             Err(source) => {
@@ -64,9 +64,9 @@ pub(crate) fn on_values<'r, T: 'static>(
 pub(crate) fn datum_of<'r>(
     typed: &Typed,
     row: &dyn Fn(usize) -> ValueRef<'r>,
-    long: ReadLong<'_>,
+    fetch: OverflowFetcher<'_>,
 ) -> Result<Datum<'static>, ScanError> {
-    on_values(typed, row, long, |typed, row| {
+    on_values(typed, row, fetch, |typed, row| {
         typed.evaluate(row).map(Datum::into_owned)
     })
 }

@@ -15,7 +15,7 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use smallvec::SmallVec;
 
 use crate::cpu::kernels::is_set;
-use crate::error::{ReadLong, ScanError};
+use crate::error::{OverflowFetcher, ScanError};
 use crate::eval::filter::keep_members;
 use crate::eval::number_set::NumberSet;
 use crate::eval::row::datum_of;
@@ -361,7 +361,7 @@ impl BoundSemi {
     }
 
     /// Whether the join can probe a page's packed integers directly.
-    pub(crate) fn is_fast(&self) -> bool {
+    pub(crate) fn can_probe_packed(&self) -> bool {
         matches!(self.keys.keys, Keys::Numbers { .. }) && self.only_column().is_some()
     }
 
@@ -380,34 +380,34 @@ impl BoundSemi {
     pub(crate) fn apply(
         &self,
         page: &PageView<'_>,
-        places: &[Option<usize>],
+        column_map: &[Option<usize>],
         mask: &mut [u8],
-        long: ReadLong<'_>,
+        fetch: OverflowFetcher<'_>,
     ) -> Result<(), ScanError> {
         if let Some(column) = self.only_column()
             && matches!(self.keys.keys, Keys::Numbers { .. })
         {
-            match places[column].map(|place| page.column(place)) {
+            match column_map[column].map(|page_column| page.column(page_column)) {
                 // The page lacks the column, so every value is null.
                 None => mask
                     .iter_mut()
-                    .for_each(|place| *place &= u8::from(self.anti)),
+                    .for_each(|selected| *selected &= u8::from(self.anti)),
                 Some(view) if view.lanes.is_some() && !self.keys.is_filter() => {
                     let before = self.anti.then(|| mask.to_vec());
                     keep_members(&view, &self.keys.numbers, mask);
-                    let places = mask.iter_mut().zip(before.iter().flatten());
-                    places.for_each(|(found, before)| *found ^= before);
+                    let pairs = mask.iter_mut().zip(before.iter().flatten());
+                    pairs.for_each(|(found, before)| *found ^= before);
                 }
                 Some(ColumnView {
                     lanes: Some(lanes),
                     nulls,
                     ..
                 }) => self.keep(&lanes, nulls, mask),
-                Some(_) => return self.by_values(page, places, mask, long),
+                Some(_) => return self.by_values(page, column_map, mask, fetch),
             }
             return Ok(());
         }
-        self.by_values(page, places, mask, long)
+        self.by_values(page, column_map, mask, fetch)
     }
 
     /// Probes with each row's integer, or once per entry for a dictionary column.
@@ -424,10 +424,10 @@ impl BoundSemi {
             }
             _ => None,
         };
-        for (at, place) in mask
+        for (at, selected) in mask
             .iter_mut()
             .enumerate()
-            .filter(|(_, place)| **place != 0)
+            .filter(|(_, selected)| **selected != 0)
         {
             let found = !null(at)
                 && match (&entries, lanes) {
@@ -437,7 +437,7 @@ impl BoundSemi {
                         .unwrap_or(false),
                     _ => self.keys.has_number(lanes.get(at)),
                 };
-            *place = u8::from(found != self.anti);
+            *selected = u8::from(found != self.anti);
         }
     }
 
@@ -445,16 +445,16 @@ impl BoundSemi {
     fn by_values(
         &self,
         page: &PageView<'_>,
-        places: &[Option<usize>],
+        column_map: &[Option<usize>],
         mask: &mut [u8],
-        long: ReadLong<'_>,
+        fetch: OverflowFetcher<'_>,
     ) -> Result<(), ScanError> {
-        let selected = (0u16..).zip(&*mask).filter(|(_, place)| **place != 0);
+        let selected = (0u16..).zip(&*mask).filter(|(_, selected)| **selected != 0);
         let positions: Vec<u16> = selected.map(|(at, _)| at).collect();
-        let rows = Rows::new(page, places, &positions);
+        let rows = Rows::new(page, column_map, &positions);
         let mut vectors = Vec::with_capacity(self.on.len());
         for on in &self.on {
-            vectors.push(rows.evaluate(on.root(), &mut *long)?);
+            vectors.push(rows.evaluate(on.root(), &mut *fetch)?);
         }
         let mut key: SmallVec<[Datum<'_>; 4]> = SmallVec::new();
         for (index, at) in positions.iter().enumerate() {
@@ -475,11 +475,11 @@ impl BoundSemi {
     pub(crate) fn passes<'r>(
         &self,
         row: &dyn Fn(usize) -> ValueRef<'r>,
-        long: ReadLong<'_>,
+        fetch: OverflowFetcher<'_>,
     ) -> Result<bool, ScanError> {
         let mut key: SmallVec<[Datum<'_>; 4]> = SmallVec::new();
         for on in &self.on {
-            key.push(datum_of(on.root(), row, &mut *long)?);
+            key.push(datum_of(on.root(), row, &mut *fetch)?);
         }
         Ok(self.keys.has(&key) != self.anti)
     }

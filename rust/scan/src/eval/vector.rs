@@ -13,10 +13,10 @@
 use aurora_page::{DATE_DAYS, DataType, TIMESTAMP_US};
 
 use crate::cpu::kernels;
-use crate::error::{ReadLong, ScanError};
+use crate::error::{OverflowFetcher, ScanError};
 use crate::eval::long_results::LongResults;
 use crate::eval::row::on_row;
-use crate::expr::{Arithmetic, Comparison, Datum, Every, Kind, Node, Typed, pow10};
+use crate::expr::{Arithmetic, Comparison, Datum, Kind, Node, TruncationInterval, Typed, pow10};
 use crate::infinity::{is_infinite_date, is_infinite_timestamp};
 use crate::stack::recurse;
 use crate::view::{PageView, number_zone};
@@ -47,11 +47,11 @@ pub(crate) struct Vector {
     pub(crate) nulls: Option<Vec<bool>>,
 }
 
-/// A page and the sorted positions of its selected rows. `places` maps schema columns to the page's columns.
+/// A page and the sorted positions of its selected rows. `column_map` maps schema columns to the page's columns.
 #[derive(Clone, Copy)]
 pub(crate) struct Rows<'a, 'p> {
     pub(crate) page: &'a PageView<'p>,
-    pub(crate) places: &'a [Option<usize>],
+    pub(crate) column_map: &'a [Option<usize>],
     pub(crate) positions: &'a [u16],
     /// Expressions already evaluated on these rows. Aggregates often share subexpressions.
     pub(crate) known: &'a [(&'a Typed, Vector)],
@@ -64,35 +64,39 @@ impl<'a, 'p> Rows<'a, 'p> {
     /// Wraps the selected rows of a page, with no cached expression results.
     pub(crate) fn new(
         page: &'a PageView<'p>,
-        places: &'a [Option<usize>],
+        column_map: &'a [Option<usize>],
         positions: &'a [u16],
     ) -> Self {
         Rows {
             page,
-            places,
+            column_map,
             positions,
             known: &[],
         }
     }
 
     /// Evaluates an expression on all selected rows, vectorized if possible.
-    pub(crate) fn evaluate(&self, typed: &Typed, long: ReadLong<'_>) -> Result<Vector, ScanError> {
-        if let Some(vector) = self.fast(typed)? {
+    pub(crate) fn evaluate(
+        &self,
+        typed: &Typed,
+        fetch: OverflowFetcher<'_>,
+    ) -> Result<Vector, ScanError> {
+        if let Some(vector) = self.try_vectorized(typed)? {
             return Ok(vector);
         }
-        self.slow(typed, long)
+        self.evaluate_row_by_row(typed, fetch)
     }
 
     /// Reads a column's minimum or maximum from its zone map. Requires a sealed (compressed) page with all rows
     /// selected and no nulls.
-    pub(crate) fn zone_extreme(&self, typed: &Typed, largest: bool) -> Option<Vector> {
+    pub(crate) fn min_or_max_from_zone_map(&self, typed: &Typed, largest: bool) -> Option<Vector> {
         let Node::Column(column) = typed.node else {
             return None;
         };
         if self.positions.len() != self.page.rows() {
             return None;
         }
-        let view = self.page.column((*self.places.get(column)?)?);
+        let view = self.page.column((*self.column_map.get(column)?)?);
         if view.sealed.is_none() || view.nulls.is_some() {
             return None;
         }
@@ -110,21 +114,21 @@ impl<'a, 'p> Rows<'a, 'p> {
     }
 
     /// Evaluates with vectorized loops. Returns `None` if the rows must be evaluated one by one.
-    pub(crate) fn fast(&self, typed: &Typed) -> Result<Option<Vector>, ScanError> {
+    pub(crate) fn try_vectorized(&self, typed: &Typed) -> Result<Option<Vector>, ScanError> {
         if let Some((_, vector)) = self.known.iter().find(|(known, _)| *known == typed) {
             return Ok(Some(vector.clone()));
         }
-        recurse(|| self.fast_node(typed))
+        recurse(|| self.try_vectorized_node(typed))
     }
 
-    fn fast_node(&self, typed: &Typed) -> Result<Option<Vector>, ScanError> {
+    fn try_vectorized_node(&self, typed: &Typed) -> Result<Option<Vector>, ScanError> {
         match &typed.node {
             Node::Column(column) => Ok(self.column(*column)),
             Node::Literal(Datum::Exact(v)) => Ok(Some(Vector::constant(*v))),
             Node::Arithmetic(operator @ (Arithmetic::Mod | Arithmetic::FloorDiv), left, right)
                 if (left.kind, right.kind) == (Kind::Int, Kind::Int) =>
             {
-                let both = self.fast(left)?.zip(self.fast(right)?);
+                let both = self.try_vectorized(left)?.zip(self.try_vectorized(right)?);
                 Ok(both.and_then(|(a, b)| divided(*operator, a, &b.values)))
             }
             // Vectorize a CASE if every row takes the ELSE branch. SQL's division is such a CASE, with a branch for
@@ -139,14 +143,15 @@ impl<'a, 'p> Rows<'a, 'p> {
                         return Ok(None);
                     }
                 }
-                self.fast(otherwise)
+                self.try_vectorized(otherwise)
             }
             Node::Arithmetic(operator, left, right)
                 if matches!(typed.kind, Kind::Int | Kind::Decimal { .. })
                     && left.kind.scale().is_some()
                     && right.kind.scale().is_some() =>
             {
-                let (Some(a), Some(b)) = (self.fast(left)?, self.fast(right)?) else {
+                let (Some(a), Some(b)) = (self.try_vectorized(left)?, self.try_vectorized(right)?)
+                else {
                     return Ok(None);
                 };
                 let both = match operator {
@@ -161,7 +166,8 @@ impl<'a, 'p> Rows<'a, 'p> {
                     (Kind::Date, Kind::Date) | (Kind::Timestamp { .. }, Kind::Timestamp { .. })
                 ) =>
             {
-                let (Some(a), Some(b)) = (self.fast(left)?, self.fast(right)?) else {
+                let (Some(a), Some(b)) = (self.try_vectorized(left)?, self.try_vectorized(right)?)
+                else {
                     return Ok(None);
                 };
                 if may_be_infinite(left.kind, &a) || may_be_infinite(left.kind, &b) {
@@ -171,13 +177,13 @@ impl<'a, 'p> Rows<'a, 'p> {
             }
             Node::Kernel(kernel, of) => match &of[..] {
                 [of] if of.kind != Kind::Text && typed.kind != Kind::Text => {
-                    let vector = self.fast(of)?;
+                    let vector = self.try_vectorized(of)?;
                     Ok(vector.and_then(|vector| self.kernel_vector(kernel, of.kind, vector)))
                 }
                 _ => Ok(None),
             },
             Node::Truncate(of, every) => {
-                let vector = self.fast(of)?;
+                let vector = self.try_vectorized(of)?;
                 Ok(vector.and_then(|vector| truncated(*every, of.kind, vector)))
             }
             Node::Literal(Datum::Date(v)) => Ok(Some(Vector::constant((*v).into()))),
@@ -195,7 +201,7 @@ impl<'a, 'p> Rows<'a, 'p> {
                 let values = a.0.iter().zip(&b.0).map(|(a, b)| join(*a, *b)).collect();
                 Ok(Some(Vector {
                     values: Values::Float(values),
-                    nulls: either(a.1, b.1),
+                    nulls: union_nulls(a.1, b.1),
                 }))
             }
             Node::Cast(of, None) if typed.kind == Kind::Float && of.kind == Kind::Int => {
@@ -225,13 +231,13 @@ impl<'a, 'p> Rows<'a, 'p> {
         if !numbers && !times {
             return Ok(None);
         }
-        let (Some(a), Some(b)) = (self.fast(left)?, self.fast(right)?) else {
+        let (Some(a), Some(b)) = (self.try_vectorized(left)?, self.try_vectorized(right)?) else {
             return Ok(None);
         };
         let Some((a, b)) = at_one_scale((a, left.kind), (b, right.kind)) else {
             return Ok(None);
         };
-        let nulls = either(a.nulls, b.nulls);
+        let nulls = union_nulls(a.nulls, b.nulls);
         let mut passes = vec![1; self.positions.len()];
         match (&a.values, &b.values) {
             (Values::Small { values: a, .. }, Values::Small { values: b, .. }) => {
@@ -255,7 +261,7 @@ impl<'a, 'p> Rows<'a, 'p> {
         if let Node::Literal(Datum::Float(v)) = &typed.node {
             return Ok(Some((vec![*v; self.positions.len()], None)));
         }
-        Ok(match self.fast(typed)? {
+        Ok(match self.try_vectorized(typed)? {
             Some(Vector {
                 values: Values::Float(values),
                 nulls,
@@ -275,7 +281,7 @@ impl<'a, 'p> Rows<'a, 'p> {
     }
 
     fn column(&self, column: usize) -> Option<Vector> {
-        let view = self.page.column((*self.places.get(column)?)?);
+        let view = self.page.column((*self.column_map.get(column)?)?);
         let lanes = view.lanes?;
         let nulls = view.nulls.and_then(|nulls| {
             let is_null = |at: &u16| nulls[usize::from(*at) / 8] >> (at % 8) & 1 == 1;
@@ -329,7 +335,11 @@ impl<'a, 'p> Rows<'a, 'p> {
         Some(Vector { values, nulls })
     }
 
-    fn slow(&self, typed: &Typed, long: ReadLong<'_>) -> Result<Vector, ScanError> {
+    fn evaluate_row_by_row(
+        &self,
+        typed: &Typed,
+        fetch: OverflowFetcher<'_>,
+    ) -> Result<Vector, ScanError> {
         let results = self.run_kernels([typed]);
         let mut data = Vec::with_capacity(self.positions.len());
         let (mut long_results, mut kept_bytes) = (LongResults::default(), 0);
@@ -338,9 +348,9 @@ impl<'a, 'p> Rows<'a, 'p> {
             let datum = on_row(
                 typed,
                 self.page,
-                self.places,
+                self.column_map,
                 usize::from(*at),
-                &mut *long,
+                &mut *fetch,
                 |typed, row| typed.evaluate_with(row, &known).map(Datum::into_owned),
             )?;
             let bytes = match &datum {
@@ -498,7 +508,7 @@ fn numbers(values: Values) -> Option<(Vec<i64>, i64, i64)> {
 }
 
 /// Truncates dates or timestamps to the start of their interval. `None` if the rows must be evaluated one by one.
-fn truncated(every: Every, of: Kind, vector: Vector) -> Option<Vector> {
+fn truncated(every: TruncationInterval, of: Kind, vector: Vector) -> Option<Vector> {
     let (mut values, low, high) = numbers(vector.values)?;
     let floor = |value| match of {
         Kind::Date => every.floor_days(value),
@@ -532,7 +542,7 @@ fn truncated(every: Every, of: Kind, vector: Vector) -> Option<Vector> {
 }
 
 /// Returns the union of two null masks.
-fn either(a: Option<Vec<bool>>, b: Option<Vec<bool>>) -> Option<Vec<bool>> {
+fn union_nulls(a: Option<Vec<bool>>, b: Option<Vec<bool>>) -> Option<Vec<bool>> {
     match (a, b) {
         (Some(a), Some(b)) => Some(a.iter().zip(&b).map(|(a, b)| *a || *b).collect()),
         (nulls, None) | (None, nulls) => nulls,
@@ -580,7 +590,7 @@ fn exact(operator: Arithmetic, a: Vector, b: Vector) -> Option<Vector> {
     if !fits(low) || !fits(high) {
         return None;
     }
-    let nulls = either(a.nulls, b.nulls);
+    let nulls = union_nulls(a.nulls, b.nulls);
     let low_32 = |bounds: (i128, i128)| bounds.0 >= 0 && bounds.1 <= u32::MAX.into();
     // A null row's value may be outside the bounds, but its product is never used.
     let is_low = low_32(a_bounds) && low_32(b_bounds);

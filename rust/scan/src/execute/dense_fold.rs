@@ -3,8 +3,8 @@
 //! Rejected rows are assigned to a dummy group, so that columns can be read sequentially. Gathering the passing rows
 //! would cost more than aggregating them.
 
-use crate::aggregate::state::{FEW_GROUPS, NOT_COUNTED, PageGroups, State, sum_is_small};
-use crate::error::{ReadLong, ScanError};
+use crate::aggregate::state::{FEW_GROUPS, FILTERED_OUT_GROUP, PageGroups, State, sum_is_small};
+use crate::error::{OverflowFetcher, ScanError};
 use crate::eval::vector::{Rows, Vector};
 use crate::execute::job::Job;
 use crate::execute::partial::Partial;
@@ -19,9 +19,9 @@ impl Partial {
     pub(crate) fn fold_dense(
         &mut self,
         job: &Job,
-        (page, places): (&PageView<'_>, &[Option<usize>]),
+        (page, column_map): (&PageView<'_>, &[Option<usize>]),
         (mask, passed): (&[u8], usize),
-        long: ReadLong<'_>,
+        fetch: OverflowFetcher<'_>,
     ) -> Result<bool, ScanError> {
         let is_leaf = matches!(page, PageView::Leaf(_));
         let counts = |state: &State| matches!(state, State::Count(_) | State::Exact { .. });
@@ -37,13 +37,14 @@ impl Partial {
             return Ok(false);
         }
         let positions: Vec<u16> = (0..).take(mask.len()).collect();
-        let rows = Rows::new(page, places, &positions);
+        let rows = Rows::new(page, column_map, &positions);
         let groups = if job.plan().keys.is_empty() {
-            let of = |passes: &u8| if *passes == 0 { NOT_COUNTED } else { 0 };
+            let of = |passes: &u8| if *passes == 0 { FILTERED_OUT_GROUP } else { 0 };
             Some(mask.iter().map(of).collect())
         } else {
             let (plan, types) = (job.plan(), job.key_types());
-            self.groups.by_codes(plan, types, &rows, Some(mask), long)?
+            self.groups
+                .by_codes(plan, types, &rows, Some(mask), fetch)?
         };
         let Some(groups) = groups.filter(|_| self.groups.len() < FEW_GROUPS) else {
             self.skips_dense_fold = true;
@@ -55,7 +56,7 @@ impl Partial {
                 known: &known,
                 ..rows
             };
-            match rows.fast(input.root())? {
+            match rows.try_vectorized(input.root())? {
                 Some(vector) if sum_is_small(&vector, mask.len()) => {
                     known.push((input.root(), vector));
                 }

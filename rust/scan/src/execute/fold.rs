@@ -7,7 +7,7 @@ use aurora_page::{LeafRef, PatchedLeaf, SealedRef, Value};
 use crate::aggregate::group::value_of;
 use crate::aggregate::state::PageGroups;
 use crate::cpu::kernels;
-use crate::error::{ReadLong, ScanError};
+use crate::error::{OverflowFetcher, ScanError};
 use crate::eval::long_results::LongResults;
 use crate::eval::row::datum_of;
 use crate::eval::vector::{Rows, Vector};
@@ -29,11 +29,11 @@ impl Partial {
     pub fn fold_sealed(
         &mut self,
         sealed: &SealedRef<'_>,
-        long: ReadLong<'_>,
+        fetch: OverflowFetcher<'_>,
     ) -> Result<(), ScanError> {
         self.counters.pages += 1;
         self.counters.pages_sealed += 1;
-        self.fold_page(&PageView::Sealed(sealed), None, long)
+        self.fold_page(&PageView::Sealed(sealed), None, fetch)
     }
 
     /// Folds a sealed leaf with later changes: first its unchanged rows, then the new rows in the plain leaf `patches`.
@@ -44,7 +44,7 @@ impl Partial {
         &mut self,
         leaf: &PatchedLeaf,
         patches: &LeafRef<'_>,
-        long: ReadLong<'_>,
+        fetch: OverflowFetcher<'_>,
     ) -> Result<(), ScanError> {
         self.counters.pages += 1;
         self.counters.pages_patched += 1;
@@ -54,9 +54,9 @@ impl Partial {
         // one of the two is.
         let parts = u64::from(!kept.is_empty()) + u64::from(!patches.is_empty());
         if !kept.is_empty() {
-            self.fold_page(&PageView::Sealed(leaf.sealed()), Some(&kept), &mut *long)?;
+            self.fold_page(&PageView::Sealed(leaf.sealed()), Some(&kept), &mut *fetch)?;
         }
-        self.fold_page(&PageView::Leaf(patches), None, long)?;
+        self.fold_page(&PageView::Leaf(patches), None, fetch)?;
         let skipped = self.counters.pages_skipped - before;
         self.counters.pages_skipped = before + skipped / parts.max(1);
         Ok(())
@@ -67,7 +67,7 @@ impl Partial {
     ///
     /// # Errors
     /// As [`fold_sealed`](Self::fold_sealed).
-    pub fn fold_run(&mut self, run: &LeafRun, long: ReadLong<'_>) -> Result<(), ScanError> {
+    pub fn fold_run(&mut self, run: &LeafRun, fetch: OverflowFetcher<'_>) -> Result<(), ScanError> {
         let leaves = self.job.leaves_of(run);
         self.counters.pages += run.leaves() as u64;
         self.counters.pages_sealed += run.sealed;
@@ -81,7 +81,7 @@ impl Partial {
         self.fold_page(
             &PageView::Run(run),
             ranks.as_ref().map(std::slice::from_ref),
-            long,
+            fetch,
         )
     }
 
@@ -93,13 +93,13 @@ impl Partial {
         &mut self,
         leaf: &LeafRef<'_>,
         ranks: Option<Range<usize>>,
-        long: ReadLong<'_>,
+        fetch: OverflowFetcher<'_>,
     ) -> Result<(), ScanError> {
         self.counters.pages += 1;
         self.fold_page(
             &PageView::Leaf(leaf),
             ranks.as_ref().map(std::slice::from_ref),
-            long,
+            fetch,
         )
     }
 
@@ -108,19 +108,19 @@ impl Partial {
         &mut self,
         page: &PageView<'_>,
         ranks: Option<&[Range<usize>]>,
-        long: ReadLong<'_>,
+        fetch: OverflowFetcher<'_>,
     ) -> Result<(), ScanError> {
         let job = self.job.clone();
         if page.rows() == 0 {
             return Ok(());
         }
-        let Some(places) = job.places(page)? else {
+        let Some(column_map) = job.column_map(page)? else {
             let mut positions = Vec::new();
-            kernels::positions_of(&live(page, ranks), &mut positions);
+            kernels::positions_of(&live_mask(page, ranks), &mut positions);
             in_key_order(page, &mut positions);
             for at in positions {
                 let row = page_row(&job.plan.schema, page, usize::from(at))?;
-                self.fold_row(&row, &mut *long)?;
+                self.fold_row(&row, &mut *fetch)?;
             }
             return Ok(());
         };
@@ -130,7 +130,7 @@ impl Partial {
             }
             _ => page.rows(),
         };
-        let Some(mask) = job.mask(page, &places, ranks, &mut *long)? else {
+        let Some(mask) = job.mask(page, &column_map, ranks, &mut *fetch)? else {
             self.counters.pages_skipped += 1;
             return Ok(());
         };
@@ -140,26 +140,27 @@ impl Partial {
             return Ok(());
         }
         self.counters.rows_passed += passed as u64;
-        if job.plan.groups && self.fold_dense(&job, (page, &places), (&mask, passed), &mut *long)? {
+        if job.plan.groups
+            && self.fold_dense(&job, (page, &column_map), (&mask, passed), &mut *fetch)?
+        {
             return self.check_memory(&job);
         }
         let mut positions = Vec::new();
         kernels::positions_of(&mask, &mut positions);
         if job.plan.groups {
-            self.fold_groups(&job, &Rows::new(page, &places, &positions), long)?;
+            self.fold_groups(&job, &Rows::new(page, &column_map, &positions), fetch)?;
             return self.check_memory(&job);
         }
         // Without a top-N cutoff every row is built, so use small batches to get one early. Plain leaves are not split,
         // because their positions are not in key order.
-        let sets_cutoff = job.first_rows().is_some()
-            && self.cutoff.is_none()
-            && !matches!(page, PageView::Leaf(_));
+        let sets_cutoff =
+            job.top_n().is_some() && self.cutoff.is_none() && !matches!(page, PageView::Leaf(_));
         for some in positions.chunks(if sets_cutoff {
             CUTOFF_BATCH_ROWS
         } else {
             usize::MAX
         }) {
-            self.fold_rows(&job, &Rows::new(page, &places, some), &mut *long)?;
+            self.fold_rows(&job, &Rows::new(page, &column_map, some), &mut *fetch)?;
         }
         self.check_memory(&job)
     }
@@ -168,21 +169,23 @@ impl Partial {
         &mut self,
         job: &Job,
         rows: &Rows<'_, '_>,
-        long: ReadLong<'_>,
+        fetch: OverflowFetcher<'_>,
     ) -> Result<(), ScanError> {
-        let Rows { page, places, .. } = *rows;
+        let Rows {
+            page, column_map, ..
+        } = *rows;
         let mut wanted = self
             .within_cutoff(job, rows)?
             .unwrap_or_else(|| rows.positions.to_vec());
         let keys = job.plan.keys.iter().map(BoundExpr::root);
-        let results = Rows::new(page, places, &wanted).run_kernels(keys);
+        let results = Rows::new(page, column_map, &wanted).run_kernels(keys);
         in_key_order(page, &mut wanted);
         let mut long_results = LongResults::default();
         for at in &wanted {
-            let row = |column: usize| page.value(usize::from(*at), places[column]);
-            let row = job.project_with(&row, &results.at(usize::from(*at)), &mut *long)?;
+            let row = |column: usize| page.value(usize::from(*at), column_map[column]);
+            let row = job.project_with(&row, &results.at(usize::from(*at)), &mut *fetch)?;
             let longest = row.iter().map(value_bytes).max().unwrap_or(0);
-            self.keep(job, row);
+            self.buffer_row(job, row);
             long_results.add(longest, self.row_bytes)?;
         }
         Ok(())
@@ -192,14 +195,14 @@ impl Partial {
         &mut self,
         job: &Job,
         rows: &Rows<'_, '_>,
-        long: ReadLong<'_>,
+        fetch: OverflowFetcher<'_>,
     ) -> Result<(), ScanError> {
         let count = rows.positions.len();
         let groups = if job.plan.keys.is_empty() {
             None
         } else {
             let types = &job.key_types;
-            let groups = self.groups.of_page(&job.plan, types, rows, &mut *long)?;
+            let groups = self.groups.of_page(&job.plan, types, rows, &mut *fetch)?;
             let len = self.groups.len();
             self.states.iter_mut().for_each(|state| state.grow(len));
             Some(groups)
@@ -216,27 +219,27 @@ impl Partial {
             };
             let bound = &job.plan.inputs[input];
             if let (None, Some(largest)) = (groups, state.is_maximum())
-                && let Some(end) = rows.zone_extreme(bound.root(), largest)
+                && let Some(end) = rows.min_or_max_from_zone_map(bound.root(), largest)
             {
                 state.add(&end, bound, None, 1)?;
                 continue;
             }
             let is_own = |(typed, _): &(&Typed, Vector)| std::ptr::eq(*typed, bound.root());
-            let place = match known.iter().position(is_own) {
-                Some(place) => place,
+            let index = match known.iter().position(is_own) {
+                Some(index) => index,
                 None => {
                     let known_rows = Rows {
                         known: &known,
                         ..*rows
                     };
-                    let vector = known_rows.evaluate(bound.root(), &mut *long);
+                    let vector = known_rows.evaluate(bound.root(), &mut *fetch);
                     let vector = vector.map_err(|error| error.of(bound.expr()))?;
                     known.push((bound.root(), vector));
                     known.len() - 1
                 }
             };
 
-            state.add(&known[place].1, bound, groups, count)?;
+            state.add(&known[index].1, bound, groups, count)?;
         }
         Ok(())
     }
@@ -245,20 +248,20 @@ impl Partial {
     ///
     /// # Errors
     /// As [`fold_sealed`](Self::fold_sealed).
-    pub fn fold_row(&mut self, row: &[Value], long: ReadLong<'_>) -> Result<(), ScanError> {
+    pub fn fold_row(&mut self, row: &[Value], fetch: OverflowFetcher<'_>) -> Result<(), ScanError> {
         let job = self.job.clone();
         self.counters.rows_scanned += 1;
-        if !job.passes(row, &mut *long)? {
+        if !job.passes(row, &mut *fetch)? {
             return Ok(());
         }
         self.counters.rows_passed += 1;
         let lookup = |column: usize| row[column].as_ref();
         if !job.plan.groups {
-            let row = job.project(&lookup, long)?;
-            self.keep(&job, row);
+            let row = job.project(&lookup, fetch)?;
+            self.buffer_row(&job, row);
             return self.check_memory(&job);
         }
-        let mut value = |typed: &Typed| datum_of(typed, &lookup, &mut *long);
+        let mut value = |typed: &Typed| datum_of(typed, &lookup, &mut *fetch);
         let mut keys = Vec::with_capacity(job.plan.keys.len());
         for (key, data_type) in job.plan.keys.iter().zip(&job.key_types) {
             keys.push(value_of(value(key.root())?, *data_type)?);

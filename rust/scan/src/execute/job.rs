@@ -8,13 +8,13 @@ use aurora_page::{DataType, Schema, Value, ValueRef};
 use crate::aggregate::group::value_of;
 use crate::aggregate::state::StateKind;
 use crate::cpu::kernels;
-use crate::error::{ReadLong, ScanError};
+use crate::error::{OverflowFetcher, ScanError};
 use crate::eval::arrow_kernels::KernelResults;
 use crate::eval::conditions::{Test, tests};
 use crate::eval::row::on_values;
 use crate::eval::vector::Rows;
 use crate::execute::order::RowOrder;
-use crate::expr::{BoundExpr, Datum, Kind, Known};
+use crate::expr::{BoundExpr, Datum, Kind, PrecomputedLookup};
 use crate::plan::BoundPlan;
 use crate::view::PageView;
 use crate::view::run::LeafRun;
@@ -102,7 +102,7 @@ impl Job {
 
     /// Returns the sort columns and limit of a top-N query. `None` for a grouped query, whose order is known only at
     /// the end.
-    pub(crate) fn first_rows(&self) -> Option<(&[(usize, bool)], usize)> {
+    pub(crate) fn top_n(&self) -> Option<(&[(usize, bool)], usize)> {
         let order = self.order.as_ref().filter(|_| !self.plan.groups)?;
         Some((&order.by, order.limit?))
     }
@@ -142,19 +142,19 @@ impl Job {
         &self,
         page: &PageView<'_>,
         ranks: Range<usize>,
-        long: ReadLong<'_>,
+        fetch: OverflowFetcher<'_>,
     ) -> Result<Vec<usize>, ScanError> {
-        let Some(places) = self.places(page)? else {
+        let Some(column_map) = self.column_map(page)? else {
             let mut passing = Vec::new();
             for rank in ranks {
                 let row = page_row(&self.plan.schema, page, page.position(rank))?;
-                if self.passes(&row, &mut *long)? {
+                if self.passes(&row, &mut *fetch)? {
                     passing.push(rank);
                 }
             }
             return Ok(passing);
         };
-        let mask = self.mask(page, &places, Some(std::slice::from_ref(&ranks)), long)?;
+        let mask = self.mask(page, &column_map, Some(std::slice::from_ref(&ranks)), fetch)?;
         let Some(mask) = mask else {
             return Ok(Vec::new());
         };
@@ -172,12 +172,12 @@ impl Job {
     ///
     /// # Errors
     /// As [`passing_ranks`](Self::passing_ranks).
-    pub fn passes(&self, row: &[Value], long: ReadLong<'_>) -> Result<bool, ScanError> {
+    pub fn passes(&self, row: &[Value], fetch: OverflowFetcher<'_>) -> Result<bool, ScanError> {
         for condition in &self.plan.filter {
             let test = on_values(
                 condition.root(),
                 &|column| row[column].as_ref(),
-                &mut *long,
+                &mut *fetch,
                 |typed, row| typed.test(row),
             )
             .map_err(|error| error.of(condition.expr()))?;
@@ -186,7 +186,7 @@ impl Job {
             }
         }
         for semi in &self.plan.semi {
-            if !semi.passes(&|column| row[column].as_ref(), &mut *long)? {
+            if !semi.passes(&|column| row[column].as_ref(), &mut *fetch)? {
                 return Ok(false);
             }
         }
@@ -200,15 +200,15 @@ impl Job {
     pub fn project<'r>(
         &self,
         row: &dyn Fn(usize) -> ValueRef<'r>,
-        long: ReadLong<'_>,
+        fetch: OverflowFetcher<'_>,
     ) -> Result<Vec<Value>, ScanError> {
-        self.project_with(row, &|_| None, long)
+        self.project_with(row, &|_| None, fetch)
     }
 
     /// Runs the Arrow kernels of the output expressions on some rows of a page, which must have the plan's schema.
     pub(crate) fn run_kernels(&self, page: &PageView<'_>, ranks: &[Range<usize>]) -> KernelResults {
         let mut positions = Vec::new();
-        kernels::positions_of(&live(page, Some(ranks)), &mut positions);
+        kernels::positions_of(&live_mask(page, Some(ranks)), &mut positions);
         let keys = self.plan.keys.iter().map(BoundExpr::root);
         Rows::new(page, &self.identity_columns, &positions).run_kernels(keys)
     }
@@ -217,12 +217,12 @@ impl Job {
     pub(crate) fn project_with<'r>(
         &self,
         row: &dyn Fn(usize) -> ValueRef<'r>,
-        known: &Known<'_>,
-        long: ReadLong<'_>,
+        known: &PrecomputedLookup<'_>,
+        fetch: OverflowFetcher<'_>,
     ) -> Result<Vec<Value>, ScanError> {
         let keys = self.plan.keys.iter().zip(&self.types);
         keys.map(|(key, data_type)| {
-            let datum = on_values(key.root(), row, &mut *long, |typed, row| {
+            let datum = on_values(key.root(), row, &mut *fetch, |typed, row| {
                 typed.evaluate_with(row, known).map(Datum::into_owned)
             });
             let value = datum.and_then(|datum| value_of(datum, *data_type));
@@ -249,7 +249,7 @@ impl Job {
 
     /// Maps each column that the plan reads to its index in the page. Returns `None` if the page predates a schema
     /// change that added or altered one of them.
-    pub(super) fn places(
+    pub(super) fn column_map(
         &self,
         page: &PageView<'_>,
     ) -> Result<Option<Cow<'_, [Option<usize>]>>, ScanError> {
@@ -259,14 +259,14 @@ impl Job {
         let Some(map) = page.map(&self.plan.schema)? else {
             return Ok(Some(Cow::Borrowed(&self.identity_columns)));
         };
-        let mut places = vec![None; self.identity_columns.len()];
+        let mut column_map = vec![None; self.identity_columns.len()];
         for column in &self.plan.columns {
-            let Some(place) = map.same(*column) else {
+            let Some(page_column) = map.same(*column) else {
                 return Ok(None);
             };
-            places[*column] = Some(place);
+            column_map[*column] = Some(page_column);
         }
-        Ok(Some(Cow::Owned(places)))
+        Ok(Some(Cow::Owned(column_map)))
     }
 
     /// Returns the smallest range of a run's leaves that includes every leaf that zone maps do not rule out.
@@ -290,13 +290,13 @@ impl Job {
 
     /// Whether zone maps prove that no row of the page passes the filter.
     pub fn skips(&self, page: &PageView<'_>) -> bool {
-        matches!(self.places(page), Ok(Some(places)) if self.zones_exclude(page, &places))
+        matches!(self.column_map(page), Ok(Some(column_map)) if self.zones_exclude(page, &column_map))
     }
 
-    fn zones_exclude(&self, page: &PageView<'_>, places: &[Option<usize>]) -> bool {
+    fn zones_exclude(&self, page: &PageView<'_>, column_map: &[Option<usize>]) -> bool {
         self.tests.iter().any(|test| {
-            let place = test.column().and_then(|column| places[column]);
-            place.is_some_and(|place| !test.may_pass(&page.column(place)))
+            let page_column = test.column().and_then(|column| column_map[column]);
+            page_column.is_some_and(|page_column| !test.may_pass(&page.column(page_column)))
         })
     }
 
@@ -304,16 +304,16 @@ impl Job {
     pub(super) fn mask(
         &self,
         page: &PageView<'_>,
-        places: &[Option<usize>],
+        column_map: &[Option<usize>],
         ranks: Option<&[Range<usize>]>,
-        long: ReadLong<'_>,
+        fetch: OverflowFetcher<'_>,
     ) -> Result<Option<Vec<u8>>, ScanError> {
-        if self.zones_exclude(page, places) {
+        if self.zones_exclude(page, column_map) {
             return Ok(None);
         }
-        let mut mask = live(page, ranks);
+        let mut mask = live_mask(page, ranks);
         for test in &self.tests {
-            test.apply(page, places, &mut mask, &mut *long)?;
+            test.apply(page, column_map, &mut mask, &mut *fetch)?;
         }
         Ok(Some(mask))
     }
@@ -337,7 +337,7 @@ pub(crate) fn page_row(
 }
 
 /// Returns one byte per position: 1 if it holds a live row that is within `ranks`, if given.
-pub(super) fn live(page: &PageView<'_>, ranks: Option<&[Range<usize>]>) -> Vec<u8> {
+pub(super) fn live_mask(page: &PageView<'_>, ranks: Option<&[Range<usize>]>) -> Vec<u8> {
     match (page, ranks) {
         (PageView::Sealed(_) | PageView::Run(_), None) => vec![1; page.rows()],
         (PageView::Sealed(_) | PageView::Run(_), Some(ranks)) => {
@@ -354,8 +354,8 @@ pub(super) fn live(page: &PageView<'_>, ranks: Option<&[Range<usize>]>) -> Vec<u
         (PageView::Leaf(leaf), Some(ranks)) => {
             let mut mask = vec![0; leaf.capacity()];
             for rank in ranks.iter().cloned().flatten() {
-                if let Some(place) = mask.get_mut(usize::from(leaf.slot(rank))) {
-                    *place = 1;
+                if let Some(selected) = mask.get_mut(usize::from(leaf.slot(rank))) {
+                    *selected = 1;
                 }
             }
             mask

@@ -20,7 +20,7 @@ impl Job {
         let mut keys = [KeyBuf::new(), KeyBuf::new()];
         for part in schema.key() {
             let column = schema.key_column(*part);
-            let mut ends = self.ends_of(usize::from(part.column), column.data_type);
+            let mut ends = self.column_bounds(usize::from(part.column), column.data_type);
             if part.descending {
                 ends.reverse();
             }
@@ -47,7 +47,7 @@ impl Job {
     }
 
     /// Returns the lower and upper bound that the filter places on a column, if any.
-    fn ends_of(&self, column: usize, data_type: DataType) -> [Option<Value>; 2] {
+    fn column_bounds(&self, column: usize, data_type: DataType) -> [Option<Value>; 2] {
         let mut own = self
             .tests
             .iter()

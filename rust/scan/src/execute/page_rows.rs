@@ -192,7 +192,7 @@ impl PageReader {
         while let Some(run) = rows.runs.last() {
             let taken = match (is_copied, page) {
                 (true, PageView::Sealed(leaf)) => match rows.scattered(page) {
-                    Some(ranks) => builder.append_picked(leaf, &ranks, &mut *fetch)?,
+                    Some(ranks) => builder.append_scattered(leaf, &ranks, &mut *fetch)?,
                     None => builder.append_sealed(leaf, run.clone(), &mut *fetch)?,
                 },
                 (true, PageView::Leaf(leaf)) => match rows.scattered(page) {

@@ -106,13 +106,13 @@ impl Partial {
         self.counters.pages_skipped += zones.pages;
     }
 
-    pub(crate) fn keep(&mut self, job: &Job, row: Vec<Value>) {
+    pub(crate) fn buffer_row(&mut self, job: &Job, row: Vec<Value>) {
         self.row_bytes += row.iter().map(value_bytes).sum::<usize>();
         self.rows.push(row);
-        if let Some((by, limit)) = job.first_rows()
+        if let Some((by, limit)) = job.top_n()
             && self.rows.len() > limit.saturating_mul(2).saturating_add(64)
         {
-            self.cut(by, limit);
+            self.truncate_to_top_n(by, limit);
         }
     }
 
@@ -123,15 +123,17 @@ impl Partial {
         job: &Job,
         rows: &Rows<'_, '_>,
     ) -> Result<Option<Vec<u16>>, ScanError> {
-        let (Some(cutoff), Some((by, _))) = (&self.cutoff, job.first_rows()) else {
+        let (Some(cutoff), Some((by, _))) = (&self.cutoff, job.top_n()) else {
             return Ok(None);
         };
         let Some((first, descending)) = by.first() else {
             return Ok(None);
         };
         let key = &job.plan.keys[*first];
-        let (Some(vector), Ok(cutoff)) = (rows.fast(key.root())?, Datum::load(cutoff.as_ref(), 0))
-        else {
+        let (Some(vector), Ok(cutoff)) = (
+            rows.try_vectorized(key.root())?,
+            Datum::load(cutoff.as_ref(), 0),
+        ) else {
             return Ok(None);
         };
         if let (Values::Small { values, .. }, None, Some(cutoff)) =
@@ -154,14 +156,14 @@ impl Partial {
         } else {
             Ordering::Greater
         };
-        let places = rows.positions.iter().enumerate();
-        let kept =
-            places.filter(|(index, _)| vector.datum(*index, key.kind()).order(&cutoff) != behind);
+        let positions = rows.positions.iter().enumerate();
+        let kept = positions
+            .filter(|(index, _)| vector.datum(*index, key.kind()).order(&cutoff) != behind);
         Ok(Some(kept.map(|(_, at)| *at).collect()))
     }
 
     /// Sorts the buffered rows, keeps the first `limit`, and updates the cutoff.
-    pub(crate) fn cut(&mut self, by: &[(usize, bool)], limit: usize) {
+    pub(crate) fn truncate_to_top_n(&mut self, by: &[(usize, bool)], limit: usize) {
         sort_rows(&mut self.rows, by);
         self.rows.truncate(limit);
         if let Some((first, _)) = by.first()
@@ -173,7 +175,7 @@ impl Partial {
     }
 
     /// Returns the number of buffered rows of an ungrouped plan.
-    pub fn rows_kept(&self) -> usize {
+    pub fn buffered_row_count(&self) -> usize {
         self.rows.len()
     }
 
@@ -211,7 +213,7 @@ impl Partial {
             self.counters.add(&counters);
             return self.check_memory(&job);
         }
-        self.groups.expect_all(&other.groups);
+        self.groups.reserve_for_merge(&other.groups);
         let keys = other.groups.keys.into_iter();
         let to: Vec<u32> = keys
             .map(|key| self.groups.of_key(&job.key_types, key))
@@ -223,8 +225,8 @@ impl Partial {
         }
         self.rows.extend(other.rows);
         self.row_bytes += other.row_bytes;
-        if let Some((by, limit)) = job.first_rows() {
-            self.cut(by, limit);
+        if let Some((by, limit)) = job.top_n() {
+            self.truncate_to_top_n(by, limit);
         }
         self.counters.add(&other.counters);
         self.check_memory(&job)

@@ -19,7 +19,7 @@ impl Job {
     /// Prefetches the headers of the columns that the plan reads.
     pub fn prefetch_heads(&self, leaf: &SealedRef<'_>) {
         for column in &self.plan().columns {
-            let head = leaf.column_head(*column);
+            let head = leaf.column_entry_bytes(*column);
             prefetch(head.as_ptr());
             if let Some(last) = head.last() {
                 prefetch(last);

@@ -1,6 +1,6 @@
 //! Builds the columns that a query needs in a run: a group of adjacent leaves that is scanned as one page.
 
-use aurora_page::RunHead;
+use aurora_page::RunHeader;
 
 use crate::execute::job::Job;
 use crate::view::LeafView;
@@ -8,7 +8,7 @@ use crate::view::run::{LeafRun, RunColumn, TEXT_BYTES_MAX, TEXTS_MAX};
 
 impl LeafRun {
     /// Whether [`make`](Self::make) has nothing left to do for this job.
-    pub fn knows(&self, job: &Job) -> bool {
+    pub fn is_prepared_for(&self, job: &Job) -> bool {
         let mut read = job.plan().columns.iter();
         !self.is_of(job) || read.all(|column| self.columns[*column].get().is_some())
     }
@@ -31,7 +31,7 @@ impl LeafRun {
     }
 
     /// Returns an upper bound on the bytes that [`make`](Self::make) would allocate for this job.
-    pub fn most_bytes(&self, job: &Job) -> usize {
+    pub fn build_bytes_max(&self, job: &Job) -> usize {
         let is_new = |column: &&usize| self.columns[**column].get().is_none();
         let columns = job.plan().columns.iter().filter(is_new).count();
         let texts = TEXT_BYTES_MAX + 4 * (TEXTS_MAX + 1);
@@ -47,7 +47,7 @@ impl LeafRun {
 
     /// Returns the indexes of the columns that the job needs from a stored column run. If the run has a different
     /// schema, the job's column indexes do not apply to it, so all columns are returned.
-    pub fn columns_for(head: &RunHead, job: &Job) -> Vec<usize> {
+    pub fn columns_for(head: &RunHeader, job: &Job) -> Vec<usize> {
         let mut columns =
             match (head.schema_version(), head.shape()) == (job.plan().schema.version, job.shape) {
                 true => job.plan().columns.to_vec(),

@@ -55,8 +55,8 @@ impl Partial {
         if self.job.plan().is_grouped() {
             return drained.encode_groups(|_| true, with);
         }
-        if let Some((by, limit)) = self.job.first_rows() {
-            drained.cut(by, limit);
+        if let Some((by, limit)) = self.job.top_n() {
+            drained.truncate_to_top_n(by, limit);
             // The cutoff of a top-N query stays valid: rows that sort after it can never be in the result.
             self.cutoff = drained.cutoff.take();
         }
@@ -75,7 +75,8 @@ impl Partial {
             _ => None,
         };
         if data_type.int_range().is_some() {
-            self.groups.expect_numbers(rows.iter().filter_map(number));
+            self.groups
+                .reserve_for_integers(rows.iter().filter_map(number));
         }
     }
 

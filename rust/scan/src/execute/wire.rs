@@ -185,7 +185,7 @@ impl Partial {
         for row in rows {
             match job.plan().is_grouped() {
                 true => self.merge_encoded_group(row)?,
-                false => self.keep(&job, decode_row(job.types().iter().copied(), row)?),
+                false => self.buffer_row(&job, decode_row(job.types().iter().copied(), row)?),
             }
         }
         self.counters.add(&other.counters);

@@ -1,6 +1,6 @@
 //! Combines the zones (each column's minimum and maximum) of many leaves, so that a scan can skip them all unread.
 
-use aurora_page::{DataType, RunHead, SealedRef};
+use aurora_page::{DataType, RunHeader, SealedRef};
 
 use crate::execute::job::Job;
 use crate::view::ColumnView;
@@ -34,7 +34,7 @@ impl ZoneMap {
     }
 
     /// Returns the zone map of a column run, standing for `pages` leaves that are unchanged since the run was written.
-    pub fn of_run(head: &RunHead, pages: u64) -> ZoneMap {
+    pub fn of_run(head: &RunHeader, pages: u64) -> ZoneMap {
         let column = |(index, (_, data_type, _))| (data_type, head.zone(index));
         ZoneMap {
             schema_version: head.schema_version(),

@@ -36,21 +36,21 @@ pub enum AggregateFunction {
     /// The approximate number of distinct values, with a standard error under 2% and 4 KiB per group.
     ApproxDistinct,
     /// An exact quantile, as a float. Keeps all values in memory.
-    Quantile(Share, Interpolation),
+    Quantile(Fraction, Interpolation),
     /// An approximate quantile, with a relative error of at most 1% for any number of values.
-    ApproxQuantile(Share),
+    ApproxQuantile(Fraction),
 }
 
 /// A fraction from 0 to 1 that selects a quantile.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
-pub struct Share(u64);
+pub struct Fraction(u64);
 
-impl Share {
+impl Fraction {
     /// Returns `None` if `share` is outside `0.0..=1.0`.
-    pub fn new(share: f64) -> Option<Share> {
+    pub fn new(share: f64) -> Option<Fraction> {
         (0.0..=1.0)
             .contains(&share)
-            .then_some(Share(share.to_bits()))
+            .then_some(Fraction(share.to_bits()))
     }
 
     /// Returns the fraction as a float.

@@ -6,7 +6,7 @@ use aurora_page::{Column, DataType};
 
 use super::datum::{Datum, Kind};
 use super::error::ExprError;
-use super::every::Every;
+use super::every::TruncationInterval;
 use super::function::Function;
 use super::kernel::Kernel;
 use super::text::Rewrite;
@@ -79,7 +79,7 @@ pub enum Node {
     /// A function that is evaluated on Arrow arrays.
     Kernel(Kernel, Vec<Typed>),
     /// Truncates a date or timestamp to the start of its interval.
-    Truncate(Box<Typed>, Every),
+    Truncate(Box<Typed>, TruncationInterval),
     /// A replacement or extraction by regular expression.
     Rewrite(Box<Typed>, Rewrite),
     /// A function that has no kernel.

@@ -70,12 +70,12 @@ impl Expr {
         let mut reader = Reader { bytes, at: 0 };
         match reader.u8("the format")? {
             EXPR_FORMAT => {}
-            other => return Err(reader.wrong("format 1", other.to_string())),
+            other => return Err(reader.decode_error("format 1", other.to_string())),
         }
         let expr = reader.expr(1)?;
         if reader.at != bytes.len() {
             let left = bytes.len() - reader.at;
-            return Err(reader.wrong("the end", format!("{left} trailing bytes")));
+            return Err(reader.decode_error("the end", format!("{left} trailing bytes")));
         }
         Ok(expr)
     }
@@ -216,7 +216,7 @@ struct Reader<'b> {
 impl Reader<'_> {
     fn expr(&mut self, depth: usize) -> Result<Expr, CodecError> {
         if depth > DEPTH_MAX {
-            return Err(self.wrong("at most 200 levels", "more".into()));
+            return Err(self.decode_error("at most 200 levels", "more".into()));
         }
         recurse(|| self.node(depth + 1))
     }
@@ -272,7 +272,7 @@ impl Reader<'_> {
             18 => {
                 let code = self.u8("a function")?;
                 let function = Function::from_code(code)
-                    .ok_or_else(|| self.wrong("a known function", code.to_string()))?;
+                    .ok_or_else(|| self.decode_error("a known function", code.to_string()))?;
                 Expr::Call(function, self.all(below)?)
             }
             19 => {
@@ -280,7 +280,7 @@ impl Reader<'_> {
                 let call = SqlCall::new(self.text()?, self.text()?, result, is_key);
                 Expr::Sql(Arc::new(call), self.all(below)?)
             }
-            other => return Err(self.wrong("a known expression", other.to_string())),
+            other => return Err(self.decode_error("a known expression", other.to_string())),
         })
     }
 
@@ -288,7 +288,7 @@ impl Reader<'_> {
         let (code, param) = (self.u8("a type code")?, self.array("a type parameter")?);
         let param = u16::from_le_bytes(param);
         DataType::from_code(code, param)
-            .ok_or_else(|| self.wrong("a known type", format!("{code}, {param}")))
+            .ok_or_else(|| self.decode_error("a known type", format!("{code}, {param}")))
     }
 
     fn one(&mut self, depth: usize) -> Result<Arc<Expr>, CodecError> {
@@ -309,7 +309,7 @@ impl Reader<'_> {
                 let unscaled = i128::from_le_bytes(self.array("a number")?);
                 let scale = self.u8("a scale")?;
                 if scale > POW10_MAX {
-                    return Err(self.wrong("a scale of at most 38", scale.to_string()));
+                    return Err(self.decode_error("a scale of at most 38", scale.to_string()));
                 }
                 Literal::Exact { unscaled, scale }
             }
@@ -318,7 +318,7 @@ impl Reader<'_> {
             5 => {
                 let us = i64::from_le_bytes(self.array("a time")?);
                 if !(0..TIME_US_END).contains(&us) {
-                    return Err(self.wrong("a time within a day", us.to_string()));
+                    return Err(self.decode_error("a time within a day", us.to_string()));
                 }
                 Literal::Time(us)
             }
@@ -330,18 +330,18 @@ impl Reader<'_> {
             8 => Literal::Bytes(self.slice()?.to_vec()),
             9 => Literal::Uuid(self.array("a uuid")?),
             10 => Literal::Duration(i64::from_le_bytes(self.array("a duration")?)),
-            other => return Err(self.wrong("a known literal", other.to_string())),
+            other => return Err(self.decode_error("a known literal", other.to_string())),
         })
     }
 
     /// Reads an item count. Each item takes at least one byte, so the count cannot exceed the remaining input.
     fn count(&mut self) -> Result<usize, CodecError> {
         let read = read_varint(self.bytes, &mut self.at);
-        let count = read.map_err(|error| self.wrong("a count", error.to_string()))?;
+        let count = read.map_err(|error| self.decode_error("a count", error.to_string()))?;
         let left = self.bytes.len() - self.at;
         match usize::try_from(count) {
             Ok(count) if count <= left => Ok(count),
-            _ => Err(self.wrong("a count within the remaining bytes", count.to_string())),
+            _ => Err(self.decode_error("a count within the remaining bytes", count.to_string())),
         }
     }
 
@@ -353,14 +353,14 @@ impl Reader<'_> {
 
     fn text(&mut self) -> Result<String, CodecError> {
         let bytes = self.slice()?.to_vec();
-        String::from_utf8(bytes).map_err(|error| self.wrong("UTF-8", error.to_string()))
+        String::from_utf8(bytes).map_err(|error| self.decode_error("UTF-8", error.to_string()))
     }
 
     fn choice<T: Copy>(&mut self, expected: &'static str, of: &[T]) -> Result<T, CodecError> {
         let code = self.u8(expected)?;
         of.get(usize::from(code))
             .copied()
-            .ok_or_else(|| self.wrong(expected, code.to_string()))
+            .ok_or_else(|| self.decode_error(expected, code.to_string()))
     }
 
     fn u8(&mut self, expected: &'static str) -> Result<u8, CodecError> {
@@ -374,11 +374,11 @@ impl Reader<'_> {
                 self.at += N;
                 Ok(*array)
             }
-            None => Err(self.wrong(expected, format!("{} bytes", rest.len()))),
+            None => Err(self.decode_error(expected, format!("{} bytes", rest.len()))),
         }
     }
 
-    fn wrong(&self, expected: &'static str, got: String) -> CodecError {
+    fn decode_error(&self, expected: &'static str, got: String) -> CodecError {
         CodecError {
             offset: self.at,
             expected,

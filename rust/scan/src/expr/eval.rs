@@ -18,7 +18,7 @@ use crate::stack::recurse;
 pub type Row<'f, 'r> = dyn Fn(usize) -> ValueRef<'r> + 'f;
 
 /// Returns a kernel node's value for the current row, if it was precomputed for the whole page.
-pub(crate) type Known<'f> = dyn Fn(&Typed) -> Option<Datum<'static>> + 'f;
+pub(crate) type PrecomputedLookup<'f> = dyn Fn(&Typed) -> Option<Datum<'static>> + 'f;
 
 impl BoundExpr {
     /// Evaluates the expression on a row, which must have the schema that the expression was bound to.
@@ -108,7 +108,7 @@ impl Typed {
     pub(crate) fn evaluate_with<'r>(
         &self,
         row: &Row<'_, 'r>,
-        known: &Known<'_>,
+        known: &PrecomputedLookup<'_>,
     ) -> Result<Datum<'r>, EvalError> {
         match self.node {
             // Skip the stack check for leaf nodes, which are the majority and do not recurse.
@@ -120,7 +120,7 @@ impl Typed {
     fn evaluate_node<'r>(
         &self,
         row: &Row<'_, 'r>,
-        known: &Known<'_>,
+        known: &PrecomputedLookup<'_>,
     ) -> Result<Datum<'r>, EvalError> {
         match &self.node {
             Node::Column(index) => {
@@ -144,7 +144,7 @@ impl Typed {
                     .map(Datum::Exact)
                     .ok_or_else(EvalError::digits),
                 Datum::Float(v) => Ok(Datum::Float(-v)),
-                other => null_or_wrong("number", &other),
+                other => null_or_kind_error("number", &other),
             },
             Node::Arithmetic(operator, left, right) => {
                 let (a, b) = (
@@ -194,11 +194,11 @@ impl Typed {
             Node::Truncate(of, every) => Ok(match of.evaluate_with(row, known)? {
                 Datum::Date(days) => Datum::date(every.floor_days(days.into()).into())?,
                 Datum::Timestamp(us) => Datum::timestamp(every.floor_us(us).into())?,
-                other => return null_or_wrong("date or timestamp", &other),
+                other => return null_or_kind_error("date or timestamp", &other),
             }),
             Node::Rewrite(of, rewrite) => match of.evaluate_with(row, known)? {
                 Datum::Text(text) => Ok(rewrite.apply(text)?.map_or(Datum::Null, Datum::Text)),
-                other => null_or_wrong("text", &other),
+                other => null_or_kind_error("text", &other),
             },
             Node::Call(function, of) => call(of, row, known, |values| {
                 function.call(values, of[0].kind.scale().unwrap_or(0))
@@ -207,7 +207,7 @@ impl Typed {
                 let values = of.iter().map(|of| of.evaluate_with(row, known));
                 match call.apply(values.collect::<Result<_, _>>()?)? {
                     value if self.kind.holds(&value) => Ok(value),
-                    other => null_or_wrong("value of the bound type", &other),
+                    other => null_or_kind_error("value of the bound type", &other),
                 }
             }
             Node::Kernel(kernel, of) => match known(self) {
@@ -236,12 +236,16 @@ impl Typed {
     pub(crate) fn test_with(
         &self,
         row: &Row<'_, '_>,
-        known: &Known<'_>,
+        known: &PrecomputedLookup<'_>,
     ) -> Result<Option<bool>, EvalError> {
         recurse(|| self.test_node(row, known))
     }
 
-    fn test_node(&self, row: &Row<'_, '_>, known: &Known<'_>) -> Result<Option<bool>, EvalError> {
+    fn test_node(
+        &self,
+        row: &Row<'_, '_>,
+        known: &PrecomputedLookup<'_>,
+    ) -> Result<Option<bool>, EvalError> {
         match &self.node {
             Node::Not(of) => Ok(of.test_with(row, known)?.map(|v| !v)),
             // An overflow value is never null, so it need not be fetched.
@@ -286,7 +290,7 @@ impl Typed {
             _ => match self.evaluate_with(row, known)? {
                 Datum::Null => Ok(None),
                 Datum::Bool(v) => Ok(Some(v)),
-                other => null_or_wrong("bool", &other).map(|_| None),
+                other => null_or_kind_error("bool", &other).map(|_| None),
             },
         }
     }
@@ -296,7 +300,7 @@ impl Typed {
 fn call<'r>(
     arguments: &[Typed],
     row: &Row<'_, 'r>,
-    known: &Known<'_>,
+    known: &PrecomputedLookup<'_>,
     function: impl FnOnce(&[Datum<'r>]) -> Result<Datum<'r>, EvalError>,
 ) -> Result<Datum<'r>, EvalError> {
     let mut values = Vec::with_capacity(arguments.len());
@@ -366,12 +370,12 @@ fn arithmetic<'a>(
         (Datum::Timestamp(us), Datum::Exact(by)) | (Datum::Exact(by), Datum::Timestamp(us)) => {
             Datum::timestamp(by.saturating_mul(sign).saturating_add(us.into()))?
         }
-        (other, _) => return null_or_wrong("number", &other),
+        (other, _) => return null_or_kind_error("number", &other),
     })
 }
 
 /// Passes a null through. Any other value means that the row does not match the bound schema, which is an error.
-fn null_or_wrong<'a>(expected: &'static str, got: &Datum<'_>) -> Result<Datum<'a>, EvalError> {
+fn null_or_kind_error<'a>(expected: &'static str, got: &Datum<'_>) -> Result<Datum<'a>, EvalError> {
     match got {
         Datum::Null => Ok(Datum::Null),
         _ => Err(EvalError::WrongKind {

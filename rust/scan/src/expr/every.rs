@@ -6,7 +6,7 @@ use super::calendar::{DAY_US, DatePart, part_of_day};
 
 /// A truncation interval in Polars' notation. For example, `15m` truncates 10:37 to 10:30.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Every {
+pub enum TruncationInterval {
     /// A number of months, aligned to January 1970.
     Months(i64),
     /// An interval of fixed length.
@@ -32,10 +32,10 @@ fn floor_months(days: i64, span: i64) -> Option<i32> {
     }
 }
 
-impl Every {
+impl TruncationInterval {
     /// Parses a positive number followed by `y`, `q`, `mo`, `w`, `d`, `h`, `m`, `s`, `ms` or `us`. Returns `None` for
     /// anything else, or for an interval of about 10,000 years or more.
-    pub(super) fn parse(text: &str) -> Option<Every> {
+    pub(super) fn parse(text: &str) -> Option<TruncationInterval> {
         let digits = text.find(|c: char| !c.is_ascii_digit())?;
         let (number, unit) = text.split_at(digits);
         let number: i64 = number.parse().ok().filter(|number| *number > 0)?;
@@ -47,7 +47,9 @@ impl Every {
         };
         if let Some(months) = months {
             let months = number.checked_mul(months);
-            return months.filter(|months| *months < 120_000).map(Every::Months);
+            return months
+                .filter(|months| *months < 120_000)
+                .map(TruncationInterval::Months);
         }
         let (unit, first) = match unit {
             "w" => (7 * DAY_US, MONDAY_US),
@@ -61,14 +63,14 @@ impl Every {
         };
         let span = number.checked_mul(unit);
         let span = span.filter(|span| *span < 10_000 * 366 * DAY_US)?;
-        Some(Every::Us { span, first })
+        Some(TruncationInterval::Us { span, first })
     }
 
     /// Whether the interval consists of whole days, and so applies to dates.
     pub(super) fn is_of_days(self) -> bool {
         match self {
-            Every::Months(_) => true,
-            Every::Us { span, .. } => span % DAY_US == 0,
+            TruncationInterval::Months(_) => true,
+            TruncationInterval::Us { span, .. } => span % DAY_US == 0,
         }
     }
 
@@ -76,8 +78,8 @@ impl Every {
     /// unchanged.
     pub(crate) fn floor_days(self, days: i64) -> i64 {
         match self {
-            Every::Months(span) => floor_months(days, span).map_or(days, i64::from),
-            Every::Us { span, first } => {
+            TruncationInterval::Months(span) => floor_months(days, span).map_or(days, i64::from),
+            TruncationInterval::Us { span, first } => {
                 let (span, first) = (span / DAY_US, first / DAY_US);
                 days.saturating_sub((days - first).rem_euclid(span))
             }
@@ -87,8 +89,10 @@ impl Every {
     /// Truncates a timestamp, in microseconds, to the start of its interval.
     pub(crate) fn floor_us(self, us: i64) -> i64 {
         match self {
-            Every::Months(_) => (self.floor_days(us.div_euclid(DAY_US))).saturating_mul(DAY_US),
-            Every::Us { span, first } => {
+            TruncationInterval::Months(_) => {
+                (self.floor_days(us.div_euclid(DAY_US))).saturating_mul(DAY_US)
+            }
+            TruncationInterval::Us { span, first } => {
                 us.saturating_sub((us.wrapping_sub(first)).rem_euclid(span))
             }
         }

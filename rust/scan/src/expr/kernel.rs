@@ -17,7 +17,7 @@ use super::bound::Typed;
 use super::calendar::{DatePart, TimePart};
 use super::datum::Datum;
 use super::error::EvalError;
-use super::every::Every;
+use super::every::TruncationInterval;
 use super::function::Function;
 use super::pattern::{Pattern, search};
 use super::time_zone::TimeZone;
@@ -52,7 +52,7 @@ pub enum Kernel {
     /// The local time of an instant.
     LocalTime(TimeZone),
     /// Truncates an instant to the start of its interval in local time.
-    TruncateInZone(TimeZone, Every),
+    TruncateInZone(TimeZone, TruncationInterval),
     /// A cast.
     Cast(DataType),
 }

@@ -48,7 +48,7 @@ use aurora_page::{DataType, Schema};
 
 use crate::stack::recurse;
 
-pub use aggregate::{Aggregate, AggregateFunction, Interpolation, Share};
+pub use aggregate::{Aggregate, AggregateFunction, Fraction, Interpolation};
 pub(crate) use array::{array_of, datum_at};
 pub use bound::{BoundExpr, Node, Typed};
 pub use calendar::{format_date, format_time, format_timestamp};
@@ -58,8 +58,8 @@ pub use codec::{CodecError, EXPR_FORMAT};
 pub use compare::{compare_exact, compare_floats};
 pub use datum::{Datum, Kind};
 pub use error::{EvalError, ExprError};
-pub(crate) use eval::Known;
-pub use every::Every;
+pub(crate) use eval::PrecomputedLookup;
+pub use every::TruncationInterval;
 pub use function::Function;
 pub use kernel::Kernel;
 pub use number::{POW10_MAX, pow10, round_half_even};

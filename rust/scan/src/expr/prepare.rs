@@ -5,7 +5,7 @@ use super::bound::{Node, Typed};
 use super::calendar::DAY_US;
 use super::datum::{Datum, Kind};
 use super::error::ExprError;
-use super::every::Every;
+use super::every::TruncationInterval;
 use super::function::Function;
 use super::kernel::Kernel;
 use super::pattern::Pattern;
@@ -31,7 +31,8 @@ pub(super) fn call(
     let node = match (function, &constants[..]) {
         (Function::Truncate, [Some(Datum::Text(span))]) => {
             let is_date = arguments[0].kind == Kind::Date;
-            let every = Every::parse(span).filter(|every| !is_date || every.is_of_days());
+            let every =
+                TruncationInterval::parse(span).filter(|every| !is_date || every.is_of_days());
             let expected = match is_date {
                 true => "a span of days such as 1d, 1w, 1mo, 1q or 1y",
                 false => "a span such as 15m, 1h, 1d, 1w, 1mo, 1q or 1y",
@@ -114,15 +115,19 @@ fn first(arguments: &mut Vec<Typed>) -> Box<Typed> {
     Box::new(arguments.swap_remove(0))
 }
 
-/// Converts a duration constant to the unit of the other operand, `beside`: days for a date, microseconds for a
+/// Converts a duration constant to the unit of the other operand, `other_operand`: days for a date, microseconds for a
 /// timestamp, and likewise for a difference of two. Returns any other expression unchanged.
-pub(super) fn convert_duration(expr: &Expr, of: Typed, beside: &Typed) -> Result<Typed, ExprError> {
+pub(super) fn convert_duration(
+    expr: &Expr,
+    of: Typed,
+    other_operand: &Typed,
+) -> Result<Typed, ExprError> {
     let (Kind::Duration, Node::Literal(Datum::Exact(us))) = (of.kind, &of.node) else {
         return Ok(of);
     };
-    let of_what = match &beside.node {
-        Node::Arithmetic(Arithmetic::Sub, left, _) if beside.kind == Kind::Int => left.kind,
-        _ => beside.kind,
+    let of_what = match &other_operand.node {
+        Node::Arithmetic(Arithmetic::Sub, left, _) if other_operand.kind == Kind::Int => left.kind,
+        _ => other_operand.kind,
     };
     let unit = match of_what {
         Kind::Date => i128::from(DAY_US),

@@ -176,7 +176,7 @@ impl Rewrite {
     }
 
     /// Escapes a search string and its replacement, so that both are taken literally.
-    pub fn literally(find: &str, by: &str) -> (String, String) {
+    pub fn escape_literals(find: &str, by: &str) -> (String, String) {
         (regex::escape(find), by.replace('$', "$$"))
     }
 

@@ -16,7 +16,7 @@ use super::Expr;
 use super::bound::{BoundExpr, Node, Typed};
 use super::calendar::{DAY_US, DatePart, part_of_day};
 use super::datum::Kind;
-use super::every::Every;
+use super::every::TruncationInterval;
 use super::function::Function;
 use super::kernel::Kernel;
 
@@ -71,7 +71,7 @@ impl TimeZone {
     }
 
     /// Truncates an instant to the start of its interval in local time. Returns `None` outside the years 1 to 9999.
-    pub(super) fn truncate(&self, instant_us: i64, every: Every) -> Option<i64> {
+    pub(super) fn truncate(&self, instant_us: i64, every: TruncationInterval) -> Option<i64> {
         let start_us = every.floor_us(self.local_time(instant_us)?);
         // Convert the start to UTC with the offsets before and after any nearby transition. Both results are valid if
         // the clock was set back over it, and neither is if the clock skipped it.

@@ -213,8 +213,8 @@ impl<'a> PageView<'a> {
 
     /// Returns one column's value for the row at `position`. The column index is `None` if the page lacks the column,
     /// which gives null.
-    pub(crate) fn value(&self, position: usize, place: Option<usize>) -> ValueRef<'a> {
-        match (self, place) {
+    pub(crate) fn value(&self, position: usize, page_column: Option<usize>) -> ValueRef<'a> {
+        match (self, page_column) {
             (_, None) => ValueRef::Null,
             (PageView::Leaf(leaf), Some(column)) => leaf.value(position as u16, column),
             (PageView::Sealed(sealed), Some(column)) => sealed.value(position, column),

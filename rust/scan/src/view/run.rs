@@ -11,7 +11,7 @@ use std::ops::Range;
 use std::sync::{Arc, OnceLock};
 
 use aurora_page::{
-    DataType, PackedArray, PackedColumn, RunHead, SealedColumn, SealedData, VarCell,
+    DataType, PackedArray, PackedColumn, RunHeader, SealedColumn, SealedData, VarCell,
 };
 use rustc_hash::FxHashMap;
 
@@ -127,7 +127,7 @@ impl LeafRun {
     /// Creates a run from a stored column run. `lens` has each leaf's row count, and `patched` is the number of leaves
     /// that have changed since the load.
     pub fn stored_as(
-        head: &RunHead,
+        head: &RunHeader,
         lens: impl Iterator<Item = usize>,
         patched: u64,
         columns: &[Option<Arc<PackedColumn>>],
@@ -409,7 +409,7 @@ fn numbers(
             .filter(|(row, _)| is_set(nulls, *row))
             .for_each(|(_, value)| *value = filler);
     }
-    let (low, high) = kernels::ends_of(&values);
+    let (low, high) = kernels::min_and_max(&values);
     let span = high.wrapping_sub(low) as u64;
     let width = match span {
         0 => 0,
@@ -510,18 +510,18 @@ fn entries<'a>(sealed: &SealedColumn<'a>, len: usize) -> impl Iterator<Item = &'
 fn dictionary(known: FxHashMap<&[u8], u16>, codes: &[u16]) -> RunData {
     let mut entries: Vec<(&[u8], u16)> = known.into_iter().collect();
     entries.sort_unstable();
-    let mut places = vec![0u16; entries.len().max(1)];
+    let mut new_codes = vec![0u16; entries.len().max(1)];
     let (mut offsets, mut bytes) = (vec![0; 4], Vec::new());
-    for ((text, code), place) in entries.iter().zip(0..) {
-        places[usize::from(*code)] = place;
+    for ((text, code), new_code) in entries.iter().zip(0..) {
+        new_codes[usize::from(*code)] = new_code;
         bytes.extend_from_slice(text);
         offsets.extend_from_slice(&(bytes.len() as u32).to_le_bytes());
     }
-    let places = codes.iter().map(|code| places[usize::from(*code)]);
+    let new_codes = codes.iter().map(|code| new_codes[usize::from(*code)]);
     let (width, codes) = if entries.len() <= 1 << 8 {
-        (1, places.map(|place| place as u8).collect())
+        (1, new_codes.map(|new_code| new_code as u8).collect())
     } else {
-        (2, places.flat_map(u16::to_le_bytes).collect())
+        (2, new_codes.flat_map(u16::to_le_bytes).collect())
     };
     RunData::Texts {
         width,

@@ -7,7 +7,7 @@ use std::ops::Bound;
 use std::sync::Arc;
 
 use aurora_datum::{Error, Result, SqlState};
-use aurora_engine::{Index, IndexSource, LockWaiting, RangeSpec, ReferenceAction, Table};
+use aurora_engine::{Index, IndexSource, LockWaitPolicy, RangeSpec, ReferenceAction, Table};
 use aurora_page::{KeyBuf, Value};
 use aurora_session::{Interruptible, LongValues, Transaction};
 use aurora_sql::{Collation, OrSql, StoredColumn};
@@ -111,7 +111,7 @@ impl Tables<'_> {
     pub fn row(self, table: &Arc<Table>, key: &KeyBuf) -> Result<Option<Vec<Value>>> {
         let mut long = LongValues::default();
         let row = self.txn.later_step(self.waiter, |engine, txn| {
-            let row = engine.get_for_update(txn, table, key, LockWaiting::Wait)?;
+            let row = engine.get_for_update(txn, table, key, LockWaitPolicy::Wait)?;
             row.map(|row| long.row(engine, txn.snapshot(), table, &row))
                 .transpose()
         });

@@ -299,7 +299,7 @@ impl RowApplier {
             Some(next) => next,
             None => {
                 let next = txn
-                    .later_step(waiter, |engine, _| engine.peek_number(table))
+                    .later_step(waiter, |engine, _| engine.peek_auto_value(table))
                     .or_sql()?;
                 self.numbers.entry(table.name.clone()).or_insert(next)
             }
@@ -319,7 +319,7 @@ impl RowApplier {
         let stored = txn.later_step(waiter, |_, txn| {
             self.numbers
                 .drain()
-                .for_each(|(table, next)| txn.mirror_number(table, next));
+                .for_each(|(table, next)| txn.mirror_counter_value(table, next));
             Attempt::Ok(())
         });
         stored.or_sql()

@@ -128,7 +128,7 @@ impl Applier {
                     self.load(txn, &table, cursor, waiter)?;
                 }
                 LogEvent::Numbers { table, next } => txn.later_step(waiter, |_, txn| {
-                    txn.mirror_number(table.clone(), next);
+                    txn.mirror_counter_value(table.clone(), next);
                     Attempt::Ok(())
                 })?,
                 LogEvent::Token(token) => txn.later_step(waiter, |_, txn| {

@@ -22,10 +22,14 @@ impl Database {
 
     /// The newest definition of a handle's table, including indexes that are still being built.
     #[inline(never)]
-    pub fn head_table(&self, waiter: impl Waiter, table: &TableHandle) -> Result<Arc<Table>> {
+    pub fn latest_definition(
+        &self,
+        waiter: impl Waiter,
+        table: &TableHandle,
+    ) -> Result<Arc<Table>> {
         self.catch_up(waiter)?;
         let seen = table.definition_at(waiter, self.cluster()?.engine().published())?;
-        self.step(waiter, |engine| engine.head_table(&seen))
+        self.step(waiter, |engine| engine.latest_definition(&seen))
     }
 
     /// Creates a table. With `exist_ok`, returns an equal one that exists instead.
@@ -48,7 +52,7 @@ impl Database {
         if spec.needs_level_10() {
             self.allow_format_10(waiter)?;
         }
-        if spec.declares() {
+        if spec.needs_sql_format() {
             self.allow_declarations(waiter)?;
         }
         let (table, commit) = self.ddl_step(waiter, |engine, now_us| {
@@ -115,7 +119,7 @@ impl Database {
             let (table, change) = (table.into(), change.clone());
             return self.call(waiter, calls::AlterTable { table, change });
         }
-        if change.declares() {
+        if change.needs_sql_format() {
             self.allow_declarations(waiter)?;
         }
         let (_, commit) = self.ddl_step(waiter, |engine, now_us| {
@@ -216,7 +220,7 @@ impl Database {
 
     fn head_ref(&self, waiter: impl Waiter, table: &TableHandle) -> Result<TableRef> {
         self.writable(table)?;
-        Ok(TableRef::of(&*self.head_table(waiter, table)?))
+        Ok(TableRef::of(&*self.latest_definition(waiter, table)?))
     }
 
     /// Runs a step that writes the catalog. The step gets the current time.

@@ -6,7 +6,8 @@
 use std::sync::Arc;
 
 use aurora_engine::{
-    Index, IndexBuild, IndexOn, IndexSpec, NewRule, RuleBuild, SchemaChange, Table, TableRef,
+    ConstraintBuild, Index, IndexBuild, IndexOn, IndexSpec, NewConstraint, SchemaChange, Table,
+    TableRef,
 };
 use aurora_page::Schema;
 use aurora_scan::expr::{ColumnName, Expr};
@@ -68,7 +69,7 @@ impl Database {
         table: &TableHandle,
         name: &str,
     ) -> Result<Arc<Index>> {
-        index_named(&*self.head_table(waiter, table)?, name)
+        index_named(&*self.latest_definition(waiter, table)?, name)
     }
 
     /// Builds an index. With `exist_ok`, returns an equal index that is ready instead.
@@ -96,13 +97,15 @@ impl Database {
         if spec.needs_level_10() {
             self.allow_format_10(waiter)?;
         }
-        if spec.declares() {
+        if spec.needs_sql_format() {
             self.allow_declarations(waiter)?;
         }
         if exist_ok {
-            let head = self.head_table(waiter, table)?;
+            let head = self.latest_definition(waiter, table)?;
             let mut indexes = head.indexes.iter();
-            if let Some(index) = indexes.find(|index| index.is_ready() && index.is_as(of, spec)) {
+            if let Some(index) =
+                indexes.find(|index| index.is_ready() && index.matches_spec(of, spec))
+            {
                 return Ok(index.clone());
             }
         }
@@ -153,15 +156,15 @@ impl Database {
         &self,
         waiter: impl Waiter,
         table: &TableHandle,
-        rule: &NewRule,
+        rule: &NewConstraint,
         progress: impl FnMut(u64) -> Result<()>,
     ) -> Result<()> {
         let table = self.writable(table)?;
-        if matches!(rule, NewRule::Reference(spec) if spec.parent_index.is_some()) {
+        if matches!(rule, NewConstraint::Reference(spec) if spec.parent_index.is_some()) {
             return self.change_with_locks(
                 waiter,
                 &table.name,
-                &SchemaChange::AddRule(rule.clone()),
+                &SchemaChange::AddConstraint(rule.clone()),
             );
         }
         if let Some(member) = self.cluster()?.member() {
@@ -176,14 +179,16 @@ impl Database {
         if rule.needs_level_10() {
             self.allow_format_10(waiter)?;
         }
-        if rule.declares() {
+        if rule.needs_sql_format() {
             self.allow_declarations(waiter)?;
         }
-        let mut build = self.long_step(waiter, |engine, _| engine.begin_rule(table, rule))?;
+        let mut build = self.long_step(waiter, |engine, _| {
+            engine.begin_constraint_build(table, rule)
+        })?;
         self.validate(waiter, &mut build, progress)
             .inspect_err(|_| {
                 if let Ok(cluster) = self.cluster() {
-                    cluster.engine().abandon_rule(&build);
+                    cluster.engine().abandon_constraint_build(&build);
                 }
             })
     }
@@ -191,18 +196,19 @@ impl Database {
     fn validate(
         &self,
         waiter: impl Waiter,
-        build: &mut RuleBuild,
+        build: &mut ConstraintBuild,
         mut progress: impl FnMut(u64) -> Result<()>,
     ) -> Result<()> {
         for step in 1.. {
             waiter.check_interrupt()?;
-            let state = self.long_step(waiter, |engine, _| engine.rule_step(build))?;
+            let state = self.long_step(waiter, |engine, _| engine.constraint_build_step(build))?;
             if state.done || step % CONSTRAINT_REPORT_STEPS == 0 {
                 progress(state.rows)?;
             }
             if state.done
-                && let Some((_, commit)) =
-                    self.long_step(waiter, |engine, now_us| engine.finish_rule(build, now_us))?
+                && let Some((_, commit)) = self.long_step(waiter, |engine, now_us| {
+                    engine.finish_constraint_build(build, now_us)
+                })?
             {
                 return self.confirm(waiter, commit);
             }

@@ -1,6 +1,6 @@
 //! Schema changes as calls to the owner. Each runs the `Database` method of the same name there.
 
-use aurora_engine::{Alter, CounterState, IndexSpec, NewRule, TableRef, TableSpec};
+use aurora_engine::{Alter, CounterState, IndexSpec, NewConstraint, TableRef, TableSpec};
 use aurora_page::ObjectId;
 
 use crate::call::{AtOwner, owner_calls};
@@ -41,7 +41,7 @@ owner_calls! {
         |at| at.db.drop_constraint(at, &handle(at, &table)?, &name)?;
     Write CreateIndex { table: TableRef, spec: IndexSpec, exist_ok: bool } -> () =
         |at| drop(at.db.create_index(at, &handle(at, &table)?, &spec, exist_ok, |rows| at.report(rows))?);
-    Write AddConstraint { table: TableRef, rule: NewRule } -> () =
+    Write AddConstraint { table: TableRef, rule: NewConstraint } -> () =
         |at| at.db.add_constraint(at, &handle(at, &table)?, &rule, |rows| at.report(rows))?;
     Write Analyze { table: String } -> () = |at| at.db.analyze(at, &table)?;
     Read TableSize { table: String } -> (u64, u64, Vec<(String, u64)>) = |at| {

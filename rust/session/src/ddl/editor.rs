@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use aurora_engine::{
-    Annotations, Attempt, EncodedRows, EngineError, Index, IndexSpec, NewRule, RowScan,
+    Annotations, Attempt, EncodedRows, EngineError, Index, IndexSpec, NewConstraint, RowScan,
     SchemaChange, Subject, Table, TableSpec, Txn,
 };
 use aurora_page::{KeyBuf, Value};
@@ -80,13 +80,13 @@ impl<'t, W: Waiter> SchemaEditor<'t, W> {
         self.atomically(|| {
             let apply = || self.step(|engine, txn| engine.change_schema(txn, name, change));
             match change {
-                SchemaChange::AddRule(rule @ NewRule::Reference(spec)) => {
+                SchemaChange::AddConstraint(rule @ NewConstraint::Reference(spec)) => {
                     self.existing(&spec.parent)?;
                     self.ensure_index(name, &spec.index())?;
                     apply()?;
                     self.check_rows(name, rule)
                 }
-                SchemaChange::AddRule(rule) => {
+                SchemaChange::AddConstraint(rule) => {
                     self.check_rows(name, rule)?;
                     if rule.needs_level_10() {
                         self.txn.database().allow_format_10(self.waiter)?;
@@ -99,9 +99,14 @@ impl<'t, W: Waiter> SchemaEditor<'t, W> {
     }
 
     /// Adds a constraint without checking the rows. It gets those of `notes` that are about it.
-    pub fn add_unchecked(self, name: &str, rule: &NewRule, notes: &Annotations) -> Result<()> {
+    pub fn add_unchecked(
+        self,
+        name: &str,
+        rule: &NewConstraint,
+        notes: &Annotations,
+    ) -> Result<()> {
         let apply = |change| self.step(|engine, txn| engine.change_schema(txn, name, &change));
-        let add = || apply(SchemaChange::AddRule(rule.clone()));
+        let add = || apply(SchemaChange::AddConstraint(rule.clone()));
         let annotate = |member: &str| {
             let subject = Subject::Member(member.to_owned());
             let mut own = notes.iter().filter(|((about, _), _)| *about == subject);
@@ -115,13 +120,15 @@ impl<'t, W: Waiter> SchemaEditor<'t, W> {
         };
         self.atomically(|| match rule {
             // The index has the key's name, so it can carry the notes by which the key is validated.
-            NewRule::Reference(spec) => {
+            NewConstraint::Reference(spec) => {
                 self.existing(&spec.parent)?;
                 self.ensure_index(name, &spec.index())?;
                 annotate(&spec.name).and_then(|()| add())
             }
-            NewRule::Check(spec) => add().and_then(|()| annotate(&spec.name)),
-            NewRule::NotNull { .. } => self.change(name, &SchemaChange::AddRule(rule.clone())),
+            NewConstraint::Check(spec) => add().and_then(|()| annotate(&spec.name)),
+            NewConstraint::NotNull { .. } => {
+                self.change(name, &SchemaChange::AddConstraint(rule.clone()))
+            }
         })
     }
 
@@ -132,7 +139,7 @@ impl<'t, W: Waiter> SchemaEditor<'t, W> {
             match table
                 .indexes
                 .iter()
-                .find(|index| index.is_ready() && index.is_as(&table, spec))
+                .find(|index| index.is_ready() && index.matches_spec(&table, spec))
             {
                 Some(index) => return Ok(index.clone()),
                 None => self.create_index(name, spec)?,
@@ -225,13 +232,13 @@ impl<'t, W: Waiter> SchemaEditor<'t, W> {
         Ok(())
     }
 
-    pub(super) fn next_number(self, table: &Table) -> Result<i64> {
-        self.step(|engine, _| engine.peek_number(table))
+    pub(super) fn next_auto_value(self, table: &Table) -> Result<i64> {
+        self.step(|engine, _| engine.peek_auto_value(table))
     }
 
     /// Checks all rows against a check or NOT NULL, or against a foreign key that the table has.
     #[inline(never)]
-    pub fn check_rows(self, name: &str, rule: &NewRule) -> Result<()> {
+    pub fn check_rows(self, name: &str, rule: &NewConstraint) -> Result<()> {
         self.check_rows_unless(name, rule, &mut |_| false)
     }
 
@@ -239,11 +246,11 @@ impl<'t, W: Waiter> SchemaEditor<'t, W> {
     pub(super) fn check_rows_unless(
         self,
         name: &str,
-        rule: &NewRule,
+        rule: &NewConstraint,
         is_excused: &mut dyn FnMut(&KeyBuf) -> bool,
     ) -> Result<()> {
         let table = self.existing(name)?;
-        if let NewRule::Reference(spec) = rule
+        if let NewConstraint::Reference(spec) = rule
             && self.has_parents(&table, &spec.name)?
         {
             return Ok(());

@@ -28,7 +28,7 @@ pub(super) struct Fill<'t, W> {
 /// Has an error name the table that a scratch table is for.
 pub(super) fn about(name: &str, error: Error) -> Error {
     match error {
-        Error::Cluster(aurora_runtime::Error::Engine(error)) => error.about_table(name).into(),
+        Error::Cluster(aurora_runtime::Error::Engine(error)) => error.with_table_name(name).into(),
         other => other,
     }
 }

@@ -164,7 +164,7 @@ impl SchemaEditor<'_, Interruptible<'_>> {
         merge.fill.load(&mut merge.rows)?;
         let scratch = merge.fill.finish()?;
         if own.auto.is_some() {
-            let next = self.next_number(own)?;
+            let next = self.next_auto_value(own)?;
             self.step(|engine, txn| {
                 txn.mirror_counter(&own.name, engine.counter_state(own.id, next)?);
                 Attempt::Ok(())

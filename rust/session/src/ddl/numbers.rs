@@ -13,8 +13,10 @@ impl Database {
     /// The state of a table's counter. A replica asks the writer, because its own pages show the reserved numbers as given.
     pub fn counter_state(&self, waiter: impl Waiter, table: ObjectId) -> Result<CounterState> {
         let next = match self.cluster()?.member() {
-            Some(member) => waiter.block(|interrupt| member.peek_number(table, interrupt))?,
-            None => self.step(waiter, |engine| engine.peek_number_beside(table, None))?,
+            Some(member) => waiter.block(|interrupt| member.peek_auto_value(table, interrupt))?,
+            None => self.step(waiter, |engine| {
+                engine.peek_auto_value_with_range(table, None)
+            })?,
         };
         self.step(waiter, |engine| engine.counter_state(table, next))
     }
@@ -45,11 +47,11 @@ impl Database {
     /// Shortens the range that a statement of many rows has reserved, also after an interrupt. A failure only skips numbers.
     pub fn return_surplus_numbers(&self, waiter: impl Waiter, table: ObjectId) {
         if let Ok(backend) = self.cluster()
-            && let Some(unused) = backend.engine().give_up_surplus(table)
+            && let Some(unused) = backend.engine().release_surplus_values(table)
         {
             let _ = waiter.block(|_| match backend {
-                Backend::Local(cluster, _) => cluster.take_back_numbers(&unused),
-                Backend::Member(member) => member.take_back_numbers(&unused),
+                Backend::Local(cluster, _) => cluster.reclaim_unused_auto_values(&unused),
+                Backend::Member(member) => member.reclaim_unused_auto_values(&unused),
             });
         }
     }

@@ -6,7 +6,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use aurora_engine::{EngineError, NewRule, Table, TableSpec};
+use aurora_engine::{EngineError, NewConstraint, Table, TableSpec};
 use aurora_page::Value;
 
 use crate::ddl::editor::SchemaEditor;
@@ -82,7 +82,7 @@ impl<'t, W: Waiter> SchemaEditor<'t, W> {
     pub(super) fn extend(self, old: &Table, builder: TableBuilder<'t, W>) -> Result<()> {
         let mut keys = Vec::new();
         for key in old.references.iter().filter(|_| old.enforces_foreign_keys) {
-            let (rule, mut orphans) = (NewRule::Reference(key.spec()), BTreeSet::new());
+            let (rule, mut orphans) = (NewConstraint::Reference(key.spec()), BTreeSet::new());
             self.lock(&key.def.parent)?;
             self.check_rows_unless(&old.name, &rule, &mut |row| {
                 orphans.insert(row.clone());
@@ -109,7 +109,11 @@ impl<'t, W: Waiter> SchemaEditor<'t, W> {
             .iter()
             .filter(|check| !old.definition.always_holds(&check.name));
         left_out.try_for_each(|check| {
-            self.add_unchecked(&old.name, &NewRule::Check(check.clone()), &spec.annotations)
+            self.add_unchecked(
+                &old.name,
+                &NewConstraint::Check(check.clone()),
+                &spec.annotations,
+            )
         })
     }
 
@@ -133,7 +137,7 @@ impl<'t, W: Waiter> SchemaEditor<'t, W> {
                 .flat_map(|of| of.condition.columns())
                 .any(|at| is_changed(*at))
             {
-                recheck(&table, &check.name, NewRule::Check(check.clone()))?;
+                recheck(&table, &check.name, NewConstraint::Check(check.clone()))?;
             }
         }
         if !table.enforces_foreign_keys {
@@ -141,7 +145,7 @@ impl<'t, W: Waiter> SchemaEditor<'t, W> {
         }
         for key in &table.references {
             if has_changed(&key.columns) || !old.definition.references.contains(&key.def) {
-                recheck(&table, &key.def.name, NewRule::Reference(key.spec()))?;
+                recheck(&table, &key.def.name, NewConstraint::Reference(key.spec()))?;
             }
         }
         for name in &table.definition.referenced {
@@ -153,7 +157,7 @@ impl<'t, W: Waiter> SchemaEditor<'t, W> {
             {
                 let referred = table.referred_columns(key.def.parent_index.as_deref());
                 if referred.is_none_or(|columns| has_changed(&columns)) {
-                    recheck(&child, &key.def.name, NewRule::Reference(key.spec()))?;
+                    recheck(&child, &key.def.name, NewConstraint::Reference(key.spec()))?;
                 }
             }
         }

@@ -38,7 +38,7 @@ impl Database {
         let (_, commit) = waiter.block(|interrupt| {
             let analysis = read_all(cluster, interrupt, |engine| engine.begin_analysis(table))?;
             let now_us = cluster.now_us();
-            cluster.run(interrupt, |engine| engine.keep_analysis(&analysis, now_us))
+            cluster.run(interrupt, |engine| engine.store_analysis(&analysis, now_us))
         })?;
         self.confirm(waiter, commit)
     }

@@ -6,8 +6,8 @@ use std::cell::Cell;
 use std::sync::Arc;
 
 use aurora_engine::{
-    CounterState, EncodedRows, EngineError, LockMode, LockWaiting, NewRule, RowScan, Stop, Table,
-    TableSpec, Timing, Txn,
+    CounterState, EncodedRows, EngineError, LockMode, LockWaitPolicy, NewConstraint, RowScan, Stop,
+    Table, TableSpec, Timing, Txn,
 };
 use aurora_page::Value;
 
@@ -61,7 +61,7 @@ fn number(
     }
     let now_us = db.cluster()?.now_us();
     db.step(waiter, |engine| {
-        engine.number_later_row(table, row, *earlier, now_us)
+        engine.assign_auto_increment_in_batch(table, row, *earlier, now_us)
     })?;
     *earlier += if shows_numbers(table) {
         1
@@ -138,7 +138,7 @@ pub struct TableBuilder<'t, W> {
     bytes: usize,
     numbered: u64,
     /// Above all auto-increment values of its rows.
-    next_number: Cell<i64>,
+    next_auto_value: Cell<i64>,
     /// The table whose numbers it continues.
     continued: Option<Arc<Table>>,
     /// A table with checks that the next rows must pass, although the spec lacks them.
@@ -161,7 +161,7 @@ impl<'t, W: Waiter> TableBuilder<'t, W> {
             rows: Vec::new(),
             bytes: 0,
             numbered: 0,
-            next_number: Cell::new(1),
+            next_auto_value: Cell::new(1),
             continued: None,
             tested_by: None,
             tested_rows: 0,
@@ -184,7 +184,7 @@ impl<'t, W: Waiter> TableBuilder<'t, W> {
         if let Some(first) = first {
             return self.start_numbers(first);
         }
-        let next = self.editor.next_number(replaced)?;
+        let next = self.editor.next_auto_value(replaced)?;
         if shows_numbers(replaced) && shows_numbers(&self.fill.scratch) {
             self.continued = Some(replaced.clone());
         }
@@ -195,7 +195,7 @@ impl<'t, W: Waiter> TableBuilder<'t, W> {
     }
 
     fn set_counter(&self, state: CounterState) -> Result<()> {
-        self.next_number.update(|next| next.max(state.next));
+        self.next_auto_value.update(|next| next.max(state.next));
         let db = self.editor.txn.database();
         match state.next > 1 && self.spec.auto.is_some() {
             true => db.set_counter(self.editor.waiter, self.fill.scratch.id, state),
@@ -221,7 +221,7 @@ impl<'t, W: Waiter> TableBuilder<'t, W> {
         let scratch = &self.fill.scratch;
         scratch
             .generate(&mut row)
-            .map_err(|error| error.about_table(&self.name))?;
+            .map_err(|error| error.with_table_name(&self.name))?;
         if let Some(table) = &self.tested_by {
             if let Err(Stop::Failed(error)) = table.test_checks(&row) {
                 let (row, source) = (self.tested_rows, Box::new(error));
@@ -230,7 +230,7 @@ impl<'t, W: Waiter> TableBuilder<'t, W> {
             self.tested_rows += 1;
         }
         if let Some(Value::Int(number)) = scratch.auto.and_then(|auto| row.get(usize::from(auto))) {
-            self.next_number
+            self.next_auto_value
                 .update(|next| next.max(number.saturating_add(1)));
         }
         self.bytes += weight(&row);
@@ -275,7 +275,7 @@ impl<'t, W: Waiter> TableBuilder<'t, W> {
                 .iter()
                 .filter(|_| is_loaded && table.enforces_foreign_keys)
             {
-                editor.check_rows(&table.name, &NewRule::Reference(key.spec()))?;
+                editor.check_rows(&table.name, &NewConstraint::Reference(key.spec()))?;
             }
             Ok(table)
         })
@@ -290,7 +290,7 @@ impl<'t, W: Waiter> TableBuilder<'t, W> {
         let db = self.editor.txn.database();
         if is_numbered && db.is_member() {
             // A member gives up its reserved numbers at a load, and would skip them.
-            db.restart_numbers(self.editor.waiter, scratch.id, self.next_number.get())?;
+            db.restart_numbers(self.editor.waiter, scratch.id, self.next_auto_value.get())?;
         }
         db.return_surplus_numbers(self.editor.waiter, scratch.id);
         let (name, references) = (&self.name, &self.spec.references);
@@ -424,7 +424,7 @@ impl<'t, W: Waiter> Appender<'t, W> {
         let definition = &self.table.definition;
         let try_lock = |engine: &Engine, txn: &mut Txn| {
             let (name, mode) = (&self.table.name, LockMode::Exclusive);
-            match engine.lock_table(txn, name, mode, LockWaiting::NoWait) {
+            match engine.lock_table(txn, name, mode, LockWaitPolicy::NoWait) {
                 Err(Stop::Failed(EngineError::LockNotAvailable { .. })) => Ok(false),
                 locked => locked.map(|()| true),
             }

@@ -154,7 +154,7 @@ impl Scan {
                     BlockSource::table(engine.range(txn, table, range.clone())?, txn.snapshot())
                 }
                 Order::Index(index) => {
-                    let index = engine.index_as(txn, table, index)?;
+                    let index = engine.matching_index(txn, table, index)?;
                     let cursor = engine.index_range(txn, table, &index, range.clone())?;
                     BlockSource::index(cursor, txn.snapshot())
                 }

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::vec::IntoIter;
 
 use aurora_engine::{
-    Cursor, IndexCursor, LockMode, LockWaiting, LockingCursor, RangeSpec, RowView, Table, Txn,
+    Cursor, IndexCursor, LockMode, LockWaitPolicy, LockingCursor, RangeSpec, RowView, Table, Txn,
 };
 use aurora_page::{Lsn, Schema};
 use aurora_scan::expr::{BoundExpr, Expr};
@@ -77,7 +77,7 @@ pub struct RowCursor {
     order: Order,
     range: RangeSpec,
     filter: Option<Filter>,
-    locking: Option<(LockMode, LockWaiting)>,
+    locking: Option<(LockMode, LockWaitPolicy)>,
     source: Option<ForkSafe<Source>>,
     /// A second range, which is opened with the first and read after it.
     second_range: Option<RangeSpec>,
@@ -132,7 +132,7 @@ impl RowCursor {
     }
 
     /// Locks each row that passes the filter before returning it.
-    pub fn set_locking(&mut self, locking: Option<(LockMode, LockWaiting)>) {
+    pub fn set_locking(&mut self, locking: Option<(LockMode, LockWaitPolicy)>) {
         self.locking = locking;
     }
 
@@ -247,7 +247,7 @@ impl RowCursor {
         Ok(match (&self.order, self.locking) {
             (Order::Key, None) => Source::Plain(engine.range(txn, table, range)?),
             (Order::Index(index), None) => {
-                let index = engine.index_as(txn, table, index)?;
+                let index = engine.matching_index(txn, table, index)?;
                 Source::Index(Box::new(engine.index_range(txn, table, &index, range)?))
             }
             (order, Some((mode, waiting))) => {

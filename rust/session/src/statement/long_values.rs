@@ -28,7 +28,7 @@ impl LongValues {
         let (_, reader, bytes) = &mut self.0[place];
         match bytes {
             Some(bytes) => Ok(bytes),
-            None => Ok(bytes.insert(engine.read_overflow_on(reader)?)),
+            None => Ok(bytes.insert(engine.resume_overflow_read(reader)?)),
         }
     }
 

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use aurora_engine::{Attempt, Index, LockMode, LockWaiting, LockingCursor, RowView, Table, Txn};
+use aurora_engine::{Attempt, Index, LockMode, LockWaitPolicy, LockingCursor, RowView, Table, Txn};
 use aurora_page::{KeyBuf, Lsn};
 
 use crate::fork::ForkSafe;
@@ -39,7 +39,7 @@ impl IndexLookup {
         txn: &mut Txn,
         table: &Arc<Table>,
     ) -> Attempt<Option<RowView>> {
-        let index = engine.index_as(txn, table, &self.index)?;
+        let index = engine.matching_index(txn, table, &self.index)?;
         let row = engine.index_get(txn, table, &index, &self.key)?;
         Ok(row.filter(|_| !self.has_null))
     }
@@ -50,7 +50,7 @@ impl IndexLookup {
         engine: &Engine,
         txn: &mut Txn,
         table: &Arc<Table>,
-        (mode, waiting): (LockMode, LockWaiting),
+        (mode, waiting): (LockMode, LockWaitPolicy),
     ) -> Attempt<Option<RowView>> {
         let range = self.index.range_of(table, &self.key)?;
         while self.locked.is_none() && !self.has_null {

@@ -6,13 +6,15 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 
-use aurora_engine::{Attempt, EngineError, Index, IndexSource, LockMode, LockWaiting, Table, Txn};
+use aurora_engine::{
+    Attempt, EngineError, Index, IndexSource, LockMode, LockWaitPolicy, Table, Txn,
+};
 use aurora_page::{KeyBuf, Value};
 
 use crate::statement::lookup::IndexLookup;
 use crate::step::Engine;
 
-const FOR_UPDATE: (LockMode, LockWaiting) = (LockMode::Exclusive, LockWaiting::Wait);
+const FOR_UPDATE: (LockMode, LockWaitPolicy) = (LockMode::Exclusive, LockWaitPolicy::Wait);
 
 /// The primary key of a row.
 pub struct RowKey {

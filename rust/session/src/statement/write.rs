@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use aurora_engine::{Attempt, Index, LockWaiting, RowView, Table, Txn};
+use aurora_engine::{Attempt, Index, LockWaitPolicy, RowView, Table, Txn};
 use aurora_page::{Lsn, Value};
 use aurora_scan::expr::BoundExpr;
 
@@ -25,7 +25,7 @@ pub(super) fn auto_increment(
         return Ok(None);
     };
     let was_null = row.get(auto) == Some(&Value::Null);
-    engine.number_row(table, row, db.cluster()?.now_us())?;
+    engine.assign_auto_increment(table, row, db.cluster()?.now_us())?;
     Ok(match row.get(auto) {
         Some(Value::Int(number)) if was_null => Some(*number),
         _ => None,
@@ -45,7 +45,7 @@ pub(super) fn keep_stored(
         return Ok(());
     }
     let key = table.key_of(row)?;
-    if let Some(stored) = engine.get_for_update(txn, table, &key, LockWaiting::Wait)? {
+    if let Some(stored) = engine.get_for_update(txn, table, &key, LockWaitPolicy::Wait)? {
         let mut stored = long.row(engine, txn.snapshot(), table, &stored)?;
         for column in columns.iter().copied().map(usize::from) {
             row[column] = std::mem::replace(&mut stored[column], Value::Null);
@@ -207,7 +207,7 @@ impl Statement for Update {
         if !self.changes.expressions.is_empty() {
             // The lock keeps the row unchanged from this read until the commit.
             let row = match self.key.stored(engine, txn, &self.table)? {
-                Some(key) => engine.get_for_update(txn, &self.table, key, LockWaiting::Wait)?,
+                Some(key) => engine.get_for_update(txn, &self.table, key, LockWaitPolicy::Wait)?,
                 None => None,
             };
             let row = row.ok_or_else(|| not_found(&self.table, &self.key))?;

@@ -16,10 +16,10 @@ const TABLE: &str = "aurora.internal.transactions";
 const FIRST: i64 = 4;
 
 owner_calls! {
-    Write NextTransactionNumber {} -> i64 = |at| next_number(at)?;
+    Write NextTransactionNumber {} -> i64 = |at| next_auto_value(at)?;
 }
 
-fn next_number(at: AtOwner<'_>) -> Result<i64> {
+fn next_auto_value(at: AtOwner<'_>) -> Result<i64> {
     let table = loop {
         match at
             .db
@@ -30,9 +30,9 @@ fn next_number(at: AtOwner<'_>) -> Result<i64> {
         }
     };
     let now_us = at.db.cluster()?.now_us();
-    let number = at
-        .db
-        .step(at, |engine| engine.next_number(&table, i64::MAX, now_us))?;
+    let number = at.db.step(at, |engine| {
+        engine.next_auto_value(&table, i64::MAX, now_us)
+    })?;
     Ok(number.unwrap_or(i64::MAX))
 }
 

@@ -5,7 +5,7 @@
 use std::fmt;
 
 use aurora_datum::{Error, Result};
-use aurora_engine::{Attempt, Isolation, LockMode, LockWaiting};
+use aurora_engine::{Attempt, Isolation, LockMode, LockWaitPolicy};
 use aurora_session::{Database, Options, Thread, Transaction, Waiter};
 use rustc_hash::FxHashMap;
 
@@ -54,7 +54,7 @@ fn take(
     txn: &Transaction,
     waiter: impl Waiter,
     name: &str,
-    (mode, waiting): (LockMode, LockWaiting),
+    (mode, waiting): (LockMode, LockWaitPolicy),
 ) -> Result<bool> {
     use aurora_engine::EngineError::LockNotAvailable;
     match txn
@@ -94,7 +94,7 @@ impl AdvisoryLocks {
         txn: &Transaction,
         waiter: impl Waiter,
         name: &str,
-        how: (LockMode, LockWaiting),
+        how: (LockMode, LockWaitPolicy),
     ) -> Result<Option<Claim>> {
         let id = txn.step(waiter, |_, txn| Attempt::Ok(txn.id())).or_sql()?;
         let holds_others = !(self.of_session.is_empty() && self.of_transaction.is_empty());
@@ -110,7 +110,7 @@ impl AdvisoryLocks {
         db: &Database,
         waiter: impl Waiter,
         name: String,
-        how: (LockMode, LockWaiting),
+        how: (LockMode, LockWaitPolicy),
     ) -> Result<bool> {
         self.db.get_or_insert_with(|| db.clone());
         if self.of_transaction.contains_key(&name) {
@@ -149,7 +149,7 @@ impl AdvisoryLocks {
         txn: &Transaction,
         waiter: impl Waiter,
         name: String,
-        how: (LockMode, LockWaiting),
+        how: (LockMode, LockWaitPolicy),
     ) -> Result<bool> {
         self.db.get_or_insert_with(|| txn.database().clone());
         if let Some(held) = self.held(&name, how.0)? {
@@ -240,7 +240,7 @@ impl AdvisoryLocks {
         self.of_session.iter().try_for_each(|(name, held)| {
             let confirm = |engine: &aurora_session::Engine, txn: &mut _| {
                 engine.begin_statement(txn);
-                engine.lock_table(txn, name, held.mode, LockWaiting::NoWait)
+                engine.lock_table(txn, name, held.mode, LockWaitPolicy::NoWait)
             };
             held.holder.step(waiter, confirm).or_sql()
         })

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use aurora_engine::{EngineError, LockMode, LockName, LockWaiting, TxnId, WaitsFor};
+use aurora_engine::{EngineError, LockMode, LockName, LockWaitPolicy, TxnId, WaitsFor};
 use parking_lot::Mutex;
 use rustc_hash::FxHashMap;
 
@@ -129,7 +129,7 @@ impl Claimant {
         &self,
         name: &str,
         txn: TxnId,
-        (mode, waiting): (LockMode, LockWaiting),
+        (mode, waiting): (LockMode, LockWaitPolicy),
         holds_others: bool,
     ) -> Result<Claim, EngineError> {
         let (session, claim) = (
@@ -142,7 +142,7 @@ impl Claimant {
         let cycle = self.claims.with(|queues| {
             let queue = queues.by_lock.entry(name.to_owned()).or_default();
             queue.push(Asked { session, txn, mode });
-            if waiting != LockWaiting::Wait {
+            if waiting != LockWaitPolicy::Wait {
                 return None;
             }
             queues.waits.insert(session, name.to_owned());

@@ -1,7 +1,7 @@
 //! FOR UPDATE and FOR SHARE, and the locking read that they share with UPDATE and DELETE.
 
 use aurora_datum::{Datum, Result};
-use aurora_engine::{LockMode, LockWaiting, Snapshot};
+use aurora_engine::{LockMode, LockWaitPolicy, Snapshot};
 use aurora_page::{KeyBuf, Lsn, Value};
 use aurora_session::ForkSafe;
 use smallvec::SmallVec;
@@ -39,7 +39,7 @@ pub(super) fn lock_row(
     env: &mut Env<'_, '_>,
     (table, slots): (&SqlTable, &[Slot]),
     key: &[u8],
-    how: (LockMode, LockWaiting),
+    how: (LockMode, LockWaitPolicy),
 ) -> Result<Option<Lsn>> {
     let (row, at) = env.at_newest(|env| {
         env.step(|engine, txn| {
@@ -61,7 +61,10 @@ pub(super) fn lock_seen_row(
     key: &[u8],
     seen: Lsn,
 ) -> Result<Option<Lsn>> {
-    let (table, how) = (target.0.table(), (LockMode::Exclusive, LockWaiting::Wait));
+    let (table, how) = (
+        target.0.table(),
+        (LockMode::Exclusive, LockWaitPolicy::Wait),
+    );
     let is_present = env.at_newest(|env| {
         env.step(|engine, txn| {
             Ok(engine.lock_seen(txn, table, key, seen)?
@@ -204,7 +207,10 @@ impl<'p> LockRows<'p> {
 
 impl<'p> Operator<'p> for LockRows<'p> {
     fn open(&mut self, env: &mut Env<'_, 'p>) -> Result<()> {
-        let waits = self.locks.iter().all(|of| of.waiting == LockWaiting::Wait);
+        let waits = self
+            .locks
+            .iter()
+            .all(|of| of.waiting == LockWaitPolicy::Wait);
         self.rereads_left = MAX_REREADS * usize::from(waits && env.run.settings.is_mysql());
         self.read(env)
     }

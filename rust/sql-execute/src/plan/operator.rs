@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use aurora_datum::{Function, Volatility};
-use aurora_engine::{LockMode, LockWaiting};
+use aurora_engine::{LockMode, LockWaitPolicy};
 
 use crate::catalog::SqlTable;
 use crate::plan::{Access, Expr, Query, Slot, SlotSet};
@@ -319,7 +319,7 @@ pub struct RowLock {
     /// The slot of each of its columns.
     pub slots: Vec<Slot>,
     pub mode: LockMode,
-    pub waiting: LockWaiting,
+    pub waiting: LockWaitPolicy,
 }
 
 /// Defines the traversal of an operator's inputs and expressions, by shared or by mutable reference.

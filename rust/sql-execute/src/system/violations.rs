@@ -3,7 +3,7 @@
 use aurora_datum::{
     Coercion, Context, Datum, Error, Field, Modifier, SqlState, apply_modifier, quoted, truncated,
 };
-use aurora_engine::{EngineError, ShownCell};
+use aurora_engine::{DisplayCell, EngineError};
 use aurora_page::ValueError;
 
 use super::directory::{Attribute, Directory, RelationKind};
@@ -14,7 +14,7 @@ use crate::syntax::overloads::without_marks;
 pub const HIDDEN: &str = "(hidden)";
 
 /// Names the table that has this name in the engine.
-pub fn about_table(error: Error, stored: &str) -> Error {
+pub fn with_table_name(error: Error, stored: &str) -> Error {
     let name = FullName::of_stored(stored);
     error
         .with(Field::Schema, name.schema)
@@ -26,7 +26,7 @@ pub fn not_null_violation(table: &str, column: &str) -> Error {
     let message = format!(
         "null value in column \"{column}\" of relation \"{name}\" violates not-null constraint"
     );
-    about_table(Error::new(SqlState::NOT_NULL_VIOLATION, message), table)
+    with_table_name(Error::new(SqlState::NOT_NULL_VIOLATION, message), table)
         .with(Field::Column, column)
 }
 
@@ -34,7 +34,7 @@ pub fn not_null_violation(table: &str, column: &str) -> Error {
 pub fn contains_nulls(table: &str, column: &str) -> Error {
     let name = short_name(table);
     let message = format!("column \"{column}\" of relation \"{name}\" contains null values");
-    about_table(Error::new(SqlState::NOT_NULL_VIOLATION, message), table)
+    with_table_name(Error::new(SqlState::NOT_NULL_VIOLATION, message), table)
         .with(Field::Column, column)
 }
 
@@ -55,7 +55,7 @@ pub fn check_violation(table: &str, constraint: &str) -> Error {
     let name = short_name(table);
     let message =
         format!("new row for relation \"{name}\" violates check constraint \"{constraint}\"");
-    about_table(Error::new(SqlState::CHECK_VIOLATION, message), table)
+    with_table_name(Error::new(SqlState::CHECK_VIOLATION, message), table)
         .with(Field::Constraint, constraint)
 }
 
@@ -67,9 +67,9 @@ pub fn in_postgres_words(
 ) -> Error {
     use EngineError as E;
     let message: &str = match cause {
-        E::RowBreaks { source, .. } | E::LoadRow { source, .. } => {
+        E::RowViolation { source, .. } | E::LoadRow { source, .. } => {
             if let (
-                E::RowBreaks { .. },
+                E::RowViolation { .. },
                 E::CheckViolation {
                     table, constraint, ..
                 },
@@ -79,7 +79,7 @@ pub fn in_postgres_words(
                 let message = format!(
                     "check constraint \"{constraint}\" of relation \"{name}\" is violated by some row"
                 );
-                return about_table(error, table)
+                return with_table_name(error, table)
                     .with(Field::Constraint, constraint)
                     .with(Field::Message, message);
             }
@@ -186,10 +186,12 @@ impl Directory {
                         .iter()
                         .map(|part| of.schema.key_column(*part).name.clone())
                 });
-                let cells = columns.zip(values_of(key)).map(|(column, text)| ShownCell {
-                    column,
-                    text: Some(text),
-                });
+                let cells = columns
+                    .zip(values_of(key))
+                    .map(|(column, text)| DisplayCell {
+                        column,
+                        text: Some(text),
+                    });
                 self.duplicate(table, None, &Vec::from_iter(cells))
             }
             E::ParentMissing {
@@ -247,7 +249,7 @@ impl Directory {
         })
     }
 
-    fn duplicate(&self, table: &str, index: Option<&str>, parts: &[ShownCell]) -> Error {
+    fn duplicate(&self, table: &str, index: Option<&str>, parts: &[DisplayCell]) -> Error {
         let found = self.table(table).map(|of| of.1);
         let primary = || {
             found.map_or_else(
@@ -282,7 +284,7 @@ impl Directory {
                 })
                 .collect(),
         };
-        let error = about_table(Error::new(SqlState::UNIQUE_VIOLATION, message), table)
+        let error = with_table_name(Error::new(SqlState::UNIQUE_VIOLATION, message), table)
             .with(Field::Constraint, name);
         match parts {
             [] => error,
@@ -294,11 +296,16 @@ impl Directory {
     }
 
     /// The names of the parent's columns that the parts of a foreign key refer to.
-    fn referred_names(&self, table: &str, name: &str, parts: &[ShownCell]) -> Option<Vec<String>> {
+    fn referred_names(
+        &self,
+        table: &str,
+        name: &str,
+        parts: &[DisplayCell],
+    ) -> Option<Vec<String>> {
         let child = self.table(table)?.0.oid;
         let constraint = self.constraints_near(child).find(|of| of.name == name)?;
         let referred = self.referred(constraint)?;
-        let name_of = |part: &ShownCell| {
+        let name_of = |part: &DisplayCell| {
             let mut pairs = constraint.columns.iter().zip(&referred.columns);
             let (_, number) = pairs.find(|(own, _)| {
                 self.attribute(child, **own)
@@ -309,13 +316,13 @@ impl Directory {
         parts.iter().map(name_of).collect()
     }
 
-    fn column_of(&self, table: &str, cell: &ShownCell) -> Option<&Attribute> {
+    fn column_of(&self, table: &str, cell: &DisplayCell) -> Option<&Attribute> {
         let columns = self.attributes(self.table(table)?.0.oid);
         columns.iter().find(|of| of.name == cell.column)
     }
 
     /// A value as the session would print it.
-    fn cell_text(&self, table: &str, cell: &ShownCell) -> Option<String> {
+    fn cell_text(&self, table: &str, cell: &DisplayCell) -> Option<String> {
         let context = Context {
             zone: self.settings.zone.clone(),
             styles: self.settings.styles,
@@ -333,7 +340,7 @@ impl Directory {
     }
 
     /// `(a, b)=(1, 2) `, or nothing if the values are hidden.
-    fn key_text(&self, table: &str, names: Vec<String>, parts: &[ShownCell]) -> String {
+    fn key_text(&self, table: &str, names: Vec<String>, parts: &[DisplayCell]) -> String {
         let values = parts.iter().map(|part| {
             self.cell_text(table, part)
                 .unwrap_or_else(|| "null".to_owned())
@@ -350,7 +357,7 @@ impl Directory {
 }
 
 fn foreign_key_violation(message: String, table: &str, constraint: &str) -> Error {
-    about_table(Error::new(SqlState::FOREIGN_KEY_VIOLATION, message), table)
+    with_table_name(Error::new(SqlState::FOREIGN_KEY_VIOLATION, message), table)
         .with(Field::Constraint, constraint)
 }
 

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use aurora_datum::{Error, Result, SqlState};
-use aurora_engine::{Alter, NewRule, SchemaChange, Subject};
+use aurora_engine::{Alter, NewConstraint, SchemaChange, Subject};
 use sqlparser::ast::{self, AlterColumnOperation, AlterTableOperation as Action, DropBehavior};
 
 use super::Ddl;
@@ -422,13 +422,13 @@ impl Alteration<'_> {
                 });
             }
             Kind::Unique => return self.add_unique(&target, constraint, names),
-            Kind::Check(expr) => NewRule::Check(ddl.check_spec(
+            Kind::Check(expr) => NewConstraint::Check(ddl.check_spec(
                 &target,
                 constraint.name.clone(),
                 expr,
                 &mut names,
             )?),
-            Kind::ForeignKey(foreign) => NewRule::Reference(ddl.reference_spec(
+            Kind::ForeignKey(foreign) => NewConstraint::Reference(ddl.reference_spec(
                 (&target, &index_specs(table.table())),
                 constraint,
                 foreign,

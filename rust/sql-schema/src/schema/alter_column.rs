@@ -1,7 +1,7 @@
 //! The actions of ALTER TABLE on columns. Each changes only the definition if it can, and rewrites the table otherwise.
 
 use aurora_datum::{Error, Field, Modifier, Result, SqlState, Type, quoted};
-use aurora_engine::{Alter, EngineError, NewRule, SchemaChange, Table};
+use aurora_engine::{Alter, EngineError, NewConstraint, SchemaChange, Table};
 use aurora_page::{Value, widens};
 use sqlparser::ast::{self, AlterColumnOperation as Action};
 
@@ -41,7 +41,7 @@ impl Alteration<'_> {
             self.alter(Alter::SetDefault {
                 name: name.clone(),
                 to: Value::Null,
-                made_for: new.column.stored,
+                value_type: new.column.stored,
             })?;
         }
         if !is_added {
@@ -105,7 +105,9 @@ impl Alteration<'_> {
 
     pub fn forbid_null(&mut self, name: &str, remedy: &str) -> Result<()> {
         let column = name.to_owned();
-        match self.apply(SchemaChange::AddRule(NewRule::NotNull { column })) {
+        match self.apply(SchemaChange::AddConstraint(NewConstraint::NotNull {
+            column,
+        })) {
             Err(error) if error.state() == SqlState::NOT_NULL_VIOLATION => {
                 Err(crate::system::contains_nulls(self.table.name(), name).with_hint(remedy))
             }
@@ -187,7 +189,7 @@ impl Alteration<'_> {
             .iter()
             .filter(|key| key.columns.contains(&(position as u16)));
         keys.try_for_each(|key| check_default(&default, [key.def.on_delete, key.def.on_update]))?;
-        let (name, made_for) = (column.name.clone(), column.stored);
+        let (name, value_type) = (column.name.clone(), column.stored);
         if is_auto(&column) {
             self.alter(Alter::SetAuto {
                 name: name.clone(),
@@ -201,12 +203,12 @@ impl Alteration<'_> {
             ColumnDefault::Value(value) => Alter::SetDefault {
                 name,
                 to: column.to_value(&value)?,
-                made_for,
+                value_type,
             },
             ColumnDefault::None | ColumnDefault::Auto { .. } => Alter::SetDefault {
                 name,
                 to: Value::Null,
-                made_for,
+                value_type,
             },
         })
     }

@@ -1,7 +1,7 @@
 //! LOCK TABLE.
 
 use aurora_datum::{Result, SqlState};
-use aurora_engine::{LockMode, LockWaiting};
+use aurora_engine::{LockMode, LockWaitPolicy};
 use sqlparser::ast::{self, LockTableMode};
 
 use super::Ddl;
@@ -29,9 +29,9 @@ impl Ddl<'_> {
             _ => LockMode::Exclusive,
         };
         let waiting = if *nowait {
-            LockWaiting::NoWait
+            LockWaitPolicy::NoWait
         } else {
-            LockWaiting::Wait
+            LockWaitPolicy::Wait
         };
         let changes = Privileges::UPDATE | Privileges::DELETE | Privileges::TRUNCATE;
         let any_of = match lock_mode {

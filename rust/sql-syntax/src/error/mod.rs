@@ -118,7 +118,7 @@ fn cluster_state(error: &ClusterError) -> SqlState {
 fn engine_state(error: &EngineError) -> SqlState {
     use EngineError as E;
     match error {
-        E::RowBreaks { source, .. } | E::LoadRow { source, .. } => engine_state(source),
+        E::RowViolation { source, .. } | E::LoadRow { source, .. } => engine_state(source),
         E::Deadlock { .. } => SqlState::DEADLOCK_DETECTED,
         E::LockNotAvailable { .. } | E::LockTimeout { .. } => SqlState::LOCK_NOT_AVAILABLE,
         E::ReadOnlyInstance { .. } | E::ReadOnlyCluster { .. } | E::ReadOnlyTransaction { .. } => {

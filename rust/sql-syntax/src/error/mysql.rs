@@ -87,7 +87,7 @@ pub fn mysql_code(error: &Error) -> (u16, &'static str) {
 fn engine_number(error: &EngineError) -> Option<u16> {
     use EngineError as E;
     match error {
-        E::RowBreaks { source, .. } | E::LoadRow { source, .. } => engine_number(source),
+        E::RowViolation { source, .. } | E::LoadRow { source, .. } => engine_number(source),
         E::IndexExists { .. } => Some(1061),
         E::RowTooLarge { .. } => Some(1118),
         E::SchemaChanged { .. } => Some(1412),

@@ -118,7 +118,9 @@ fn hide_values(error: &mut EngineError, is_secret: &dyn Fn(&str) -> bool) {
         E::Deadlock { cycle } => cycle
             .iter_mut()
             .for_each(|wait| hide(&wait.lock.table, &mut wait.lock.key)),
-        E::RowBreaks { source, .. } | E::LoadRow { source, .. } => hide_values(source, is_secret),
+        E::RowViolation { source, .. } | E::LoadRow { source, .. } => {
+            hide_values(source, is_secret)
+        }
         _ => {}
     }
 }

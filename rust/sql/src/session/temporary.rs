@@ -168,7 +168,7 @@ impl Session {
                 .cluster()
                 .or_sql()?
                 .engine()
-                .honors(&own.lease)
+                .is_lease_valid(&own.lease)
         {
             return Ok(());
         }

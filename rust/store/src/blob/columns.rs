@@ -6,7 +6,7 @@
 use std::ops::Range;
 use std::sync::Arc;
 
-use aurora_page::{Opened, PageError, PageId, RunHead, SealedRef, run_head_bytes};
+use aurora_page::{Opened, PageError, PageId, RunHeader, SealedRef, run_header_bytes};
 use bytes::Bytes;
 
 use crate::blob::file::{Blob, block_location};
@@ -60,7 +60,7 @@ impl StoredRun {
     /// Reads the requested page. The block may be that page alone, or a column run that contains it.
     pub(crate) fn page(&self) -> Result<Opened<'static>, StoreError> {
         let start = self.read_start()?;
-        if run_head_bytes(&start).is_none() {
+        if run_header_bytes(&start).is_none() {
             let sealed =
                 frame::read_block(&*self.blob.file, &self.blob.path, self.offset, self.len)?;
             let opened = Opened::new(&sealed, self.page).map(Opened::into_owned);
@@ -76,14 +76,14 @@ impl StoredRun {
         leaf.map(Opened::Leaf).map_err(|error| self.corrupt(&error))
     }
 
-    pub(crate) fn head(&self) -> Result<RunHead, StoreError> {
+    pub(crate) fn head(&self) -> Result<RunHeader, StoreError> {
         self.head_from(self.read_start()?)
     }
 
     /// Reads and verifies the chunks of `columns`, which must be sorted.
     pub(crate) fn chunks(
         &self,
-        head: &RunHead,
+        head: &RunHeader,
         columns: &[usize],
     ) -> Result<Vec<Bytes>, StoreError> {
         let chunk_ranges: Vec<_> = columns.iter().map(|column| head.chunk(*column)).collect();
@@ -97,7 +97,7 @@ impl StoredRun {
     /// Assembles one leaf from the chunks of all columns.
     pub(crate) fn leaf_of_chunks(
         &self,
-        head: &RunHead,
+        head: &RunHeader,
         leaf: usize,
         chunks: &[Bytes],
     ) -> Result<SealedRef<'static>, StoreError> {
@@ -112,7 +112,7 @@ impl StoredRun {
         self.prefetch(0..HEAD_GUESS_BYTES);
     }
 
-    pub(crate) fn prefetch_chunks(&self, head: &RunHead, columns: &[usize]) {
+    pub(crate) fn prefetch_chunks(&self, head: &RunHeader, columns: &[usize]) {
         let chunk_ranges: Vec<_> = columns.iter().map(|column| head.chunk(*column)).collect();
         coalesce(&chunk_ranges, CHUNK_GAP_BYTES).for_each(|(bytes, _)| self.prefetch(bytes));
     }
@@ -130,11 +130,11 @@ impl StoredRun {
         self.read(0..HEAD_GUESS_BYTES.min(self.len.saturating_sub(FRAME_BYTES)))
     }
 
-    fn head_from(&self, mut start: Bytes) -> Result<RunHead, StoreError> {
-        if let Some(len) = run_head_bytes(&start).filter(|len| *len > start.len()) {
+    fn head_from(&self, mut start: Bytes) -> Result<RunHeader, StoreError> {
+        if let Some(len) = run_header_bytes(&start).filter(|len| *len > start.len()) {
             start = self.read(0..len)?;
         }
-        RunHead::parse(&start, self.page).map_err(|error| self.corrupt(&error))
+        RunHeader::parse(&start, self.page).map_err(|error| self.corrupt(&error))
     }
 
     /// Reads sorted byte ranges, with one read for ranges that are at most `gap` apart.

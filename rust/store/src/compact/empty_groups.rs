@@ -77,7 +77,7 @@ impl NodeStore {
     pub fn is_free(&self, page: PageId, at: Lsn, history: &History) -> bool {
         let geometry = self.geometry();
         let is_free = |extent| {
-            let (map, index) = geometry.map_place(extent);
+            let (map, index) = geometry.map_position(extent);
             let map = self.materialise(map, at, history).ok()?;
             let entry = ExtentRef::new(&map).ok()?.get(index).ok()?;
             Some(entry.used >> (page.0 - geometry.page_range(extent).start) & 1 == 0)
@@ -88,7 +88,7 @@ impl NodeStore {
     /// The vacancies that allow versions of a page to be dropped. Empty for a map page.
     pub(crate) fn vacancies_of(&self, page: PageId, roots: &Roots) -> Vacancies {
         let geometry = self.geometry();
-        let map = geometry.extent_of(page).map(|e| geometry.map_place(e).0);
+        let map = geometry.extent_of(page).map(|e| geometry.map_position(e).0);
         map.map_or_else(Vacancies::default, |map| {
             self.vacancies_in(map..=map, roots)
         })

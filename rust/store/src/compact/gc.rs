@@ -89,7 +89,7 @@ impl NodeStore {
     /// Persists `roots.floor` as the GC horizon, so that older reads are rejected. Then rewrites or removes layers that
     /// are mostly garbage, until about `budget` bytes are used. Returns the bytes used.
     pub fn collect(&self, budget: u64, roots: &Roots) -> Result<u64, StoreError> {
-        inject_bug!(CollectIgnoresFloor => let roots = &Roots { floor: roots.vdl, ..roots.clone() });
+        inject_bug!(GcIgnoresHorizon => let roots = &Roots { floor: roots.vdl, ..roots.clone() });
         let mut background = self.background.lock();
         if roots.histories.is_empty() {
             return Ok(0);

@@ -377,7 +377,7 @@ impl DeltaWriter {
     }
 
     fn track_image_candidate(&mut self, record: &Record, bytes: u64) {
-        let is_freed = Op::bytes_end_life(&record.op);
+        let is_freed = Op::encoded_frees_page(&record.op);
         match &mut self.page {
             Some(candidate) if candidate.page == record.page => {
                 candidate.bytes += bytes;

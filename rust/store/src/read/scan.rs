@@ -4,7 +4,7 @@
 use std::ops::ControlFlow;
 use std::sync::Arc;
 
-use aurora_page::{Lsn, Opened, Page, PageId, PatchedLeaf, RunHead, SealedRef, inject_bug};
+use aurora_page::{Lsn, Opened, Page, PageId, PatchedLeaf, RunHeader, SealedRef, inject_bug};
 use aurora_redo::{BlobId, History, Op, Record, patch_leaf};
 use bytes::Bytes;
 
@@ -56,7 +56,7 @@ pub struct FoundRun {
     /// The run's id.
     pub id: RunId,
     /// The run's header.
-    pub head: Arc<RunHead>,
+    pub head: Arc<RunHeader>,
     /// For each leaf, the record that refers to the blob, followed by the row changes. Empty for a leaf that is not
     /// read from the run.
     pub records: Vec<Vec<Record>>,
@@ -75,7 +75,7 @@ impl FoundRun {
 /// Tells [`NodeStore::scan_pages`] which parts of a column run to read.
 pub trait ColumnChoice: Send + Sync {
     /// The run's header, if the scan has cached it.
-    fn head(&self, run: RunId) -> Option<Arc<RunHead>>;
+    fn head(&self, run: RunId) -> Option<Arc<RunHeader>>;
 
     /// The columns to read, ascending.
     fn columns(&self, run: &FoundRun) -> Vec<usize>;
@@ -119,7 +119,7 @@ fn run_of(chain: &Chain) -> Option<RunId> {
 }
 
 fn changes_rows(records: &[Record]) -> bool {
-    (records.iter()).all(|record| Op::bytes_change_rows(&record.op))
+    (records.iter()).all(|record| Op::encoded_changes_only_rows(&record.op))
 }
 
 impl NodeStore {

@@ -145,12 +145,12 @@ impl InjectedBug {
             | InjectedBug::In(
                 Bug::RangeCutShort
                 | Bug::RangeHoleAccepted
-                | Bug::BaseServesAny
-                | Bug::LeftCountsAsKnown
-                | Bug::AbandonedCounts
-                | Bug::RetireTakesNeeded
-                | Bug::LogGoesOnOverCollected
-                | Bug::BranchBelowFloor
+                | Bug::BaseUsedForAnyTimeline
+                | Bug::PartialTimelineCountsAsComplete
+                | Bug::TimeResolvedOnWrongTimeline
+                | Bug::RetentionDropsNeededObjects
+                | Bug::UploadSkipsCollectedRecords
+                | Bug::BranchBelowGcHorizon
                 | Bug::DeletedAtOnce
                 | Bug::ManifestBeforeObjects
                 | Bug::DeletedBeforeManifest
@@ -158,7 +158,9 @@ impl InjectedBug {
                 | Bug::LostRangeLeftOut
                 | Bug::BlobOverwritten,
             ) => Some(Scenario::Backup),
-            InjectedBug::In(Bug::TailReleasesAll | Bug::TailPassesForFull) => Some(Scenario::Tails),
+            InjectedBug::In(Bug::LogOnlyCopyTrimsEarly | Bug::LogOnlyCopyHidesTruncation) => {
+                Some(Scenario::Tails)
+            }
             InjectedBug::PagesFoldedTwice | InjectedBug::In(Bug::PatchesIgnored) => {
                 Some(Scenario::Database(Workload::Scans))
             }
@@ -167,7 +169,7 @@ impl InjectedBug {
             }
             InjectedBug::In(Bug::LoadsForgotten) => Some(Scenario::Database(Workload::Followed)),
             InjectedBug::In(
-                Bug::EpochConfirmedByOne | Bug::AnyNodeKnowsTheCommit | Bug::AdmittedUntold,
+                Bug::EpochConfirmedByOne | Bug::AnyNodeKnowsTheCommit | Bug::AdmittedBeforeNotified,
             ) => Some(Scenario::Servers),
             InjectedBug::In(Bug::CrashedNodesTrusted | Bug::DiscardedUnnoticed) => {
                 Some(Scenario::Outages)

@@ -41,7 +41,7 @@ const KNOWN: [Known; 126] = [
         "[21] i# finds the commit",
     ),
     known(
-        InjectedBug::In(Bug::AdmittedUntold),
+        InjectedBug::In(Bug::AdmittedBeforeNotified),
         Scenario::Servers,
         4,
         "[20] n# drops pg#, on which the writer counts",
@@ -323,19 +323,19 @@ const KNOWN: [Known; 126] = [
         "scans: table load#_# at # gives Ok(",
     ),
     known(
-        InjectedBug::In(Bug::TailReleasesAll),
+        InjectedBug::In(Bug::LogOnlyCopyTrimsEarly),
         Scenario::Tails,
         0,
         "[10] n# has given up pg# to #, of which",
     ),
     known(
-        InjectedBug::In(Bug::TailPassesForFull),
+        InjectedBug::In(Bug::LogOnlyCopyHidesTruncation),
         Scenario::Tails,
         2,
         "n# cannot read page # at #: page",
     ),
     known(
-        InjectedBug::In(Bug::StepUnsettled),
+        InjectedBug::In(Bug::MembershipChangedEarly),
         Scenario::Wide,
         0,
         "[10] pg# is to be complete to # on a write quorum of",
@@ -503,7 +503,7 @@ const KNOWN: [Known; 126] = [
         "panicked: a machine starts once",
     ),
     known(
-        InjectedBug::In(Bug::ReadOnlyAtNumbered),
+        InjectedBug::In(Bug::ReadOnlyAboveVdl),
         Scenario::Database(Workload::Append),
         2,
         "append: [15] G1a, a read of what",
@@ -527,7 +527,7 @@ const KNOWN: [Known; 126] = [
         "bank: at # the sum of #",
     ),
     known(
-        InjectedBug::In(Bug::LockNotKept),
+        InjectedBug::In(Bug::LockReleasedEarly),
         Scenario::Database(Workload::Ring),
         1,
         "[6] ring: at # the ring closes",
@@ -539,7 +539,7 @@ const KNOWN: [Known; 126] = [
         "append: G2: T# did not see what",
     ),
     known(
-        InjectedBug::In(Bug::AfterForgotten),
+        InjectedBug::In(Bug::ReadDependencyNotAwaited),
         Scenario::Database(Workload::Append),
         2,
         "append: G-single: T# did not see what was",
@@ -587,13 +587,13 @@ const KNOWN: [Known; 126] = [
         "a commit at # follows one at",
     ),
     known(
-        InjectedBug::In(Bug::IndexNotKept),
+        InjectedBug::In(Bug::IndexNotMaintained),
         Scenario::Database(Workload::Bank),
         0,
         "bank: at # the index has [],",
     ),
     known(
-        InjectedBug::In(Bug::BuildNotKept),
+        InjectedBug::In(Bug::BuildingIndexNotMaintained),
         Scenario::Database(Workload::Indexes),
         0,
         "indexes: at # by_owner has # rows and",
@@ -617,7 +617,7 @@ const KNOWN: [Known; 126] = [
         "structure at #: page # of extent # is reached from",
     ),
     known(
-        InjectedBug::In(Bug::CarryForgotten),
+        InjectedBug::In(Bug::LoadLosesConcurrentCommits),
         Scenario::Database(Workload::Load),
         0,
         "[10] load: row # of load#_# is",
@@ -665,7 +665,7 @@ const KNOWN: [Known; 126] = [
         "page # at # of n#: expected",
     ),
     known(
-        InjectedBug::In(Bug::CollectIgnoresFloor),
+        InjectedBug::In(Bug::GcIgnoresHorizon),
         Scenario::Pages,
         0,
         "n# cannot read page # at #:",
@@ -713,19 +713,19 @@ const KNOWN: [Known; 126] = [
         "[backup] restore of manifest # to",
     ),
     known(
-        InjectedBug::In(Bug::AbandonedCounts),
+        InjectedBug::In(Bug::TimeResolvedOnWrongTimeline),
         Scenario::Backup,
         4,
         "[backup] restore of manifest # to Time(#, Lsn(#)): expected commit",
     ),
     known(
-        InjectedBug::In(Bug::LogGoesOnOverCollected),
+        InjectedBug::In(Bug::UploadSkipsCollectedRecords),
         Scenario::Backup,
         9,
         "[backup] restore of manifest # to Latest: page #",
     ),
     known(
-        InjectedBug::In(Bug::BranchBelowFloor),
+        InjectedBug::In(Bug::BranchBelowGcHorizon),
         Scenario::Backup,
         1,
         "[backup] restore of manifest # to Snapshot(\"s#\"):",
@@ -737,7 +737,7 @@ const KNOWN: [Known; 126] = [
         "[backup] restore of manifest # to Latest: base/",
     ),
     known(
-        InjectedBug::In(Bug::LeftNotRecalled),
+        InjectedBug::In(Bug::ResumedTimelineNotAnnounced),
         Scenario::Branches,
         0,
         "[10] pg# is to be complete to # on a write quorum of",
@@ -761,19 +761,19 @@ const KNOWN: [Known; 126] = [
         "[clone] clone # in memory at m# cannot",
     ),
     known(
-        InjectedBug::In(Bug::RetireTakesNeeded),
+        InjectedBug::In(Bug::RetentionDropsNeededObjects),
         Scenario::Backup,
         8,
         "[backup] restore of manifest # to Snapshot(\"s#\"): # of",
     ),
     known(
-        InjectedBug::In(Bug::BaseServesAny),
+        InjectedBug::In(Bug::BaseUsedForAnyTimeline),
         Scenario::Backup,
         481,
         "[backup] restore of manifest # to Time(#, Lsn(#)): page #: expected LSN",
     ),
     known(
-        InjectedBug::In(Bug::LeftCountsAsKnown),
+        InjectedBug::In(Bug::PartialTimelineCountsAsComplete),
         Scenario::Backup,
         481,
         "[backup] restore of manifest # to Time(#, Lsn(#)): page #: expected LSN",
@@ -849,7 +849,7 @@ fn production_bugs_are_caught() {
 fn bugs_are_caught_in_managed_runs() {
     let runs = [
         known(
-            InjectedBug::In(Bug::TailReleasesAll),
+            InjectedBug::In(Bug::LogOnlyCopyTrimsEarly),
             Scenario::RepairTails,
             0,
             "[10] n# has given up",

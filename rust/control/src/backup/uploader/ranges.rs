@@ -71,7 +71,7 @@ impl<D: Driver> Uploader<D> {
         }
         // The horizon is recorded before anything is collected, so check it after reading the records.
         let floor = self.driver.gc_horizon().await?;
-        inject_bug!(LogGoesOnOverCollected => let floor = Lsn::NONE);
+        inject_bug!(UploadSkipsCollectedRecords => let floor = Lsn::NONE);
         Ok((floor <= from).then_some((all, end)))
     }
 

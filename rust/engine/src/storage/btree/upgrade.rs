@@ -47,7 +47,7 @@ pub(super) fn dropped_values(table: &Table, leaf: &LeafRef<'_>) -> Vec<OverflowR
     };
     let mut values = Vec::new();
     for column in (0..leaf.column_count()).filter(dropped) {
-        values.extend((0..leaf.len()).filter_map(|rank| outside(leaf.value_at(rank, column))));
+        values.extend((0..leaf.len()).filter_map(|rank| overflow_ref(leaf.value_at(rank, column))));
     }
     values
 }

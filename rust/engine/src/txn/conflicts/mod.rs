@@ -40,12 +40,12 @@ pub(crate) enum Verdict {
 
 /// The key hashes of one large commit, stored as a unit so that adding or evicting them takes constant time.
 #[derive(Debug)]
-struct LargeNote {
+struct LargeCommitKeys {
     lsn: Lsn,
     sorted_hashes: Arc<[u64]>,
 }
 
-impl LargeNote {
+impl LargeCommitKeys {
     /// The number of entries that this note is charged against the budget. Every lookup searches each large note, so a
     /// minimum charge keeps them few.
     fn entries(&self) -> usize {
@@ -71,7 +71,7 @@ pub(crate) struct Conflicts {
     /// The (LSN, key hash) pairs of `newest` in LSN order, so that the oldest are evicted first.
     log: VecDeque<(Lsn, u64)>,
     /// The notes of large commits in LSN order, and their share of `entries_max`.
-    large: VecDeque<LargeNote>,
+    large: VecDeque<LargeCommitKeys>,
     large_entries: usize,
     entries_max: usize,
     /// Notes up to this LSN are missing, although an open snapshot may need them.
@@ -192,7 +192,7 @@ impl Conflicts {
 
     /// Whether the key was changed after `snapshot`.
     pub fn since(&self, hash: u64, snapshot: Lsn) -> Verdict {
-        let has_key = |note: &&LargeNote| note.sorted_hashes.binary_search(&hash).is_ok();
+        let has_key = |note: &&LargeCommitKeys| note.sorted_hashes.binary_search(&hash).is_ok();
         let large = self
             .large_since(snapshot)
             .find(has_key)
@@ -349,7 +349,7 @@ impl Conflicts {
         self.note_in_order(keys, lsn);
         self.note_for_loads(keys);
         if let Some(sorted_hashes) = keys.index().cloned() {
-            let note = LargeNote { lsn, sorted_hashes };
+            let note = LargeCommitKeys { lsn, sorted_hashes };
             self.large_entries += note.entries();
             self.large.push_back(note);
             return self.fit_budget();
@@ -368,7 +368,7 @@ impl Conflicts {
     }
 
     /// The large notes after `snapshot`, from the newest on.
-    fn large_since(&self, snapshot: Lsn) -> impl Iterator<Item = &LargeNote> {
+    fn large_since(&self, snapshot: Lsn) -> impl Iterator<Item = &LargeCommitKeys> {
         self.large
             .iter()
             .rev()

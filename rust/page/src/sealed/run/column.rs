@@ -46,14 +46,14 @@ impl PackedColumn {
     /// Returns zone map bounds (min, max) for the values in `rows`. Only a column of packed integers gets bounds for
     /// just these rows; any other returns those of the whole column.
     pub fn zone_of(&self, rows: Range<usize>) -> (u64, u64) {
-        match self.ends(rows) {
-            Some(ends) => fixed_zone(self.entry.data_type, &ends, ends),
+        match self.min_max(rows) {
+            Some(min_max) => fixed_zone(self.entry.data_type, &min_max, min_max),
             None => self.entry.zone,
         }
     }
 
     /// The minimum and maximum in `rows`. `None` if the range is empty, or the column is not packed integers.
-    fn ends(&self, rows: Range<usize>) -> Option<[i128; 2]> {
+    fn min_max(&self, rows: Range<usize>) -> Option<[i128; 2]> {
         let SealedData::Packed { base, offsets } = self.view().data else {
             return None;
         };
@@ -61,7 +61,7 @@ impl PackedColumn {
         if !is_ordered(data_type) {
             return None;
         }
-        macro_rules! ends {
+        macro_rules! min_max {
             ($type:ty) => {{
                 let lanes = offsets.bytes().as_chunks().0.get(rows)?;
                 let lanes = lanes.iter().map(|lane| <$type>::from_le_bytes(*lane));
@@ -80,14 +80,14 @@ impl PackedColumn {
             offsets.width(),
             data_type.fixed_width() == Some(offsets.width()),
         ) {
-            (1, false) => ends!(u8),
-            (2, false) => ends!(u16),
-            (4, false) => ends!(u32),
-            (8, false) => ends!(u64),
-            (1, true) => ends!(i8),
-            (2, true) => ends!(i16),
-            (4, true) => ends!(i32),
-            (8, true) => ends!(i64),
+            (1, false) => min_max!(u8),
+            (2, false) => min_max!(u16),
+            (4, false) => min_max!(u32),
+            (8, false) => min_max!(u64),
+            (1, true) => min_max!(i8),
+            (2, true) => min_max!(i16),
+            (4, true) => min_max!(i32),
+            (8, true) => min_max!(i64),
             _ => None,
         }
     }
@@ -151,12 +151,12 @@ impl PackedColumn {
                 return None;
             }
             let at = self.entry.data_at as usize + row * width;
-            let place = column.body.get_mut(at..at + width)?;
-            place.copy_from_slice(&lane.to_le_bytes()[..width]);
+            let target = column.body.get_mut(at..at + width)?;
+            target.copy_from_slice(&lane.to_le_bytes()[..width]);
         }
-        let ends = column.ends(0..self.rows)?;
-        column.entry.zone = fixed_zone(data_type, &ends, ends);
-        (is_native || ends[0] == base).then_some(column)
+        let min_max = column.min_max(0..self.rows)?;
+        column.entry.zone = fixed_zone(data_type, &min_max, min_max);
+        (is_native || min_max[0] == base).then_some(column)
     }
 }
 

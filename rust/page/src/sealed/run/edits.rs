@@ -9,7 +9,7 @@
 //!   delete rank 0 of leaf 1     0 5 1 2   4        new order of each column: 0 5 1 2 4
 //! ```
 
-use super::head::RunHead;
+use super::head::RunHeader;
 use crate::cell::Cell;
 use crate::error::{PageError, RowError};
 use crate::row::{RowCursor, read_changes};
@@ -32,7 +32,7 @@ pub enum RowChange<'a> {
 /// The changes that lead from one version of a run to a later one.
 #[derive(Debug)]
 pub struct RunEdits<'a> {
-    head: &'a RunHead,
+    head: &'a RunHeader,
     /// Each leaf's first row number before the edits, followed by the total row count.
     starts: Vec<usize>,
     /// Each leaf's row numbers in key order. `None` until the leaf has an insert or delete.
@@ -44,7 +44,7 @@ pub struct RunEdits<'a> {
 
 impl<'a> RunEdits<'a> {
     /// An empty set of edits, for a run whose leaves have the row counts `lens`.
-    pub fn new(head: &'a RunHead, lens: impl Iterator<Item = usize>) -> RunEdits<'a> {
+    pub fn new(head: &'a RunHeader, lens: impl Iterator<Item = usize>) -> RunEdits<'a> {
         let mut starts = vec![0];
         lens.for_each(|len| starts.push(starts[starts.len() - 1] + len));
         RunEdits {

@@ -18,7 +18,7 @@ use crate::varint::{put_varint, read_varint};
 const MAGIC: [u8; 4] = *b"ARN1";
 const FORMAT: u16 = 1;
 const FORMAT_AT: usize = 4;
-const HEAD_BYTES_AT: usize = 8;
+const HEADER_BYTES_AT: usize = 8;
 const CRC_AT: usize = 12;
 const PREFIX_BYTES: usize = 16;
 
@@ -77,7 +77,7 @@ pub struct RunLeaf {
 
 /// The directory of a column run.
 #[derive(Clone, Debug)]
-pub struct RunHead {
+pub struct RunHeader {
     pub(super) object: ObjectId,
     pub(super) page_bytes: usize,
     /// The first leaf's layout. The others differ only in their capacity.
@@ -90,12 +90,12 @@ pub struct RunHead {
 }
 
 /// The unvalidated length of the header, if `block` begins a column run.
-pub fn run_head_bytes(block: &[u8]) -> Option<usize> {
+pub fn run_header_bytes(block: &[u8]) -> Option<usize> {
     (block.len() >= PREFIX_BYTES && block.starts_with(&MAGIC))
-        .then(|| u32_at(block, HEAD_BYTES_AT) as usize)
+        .then(|| u32_at(block, HEADER_BYTES_AT) as usize)
 }
 
-fn head_crc(head: &[u8]) -> u32 {
+fn header_crc(head: &[u8]) -> u32 {
     crc32c_append(crc32c(&head[..CRC_AT]), &head[PREFIX_BYTES..])
 }
 
@@ -121,23 +121,23 @@ impl<'a> Fields<'a> {
     }
 
     /// Reads a length-prefixed byte string.
-    pub(super) fn sized(&mut self) -> Option<&'a [u8]> {
+    pub(super) fn length_prefixed(&mut self) -> Option<&'a [u8]> {
         let len = self.number()?;
         self.take(len)
     }
 }
 
-pub(super) fn put_sized(out: &mut Vec<u8>, bytes: &[u8]) {
+pub(super) fn put_length_prefixed(out: &mut Vec<u8>, bytes: &[u8]) {
     put_varint(out, bytes.len() as u64);
     out.extend_from_slice(bytes);
 }
 
-impl RunHead {
+impl RunHeader {
     /// Parses and validates the header at the start of `block` [7]. Errors name `page`, which should be one of its
     /// leaves.
-    pub fn parse(block: &[u8], page: PageId) -> Result<RunHead, PageError> {
+    pub fn parse(block: &[u8], page: PageId) -> Result<RunHeader, PageError> {
         let corrupt = |what, expected, got| PageError::corrupt(page, what, expected, got);
-        let len = run_head_bytes(block).unwrap_or(0);
+        let len = run_header_bytes(block).unwrap_or(0);
         let Some(head) = block.get(..len).filter(|_| len >= PREFIX_BYTES) else {
             return Err(corrupt("bytes of a run's head, at most", block.len(), len));
         };
@@ -145,7 +145,7 @@ impl RunHead {
             page,
             "checksum of a run's head",
             u32_at(head, CRC_AT),
-            head_crc(head),
+            header_crc(head),
         )?;
         let format = u16_at(head, FORMAT_AT);
         if format != FORMAT {
@@ -155,14 +155,14 @@ impl RunHead {
             bytes: head,
             at: PREFIX_BYTES,
         };
-        let parsed = RunHead::read(&mut fields).filter(|_| fields.at == len);
+        let parsed = RunHeader::read(&mut fields).filter(|_| fields.at == len);
         parsed.ok_or_else(|| corrupt("valid bytes of a run's head", len, fields.at))
     }
 
-    fn read(fields: &mut Fields<'_>) -> Option<RunHead> {
+    fn read(fields: &mut Fields<'_>) -> Option<RunHeader> {
         let object = ObjectId(fields.number()?);
         let page_bytes = fields.number().filter(|bytes| is_page_bytes(*bytes))?;
-        let layout = fields.sized()?.to_vec();
+        let layout = fields.length_prefixed()?.to_vec();
         let count = fields.number::<u8>().filter(|count| *count > 0)?;
         let leaves = (0..count).map(|_| RunLeaf::read(fields));
         let leaves: Vec<RunLeaf> = leaves.collect::<Option<_>>()?;
@@ -179,7 +179,7 @@ impl RunHead {
                 starts.push(end);
             }
         }
-        Some(RunHead {
+        Some(RunHeader {
             object,
             page_bytes,
             layout,
@@ -194,7 +194,7 @@ impl RunHead {
         out.resize(PREFIX_BYTES, 0);
         put_varint(&mut out, self.object.0);
         put_varint(&mut out, self.page_bytes as u64);
-        put_sized(&mut out, &self.layout);
+        put_length_prefixed(&mut out, &self.layout);
         put_varint(&mut out, self.leaves.len() as u64);
         for leaf in &self.leaves {
             for number in [leaf.id.0, leaf.rows.into(), leaf.capacity.into()] {
@@ -209,8 +209,8 @@ impl RunHead {
             }
         }
         let len = out.len() as u32;
-        put_u32(&mut out, HEAD_BYTES_AT, len);
-        let crc = head_crc(&out);
+        put_u32(&mut out, HEADER_BYTES_AT, len);
+        let crc = header_crc(&out);
         put_u32(&mut out, CRC_AT, crc);
         out
     }
@@ -341,7 +341,7 @@ impl StoredColumn {
                 u64::from_le_bytes(fields.array()?),
             ),
             base: i128::from_le_bytes(fields.array()?),
-            dictionary: fields.sized()?.to_vec(),
+            dictionary: fields.length_prefixed()?.to_vec(),
         };
         let is_possible = bits::is_possible(column.bits)
             && flags <= HAS_NULLS | HAS_OVERFLOW
@@ -357,6 +357,6 @@ impl StoredColumn {
         out.extend_from_slice(&self.zone.0.to_le_bytes());
         out.extend_from_slice(&self.zone.1.to_le_bytes());
         out.extend_from_slice(&self.base.to_le_bytes());
-        put_sized(out, &self.dictionary);
+        put_length_prefixed(out, &self.dictionary);
     }
 }

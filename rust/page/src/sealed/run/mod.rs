@@ -18,5 +18,5 @@ mod write;
 
 pub use column::PackedColumn;
 pub use edits::{RowChange, RunEdits};
-pub use head::{RunHead, RunLeaf, run_head_bytes};
+pub use head::{RunHeader, RunLeaf, run_header_bytes};
 pub use write::{plan_blocks, seal_block};

@@ -5,7 +5,7 @@ use std::borrow::Cow;
 
 use super::bits::{self, lane_bytes, packed_bytes};
 use super::column::{PackedColumn, ordinal};
-use super::head::{Coding, Fields, RunHead, StoredColumn, check_crc};
+use super::head::{Coding, Fields, RunHeader, StoredColumn, check_crc};
 use crate::bytes_at::bit_at;
 use crate::cell::Cell;
 use crate::crc::{crc32c, crc32c_append};
@@ -19,8 +19,8 @@ use crate::sealed::pack::{
 };
 use crate::sealed::{PackedArray, SealedHeader, SealedRef, frame, leaf_body};
 
-impl RunHead {
-    /// Verifies the CRC of a [chunk](RunHead::chunk) [7].
+impl RunHeader {
+    /// Verifies the CRC of a [chunk](RunHeader::chunk) [7].
     pub fn check_chunk(&self, column: usize, chunk: &[u8]) -> Result<(), PageError> {
         let what = "checksum of a column chunk";
         check_crc(
@@ -31,12 +31,12 @@ impl RunHead {
         )
     }
 
-    /// Decodes a column from a chunk that [was checked](RunHead::check_chunk).
+    /// Decodes a column from a chunk that [was checked](RunHeader::check_chunk).
     pub fn column(&self, column: usize, chunk: &[u8]) -> Result<PackedColumn, PageError> {
         let start = self.chunk(column).start;
         let slices = self.leaves.iter().enumerate().map(|(index, leaf)| {
-            let place = self.slice(column, index);
-            let bytes = chunk.get(place.start - start..place.end - start);
+            let byte_range = self.slice(column, index);
+            let bytes = chunk.get(byte_range.start - start..byte_range.end - start);
             (usize::from(leaf.rows), bytes.unwrap_or_default())
         });
         let rows = self.leaves.iter().map(|leaf| usize::from(leaf.rows)).sum();
@@ -45,7 +45,7 @@ impl RunHead {
         Ok(PackedColumn::new(entry, body, rows))
     }
 
-    /// Checks and decodes one leaf [7], given its [slice](RunHead::slice) of each column.
+    /// Checks and decodes one leaf [7], given its [slice](RunHeader::slice) of each column.
     pub fn leaf<'s>(
         &self,
         index: usize,
@@ -114,7 +114,7 @@ impl RunHead {
 struct Slice<'s> {
     rows: usize,
     /// The number of non-null rows. Only these are stored after the null bitmap.
-    present: usize,
+    non_null_rows: usize,
     nulls: &'s [u8],
     overflow: &'s [u8],
     numbers: &'s [u8],
@@ -126,18 +126,18 @@ impl<'s> Slice<'s> {
         let mut fields = Fields { bytes, at: 0 };
         let nulls = fields.take(packed_bytes(rows, column.has_nulls.into()))?;
         let null_rows: u32 = nulls.iter().map(|byte| byte.count_ones()).sum();
-        let present = rows.checked_sub(null_rows as usize)?;
+        let non_null_rows = rows.checked_sub(null_rows as usize)?;
         let slice = Slice {
             rows,
-            present,
+            non_null_rows,
             nulls,
-            overflow: fields.take(packed_bytes(present, column.has_overflow.into()))?,
-            numbers: fields.take(packed_bytes(present, column.bits))?,
+            overflow: fields.take(packed_bytes(non_null_rows, column.has_overflow.into()))?,
+            numbers: fields.take(packed_bytes(non_null_rows, column.bits))?,
             rest: &bytes[fields.at..],
         };
         let is_whole = match column.coding {
             Coding::Lengths => !slice.rest.is_empty(),
-            Coding::Wide => slice.rest.len() == 16 * present,
+            Coding::Wide => slice.rest.len() == 16 * non_null_rows,
             _ => slice.rest.is_empty(),
         };
         is_whole.then_some(slice)
@@ -210,15 +210,15 @@ impl Decoder<'_, '_> {
         Some(entry)
     }
 
-    fn present(&self) -> usize {
-        self.slices.iter().map(|slice| slice.present).sum()
+    fn non_null_rows(&self) -> usize {
+        self.slices.iter().map(|slice| slice.non_null_rows).sum()
     }
 
     /// Unpacks the bit-packed integer of each non-null row to whole bytes, and appends it.
     fn unpack(&self, out: &mut Vec<u8>) {
-        out.reserve_exact(self.present() * lane_bytes(self.column.bits));
+        out.reserve_exact(self.non_null_rows() * lane_bytes(self.column.bits));
         for slice in self.slices {
-            bits::unpack(slice.numbers, self.column.bits, slice.present, out);
+            bits::unpack(slice.numbers, self.column.bits, slice.non_null_rows, out);
         }
     }
 
@@ -231,7 +231,7 @@ impl Decoder<'_, '_> {
         let mut lanes = Vec::new();
         self.unpack(&mut lanes);
         match lane_bytes(self.column.bits) {
-            0 => vec![map(0); self.present()],
+            0 => vec![map(0); self.non_null_rows()],
             1 => widen::<1, T>(&lanes, map),
             2 => widen::<2, T>(&lanes, map),
             4 => widen::<4, T>(&lanes, map),
@@ -241,7 +241,10 @@ impl Decoder<'_, '_> {
 
     /// Whether each row is null; `None` if none is.
     fn nulls(&self) -> Option<Vec<bool>> {
-        let has_nulls = self.slices.iter().any(|slice| slice.present < slice.rows);
+        let has_nulls = self
+            .slices
+            .iter()
+            .any(|slice| slice.non_null_rows < slice.rows);
         let of = |slice: &Slice<'_>| {
             let flags = (0..slice.rows).map(|row| bit_at(slice.nulls, 0, row));
             flags.collect::<Vec<bool>>()
@@ -249,9 +252,9 @@ impl Decoder<'_, '_> {
         has_nulls.then(|| self.slices.iter().flat_map(of).collect())
     }
 
-    fn fixed<T: Ordinal>(&self, body: &mut Body, present: Vec<T>) -> Option<Entry> {
+    fn fixed<T: Ordinal>(&self, body: &mut Body, non_null_rows: Vec<T>) -> Option<Entry> {
         let nulls = self.nulls();
-        let mut ordinals = with_nulls(present, nulls.as_deref(), T::default())?;
+        let mut ordinals = with_nulls(non_null_rows, nulls.as_deref(), T::default())?;
         let (data_type, nulls) = (self.column.data_type, nulls.as_deref());
         Some(pack_ordinals(body, data_type, &mut ordinals, nulls, false))
     }
@@ -276,7 +279,7 @@ impl Decoder<'_, '_> {
         let (bytes, mut values) = (&self.column.dictionary[..], Vec::new());
         let mut fields = Fields { bytes, at: 0 };
         while fields.at < bytes.len() {
-            values.push(fields.sized()?);
+            values.push(fields.length_prefixed()?);
         }
         let mut codes = self.codes(values.len())?;
         // A sealed dictionary must hold only values that occur, so drop the others.
@@ -305,7 +308,7 @@ impl Decoder<'_, '_> {
         let lens = self.numbers(|len| len.min(u32::MAX.into()) as usize);
         let (mut rest, mut texts) = (&lens[..], Vec::new());
         for slice in self.slices {
-            let own = rest.split_off(..slice.present)?;
+            let own = rest.split_off(..slice.non_null_rows)?;
             let bytes = Some(own.iter().sum()).filter(|bytes| *bytes <= page_bytes)?;
             let text = frame::decompress(slice.rest[0], &slice.rest[1..], bytes)?;
             texts.push((text, own));
@@ -327,14 +330,14 @@ impl Decoder<'_, '_> {
 }
 
 /// Expands the non-null values to one per row, with `filler` for the nulls.
-fn with_nulls<T: Copy>(present: Vec<T>, nulls: Option<&[bool]>, filler: T) -> Option<Vec<T>> {
+fn with_nulls<T: Copy>(non_null_rows: Vec<T>, nulls: Option<&[bool]>, filler: T) -> Option<Vec<T>> {
     let Some(nulls) = nulls else {
-        return Some(present);
+        return Some(non_null_rows);
     };
-    let mut present = present.into_iter();
+    let mut non_null_rows = non_null_rows.into_iter();
     let value = |is_null: &bool| match is_null {
         true => Some(filler),
-        false => present.next(),
+        false => non_null_rows.next(),
     };
     nulls.iter().map(value).collect()
 }

@@ -3,7 +3,7 @@
 use std::ops::Range;
 
 use super::bits::{self, bits_for};
-use super::head::{CAPACITY_MAX, Coding, RunHead, RunLeaf, StoredColumn, put_sized};
+use super::head::{CAPACITY_MAX, Coding, RunHeader, RunLeaf, StoredColumn, put_length_prefixed};
 use crate::bytes_at::{array_at, bit_at};
 use crate::cell::Cell;
 use crate::crc::{crc32c, crc32c_append};
@@ -60,8 +60,8 @@ pub fn plan_blocks(pages: &[Page], geometry: &Geometry) -> Vec<Vec<usize>> {
                 && run.rows < ROWS_TARGET
                 && run.capacity + leaf.capacity() <= CAPACITY_MAX
         };
-        let place = open.iter().rposition(takes).unwrap_or(open.len());
-        if place == open.len() {
+        let position = open.iter().rposition(takes).unwrap_or(open.len());
+        if position == open.len() {
             open.push(OpenRun {
                 block: blocks.len(),
                 columns,
@@ -70,7 +70,7 @@ pub fn plan_blocks(pages: &[Page], geometry: &Geometry) -> Vec<Vec<usize>> {
             });
             blocks.push(Vec::new());
         }
-        let run = &mut open[place];
+        let run = &mut open[position];
         run.rows += leaf.len();
         run.capacity += leaf.capacity();
         blocks[run.block].push(index);
@@ -106,7 +106,7 @@ pub fn seal_block(pages: &[Page], block: &[usize]) -> Vec<u8> {
         capacity: source.leaf.capacity() as u16,
         crc: 0,
     };
-    let mut head = RunHead {
+    let mut head = RunHeader {
         object: first.object(),
         page_bytes: first.bytes().len(),
         layout: leaves[0].leaf.layout(),
@@ -293,7 +293,7 @@ impl Encoder<'_, '_> {
             self.column.coding = Coding::VarCodes;
             self.column.zone = var_zone(codes.values.iter().map(|value| Cell::Var(value.bytes)));
             for value in &codes.values {
-                put_sized(&mut self.column.dictionary, value.bytes);
+                put_length_prefixed(&mut self.column.dictionary, value.bytes);
             }
             return self.codes(&ends, &codes.rows, codes.values.len());
         }

@@ -346,7 +346,7 @@ impl Core {
             },
             interrupt,
         )?;
-        self.instance.install_numbers(branch, table, range);
+        self.instance.install_reserved_range(branch, table, range);
         Ok(())
     }
 

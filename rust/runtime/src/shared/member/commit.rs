@@ -271,7 +271,7 @@ impl Core {
             let is_overdue = progress.lock_timeout.is_some_and(|limit| waited >= limit);
             drop(progress);
             if is_overdue {
-                self.leave_lock(&wait, waited);
+                self.cancel_lock_wait(&wait, waited);
             }
         }
     }

@@ -375,7 +375,7 @@ impl Member {
         self.check_open()?;
         match stop {
             Stop::NeedPage { page, at } => self.core.fetch(page, at, interrupt),
-            Stop::NeedNumbers {
+            Stop::NeedAutoValues {
                 table,
                 least,
                 count,
@@ -389,7 +389,7 @@ impl Member {
                 Err(Error::corrupt("a member's engine acted as the owner"))
             }
             Stop::Failed(error) => {
-                self.wait_durable(error.rests_on(), interrupt)?;
+                self.wait_durable(error.depends_on_lsn(), interrupt)?;
                 Err(error.into())
             }
         }

@@ -1,6 +1,6 @@
 //! Returns a member's reserved auto-increment values to the owner, and asks which value comes next.
 
-use aurora_engine::UnusedNumbers;
+use aurora_engine::UnusedAutoValues;
 use aurora_page::{Lsn, ObjectId};
 
 use crate::cluster::sequences::sequence_call_deadline;
@@ -9,11 +9,11 @@ use crate::shared::member::Member;
 use crate::shared::message::Call;
 
 impl Member {
-    /// Returns unused auto-increment values to the owner, which runs [`crate::Cluster::take_back_numbers`].
+    /// Returns unused auto-increment values to the owner, which runs [`crate::Cluster::reclaim_unused_auto_values`].
     ///
     /// # Errors
     /// An error from the owner, or [`Error::Interrupted`] if the owner does not answer in time.
-    pub fn take_back_numbers(&self, unused: &UnusedNumbers) -> Result<Lsn, Error> {
+    pub fn reclaim_unused_auto_values(&self, unused: &UnusedAutoValues) -> Result<Lsn, Error> {
         let call = Call::ReclaimAutoValues(unused.clone());
         self.core.ask(&call, &sequence_call_deadline())
     }
@@ -21,8 +21,8 @@ impl Member {
     /// Releases the member's unused auto-increment values to the owner. If that fails, the next writer skips them.
     pub(super) fn return_unused_auto_values(&self) {
         let is_late = sequence_call_deadline();
-        if let Some(unused) = self.core.instance.give_up_numbers()
-            && let Ok(lsn) = self.take_back_numbers(&unused)
+        if let Some(unused) = self.core.instance.release_reserved_ranges()
+            && let Ok(lsn) = self.reclaim_unused_auto_values(&unused)
         {
             let _ = self.wait_durable(lsn, &is_late);
         }
@@ -33,7 +33,11 @@ impl Member {
     ///
     /// # Errors
     /// As [`Member::run`].
-    pub fn peek_number(&self, table: ObjectId, interrupt: &dyn Fn() -> bool) -> Result<i64, Error> {
+    pub fn peek_auto_value(
+        &self,
+        table: ObjectId,
+        interrupt: &dyn Fn() -> bool,
+    ) -> Result<i64, Error> {
         let (core, is_late) = (&self.core, sequence_call_deadline());
         let is_known_locally =
             core.instance.reserved_range(table).is_some() || core.own_cluster().is_some();
@@ -41,6 +45,8 @@ impl Member {
         if asks && let Ok(next) = core.ask(&Call::PeekNumber(table), &|| is_late() || interrupt()) {
             return Ok(next);
         }
-        self.run(interrupt, |engine| engine.peek_number_beside(table, None))
+        self.run(interrupt, |engine| {
+            engine.peek_auto_value_with_range(table, None)
+        })
     }
 }

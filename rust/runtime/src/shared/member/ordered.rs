@@ -3,7 +3,7 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-use aurora_engine::{Attempt, LeafPlace, LeafWalk, OverflowReader, Prefetch, Stop};
+use aurora_engine::{Attempt, LeafInRange, LeafWalk, OverflowReader, Prefetch, Stop};
 use aurora_page::{Lsn, OverflowRef, PageId};
 use aurora_scan::Job;
 
@@ -72,8 +72,8 @@ impl MemberHead {
 impl Leaves for MemberHead {
     fn get(
         &self,
-        place: LeafPlace,
-        next: &VecDeque<LeafPlace>,
+        place: LeafInRange,
+        next: &VecDeque<LeafInRange>,
         last: &mut Option<LastExtent>,
         is_cancelled: Interrupt<'_>,
     ) -> Result<LoadedLeaf, Error> {
@@ -98,7 +98,7 @@ impl Leaves for MemberHead {
         }
         let mut reader = OverflowReader::new(reference, self.at);
         self.read(is_cancelled, || {
-            self.core.instance.read_overflow_on(&mut reader)
+            self.core.instance.resume_overflow_read(&mut reader)
         })
     }
 }

@@ -134,7 +134,7 @@ impl Member {
                 .register(wait.txn, Waiter::Thread(parker.clone()));
             let left = limit.map(|limit| limit.saturating_sub(begun.elapsed()));
             if left == Some(Duration::ZERO) {
-                self.leave_lock(wait, begun.elapsed());
+                self.cancel_lock_wait(wait, begun.elapsed());
             }
             let poll = core.lock_waiters.poll_interval();
             let pause = left
@@ -171,8 +171,8 @@ impl Member {
     }
 
     /// Asks the owner to time out a lock wait that has lasted for `waited`. The wait ends when the owner replies.
-    pub fn leave_lock(&self, wait: &LockWait, waited: Duration) {
-        self.core.leave_lock(wait, waited);
+    pub fn cancel_lock_wait(&self, wait: &LockWait, waited: Duration) {
+        self.core.cancel_lock_wait(wait, waited);
     }
 
     /// Abandons a lock wait without waiting for the owner's reply.
@@ -224,7 +224,7 @@ impl Core {
         })
     }
 
-    pub(super) fn leave_lock(&self, wait: &LockWait, waited: Duration) {
+    pub(super) fn cancel_lock_wait(&self, wait: &LockWait, waited: Duration) {
         if let Some(remote) = self.instance.remote_locks() {
             remote.time_out(wait, u64::try_from(waited.as_millis()).unwrap_or(u64::MAX));
         }

@@ -216,11 +216,12 @@ impl Server {
                     .numbers(table, (least, count))
                     .and_then(|range| Bytes::of(&range)),
                 Call::ReclaimAutoValues(unused) => {
-                    (self.cluster.take_back_numbers(&unused)).and_then(|lsn| Bytes::of(&lsn))
+                    (self.cluster.reclaim_unused_auto_values(&unused))
+                        .and_then(|lsn| Bytes::of(&lsn))
                 }
-                Call::PeekNumber(table) => {
-                    self.peek_number(table).and_then(|next| Bytes::of(&next))
-                }
+                Call::PeekNumber(table) => self
+                    .peek_auto_value(table)
+                    .and_then(|next| Bytes::of(&next)),
                 Call::Map => {
                     let parts = self.cluster.parts();
                     Bytes::of(
@@ -280,10 +281,10 @@ impl Server {
         }
     }
 
-    fn peek_number(&self, table: ObjectId) -> Result<i64, Error> {
+    fn peek_auto_value(&self, table: ObjectId) -> Result<i64, Error> {
         let own = self.own_engine.get().and_then(Weak::upgrade);
         self.cluster.run(&|| self.is_overdue(), |engine| {
-            engine.peek_number_beside(
+            engine.peek_auto_value_with_range(
                 table,
                 own.as_ref().and_then(|own| own.reserved_range(table)),
             )

@@ -10,7 +10,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Instant;
 
-use aurora_engine::LeafPlace;
+use aurora_engine::LeafInRange;
 use aurora_page::{KeyBuf, Lsn, ObjectId, PageId};
 use aurora_scan::{Job, Partial, WireBatch};
 use serde::Serialize;
@@ -169,7 +169,7 @@ impl OpenRows {
         leaves: &[(PageId, bool)],
         is_cancelled: Interrupt<'_>,
     ) -> Result<LeafRows, ScanFault> {
-        let place = |&(page, is_cut): &(PageId, bool)| LeafPlace { page, is_cut };
+        let place = |&(page, is_cut): &(PageId, bool)| LeafInRange { page, is_cut };
         let mut next = Some(Part::new(leaves.iter().map(place).collect()));
         let (mut rows, mut unread) = (RowsResult::default(), 0);
         while let Some(part) = next {

@@ -135,8 +135,8 @@ impl MySqlTable {
         ])
     }
 
-    /// The statement that creates it, without its database. `next_number` is that of its auto-increment column.
-    pub fn create_table(&self, name: &FullName, next_number: Option<i64>) -> String {
+    /// The statement that creates it, without its database. `next_auto_value` is that of its auto-increment column.
+    pub fn create_table(&self, name: &FullName, next_auto_value: Option<i64>) -> String {
         let (collation, charset) = (self.collation, self.collation.charset());
         let foreign_keys = self.foreign_keys.iter();
         let lines: Vec<String> = (self.columns.iter().map(|of| of.definition(collation)))
@@ -147,7 +147,7 @@ impl MySqlTable {
         let is_numbered = self.columns.iter().any(|column| column.is_auto);
         let options = joined([
             Some("ENGINE=InnoDB".to_owned()),
-            next_number
+            next_auto_value
                 .filter(|next| is_numbered && *next > 1)
                 .map(|next| format!("AUTO_INCREMENT={next}")),
             Some(format!("DEFAULT CHARSET={}", charset.name())),

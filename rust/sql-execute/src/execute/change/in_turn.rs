@@ -7,7 +7,7 @@ use super::{Changer, FOR_UPDATE, append};
 use crate::catalog::SqlTable;
 use crate::error::OrSql;
 use crate::execute::change::read_locks::{Pass, ReadLocks};
-use crate::execute::change::write::{Write, apply_all, number_row, stored_value};
+use crate::execute::change::write::{Write, apply_all, assign_auto_increment, stored_value};
 use crate::execute::env::Env;
 use crate::execute::lock::{MAX_REREADS, lock_row};
 use crate::execute::operator::Node;
@@ -229,7 +229,7 @@ fn new_row<'p>(
         );
     }
     let is_generated = auto.is_some_and(|auto| row[auto].is_null());
-    number_row(env, table, &mut row)?;
+    assign_auto_increment(env, table, &mut row)?;
     table.table().generate(&mut row).or_sql()?;
     Ok((row, is_generated))
 }
@@ -303,7 +303,7 @@ impl<'p> Changer<'p> {
         {
             let mut row = vec![Value::Null; table.columns.len()];
             row[auto] = id.clone();
-            number_row(env, table, &mut row)?;
+            assign_auto_increment(env, table, &mut row)?;
         }
         for (position, column) in table.columns.iter().enumerate() {
             if column.sets_on_update() && !assigns(0, position) {

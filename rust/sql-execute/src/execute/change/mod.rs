@@ -12,14 +12,14 @@ pub(super) mod write;
 pub(super) mod writer_context;
 
 use aurora_datum::{Datum, Error, Field, Result, SqlState};
-use aurora_engine::{LockMode, LockWaiting};
+use aurora_engine::{LockMode, LockWaitPolicy};
 use aurora_page::{KeyBuf, Lsn, Value};
 use rustc_hash::FxHashSet;
 
 pub(super) use compound::{Compound, is_compound, run_compound};
 
 use super::change::write::{
-    Write, apply_all, check_row, number_row, stored_value, with_failing_row,
+    Write, apply_all, assign_auto_increment, check_row, stored_value, with_failing_row,
 };
 use super::env::{Env, Run};
 use super::lock::{key_in_slots, lock_row, lock_seen_row, still_passes};
@@ -32,7 +32,7 @@ use crate::plan::{
     Change, ChangeKind, ConflictAction, Expr, OnConflict, Plan, Slot, Target, UniqueKey,
 };
 
-const FOR_UPDATE: (LockMode, LockWaiting) = (LockMode::Exclusive, LockWaiting::Wait);
+const FOR_UPDATE: (LockMode, LockWaitPolicy) = (LockMode::Exclusive, LockWaitPolicy::Wait);
 
 /// A member of a shared cluster asks for this many row locks at a time.
 const LOCKS_AHEAD: usize = 1024;
@@ -85,7 +85,7 @@ pub(super) fn run<'p>(env: &mut Env<'_, 'p>, change: &'p Change) -> Result<(u64,
                 });
             }
             if is_numbered {
-                number_row(env, table, &mut row)?;
+                assign_auto_increment(env, table, &mut row)?;
             }
             Ok(row)
         })?;
@@ -493,7 +493,7 @@ impl<'p> Changer<'p> {
         let generated = values.iter().position(Option::is_none);
         if checked.is_ok() || generated.is_some() {
             row.resize(values.len(), Value::Null);
-            number_row(env, self.table, &mut row)?;
+            assign_auto_increment(env, self.table, &mut row)?;
         }
         if let Some(position) = generated {
             new[position] = self.table.columns[position].to_datum(row[position].as_ref())?;

@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use aurora_datum::Result;
-use aurora_engine::{Attempt, LockMode, LockWaiting, RowView, Snapshot, Table};
+use aurora_engine::{Attempt, LockMode, LockWaitPolicy, RowView, Snapshot, Table};
 use aurora_page::{KeyBuf, ObjectId};
 use parking_lot::Mutex;
 
@@ -164,7 +164,7 @@ impl Pass {
         let (tables, mut has_changed) = (std::mem::take(&mut locks.0.lock().tables), false);
         for (table, keys) in &tables {
             let Some(keys) = keys.as_ref().filter(|_| self.rereads < MAX_REREADS) else {
-                let (mode, waiting) = (LockMode::Share, LockWaiting::Wait);
+                let (mode, waiting) = (LockMode::Share, LockWaitPolicy::Wait);
                 env.step(|engine, txn| engine.lock_table(txn, &table.name, mode, waiting))?;
                 locks.0.lock().locked_tables.push(table.id);
                 has_changed |= self.has_moved(env)?;

@@ -93,7 +93,11 @@ fn with_generated(table: &SqlTable, row: &[Datum]) -> Option<Vec<Datum>> {
 }
 
 /// Fills in a null in the auto-increment column, or moves the sequence past its value.
-pub(crate) fn number_row(env: &Env<'_, '_>, table: &SqlTable, row: &mut [Value]) -> Result<()> {
+pub(crate) fn assign_auto_increment(
+    env: &Env<'_, '_>,
+    table: &SqlTable,
+    row: &mut [Value],
+) -> Result<()> {
     let Some(auto) = table.table().auto.map(usize::from) else {
         return Ok(());
     };
@@ -104,7 +108,9 @@ pub(crate) fn number_row(env: &Env<'_, '_>, table: &SqlTable, row: &mut [Value])
         .now_us();
     let counted = u64::from(env.run.settings.bulk_numbers);
     let earlier = env.numbered.replace(env.numbered.get() + counted);
-    env.step(|engine, _| engine.number_later_row(table.table(), row, earlier, now_us))?;
+    env.step(|engine, _| {
+        engine.assign_auto_increment_in_batch(table.table(), row, earlier, now_us)
+    })?;
     if let (true, Value::Int(number)) = (is_asked, &row[auto]) {
         env.run
             .settings
@@ -229,7 +235,7 @@ pub(crate) fn apply_all(env: &mut Env<'_, '_>, table: &SqlTable, writes: Vec<Wri
         }
     }
     delete_all(env, table, &mut deleted)?;
-    if table.table().is_followed() {
+    if table.table().has_indexes_or_constraints() {
         check_constraints(env)?;
     }
     Ok(())

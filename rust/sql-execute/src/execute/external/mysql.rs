@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use aurora_datum::{Datum, Error, Result, SqlState};
-use aurora_engine::{LockMode, LockWaiting};
+use aurora_engine::{LockMode, LockWaitPolicy};
 
 use super::call::{Scalar, integer, optional, text};
 use super::session::{connection_id, session, sleep};
@@ -88,8 +88,8 @@ fn lock_name(given: &Datum) -> Result<String> {
 fn take_lock(env: &Env<'_, '_>, name: String, seconds: f64) -> Result<bool> {
     let limit = Duration::try_from_secs_f64(seconds).ok();
     let waiting = match limit {
-        Some(Duration::ZERO) => LockWaiting::NoWait,
-        _ => LockWaiting::Wait,
+        Some(Duration::ZERO) => LockWaitPolicy::NoWait,
+        _ => LockWaitPolicy::Wait,
     };
     let waiter = Timed {
         lock_timeout: limit.filter(|limit| limit.as_secs() < u32::MAX.into()),

@@ -174,8 +174,8 @@ fn mysql_rows(
         database: given(0).map(call::text),
         name: given(1).map(call::text),
         among,
-        next_number: &|table| {
-            txn.step(waiter, |engine, _| engine.peek_number(table))
+        next_auto_value: &|table| {
+            txn.step(waiter, |engine, _| engine.peek_auto_value(table))
                 .or_sql()
         },
     };

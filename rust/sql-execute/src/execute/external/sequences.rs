@@ -163,7 +163,7 @@ fn find(
             env.step(|engine, txn| engine.hold_table(txn, &counter.table))?;
         }
         if !found.1.is_draft()
-            && env.step(|engine, _| engine.head_table(&found.1))?.id != found.1.id
+            && env.step(|engine, _| engine.latest_definition(&found.1))?.id != found.1.id
         {
             found = newest(env, oid)?;
         }
@@ -187,11 +187,11 @@ fn restart(env: &Env<'_, '_>, table: &Table, next: i64, is_called: bool) -> Resu
 }
 
 /// The next number of a counter. With a CACHE, a session takes that many at a time.
-fn next_number(env: &Env<'_, '_>, sequence: Sequence, table: &Table) -> Result<Option<i64>> {
+fn next_auto_value(env: &Env<'_, '_>, sequence: Sequence, table: &Table) -> Result<Option<i64>> {
     let cluster = env.run.transaction()?.database().cluster().or_sql()?;
     let now_us = cluster.now_us();
     let take =
-        || env.step(|engine, _| engine.next_number(table, sequence.reserved_at_once(), now_us));
+        || env.step(|engine, _| engine.next_auto_value(table, sequence.reserved_at_once(), now_us));
     let Some(session) = env
         .run
         .settings
@@ -213,7 +213,7 @@ fn next_number(env: &Env<'_, '_>, sequence: Sequence, table: &Table) -> Result<O
     let mut wanted = value.map_or(0, |value| sequence.cached_after(value));
     while wanted > 0 {
         env.check_interrupt()?;
-        let run = env.step(|engine, _| engine.next_numbers(table, wanted, now_us))?;
+        let run = env.step(|engine, _| engine.next_auto_values(table, wanted, now_us))?;
         if run.is_empty() {
             break;
         }
@@ -230,7 +230,7 @@ fn next_number(env: &Env<'_, '_>, sequence: Sequence, table: &Table) -> Result<O
 
 fn next_value(env: &mut Env<'_, '_>, a: &[Datum]) -> Result<Datum> {
     let (sequence, table) = find(env, &a[0], Privileges::USAGE | Privileges::UPDATE)?;
-    let number = next_number(env, sequence, &table)?;
+    let number = next_auto_value(env, sequence, &table)?;
     let Some(value) = number.and_then(|number| sequence.value_of(number)) else {
         // Further calls must not count on into another region.
         restart(env, &table, number.unwrap_or(i64::MAX), true)?;

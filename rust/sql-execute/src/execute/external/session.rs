@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 use aurora_datum::{Datum, Result, SqlState};
 use aurora_engine::LockMode::{self, Exclusive, Share};
-use aurora_engine::LockWaiting::{self, NoWait, Wait};
+use aurora_engine::LockWaitPolicy::{self, NoWait, Wait};
 use aurora_session::{Awaited, Engine, Waiter, Waiting};
 
 use super::call::{Scalar, Set, flag, integer, text};
@@ -260,7 +260,7 @@ fn name_of(env: &Env<'_, '_>, key: &[Datum]) -> String {
     )
 }
 
-fn lock_result(env: &Env<'_, '_>, taken: Result<bool>, waiting: LockWaiting) -> Result<Datum> {
+fn lock_result(env: &Env<'_, '_>, taken: Result<bool>, waiting: LockWaitPolicy) -> Result<Datum> {
     let is_taken = taken.map_err(|error| env.waiter.explain(error))?;
     Ok(if waiting == Wait {
         Datum::text("")
@@ -269,7 +269,7 @@ fn lock_result(env: &Env<'_, '_>, taken: Result<bool>, waiting: LockWaiting) -> 
     })
 }
 
-fn lock(env: &Env<'_, '_>, key: &[Datum], how: (LockMode, LockWaiting)) -> Result<Datum> {
+fn lock(env: &Env<'_, '_>, key: &[Datum], how: (LockMode, LockWaitPolicy)) -> Result<Datum> {
     let mut locks = session(env, "this advisory lock")?.advisory_locks.lock();
     lock_result(
         env,
@@ -281,7 +281,7 @@ fn lock(env: &Env<'_, '_>, key: &[Datum], how: (LockMode, LockWaiting)) -> Resul
 fn lock_in_transaction(
     env: &Env<'_, '_>,
     key: &[Datum],
-    how: (LockMode, LockWaiting),
+    how: (LockMode, LockWaitPolicy),
 ) -> Result<Datum> {
     let session = env.run.settings.session.clone().unwrap_or_default();
     let taken = session.advisory_locks.lock().lock_in(

@@ -34,7 +34,7 @@ pub type Compute<'c, 'e> = dyn FnMut(&'e Expr) -> Result<Datum> + 'c;
 type Keys = SmallVec<[KeyBuf; 1]>;
 
 impl Interval {
-    fn beginning_with(prefix: KeyBuf) -> Interval {
+    fn with_expected_rows(prefix: KeyBuf) -> Interval {
         Interval {
             high: prefix_end(&prefix),
             low: prefix,
@@ -128,7 +128,7 @@ pub(crate) fn group_of(
     for (place, key) in tree.tree.schema.key()[..part.place].iter().enumerate() {
         tree.encode(place, entry.value(key.column.into())?, &mut prefix);
     }
-    Ok(Interval::beginning_with(prefix))
+    Ok(Interval::with_expected_rows(prefix))
 }
 
 /// Cuts a group where the value of its reordered part changes. The pieces are in the order of a forward scan.
@@ -233,7 +233,7 @@ impl<'t> Tree<'t> {
         let mut prefixes: Keys = smallvec![KeyBuf::new()];
         for (place, point) in range.points.iter().enumerate() {
             let Some(mut values) = unless_invalid(self.values(place, point, compute))? else {
-                all.extend(prefixes.into_iter().map(Interval::beginning_with));
+                all.extend(prefixes.into_iter().map(Interval::with_expected_rows));
                 return Ok(());
             };
             for (_, filter) in range.filters.iter().filter(|(own, _)| *own == place) {
@@ -245,7 +245,7 @@ impl<'t> Tree<'t> {
                     .iter_mut()
                     .for_each(|key| key.extend_from_slice(only)),
                 (_, count @ 2..) if count * values.len() > COMBINATIONS_MAX => {
-                    all.extend(prefixes.into_iter().map(Interval::beginning_with));
+                    all.extend(prefixes.into_iter().map(Interval::with_expected_rows));
                     return Ok(());
                 }
                 _ => {
@@ -264,7 +264,7 @@ impl<'t> Tree<'t> {
         let is_key = self.search.index.is_none() && place == self.tree.schema.key().len();
         // A key that is too long to encode was too long to store.
         for prefix in prefixes.iter().filter(|key| key.len() <= KEY_BYTES_MAX) {
-            let mut interval = Interval::beginning_with(prefix.clone());
+            let mut interval = Interval::with_expected_rows(prefix.clone());
             let narrow = |limit: &Limit| limit.after(prefix).map(|to| interval.narrow(to));
             if limits.iter().try_for_each(narrow).is_some() && !interval.is_empty() {
                 all.push(Interval { is_key, ..interval });
@@ -411,7 +411,7 @@ struct Limit(Comparison, KeyBuf);
 impl Limit {
     /// `None` if no key can meet it.
     fn after(&self, prefix: &[u8]) -> Option<Interval> {
-        let Interval { low, high, is_key } = Interval::beginning_with(joined(prefix, &self.1));
+        let Interval { low, high, is_key } = Interval::with_expected_rows(joined(prefix, &self.1));
         let (low, high) = match self.0 {
             Comparison::Eq => (low, high),
             Comparison::Ne => (KeyBuf::new(), None),

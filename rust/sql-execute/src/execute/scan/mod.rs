@@ -384,7 +384,7 @@ impl Reader {
                     (None, Some(index)) => {
                         let rows = engine.index_range(txn, table, index, range())?;
                         let first = scan.reads_first.unwrap_or(usize::MAX);
-                        RangeCursor::Index(Box::new(rows.beginning_with(first)))
+                        RangeCursor::Index(Box::new(rows.with_expected_rows(first)))
                     }
                 };
                 self.intervals.pop();

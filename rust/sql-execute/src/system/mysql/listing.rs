@@ -28,7 +28,7 @@ pub struct Listing<'a> {
     /// The only families that matter, and the names that have led to them.
     pub among: Option<(&'a [Arc<Family>], &'a Sought)>,
     /// Gives the next value of a table's auto-increment column.
-    pub next_number: &'a dyn Fn(&Table) -> Result<i64>,
+    pub next_auto_value: &'a dyn Fn(&Table) -> Result<i64>,
 }
 
 /// A table or a view.
@@ -278,7 +278,9 @@ impl Listing<'_> {
         let numbered = of
             .table()
             .filter(|_| of.shape.columns.iter().any(|column| column.is_auto));
-        numbered.map(|table| (self.next_number)(table)).transpose()
+        numbered
+            .map(|table| (self.next_auto_value)(table))
+            .transpose()
     }
 
     pub(super) fn owner_name(&self, object: &Object) -> &str {

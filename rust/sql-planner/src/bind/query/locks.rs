@@ -4,7 +4,7 @@ use std::ops::Range;
 use std::rc::Rc;
 
 use aurora_datum::{Result, SqlState};
-use aurora_engine::{LockMode, LockWaiting};
+use aurora_engine::{LockMode, LockWaitPolicy};
 use sqlparser::ast;
 
 use crate::bind::flat::Flat;
@@ -34,15 +34,15 @@ impl Derived {
 }
 
 /// Of several clauses for one table, the strongest counts.
-fn strongest(clauses: &[&ast::LockClause]) -> (LockMode, LockWaiting) {
+fn strongest(clauses: &[&ast::LockClause]) -> (LockMode, LockWaitPolicy) {
     let has = |option| clauses.iter().any(|clause| clause.nonblock == Some(option));
     let is_exclusive = clauses
         .iter()
         .any(|clause| clause.lock_type == ast::LockType::Update);
     let waiting = match (has(ast::NonBlock::Nowait), has(ast::NonBlock::SkipLocked)) {
-        (true, _) => LockWaiting::NoWait,
-        (_, true) => LockWaiting::Skip,
-        _ => LockWaiting::Wait,
+        (true, _) => LockWaitPolicy::NoWait,
+        (_, true) => LockWaitPolicy::Skip,
+        _ => LockWaitPolicy::Wait,
     };
     (
         if is_exclusive {

@@ -10,7 +10,7 @@ mod rows;
 use std::io::{self, BufRead};
 
 use aurora_datum::{Field, Result, SqlState};
-use aurora_engine::{LockMode, LockWaiting, Txn};
+use aurora_engine::{LockMode, LockWaitPolicy, Txn};
 use aurora_session::{Engine, Waiter};
 use sqlparser::ast::{self, CopySource};
 
@@ -116,7 +116,7 @@ impl Ddl<'_> {
                 // A client sends its rows only once, so nobody may replace the table meanwhile, not even another COPY.
                 let name = self.table_name(name)?;
                 let hold = |engine: &Engine, txn: &mut Txn| {
-                    engine.lock_table(txn, &name, LockMode::Write, LockWaiting::Wait)
+                    engine.lock_table(txn, &name, LockMode::Write, LockWaitPolicy::Wait)
                 };
                 if self.settings.bulk_copy {
                     self.txn.step(self.waiter, hold).or_sql()?;

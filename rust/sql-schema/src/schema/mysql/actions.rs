@@ -117,7 +117,7 @@ impl Ddl<'_> {
             Action::SetComment(comment) => design.comment.clone_from(comment),
             Action::SetRowFormat(format) => design.row_format.clone_from(format),
             Action::SetNextNumber(next) => {
-                design.next_number = Some(i64::try_from(*next).unwrap_or(i64::MAX));
+                design.next_auto_value = Some(i64::try_from(*next).unwrap_or(i64::MAX));
             }
             // The caller renames the table after its other changes.
             Action::Rename(_) => {}

@@ -1,7 +1,7 @@
 //! Makes the engine's table match a design. A change rewrites the rows only if it must.
 
 use aurora_datum::{Error, Result, SqlState};
-use aurora_engine::{Alter, NewRule, SchemaChange, Table, TableSpec};
+use aurora_engine::{Alter, NewConstraint, SchemaChange, Table, TableSpec};
 use aurora_page::{KeyPart, Schema};
 
 use super::columns::Column;
@@ -121,7 +121,7 @@ impl Ddl<'_> {
         let table = self.edit().new_table(&stored, spec).or_sql()?;
         let is_numbered = design.columns.iter().any(Column::is_auto);
         table
-            .start_numbers(design.next_number.filter(|_| is_numbered).unwrap_or(1))
+            .start_numbers(design.next_auto_value.filter(|_| is_numbered).unwrap_or(1))
             .or_sql()?;
         table.finish().or_sql()?;
         self.adopt_children(&stored)
@@ -143,7 +143,7 @@ impl Ddl<'_> {
         self.check_dependents(&design, &old)?;
         self.check_logged_change(&design, &old)?;
         let start = design
-            .next_number
+            .next_auto_value
             .filter(|_| design.columns.iter().any(Column::is_auto));
         let changed = self.change_rows(design, members, start);
         changed.map_err(|error| match error.state() {
@@ -152,16 +152,16 @@ impl Ddl<'_> {
         })
     }
 
-    fn next_number(&self, table: &SqlTable) -> Result<i64> {
-        let next = self
-            .txn
-            .step(self.waiter, |engine, _| engine.peek_number(table.table()));
+    fn next_auto_value(&self, table: &SqlTable) -> Result<i64> {
+        let next = self.txn.step(self.waiter, |engine, _| {
+            engine.peek_auto_value(table.table())
+        });
         next.or_sql()
     }
 
     fn change_rows(&self, mut design: Design, members: Members, start: Option<i64>) -> Result<()> {
         let old = self.table(&design.name.stored())?;
-        let next = self.next_number(&old)?;
+        let next = self.next_auto_value(&old)?;
         // A rewrite finds the greatest number in use, below which the counter must not go.
         let lowers = start.is_some_and(|start| start < next);
         let mut alteration = Alteration {
@@ -173,7 +173,7 @@ impl Ddl<'_> {
         }
         alteration.add_members(members)?;
         let restart = |start| match self.logged().is_some() {
-            true => self.mirror_number(old.table(), start),
+            true => self.mirror_counter_value(old.table(), start),
             false => (self
                 .db()
                 .restart_numbers(self.waiter, old.table().id, start))
@@ -257,7 +257,7 @@ impl Ddl<'_> {
                         let fault = "continues a counter that the log does not tell; follow from a newer dump";
                         return Err(unrepeatable(column.name(), fault));
                     }
-                    None => self.next_number(old)?,
+                    None => self.next_auto_value(old)?,
                 };
                 self.numbers_for(old, column, first)
             }
@@ -364,10 +364,10 @@ impl Alteration<'_> {
         let checks = wanted.checks.into_iter().filter(|of| is_new(&of.name));
         let keys = wanted.references.into_iter().filter(|of| is_new(&of.name));
         for rule in checks
-            .map(NewRule::Check)
-            .chain(keys.map(NewRule::Reference))
+            .map(NewConstraint::Check)
+            .chain(keys.map(NewConstraint::Reference))
         {
-            self.apply(SchemaChange::AddRule(rule))?;
+            self.apply(SchemaChange::AddConstraint(rule))?;
         }
         self.reload()?;
         let old = self.table.table().definition.annotations.clone();

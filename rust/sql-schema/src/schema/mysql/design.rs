@@ -27,7 +27,7 @@ pub(super) struct Design {
     pub collation: Collation,
     pub row_format: Option<String>,
     pub comment: String,
-    pub next_number: Option<i64>,
+    pub next_auto_value: Option<i64>,
     /// The id of the next new column.
     pub next_id: u32,
 }
@@ -43,7 +43,7 @@ impl Design {
             collation,
             row_format: None,
             comment: String::new(),
-            next_number: None,
+            next_auto_value: None,
             next_id: 0,
         }
     }

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use aurora_datum::{Result, SqlState, Type};
-use aurora_engine::{NewRule, ReferenceSpec, Table, TableSpec};
+use aurora_engine::{NewConstraint, ReferenceSpec, Table, TableSpec};
 use aurora_session::Waiter;
 
 use super::renumber::Renumbering;
@@ -232,12 +232,17 @@ impl Ddl<'_> {
                 let (name, mut spec) = (stored(&old.name), TableSpec::of(old));
                 numbers.spec(&mut spec);
                 let keys = spec.references.into_iter().map(|key| {
-                    NewRule::Reference(ReferenceSpec {
+                    NewConstraint::Reference(ReferenceSpec {
                         parent: stored(&key.parent),
                         ..key
                     })
                 });
-                for rule in spec.checks.into_iter().map(NewRule::Check).chain(keys) {
+                for rule in spec
+                    .checks
+                    .into_iter()
+                    .map(NewConstraint::Check)
+                    .chain(keys)
+                {
                     self.edit()
                         .add_unchecked(&name, &rule, &spec.annotations)
                         .or_sql()?;

@@ -117,7 +117,7 @@ impl Ddl<'_> {
             let table = self.lock(&counter)?;
             let read = |engine: &Engine, _: &mut Txn| {
                 let has_counted = engine.reserved_range(table.table().id).is_some();
-                (engine.peek_number(table.table()))
+                (engine.peek_auto_value(table.table()))
                     .and_then(|next| engine.counter_state(table.table().id, next))
                     .map(|counter| old.state_for(&new, counter, has_counted))
             };

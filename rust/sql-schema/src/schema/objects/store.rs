@@ -163,13 +163,15 @@ impl Ddl<'_> {
             let used = objects.all().map(|object| i64::from(object.oid)).max();
             let next = self
                 .txn
-                .step(self.waiter, |engine, _| engine.peek_number(&table));
+                .step(self.waiter, |engine, _| engine.peek_auto_value(&table));
             let oid = next.or_sql()?.max(used.unwrap_or(0) + 1);
-            return self.mirror_number(&table, oid + 1).map(|()| oid as u32);
+            return self
+                .mirror_counter_value(&table, oid + 1)
+                .map(|()| oid as u32);
         }
         self.txn
             .step(self.waiter, |engine, _| {
-                engine.number_row(&table, &mut row, self.context.statement_us)
+                engine.assign_auto_increment(&table, &mut row, self.context.statement_us)
             })
             .or_sql()?;
         Ok(if let [Value::Int(oid)] = row {
@@ -180,13 +182,13 @@ impl Ddl<'_> {
     }
 
     /// Has an applier's commit set a counter. A read-only cluster refuses to move one in any other way.
-    pub(in crate::schema) fn mirror_number(
+    pub(in crate::schema) fn mirror_counter_value(
         &self,
         table: &aurora_engine::Table,
         next: i64,
     ) -> Result<()> {
         let noted = self.txn.step(self.waiter, |_, txn| {
-            txn.mirror_number(table.name.clone(), next);
+            txn.mirror_counter_value(table.name.clone(), next);
             aurora_engine::Attempt::Ok(())
         });
         noted.or_sql()

@@ -2,7 +2,7 @@
 
 use aurora_datum::{Result, SqlState};
 use aurora_engine::{
-    DELETE_SETS, FOREIGN_KEYS_DISABLED, MATCH_FULL, NOT_VALID, NewRule, ReferenceAction,
+    DELETE_SETS, FOREIGN_KEYS_DISABLED, MATCH_FULL, NOT_VALID, NewConstraint, ReferenceAction,
     ReferenceSpec, SchemaChange, Subject, TableSpec, Timing, temporary_owner,
 };
 use sqlparser::ast::{self, ConstraintReferenceMatchKind};
@@ -98,14 +98,14 @@ impl Alteration<'_> {
     /// Adds a check or a foreign key with its notes, and checks the rows unless it is NOT VALID.
     pub fn add_rule(
         &mut self,
-        rule: &NewRule,
+        rule: &NewConstraint,
         clauses: &Clauses,
         mut names: Names<'_>,
     ) -> Result<()> {
         let name = match rule {
-            NewRule::Check(check) => &check.name,
-            NewRule::Reference(key) => &key.name,
-            NewRule::NotNull { column } => column,
+            NewConstraint::Check(check) => &check.name,
+            NewConstraint::Reference(key) => &key.name,
+            NewConstraint::NotNull { column } => column,
         };
         let (editor, table) = (self.ddl.edit(), self.table.name());
         if clauses.is_not_valid || rule.needs_level_10() {
@@ -113,7 +113,7 @@ impl Alteration<'_> {
         }
         if clauses.is_not_valid {
             names.note(name, NOT_VALID, String::new());
-            if let NewRule::Reference(key) = rule {
+            if let NewConstraint::Reference(key) = rule {
                 editor
                     .settle_written([&self.table.table().name, &key.parent])
                     .or_sql()?;
@@ -151,7 +151,10 @@ impl Alteration<'_> {
         } = TableSpec::of(table);
         let check = checks.into_iter().find(|check| check.name == name);
         let key = references.into_iter().find(|key| key.name == name);
-        let Some(rule) = check.map(NewRule::Check).or(key.map(NewRule::Reference)) else {
+        let Some(rule) = check
+            .map(NewConstraint::Check)
+            .or(key.map(NewConstraint::Reference))
+        else {
             return self.wrong_constraint(name, "a foreign key or check constraint");
         };
         if table.definition.is_validated(name) {

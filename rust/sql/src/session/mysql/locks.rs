@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use aurora_datum::{Error, Result, SqlState};
-use aurora_engine::{COMMIT_GATE, LockMode, LockWaiting, Mode, WRITERS_GATE};
+use aurora_engine::{COMMIT_GATE, LockMode, LockWaitPolicy, Mode, WRITERS_GATE};
 use aurora_session::Waiter;
 
 use crate::catalog::{Authority, Guarded, short_name};
@@ -209,8 +209,8 @@ impl Session {
             lock_timeout: wait,
         };
         let waiting = match wait {
-            None | Some(Duration::ZERO) => LockWaiting::NoWait,
-            Some(_) => LockWaiting::Wait,
+            None | Some(Duration::ZERO) => LockWaitPolicy::NoWait,
+            Some(_) => LockWaitPolicy::Wait,
         };
         let mut held = self.state.advisory_locks.lock();
         match held.lock(&self.database.db, waiter, name.to_owned(), (mode, waiting)) {

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use aurora_datum::{Error, Result, SqlState};
-use aurora_engine::{Attempt, Isolation, LockMode, LockWaiting, RangeSpec, Table, TableSpec};
+use aurora_engine::{Attempt, Isolation, LockMode, LockWaitPolicy, RangeSpec, Table, TableSpec};
 use aurora_page::{Column, DataType, KeyPart, Schema, Value};
 use aurora_session::{Database, LongValues, Options, Transaction};
 
@@ -244,7 +244,7 @@ pub(super) fn append(
 ) -> Result<()> {
     let (db, rows) = (txn.database(), pack(notifications));
     txn.step(waiter, |engine, txn| {
-        engine.lock_table(txn, APPEND_LOCK, LockMode::Exclusive, LockWaiting::Wait)
+        engine.lock_table(txn, APPEND_LOCK, LockMode::Exclusive, LockWaitPolicy::Wait)
     })
     .or_sql()?;
     if Queue::seen_by(txn, waiter)?.is_none() {

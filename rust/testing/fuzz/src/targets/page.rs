@@ -2,9 +2,9 @@
 
 use aurora_page::{Compression, DataType, ValueRef, decode_value, encode_changes};
 use aurora_page::{
-    ExtentRef, InnerRef, LeafRef, OverflowView, Page, PageId, PageKind, RunHead, Schema, SealedRef,
-    canonical, decode_key, decode_row, encode_key, encode_row, encode_value, is_page_bytes,
-    read_changes, row_heap_bytes, seal, seal_with, sealed_header, unseal,
+    ExtentRef, InnerRef, LeafRef, OverflowView, Page, PageId, PageKind, RunHeader, Schema,
+    SealedRef, canonical, decode_key, decode_row, encode_key, encode_row, encode_value,
+    is_page_bytes, read_changes, row_heap_bytes, seal, seal_with, sealed_header, unseal,
 };
 
 use super::samples::{leaf, row, schema};
@@ -140,7 +140,7 @@ fn stamp_run(bytes: &mut [u8]) {
 
 /// The columns are decoded whatever their checksums say.
 fn read_run(bytes: &[u8]) {
-    let Ok(head) = RunHead::parse(bytes, PageId(0)) else {
+    let Ok(head) = RunHeader::parse(bytes, PageId(0)) else {
         return;
     };
     let rows = head

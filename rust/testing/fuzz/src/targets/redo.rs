@@ -77,7 +77,7 @@ pub fn targets() -> Vec<Target> {
 }
 
 fn read_op(bytes: &[u8]) {
-    std::hint::black_box(Op::bytes_start_life(bytes));
+    std::hint::black_box(Op::encoded_initializes_page(bytes));
     match Op::parse(bytes) {
         Ok(Op::LeafAppend { rows }) => drop(rows.iter().count()),
         Ok(Op::InnerAppend { entries }) => drop(entries.iter().count()),

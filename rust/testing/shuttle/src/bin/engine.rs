@@ -58,9 +58,9 @@ mod common;
 mod scenarios;
 
 pub use analyze::{Analysis, TableSize};
-pub use catalog::reclaim::Swept;
+pub use catalog::reclaim::SweepProgress;
 pub use catalog::spec::TableSpec;
-pub use constraint_build::RuleBuild;
+pub use constraint_build::ConstraintBuild;
 pub use engine::replica::{HandOver, Role};
 pub use engine::{Engine, EngineConfig, Prefetch};
 pub use error::{Attempt, EngineError, ErrorClass, Stop};
@@ -68,17 +68,17 @@ pub use index::build::{BuildProgress, IndexBuild};
 pub use index::cursor::IndexCursor;
 pub use load::{Load, LoadEntry, LoadPart};
 pub use lock_wait::{LockName, LockWait, TxnId, WaitsFor};
-pub use locks::{LockMode, LockWaiting, LockWaker};
+pub use locks::{LockMode, LockWaitPolicy, LockWaker};
 pub use naming::{INTERNAL_PREFIX, QUALIFIED_PREFIX, TABLE_NAME_BYTES_MAX};
 pub use pool::CacheStats;
 pub use read::cursor::{Block, Cursor, RangeSpec};
-pub use read::leaf_walk::{LeafPlace, LeafWalk};
+pub use read::leaf_walk::{LeafInRange, LeafWalk};
 pub use schema::constraints::{Check, CheckSpec, Reference, ReferenceSpec};
 pub use schema::definition::{
     CheckDef, DefaultDef, Definition, IndexDef, IndexPart, IndexState, ReferenceAction,
     ReferenceDef,
 };
-pub use schema::evolve::{Alter, NewRule};
+pub use schema::evolve::{Alter, NewConstraint};
 pub use schema::index::{INDEX_NAME_BYTES_MAX, Index, IndexOn, IndexSource, IndexSpec};
 pub use schema::statistics::{ColumnStatistics, Statistics};
 pub use schema::table::Table;

@@ -183,7 +183,7 @@ fn truncation() {
         *bank.db.engine.names.write() = Default::default();
     }
     let load = |bank: &Bank| {
-        let begun = bank.run(|engine| engine.begin_load_over(&bank.table, bank.db.now()));
+        let begun = bank.run(|engine| engine.begin_merging_load(&bank.table, bank.db.now()));
         begun.map(|mut load| bank.db.engine.load_abort(&mut load))
     };
     // A load of few rows is one transaction.

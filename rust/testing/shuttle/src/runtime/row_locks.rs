@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use aurora_engine::{EngineError, LockWaiting, Mode, Stop, Table, Txn, TxnId};
+use aurora_engine::{EngineError, LockWaitPolicy, Mode, Stop, Table, Txn, TxnId};
 use aurora_page::{Geometry, Value};
 use aurora_shuttle::harness::Scenario;
 use aurora_shuttle::sync::allow_timeouts;
@@ -97,7 +97,7 @@ impl World {
         let mut waited = None;
         loop {
             let engine = &self.db().engine;
-            match engine.get_for_update(txn, &self.table, &key, LockWaiting::Wait) {
+            match engine.get_for_update(txn, &self.table, &key, LockWaitPolicy::Wait) {
                 Ok(_) => {
                     self.served.lock().extend(waited);
                     return Ok(());

@@ -294,7 +294,7 @@ impl Simulation {
         let Some(extent) = geometry.extent_of(page) else {
             return false;
         };
-        let (map, _) = geometry.map_place(extent);
+        let (map, _) = geometry.map_position(extent);
         let before = |lsn: &Lsn| Some(self.model.newest_change(map, *lsn, history));
         let versions = std::iter::successors(before(&latest.collection_floor.next()), before);
         let mut since = versions.take_while(|lsn| *lsn > changed);

@@ -1,9 +1,9 @@
-//! Starts failovers: planned, forced, and after a crash of the writer's engine. [`Succession`] has the procedure.
+//! Starts failovers: planned, forced, and after a crash of the writer's engine. [`WriterFailover`] has the procedure.
 
 use std::rc::Rc;
 
 use aurora_control::{Candidate, choose};
-use aurora_engine::{OldWriter, Succession};
+use aurora_engine::{OldWriter, WriterFailover};
 use aurora_proto::Volume;
 
 use crate::database::session::{Client, Session};
@@ -84,7 +84,7 @@ pub(crate) async fn fail_over(
     );
     // If storage does not answer, the failover can be cancelled only while the old writer is healthy.
     let must_complete = is_forced || old.is_crashed();
-    let succession = Succession::begin(old.clone(), target, is_forced);
+    let succession = WriterFailover::begin(old.clone(), target, is_forced);
     let durable = loop {
         let durable = client
             .durable(session, succession.last_assigned_lsn())

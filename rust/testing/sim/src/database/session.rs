@@ -333,7 +333,7 @@ impl Client {
                     }
                     continue;
                 }
-                Stop::NeedNumbers { .. } => unreachable!("only a follower asks for numbers"),
+                Stop::NeedAutoValues { .. } => unreachable!("only a follower asks for numbers"),
                 Stop::WaitLsn(lsn) => Request::Durable(session.clone(), lsn),
                 Stop::WaitLock(wait) => {
                     self.lock(session, wait).await?;
@@ -356,7 +356,7 @@ impl Client {
             Response::Done => {}
             Response::TimedOut => {
                 let waited_ms = (self.context.now_us.get() - began_us) / 1000;
-                if let Some(error) = session.engine().leave_lock(&wait, waited_ms) {
+                if let Some(error) = session.engine().cancel_lock_wait(&wait, waited_ms) {
                     return Err(self.failed(session, error).await);
                 }
             }
@@ -371,8 +371,8 @@ impl Client {
     /// Classifies an engine error. One that depends on another transaction's row is held back until that row is durable
     /// [15].
     async fn failed(&self, session: &Rc<Session>, error: EngineError) -> Fail {
-        let rests_on = error.rests_on();
-        if let Err(fail) = self.durable(session, rests_on).await {
+        let depends_on_lsn = error.depends_on_lsn();
+        if let Err(fail) = self.durable(session, depends_on_lsn).await {
             return fail;
         }
         if let EngineError::Deadlock { .. } | EngineError::LockTimeout { .. } = &error {

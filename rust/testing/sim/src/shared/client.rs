@@ -5,7 +5,9 @@
 
 use std::rc::Rc;
 
-use aurora_engine::{Attempt, Engine, EngineError, ErrorClass, Isolation, LockWaiting, Mode, Txn};
+use aurora_engine::{
+    Attempt, Engine, EngineError, ErrorClass, Isolation, LockWaitPolicy, Mode, Txn,
+};
 use aurora_page::{DataType, Value};
 
 use crate::shared::link::CommitError;
@@ -197,9 +199,9 @@ impl Client<'_> {
         let row = if appends && (txn.isolation() == Isolation::ReadCommitted || cluster.chance(300))
         {
             let waiting = if cluster.chance(100) {
-                LockWaiting::NoWait
+                LockWaitPolicy::NoWait
             } else {
-                LockWaiting::Wait
+                LockWaitPolicy::Wait
             };
             let locked = member.run(|engine| {
                 let row = engine.get_for_update(txn, &table, &key, waiting)?;

@@ -8,7 +8,7 @@ use std::collections::VecDeque;
 
 use aurora_engine::{
     Admission, CommitReply, CommitRequest, EngineError, HeldLocks, LockReply, LockRequest,
-    OldestPoints, Update,
+    OldestReadPoints, Update,
 };
 use aurora_page::Lsn;
 use aurora_proto::NodeId;
@@ -24,7 +24,7 @@ pub(super) enum ToOwner {
     Lock(LockRequest),
     Commit(CommitRequest),
     Sync { ticket: u64, durable: Lsn },
-    Report(OldestPoints),
+    Report(OldestReadPoints),
 }
 
 pub(super) struct Hello {

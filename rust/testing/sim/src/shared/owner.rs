@@ -300,11 +300,13 @@ impl Owner {
             }
             ToOwner::Commit(request) => {
                 let (slot, reply) = self.commit(cluster, &peer.guest, request)?;
-                let rests_on = match &reply {
+                let depends_on_lsn = match &reply {
                     CommitReply::Committed(commit) => commit.lsn.max(commit.after),
                     _ => Lsn::NONE,
                 };
-                self.peers[index].replies.push((rests_on, slot, reply));
+                self.peers[index]
+                    .replies
+                    .push((depends_on_lsn, slot, reply));
             }
         }
         Ok(())

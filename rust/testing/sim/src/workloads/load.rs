@@ -189,7 +189,7 @@ async fn load(
     let over = !is_empty || client.chance(200);
     let mut load = client
         .step(session, |engine| match over {
-            true => engine.begin_load_over(&table, now),
+            true => engine.begin_merging_load(&table, now),
             false => engine.begin_load(&table, now),
         })
         .await?;

@@ -25,7 +25,7 @@ use std::rc::Rc;
 use std::sync::Arc;
 
 use aurora_engine::{
-    Attempt, Commit, EngineError, IndexCursor, Isolation, LockWaiting, Mode, RangeSpec, RowView,
+    Attempt, Commit, EngineError, IndexCursor, Isolation, LockWaitPolicy, Mode, RangeSpec, RowView,
     Table, TableSpec, Txn,
 };
 use aurora_page::{Column, DataType, KeyPart, Lsn, Schema, Value};
@@ -446,8 +446,8 @@ async fn get_for_write(
     }
     let key = table.key(&[Value::Int(id)]).map_err(Fail::Refused)?;
     let waiting = match client.chance(100) {
-        true => LockWaiting::NoWait,
-        false => LockWaiting::Wait,
+        true => LockWaitPolicy::NoWait,
+        false => LockWaitPolicy::Wait,
     };
     if session.alive.get() {
         session.engine().begin_statement(txn);

@@ -176,7 +176,7 @@ async fn used_pages(
     (extent, at): (u64, aurora_page::Lsn),
 ) -> Result<Vec<PageId>, Fail> {
     let geometry = session.volume.geometry();
-    let (map, index) = geometry.map_place(extent);
+    let (map, index) = geometry.map_position(extent);
     let map = client
         .step(session, |engine| engine.page_at(map, at))
         .await?;

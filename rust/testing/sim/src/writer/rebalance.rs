@@ -210,7 +210,9 @@ impl Simulation {
         let acked = |pg: PgId, node: NodeId| writing.roster.scls.get(&(pg, node)).copied();
         let complete = |pg: PgId, node: NodeId| {
             let pgcl = writing.writer().pgcl(pg);
-            let bug = self.config.has(InjectedBug::In(Bug::StepUnsettled));
+            let bug = self
+                .config
+                .has(InjectedBug::In(Bug::MembershipChangedEarly));
             bug || pgcl.is_none() || acked(pg, node) >= Some(pgcl)
         };
         let moving = manifest.pgs.iter().enumerate().find_map(|(pg, members)| {

@@ -4,7 +4,7 @@
 //! so the table also gets each constraint as a hidden check, if the engine can evaluate it.
 
 use aurora_datum::{Error, Field, Modifier, Result, SqlState, Type};
-use aurora_engine::{Alter, CheckSpec, NewRule, SchemaChange, Subject, TableSpec};
+use aurora_engine::{Alter, CheckSpec, NewConstraint, SchemaChange, Subject, TableSpec};
 
 use super::row_types::check_not_within_itself;
 use crate::bind::{DomainRule, bind_domain_rules};
@@ -115,7 +115,7 @@ impl Alteration<'_> {
                 name: format!("{DOMAIN_CHECK_PREFIX}{label:.40}.{id}.{number}"),
                 condition,
             };
-            self.apply(SchemaChange::AddRule(NewRule::Check(check)))
+            self.apply(SchemaChange::AddConstraint(NewConstraint::Check(check)))
                 .map_err(|error| match error.state() == SqlState::CHECK_VIOLATION {
                     true => about_table(
                         Error::new(
