@@ -22,7 +22,8 @@ pub struct Roster {
     pub history: Arc<History>,
     /// The highest acknowledgement of each copy.
     pub scls: BTreeMap<(PgId, NodeId), Lsn>,
-    /// The nodes that are sent the epoch at the next reminder. They answer with the acknowledgements of all their copies.
+    /// The nodes that are sent the epoch at the next reminder. They answer with the acknowledgements of all their
+    /// copies.
     pub uninstalled: NodeSet,
     /// For each node that was given up: this incarnation and older ones do not count.
     retired: BTreeMap<NodeId, u64>,
@@ -116,8 +117,8 @@ impl Roster {
         self.dropped.insert((pg, node), self.stamp);
     }
 
-    /// Starts to count new copies, once their nodes report a manifest of `version` or later. That manifest must list them
-    /// as receiving: a node then drops nothing more, and whatever it acknowledged before is ignored [20].
+    /// Starts to count new copies, once their nodes report a manifest of `version` or later. That manifest must list
+    /// them as receiving: a node then drops nothing more, and whatever it acknowledged before is ignored [20].
     pub fn admit(
         &mut self,
         copies: &[(PgId, NodeId)],

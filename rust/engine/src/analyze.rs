@@ -164,7 +164,8 @@ impl<V: Volume> Engine<V> {
         Ok(Analysis { columns, ..count })
     }
 
-    /// Analyzes the next leaf. At the end, records the row count and returns false. A stop loses no progress.
+    /// Analyzes the next leaf. At the end, records the row count and returns false. A retry after a cache miss resumes
+    /// at the same leaf.
     pub fn analysis_step(&self, analysis: &mut Analysis) -> Attempt<bool> {
         let Some(block) = analysis.cursor.next_block(self)? else {
             let counts = &mut self.committing.lock().counts;
@@ -216,7 +217,7 @@ impl<V: Volume> Engine<V> {
         let id = analysis.table.id;
         let keep = |_: &mut Edit<'_>, head: &Table, _: &mut Chains| {
             if head.id != id {
-                // The table was truncated after the scan.
+                // Do not store the statistics if the table was truncated after the scan.
                 return Ok((None, ()));
             }
             let mut definition = head.definition.clone();

@@ -1,10 +1,10 @@
 //! Adds a constraint to a table that has rows, validating those rows, and drops constraints.
 //!
 //! ```text
-//!   begin_constraint_build     commits start to record the keys that they change in the table and in its parent
-//!   constraint_build_step      validates a snapshot, a leaf at a time; then the rows changed meanwhile, at a newer snapshot;
-//!                  repeats until few are left. The first violation ends the build
-//!   finish_constraint_build    one MTR under the commit lock: validates the remaining rows and stores the new definition
+//!   begin    commits start to record the keys that they change in the table and in its foreign key parent
+//!   step     validates a snapshot, a leaf at a time; then the rows changed meanwhile, at a newer snapshot;
+//!            repeats until few are left. The first violation ends the build
+//!   finish   one MTR under the commit lock: validates the remaining rows and stores the new definition
 //! ```
 //! Nothing is stored before the last step, so an abort or a crash leaves nothing behind. An open transaction that has
 //! already written to the table gets `SchemaChanged`, because its rows were not validated.
@@ -66,7 +66,8 @@ pub struct ConstraintBuild {
     at: Lsn,
     /// The transaction that holds the snapshot open, and the scan position.
     reading: Option<(Txn, Option<Cursor>)>,
-    /// The rest of the leaf that the cursor has passed. A stop for a missing page must not lose these rows.
+    /// Rows that the cursor has returned but that are not validated yet. They are kept here so that a retry after a
+    /// cache miss does not skip them.
     pending: VecDeque<RowView>,
     /// Keys of changed rows that must be validated again.
     changed: VecDeque<KeyBuf>,
@@ -147,7 +148,7 @@ impl<V: Volume> Engine<V> {
             NewConstraint::NotNull { column } => {
                 let position = table.schema.column_index(column);
                 let Some(position) = position else {
-                    // Let the schema produce the error.
+                    // The column does not exist. Attempt the schema change anyway, to get its unknown-column error.
                     let source = table.schema.with_nullable(column, false).err();
                     let fault = "the column does not exist";
                     let unknown =

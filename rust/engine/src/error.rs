@@ -80,7 +80,7 @@ pub enum ErrorClass {
 /// The engine's errors, grouped by what the caller does next ([`EngineError::class`]).
 #[derive(Clone, PartialEq, Debug, Error, Serialize, Deserialize)]
 pub enum EngineError {
-    // Retry.
+    // The errors of `ErrorClass::Retry`.
     /// Another transaction committed a change of the same row first.
     #[error(
         "write conflict in table {table:?}: key {key} was modified{} at LSN {by}, after this transaction's snapshot at LSN {snapshot}; retry the transaction",
@@ -198,8 +198,8 @@ pub enum EngineError {
         by: Lsn,
     },
 
-    // Caller.
-    /// A write at a replica.
+    // The errors of `ErrorClass::Caller`.
+    /// A write was attempted on a replica.
     #[error("cannot start a read-write transaction on a replica: the writer is {writer}")]
     ReadOnlyInstance {
         /// The writer's name.
@@ -675,12 +675,12 @@ pub enum EngineError {
         got: StaticText,
     },
 
-    // Volume.
+    // The errors of `ErrorClass::Volume`.
     /// The volume rejected the MTR.
     #[error("the volume rejected the write: {0}")]
     Volume(Refused),
 
-    // Corrupt.
+    // The errors of `ErrorClass::Corrupt`.
     /// A table's stored definition is corrupt, or comes from a newer release.
     #[error(
         "the stored definition of table {table:?} is unreadable at byte {offset}: expected {expected}, got {got}"
@@ -705,7 +705,8 @@ pub enum EngineError {
         /// What is wrong with it.
         fault: String,
     },
-    // Serde numbers skipped variants only when it writes, so they come last.
+    // Variants that serde skips must come last: they count toward variant indexes when serializing, but not when
+    // deserializing.
     /// A page is corrupt.
     #[error("corrupt page: {0}")]
     #[serde(skip)]

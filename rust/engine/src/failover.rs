@@ -1,13 +1,14 @@
 //! Failover among the instances of one process.
 //!
-//! They share one volume, so nothing is recovered and no epoch is taken: the old engine's commit lock is the fence.
+//! They share one volume, so a failover needs neither crash recovery nor a new epoch. The old writer is fenced by
+//! changing its role under its commit lock.
 //!
 //! The driver's duties, for one failover at a time:
 //!
 //! 1. Choose the target. In a planned failover, let it catch up while the old writer still writes.
 //! 2. Call [`WriterFailover::begin`]. Nobody can write from then on.
 //! 3. Wait until [`WriterFailover::last_assigned_lsn`] is durable, and pass the outcome to [`WriterFailover::finish`].
-//! 4. Do with the old writer what [`OldWriter`] says.
+//! 4. Keep the old writer as a replica or discard it, as the returned [`OldWriter`] says.
 
 use std::ops::Deref;
 

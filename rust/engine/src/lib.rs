@@ -19,9 +19,9 @@
 //! | object | A table or an index, as the owner of a tree and its extents. |
 //! | run | Consecutive extents of one object. |
 //! | rank | A row's position in its leaf, in key order. |
-//! | rule | A constraint: a check, NOT NULL or a foreign key. |
 //! | sequencer | In shared mode, the engine that holds the lock table and applies all commits. |
 //! | follower | An engine that forwards its lock requests and commits to the sequencer. |
+//! | guest | The sequencer's state for one follower: its locks and read points. |
 //! | feed | The stream of commits from the sequencer to its followers. |
 //! | applier | A transaction that replays the change log of another cluster. |
 //! | attachment | Change-log data stored outside a commit's entry: table definitions, or the rows of a bulk load. |
@@ -37,7 +37,8 @@
 //!    drafts, assigns LSNs and publishes the pages. The commit is durable once the VDL reaches its LSN, and the driver
 //!    waits for that outside the lock. A row is locked from its first change until the commit has its LSN.
 //! 3. **A snapshot is an LSN.** Read-only work reads at or below the VDL. Only read-write transactions see commits that
-//!    are not durable yet. Their results are final once [`Commit::after`] or [`EngineError::depends_on_lsn`] is durable [15].
+//!    are not durable yet. Their results are final once [`Commit::after`] or [`EngineError::depends_on_lsn`] is
+//!    durable [15].
 //! 4. **Pages are identical everywhere** [5]. Every change goes through `redo::apply_op`, which storage nodes also use
 //!    to replay it.
 //!

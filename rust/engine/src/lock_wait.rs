@@ -8,7 +8,8 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 pub struct TxnId(pub u64);
 
-/// The low bits of a [`TxnId`] count a follower's transactions, and the high bits name the follower.
+/// The low bits of a [`TxnId`] are a counter. The high bits identify the follower: the engine that runs the transaction
+/// and forwards its locks and commit to a central engine, the sequencer.
 const TXN_BITS: u32 = 40;
 
 impl TxnId {

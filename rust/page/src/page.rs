@@ -197,7 +197,7 @@ impl Page {
         u32_at(&self.bytes, SCHEMA_VERSION_AT)
     }
 
-    /// The volume that the newest record was written in.
+    /// The volume that wrote the page's newest redo record. In a clone, that may be the source volume.
     #[inline]
     pub fn origin(&self) -> VolumeId {
         VolumeId(u64_at(&self.bytes, ORIGIN_AT))

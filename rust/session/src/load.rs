@@ -15,7 +15,8 @@ use serde::{Deserialize, Serialize};
 use crate::backend::Backend;
 use crate::call::{AtOwner, Outcome, OwnerCall, catch_up_after_write, owner_calls};
 
-/// A member sends its rows once they have this many bytes. The socket holds several batches, so that both sides can work at once.
+/// A member sends its rows once they have this many bytes. The socket holds several batches, so that both sides can
+/// work at once.
 const BATCH_BYTES: usize = 48 << 10;
 /// A load in the owner's process looks for a hand-over after this many rows. Sorting alone would not notice one.
 const CHECK_OWNER_ROWS: u64 = 1024;
@@ -280,7 +281,8 @@ impl MemberRows {
             let _ = unused.map(|unused| cluster.reclaim_unused_auto_values(&unused));
         };
         let own_range = || cluster.engine().release_reserved_range(table);
-        // The rows have made the owner reserve a range above the member's. They may also have numbers from the member's rest.
+        // The rows have made the owner reserve a range above the member's. They may also have numbers from the member's
+        // rest.
         take_back(own_range());
         take_back(unused);
         if let Some(number) = self.highest {

@@ -20,8 +20,8 @@ impl<V: Volume> Engine<V> {
         }
     }
 
-    /// As [`Engine::latest_table_for_txn`], for a table that a foreign key links to `table`. If the linked table no longer exists,
-    /// the caller's definition of `table` is stale, so the error is `SchemaChanged`.
+    /// As [`Engine::latest_table_for_txn`], for a table that a foreign key links to `table`. If the linked table no
+    /// longer exists, the caller's definition of `table` is stale, so the error is `SchemaChanged`.
     pub(crate) fn latest_linked_table(
         &self,
         txn: &Txn,

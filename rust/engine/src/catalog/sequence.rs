@@ -1,4 +1,5 @@
-//! Auto-increment columns. No value is handed out twice.
+//! Auto-increment columns. No value is handed out twice. A *follower* is an engine that forwards its commits to another
+//! engine, the *sequencer*, which also reserves its values.
 //!
 //! Values are reserved a range at a time. A small MTR advances the first free value in `aurora.sequences`, and the
 //! range is used only once that MTR is durable. A row with an explicit value advances the counter past it.
@@ -121,8 +122,9 @@ impl<V: Volume> Engine<V> {
     fn take_auto_values(&self, table: &Table, count: i64, now_us: i64) -> Attempt<Option<i64>> {
         let id = table.id;
         loop {
-            // A rewritten table also advances the counters that it replaces. Only one transaction can see its draft, so
-            // `range.next` is the value that is taken below.
+            // During an uncommitted table rewrite, also advance the original table's counter, so that a rollback cannot
+            // reuse a value. Only one transaction can see the new table, so `range.next` is the value that is taken
+            // below.
             for earlier in &table.earlier_counters {
                 if let Some(range) = self.reserved_range(id) {
                     self.advance_counter_past(*earlier, range.next, now_us)?;
@@ -152,7 +154,8 @@ impl<V: Volume> Engine<V> {
         }
     }
 
-    /// As [`Engine::advance_counter_past`], within this engine's reserved range. Returns false if `auto_value` is beyond it.
+    /// As [`Engine::advance_counter_past`], within this engine's reserved range. Returns false if `auto_value` is
+    /// beyond it.
     pub(crate) fn advance_within_reserved_range(&self, id: ObjectId, auto_value: i64) -> bool {
         let after = auto_value.saturating_add(1);
         let mut ranges = self.sequences.lock();
@@ -245,7 +248,8 @@ impl<V: Volume> Engine<V> {
         values_to_keep: i64,
         is_target: impl Fn(ObjectId) -> bool,
     ) -> Option<UnusedAutoValues> {
-        // Read the LSN first: a counter that was set by then has already lost its range.
+        // Read the LSN before the ranges. If a counter was explicitly set at or before that LSN, its range has already
+        // been discarded, so no stale range is released.
         let at = self.published();
         let mut unused_ranges = Vec::new();
         for (id, range) in self.sequences.lock().iter_mut() {

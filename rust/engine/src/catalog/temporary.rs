@@ -82,7 +82,7 @@ impl<V: Volume> Engine<V> {
     fn drop_linked(&self, first: &str, id: ObjectId, now_us: i64) -> Attempt<()> {
         let mut chains = Chains::default();
         let remove = |edit: &mut Edit<'_>, _: &_| {
-            // A new lease may have reused the name since the caller looked.
+            // Compare ids, because a new session may have created a table of this name since the caller looked.
             let is_same = edit.entry(first)?.is_some_and(|entry| entry.id == id);
             let mut names = Vec::from_iter(is_same.then(|| first.to_owned()));
             let mut dropped = Vec::new();

@@ -38,7 +38,8 @@ pub struct RowImages {
     pub after: Option<Vec<Value>>,
 }
 
-/// A part of what a commit did. The tables of an event are definitions only: they cannot be read.
+/// One change that a commit made. The tables in an event only describe columns and constraints; their rows cannot be
+/// read through them.
 #[derive(Clone, Debug)]
 pub enum LogEvent {
     /// A table was created, altered or dropped. Column ids are stable across the change. Index ids are too, unless the

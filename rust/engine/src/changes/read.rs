@@ -26,7 +26,8 @@ pub enum LogRequest {
     Bounds,
     /// Requests entries, starting at (log position, chunk index).
     Entries(i64, i64),
-    /// Requests one attachment, starting at (attachment id, chunk index).
+    /// Requests one attachment (table definitions or bulk-loaded rows that entries refer to), starting at (attachment
+    /// id, chunk index).
     Attachment(i64, i64),
 }
 

@@ -1,7 +1,8 @@
 //! Logs a tree that was built outside of a commit: that of a bulk load, or of a table that a transaction has rewritten.
 //!
 //! Its rows can be too many for one MTR. So the old and the new tree are compared before the commit, and the
-//! differences go into an attachment, a part in each MTR. The commit's entry only names the attachment.
+//! differences go into an attachment (change-log data stored outside the commit's entry), which is written over several
+//! MTRs. The commit's entry only names the attachment.
 
 use std::cmp::Ordering;
 use std::collections::VecDeque;
@@ -30,7 +31,8 @@ use crate::txn::{Isolation, Txn};
 /// The bytes that one MTR adds to an attachment.
 const PART_BYTES: usize = 1 << 20;
 
-/// One side of the comparison: a table's rows in key order. Keeps its position across a stop.
+/// One side of the comparison: a table's rows in key order. Keeps its position if a call must be retried, as after a
+/// cache miss.
 pub(crate) struct ComparedRows {
     table: Arc<Table>,
     at: Lsn,

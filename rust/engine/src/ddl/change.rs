@@ -1,4 +1,4 @@
-//! Schema changes that need no new tree.
+//! Transactional schema changes that only edit table definitions, without building a new B+tree.
 
 use std::sync::Arc;
 
@@ -52,7 +52,7 @@ impl<V: Volume> Engine<V> {
 
     #[inline(never)]
     fn apply_change(&self, txn: &mut Txn, name: &str, change: &SchemaChange) -> Attempt<()> {
-        // Everything that can return a stop runs before the first change, so a retry is safe.
+        // Everything that may need a retry, such as a page read, runs before the first change, so a retry is safe.
         let table = self.draft_existing(txn, name)?;
         let after = match change {
             SchemaChange::Alter(alter @ Alter::Rename { to }) => {

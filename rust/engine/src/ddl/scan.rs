@@ -1,4 +1,5 @@
-//! Reads all rows of a drafted table, to check them against a constraint or to build an index.
+//! Reads all rows of a table that the transaction has locked for a schema change, to check them against a constraint or
+//! to build an index.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -23,7 +24,7 @@ use crate::txn::Txn;
 type RowTest<'a> = Box<dyn Fn(&RowView) -> Attempt<()> + 'a>;
 
 /// A scan of a table or an index, as a transaction sees it. Each step reads a leaf, and returns false at the end. The
-/// scan keeps its position across a stop.
+/// scan keeps its position if a call must be retried, as after a cache miss.
 pub struct RowScan {
     tree: Arc<Table>,
     cursor: Option<Cursor>,

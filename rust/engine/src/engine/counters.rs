@@ -36,7 +36,7 @@ impl RowCounts {
         self.tables.entry(object).or_default().before = Some(0);
     }
 
-    /// Records that a scan found `rows` rows at the time when the counters were `then`.
+    /// Records that a full scan counted `rows` rows. `then` is a copy of these counters as of the scan's snapshot.
     pub fn counted(&mut self, object: ObjectId, rows: u64, then: &RowCounts) {
         if Arc::ptr_eq(&self.identity, &then.identity) {
             let change = then.tables.get(&object).map_or(0, |count| count.change);

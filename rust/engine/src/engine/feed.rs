@@ -1,7 +1,8 @@
 //! The feed: what engines in other processes must learn of each commit, in commit order.
 //!
 //! An MTR enters the feed as soon as it has its LSNs. So a follower's writes can build on a commit that is not durable
-//! yet, as the writer's own do. Redo names no keys and no tables, so the feed adds both.
+//! yet, as the writer's own do. Redo records identify only pages, so the feed adds the changed keys and tables. The
+//! sending engine is the *sequencer*, and each receiving engine is a *follower*.
 
 use std::sync::Arc;
 
@@ -31,7 +32,7 @@ pub trait Subscriber: Send + Sync {
 pub enum Update {
     /// An MTR was assigned its LSNs.
     Mtr(Box<MtrUpdate>),
-    /// The volume has switched to another branch.
+    /// The volume has switched to another timeline, as in a backtrack.
     Branch(BranchUpdate),
 }
 

@@ -93,7 +93,7 @@ pub(crate) struct CommitState {
     /// The keys at which the token purge and the extent sweep resume.
     pub purge_from: KeyBuf,
     pub sweep_from: KeyBuf,
-    /// The branch that new commits belong to.
+    /// The number of timeline switches so far (the *branch*), which identifies the timeline of new commits.
     pub branch: u64,
     /// The pages that other commits must not change. Set while a large commit is being built or staged.
     pub claimed: Option<Claimed>,
@@ -348,8 +348,8 @@ impl<V: Volume> Engine<V> {
         Txn::new(point, isolation, writable, pins, locks, branch)
     }
 
-    /// Returns the transaction's size limits as (bytes, changes). An applier has none, because it writes whole rows,
-    /// which may be larger than the source's original changes.
+    /// Returns the transaction's size limits as (bytes, changes). A transaction that replays another cluster's change
+    /// log has none, because it writes whole rows, which may be larger than the source's original changes.
     #[inline]
     pub(crate) fn limits_of(&self, txn: &Txn) -> (u64, u64) {
         match txn.applied {

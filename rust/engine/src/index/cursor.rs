@@ -33,7 +33,7 @@ pub struct IndexCursor {
     sources: Vec<RowView>,
     /// The size limit of the next round.
     round_rows: usize,
-    /// Rows of the round that were found before a stop.
+    /// Rows of the round that were found before a `Stop`.
     found: Vec<Option<RowView>>,
     left: usize,
     /// Whether the transaction had writes when the cursor was opened. Their entries may have been rolled back since.
@@ -248,7 +248,8 @@ impl IndexCursor {
         Ok(rows.map(|rows| Block::of_rows(rows, self.entries.is_reverse())))
     }
 
-    /// The next rows; `None` at the end. The cursor keeps its position across a stop.
+    /// The next rows; `None` at the end. The cursor keeps its position if a call must be retried, as after a cache
+    /// miss.
     pub fn next_rows<V: Volume>(
         &mut self,
         engine: &Engine<V>,
@@ -273,7 +274,7 @@ impl IndexCursor {
                     continue;
                 }
                 rows.extend(match (txn.writes.get(&self.table, key), row) {
-                    // The transaction may have changed the row between a stop and this retry.
+                    // The transaction may have changed the row between a `Stop` and this retry.
                     (Some(_), _) => {
                         let row = engine.get(txn, &self.table, key)?;
                         let row = self.check(engine, txn, row, entry)?;
@@ -287,7 +288,7 @@ impl IndexCursor {
                     (None, row) => self.check(engine, txn, row.clone(), entry)?,
                 });
             }
-            // Record these last, because a stop repeats the round.
+            // Record the returned keys last, because a cache miss above makes the retry repeat the whole round.
             self.returned_keys.extend(changed);
             self.found.clear();
             self.round.clear();

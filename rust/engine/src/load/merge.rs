@@ -3,9 +3,9 @@
 //!
 //! ```text
 //!   begin_merging_load   commits after the LSN `base` record which keys of the table they change
-//!   load_push ...     the rows at `base` and the new rows, merged in key order
-//!   load_link         one MTR retires the old extents, links the new ones, fills the root, and carries over
-//!                     (reapplies) the changes committed since `base`
+//!   load_push ...        the rows at `base` and the new rows, merged in key order
+//!   load_link            one MTR retires the old extents, links the new ones, fills the root, and carries over
+//!                        (reapplies) the changes committed since `base`
 //! ```
 //! Only keys that the load does not write can be carried over, because for those the order does not matter. If the load
 //! writes keys 2 and 3, a concurrent update of key 1 is carried over, but one of key 2 is a `LoadConflict`. So are more

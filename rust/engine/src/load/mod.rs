@@ -374,7 +374,7 @@ impl<V: Volume> Engine<V> {
             .sum();
         let pages = overflow + load.trees[0].builder.pages_needed();
         self.load_reserve(load, 0, pages as u64, now_us)?;
-        // Nothing below can return a stop.
+        // The code below never asks for a retry, so it may change the load's state.
         let mut pages = Vec::new();
         let encoded = if columns.is_empty() {
             encode_row(&table.schema, row)
@@ -426,7 +426,8 @@ impl<V: Volume> Engine<V> {
         Ok(())
     }
 
-    /// Logs a reference record for each page of a blob that a write quorum has stored. Resumes after a stop.
+    /// Logs a reference record for each page of a blob that a write quorum has stored. A retry resumes where it left
+    /// off.
     pub fn load_stored(&self, load: &mut Load, blob: BlobId, now_us: i64) -> Attempt<Commit> {
         loop {
             let (commit, is_whole) = self.log_reference_batch(load, blob, now_us)?;
@@ -492,7 +493,7 @@ impl<V: Volume> Engine<V> {
             let pages = load.trees[which].builder.pages_needed() as u64;
             self.load_reserve(load, which, pages, now_us)?;
         }
-        // Nothing below can return a stop.
+        // The code below never asks for a retry, so it may change the load's state.
         let mut pages = Vec::new();
         for tree in &mut load.trees {
             tree.finish(&mut pages)?;

@@ -43,7 +43,7 @@ impl<V: Volume> Engine<V> {
         Repack { parts, branch }
     }
 
-    /// Logs references to a blob that a write quorum has stored. Called again after a stop, it continues.
+    /// Logs references to a blob that a write quorum has stored. A retry resumes where it left off.
     ///
     /// `is_unchanged` is called under the commit lock, and must return true only if no redo record has changed the leaf
     /// since it was read.

@@ -22,7 +22,7 @@ use crate::storage::extents::Run;
 pub(super) struct Tree {
     pub table: Arc<Table>,
     pub runs: Vec<Run>,
-    /// Pages of the runs that are not used yet.
+    /// The pages of the allocated extents that are not used yet.
     pub free: ReservedPageIds,
     pub builder: Builder,
     pub last_key: Option<KeyBuf>,

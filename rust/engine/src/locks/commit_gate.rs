@@ -4,8 +4,9 @@
 //! compatible with itself. To close the gate, a session locks it in [`LockMode::Share`], which waits for the running
 //! commits and blocks new ones.
 //!
-//! The sequencer takes the gate for a follower's commit, so that costs no message. If the gate is closed, it refuses
-//! the commit. The follower then waits for the gate as for any lock, and sends the commit again.
+//! When one engine (a follower) forwards a commit to the engine that owns the lock table (the sequencer), the sequencer
+//! takes the gate on its behalf, which saves a message. If the gate is closed, it refuses the commit. The follower then
+//! waits for the gate as for any lock, and sends the commit again.
 
 use crate::lock_wait::LockName;
 use crate::locks::table::COMMIT_GATE_ID;

@@ -425,7 +425,8 @@ impl Pool {
     }
 
     /// Switches to the timeline `history`, sets the branch counter, and rejects read points outside that timeline from
-    /// now on. Keeps only heads whose LSN is at most `kept`: they are still the latest versions at the branch point `at`.
+    /// now on. Keeps only heads whose LSN is at most `kept`: they are still the latest versions at the branch point
+    /// `at`.
     pub fn rebranch(&self, branch: u64, history: &Arc<History>, kept: Option<Lsn>, at: Lsn) {
         self.shards
             .iter()

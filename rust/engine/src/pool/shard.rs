@@ -1,4 +1,5 @@
-//! One shard of the buffer pool: the frames under one lock, with clock (second-chance) eviction.
+//! One shard of the buffer pool: the frames under one lock, with clock (second-chance) eviction. A *frame* holds the
+//! cached versions of one page, and its *head* is the latest version.
 
 use std::sync::Arc;
 

@@ -310,11 +310,12 @@ impl Cursor {
         !self.own.is_empty()
     }
 
-    /// The next rows; `None` at the end. The cursor keeps its position across a stop.
+    /// The next rows; `None` at the end. The cursor keeps its position if a call must be retried, as after a cache
+    /// miss.
     pub fn next_block<V: Volume>(&mut self, engine: &Engine<V>) -> Attempt<Option<Block>> {
         while !self.done {
             let leaf_slice = self.next_leaf_slice(engine)?;
-            // Everything that can return a stop runs before the position advances.
+            // Everything that may need a retry, such as a page read, runs before the position advances.
             let own = self.own_within(&leaf_slice.fences);
             let is_old = leaf_slice.page.schema_version() != self.table.schema.version;
             let mut rows = if own.is_empty() && !is_old {

@@ -69,7 +69,8 @@ impl LeafWalk {
         &self.table
     }
 
-    /// The leaves under the next inner page; `None` at the end. The walk keeps its position across a stop.
+    /// The leaves under the next inner page; `None` at the end. The walk keeps its position if a call must be retried,
+    /// as after a cache miss.
     pub fn next_leaves<V: Volume>(
         &mut self,
         engine: &Engine<V>,

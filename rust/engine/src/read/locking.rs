@@ -165,7 +165,8 @@ impl<V: Volume> Engine<V> {
         Ok(taken)
     }
 
-    /// Fails if this follower has lost the transaction's locks, which shows as a change of branch.
+    /// Fails if this follower has lost the transaction's locks, as after a lost connection to the lock table's process.
+    /// The engine's branch counter then differs from the transaction's.
     #[inline]
     fn check_keeps_locks(&self, txn: &Txn) -> Result<(), EngineError> {
         match self.locks.remote.is_some() && txn.branch != self.branch() {

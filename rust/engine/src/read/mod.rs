@@ -45,7 +45,8 @@ impl<V: Volume> Engine<V> {
     /// Reads the latest durable version of a row [15], without a transaction.
     ///
     /// This skips opening a read point, which is most of a short transaction's cost. So nothing protects the page
-    /// version that a [`Stop`] requests from garbage collection. On a stop, the caller must fall back to a transaction.
+    /// version that a [`Stop`] requests from garbage collection. On a `Stop`, the caller must fall back to a
+    /// transaction.
     #[inline]
     pub fn get_readable(&self, table: &Table, key: &[u8]) -> Attempt<Option<RowView>> {
         let view = self.view(self.readable());
@@ -53,7 +54,7 @@ impl<V: Volume> Engine<V> {
         RowView::find(&view, table, key)
     }
 
-    /// Looks up `keys` in order and appends the rows to `found`. A retry after a stop resumes after the rows already
+    /// Looks up `keys` in order and appends the rows to `found`. A retry after a `Stop` resumes after the rows already
     /// found, so only one root-to-leaf path needs to be cached at a time.
     pub fn get_many(
         &self,

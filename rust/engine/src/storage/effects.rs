@@ -18,7 +18,7 @@ pub(crate) struct LogTables {
 pub(crate) struct Policy {
     /// Set while the change log is on.
     pub log: Option<Arc<LogTables>>,
-    /// Set on a read-only cluster, where only an applier may change tables. Holds the reason.
+    /// Set on a read-only cluster, where only replication from the source cluster may change tables. Holds the reason.
     pub read_only: Option<Arc<str>>,
 }
 

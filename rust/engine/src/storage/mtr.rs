@@ -26,7 +26,7 @@ const PROVISIONAL_LSN_BASE: u64 = 1 << 63;
 #[derive(Clone)]
 struct Draft {
     page: Page,
-    /// The head that the MTR began with; `None` if the MTR formats the page.
+    /// The page's latest published version (its *head*) before this MTR; `None` if the MTR formats the page.
     before: Option<Arc<Page>>,
 }
 

@@ -7,7 +7,7 @@
 //!   8 new pages | other commits | 8 new pages | other commits | ... | existing pages, and linking the new extents
 //! ```
 //! A staged extent is marked like those of a bulk load. If the final MTR never happens, the sweep frees it. The sweep
-//! cannot free it sooner, because it waits while a large commit has claims.
+//! cannot free it sooner, because it waits for any large commit that is in progress.
 
 use std::collections::VecDeque;
 

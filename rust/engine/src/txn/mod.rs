@@ -346,7 +346,8 @@ pub(crate) struct CommitFetch {
     pub(crate) requested: usize,
 }
 
-/// The state that an applier commits in addition to rows and definitions.
+/// The state that a transaction commits, in addition to rows and definitions, when it replays another cluster's change
+/// log.
 #[derive(Clone, Default, Debug, Serialize, Deserialize)]
 pub(crate) struct Applied {
     /// The source's commit tokens.

@@ -2,7 +2,7 @@
 //!
 //! A write and all its actions happen together or not at all. Foreign keys are checked after the last of them.
 //!
-//! Actions run from a FIFO queue. A step that runs them itself starts over after a stop. Actions postponed to the end
+//! Actions run from a FIFO queue. A step that runs them itself starts over after a `Stop`. Actions postponed to the end
 //! of a statement or of an [`Atomic`] keep their progress, because a cascade may stop for a page or a lock at every
 //! row. Each postponed action finishes, with everything that it cascades to, before the next begins.
 //!

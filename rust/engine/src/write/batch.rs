@@ -2,7 +2,7 @@
 //! fails or stops changes nothing. It keeps the locks that it took, like a rollback to a savepoint.
 //!
 //! A batch checks the table once, and descends the tree once per leaf instead of once per row. Keys are locked in
-//! ascending order, so two batches wait for each other instead of deadlocking. A retry after a stop does not repeat
+//! ascending order, so two batches wait for each other instead of deadlocking. A retry after a `Stop` does not repeat
 //! finished locks and lookups.
 //!
 //! Unique indexes are checked against the state after the whole batch, so rows may swap values. Only a row that
@@ -218,7 +218,7 @@ impl NewRows {
         std::mem::take(&mut self.rows)
     }
 
-    /// Sorts the rows and resets the progress, unless `txn` is retrying after a stop.
+    /// Sorts the rows and resets the progress, unless `txn` is retrying after a `Stop`.
     fn begin(&mut self, txn: TxnId) {
         if self.progress.txn == Some(txn) {
             return;
@@ -272,7 +272,7 @@ impl<V: Volume> Engine<V> {
         }
     }
 
-    /// Inserts rows whose keys must be new and distinct. On success, `rows` is left empty. After an error or a stop,
+    /// Inserts rows whose keys must be new and distinct. On success, `rows` is left empty. After an error or a `Stop`,
     /// `rows` and the transaction are unchanged, except for its locks.
     pub fn insert_many(&self, txn: &mut Txn, rows: &mut NewRows) -> Attempt<()> {
         let table = self.prepare(txn, &rows.table, "insert_many")?;
@@ -298,7 +298,7 @@ impl<V: Volume> Engine<V> {
     }
 
     /// Inserts or replaces rows. If a key repeats, its last row wins. On success, `rows` is left empty. After an error
-    /// or a stop, `rows` and the transaction are unchanged, except for its locks.
+    /// or a `Stop`, `rows` and the transaction are unchanged, except for its locks.
     pub fn upsert_many(&self, txn: &mut Txn, rows: &mut NewRows) -> Attempt<()> {
         let table = self.prepare(txn, &rows.table, "upsert_many")?;
         rows.begin(txn.id());
@@ -429,7 +429,7 @@ impl<V: Volume> Engine<V> {
         Ok(page.id())
     }
 
-    /// A dry run that fetches the index and parent pages of the rows. It buffers nothing, so a stop repeats one row
+    /// A dry run that fetches the index and parent pages of the rows. It buffers nothing, so a `Stop` repeats one row
     /// instead of the whole batch. Errors are ignored, because earlier rows of the batch may resolve them.
     fn fetch_index_pages(&self, txn: &Txn, table: &Arc<Table>, rows: &mut NewRows) -> Attempt<()> {
         while let Some(NewRow { key, row }) = rows.rows.get(rows.progress.fetched) {
@@ -456,7 +456,7 @@ impl<V: Volume> Engine<V> {
         Ok(())
     }
 
-    /// Buffers the rows and their index entries. An error or a stop undoes all of them.
+    /// Buffers the rows and their index entries. An error or a `Stop` undoes all of them.
     #[inline(never)]
     fn put_many(
         &self,

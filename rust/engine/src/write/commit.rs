@@ -3,10 +3,10 @@
 //! Under the commit lock:
 //!
 //! 1. Validate the read set of a serializable transaction.
-//! 2. Apply each row change to drafts of the latest pages.
+//! 2. Apply each row change to private copies of the latest pages.
 //! 3. Update the indexes, and check unique and foreign keys.
 //! 4. Append the MTR to the volume, which assigns its LSNs.
-//! 5. Publish the drafts as heads.
+//! 5. Install those copies in the buffer pool as the latest versions.
 //! 6. Record the changed keys for later conflict checks.
 //!
 //! The row locks are then released, so waiters need not wait for the disk. The caller waits until the VDL reaches the

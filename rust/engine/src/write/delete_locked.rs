@@ -1,4 +1,4 @@
-//! Deletes rows that a statement has found, without looking for them again.
+//! Deletes rows that a statement has already read, without a second B+tree lookup.
 
 use std::sync::Arc;
 

@@ -87,7 +87,8 @@ impl LockingCursor {
         LockingCursor { mode, ..self }
     }
 
-    /// Locks and returns the next row; `None` at the end. The cursor keeps its position across a stop.
+    /// Locks and returns the next row; `None` at the end. The cursor keeps its position if a call must be retried, as
+    /// after a cache miss.
     pub fn next<V: Volume>(
         &mut self,
         engine: &Engine<V>,
@@ -98,7 +99,7 @@ impl LockingCursor {
 
     /// Locks and returns the next row that `wanted` accepts; `None` at the end. `wanted` gets the row and its read
     /// point twice: before the lock, so that other rows stay unlocked, and again after it. The cursor keeps its
-    /// position across a stop or an error.
+    /// position after a cache miss, a lock wait or an error.
     pub fn next_if<V: Volume, E: From<Stop>>(
         &mut self,
         engine: &Engine<V>,

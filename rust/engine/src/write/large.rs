@@ -29,7 +29,7 @@ use crate::write::tokens;
 const STAGINGS_MAX: u8 = 2;
 
 /// Whether `stop` only waits for storage, so that the commit can keep its built pages and its claims. Handling any
-/// other stop may need an MTR that those claims would block.
+/// other `Stop` may need an MTR that those claims would block.
 fn waits_for_storage(stop: &Stop) -> bool {
     matches!(
         stop,
@@ -145,8 +145,8 @@ impl<V: Volume> Engine<V> {
         self.dry_run_final_mtr(prepared, request)
     }
 
-    /// A dry run of the final MTR that surfaces its likely errors and missing pages early, because a stop there wastes
-    /// all stages.
+    /// A dry run of the final MTR that surfaces its likely errors and missing pages early, because a retry at that
+    /// point would have to log all new pages again.
     fn dry_run_final_mtr(
         &self,
         prepared: &Prepared,

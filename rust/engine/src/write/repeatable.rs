@@ -66,8 +66,8 @@ impl<V: Volume> Engine<V> {
             txn.writes.get(table, key),
             Some(Write::Update { .. } | Write::Put { new: false, .. })
         );
-        // Skip a table that was created or altered after the snapshot. Once it has buffered changes, it cannot be read at
-        // that snapshot at all.
+        // Skip a table that was created or altered after the snapshot. Once it has buffered changes, it cannot be read
+        // at that snapshot at all.
         if !is_relative || table.index_of.is_some() || table.since > repeatable_point.at {
             return Ok(());
         }

@@ -12,7 +12,8 @@ use crate::page::Page;
 use crate::row::RowCursor;
 use crate::zone::{ZONE_EMPTY, cell_zone};
 
-/// A source of cells by column and rank. `fixed` is a buffer that a fixed-width cell may borrow.
+/// A source of cells by column and rank (row index in key order). `fixed` is a buffer that a fixed-width cell may
+/// borrow.
 pub(crate) trait Cells {
     fn cell<'c>(&'c self, column: usize, rank: usize, fixed: &'c mut [u8; 16]) -> Cell<'c>;
 }

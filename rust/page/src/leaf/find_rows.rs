@@ -34,7 +34,7 @@ pub fn find_rows(leaves: &[LeafRef<'_>], keys: &[KeyBuf]) -> Vec<Option<u16>> {
 }
 
 impl LeafRef<'_> {
-    /// Prefetches the slot directory at the key's estimated rank, and returns that rank.
+    /// Prefetches the slot directory at the key's estimated rank (index in key order), and returns that rank.
     fn prefetch_slot(&self, key: &[u8]) -> Option<usize> {
         let rank = self.likely_rank(key)?;
         self.prefetch_at(self.shape.slot_at(rank));

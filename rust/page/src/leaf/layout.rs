@@ -219,8 +219,8 @@ const fn key_parts_at(columns: usize) -> usize {
     DESCRIPTORS_AT + columns * DESCRIPTOR_BYTES
 }
 
-/// Lays out the column arrays and returns their end. Calls `on_column` with each column's index, null bitmap offset (0 if
-/// none) and values offset.
+/// Lays out the column arrays and returns their end. Calls `on_column` with each column's index, null bitmap offset (0
+/// if none) and values offset.
 fn plan_columns(
     shape: &LeafRegions,
     columns: impl Iterator<Item = (DataType, bool)>,

@@ -1,4 +1,4 @@
-//! Reading a leaf.
+//! Reads rows, keys and whole columns from a leaf, without copying the page.
 
 use super::layout::{
     Descriptor, HEAP_LIVE_AT, HEAP_LOW_AT, LeafRegions, OVERFLOW_FLAG, POINTER_BYTES, layout_of,

@@ -1,4 +1,5 @@
-//! Changing a leaf. Each change is fully validated before the first byte is written.
+//! Inserts, updates and deletes rows in a leaf. A row's *rank* is its index in key order, and its *slot* is its index
+//! in the column arrays. Each change is fully validated before the first byte is written.
 
 use super::layout::{
     Descriptor, HEAP_LIVE_AT, HEAP_LOW_AT, LEN_AT, LeafRegions, OVERFLOW_FLAG, POINTER_BYTES,

@@ -111,7 +111,7 @@ impl SealedHeader {
     }
 }
 
-/// Whether a body may be compressed.
+/// Whether the body of a sealed page may be compressed.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Compression {
     /// Never: for bodies that are read in place.

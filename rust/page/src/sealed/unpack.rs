@@ -1,5 +1,5 @@
-//! The fast path of unsealing: copies whole columns of a sealed leaf into a plain one. This is most of the cost of a
-//! buffer pool miss.
+//! The fast path of decompressing a leaf: copies whole columns from its sealed (packed, read-only) form into its plain
+//! (updatable) form. This is most of the cost of a buffer pool miss.
 //!
 //! It declines a column with overflow values, non-ascending offsets, invalid UTF-8 or too little space. The caller then
 //! copies that column cell by cell, which reports any error.

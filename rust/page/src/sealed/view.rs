@@ -359,7 +359,7 @@ impl<'a> SealedRef<'a> {
         assert!(column < self.columns, "column {column} of {}", self.columns);
         match Entry::read(&self.body, entry_at(column)) {
             Some(entry) => view(&entry, &self.body, self.rows),
-            // `check` has read every entry.
+            // This cannot fail, because `check` has already validated every directory entry.
             None => unreachable!("column {column} was readable when the page was checked"),
         }
     }

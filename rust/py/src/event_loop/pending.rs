@@ -39,9 +39,9 @@ struct Place {
 }
 
 impl Place {
-    /// Whether the loop runs in the calling thread. A thread runs one loop at a time, so the loop's own word is enough where it ran before:
-    /// asking for the running one costs a call of the kernel. A loop that went on in another thread, while this one still uses the
-    /// transaction, is not noticed.
+    /// Whether the loop runs in the calling thread. A thread runs one loop at a time, so the loop's own word is enough
+    /// where it ran before: asking for the running one costs a call of the kernel. A loop that went on in another
+    /// thread, while this one still uses the transaction, is not noticed.
     fn is_here(&self, py: Python<'_>) -> PyResult<bool> {
         if self.thread == thread::current().id() {
             let running = self
@@ -134,8 +134,8 @@ impl AsyncCore {
 
     /// Whether operations are not done.
     ///
-    /// Finished ones leave the line first. Their callbacks run only in the loop's next turn, and a task that awaits a finished future
-    /// goes on at once.
+    /// Finished ones leave the line first. Their callbacks run only in the loop's next turn, and a task that awaits a
+    /// finished future goes on at once.
     pub fn is_busy(&self, py: Python<'_>) -> PyResult<bool> {
         loop {
             let first = self.line.lock().front().map(|first| first.clone_ref(py));
@@ -222,8 +222,8 @@ impl AsyncCore {
         Err(Raise::new(py, "AsyncMisuse", message).err())
     }
 
-    /// Starts the operation that `make` gives; the awaitable of its result, or of its error. The wrong use of a loop is refused at
-    /// once.
+    /// Starts the operation that `make` gives; the awaitable of its result, or of its error. The wrong use of a loop is
+    /// refused at once.
     pub fn run<'py, O: Operation>(
         self: &Arc<Self>,
         py: Python<'py>,

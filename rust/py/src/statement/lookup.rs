@@ -52,7 +52,8 @@ impl Get {
         })
     }
 
-    /// The row as it is durable now, without a transaction; `None` if that takes an index, or more than what is in memory.
+    /// The row as it is durable now, without a transaction; `None` if that takes an index, or more than what is in
+    /// memory.
     #[inline]
     pub fn quick<'py>(
         &self,

@@ -65,8 +65,8 @@ pub enum ArrowSchemaError {
     Schema(#[from] SchemaError),
 }
 
-const SUPPORTED_TYPES: &str = "bool, an integer, a float, a decimal of at most 38 digits, date, time, timestamp, utf8, binary, \
-                     or a dictionary of one of these";
+const SUPPORTED_TYPES: &str = "bool, an integer, a float, a decimal of at most 38 digits, date, time, timestamp, \
+                     utf8, binary, or a dictionary of one of these";
 
 /// Returns the Arrow schema of a table.
 pub fn to_arrow_schema(schema: &Schema) -> arrow_schema::Schema {

@@ -19,8 +19,8 @@ impl Partial {
     }
 
     /// Like [`finish`](Self::finish), but returns only the rows that satisfy `having`. For a grouped plan, the
-    /// conditions refer to keys and aggregates ([`crate::BoundPlan::on_groups`]), and rejected groups are never built into
-    /// rows.
+    /// conditions refer to keys and aggregates ([`crate::BoundPlan::on_groups`]), and rejected groups are never built
+    /// into rows.
     ///
     /// # Errors
     /// As for [`finish`](Self::finish), or a condition fails on a row.

@@ -7,7 +7,7 @@ use crate::view::LeafView;
 use crate::view::run::{LeafRun, RunColumn, TEXT_BYTES_MAX, TEXTS_MAX};
 
 impl LeafRun {
-    /// Whether [`make`](Self::make) has nothing left to do for this job.
+    /// Whether [`make`](Self::make) has no more columns to build for this job.
     pub fn is_prepared_for(&self, job: &Job) -> bool {
         let mut read = job.plan().columns.iter();
         !self.is_of(job) || read.all(|column| self.columns[*column].get().is_some())

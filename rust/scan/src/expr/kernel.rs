@@ -23,7 +23,7 @@ use super::pattern::{Pattern, search};
 use super::time_zone::TimeZone;
 use super::{calendar, cast_kernel, text};
 
-/// The most bytes that are concatenated for all rows of a page at once. Beyond it, each row computes its own value.
+/// The size limit for concatenating strings for a whole page at once. Larger results are computed row by row.
 const CONCAT_BYTES_MAX: usize = 16 << 20;
 
 /// An operation on Arrow arrays. A row's result is null if any of its arguments is null.

@@ -260,7 +260,8 @@ impl<'t, W: Waiter> SchemaEditor<'t, W> {
         Ok(())
     }
 
-    /// Whether the index of a foreign key shows that it holds. That is faster than the rows, but cannot name the first bad one.
+    /// Whether the index of a foreign key shows that it holds. That is faster than the rows, but cannot name the first
+    /// bad one.
     fn has_parents(self, table: &Table, key: &str) -> Result<bool> {
         let reference = table.references.iter().find(|of| of.def.name == key);
         let Some((reference, index)) = reference.zip(table.index(key)) else {
@@ -286,7 +287,8 @@ impl<'t, W: Waiter> SchemaEditor<'t, W> {
         done
     }
 
-    /// Raises the volume's feature level to 10. A region replica follows when it gets the next changes of this transaction.
+    /// Raises the volume's feature level to 10. A region replica follows when it gets the next changes of this
+    /// transaction.
     pub fn allow_format_10(self) -> Result<()> {
         self.txn.database().allow_format_10(self.waiter)?;
         self.step(|_, txn| {

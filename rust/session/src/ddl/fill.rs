@@ -1,4 +1,5 @@
-//! Fills a scratch table by a bulk load. A few rows are cheaper in the transaction's write buffer, and stay with the caller.
+//! Fills a scratch table by a bulk load. A few rows are cheaper in the transaction's write buffer, and stay with the
+//! caller.
 
 use std::sync::Arc;
 

@@ -10,7 +10,8 @@ use crate::error::Result;
 use crate::step::Waiter;
 
 impl Database {
-    /// The state of a table's counter. A replica asks the writer, because its own pages show the reserved numbers as given.
+    /// The state of a table's counter. A replica asks the writer, because its own pages show the reserved numbers as
+    /// given.
     pub fn counter_state(&self, waiter: impl Waiter, table: ObjectId) -> Result<CounterState> {
         let next = match self.cluster()?.member() {
             Some(member) => waiter.block(|interrupt| member.peek_auto_value(table, interrupt))?,
@@ -44,7 +45,8 @@ impl Database {
         self.confirm(waiter, commit)
     }
 
-    /// Shortens the range that a statement of many rows has reserved, also after an interrupt. A failure only skips numbers.
+    /// Shortens the range that a statement of many rows has reserved, also after an interrupt. A failure only skips
+    /// numbers.
     pub fn return_surplus_numbers(&self, waiter: impl Waiter, table: ObjectId) {
         if let Ok(backend) = self.cluster()
             && let Some(unused) = backend.engine().release_surplus_values(table)

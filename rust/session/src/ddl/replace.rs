@@ -1,7 +1,7 @@
 //! Replaces a table by a new copy of its rows.
 //!
-//! A stored row may violate a constraint: one that is NOT VALID, a check on the time, or a foreign key that was disabled.
-//! So only new rows and changed columns are checked against those.
+//! A stored row may violate a constraint: one that is NOT VALID, a check on the time, or a foreign key that was
+//! disabled. So only new rows and changed columns are checked against those.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

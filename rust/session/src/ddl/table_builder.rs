@@ -32,7 +32,8 @@ const WRITTEN_BYTES_MAX: usize = 48 << 20;
 /// Under a small memory budget the load begins sooner, because it can spill.
 const BUDGET_PER_CHANGE: usize = 4096;
 const BUDGET_PER_BYTE: usize = 32;
-/// Each range of numbers waits for the disks. Nobody sees a gap among hidden ones, so their ranges grow this much faster.
+/// Each range of numbers waits for the disks. Nobody sees a gap among hidden ones, so their ranges grow this much
+/// faster.
 const HIDDEN_ROW_WEIGHT: u64 = 64;
 
 fn weight(row: &[Value]) -> usize {
@@ -72,7 +73,8 @@ fn number(
 }
 
 impl<W: Waiter> SchemaEditor<'_, W> {
-    /// Inserts rows, which may refer to each other. If it `blames` rows, an error has the position of the one that was refused.
+    /// Inserts rows, which may refer to each other. If it `blames` rows, an error has the position of the one that was
+    /// refused.
     fn insert_all(self, table: &Arc<Table>, rows: &[Vec<Value>], blames: bool) -> Result<()> {
         if rows.is_empty() {
             return Ok(());
@@ -102,8 +104,8 @@ impl<W: Waiter> SchemaEditor<'_, W> {
         self.step(|engine, txn| engine.check_constraints(txn))
     }
 
-    /// Inserts rows with one request for their locks. Returns false, with none inserted, if they must go one by one. That
-    /// is also how the first bad row is found.
+    /// Inserts rows with one request for their locks. Returns false, with none inserted, if they must go one by one.
+    /// That is also how the first bad row is found.
     fn insert_batch(self, table: &Arc<Table>, rows: &[Vec<Value>]) -> Result<bool> {
         let mut batch = self.txn.database().cluster()?.engine().new_rows(table);
         let mut values = Vec::new();
@@ -418,8 +420,8 @@ impl<'t, W: Waiter> Appender<'t, W> {
 
     /// As [`Appender::finish`], in a transaction that commits next.
     ///
-    /// It loads many rows into an empty table if no other writer has that. The rows then stay out of the log, where later
-    /// commits would queue behind them. A load would also lock the tables that foreign keys link to this one.
+    /// It loads many rows into an empty table if no other writer has that. The rows then stay out of the log, where
+    /// later commits would queue behind them. A load would also lock the tables that foreign keys link to this one.
     pub fn finish_before_commit(mut self) -> Result<()> {
         let definition = &self.table.definition;
         let try_lock = |engine: &Engine, txn: &mut Txn| {

@@ -54,7 +54,8 @@ impl LongValues {
         Ok(values)
     }
 
-    /// Runs `evaluate` on the columns of a row that `expr` uses. A long value is read only once the expression needs it.
+    /// Runs `evaluate` on the columns of a row that `expr` uses. A long value is read only once the expression needs
+    /// it.
     pub fn evaluate<T>(
         &mut self,
         engine: &Engine,

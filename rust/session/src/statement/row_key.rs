@@ -1,7 +1,7 @@
 //! Finds the row that a write names by its primary key.
 //!
-//! Rows are normally stored by that key. If its stored form compares wrongly, as `1.0` and `1.00` do, they are stored by a
-//! hidden row ID, and the primary key is a unique index.
+//! Rows are normally stored by that key. If its stored form compares wrongly, as `1.0` and `1.00` do, they are stored
+//! by a hidden row ID, and the primary key is a unique index.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -160,7 +160,8 @@ impl RowIds {
 }
 
 impl Search {
-    /// Locks the row and returns its values. Without a row it locks the key, because another upsert may be inserting it.
+    /// Locks the row and returns its values. Without a row it locks the key, because another upsert may be inserting
+    /// it.
     fn lock(
         &mut self,
         engine: &Engine,

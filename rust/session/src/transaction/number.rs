@@ -1,7 +1,7 @@
 //! The numbers that SQL shows as transaction IDs.
 //!
-//! A transaction gets one only when it asks. The owner draws all of them from the counter of an empty internal table, so
-//! they ascend across processes, and never repeat after a crash.
+//! A transaction gets one only when it asks. The owner draws all of them from the counter of an empty internal table,
+//! so they ascend across processes, and never repeat after a crash.
 
 use aurora_engine::{Isolation, TableSpec};
 use aurora_page::{Column, DataType, KeyPart, Schema};

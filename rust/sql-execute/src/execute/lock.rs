@@ -14,7 +14,8 @@ use crate::error::OrSql;
 use crate::plan::{Expr, Plan, RowLock, Slot};
 
 /// How often a statement of MySQL's dialect reads again because a new lock has moved its snapshot. Locks that it holds
-/// do not move it, so only rows that keep arriving reach this limit. They would otherwise keep the statement from ending.
+/// do not move it, so only rows that keep arriving reach this limit. They would otherwise keep the statement from
+/// ending.
 pub(super) const MAX_REREADS: usize = 4;
 
 /// The primary key of the row whose columns are in `slots`; `None` for the null row of an outer join.
@@ -54,7 +55,8 @@ pub(super) fn lock_row(
     Ok(Some(at))
 }
 
-/// As [`lock_row`] for update, but `slots` stay as they are if the read point is still the one at which the row was `seen`.
+/// As [`lock_row`] for update, but `slots` stay as they are if the read point is still the one at which the row was
+/// `seen`.
 pub(super) fn lock_seen_row(
     env: &mut Env<'_, '_>,
     target: (&SqlTable, &[Slot]),
@@ -102,8 +104,9 @@ pub(super) fn may_lock(plan: &Plan) -> bool {
     plan.has_operator(&|part| matches!(part, Plan::Lock { .. } | Plan::Shared { .. }))
 }
 
-/// It reads and locks each row only when it is asked for. Taking a lock may move the snapshot, so the transaction returns
-/// to the first one for each read. No lock can be taken there, so an input that takes locks itself is read at once.
+/// It reads and locks each row only when it is asked for. Taking a lock may move the snapshot, so the transaction
+/// returns to the first one for each read. No lock can be taken there, so an input that takes locks itself is read at
+/// once.
 pub(super) struct LockRows<'p> {
     plan: &'p Plan,
     input: Node<'p>,

@@ -9,7 +9,8 @@ use crate::error::{OrSql, fail};
 use crate::syntax::Privileges;
 
 impl Ddl<'_> {
-    /// The engine has three modes. Each of PostgreSQL's gets the weakest that excludes all the writers which it excludes.
+    /// The engine has three modes. Each of PostgreSQL's gets the weakest that excludes all the writers which it
+    /// excludes.
     pub(super) fn lock_tables(&self, lock: &ast::Lock) -> Result<()> {
         use LockTableMode::{AccessShare, RowExclusive, RowShare, Share};
         let ast::Lock {

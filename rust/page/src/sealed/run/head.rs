@@ -1,4 +1,4 @@
-//! The header ("head") of a column run: its leaves, each column's encoding, and the offsets of the slices.
+//! The header of a column run: its leaves, each column's encoding, and the offsets of the slices.
 //!
 //! A *chunk* is all data of one column, and a *slice* is one leaf's part of a chunk.
 

@@ -23,7 +23,8 @@ pub struct ForwardedCommit {
     progress: Arc<Mutex<Progress>>,
     /// The remaining work, if this process is the owner. It is held back for the thread that waits for the commit.
     held: Mutex<Option<Box<HeldCommit>>>,
-    /// The rows of a large commit. Freeing them takes long, so the waiting thread does it, outside of the forwarder's lock.
+    /// The rows of a large commit. Freeing them takes long, so the waiting thread does it, outside of the forwarder's
+    /// lock.
     rows: Mutex<Option<Box<dyn Send>>>,
 }
 

@@ -146,8 +146,8 @@ fn append<'p>(
     waiter.finish(rows.finish()).map(|()| count)
 }
 
-/// Gives `None`, with nothing written, if a row vanished before it was locked. Its key may have changed, and only a read
-/// of the newer snapshot finds it again.
+/// Gives `None`, with nothing written, if a row vanished before it was locked. Its key may have changed, and only a
+/// read of the newer snapshot finds it again.
 fn attempt<'p>(env: &mut Env<'_, 'p>, change: &'p Change) -> Result<Option<(u64, Rows<'p>)>> {
     let (run, source) = (env.run, &change.source);
     let read_at = env.snapshot()?;

@@ -204,7 +204,8 @@ impl Write {
     }
 }
 
-/// Tests the CHECK constraints on a row that ON CONFLICT does not insert. PostgreSQL tests them before it looks for a conflict.
+/// Tests the CHECK constraints on a row that ON CONFLICT does not insert. PostgreSQL tests them before it looks for a
+/// conflict.
 pub(crate) fn check_row(table: &SqlTable, row: &[Value]) -> Result<()> {
     let is_violated = |check: &&Check| {
         !matches!(

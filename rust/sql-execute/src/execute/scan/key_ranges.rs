@@ -155,8 +155,8 @@ pub(crate) fn pieces_of(
     pieces.filter_map(|piece| piece.within(group)).collect()
 }
 
-/// A value that cannot be computed restricts nothing. A CASE or another condition may guard it, and else the scan raises
-/// the error when it tests a row.
+/// A value that cannot be computed restricts nothing. A CASE or another condition may guard it, and else the scan
+/// raises the error when it tests a row.
 fn unless_invalid<T>(computed: Result<T>) -> Result<Option<T>> {
     match computed {
         Err(error) if is_data_exception(&error) => Ok(None),

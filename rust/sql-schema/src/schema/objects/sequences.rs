@@ -161,7 +161,8 @@ impl Ddl<'_> {
         }
     }
 
-    /// The counter of a column can only be restarted, or be given a new start. Any other change makes it a stored sequence.
+    /// The counter of a column can only be restarted, or be given a new start. Any other change makes it a stored
+    /// sequence.
     fn alter_serial(&self, table: &Table, options: &SequenceOptions) -> Result<()> {
         let Some(serial) = Serial::of(table) else {
             return Ok(());

@@ -143,7 +143,8 @@ impl Session {
             .inspect_err(|_| self.release_table_locks())
     }
 
-    /// Holds new writers back for some time, and takes the locks once they are free. Else it returns a busy one's position.
+    /// Holds new writers back for some time, and takes the locks once they are free. Else it returns a busy one's
+    /// position.
     fn drain_writers(
         &self,
         locks: &[TableLock],
@@ -171,8 +172,8 @@ impl Session {
         outcome
     }
 
-    /// Takes the lock at position `first`, for which it may wait, and then the others. If one is busy, it gives all back
-    /// and returns that one's position.
+    /// Takes the lock at position `first`, for which it may wait, and then the others. If one is busy, it gives all
+    /// back and returns that one's position.
     fn try_table_locks(
         &self,
         locks: &[TableLock],

@@ -252,7 +252,8 @@ pub(super) fn append(
         txn.step(waiter, |engine, txn| engine.move_snapshot(txn))
             .or_sql()?;
     }
-    // The sender's snapshot may be old, and at SERIALIZABLE its read of the queue would conflict with every other sender.
+    // The sender's snapshot may be old, and at SERIALIZABLE its read of the queue would conflict with every other
+    // sender.
     let beside = begin_beside(db, waiter)?;
     let (own, newest) = (
         Queue::existing(txn, waiter)?,

@@ -173,8 +173,9 @@ impl Bank {
     }
 }
 
-/// A table was emptied between two looks of a load, which then said `UnknownTable`, and was not run again. In another order the load
-/// put the table's old number back among the live ones, and went on with a tree whose pages were given back.
+/// A table was emptied between two looks of a load, which then said `UnknownTable`, and was not run again. In another
+/// order the load put the table's old number back among the live ones, and went on with a tree whose pages were given
+/// back.
 fn truncation() {
     let bank = Bank::open();
     bank.db.volume.set_instant(true);

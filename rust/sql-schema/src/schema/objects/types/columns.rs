@@ -1,7 +1,7 @@
 //! Keeps the columns of a table in step with their types.
 //!
-//! A statement tests a domain's constraints as it computes a value. The Python API and the actions of foreign keys do not,
-//! so the table also gets each constraint as a hidden check, if the engine can evaluate it.
+//! A statement tests a domain's constraints as it computes a value. The Python API and the actions of foreign keys do
+//! not, so the table also gets each constraint as a hidden check, if the engine can evaluate it.
 
 use aurora_datum::{Error, Field, Modifier, Result, SqlState, Type};
 use aurora_engine::{Alter, CheckSpec, NewConstraint, SchemaChange, Subject, TableSpec};
