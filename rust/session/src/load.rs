@@ -263,7 +263,7 @@ impl MemberRows {
         row: &[u8],
         interrupt: &dyn Fn() -> bool,
     ) -> Result<(), Error> {
-        self.highest = self.highest.max(self.table.number_of(key, row));
+        self.highest = self.highest.max(self.table.auto_value_of(key, row));
         self.ingest.push(key, row, interrupt)
     }
 

@@ -96,8 +96,8 @@ impl TableSpec {
                 .checks
                 .iter()
                 .any(|check| check.condition.uses_sql_function())
-            || self.indexes.iter().any(IndexSpec::declares)
-            || self.references.iter().any(ReferenceSpec::declares)
+            || self.indexes.iter().any(IndexSpec::needs_sql_format)
+            || self.references.iter().any(ReferenceSpec::needs_sql_format)
             || !self.annotations.is_empty()
     }
 

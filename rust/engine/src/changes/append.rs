@@ -46,7 +46,10 @@ impl<V: Volume> Engine<V> {
 
     fn read_only_error(&self) -> Attempt<Option<EngineError>> {
         let state = self.table(LOG_STATE, self.published())?;
-        Ok(state.as_deref().and_then(read_only_reason).map(refusal))
+        Ok(state
+            .as_deref()
+            .and_then(read_only_reason)
+            .map(rejection_error))
     }
 
     /// Rejects a change on a read-only cluster early. The commit would refuse it anyway.

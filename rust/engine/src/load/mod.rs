@@ -34,7 +34,7 @@ use parents::Parents;
 use parts::Parts;
 use tree::Tree;
 
-use crate::changes::append::refusal;
+use crate::changes::append::rejection_error;
 use crate::changes::spool::Spool;
 use crate::engine::Engine;
 use crate::error::{Attempt, EngineError, Stop};
@@ -245,7 +245,7 @@ impl<V: Volume> Engine<V> {
             if let Some(reason) = &edit.effects.policy.read_only
                 && is_replicated(&table.name)
             {
-                return Err(refusal(reason).into());
+                return Err(rejection_error(reason).into());
             }
             if head
                 .references

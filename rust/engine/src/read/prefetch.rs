@@ -29,7 +29,7 @@ use crate::pool::read_points::ReadPoint;
 use crate::schema::table::Table;
 use crate::storage::btree::{Fences, LEVELS_MAX, Pages, descend_within, tree_page};
 use crate::storage::edit::View;
-use crate::storage::overflow::{VALUE_BYTES_MAX, outside};
+use crate::storage::overflow::{VALUE_BYTES_MAX, overflow_ref};
 use crate::txn::{CommitFetch, Txn, Write};
 
 /// The most leaves that a cursor prefetches.

@@ -185,11 +185,10 @@ impl Check {
             let expected = format!("a condition on the table's columns in check {:?}", def.name);
             table.corrupt_definition(expected, got)
         };
-        let expr =
-            Expr::decode(&def.expr).map_err(|error| corrupt_definition(error.to_string()))?;
+        let expr = Expr::decode(&def.expr).map_err(|error| damaged(error.to_string()))?;
         let condition = expr
             .bind(&table.schema)
-            .map_err(|error| corrupt_definition(error.to_string()))?;
+            .map_err(|error| damaged(error.to_string()))?;
         let name = def.name.clone();
         Ok(Check {
             text_limit: None,

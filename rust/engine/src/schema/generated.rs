@@ -52,13 +52,13 @@ impl Definition {
         let mut columns = Vec::new();
         for (id, declaration) in &self.declarations {
             if let Some(generation) = &declaration.generation {
-                let expr = Expr::decode(&generation.expr)
-                    .map_err(|error| corrupt_definition(error.to_string()))?;
+                let expr =
+                    Expr::decode(&generation.expr).map_err(|error| damaged(error.to_string()))?;
                 columns.push(Generated {
                     position: column_of(table, *id, "a generated column")?.into(),
                     expr: expr
                         .bind(&table.schema)
-                        .map_err(|error| corrupt_definition(error.to_string()))?,
+                        .map_err(|error| damaged(error.to_string()))?,
                 });
             }
         }

@@ -4,7 +4,7 @@ use std::cell::RefCell;
 use std::sync::mpsc::RecvTimeoutError;
 use std::time::{Duration, Instant};
 
-use aurora_engine::{Attempt, Engine, EngineError, OverflowReader, Stop, Swept};
+use aurora_engine::{Attempt, Engine, EngineError, OverflowReader, Stop, SweepProgress};
 use aurora_page::{Lsn, OverflowRef, Page, PageId};
 use aurora_proto::{Refused, Volume};
 use parking_lot::MutexGuard;
@@ -225,7 +225,7 @@ impl Instances {
         let interrupt = || MutexGuard::unlocked(&mut last_reclaim.borrow_mut(), interrupt);
         // If the reclaim step itself needs a new segment, report that nothing was freed.
         let step = |engine: &Engine<InstanceVolume>| match engine.make_room(wall_us()) {
-            Err(Stop::NeedSegment) => Ok(Swept::default()),
+            Err(Stop::NeedSegment) => Ok(SweepProgress::default()),
             done => done,
         };
         let (mut has_freed, mut has_more) = (false, true);

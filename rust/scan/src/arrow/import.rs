@@ -347,7 +347,7 @@ fn bind<'a>(column: &Column, batch: &'a RecordBatch) -> Result<Source<'a>, FromA
             // Ignore the type of an all-null column, which its producer had to guess.
             let is_all_null = !array.is_empty() && array.null_count() == array.len();
             let source = source(column.data_type, array.as_ref());
-            (source.or_else(|| is_all_null.then(Source::nothing))).ok_or_else(|| {
+            (source.or_else(|| is_all_null.then(Source::all_null))).ok_or_else(|| {
                 FromArrowError::Type {
                     column: column.name.clone(),
                     expected: column.data_type.to_string(),

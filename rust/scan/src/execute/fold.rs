@@ -11,7 +11,7 @@ use crate::error::{OverflowFetcher, ScanError};
 use crate::eval::long_results::LongResults;
 use crate::eval::row::datum_of;
 use crate::eval::vector::{Rows, Vector};
-use crate::execute::job::{Job, live, page_row};
+use crate::execute::job::{Job, live_mask, page_row};
 use crate::execute::partial::{Partial, value_bytes};
 use crate::expr::{BoundExpr, Typed};
 use crate::view::PageView;

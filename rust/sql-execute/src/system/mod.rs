@@ -71,8 +71,8 @@ pub use shared::has_passwords;
 pub use standard::{call_rows, routine_rows};
 pub use types::default_class_name;
 pub use violations::{
-    HIDDEN, check_violation, contains_nulls, failing_row, in_postgres_words, not_null_violation,
-    with_table_name,
+    HIDDEN, about_table, check_violation, contains_nulls, failing_row, in_postgres_words,
+    not_null_violation,
 };
 
 use crate::catalog::{INFORMATION_SCHEMA, PG_CATALOG};

@@ -14,7 +14,7 @@ use crate::syntax::overloads::without_marks;
 pub const HIDDEN: &str = "(hidden)";
 
 /// Names the table that has this name in the engine.
-pub fn with_table_name(error: Error, stored: &str) -> Error {
+pub fn about_table(error: Error, stored: &str) -> Error {
     let name = FullName::of_stored(stored);
     error
         .with(Field::Schema, name.schema)
@@ -26,7 +26,7 @@ pub fn not_null_violation(table: &str, column: &str) -> Error {
     let message = format!(
         "null value in column \"{column}\" of relation \"{name}\" violates not-null constraint"
     );
-    with_table_name(Error::new(SqlState::NOT_NULL_VIOLATION, message), table)
+    about_table(Error::new(SqlState::NOT_NULL_VIOLATION, message), table)
         .with(Field::Column, column)
 }
 
@@ -34,7 +34,7 @@ pub fn not_null_violation(table: &str, column: &str) -> Error {
 pub fn contains_nulls(table: &str, column: &str) -> Error {
     let name = short_name(table);
     let message = format!("column \"{column}\" of relation \"{name}\" contains null values");
-    with_table_name(Error::new(SqlState::NOT_NULL_VIOLATION, message), table)
+    about_table(Error::new(SqlState::NOT_NULL_VIOLATION, message), table)
         .with(Field::Column, column)
 }
 
@@ -55,7 +55,7 @@ pub fn check_violation(table: &str, constraint: &str) -> Error {
     let name = short_name(table);
     let message =
         format!("new row for relation \"{name}\" violates check constraint \"{constraint}\"");
-    with_table_name(Error::new(SqlState::CHECK_VIOLATION, message), table)
+    about_table(Error::new(SqlState::CHECK_VIOLATION, message), table)
         .with(Field::Constraint, constraint)
 }
 
@@ -79,7 +79,7 @@ pub fn in_postgres_words(
                 let message = format!(
                     "check constraint \"{constraint}\" of relation \"{name}\" is violated by some row"
                 );
-                return with_table_name(error, table)
+                return about_table(error, table)
                     .with(Field::Constraint, constraint)
                     .with(Field::Message, message);
             }
@@ -284,7 +284,7 @@ impl Directory {
                 })
                 .collect(),
         };
-        let error = with_table_name(Error::new(SqlState::UNIQUE_VIOLATION, message), table)
+        let error = about_table(Error::new(SqlState::UNIQUE_VIOLATION, message), table)
             .with(Field::Constraint, name);
         match parts {
             [] => error,
@@ -357,7 +357,7 @@ impl Directory {
 }
 
 fn foreign_key_violation(message: String, table: &str, constraint: &str) -> Error {
-    with_table_name(Error::new(SqlState::FOREIGN_KEY_VIOLATION, message), table)
+    about_table(Error::new(SqlState::FOREIGN_KEY_VIOLATION, message), table)
         .with(Field::Constraint, constraint)
 }
 

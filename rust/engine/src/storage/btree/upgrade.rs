@@ -10,7 +10,7 @@ use crate::error::{Attempt, EngineError};
 use crate::schema::table::Table;
 use crate::storage::btree::Pages;
 use crate::storage::edit::Edit;
-use crate::storage::overflow::{Chains, outside};
+use crate::storage::overflow::{Chains, overflow_ref};
 
 /// The mapping from a leaf's columns to the table's; `None` if they are the same.
 pub(crate) fn column_map(
