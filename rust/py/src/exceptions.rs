@@ -160,6 +160,15 @@ pub fn duration(py: Python<'_>, option: &str, seconds: f64) -> PyResult<Duration
         .map_err(|_| invalid_option(py, option, expected, &format!("{seconds} s")))
 }
 
+/// Like [`duration`], for an argument that may be absent.
+pub fn duration_if_any(
+    py: Python<'_>,
+    option: &str,
+    seconds: Option<f64>,
+) -> PyResult<Option<Duration>> {
+    seconds.map(|it| duration(py, option, it)).transpose()
+}
+
 /// Describes a Python object in a message: its type, and its value if that is short.
 pub fn describe(value: &Bound<'_, PyAny>) -> String {
     const SHORT: usize = 60;

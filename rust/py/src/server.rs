@@ -7,7 +7,7 @@ use pyo3::prelude::*;
 use pyo3::types::{IntoPyDict, PyDict};
 
 use crate::cluster::handle::Cluster;
-use crate::exceptions::{duration, invalid_option, misused_option};
+use crate::exceptions::{duration, duration_if_any, invalid_option, misused_option};
 use crate::interpreter::allocator::keep_for_server;
 use crate::interpreter::exit::protect_thread;
 
@@ -63,9 +63,7 @@ impl Listener {
             max_connections,
             max_message_bytes,
             login_timeout: duration(py, "login_timeout", login_timeout)?,
-            slow_query: slow_query
-                .map(|seconds| duration(py, "slow_query", seconds))
-                .transpose()?,
+            slow_query: duration_if_any(py, "slow_query", slow_query)?,
         };
         keep_for_server();
         Ok(Listener(Server::new(db.sql.clone(), config)?))

@@ -1,9 +1,7 @@
 //! Backups: where they go, how they do, what can be restored. Plain dictionaries; `aurora_engine.backup` gives them
 //! their shape.
 
-use std::time::Duration;
-
-use aurora_page::{DataType, Lsn};
+use aurora_page::Lsn;
 use aurora_runtime::{
     BackupKey, BackupList, BackupOptions, BackupSnapshot, BackupStatus, Cluster, Error,
     OpenOptions, PlannedObject, RestoreAt, RestorePlan, RestoreProgress, RestoreStatus,
@@ -15,14 +13,12 @@ use pyo3::prelude::*;
 use pyo3::types::PyDict;
 
 use crate::convert::errors::raise;
-use crate::convert::to_py::timestamp_to_py;
+use crate::convert::to_py::utc_to_py;
 use crate::db::{Db, interruptible};
-use crate::exceptions::duration;
+use crate::exceptions::{duration, duration_if_any};
 use crate::interpreter::attach::attached;
 use crate::interpreter::exit::detach;
 use crate::interpreter::signals::signalled;
-
-const TIME: DataType = DataType::Timestamp { zoned: true };
 
 /// URL, retention days, key, bytes per second and interval in seconds. The cluster's stored setting
 /// supplies an empty URL and the numbers that are `None`.
@@ -40,11 +36,10 @@ pub type Source = (String, Option<Vec<u8>>, Option<String>);
 /// Where backups go.
 pub fn options(py: Python<'_>, place: Place) -> PyResult<BackupOptions> {
     let (url, retention_days, key, bytes_per_s, interval_s) = place;
-    let interval = interval_s.map(|seconds| duration(py, "backup_interval", seconds));
     Ok(BackupOptions {
         retention_days,
         bytes_per_s,
-        interval: interval.transpose()?,
+        interval: duration_if_any(py, "backup_interval", interval_s)?,
         key: backup_key(py, key)?,
         ..BackupOptions::new(url)
     })
@@ -92,7 +87,7 @@ pub fn moment(at: Option<&Bound<'_, PyAny>>) -> PyResult<RestoreAt> {
 }
 
 fn time(py: Python<'_>, at: Option<(Lsn, i64)>) -> PyResult<Option<Bound<'_, PyAny>>> {
-    at.map(|(_, us)| timestamp_to_py(py, us, TIME)).transpose()
+    at.map(|(_, us)| utc_to_py(py, us)).transpose()
 }
 
 /// A new cluster from a backup. `report` is told how many bytes of how many were read; what it raises ends the restore.
@@ -131,7 +126,7 @@ pub fn restore_wait(
     seconds: Option<f64>,
     report: Option<&Bound<'_, PyAny>>,
 ) -> PyResult<()> {
-    let limit = seconds.map(|seconds| limit(py, seconds)).transpose()?;
+    let limit = duration_if_any(py, "timeout", seconds)?;
     if db.is_member() {
         return db.ask(py, admin::RestoreWait { limit });
     }
@@ -183,7 +178,7 @@ pub fn copy_of<'py>(
     seconds: f64,
     report: Option<&Bound<'py, PyAny>>,
 ) -> PyResult<Bound<'py, PyDict>> {
-    let (mut to, limit) = (copy_target(py, to)?, limit(py, seconds)?);
+    let (mut to, limit) = (copy_target(py, to)?, duration(py, "timeout", seconds)?);
     if db.is_member() {
         to.make_absolute()
             .map_err(|error| raise(py, error.into()))?;
@@ -234,40 +229,6 @@ pub fn status<'py>(py: Python<'py>, status: &BackupStatus) -> PyResult<Bound<'py
     Ok(out)
 }
 
-fn limit(py: Python<'_>, seconds: f64) -> PyResult<Duration> {
-    duration(py, "timeout", seconds)
-}
-
-/// Waits until a commit, or all that are durable, can be restored.
-pub fn wait(py: Python<'_>, db: &Db, lsn: Option<u64>, seconds: f64) -> PyResult<u64> {
-    let (lsn, limit) = (lsn.map(Lsn), limit(py, seconds)?);
-    Ok(db.ask(py, admin::BackupWait { lsn, limit })?.0)
-}
-
-/// Waits briefly for the first upload round. Returns false if the store has not answered.
-pub fn await_start(py: Python<'_>, db: &Db) -> PyResult<bool> {
-    db.ask(py, admin::BackupAwaitStart {})
-}
-
-/// Takes a base and waits for it.
-pub fn base(py: Python<'_>, db: &Db, seconds: f64) -> PyResult<u64> {
-    let limit = limit(py, seconds)?;
-    Ok(db.ask(py, admin::BackupBase { limit })?.0)
-}
-
-/// Keeps what the tables of a snapshot are: name, rows and digest of each.
-pub fn record_tables(
-    py: Python<'_>,
-    db: &Db,
-    snapshot: &str,
-    tables: Vec<(String, u64, String)>,
-) -> PyResult<()> {
-    let table = |(name, rows, digest)| TableChecksum { name, rows, digest };
-    let tables = tables.into_iter().map(table).collect();
-    let snapshot = snapshot.to_owned();
-    db.ask(py, admin::RecordTables { snapshot, tables })
-}
-
 /// What a restore reads, or has read.
 pub fn plan<'py>(py: Python<'py>, plan: &RestorePlan) -> PyResult<Bound<'py, PyDict>> {
     let object = |object: &PlannedObject| {
@@ -281,10 +242,10 @@ pub fn plan<'py>(py: Python<'py>, plan: &RestorePlan) -> PyResult<Bound<'py, PyD
     let out = PyDict::new(py);
     out.set_item("cluster", &plan.cluster)?;
     out.set_item("alternatives", &plan.alternatives)?;
-    let stale_since = plan.stale_since_us.map(|us| timestamp_to_py(py, us, TIME));
+    let stale_since = plan.stale_since_us.map(|us| utc_to_py(py, us));
     out.set_item("stale_since", stale_since.transpose()?)?;
     out.set_item("lsn", plan.lsn.0)?;
-    out.set_item("time", timestamp_to_py(py, plan.time_us, TIME)?)?;
+    out.set_item("time", utc_to_py(py, plan.time_us)?)?;
     out.set_item("base_lsn", plan.base_lsn.0)?;
     out.set_item("base_node", plan.base_node)?;
     let log: Vec<(u64, u64)> = plan.log.iter().map(|(from, to)| (from.0, to.0)).collect();
@@ -304,8 +265,8 @@ fn snapshot<'py>(py: Python<'py>, snapshot: &BackupSnapshot) -> PyResult<Bound<'
     let out = PyDict::new(py);
     out.set_item("name", &snapshot.name)?;
     out.set_item("lsn", snapshot.lsn.0)?;
-    out.set_item("time", timestamp_to_py(py, snapshot.time_us, TIME)?)?;
-    out.set_item("created", timestamp_to_py(py, snapshot.created_us, TIME)?)?;
+    out.set_item("time", utc_to_py(py, snapshot.time_us)?)?;
+    out.set_item("created", utc_to_py(py, snapshot.created_us)?)?;
     out.set_item(
         "state",
         if snapshot.available {

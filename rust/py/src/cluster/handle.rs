@@ -9,7 +9,7 @@ use aurora_engine::Mode;
 use aurora_page::Lsn;
 use aurora_runtime::{
     EndpointRule, Error, NodePlacement, OpenOptions, RemoteOptions, ReplicaSpec, RestorePlan,
-    WalMode,
+    TableChecksum, WalMode,
 };
 use aurora_session::{Backend, Database, admin};
 use parking_lot::Mutex;
@@ -18,14 +18,14 @@ use pyo3::types::{PyDict, PyList};
 
 use crate::cluster::budget::Budget;
 use crate::cluster::instance::Instance;
-use crate::cluster::{backup, shared};
+use crate::cluster::{backup, history, shared};
 use crate::convert::errors::raise;
 use crate::convert::from_py::datetime_us;
 use crate::convert::iterable::bounded;
 use crate::convert::pytypes::types;
 use crate::db::Db;
 use crate::event_loop::in_flight::InFlight;
-use crate::exceptions::{both_given, duration};
+use crate::exceptions::{both_given, duration, duration_if_any};
 use crate::exceptions::{describe, invalid_option, is_a};
 use crate::interpreter::exit::detach;
 use crate::interpreter::signals::signalled;
@@ -45,6 +45,7 @@ use crate::table::definition::readable;
 use crate::table::handle::PyTable;
 use crate::table::index::PyIndex;
 use crate::transaction::blocking::Transaction;
+use crate::transaction::time_travel::target;
 use crate::transaction::view::View;
 
 /// An open cluster. `aurora_engine.Cluster` adds the policies.
@@ -128,7 +129,7 @@ impl Cluster {
             None => OpenOptions::memory(),
         };
         if let Some(((tls, lease_s, listen), url)) = remote.zip(path.clone()) {
-            let lease = lease_s.map(|it| duration(py, "lease", it)).transpose()?;
+            let lease = duration_if_any(py, "lease", lease_s)?;
             options.remote = Some(RemoteOptions {
                 url,
                 tls,
@@ -164,9 +165,7 @@ impl Cluster {
             false => WalMode::PerZone,
         });
         options.repair_across_zones = repair_across_zones;
-        options.window = window_s
-            .map(|seconds| duration(py, "window", seconds))
-            .transpose()?;
+        options.window = duration_if_any(py, "window", window_s)?;
         options.replicas = replicas;
         if let Some(seconds) = detection_s {
             options.detection = duration(py, "detection", seconds)?;
@@ -196,8 +195,7 @@ impl Cluster {
         let mut restored = None;
         let opened = match (clone_of, restore_from) {
             (None, None) => {
-                let timeout = timeout_s.map(|seconds| duration(py, "timeout", seconds));
-                Database::open(Gil(py), options, timeout.transpose()?)
+                Database::open(Gil(py), options, duration_if_any(py, "timeout", timeout_s)?)
             }
             (None, Some(from)) => {
                 let how = (restore_at_once, restore_report);
@@ -207,9 +205,7 @@ impl Cluster {
                 Ok(Database::serving(cluster))
             }
             (Some(parent), _) => {
-                let at = clone_at
-                    .map(|at| crate::transaction::time_travel::target("at", at))
-                    .transpose()?;
+                let at = clone_at.map(|at| target("at", at)).transpose()?;
                 parent.get().db.clone_to(Gil(py), options, at)
             }
         };
@@ -392,16 +388,7 @@ impl Cluster {
         at: Option<&Bound<'_, PyAny>>,
         after: Option<&Bound<'_, PyAny>>,
     ) -> PyResult<View> {
-        let lsn = match (at, after) {
-            (Some(_), Some(_)) => return Err(both_given(py, "view", "at or after")),
-            (Some(at), None) => Some(moment_of(&self.db, at)?),
-            (None, Some(after)) => {
-                let after = lsn_of(&self.db, after, false)?;
-                self.db.wait(py, within_window(py, &self.db, after)?)?;
-                None
-            }
-            (None, None) => None,
-        };
+        let lsn = read_point(&self.db, at, after, |lsn| self.db.wait(py, lsn))?;
         View::new(py, self.db.clone(), None, lsn)
     }
 
@@ -490,7 +477,8 @@ impl Cluster {
         to: &Bound<'py, PyAny>,
         use_earliest: bool,
     ) -> PyResult<Bound<'py, PyDict>> {
-        crate::cluster::history::backtrack(&self.db, to, use_earliest)
+        let (py, to) = (to.py(), target("to", to)?);
+        history::backtracked(py, &self.db.ask(py, admin::Backtrack { to, use_earliest })?)
     }
 
     fn _find<'py>(&self, to: &Bound<'py, PyAny>) -> PyResult<(u64, Bound<'py, PyAny>)> {
@@ -498,11 +486,12 @@ impl Cluster {
     }
 
     fn _snapshot<'py>(&self, py: Python<'py>, name: &str) -> PyResult<Bound<'py, PyDict>> {
-        crate::cluster::history::snapshot(py, &self.db, name)
+        history::snapshot(py, &self.db.ask(py, admin::Snapshot { name: name.into() })?)
     }
 
     fn _snapshots<'py>(&self, py: Python<'py>) -> PyResult<Vec<Bound<'py, PyDict>>> {
-        crate::cluster::history::snapshots(py, &self.db)
+        let known = self.db.ask(py, admin::Snapshots {})?;
+        known.iter().map(|it| history::snapshot(py, it)).collect()
     }
 
     /// Deletes a snapshot.
@@ -544,26 +533,32 @@ impl Cluster {
         status.map(|status| backup::status(py, &status)).transpose()
     }
 
-    #[pyo3(signature = (lsn, seconds))]
+    /// Waits until a commit, or all that are durable, can be restored.
     fn _backup_wait(&self, py: Python<'_>, lsn: Option<u64>, seconds: f64) -> PyResult<u64> {
-        backup::wait(py, &self.db, lsn, seconds)
+        let (lsn, limit) = (lsn.map(Lsn), duration(py, "timeout", seconds)?);
+        Ok(self.db.ask(py, admin::BackupWait { lsn, limit })?.0)
     }
 
+    /// Waits briefly for the first upload round. Returns false if the store has not answered.
     fn _backup_await_start(&self, py: Python<'_>) -> PyResult<bool> {
-        backup::await_start(py, &self.db)
+        self.db.ask(py, admin::BackupAwaitStart {})
     }
 
     fn _backup_base(&self, py: Python<'_>, seconds: f64) -> PyResult<u64> {
-        backup::base(py, &self.db, seconds)
+        let limit = duration(py, "timeout", seconds)?;
+        Ok(self.db.ask(py, admin::BackupBase { limit })?.0)
     }
 
+    /// Records the name, row count and digest of each table of a snapshot.
     fn _record_tables(
         &self,
         py: Python<'_>,
-        snapshot: &str,
+        snapshot: String,
         tables: Vec<(String, u64, String)>,
     ) -> PyResult<()> {
-        backup::record_tables(py, &self.db, snapshot, tables)
+        let table = |(name, rows, digest)| TableChecksum { name, rows, digest };
+        let tables = tables.into_iter().map(table).collect();
+        self.db.ask(py, admin::RecordTables { snapshot, tables })
     }
 
     /// Copies a snapshot to another location.
@@ -616,11 +611,11 @@ impl Cluster {
     }
 
     fn _window<'py>(&self, py: Python<'py>) -> PyResult<Bound<'py, PyDict>> {
-        crate::cluster::history::window(py, &self.db)
+        history::window(py, &self.db)
     }
 
     fn _set_window(&self, py: Python<'_>, seconds: f64) -> PyResult<()> {
-        crate::cluster::history::set_window(py, &self.db, seconds)
+        history::set_window(py, &self.db, seconds)
     }
 
     /// Sets the default parallel query mode and the instance class.
@@ -809,6 +804,22 @@ impl Cluster {
             }
         }
     }
+}
+
+/// The LSN at which a view opens, or `None` for the newest. `wait` blocks until the commit `after` is visible.
+pub fn read_point(
+    db: &Db,
+    at: Option<&Bound<'_, PyAny>>,
+    after: Option<&Bound<'_, PyAny>>,
+    wait: impl FnOnce(Lsn) -> PyResult<()>,
+) -> PyResult<Option<Lsn>> {
+    if let Some(after) = after {
+        if at.is_some() {
+            return Err(both_given(after.py(), "view", "at or after"));
+        }
+        wait(within_window(after.py(), db, lsn_of(db, after, false)?)?)?;
+    }
+    at.map(|at| moment_of(db, at)).transpose()
 }
 
 /// The LSN of a moment that is to be read. A commit and a time stand for where a commit ends; a number may lie within one, and means the

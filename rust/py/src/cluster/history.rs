@@ -8,52 +8,30 @@ use aurora_session::admin;
 use pyo3::prelude::*;
 use pyo3::types::PyDict;
 
-use crate::convert::to_py::timestamp_to_py;
+use crate::convert::to_py::utc_to_py;
 use crate::db::Db;
 use crate::exceptions::invalid_option;
-use crate::transaction::time_travel::{TIME, target};
 
-/// Goes to a moment.
-pub fn backtrack<'py>(
-    db: &Db,
-    to: &Bound<'py, PyAny>,
-    use_earliest: bool,
-) -> PyResult<Bound<'py, PyDict>> {
-    let py = to.py();
-    let to = target("to", to)?;
-    let done = db.ask(py, admin::Backtrack { to, use_earliest })?;
-    backtracked(py, &done)
-}
-
-fn backtracked<'py>(py: Python<'py>, done: &Backtracked) -> PyResult<Bound<'py, PyDict>> {
+/// The outcome of a backtrack.
+pub fn backtracked<'py>(py: Python<'py>, done: &Backtracked) -> PyResult<Bound<'py, PyDict>> {
     let out = PyDict::new(py);
     out.set_item("epoch", done.epoch)?;
     out.set_item("to_lsn", done.to.0)?;
-    out.set_item("to", timestamp_to_py(py, done.to_us, TIME)?)?;
+    out.set_item("to", utc_to_py(py, done.to_us)?)?;
     out.set_item("from_lsn", done.from.0)?;
-    out.set_item("from", timestamp_to_py(py, done.from_us, TIME)?)?;
-    out.set_item("requested", timestamp_to_py(py, done.requested_us, TIME)?)?;
+    out.set_item("from", utc_to_py(py, done.from_us)?)?;
+    out.set_item("requested", utc_to_py(py, done.requested_us)?)?;
     out.set_item("took_s", done.took.as_secs_f64())?;
     Ok(out)
 }
 
-/// Keeps the present moment under a name.
-pub fn snapshot<'py>(py: Python<'py>, db: &Db, name: &str) -> PyResult<Bound<'py, PyDict>> {
-    info(py, &db.ask(py, admin::Snapshot { name: name.into() })?)
-}
-
-/// The snapshots.
-pub fn snapshots<'py>(py: Python<'py>, db: &Db) -> PyResult<Vec<Bound<'py, PyDict>>> {
-    let known = db.ask(py, admin::Snapshots {})?;
-    known.iter().map(|snapshot| info(py, snapshot)).collect()
-}
-
-fn info<'py>(py: Python<'py>, snapshot: &SnapshotInfo) -> PyResult<Bound<'py, PyDict>> {
+/// A snapshot's name and times.
+pub fn snapshot<'py>(py: Python<'py>, snapshot: &SnapshotInfo) -> PyResult<Bound<'py, PyDict>> {
     let out = PyDict::new(py);
     out.set_item("name", &snapshot.name)?;
     out.set_item("lsn", snapshot.lsn.0)?;
-    out.set_item("time", timestamp_to_py(py, snapshot.time_us, TIME)?)?;
-    out.set_item("created", timestamp_to_py(py, snapshot.created_us, TIME)?)?;
+    out.set_item("time", utc_to_py(py, snapshot.time_us)?)?;
+    out.set_item("created", utc_to_py(py, snapshot.created_us)?)?;
     Ok(out)
 }
 
@@ -63,7 +41,7 @@ pub fn window<'py>(py: Python<'py>, db: &Db) -> PyResult<Bound<'py, PyDict>> {
     let out = PyDict::new(py);
     out.set_item("target_s", window.target.as_secs_f64())?;
     out.set_item("allowed_s", window.allowed.as_secs_f64())?;
-    out.set_item("earliest", timestamp_to_py(py, window.earliest_us, TIME)?)?;
+    out.set_item("earliest", utc_to_py(py, window.earliest_us)?)?;
     out.set_item("abandoned", window.abandoned)?;
     Ok(out)
 }

@@ -6,9 +6,9 @@ use aurora_runtime::{Connection, WriterChooser};
 use pyo3::prelude::*;
 use pyo3::types::{PyDict, PyList};
 
-use crate::cluster::handle::{lsn_of, moment_of, within_window};
+use crate::cluster::handle::read_point;
 use crate::db::{Db, interruptible};
-use crate::exceptions::{both_given, duration};
+use crate::exceptions::duration_if_any;
 use crate::interpreter::attach::attached;
 use crate::statement::lookup::Get;
 use crate::statement::ops::GetMany;
@@ -92,23 +92,16 @@ impl Instance {
         after: Option<&Bound<'_, PyAny>>,
         timeout_s: Option<f64>,
     ) -> PyResult<View> {
-        let lsn = match (at, after) {
-            (Some(_), Some(_)) => return Err(both_given(py, "view", "at or after")),
-            (Some(at), None) => Some(moment_of(&self.db, at)?),
-            (None, Some(after)) => {
-                let after = within_window(py, &self.db, lsn_of(&self.db, after, false)?)?;
-                let limit = timeout_s.map(|seconds| duration(py, "timeout", seconds));
-                let limit = limit.transpose()?;
-                if self.instance.readable() < after {
-                    let cluster = self.db.cluster(py)?;
-                    interruptible(py, |interrupt| {
-                        cluster.wait_until_visible(&self.instance, after, limit, interrupt)
-                    })?;
-                }
-                None
+        let lsn = read_point(&self.db, at, after, |after| {
+            let limit = duration_if_any(py, "timeout", timeout_s)?;
+            if self.instance.readable() < after {
+                let cluster = self.db.cluster(py)?;
+                interruptible(py, |interrupt| {
+                    cluster.wait_until_visible(&self.instance, after, limit, interrupt)
+                })?;
             }
-            (None, None) => None,
-        };
+            Ok(())
+        })?;
         View::new(py, self.db.clone(), self.connect(), lsn)
     }
 

@@ -3,7 +3,7 @@
 use aurora_runtime::{MemberRole, SharedOptions};
 use pyo3::prelude::*;
 
-use crate::exceptions::{duration, invalid_option};
+use crate::exceptions::{duration_if_any, invalid_option};
 
 /// Role, name, tier, the number of writers, the lease in seconds, `direct_commits` and `share_queries`.
 pub type Options = (
@@ -30,13 +30,12 @@ pub fn options(
             return Err(invalid_option(py, "role", expected, &format!("{other:?}")));
         }
     };
-    let lease = lease_s.map(|seconds| duration(py, "lease", seconds));
     Ok(SharedOptions {
         role,
         name,
         tier,
         writers,
-        lease: lease.transpose()?,
+        lease: duration_if_any(py, "lease", lease_s)?,
         direct_commits,
         share_queries,
     })

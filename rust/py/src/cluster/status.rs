@@ -1,11 +1,10 @@
 //! The cluster's status as plain dictionaries; `aurora_engine.status` gives them their shape.
 
-use aurora_page::DataType;
 use aurora_runtime::{CacheStatus, Event, NodeState, Status};
 use pyo3::prelude::*;
 use pyo3::types::{IntoPyDict, PyDict, PyList};
 
-use crate::convert::to_py::timestamp_to_py;
+use crate::convert::to_py::utc_to_py;
 
 /// The status, field by field.
 pub fn status_dict<'py>(py: Python<'py>, status: &Status) -> PyResult<Bound<'py, PyDict>> {
@@ -115,9 +114,8 @@ fn instances<'py>(py: Python<'py>, status: &Status) -> PyResult<Bound<'py, PyLis
 pub fn events<'py>(py: Python<'py>, events: &[Event]) -> PyResult<Bound<'py, PyList>> {
     let list = PyList::empty(py);
     for event in events {
-        let zoned = DataType::Timestamp { zoned: true };
         let out = PyDict::new(py);
-        out.set_item("time", timestamp_to_py(py, event.time_us, zoned)?)?;
+        out.set_item("time", utc_to_py(py, event.time_us)?)?;
         out.set_item("what", &*event.what)?;
         out.set_item("who", &event.who)?;
         out.set_item("detail", &event.detail)?;

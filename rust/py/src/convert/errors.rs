@@ -1,14 +1,14 @@
 //! Maps the errors of the runtime and the engine to Python exception classes and attributes.
 
 use aurora_engine::{EngineError, LockName, WaitsFor};
-use aurora_page::{DataType, EvolveError, KEY_BYTES_MAX, KeyError, Lsn, ValueError};
+use aurora_page::{EvolveError, KEY_BYTES_MAX, KeyError, Lsn, ValueError};
 use aurora_proto::Refused;
 use aurora_runtime::{Error, plural};
 use aurora_scan::{FromArrowError, VALUE_BYTES_MAX};
 use pyo3::exceptions::PyKeyboardInterrupt;
 use pyo3::prelude::*;
 
-use crate::convert::to_py::timestamp_to_py;
+use crate::convert::to_py::utc_to_py;
 use crate::exceptions::{Raise, at_row, in_table, with_detail};
 
 /// An exhaustive `match` from errors to exceptions.
@@ -236,7 +236,7 @@ fn wait_edge(edge: &WaitsFor) -> (u64, String, String, u64) {
 }
 
 fn token_used(py: Python<'_>, token: &str, time_us: i64) -> PyErr {
-    match timestamp_to_py(py, time_us, DataType::Timestamp { zoned: true }) {
+    match utc_to_py(py, time_us) {
         Ok(time) => {
             let message = format!("commit token {token:?} was already used by a commit at {time}");
             Raise::new(py, "TokenUsed", message)

@@ -116,6 +116,11 @@ pub fn timestamp_to_py(py: Python<'_>, us: i64, data_type: DataType) -> PyResult
     epoch.bind(py).add(delta)
 }
 
+/// The aware `datetime` of microseconds since 1970.
+pub fn utc_to_py(py: Python<'_>, us: i64) -> PyResult<Bound<'_, PyAny>> {
+    timestamp_to_py(py, us, DataType::Timestamp { zoned: true })
+}
+
 /// What `uuid.UUID` keeps in its slots, set past its constructor, which costs as much as the whole read.
 struct UuidMaker {
     class: Py<PyAny>,

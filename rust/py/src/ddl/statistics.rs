@@ -1,11 +1,11 @@
 //! Table statistics as tuples, which the Python package turns into records.
 
 use aurora_engine::ColumnStatistics;
-use aurora_page::{Column, DataType, Value};
+use aurora_page::{Column, Value};
 use pyo3::prelude::*;
 
 use crate::cluster::handle::Cluster;
-use crate::convert::to_py::{timestamp_to_py, to_py};
+use crate::convert::to_py::{to_py, utc_to_py};
 use crate::session::{Gil, OrRaise};
 use crate::table::arguments::check_reachable;
 
@@ -36,8 +36,7 @@ pub fn statistics<'py>(py: Python<'py>, cluster: &Cluster, table: &str) -> PyRes
     let analysed = match &found.definition.statistics {
         None => None,
         Some(statistics) => {
-            let zoned = DataType::Timestamp { zoned: true };
-            let time = timestamp_to_py(py, statistics.time_us, zoned)?;
+            let time = utc_to_py(py, statistics.time_us)?;
             let mut columns = Vec::new();
             for column in found.schema.columns() {
                 let of = |known: &&ColumnStatistics| known.column == column.id;

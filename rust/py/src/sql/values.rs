@@ -9,7 +9,7 @@ use pyo3::types::{PyBytes, PyList, PyString, PyTuple};
 use smallvec::SmallVec;
 
 use crate::convert::pytypes::types;
-use crate::convert::to_py::{json_to_py, timestamp_to_py, to_py};
+use crate::convert::to_py::{json_to_py, timestamp_to_py, to_py, utc_to_py};
 use crate::session::raise_sql;
 
 /// A row as a tuple.
@@ -53,11 +53,7 @@ pub fn datum_to_py<'py>(py: Python<'py>, datum: &Datum) -> PyResult<Bound<'py, P
             *us,
             DataType::Timestamp { zoned: false },
         )),
-        Datum::TimestampTz(us) => in_range(timestamp_to_py(
-            py,
-            *us,
-            DataType::Timestamp { zoned: true },
-        )),
+        Datum::TimestampTz(us) => in_range(utc_to_py(py, *us)),
         Datum::Interval(Interval {
             months,
             days,

@@ -1,9 +1,9 @@
 //! The `Commit` class.
 
-use aurora_page::{DataType, Lsn};
+use aurora_page::Lsn;
 use pyo3::prelude::*;
 
-use crate::convert::to_py::timestamp_to_py;
+use crate::convert::to_py::utc_to_py;
 
 /// The write quorum: the number of copies that have a commit when it is acknowledged.
 const WRITE_QUORUM: u32 = 4;
@@ -29,7 +29,7 @@ impl PyCommit {
     /// The commit time in UTC.
     #[getter]
     fn time<'py>(&self, py: Python<'py>) -> PyResult<Bound<'py, PyAny>> {
-        timestamp_to_py(py, self.time_us, DataType::Timestamp { zoned: true })
+        utc_to_py(py, self.time_us)
     }
 
     fn __repr__(&self, py: Python<'_>) -> PyResult<String> {

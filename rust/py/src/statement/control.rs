@@ -29,7 +29,9 @@ impl LockTable {
 }
 
 impl Operation for LockTable {
-    const WRITES: bool = true;
+    fn writes(&self) -> bool {
+        true
+    }
 
     fn attempt<'py>(
         &mut self,

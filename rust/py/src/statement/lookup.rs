@@ -98,7 +98,9 @@ impl Operation for Get {
 pub struct GetForUpdate(pub Get, pub (LockMode, LockWaitPolicy));
 
 impl Operation for GetForUpdate {
-    const WRITES: bool = true;
+    fn writes(&self) -> bool {
+        true
+    }
 
     fn attempt<'py>(
         &mut self,

@@ -22,7 +22,9 @@ use crate::table::input::{kept_columns, row_values};
 /// A statement whose result is a Python object.
 pub trait Operation: Send + 'static {
     /// See [`Statement::writes`].
-    const WRITES: bool = false;
+    fn writes(&self) -> bool {
+        false
+    }
 
     /// See [`Statement::may_cascade`].
     fn may_cascade(&self) -> bool {
@@ -191,7 +193,9 @@ impl Written for usize {
 }
 
 impl<S: Statement<Output: Written> + Send + 'static> Operation for Write<S> {
-    const WRITES: bool = true;
+    fn writes(&self) -> bool {
+        true
+    }
 
     fn may_cascade(&self) -> bool {
         self.statement.may_cascade()
@@ -301,7 +305,9 @@ impl Insert {
 }
 
 impl Operation for Insert {
-    const WRITES: bool = true;
+    fn writes(&self) -> bool {
+        true
+    }
 
     fn attempt<'py>(
         &mut self,

@@ -117,13 +117,15 @@ impl Core {
 }
 
 /// An operation with the GIL, as a statement of the session.
-struct Attached<'a, 'py, O>(Python<'py>, &'a mut O);
+///
+/// The operation is a trait object, so that the session's loops of attempts and waits are compiled once.
+struct Attached<'a, 'py>(Python<'py>, &'a mut dyn Operation);
 
-impl<'py, O: Operation> Statement for Attached<'_, 'py, O> {
+impl<'py> Statement for Attached<'_, 'py> {
     type Output = Bound<'py, PyAny>;
 
     fn writes(&self) -> bool {
-        O::WRITES
+        self.1.writes()
     }
 
     fn may_cascade(&self) -> bool {

@@ -2,7 +2,7 @@
 
 use std::sync::{Arc, Weak};
 
-use aurora_page::{DataType, Lsn};
+use aurora_page::Lsn;
 use aurora_runtime::{OpenOptions, Target};
 use aurora_session::admin;
 use pyo3::intern;
@@ -10,7 +10,7 @@ use pyo3::prelude::*;
 
 use crate::convert::from_py::datetime_us;
 use crate::convert::pytypes::types;
-use crate::convert::to_py::timestamp_to_py;
+use crate::convert::to_py::utc_to_py;
 use crate::db::Db;
 use crate::exceptions::{describe, invalid_option, is_a};
 use crate::interpreter::hooks::hooks;
@@ -18,9 +18,6 @@ use crate::session::{Gil, OrRaise};
 use crate::statement::commit::PyCommit;
 use crate::table::handle::PyTable;
 use crate::transaction::view::View;
-
-/// The type of a commit's time.
-pub const TIME: DataType = DataType::Timestamp { zoned: true };
 
 /// Converts a commit, an LSN, an aware datetime, a snapshot or a snapshot's name.
 pub fn target(option: &str, object: &Bound<'_, PyAny>) -> PyResult<Target> {
@@ -56,7 +53,7 @@ pub fn find<'py>(db: &Db, to: &Bound<'py, PyAny>) -> PyResult<(u64, Bound<'py, P
     let py = to.py();
     let target = target("at", to)?;
     let (lsn, time_us) = db.ask(py, admin::Find { target })?;
-    Ok((lsn.0, timestamp_to_py(py, time_us, TIME)?))
+    Ok((lsn.0, utc_to_py(py, time_us)?))
 }
 
 /// A view of a point in time.
