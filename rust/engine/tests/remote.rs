@@ -8,8 +8,8 @@ use aurora_engine::{
     LockMode, LockRequest, LockWaitPolicy, RemoteLocks, Stop, Subscriber, Table, Txn, Update,
     WriteSet,
 };
-use aurora_page::{Column, DataType, Geometry, KeyPart, Lsn, Schema, Value, VolumeId};
-use aurora_proto::{AssignedLsns, Refused, Volume};
+use aurora_page::{VolumeId, DataType, Lsn, Geometry, Value, Schema};
+use aurora_proto::{Refused, Volume, AssignedLsns};
 use aurora_redo::Mtr;
 use parking_lot::Mutex;
 
@@ -105,17 +105,7 @@ struct Follower {
 /// A sequencer with the rows (1, 0) and (2, 0), and two followers.
 fn cluster() -> (Db, [Follower; 2]) {
     let db = Db::new(Geometry::new(16 << 10, 1 << 12));
-    let column = |id, name: &str| Column {
-        id,
-        name: name.into(),
-        data_type: DataType::Int64,
-        nullable: false,
-    };
-    let key = vec![KeyPart {
-        column: 0,
-        descending: false,
-    }];
-    let schema = Schema::new(1, vec![column(0, "id"), column(1, "n")], key).unwrap();
+    let schema = Schema::not_null(&[("id", DataType::Int64), ("n", DataType::Int64)], 1).unwrap();
     let (table, _) = db
         .run(|engine| engine.create_table("t", schema.clone(), false, db.now()))
         .unwrap();

@@ -259,6 +259,18 @@ impl Schema {
         self.columns.iter().position(|column| column.name == name)
     }
 
+    /// A schema whose key is its first column, ascending.
+    pub fn keyed_by_first(version: u32, columns: Vec<Column>) -> Result<Schema, SchemaError> {
+        Schema::new(version, columns, leading_key(1))
+    }
+
+    /// Version 1 of a schema without nullable columns. Ids count from 0, and the first `key_parts` columns are the key.
+    pub fn not_null(columns: &[(&str, DataType)], key_parts: usize) -> Result<Schema, SchemaError> {
+        let columns = columns.iter().zip(0..=u16::MAX);
+        let columns = columns.map(|(&(name, ty), id)| Column::new(id, name, ty, false));
+        Schema::new(1, columns.collect(), leading_key(key_parts))
+    }
+
     /// The column of a key part.
     pub fn key_column(&self, part: KeyPart) -> &Column {
         &self.columns[usize::from(part.column)]
@@ -359,7 +371,26 @@ impl Schema {
     }
 }
 
+/// An ascending key of the first `parts` columns.
+fn leading_key(parts: usize) -> Vec<KeyPart> {
+    let part = |column| KeyPart {
+        column,
+        descending: false,
+    };
+    (0..).take(parts).map(part).collect()
+}
+
 impl Column {
+    /// A column. [`Schema::new`] validates it.
+    pub fn new(id: u16, name: impl Into<String>, data_type: DataType, nullable: bool) -> Column {
+        Column {
+            id,
+            name: name.into(),
+            data_type,
+            nullable,
+        }
+    }
+
     /// Whether this value may be stored in the column.
     #[inline(always)]
     pub fn accepts(&self, value: ValueRef<'_>) -> bool {
@@ -571,12 +602,7 @@ impl<'a> Reader<'a> {
         let offset = self.offset;
         let name = std::str::from_utf8(self.take(usize::from(name_bytes), "a column name")?)
             .map_err(|error| self.decode_error(offset, "a name in UTF-8", error.to_string()))?;
-        Ok(Column {
-            id,
-            name: name.to_owned(),
-            data_type,
-            nullable,
-        })
+        Ok(Column::new(id, name, data_type, nullable))
     }
 
     fn evolved_fields(&mut self) -> Result<EvolvedFields, SchemaError> {

@@ -5,16 +5,10 @@ use aurora_page::{
 };
 
 fn schema() -> Schema {
-    let column = |id: u16, name: &str, data_type, nullable| Column {
-        id,
-        name: name.to_owned(),
-        data_type,
-        nullable,
-    };
     let columns = vec![
-        column(0, "name", DataType::Text, true),
-        column(1, "number", DataType::Int64, false),
-        column(2, "down", DataType::Text, false),
+        Column::new(0, "name", DataType::Text, true),
+        Column::new(1, "number", DataType::Int64, false),
+        Column::new(2, "down", DataType::Text, false),
     ];
     let part = |column: u16, descending| KeyPart { column, descending };
     Schema::new(

@@ -108,12 +108,7 @@ proptest! {
 }
 
 fn one_column(data_type: DataType, nullable: bool, descending: bool) -> Schema {
-    let column = Column {
-        id: 1,
-        name: "k".into(),
-        data_type,
-        nullable,
-    };
+    let column = Column::new(1, "k", data_type, nullable);
     Schema::new(
         1,
         vec![column],

@@ -144,17 +144,9 @@ fn texts_are_bounded_as_in_the_plain_page() {
         (aurora_page::DataType::Text, "text"),
     ];
     let columns = (0u16..).zip(columns);
-    let columns = columns.map(|(id, (data_type, name))| aurora_page::Column {
-        id,
-        name: name.to_owned(),
-        data_type,
-        nullable: false,
-    });
-    let key = aurora_page::KeyPart {
-        column: 0,
-        descending: false,
-    };
-    let schema = Schema::new(1, columns.collect(), vec![key]).unwrap();
+    let columns =
+        columns.map(|(id, (data_type, name))| aurora_page::Column::new(id, name, data_type, false));
+    let schema = Schema::keyed_by_first(1, columns.collect()).unwrap();
     let row = |id: i64, text: String| vec![Value::Int(id), Value::Text(text)];
     for same in [true, false] {
         let text = |id| match same {

@@ -1,18 +1,10 @@
 //! Schema validation, the stored encoding, and the validation of rows.
 
+use crate::common::column;
 use crate::typed;
 
-use aurora_page::{Column, DataType, KeyPart, Schema, SchemaError, TIME_US_END, Value};
+use aurora_page::{DataType, KeyPart, Schema, SchemaError, TIME_US_END, Value};
 use proptest::prelude::*;
-
-fn column(id: u16, name: &str, data_type: DataType, nullable: bool) -> Column {
-    Column {
-        id,
-        name: name.into(),
-        data_type,
-        nullable,
-    }
-}
 
 const FIRST: KeyPart = KeyPart {
     column: 0,

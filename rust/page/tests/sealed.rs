@@ -283,17 +283,8 @@ fn golden_schema() -> Schema {
         DataType::Uuid,
         DataType::Json,
     ];
-    let column = |(id, data_type)| Column {
-        id,
-        name: format!("c{id}"),
-        data_type,
-        nullable: id > 0,
-    };
-    let key = vec![KeyPart {
-        column: 0,
-        descending: false,
-    }];
-    Schema::new(4, (0..).zip(types).map(column).collect(), key).unwrap()
+    let column = |(id, data_type)| Column::new(id, format!("c{id}"), data_type, id > 0);
+    Schema::keyed_by_first(4, (0..).zip(types).map(column).collect()).unwrap()
 }
 
 /// A leaf with every encoding: constants, offsets of one, two and eight bytes, dictionaries, nulls and an overflow

@@ -212,16 +212,12 @@ proptest! {
 
 #[test]
 fn invalid_schema_changes_and_upgrades_are_rejected() {
-    let schema = Schema::new(
+    let schema = Schema::keyed_by_first(
         1,
         vec![
             typed_column(0, "id", DataType::Int32),
             typed_column(1, "n", DataType::Int64),
         ],
-        vec![aurora_page::KeyPart {
-            column: 0,
-            descending: false,
-        }],
     )
     .unwrap();
     let in_key = |result: Result<Schema, EvolveError>| {
@@ -268,12 +264,7 @@ fn invalid_schema_changes_and_upgrades_are_rejected() {
 }
 
 fn typed_column(id: u16, name: &str, data_type: DataType) -> aurora_page::Column {
-    aurora_page::Column {
-        id,
-        name: name.to_owned(),
-        data_type,
-        nullable: false,
-    }
+    aurora_page::Column::new(id, name, data_type, false)
 }
 
 #[test]

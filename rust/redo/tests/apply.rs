@@ -1,9 +1,9 @@
 //! Applying records: the same records produce the same page, and an invalid record fails without changing it.
 
 use aurora_page::{
-    Column, DataType, ExtentRef, ExtentState, InnerRef, KeyPart, LeafRef, Lsn, ObjectId,
-    OverflowView, Page, PageId, PageKind, Schema, Value, VolumeId, encode_changes, encode_row,
-    leaf_layout, leaf_upgrade,
+    Column, DataType, ExtentRef, ExtentState, InnerRef, LeafRef, Lsn, ObjectId, OverflowView, Page,
+    PageId, PageKind, Schema, Value, VolumeId, encode_changes, encode_row, leaf_layout,
+    leaf_upgrade,
 };
 use aurora_redo::{
     BlobId, EntriesRef, Op, Record, RedoError, RowsRef, apply, apply_op, apply_reference,
@@ -16,29 +16,16 @@ const OBJECT: ObjectId = ObjectId(300);
 const BYTES: usize = 4096;
 const A: VolumeId = VolumeId(0xa);
 
-fn schema() -> Schema {
-    let column = |id, name: &str, data_type| Column {
-        id,
-        name: name.into(),
-        data_type,
-        nullable: id == 1,
-    };
+pub(crate) fn schema() -> Schema {
+    let column = |id, name: &str, data_type| Column::new(id, name, data_type, id == 1);
     let columns = vec![
         column(0, "id", DataType::Int64),
         column(1, "name", DataType::Text),
     ];
-    Schema::new(
-        2,
-        columns,
-        vec![KeyPart {
-            column: 0,
-            descending: false,
-        }],
-    )
-    .expect("valid")
+    Schema::keyed_by_first(2, columns).expect("valid")
 }
 
-fn row(id: i64, name: &str) -> Vec<u8> {
+pub(crate) fn row(id: i64, name: &str) -> Vec<u8> {
     encode_row(&schema(), &[Value::Int(id), Value::Text(name.into())])
 }
 

@@ -1,37 +1,16 @@
 //! Patching a sealed leaf gives the same results and errors as applying the records to the plain page.
 
 use aurora_page::{
-    Column, Compression, DataType, KeyPart, Lsn, ObjectId, Page, PageError, PageId, Schema,
-    SealedRef, Value, VolumeId, canonical, encode_changes, encode_row, leaf_layout, leaf_upgrade,
-    seal_with,
+    Compression, Lsn, ObjectId, Page, PageError, PageId, SealedRef, Value, VolumeId, canonical,
+    encode_changes, leaf_layout, leaf_upgrade, seal_with,
 };
 use aurora_redo::{BlobId, Op, Record, RedoError, RowsRef, apply, apply_reference, patch_leaf};
+
+use crate::apply::{row, schema};
 
 const PAGE: PageId = PageId(9);
 const OBJECT: ObjectId = ObjectId(300);
 const BYTES: usize = 4096;
-
-fn schema() -> Schema {
-    let column = |id, name: &str, data_type| Column {
-        id,
-        name: name.into(),
-        data_type,
-        nullable: id == 1,
-    };
-    let columns = vec![
-        column(0, "id", DataType::Int64),
-        column(1, "name", DataType::Text),
-    ];
-    let key = KeyPart {
-        column: 0,
-        descending: false,
-    };
-    Schema::new(2, columns, vec![key]).unwrap()
-}
-
-fn row(id: i64, name: &str) -> Vec<u8> {
-    encode_row(&schema(), &[Value::Int(id), Value::Text(name.into())])
-}
 
 fn record(lsn: u64, prev: u64, op: Op<'_>) -> Record {
     Record {

@@ -1,6 +1,6 @@
 //! Helpers shared by the unit tests.
 
-use aurora_page::{Column, DataType, KeyPart, Lsn, Schema};
+use aurora_page::{DataType, Lsn, Schema};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
@@ -25,17 +25,7 @@ pub(crate) fn damage<T: Serialize + DeserializeOwned>(message: &T, decode: impl 
 
 /// A schema with one integer key column.
 pub(crate) fn ids() -> Schema {
-    let id = Column {
-        id: 0,
-        name: "id".into(),
-        data_type: DataType::Int64,
-        nullable: false,
-    };
-    let key = KeyPart {
-        column: 0,
-        descending: false,
-    };
-    Schema::new(1, vec![id], vec![key]).unwrap()
+    Schema::not_null(&[("id", DataType::Int64)], 1).unwrap()
 }
 
 /// Creates a table with the schema of [`ids`], and returns the LSN of its durable commit.

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use aurora_page::{Column, DataType, KeyPart, Schema};
+use aurora_page::{Column, DataType, Schema};
 
 use crate::eval::semi_join::{BoundSemi, SemiJoin};
 use crate::expr::{Aggregate, AggregateFunction, BoundExpr, Expr, ExprError, Kind, Node};
@@ -225,22 +225,13 @@ fn typed(
 }
 
 fn nullable(columns: Vec<(String, DataType)>) -> Vec<Column> {
-    let column = |((name, data_type), id)| Column {
-        id,
-        name,
-        data_type,
-        nullable: true,
-    };
+    let column = |((name, data_type), id)| Column::new(id, name, data_type, true);
     columns.into_iter().zip(0..).map(column).collect()
 }
 
 fn output_schema(columns: Vec<(String, DataType)>) -> Result<Schema, ExprError> {
     // A `Schema` requires a key, so use a dummy one.
-    let key = vec![KeyPart {
-        column: 0,
-        descending: false,
-    }];
-    Schema::new(0, nullable(columns), key)
+    Schema::keyed_by_first(0, nullable(columns))
         .map_err(|error| ExprError::types("result", "distinct column names", error))
 }
 

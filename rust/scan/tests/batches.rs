@@ -8,9 +8,9 @@ use std::sync::Arc;
 use arrow_array::cast::AsArray;
 use arrow_array::{Array, RecordBatch};
 use aurora_page::{
-    Column, Compression, DATE_DAYS, DataType, KeyPart, LeafMut, LeafRef, ObjectId, OverflowRef,
-    Page, PageId, Schema, SealedRef, TIMESTAMP_US, Value, ValueRef, encode_key, encode_row,
-    format_leaf, leaf_capacity, leaf_layout, seal_with,
+    Column, Compression, DATE_DAYS, DataType, LeafMut, LeafRef, ObjectId, OverflowRef, Page,
+    PageId, Schema, SealedRef, TIMESTAMP_US, Value, ValueRef, encode_key, encode_row, format_leaf,
+    leaf_capacity, leaf_layout, seal_with,
 };
 use aurora_scan::expr::Expr;
 use aurora_scan::{
@@ -191,25 +191,12 @@ proptest! {
 }
 
 fn documents() -> (Schema, Page) {
-    let column = |id, name: &str, data_type| Column {
-        id,
-        name: name.into(),
-        data_type,
-        nullable: id > 0,
-    };
+    let column = |id, name: &str, data_type| Column::new(id, name, data_type, id > 0);
     let columns = vec![
         column(0, "id", DataType::Int64),
         column(1, "text", DataType::Text),
     ];
-    let schema = Schema::new(
-        1,
-        columns,
-        vec![KeyPart {
-            column: 0,
-            descending: false,
-        }],
-    )
-    .unwrap();
+    let schema = Schema::keyed_by_first(1, columns).unwrap();
     let rows: Vec<Vec<Value>> = (0..6u64)
         .map(|id| {
             let large = OverflowRef {
@@ -343,22 +330,9 @@ fn packed_columns_are_unpacked_from_any_rank() {
     ];
     let columns = (0..)
         .zip(types.into_iter().chain(others))
-        .map(|(id, data_type)| Column {
-            id,
-            name: format!("c{id}"),
-            data_type,
-            nullable: false,
-        })
+        .map(|(id, data_type)| Column::new(id, format!("c{id}"), data_type, false))
         .collect();
-    let schema = Schema::new(
-        1,
-        columns,
-        vec![KeyPart {
-            column: 0,
-            descending: false,
-        }],
-    )
-    .unwrap();
+    let schema = Schema::keyed_by_first(1, columns).unwrap();
     let rows: Vec<Vec<Value>> = (0..100i64)
         .map(|n| {
             vec![

@@ -5,9 +5,8 @@
 use std::sync::Arc;
 
 use aurora_page::{
-    Column, Compression, DataType, KeyPart, LeafMut, ObjectId, OverflowRef, Page, PageId, Schema,
-    SealedRef, Value, crc32c, crc32c_append, encode_row, format_leaf, leaf_capacity, leaf_layout,
-    seal_with,
+    Column, Compression, DataType, LeafMut, ObjectId, OverflowRef, Page, PageId, Schema, SealedRef,
+    Value, crc32c, crc32c_append, encode_row, format_leaf, leaf_capacity, leaf_layout, seal_with,
 };
 use aurora_scan::expr::Expr;
 use aurora_scan::{Aggregate, AggregateFunction, Job, Output, Partial, Plan};
@@ -17,22 +16,13 @@ const PAGE_BYTES: usize = 2048;
 const HEADER: usize = 64;
 
 fn schema() -> Schema {
-    let column = |id, name: &str, data_type| Column {
-        id,
-        name: name.into(),
-        data_type,
-        nullable: false,
-    };
+    let column = |id, name: &str, data_type| Column::new(id, name, data_type, false);
     let columns = vec![
         column(0, "id", DataType::Int64),
         column(1, "kind", DataType::Int32),
         column(2, "name", DataType::Text),
     ];
-    let key = vec![KeyPart {
-        column: 0,
-        descending: false,
-    }];
-    Schema::new(1, columns, key).expect("a schema")
+    Schema::keyed_by_first(1, columns).expect("a schema")
 }
 
 fn sealed() -> Vec<u8> {

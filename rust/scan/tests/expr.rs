@@ -5,8 +5,8 @@ use crate::typed;
 use std::sync::Arc;
 
 use aurora_page::{
-    Column, DATE_DAYS, DataType, KeyPart, OverflowRef, PageId, Schema, TIME_US_END, TIMESTAMP_US,
-    Value, ValueRef,
+    Column, DATE_DAYS, DataType, OverflowRef, PageId, Schema, TIME_US_END, TIMESTAMP_US, Value,
+    ValueRef,
 };
 use aurora_scan::expr::{
     Arithmetic, ColumnName, Comparison, Datum, EvalError, Expr, ExprError, Function, Literal,
@@ -14,12 +14,7 @@ use aurora_scan::expr::{
 use proptest::prelude::*;
 
 fn schema() -> Schema {
-    let column = |id: u16, name: &str, data_type| Column {
-        id,
-        name: name.into(),
-        data_type,
-        nullable: true,
-    };
+    let column = |id: u16, name: &str, data_type| Column::new(id, name, data_type, true);
     let money = DataType::Decimal {
         precision: 12,
         scale: 2,
@@ -33,11 +28,7 @@ fn schema() -> Schema {
         column(2, "ok", DataType::Bool),
         column(4, "doc", DataType::Json),
     ];
-    let key = vec![KeyPart {
-        column: 0,
-        descending: false,
-    }];
-    Schema::new(1, columns, key).unwrap()
+    Schema::keyed_by_first(1, columns).unwrap()
 }
 
 fn row() -> Vec<Value> {
@@ -549,12 +540,7 @@ fn counting_parts_has_an_end() {
 /// Assignment rejects an out-of-range date, which would make the row unreadable, and a float that overflows float32.
 #[test]
 fn out_of_range_assignments_are_rejected() {
-    let column = |data_type| Column {
-        id: 1,
-        name: "c".into(),
-        data_type,
-        nullable: true,
-    };
+    let column = |data_type| Column::new(1, "c", data_type, true);
     let store = |literal: Literal, data_type: DataType| {
         let bound = Expr::Literal(literal).bind(&schema()).unwrap();
         bound.value_for(&column(data_type), &|_| ValueRef::Null)

@@ -590,42 +590,24 @@ fn numbers(count: i64) -> (Schema, Page) {
 }
 
 fn typed_schema() -> Schema {
-    let column = |id: u16, name: &str, data_type| Column {
-        id,
-        name: name.into(),
-        data_type,
-        nullable: false,
-    };
+    let column = |id: u16, name: &str, data_type| Column::new(id, name, data_type, false);
     let columns = vec![
         column(1, "id", DataType::Int64),
         column(2, "n", DataType::Int32),
         column(3, "t", DataType::Text),
     ];
-    let key = vec![aurora_page::KeyPart {
-        column: 0,
-        descending: false,
-    }];
-    Schema::new(1, columns, key).unwrap()
+    Schema::keyed_by_first(1, columns).unwrap()
 }
 
 /// Aggregates return positive zero, regardless of the order in which 0.0 and -0.0 are scanned.
 #[test]
 fn zeros_give_one_answer_in_whatever_order() {
-    let column = |id, name: &str, data_type| Column {
-        id,
-        name: name.into(),
-        data_type,
-        nullable: false,
-    };
+    let column = |id, name: &str, data_type| Column::new(id, name, data_type, false);
     let columns = vec![
         column(1, "id", DataType::Int64),
         column(2, "x", DataType::Float64),
     ];
-    let key = vec![aurora_page::KeyPart {
-        column: 0,
-        descending: false,
-    }];
-    let schema = Schema::new(1, columns, key).unwrap();
+    let schema = Schema::keyed_by_first(1, columns).unwrap();
     let row = |id, x| vec![Value::Int(id), Value::Float64(x)];
     let functions = [
         AggregateFunction::Sum,
@@ -672,21 +654,12 @@ fn zeros_give_one_answer_in_whatever_order() {
 /// Like row-by-row evaluation, page scans reject out-of-range dates and format a float32 with its shortest digits.
 #[test]
 fn pages_refuse_dates_and_shorten_floats_as_rows_do() {
-    let column = |id, name: &str, data_type| Column {
-        id,
-        name: name.into(),
-        data_type,
-        nullable: false,
-    };
+    let column = |id, name: &str, data_type| Column::new(id, name, data_type, false);
     let columns = vec![
         column(1, "day", DataType::Date),
         column(2, "x", DataType::Float32),
     ];
-    let key = vec![aurora_page::KeyPart {
-        column: 0,
-        descending: false,
-    }];
-    let schema = Schema::new(1, columns, key).unwrap();
+    let schema = Schema::keyed_by_first(1, columns).unwrap();
     let last = *DATE_DAYS.end();
     let days = last - 40..=last;
     let rows: Vec<Vec<Value>> = days

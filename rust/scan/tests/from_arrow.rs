@@ -4,28 +4,15 @@ use std::sync::Arc;
 
 use arrow_array::types::{Int8Type, Int32Type};
 use arrow_array::*;
-use aurora_page::{Column, DataType, KeyPart, Schema, Value, encode_key, encode_row};
+use aurora_page::{Column, DataType, Schema, Value, encode_key, encode_row};
 use aurora_scan::{BatchRows, EncodedRow, FromArrowError};
 
 fn schema(columns: &[(&str, DataType, bool)]) -> Schema {
     let columns = (0..)
         .zip(columns)
-        .map(|(id, (name, data_type, nullable))| Column {
-            id,
-            name: (*name).into(),
-            data_type: *data_type,
-            nullable: *nullable,
-        })
+        .map(|(id, (name, data_type, nullable))| Column::new(id, *name, *data_type, *nullable))
         .collect();
-    Schema::new(
-        1,
-        columns,
-        vec![KeyPart {
-            column: 0,
-            descending: false,
-        }],
-    )
-    .unwrap()
+    Schema::keyed_by_first(1, columns).unwrap()
 }
 
 fn batch(columns: Vec<(&str, ArrayRef)>) -> RecordBatch {

@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use aurora_page::{
-    Column, Compression, DataType, KeyPart, LeafRef, OverflowRef, PageId, Schema, SealedRef, Value,
+    Column, Compression, DataType, LeafRef, OverflowRef, PageId, Schema, SealedRef, Value,
     ValueRef, seal_with,
 };
 use aurora_scan::expr::{Arithmetic, Comparison, Datum, Expr, Function, Literal};
@@ -34,17 +34,9 @@ const COLUMNS: [(&str, DataType); 10] = [
 ];
 
 fn schema() -> Schema {
-    let column = |(id, (name, data_type)): (u16, (&str, DataType))| Column {
-        id,
-        name: name.into(),
-        data_type,
-        nullable: id > 0,
-    };
-    let key = KeyPart {
-        column: 0,
-        descending: false,
-    };
-    Schema::new(1, (0..).zip(COLUMNS).map(column).collect(), vec![key]).unwrap()
+    let column =
+        |(id, (name, data_type)): (u16, (&str, DataType))| Column::new(id, name, data_type, id > 0);
+    Schema::keyed_by_first(1, (0..).zip(COLUMNS).map(column).collect()).unwrap()
 }
 
 /// A test row. `word` repeats to get a dictionary, all non-key columns have nulls, and some `digits` are in overflow

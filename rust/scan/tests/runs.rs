@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use aurora_page::{
-    Column, Compression, DataType, KeyPart, LeafMut, LeafRef, ObjectId, OverflowRef, Page, PageId,
-    Schema, SealedRef, Value, encode_key, encode_row, format_leaf, leaf_layout, seal_with,
+    Column, Compression, DataType, LeafMut, LeafRef, ObjectId, OverflowRef, Page, PageId, Schema,
+    SealedRef, Value, encode_key, encode_row, format_leaf, leaf_layout, seal_with,
 };
 use aurora_scan::expr::{Arithmetic, Comparison, Expr};
 use aurora_scan::{Aggregate, AggregateFunction, Job, LeafRun, LeafView, Output, Partial, Plan};
@@ -25,18 +25,16 @@ fn schema(texts: bool) -> Schema {
         DataType::Int8,
         DataType::Int64,
     ];
-    let columns = (0..).zip(types).map(|(id, data_type)| Column {
-        id,
-        name: ["id", "text", "null", "small", "any"][usize::from(id)].into(),
-        data_type,
-        nullable: id == 2,
+    let columns = (0..).zip(types).map(|(id, data_type)| {
+        Column::new(
+            id,
+            ["id", "text", "null", "small", "any"][usize::from(id)],
+            data_type,
+            id == 2,
+        )
     });
-    let key = KeyPart {
-        column: 0,
-        descending: false,
-    };
     let columns = columns.filter(|column| texts || column.id != 1);
-    Schema::new(1, columns.collect(), vec![key]).unwrap()
+    Schema::keyed_by_first(1, columns.collect()).unwrap()
 }
 
 fn leaf_of(schema: &Schema, rows: &[Vec<Value>]) -> Page {

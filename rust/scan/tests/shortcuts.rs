@@ -4,9 +4,8 @@
 use std::sync::Arc;
 
 use aurora_page::{
-    Column, Compression, DataType, KeyPart, LeafMut, LeafRef, ObjectId, OverflowRef, Page, PageId,
-    Schema, SealedRef, Value, encode_key, encode_row, format_leaf, leaf_capacity, leaf_layout,
-    seal_with,
+    Column, Compression, DataType, LeafMut, LeafRef, ObjectId, OverflowRef, Page, PageId, Schema,
+    SealedRef, Value, encode_key, encode_row, format_leaf, leaf_capacity, leaf_layout, seal_with,
 };
 use aurora_scan::expr::{Comparison, Expr, Function, Literal};
 use aurora_scan::{Aggregate, AggregateFunction, Job, Output, Partial, Plan, RowOrder, ZoneMap};
@@ -19,24 +18,14 @@ fn no_long(reference: OverflowRef) -> Result<Vec<u8>, String> {
 }
 
 fn schema() -> Schema {
-    let column = |id, name: &str, data_type, nullable| Column {
-        id,
-        name: name.to_owned(),
-        data_type,
-        nullable,
-    };
     let columns = vec![
-        column(0, "id", DataType::Int64, false),
-        column(1, "text", DataType::Text, true),
-        column(2, "day", DataType::Date, true),
-        column(3, "at", DataType::Timestamp { zoned: true }, false),
-        column(4, "number", DataType::Int64, false),
+        Column::new(0, "id", DataType::Int64, false),
+        Column::new(1, "text", DataType::Text, true),
+        Column::new(2, "day", DataType::Date, true),
+        Column::new(3, "at", DataType::Timestamp { zoned: true }, false),
+        Column::new(4, "number", DataType::Int64, false),
     ];
-    let key = KeyPart {
-        column: 0,
-        descending: false,
-    };
-    Schema::new(1, columns, vec![key]).unwrap()
+    Schema::keyed_by_first(1, columns).unwrap()
 }
 
 /// A leaf of rows with ascending keys.

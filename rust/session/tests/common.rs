@@ -21,16 +21,10 @@ impl Bank {
     /// Accounts 1 and 2 have a balance of 100.
     pub fn new() -> Bank {
         let db = Database::new(Cluster::open(OpenOptions::memory()).unwrap());
-        let column = |id, name: &str, data_type, nullable| Column {
-            id,
-            name: name.into(),
-            data_type,
-            nullable,
-        };
         let columns = vec![
-            column(0, "id", DataType::Int64, false),
-            column(1, "owner", DataType::Text, true),
-            column(2, "balance", DataType::Int64, false),
+            Column::new(0, "id", DataType::Int64, false),
+            Column::new(1, "owner", DataType::Text, true),
+            Column::new(2, "balance", DataType::Int64, false),
         ];
         let key = vec![KeyPart {
             column: 0,

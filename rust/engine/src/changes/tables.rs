@@ -6,8 +6,7 @@
 //! is unfinished or abandoned.
 
 use aurora_page::{
-    Column, DataType, KeyBuf, KeyPart, LeafRef, Schema, SchemaError, Value, ValueRef,
-    encode_row_from, row_heap_max,
+    DataType, KeyBuf, LeafRef, Schema, SchemaError, Value, ValueRef, encode_row_from, row_heap_max,
 };
 
 use crate::error::{Attempt, EngineError};
@@ -30,22 +29,12 @@ pub const READ_ONLY: &str = "read only";
 
 /// The schema of [`LOG_ENTRIES`] and of [`LOG_ATTACHMENTS`].
 pub fn chunk_schema() -> Result<Schema, SchemaError> {
-    let column = |id, name: &str, data_type| Column {
-        id,
-        name: name.to_owned(),
-        data_type,
-        nullable: false,
-    };
-    let columns = vec![
-        column(0, "id", DataType::Int64),
-        column(1, "chunk", DataType::Int64),
-        column(2, "bytes", DataType::Bytes),
+    let columns = [
+        ("id", DataType::Int64),
+        ("chunk", DataType::Int64),
+        ("bytes", DataType::Bytes),
     ];
-    let part = |column| KeyPart {
-        column,
-        descending: false,
-    };
-    Schema::new(1, columns, vec![part(0), part(1)])
+    Schema::not_null(&columns, 2)
 }
 
 /// Reads a numeric annotation of the entries table: [`RETENTION`] or [`STARTED`].

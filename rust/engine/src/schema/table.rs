@@ -3,9 +3,8 @@
 use std::sync::Arc;
 
 use aurora_page::{
-    Column, DataType, EvolveError, Geometry, KeyBound, KeyBuf, KeyError, KeyPart, Lsn, ObjectId,
-    PageId, Schema, SchemaError, Value, ValueError, decode_bound, decode_key, encode_key,
-    encode_key_values,
+    DataType, EvolveError, Geometry, KeyBound, KeyBuf, KeyError, Lsn, ObjectId, PageId, Schema,
+    Value, ValueError, decode_bound, decode_key, encode_key, encode_key_values,
 };
 use aurora_scan::expr::{EvalError, format_date, format_time, format_timestamp, format_uuid};
 
@@ -483,7 +482,7 @@ impl System {
     /// The system tables of a volume of this geometry.
     pub fn new(geometry: Geometry) -> Result<System, EngineError> {
         let table = |id: u64, name: &str, columns: &[(&str, DataType)], keys: usize| {
-            let schema = system_schema(columns, keys).map_err(|source| EngineError::Schema {
+            let schema = Schema::not_null(columns, keys).map_err(|source| EngineError::Schema {
                 table: name.to_owned(),
                 source,
             })?;
@@ -522,23 +521,6 @@ impl System {
     pub fn all(&self) -> [&Arc<Table>; 4] {
         [&self.tables, &self.tokens, &self.extents, &self.sequences]
     }
-}
-
-fn system_schema(columns: &[(&str, DataType)], keys: usize) -> Result<Schema, SchemaError> {
-    let column = |(id, &(name, data_type)): (usize, &(&str, DataType))| Column {
-        id: id as u16,
-        name: name.to_owned(),
-        data_type,
-        nullable: false,
-    };
-    let columns = columns.iter().enumerate().map(column).collect();
-    let key = (0..keys)
-        .map(|column| KeyPart {
-            column: column as u16,
-            descending: false,
-        })
-        .collect();
-    Schema::new(1, columns, key)
 }
 
 /// Fails unless `table` is the definition that the transaction's earlier writes used.

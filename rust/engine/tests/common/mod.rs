@@ -406,12 +406,7 @@ impl Db {
 }
 
 pub fn column(id: u16, name: &str, data_type: DataType, nullable: bool) -> Column {
-    Column {
-        id,
-        name: name.into(),
-        data_type,
-        nullable,
-    }
+    Column::new(id, name, data_type, nullable)
 }
 
 pub fn key(columns: &[u16]) -> Vec<KeyPart> {

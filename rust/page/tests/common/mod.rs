@@ -5,12 +5,7 @@ use aurora_page::*;
 use proptest::prelude::*;
 
 pub fn column(id: u16, name: &str, data_type: DataType, nullable: bool) -> Column {
-    Column {
-        id,
-        name: name.into(),
-        data_type,
-        nullable,
-    }
+    Column::new(id, name, data_type, nullable)
 }
 
 pub fn key(column: u16) -> KeyPart {

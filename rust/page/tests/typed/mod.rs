@@ -119,11 +119,13 @@ pub fn schema(columns_max: usize) -> impl Strategy<Value = Schema> {
         let columns: Vec<Column> = types
             .into_iter()
             .enumerate()
-            .map(|(index, (data_type, nullable))| Column {
-                id: index as u16 * 3 + 1,
-                name: format!("c{index}"),
-                data_type,
-                nullable,
+            .map(|(index, (data_type, nullable))| {
+                Column::new(
+                    index as u16 * 3 + 1,
+                    format!("c{index}"),
+                    data_type,
+                    nullable,
+                )
             })
             .collect();
         let indexes: Vec<u16> = (0..columns.len() as u16).collect();

@@ -12,7 +12,7 @@ use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::time::{Duration, Instant};
 
 use aurora_engine::{Commit, Mode, Table, Txn};
-use aurora_page::{Column, DataType, KeyPart, Lsn, Schema, Value};
+use aurora_page::{Column, DataType, Lsn, Schema, Value};
 use aurora_runtime::{Cluster, Error, NodeState, OpenOptions};
 
 /// An interrupt callback that never fires.
@@ -56,26 +56,12 @@ pub fn without_rebuilds(options: OpenOptions) -> OpenOptions {
 }
 
 pub fn schema() -> Schema {
-    let column = |id: u16, name: &str, data_type, nullable| Column {
-        id,
-        name: name.into(),
-        data_type,
-        nullable,
-    };
     let columns = vec![
-        column(0, "id", DataType::Int64, false),
-        column(1, "owner", DataType::Text, true),
-        column(2, "balance", DataType::Int64, false),
+        Column::new(0, "id", DataType::Int64, false),
+        Column::new(1, "owner", DataType::Text, true),
+        Column::new(2, "balance", DataType::Int64, false),
     ];
-    Schema::new(
-        1,
-        columns,
-        vec![KeyPart {
-            column: 0,
-            descending: false,
-        }],
-    )
-    .unwrap()
+    Schema::keyed_by_first(1, columns).unwrap()
 }
 
 pub fn accounts(cluster: &Cluster) -> Arc<Table> {
@@ -203,25 +189,8 @@ impl Drop for StopOnDrop<'_> {
 
 /// A table whose rows fill the log.
 pub fn bulky(cluster: &Cluster) -> Arc<Table> {
-    let column = |id: u16, name: &str, data_type| Column {
-        id,
-        name: name.into(),
-        data_type,
-        nullable: false,
-    };
-    let columns = vec![
-        column(0, "id", DataType::Int64),
-        column(1, "bytes", DataType::Bytes),
-    ];
-    let schema = Schema::new(
-        1,
-        columns,
-        vec![KeyPart {
-            column: 0,
-            descending: false,
-        }],
-    )
-    .unwrap();
+    let schema =
+        Schema::not_null(&[("id", DataType::Int64), ("bytes", DataType::Bytes)], 1).unwrap();
     let (table, commit) = cluster
         .run(&never, |engine| {
             engine.create_table("bulky", schema.clone(), true, 1)

@@ -5,7 +5,7 @@ use crate::common;
 use std::sync::Arc;
 
 use aurora_engine::{Mode, Stop, Table};
-use aurora_page::{Column, DataType, KeyPart, PageId, PageKind, Schema, Value};
+use aurora_page::{Column, DataType, PageId, PageKind, Schema, Value};
 use aurora_proto::Volume;
 use aurora_runtime::{Cluster, OpenOptions};
 use aurora_store::MemDisk;
@@ -17,12 +17,7 @@ const WIDE: usize = 250;
 const THREADS: i64 = 4;
 
 fn wide_schema() -> Schema {
-    let mut columns = vec![Column {
-        id: 0,
-        name: "id".into(),
-        data_type: DataType::Int64,
-        nullable: false,
-    }];
+    let mut columns = vec![Column::new(0, "id", DataType::Int64, false)];
     columns.extend((1..=WIDE).map(|id| Column {
         id: id as u16,
         name: format!("c{id}"),
@@ -32,15 +27,7 @@ fn wide_schema() -> Schema {
         },
         nullable: true,
     }));
-    Schema::new(
-        1,
-        columns,
-        vec![KeyPart {
-            column: 0,
-            descending: false,
-        }],
-    )
-    .unwrap()
+    Schema::keyed_by_first(1, columns).unwrap()
 }
 
 fn wide(cluster: &Cluster) -> Arc<Table> {

@@ -8,7 +8,7 @@ use aurora_engine::{
     Attempt, Isolation, LOG_ATTACHMENTS, LOG_ENTRIES, LOG_STATE, PurgeBefore, READ_ONLY, RETENTION,
     STARTED, SchemaChange, Subject, Table, TableSpec, chunk_schema,
 };
-use aurora_page::{Column, DataType, KeyPart, Schema, Value};
+use aurora_page::{DataType, Schema, Value};
 
 use crate::call::owner_calls;
 use crate::database::Database;
@@ -36,17 +36,7 @@ owner_calls! {
 }
 
 fn state_spec() -> Result<TableSpec> {
-    let text = |id, name: &str| Column {
-        id,
-        name: name.to_owned(),
-        data_type: DataType::Text,
-        nullable: false,
-    };
-    let key = KeyPart {
-        column: 0,
-        descending: false,
-    };
-    let schema = Schema::new(1, vec![text(0, "name"), text(1, "text")], vec![key]);
+    let schema = Schema::not_null(&[("name", DataType::Text), ("text", DataType::Text)], 1);
     Ok(TableSpec::new(schema.map_err(Error::internal)?))
 }
 

@@ -4,7 +4,7 @@
 //! so they ascend across processes, and never repeat after a crash.
 
 use aurora_engine::{Isolation, TableSpec};
-use aurora_page::{Column, DataType, KeyPart, Schema};
+use aurora_page::{DataType, Schema};
 
 use crate::call::{AtOwner, owner_calls};
 use crate::error::Result;
@@ -46,17 +46,8 @@ fn create_counter(at: AtOwner<'_>) -> Result<()> {
     if txn.schema(at).lock(TABLE)?.is_some() {
         return Ok(());
     }
-    let column = Column {
-        id: 0,
-        name: "number".to_owned(),
-        data_type: DataType::Int64,
-        nullable: false,
-    };
-    let key = KeyPart {
-        column: 0,
-        descending: false,
-    };
-    let schema = Schema::new(1, vec![column], vec![key]).expect("its only column is the key");
+    let schema =
+        Schema::not_null(&[("number", DataType::Int64)], 1).expect("its only column is the key");
     let spec = TableSpec {
         auto: Some(0),
         ..TableSpec::new(schema)

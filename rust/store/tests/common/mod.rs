@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use aurora_page::{Column, encode_changes, encode_row, leaf_layout};
-use aurora_page::{DataType, KeyPart, Lsn, ObjectId, PageId, Schema, Value, VolumeId};
+use aurora_page::{DataType, Lsn, ObjectId, PageId, Schema, Value, VolumeId};
 use aurora_proto::{ClusterId, CopyState, NodeId, NodeSet};
 use aurora_redo::{History, Op, PgBatch, PgId, Record};
 use aurora_store::{LogEntry, MemDisk, NodeConfig, NodeIdentity, NodeStore, Roots, Ticket};
@@ -88,26 +88,13 @@ pub fn batches(entries: &[LogEntry]) -> Vec<Arc<PgBatch>> {
 }
 
 pub fn schema() -> Schema {
-    let column = |id, name: &str, data_type| Column {
-        id,
-        name: name.into(),
-        data_type,
-        nullable: false,
-    };
+    let column = |id, name: &str, data_type| Column::new(id, name, data_type, false);
     let columns = vec![
         column(1, "id", DataType::Int64),
         column(2, "n", DataType::Int64),
         column(3, "t", DataType::Text),
     ];
-    Schema::new(
-        1,
-        columns,
-        vec![KeyPart {
-            column: 0,
-            descending: false,
-        }],
-    )
-    .expect("schema")
+    Schema::keyed_by_first(1, columns).expect("schema")
 }
 
 /// Generates records as a writer does, with LSNs and back links. Each record is its own commit.

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use arrow_array::ArrayRef;
 use arrow_schema::FieldRef;
 use aurora_datum::Datum;
-use aurora_page::{Column, DataType, KeyPart, Schema};
+use aurora_page::{Column, DataType, Schema};
 use aurora_scan::BatchBuilder;
 use aurora_scan::expr::Expr as Lowered;
 use aurora_session::{JoinOn, Scan};
@@ -89,17 +89,8 @@ impl KeyFilter {
 
     /// The keys that the column can hold, in its stored type.
     fn to_arrow(&self, column: &SqlColumn) -> Option<(FieldRef, ArrayRef)> {
-        let only = Column {
-            id: 0,
-            name: column.name.clone(),
-            data_type: column.stored,
-            nullable: false,
-        };
-        let key = KeyPart {
-            column: 0,
-            descending: false,
-        };
-        let schema = Schema::new(0, vec![only], vec![key]).ok()?;
+        let only = Column::new(0, column.name.clone(), column.stored, false);
+        let schema = Schema::keyed_by_first(0, vec![only]).ok()?;
         let mut builder = BatchBuilder::new(&schema, None, self.keys.len().max(1)).ok()?;
         for value in self
             .keys

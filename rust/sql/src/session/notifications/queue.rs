@@ -9,8 +9,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use aurora_datum::{Error, Result, SqlState};
-use aurora_engine::{Attempt, Isolation, LockMode, LockWaitPolicy, RangeSpec, Table, TableSpec};
-use aurora_page::{Column, DataType, KeyPart, Schema, Value};
+use aurora_engine::{Isolation, LockMode, RangeSpec, Table, Attempt, TableSpec, LockWaitPolicy};
+use aurora_page::{DataType, Value, Schema};
 use aurora_session::{Database, LongValues, Options, Transaction};
 
 use crate::client::Notification;
@@ -211,20 +211,7 @@ fn create(db: &Database, waiter: Via<'_>) -> Result<()> {
         ("database", DataType::Text),
         ("notifications", DataType::Bytes),
     ];
-    let columns = (0..).zip(columns).map(|(id, (name, data_type))| Column {
-        id,
-        name: name.to_owned(),
-        data_type,
-        nullable: false,
-    });
-    let schema = Schema::new(
-        1,
-        columns.collect(),
-        vec![KeyPart {
-            column: 0,
-            descending: false,
-        }],
-    );
+    let schema = Schema::not_null(&columns, 1);
     let spec =
         TableSpec::new(schema.expect("the columns have different names, and one is the key"));
     txn.schema(waiter)

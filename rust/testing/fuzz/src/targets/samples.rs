@@ -1,7 +1,7 @@
 //! Valid pages, rows and schemas.
 
 use aurora_page::{
-    Column, DataType, KeyPart, LeafMut, LeafRef, ObjectId, Page, PageId, Schema, Value, encode_row,
+    Column, DataType, LeafMut, LeafRef, ObjectId, Page, PageId, Schema, Value, encode_row,
     format_leaf, leaf_capacity, leaf_layout,
 };
 
@@ -27,17 +27,10 @@ pub fn schema() -> Schema {
     let columns = types
         .iter()
         .enumerate()
-        .map(|(id, (name, data_type, nullable))| Column {
-            id: id as u16,
-            name: (*name).to_owned(),
-            data_type: *data_type,
-            nullable: *nullable,
+        .map(|(id, (name, data_type, nullable))| {
+            Column::new(id as u16, *name, *data_type, *nullable)
         });
-    let key = vec![KeyPart {
-        column: 0,
-        descending: false,
-    }];
-    Schema::new(3, columns.collect(), key).expect("a valid schema")
+    Schema::keyed_by_first(3, columns.collect()).expect("a valid schema")
 }
 
 pub fn row(n: i64) -> Vec<Value> {

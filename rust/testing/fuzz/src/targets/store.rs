@@ -7,8 +7,8 @@ use std::sync::Arc;
 
 use aurora_page::injected_bug::{self, Bug};
 use aurora_page::{
-    Column, DataType, KeyPart, Lsn, ObjectId, Page, PageId, Schema, Value, VolumeId, crc32c,
-    encode_row, format_overflow, leaf_layout, seal,
+    Column, DataType, Lsn, ObjectId, Page, PageId, Schema, Value, VolumeId, crc32c, encode_row,
+    format_overflow, leaf_layout, seal,
 };
 use aurora_proto::{ClusterId, CopyState, NodeId, NodeSet};
 use aurora_redo::{BlobId, History, Op, PgBatch, PgId, Record};
@@ -195,21 +195,12 @@ fn open_log(disk: &MemDisk) {
 }
 
 fn schema() -> Schema {
-    let column = |id, name: &str, data_type| Column {
-        id,
-        name: name.into(),
-        data_type,
-        nullable: false,
-    };
+    let column = |id, name: &str, data_type| Column::new(id, name, data_type, false);
     let columns = vec![
         column(1, "id", DataType::Int64),
         column(2, "t", DataType::Text),
     ];
-    let key = vec![KeyPart {
-        column: 0,
-        descending: false,
-    }];
-    Schema::new(1, columns, key).expect("a schema")
+    Schema::keyed_by_first(1, columns).expect("a schema")
 }
 
 /// Records in order, each following the one before it in its page.

@@ -8,8 +8,8 @@ use std::collections::BTreeMap;
 use std::ops::Bound::{Excluded, Included};
 
 use aurora_page::{
-    Column, DataType, KeyPart, LeafRef, Lsn, ObjectId, OverflowView, Page, PageId, PageKind,
-    Schema, Value, VolumeId, encode_changes, encode_row, leaf_capacity, leaf_layout,
+    Column, DataType, LeafRef, Lsn, ObjectId, OverflowView, Page, PageId, PageKind, Schema, Value,
+    VolumeId, encode_changes, encode_row, leaf_capacity, leaf_layout,
 };
 use aurora_redo::{BlobId, History, Op, Record, RowsRef, apply, apply_op};
 use bytes::Bytes;
@@ -138,22 +138,12 @@ pub const NOTE_BYTES_MAX: usize = 24;
 impl Table {
     /// Creates the table's schema and leaf layout for a page size.
     pub fn new(page_bytes: usize) -> Table {
-        let column = |id, name: &str, data_type, nullable| Column {
-            id,
-            name: name.to_owned(),
-            data_type,
-            nullable,
-        };
         let columns = vec![
-            column(0, "key", DataType::Int64, false),
-            column(1, "number", DataType::Int64, false),
-            column(2, "note", DataType::Text, true),
+            Column::new(0, "key", DataType::Int64, false),
+            Column::new(1, "number", DataType::Int64, false),
+            Column::new(2, "note", DataType::Text, true),
         ];
-        let key = vec![KeyPart {
-            column: 0,
-            descending: false,
-        }];
-        let schema = Schema::new(1, columns, key).expect("a valid schema");
+        let schema = Schema::keyed_by_first(1, columns).expect("a valid schema");
         let capacity = leaf_capacity(&schema, page_bytes, NOTE_BYTES_MAX).expect("rows fit");
         let layout = leaf_layout(&schema, capacity);
         Table {

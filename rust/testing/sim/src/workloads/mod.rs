@@ -28,7 +28,7 @@ use aurora_engine::{
     Attempt, Commit, EngineError, IndexCursor, Isolation, LockWaitPolicy, Mode, RangeSpec, RowView,
     Table, TableSpec, Txn,
 };
-use aurora_page::{Column, DataType, KeyPart, Lsn, Schema, Value};
+use aurora_page::{DataType, Lsn, Schema, Value};
 
 use crate::database::session::{Client, ClientContext, Fail, Session, Task};
 
@@ -241,22 +241,7 @@ async fn list_extents(client: &Client, session: &Rc<Session>) -> Result<(), Fail
 
 /// Builds a schema with the primary key `id int64`, followed by `columns`.
 pub fn schema(columns: &[(&str, DataType)]) -> Schema {
-    let column = |id: usize, name: &str, data_type| Column {
-        id: id as u16,
-        name: name.to_owned(),
-        data_type,
-        nullable: false,
-    };
-    let others = columns
-        .iter()
-        .enumerate()
-        .map(|(index, (name, data_type))| column(index + 1, name, *data_type));
-    let all = std::iter::once(column(0, "id", DataType::Int64)).chain(others);
-    let key = vec![KeyPart {
-        column: 0,
-        descending: false,
-    }];
-    Schema::new(1, all.collect(), key).expect("a valid schema")
+    Schema::not_null(&[&[("id", DataType::Int64)], columns].concat(), 1).expect("a valid schema")
 }
 
 /// Creates a table unless it exists.
