@@ -16,7 +16,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use aurora_proto::{Manifest, Membership, NodeId, NodeInfo, NodeSet, QuorumSlot};
+use aurora_page::{SplitMix};
+use aurora_proto::{NodeInfo, Manifest, NodeSet, NodeId, QuorumSlot, Membership};
 use aurora_redo::PgId;
 use thiserror::Error;
 
@@ -98,10 +99,7 @@ impl Zone {
 
 /// Hashes a group and a node with `splitmix64`.
 fn weight(pg: PgId, node: NodeId) -> u64 {
-    let mut x = (u64::from(pg.0) << 16 | u64::from(node.0)).wrapping_add(0x9e37_79b9_7f4a_7c15);
-    x = (x ^ (x >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
-    x = (x ^ (x >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
-    x ^ (x >> 31)
+    SplitMix(u64::from(pg.0) << 16 | u64::from(node.0)).next()
 }
 
 /// The load of each node, used to place new groups.

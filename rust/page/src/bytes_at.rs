@@ -1,29 +1,32 @@
-//! Reads and writes little-endian numbers at byte offsets in a page.
+//! Reads and writes little-endian numbers at byte offsets in a page or block.
 //!
 //! An out-of-bounds read returns zero, so that a bad offset cannot cause a panic. Detecting corruption is the job of
 //! the CRC \[7\] and of [`crate::LeafRef::verify`].
 
 /// `N` bytes at an offset, or zeros if they are out of bounds.
 #[inline(always)]
-pub(crate) fn array_at<const N: usize>(bytes: &[u8], at: usize) -> [u8; N] {
+pub fn array_at<const N: usize>(bytes: &[u8], at: usize) -> [u8; N] {
     match bytes.get(at..).and_then(|rest| rest.first_chunk::<N>()) {
         Some(found) => *found,
         None => [0; N],
     }
 }
 
+/// The little-endian `u16` at an offset, or zero if it is out of bounds.
 #[inline(always)]
-pub(crate) fn u16_at(bytes: &[u8], at: usize) -> u16 {
+pub fn u16_at(bytes: &[u8], at: usize) -> u16 {
     u16::from_le_bytes(array_at(bytes, at))
 }
 
+/// The little-endian `u32` at an offset, or zero if it is out of bounds.
 #[inline(always)]
-pub(crate) fn u32_at(bytes: &[u8], at: usize) -> u32 {
+pub fn u32_at(bytes: &[u8], at: usize) -> u32 {
     u32::from_le_bytes(array_at(bytes, at))
 }
 
+/// The little-endian `u64` at an offset, or zero if it is out of bounds.
 #[inline(always)]
-pub(crate) fn u64_at(bytes: &[u8], at: usize) -> u64 {
+pub fn u64_at(bytes: &[u8], at: usize) -> u64 {
     u64::from_le_bytes(array_at(bytes, at))
 }
 

@@ -67,12 +67,14 @@ mod schema;
 mod sealed;
 mod shape;
 mod spare;
+mod splitmix;
 mod types;
 mod value;
 mod varint;
 pub mod wire;
 mod zone;
 
+pub use bytes_at::{array_at, u16_at, u32_at, u64_at};
 pub use crc::{crc32c, crc32c_append};
 pub use error::{PageError, RowError, RowTooWide};
 pub use evolve::{ColumnMap, EvolveError, MapError, decode_value, encode_value, widen, widens};
@@ -105,9 +107,10 @@ pub use sealed::{
     plan_blocks, run_header_bytes, seal, seal_block, seal_with, sealed_header, unseal,
 };
 pub use spare::{BufferReuseGuard, page_buffer};
+pub use splitmix::SplitMix;
 pub use types::{
     DATE_DAYS, DECIMAL_PRECISION_MAX, DataType, TIME_US_END, TIMESTAMP_US, decimal_max,
 };
 pub use value::{OverflowRef, Value, ValueRef};
-pub use varint::{put_varint, read_varint};
+pub use varint::{put_sized, put_varint, read_varint};
 pub use zone::zone_prefix;

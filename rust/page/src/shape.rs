@@ -1,5 +1,6 @@
 //! The *shape* of a page or schema: a hash of its columns, which quickly shows whether two have the same ones.
 
+use crate::splitmix::SplitMix;
 use crate::types::DataType;
 
 /// Hashes column ids and types in order. Different columns collide with probability 2^-64, so use it only as an
@@ -18,10 +19,7 @@ impl Shape {
         let word =
             u64::from(id) | u64::from(data_type.code()) << 16 | u64::from(data_type.param()) << 24;
         // One splitmix64 step, so that every input bit affects every output bit.
-        let mut mixed = (self.0 ^ word).wrapping_add(0x9E37_79B9_7F4A_7C15);
-        mixed = (mixed ^ (mixed >> 30)).wrapping_mul(0xBF58_476D_1CE4_E5B9);
-        mixed = (mixed ^ (mixed >> 27)).wrapping_mul(0x94D0_49BB_1331_11EB);
-        self.0 = mixed ^ (mixed >> 31);
+        self.0 = SplitMix(self.0 ^ word).next();
     }
 
     pub(crate) fn finish(self) -> u64 {

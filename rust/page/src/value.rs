@@ -108,6 +108,16 @@ pub enum ValueRef<'a> {
 }
 
 impl Value {
+    /// The length of the text or bytes that the value owns.
+    #[inline]
+    pub fn heap_bytes(&self) -> usize {
+        match self {
+            Value::Text(text) | Value::Json(text) => text.len(),
+            Value::Bytes(bytes) => bytes.len(),
+            _ => 0,
+        }
+    }
+
     /// The same value, borrowed.
     pub fn as_ref(&self) -> ValueRef<'_> {
         match self {

@@ -13,6 +13,13 @@ pub fn put_varint(out: &mut Vec<u8>, mut value: u64) {
     out.push(value as u8);
 }
 
+/// Appends a byte string after its length.
+#[inline]
+pub fn put_sized(out: &mut Vec<u8>, bytes: &[u8]) {
+    put_varint(out, bytes.len() as u64);
+    out.extend_from_slice(bytes);
+}
+
 /// Reads a number and advances `at` past it. Rejects one that overflows 64 bits or is not in its shortest form, so
 /// every number has exactly one encoding.
 #[inline(always)]

@@ -9,7 +9,7 @@
 
 use std::collections::BTreeMap;
 
-use aurora_page::{Lsn, VolumeId, crc32c};
+use aurora_page::{Lsn, VolumeId, crc32c, u32_at};
 use aurora_redo::RedoError;
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
@@ -183,10 +183,6 @@ impl Manifest {
         manifest.check_tails()?;
         Ok(manifest)
     }
-}
-
-fn u32_at(bytes: &[u8], at: usize) -> u32 {
-    u32::from_le_bytes([bytes[at], bytes[at + 1], bytes[at + 2], bytes[at + 3]])
 }
 
 fn check_crc(part: &'static str, expected: u32, bytes: &[u8]) -> Result<(), ManifestError> {

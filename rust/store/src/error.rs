@@ -1,6 +1,7 @@
 //! Errors of the WAL and the page store, grouped by what the caller does next.
 
 use std::io;
+use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
 
 use aurora_page::{Lsn, PageError, PageId};
@@ -319,6 +320,22 @@ pub fn is_host_error(source: &io::Error) -> bool {
 }
 
 impl StoreError {
+    /// Refuses a file whose format this release does not read.
+    pub(crate) fn check_format(
+        path: &Path,
+        known: RangeInclusive<u16>,
+        got: u16,
+    ) -> Result<(), StoreError> {
+        if known.contains(&got) {
+            return Ok(());
+        }
+        Err(StoreError::NewerFormat {
+            path: path.to_path_buf(),
+            expected: *known.end(),
+            got,
+        })
+    }
+
     /// Returns a function for `map_err` that wraps a decoding error with the id of its page.
     pub(crate) fn of_page(page: PageId) -> impl Fn(PageError) -> StoreError {
         move |source| StoreError::Page { page, source }

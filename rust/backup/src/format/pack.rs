@@ -15,7 +15,7 @@ use std::ops::Range;
 use std::path::Path;
 
 pub(crate) use aurora_control::backup::manifest::FORMAT;
-use aurora_page::crc32c;
+use aurora_page::{crc32c, u32_at};
 use ring::aead::{AES_256_GCM, Aad, LessSafeKey, NONCE_LEN, Nonce, UnboundKey};
 use ring::digest::{self, SHA256};
 use ring::hkdf::{self, HKDF_SHA256};
@@ -451,10 +451,6 @@ pub(crate) fn unpack(
         sha256,
     };
     Ok((raw, packed))
-}
-
-fn u32_at(b: &[u8], at: usize) -> u32 {
-    u32::from_le_bytes([b[at], b[at + 1], b[at + 2], b[at + 3]])
 }
 
 /// Formats bytes as lower-case hexadecimal.

@@ -2,7 +2,9 @@
 
 use std::sync::Arc;
 
-use aurora_page::{ObjectId, PageId, Schema, Value, decode_row, put_varint, read_varint};
+use aurora_page::{
+    ObjectId, PageId, Schema, Value, decode_row, put_sized, put_varint, read_varint,
+};
 use thiserror::Error;
 
 use crate::catalog::plain;
@@ -94,11 +96,6 @@ pub struct LogEntry {
     pub events: Vec<LogEvent>,
 }
 
-pub(crate) fn put_bytes(out: &mut Vec<u8>, bytes: &[u8]) {
-    put_varint(out, bytes.len() as u64);
-    out.extend_from_slice(bytes);
-}
-
 fn sides(has_before: bool, has_after: bool) -> u8 {
     u8::from(has_before) * BEFORE + u8::from(has_after) * AFTER
 }
@@ -106,7 +103,7 @@ fn sides(has_before: bool, has_after: bool) -> u8 {
 pub(crate) fn put_row_change(out: &mut Vec<u8>, before: Option<&[u8]>, after: Option<&[u8]>) {
     out.push(sides(before.is_some(), after.is_some()));
     for row in before.into_iter().chain(after) {
-        put_bytes(out, row);
+        put_sized(out, row);
     }
 }
 
@@ -126,9 +123,9 @@ pub(crate) fn encode_definition(table: &Table) -> Vec<u8> {
     }
     let mut out = Vec::new();
     put_varint(&mut out, table.id.0);
-    put_bytes(&mut out, table.name.as_bytes());
-    put_bytes(&mut out, &table.schema.encode());
-    put_bytes(&mut out, &definition.encode());
+    put_sized(&mut out, table.name.as_bytes());
+    put_sized(&mut out, &table.schema.encode());
+    put_sized(&mut out, &definition.encode());
     out
 }
 

@@ -1,9 +1,9 @@
 //! Reads the change log for a consumer. Requests and replies have a stable encoding, because they cross regions.
 
-use aurora_page::put_varint;
+use aurora_page::{put_sized, put_varint};
 use aurora_proto::Volume;
 
-use crate::changes::format::{EntryHeader, Input, Malformed, put_bytes};
+use crate::changes::format::{EntryHeader, Input, Malformed};
 use crate::changes::tables::{
     Chunk, LOG_ATTACHMENTS, LOG_ENTRIES, RETENTION, STARTED, first_from, last_id, setting,
     visit_from,
@@ -202,7 +202,7 @@ impl LogReply {
         for chunk in &self.chunks {
             put_varint(&mut out, chunk.id as u64);
             put_varint(&mut out, chunk.number as u64);
-            put_bytes(&mut out, &chunk.bytes);
+            put_sized(&mut out, &chunk.bytes);
         }
         out
     }

@@ -160,12 +160,7 @@ impl Row {
 }
 
 pub(crate) fn value_weight(value: &Value) -> usize {
-    let outside = match value {
-        Value::Text(text) | Value::Json(text) => text.len(),
-        Value::Bytes(bytes) => bytes.len(),
-        _ => 0,
-    };
-    size_of::<Value>() + outside
+    size_of::<Value>() + value.heap_bytes()
 }
 
 impl Write {

@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use aurora_page::SplitMix;
+
 use crate::sync::atomic::{AtomicU64, Ordering};
 
 /// A seeded generator that threads can share.
@@ -16,11 +18,7 @@ impl Rng {
 
     /// The next number.
     pub(crate) fn next(&self) -> u64 {
-        const STEP: u64 = 0x9e37_79b9_7f4a_7c15;
-        let mut z = self.0.fetch_add(STEP, Ordering::Relaxed).wrapping_add(STEP);
-        z = (z ^ (z >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
-        z = (z ^ (z >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
-        z ^ (z >> 31)
+        SplitMix(self.0.fetch_add(SplitMix::STEP, Ordering::Relaxed)).next()
     }
 
     /// A number below `end`, which is not 0.

@@ -1,22 +1,6 @@
 //! Random numbers that are the same for the same seed, and the seeds that a test runs.
 
-/// SplitMix64.
-#[derive(Debug)]
-pub struct Dice(pub u64);
-
-impl Dice {
-    pub fn next(&mut self) -> u64 {
-        self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
-        let mut z = self.0;
-        z = (z ^ (z >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
-        z = (z ^ (z >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
-        z ^ (z >> 31)
-    }
-
-    pub fn below(&mut self, n: u64) -> u64 {
-        self.next() % n
-    }
-}
+pub use aurora_page::SplitMix as Dice;
 
 /// Runs the one seed of `<NAME>_SEED`, or as many as `<NAME>_SEEDS` says. The default is `full`, or two in the quick
 /// tier.

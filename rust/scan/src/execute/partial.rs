@@ -234,10 +234,5 @@ impl Partial {
 }
 
 pub(super) fn value_bytes(value: &Value) -> usize {
-    size_of::<Value>()
-        + match value {
-            Value::Text(text) | Value::Json(text) => text.len(),
-            Value::Bytes(bytes) => bytes.len(),
-            _ => 0,
-        }
+    size_of::<Value>() + value.heap_bytes()
 }

@@ -60,12 +60,7 @@ impl WriteMany {
             return self.rows.push(row);
         }
         // Checked now, because the caller's rows may never end.
-        let length = |value: &Value| match value {
-            Value::Text(text) | Value::Json(text) => text.len(),
-            Value::Bytes(bytes) => bytes.len(),
-            _ => 0,
-        };
-        self.incomplete_bytes += row.iter().map(length).sum::<usize>();
+        self.incomplete_bytes += row.iter().map(Value::heap_bytes).sum::<usize>();
         let count = self.incomplete.len() + 1;
         (self.rows).check_size(count as u64, self.incomplete_bytes as u64)?;
         self.incomplete.push_back((row, kept));

@@ -9,7 +9,7 @@
 
 use std::path::{Path, PathBuf};
 
-use aurora_page::{crc32c, crc32c_append};
+use aurora_page::{crc32c, crc32c_append, u32_at};
 
 use crate::blob::file;
 use crate::error::StoreError;
@@ -220,8 +220,4 @@ impl BlockCheck {
     fn corrupt(&self, at: u64, fault: impl ToString) -> StoreError {
         StoreError::corrupt(&self.path, at, fault)
     }
-}
-
-fn u32_at(b: &[u8], at: usize) -> u32 {
-    u32::from_le_bytes([b[at], b[at + 1], b[at + 2], b[at + 3]])
 }

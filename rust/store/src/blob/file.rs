@@ -14,13 +14,13 @@
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use aurora_page::crc32c;
+use aurora_page::{crc32c, u32_at, u64_at};
 use aurora_redo::BlobId;
 use bytes::Bytes;
 
 use crate::disk::{Disk, DiskFile, OpenMode};
 use crate::error::StoreError;
-use crate::layer::frame::{self, u32_at};
+use crate::layer::frame;
 
 const MAGIC: &[u8; 4] = b"AUbl";
 const FORMAT: u16 = 1;
@@ -44,10 +44,6 @@ pub(crate) struct Head {
     pub(crate) table_offset: u64,
     pub(crate) table_len: u32,
     pub(crate) digest: u32,
-}
-
-fn u64_at(b: &[u8], at: usize) -> u64 {
-    u64::from(u32_at(b, at)) | u64::from(u32_at(b, at + 4)) << 32
 }
 
 impl Head {
@@ -76,13 +72,7 @@ impl Head {
             ));
         }
         let format = u16::from_le_bytes([bytes[8], bytes[9]]);
-        if format != FORMAT {
-            return Err(StoreError::NewerFormat {
-                path: path.to_path_buf(),
-                expected: FORMAT,
-                got: format,
-            });
-        }
+        StoreError::check_format(path, FORMAT..=FORMAT, format)?;
         Ok(Head {
             pages: u32_at(bytes, 12),
             id: BlobId(u128::from(u64_at(bytes, 16)) | u128::from(u64_at(bytes, 24)) << 64),

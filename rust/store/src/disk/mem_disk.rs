@@ -10,6 +10,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
+use aurora_page::SplitMix;
 use parking_lot::Mutex;
 use rustc_hash::{FxHashMap, FxHashSet};
 
@@ -247,7 +248,7 @@ impl MemDisk {
     /// Simulates a power cut and returns the surviving state as a new disk without faults. `seed` decides which
     /// unsynced changes survive.
     pub fn crash(&self, seed: u64) -> MemDisk {
-        let mut coin = CrashRng(seed ^ 0x9e37_79b9_7f4a_7c15);
+        let mut coin = SplitMix(seed ^ 0x9e37_79b9_7f4a_7c15);
         let names = self.inner.names.lock();
         let mut kept = names.durable.clone();
         let survive = coin.below(names.pending.len() as u64 + 1) as usize;
@@ -291,24 +292,6 @@ impl MemDisk {
         if inode.remove_link() {
             self.inner.faults.shrink(inode.len());
         }
-    }
-}
-
-/// A seeded random generator (SplitMix64) that decides what survives a crash.
-#[derive(Debug)]
-pub(crate) struct CrashRng(pub(crate) u64);
-
-impl CrashRng {
-    pub(crate) fn next(&mut self) -> u64 {
-        self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
-        let mut z = self.0;
-        z = (z ^ (z >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
-        z = (z ^ (z >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
-        z ^ (z >> 31)
-    }
-
-    pub(crate) fn below(&mut self, n: u64) -> u64 {
-        self.next() % n.max(1)
     }
 }
 

@@ -7,10 +7,11 @@ use std::ops::Range;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
 
+use aurora_page::SplitMix;
 use parking_lot::Mutex;
 
 use crate::disk::DiskFile;
-use crate::disk::mem_disk::{CrashRng, FaultState};
+use crate::disk::mem_disk::FaultState;
 
 const CHUNK_BYTES: usize = 4 << 10;
 const SECTOR_BYTES: usize = 512;
@@ -120,7 +121,7 @@ impl Inode {
 
     /// Simulates a power cut. Returns a copy of the file with its synced content and a random part of its unsynced
     /// changes.
-    pub(crate) fn crash(&self, coin: &mut CrashRng) -> Inode {
+    pub(crate) fn crash(&self, coin: &mut SplitMix) -> Inode {
         let content = self.content.lock();
         let mut kept = content.durable.clone();
         for change in &content.unsynced {
@@ -146,7 +147,7 @@ impl Inode {
 }
 
 /// Simulates a torn write. Keeps nothing, everything, random sectors, random 4 KiB blocks, a prefix or a suffix.
-fn tear(kept: &mut Sparse, offset: u64, bytes: &[u8], coin: &mut CrashRng) {
+fn tear(kept: &mut Sparse, offset: u64, bytes: &[u8], coin: &mut SplitMix) {
     let mode = coin.below(6);
     let cut = coin.below(bytes.len() as u64 + 1) as usize;
     let (mut at, mut run, mut toss) = (0, usize::MAX, false);
@@ -317,7 +318,7 @@ mod tests {
         for seed in 0..50 {
             let mut kept = Sparse::default();
             kept.write(&[1; 4096], 0);
-            tear(&mut kept, 0, &[2; 4096], &mut CrashRng(seed));
+            tear(&mut kept, 0, &[2; 4096], &mut SplitMix(seed));
             let mut back = [0; 4096];
             kept.read(&mut back, 0);
             for sector in back.chunks(SECTOR_BYTES) {

@@ -1,6 +1,6 @@
 //! A Bloom filter over page ids, with about 1% false positives.
 
-use aurora_page::PageId;
+use aurora_page::{PageId, SplitMix};
 
 const BITS_PER_PAGE: usize = 10;
 const PROBES: u64 = 6;
@@ -9,20 +9,13 @@ const PROBES: u64 = 6;
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Bloom(Vec<u8>);
 
-fn mix(page: u64) -> u64 {
-    let mut z = page.wrapping_add(0x9e37_79b9_7f4a_7c15);
-    z = (z ^ (z >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
-    z = (z ^ (z >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
-    z ^ (z >> 31)
-}
-
 impl Bloom {
     pub(crate) fn build(pages: &[u64]) -> Bloom {
         let bytes = (pages.len() * BITS_PER_PAGE).div_ceil(8).max(8);
         let mut bloom = Bloom(vec![0; bytes]);
         let bits = bytes as u64 * 8;
         for page in pages {
-            let hash = mix(*page);
+            let hash = SplitMix(*page).next();
             for bit in probes(hash, bits) {
                 bloom.0[(bit / 8) as usize] |= 1 << (bit % 8);
             }
@@ -41,7 +34,7 @@ impl Bloom {
     pub(crate) fn may_contain(&self, page: PageId) -> bool {
         let bits = self.0.len() as u64 * 8;
         bits == 0
-            || probes(mix(page.0), bits)
+            || probes(SplitMix(page.0).next(), bits)
                 .all(|bit| self.0[(bit / 8) as usize] & (1 << (bit % 8)) != 0)
     }
 }

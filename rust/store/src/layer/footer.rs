@@ -15,12 +15,11 @@
 
 use std::path::Path;
 
-use aurora_page::{Lsn, PageId, crc32c};
+use aurora_page::{Lsn, PageId, crc32c, u32_at};
 use aurora_redo::varint::{Reader, put_i64, put_u64};
 use aurora_redo::{BlobId, RedoError};
 
 use super::bloom::Bloom;
-use super::frame::u32_at;
 use crate::disk::DiskFile;
 use crate::error::StoreError;
 use crate::types::LayerKind;
@@ -163,13 +162,7 @@ impl Footer {
             ));
         }
         let format = u16::from_le_bytes([content[4], content[5]]);
-        if format != FORMAT {
-            return Err(StoreError::NewerFormat {
-                path: path.to_path_buf(),
-                expected: FORMAT,
-                got: format,
-            });
-        }
+        StoreError::check_format(path, FORMAT..=FORMAT, format)?;
         let kind = match content[6] {
             1 => LayerKind::Delta,
             2 => LayerKind::Image,

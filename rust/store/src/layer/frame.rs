@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use aurora_page::{crc32c, crc32c_append, inject_bug};
+use aurora_page::{crc32c, crc32c_append, inject_bug, u32_at};
 use bytes::Bytes;
 
 use crate::disk::DiskFile;
@@ -32,10 +32,6 @@ pub(crate) fn put_block(out: &mut Vec<u8>, raw: &[u8], compress: bool) {
     out.extend_from_slice(&head);
     out.extend_from_slice(&crc.to_le_bytes());
     out.extend_from_slice(stored);
-}
-
-pub(crate) fn u32_at(b: &[u8], at: usize) -> u32 {
-    u32::from_le_bytes([b[at], b[at + 1], b[at + 2], b[at + 3]])
 }
 
 /// Reads, verifies and decompresses the block at `offset`. `len` includes the block header.

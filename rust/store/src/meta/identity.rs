@@ -10,11 +10,12 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use aurora_page::crc32c;
+use aurora_page::{array_at, crc32c, u16_at, u32_at, u64_at};
 use aurora_proto::{ClusterId, NodeId};
 
 use crate::disk::{Disk, DiskFile, OpenMode};
 use crate::error::StoreError;
+use crate::meta::file;
 use crate::meta::rewrite::Rewrite;
 
 /// Name of the file in a node's directory.
@@ -51,17 +52,7 @@ impl NodeIdentity {
     /// Atomically writes the identity file of a new directory.
     pub(crate) fn write(&self, disk: &dyn Disk, dir: &Path) -> Result<(), StoreError> {
         let (temp, path) = (dir.join(TEMP), dir.join(IDENTITY_FILE));
-        if disk.exists(&temp) {
-            disk.remove_file(&temp).map_err(StoreError::io(&temp))?;
-        }
-        let file = disk
-            .open(&temp, OpenMode::Create)
-            .map_err(StoreError::io(&temp))?;
-        file.write_all_at(&self.encode(), 0)
-            .map_err(StoreError::io(&temp))?;
-        file.sync_data().map_err(StoreError::io(&temp))?;
-        disk.rename(&temp, &path).map_err(StoreError::io(&path))?;
-        disk.sync_dir(dir).map_err(StoreError::io(dir))
+        file::replace(disk, dir, (&temp, &path), &self.encode())
     }
 
     /// Verifies the identity file, and rewrites it if it is corrupt. The write is in place, because a rename would
@@ -114,30 +105,18 @@ impl NodeIdentity {
         let mut bytes = [0; BYTES];
         file.read_exact_at(&mut bytes, 0)
             .map_err(StoreError::io(&path))?;
-        let stored = u32::from_le_bytes([bytes[4], bytes[5], bytes[6], bytes[7]]);
-        if bytes[0..4] != *MAGIC || crc32c(&bytes[8..]) != stored {
+        if bytes[0..4] != *MAGIC || crc32c(&bytes[8..]) != u32_at(&bytes, 4) {
             return Err(StoreError::corrupt(
                 &path,
                 0,
                 "the node's identity file fails its checksum",
             ));
         }
-        let format = u16::from_le_bytes([bytes[8], bytes[9]]);
-        if format != FORMAT {
-            return Err(StoreError::NewerFormat {
-                path,
-                expected: FORMAT,
-                got: format,
-            });
-        }
-        let mut incarnation = [0; 8];
-        incarnation.copy_from_slice(&bytes[16..24]);
-        let mut cluster = [0; 16];
-        cluster.copy_from_slice(&bytes[24..40]);
+        StoreError::check_format(&path, FORMAT..=FORMAT, u16_at(&bytes, 8))?;
         let identity = NodeIdentity {
-            cluster: ClusterId(u128::from_le_bytes(cluster)),
-            node: NodeId(u16::from_le_bytes([bytes[10], bytes[11]])),
-            incarnation: u64::from_le_bytes(incarnation),
+            cluster: ClusterId(u128::from_le_bytes(array_at(&bytes, 24))),
+            node: NodeId(u16_at(&bytes, 10)),
+            incarnation: u64_at(&bytes, 16),
         };
         Ok((identity, file))
     }

@@ -10,15 +10,14 @@
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
-use aurora_page::crc32c;
 use aurora_redo::varint::{Reader, put_u64};
 
-use crate::disk::{Disk, OpenMode};
+use crate::disk::Disk;
 use crate::error::StoreError;
+use crate::meta::file::{self, HEADER_BYTES};
 
 const MAGIC: &[u8; 4] = b"AUll";
 const FORMAT: u16 = 1;
-const HEADER_BYTES: usize = 10;
 
 fn path_of(layers: &Path) -> PathBuf {
     layers.with_extension("list")
@@ -31,18 +30,8 @@ pub(crate) fn write(
     numbers: &BTreeSet<u64>,
 ) -> Result<(), StoreError> {
     let (path, temp) = (path_of(layers), layers.with_extension("list.new"));
-    if disk.exists(&temp) {
-        disk.remove_file(&temp).map_err(StoreError::io(&temp))?;
-    }
-    let file = disk
-        .open(&temp, OpenMode::Create)
-        .map_err(StoreError::io(&temp))?;
-    file.write_all_at(&encode(numbers), 0)
-        .map_err(StoreError::io(&temp))?;
-    file.sync_data().map_err(StoreError::io(&temp))?;
-    disk.rename(&temp, &path).map_err(StoreError::io(&path))?;
     let dir = path.parent().unwrap_or(layers);
-    disk.sync_dir(dir).map_err(StoreError::io(dir))
+    file::replace(disk, dir, (&temp, &path), &encode(numbers))
 }
 
 /// Reads the list. A missing list counts as corruption.
@@ -55,12 +44,7 @@ pub(crate) fn read(disk: &dyn Disk, layers: &Path) -> Result<BTreeSet<u64>, Stor
             "the list of layer files is missing",
         ));
     }
-    let file = disk
-        .open(&path, OpenMode::Read)
-        .map_err(StoreError::io(&path))?;
-    let mut bytes = vec![0; file.len().map_err(StoreError::io(&path))? as usize];
-    file.read_exact_at(&mut bytes, 0)
-        .map_err(StoreError::io(&path))?;
+    let bytes = file::read(disk, &path, MAGIC, FORMAT, "list of layer files")?;
     decode(&path, &bytes)
 }
 
@@ -72,37 +56,10 @@ fn encode(numbers: &BTreeSet<u64>) -> Vec<u8> {
         put_u64(&mut body, number - last);
         last = number;
     }
-    let mut out = MAGIC.to_vec();
-    out.extend_from_slice(&crc32c(&body).to_le_bytes());
-    out.extend_from_slice(&body);
-    out
+    file::framed(MAGIC, &body)
 }
 
 fn decode(path: &Path, bytes: &[u8]) -> Result<BTreeSet<u64>, StoreError> {
-    if bytes.len() < HEADER_BYTES || bytes[..4] != *MAGIC {
-        return Err(StoreError::corrupt(
-            path,
-            0,
-            "the file is not a list of layer files",
-        ));
-    }
-    let stored = u32::from_le_bytes([bytes[4], bytes[5], bytes[6], bytes[7]]);
-    let got = crc32c(&bytes[8..]);
-    if stored != got {
-        return Err(StoreError::corrupt(
-            path,
-            0,
-            "the list of layer files fails its checksum",
-        ));
-    }
-    let format = u16::from_le_bytes([bytes[8], bytes[9]]);
-    if format != FORMAT {
-        return Err(StoreError::NewerFormat {
-            path: path.to_path_buf(),
-            expected: FORMAT,
-            got: format,
-        });
-    }
     let body = || {
         let mut reader = Reader::new("list of layers", &bytes[HEADER_BYTES..]);
         let mut numbers = BTreeSet::new();

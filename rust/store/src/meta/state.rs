@@ -10,16 +10,17 @@
 //! The file is replaced atomically: written under a temporary name, synced and renamed.
 
 use std::collections::BTreeMap;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::Arc;
 
-use aurora_page::{Lsn, VolumeId, crc32c};
+use aurora_page::{Lsn, VolumeId};
 use aurora_proto::{CopyState, NodeId};
 use aurora_redo::varint::{Reader, put_i64, put_u64};
 use aurora_redo::{History, Interval, PgId, RedoError};
 
 use crate::disk::{Disk, OpenMode};
 use crate::error::StoreError;
+use crate::meta::file;
 use crate::types::CommitPoint;
 
 const NAME: &str = "state";
@@ -112,10 +113,7 @@ impl State {
                 put_u64(&mut body, lsn.0);
             }
         }
-        let mut out = MAGIC.to_vec();
-        out.extend_from_slice(&crc32c(&body).to_le_bytes());
-        out.extend_from_slice(&body);
-        out
+        file::framed(MAGIC, &body)
     }
 
     fn decode(bytes: &[u8]) -> Result<State, RedoError> {
@@ -180,57 +178,15 @@ impl State {
     }
 
     pub(crate) fn write(&self, disk: &dyn Disk, dir: &Path) -> Result<u64, StoreError> {
-        let (temp, path): (PathBuf, PathBuf) = (dir.join(TEMP), dir.join(NAME));
-        if disk.exists(&temp) {
-            disk.remove_file(&temp).map_err(StoreError::io(&temp))?;
-        }
-        let file = disk
-            .open(&temp, OpenMode::Create)
-            .map_err(StoreError::io(&temp))?;
         let bytes = self.encode();
-        file.write_all_at(&bytes, 0)
-            .map_err(StoreError::io(&temp))?;
-        file.sync_data().map_err(StoreError::io(&temp))?;
-        disk.rename(&temp, &path).map_err(StoreError::io(&path))?;
-        disk.sync_dir(dir).map_err(StoreError::io(dir))?;
+        file::replace(disk, dir, (&dir.join(TEMP), &dir.join(NAME)), &bytes)?;
         Ok(bytes.len() as u64)
     }
 
     pub(crate) fn read(disk: &dyn Disk, dir: &Path) -> Result<State, StoreError> {
         let path = dir.join(NAME);
-        let file = disk
-            .open(&path, OpenMode::Read)
-            .map_err(StoreError::io(&path))?;
-        let mut bytes = vec![0; file.len().map_err(StoreError::io(&path))? as usize];
-        file.read_exact_at(&mut bytes, 0)
-            .map_err(StoreError::io(&path))?;
-        if bytes.len() < 10 || bytes[0..4] != *MAGIC {
-            return Err(StoreError::corrupt(
-                &path,
-                0,
-                "the file is not a node's state file",
-            ));
-        }
-        let (stored, got) = (
-            u32::from_le_bytes([bytes[4], bytes[5], bytes[6], bytes[7]]),
-            crc32c(&bytes[8..]),
-        );
-        if stored != got {
-            return Err(StoreError::corrupt(
-                &path,
-                0,
-                "the node's state file fails its checksum",
-            ));
-        }
-        let format = u16::from_le_bytes([bytes[8], bytes[9]]);
-        if !(FORMAT_UNRELEASED..=FORMAT).contains(&format) {
-            return Err(StoreError::NewerFormat {
-                path,
-                expected: FORMAT,
-                got: format,
-            });
-        }
-        State::decode(&bytes[10..]).map_err(|e| {
+        let bytes = file::read(disk, &path, MAGIC, FORMAT, "node's state file")?;
+        State::decode(&bytes[file::HEADER_BYTES..]).map_err(|e| {
             StoreError::corrupt(
                 &path,
                 10,

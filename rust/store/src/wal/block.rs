@@ -15,7 +15,7 @@
 //!   32  trim stripe u64
 //! ```
 
-use aurora_page::{crc32c, crc32c_append, inject_bug};
+use aurora_page::{crc32c, crc32c_append, inject_bug, u16_at, u32_at, u64_at};
 use aurora_proto::NodeSet;
 
 use super::Position;
@@ -35,18 +35,6 @@ const _: () = assert!(BLOCK_BYTES <= u16::MAX as usize);
 /// The checksum seed of a stripe.
 fn seed(salt: u64, stripe: u64) -> u32 {
     crc32c_append(crc32c(&salt.to_le_bytes()), &stripe.to_le_bytes())
-}
-
-fn u16_at(b: &[u8], at: usize) -> u16 {
-    u16::from_le_bytes([b[at], b[at + 1]])
-}
-
-fn u32_at(b: &[u8], at: usize) -> u32 {
-    u32::from_le_bytes([b[at], b[at + 1], b[at + 2], b[at + 3]])
-}
-
-fn u64_at(b: &[u8], at: usize) -> u64 {
-    u64::from(u32_at(b, at)) | u64::from(u32_at(b, at + 4)) << 32
 }
 
 /// A block header that passed its checksum.

@@ -13,7 +13,7 @@ use crate::leaf::layout_columns;
 use crate::page::is_page_bytes;
 use crate::shape::Shape;
 use crate::types::DataType;
-use crate::varint::{put_varint, read_varint};
+use crate::varint::{put_sized, put_varint, read_varint};
 
 const MAGIC: [u8; 4] = *b"ARN1";
 const FORMAT: u16 = 1;
@@ -125,11 +125,6 @@ impl<'a> Fields<'a> {
         let len = self.number()?;
         self.take(len)
     }
-}
-
-pub(super) fn put_length_prefixed(out: &mut Vec<u8>, bytes: &[u8]) {
-    put_varint(out, bytes.len() as u64);
-    out.extend_from_slice(bytes);
 }
 
 impl RunHeader {

@@ -90,16 +90,3 @@ fn put_crc(bytes: &mut [u8], at: usize, first: std::ops::Range<usize>, second_fr
         place.copy_from_slice(&crc.to_le_bytes());
     }
 }
-
-/// A number of four bytes, 0 where there are fewer.
-fn u32_at(bytes: &[u8], at: usize) -> u32 {
-    let four = bytes.get(at..at + 4).and_then(|four| four.try_into().ok());
-    four.map_or(0, u32::from_le_bytes)
-}
-
-fn u64_at(bytes: &[u8], at: usize) -> u64 {
-    let eight = bytes
-        .get(at..at + 8)
-        .and_then(|eight| eight.try_into().ok());
-    eight.map_or(0, u64::from_le_bytes)
-}

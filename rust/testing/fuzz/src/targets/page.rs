@@ -1,6 +1,6 @@
 //! Pages in plain and sealed form, rows, keys, schemas.
 
-use aurora_page::{Compression, DataType, ValueRef, decode_value, encode_changes};
+use aurora_page::{Compression, DataType, ValueRef, decode_value, encode_changes, u32_at, u64_at};
 use aurora_page::{
     ExtentRef, InnerRef, LeafRef, OverflowView, Page, PageId, PageKind, RunHeader, Schema,
     SealedRef, canonical, decode_key, decode_row, encode_key, encode_row, encode_value,
@@ -8,7 +8,7 @@ use aurora_page::{
 };
 
 use super::samples::{leaf, row, schema};
-use super::{Target, put_crc, u32_at, u64_at};
+use super::{Target, put_crc};
 
 const LEAF: &[u8] = include_bytes!("../../../../page/tests/golden/leaf-v1.bin");
 const INNER: &[u8] = include_bytes!("../../../../page/tests/golden/inner-v1.bin");

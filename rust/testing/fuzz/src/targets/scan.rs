@@ -2,12 +2,12 @@
 
 use std::sync::Arc;
 
-use aurora_page::{Compression, OverflowRef, PageId, SealedRef, seal_with};
+use aurora_page::{Compression, OverflowRef, PageId, SealedRef, seal_with, u64_at};
 use aurora_scan::expr::{Comparison, Expr, Literal};
 use aurora_scan::{Aggregate, AggregateFunction, Job, Output, Partial, Plan};
 
 use super::samples::{leaf, schema};
-use super::{Target, page, u64_at};
+use super::{Target, page};
 
 /// Bytes that groups may take.
 const MEMORY: usize = 1 << 20;

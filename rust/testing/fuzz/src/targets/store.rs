@@ -8,7 +8,7 @@ use std::sync::Arc;
 use aurora_page::injected_bug::{self, Bug};
 use aurora_page::{
     Column, DataType, Lsn, ObjectId, Page, PageId, Schema, Value, VolumeId, crc32c, encode_row,
-    format_overflow, leaf_layout, seal,
+    format_overflow, leaf_layout, seal, u32_at,
 };
 use aurora_proto::{ClusterId, CopyState, NodeId, NodeSet};
 use aurora_redo::{BlobId, History, Op, PgBatch, PgId, Record};
@@ -18,7 +18,7 @@ use aurora_store::{
 };
 use bytes::Bytes;
 
-use super::{Stamp, Target, put_crc, u32_at};
+use super::{Stamp, Target, put_crc};
 
 const ORIGIN: VolumeId = VolumeId(1);
 const CLUSTER: ClusterId = ClusterId(7);
