@@ -62,15 +62,9 @@ impl Maintenance {
         interrupt: &dyn Fn() -> bool,
     ) -> Result<bool, Error> {
         let ends = || self.must_postpone_upkeep() || interrupt();
-        while self
-            .instances
-            .run(&ends, |engine| engine.sweep(wall_us()))?
-        {
-            if Instant::now() >= deadline {
-                return Ok(true);
-            }
-        }
-        Ok(false)
+        repeat_until(deadline, || {
+            self.instances.run(&ends, |engine| engine.sweep(wall_us()))
+        })
     }
 
     /// Drops temporary tables whose sessions have ended. Returns whether more may be left.
@@ -79,30 +73,21 @@ impl Maintenance {
     /// show that their sessions are alive.
     pub(super) fn sweep_temporary_until(&self, deadline: Instant) -> Result<bool, Error> {
         let ends = || self.must_postpone_upkeep();
-        while self
-            .instances
-            .run(&ends, |engine| engine.sweep_temporary(wall_us()))?
-        {
-            if Instant::now() >= deadline {
-                return Ok(true);
-            }
-        }
-        Ok(false)
+        repeat_until(deadline, || {
+            self.instances
+                .run(&ends, |engine| engine.sweep_temporary(wall_us()))
+        })
     }
 
     /// Deletes entries of the change log that are older than its retention. Returns whether more may be left.
     pub(super) fn purge_changes_until(&self, deadline: Instant) -> Result<bool, Error> {
         let before = aurora_engine::PurgeBefore::RetentionAt(retention_clock_us());
         let ends = || self.must_not_commit();
-        while (self.instances)
-            .run(&ends, |engine| engine.purge_changes(before, wall_us()))?
-            .is_some()
-        {
-            if Instant::now() >= deadline {
-                return Ok(true);
-            }
-        }
-        Ok(false)
+        repeat_until(deadline, || {
+            self.instances
+                .run(&ends, |engine| engine.purge_changes(before, wall_us()))
+                .map(|commit| commit.is_some())
+        })
     }
 
     /// Frees space briefly before a close, if the backtrack window is very short. With a longer window, the maintenance
@@ -139,4 +124,14 @@ impl Maintenance {
         }
         Ok(())
     }
+}
+
+/// Repeats `step` while it finds work, until the deadline. Returns whether more may be left.
+fn repeat_until(deadline: Instant, step: impl Fn() -> Result<bool, Error>) -> Result<bool, Error> {
+    while step()? {
+        if Instant::now() >= deadline {
+            return Ok(true);
+        }
+    }
+    Ok(false)
 }

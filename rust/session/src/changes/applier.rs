@@ -77,7 +77,7 @@ impl Applier {
                 .update_replication_state(&expected, &behind, interrupt)?;
         }
         let waiter = Interruptible(interrupt);
-        let txn = self.db.begin_within(waiter, Some(LOCK_WAIT))?;
+        let txn = Transaction::read_committed(&self.db, waiter, Some(LOCK_WAIT))?;
         txn.become_applier(interrupt)?;
         if !txn.update_state(&expected, &Vec::new(), interrupt)? {
             return Err(LogFault::Superseded.into());

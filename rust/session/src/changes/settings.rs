@@ -5,8 +5,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use aurora_engine::{
-    Attempt, Isolation, LOG_ATTACHMENTS, LOG_ENTRIES, LOG_STATE, PurgeBefore, READ_ONLY, RETENTION,
-    STARTED, SchemaChange, Subject, Table, TableSpec, chunk_schema,
+    Attempt, LOG_ATTACHMENTS, LOG_ENTRIES, LOG_STATE, PurgeBefore, READ_ONLY, RETENTION, STARTED,
+    SchemaChange, Subject, Table, TableSpec, chunk_schema,
 };
 use aurora_page::{DataType, Schema, Value};
 
@@ -14,7 +14,7 @@ use crate::call::owner_calls;
 use crate::database::Database;
 use crate::error::{Error, Result};
 use crate::step::Interruptible;
-use crate::transaction::{Options, Transaction};
+use crate::transaction::Transaction;
 
 /// Names with their texts. The name [`READ_ONLY`] makes the cluster read-only, and its text ends the error of a write.
 pub type ReplicationState = BTreeMap<String, String>;
@@ -47,21 +47,7 @@ fn annotation(label: &str, text: Option<String>) -> SchemaChange {
 impl Database {
     /// A transaction that reads the newest state, and waits for locks until it is interrupted.
     pub fn begin_waiting(&self, waiter: Interruptible<'_>) -> Result<Transaction> {
-        self.begin_within(waiter, None)
-    }
-
-    pub(super) fn begin_within(
-        &self,
-        waiter: Interruptible<'_>,
-        lock_timeout: Option<Duration>,
-    ) -> Result<Transaction> {
-        let options = Options {
-            isolation: Isolation::ReadCommitted,
-            read_only: false,
-            lock_timeout,
-        };
-        let txn = Transaction::new(self.clone(), None, options, None);
-        txn.begin(waiter).map(|()| txn)
+        Transaction::read_committed(self, waiter, None)
     }
 
     /// Switches the change log on, changes its retention, or with `None` deletes it.

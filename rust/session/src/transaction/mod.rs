@@ -94,6 +94,21 @@ pub struct Transaction {
 }
 
 impl Transaction {
+    /// Begins a read-write transaction at READ COMMITTED.
+    pub fn read_committed(
+        db: &Database,
+        waiter: impl Waiter,
+        lock_timeout: Option<Duration>,
+    ) -> Result<Transaction> {
+        let options = Options {
+            isolation: Isolation::ReadCommitted,
+            read_only: false,
+            lock_timeout,
+        };
+        let txn = Transaction::new(db.clone(), None, options, None);
+        txn.begin(waiter).map(|()| txn)
+    }
+
     /// A transaction that has not begun.
     pub fn new(
         db: Database,

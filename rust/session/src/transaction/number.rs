@@ -3,7 +3,7 @@
 //! A transaction gets one only when it asks. The owner draws all of them from the counter of an empty internal table,
 //! so they ascend across processes, and never repeat after a crash.
 
-use aurora_engine::{Isolation, TableSpec};
+use aurora_engine::TableSpec;
 use aurora_page::{DataType, Schema};
 
 use crate::call::{AtOwner, owner_calls};
@@ -37,12 +37,7 @@ fn next_auto_value(at: AtOwner<'_>) -> Result<i64> {
 }
 
 fn create_counter(at: AtOwner<'_>) -> Result<()> {
-    let options = Options {
-        isolation: Isolation::ReadCommitted,
-        ..Options::default()
-    };
-    let txn = Transaction::new(at.db.clone(), None, options, None);
-    txn.begin(at)?;
+    let txn = Transaction::read_committed(at.db, at, Options::default().lock_timeout)?;
     if txn.schema(at).lock(TABLE)?.is_some() {
         return Ok(());
     }

@@ -197,15 +197,9 @@ impl SearchPath {
             }
         };
         Some(SearchPath {
-            dialect: self.dialect,
-            allows_ungrouped: self.allows_ungrouped,
-            styles: self.styles,
-            access_paths: self.access_paths,
-            user: self.user.clone(),
-            database: self.database.clone(),
             text: text.to_owned(),
-            temporary: self.temporary.clone(),
             schemas: split_names(text, ',')?.into_iter().map(named).collect(),
+            ..self.clone()
         })
     }
 

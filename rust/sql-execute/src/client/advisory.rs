@@ -5,8 +5,8 @@
 use std::fmt;
 
 use aurora_datum::{Error, Result};
-use aurora_engine::{Attempt, Isolation, LockMode, LockWaitPolicy};
-use aurora_session::{Database, Options, Thread, Transaction, Waiter};
+use aurora_engine::{LockMode, LockWaitPolicy, Attempt};
+use aurora_session::{Transaction, Waiter, Database, Thread};
 use rustc_hash::FxHashMap;
 
 use super::claims::{Claim, Claimant};
@@ -122,13 +122,7 @@ impl AdvisoryLocks {
             held.count += 1;
             return Ok(true);
         }
-        let options = Options {
-            isolation: Isolation::ReadCommitted,
-            read_only: false,
-            lock_timeout: None,
-        };
-        let holder = Transaction::new(db.clone(), None, options, None);
-        holder.begin(waiter).or_sql()?;
+        let holder = Transaction::read_committed(db, waiter, None).or_sql()?;
         let Some(claim) = self.take_new(&holder, waiter, &name, how)? else {
             return Ok(false);
         };

@@ -29,6 +29,18 @@ pub(super) struct Column {
 }
 
 impl Column {
+    /// A computed column, of which only the type is known.
+    pub fn new(name: impl Into<String>, slot: Slot, ty: Type) -> Column {
+        Column {
+            name: name.into(),
+            slot,
+            ty,
+            modifier: Modifier::None,
+            base: None,
+            shape: Shape::default(),
+        }
+    }
+
     pub fn expr(&self) -> Expr {
         Expr::slot(self.slot, self.ty)
             .with_shape(Shape {

@@ -10,7 +10,7 @@
 use sqlparser::ast::{self, Expr as Tree, Spanned};
 use sqlparser::tokenizer::Token;
 
-use super::queries::after_prefix;
+use super::queries::{after_prefix, plain_arguments};
 use super::stored::{edited, is_at, joined};
 use super::{parse_expr, position, query_text, with_large_stack};
 use crate::recurse;
@@ -188,13 +188,9 @@ pub fn arguments_of<'t>(tree: &'t Tree, function: &str) -> Option<Vec<&'t Tree>>
     else {
         return None;
     };
-    let plain = list.args.iter().map(|argument| match argument {
-        ast::FunctionArg::Unnamed(ast::FunctionArgExpr::Expr(tree)) => Some(tree),
-        _ => None,
-    });
     name.to_string()
         .eq_ignore_ascii_case(function)
-        .then(|| plain.collect())?
+        .then(|| plain_arguments(&list.args))?
 }
 
 /// The fields of a row constructor.

@@ -350,3 +350,12 @@ fn respell_fetch(tokens: &mut Vec<TokenWithSpan>) {
         }
     }
 }
+
+/// How a token changes the number of open brackets.
+pub(super) fn nesting(token: &Token) -> i32 {
+    match token {
+        Token::LParen | Token::LBracket => 1,
+        Token::RParen | Token::RBracket => -1,
+        _ => 0,
+    }
+}

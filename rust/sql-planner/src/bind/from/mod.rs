@@ -19,7 +19,7 @@ use crate::bind::scope::{Clause, Column, Relation, Scope, find_column, row_of};
 use crate::bind::{Binder, Rows, mysql, syntax_error, unsupported};
 use crate::catalog::{FullName, SqlTable};
 use crate::error::fail;
-use crate::plan::{Comparison, Derivation, Expr, ExprKind, JoinKind, Plan, SetCall, Shape, Slot};
+use crate::plan::{Comparison, Derivation, Expr, ExprKind, JoinKind, Plan, SetCall, Slot};
 use crate::syntax::{Dialect, name_of, name_parts, refuse};
 
 /// Tables in one statement. The time to order a join grows with the cube of their number.
@@ -488,14 +488,7 @@ impl Binder<'_> {
         let (mut calls, mut columns) = (Vec::new(), Vec::new());
         let mut add_column = |binder: &mut Self, name: &str, ty| {
             let slot = binder.new_slot(name);
-            columns.push(Column {
-                name: name.to_owned(),
-                slot,
-                ty,
-                modifier: Modifier::None,
-                base: None,
-                shape: Shape::default(),
-            });
+            columns.push(Column::new(name, slot, ty));
             slot
         };
         for arguments in lists {

@@ -1,13 +1,13 @@
 //! ROWS FROM: several functions side by side.
 
-use aurora_datum::{Implied, Modifier, Result, Type};
+use aurora_datum::{Implied, Result, Type};
 use sqlparser::ast::{self, TableFactor};
 
 use crate::bind::from::{Source, aliased};
 use crate::bind::query::column_name::name_for;
 use crate::bind::scope::{Clause, Column};
 use crate::bind::{Binder, Rows, syntax_error, unsupported};
-use crate::plan::{Plan, SetCall, Shape};
+use crate::plan::{Plan, SetCall};
 use crate::syntax::name_of;
 use crate::syntax::queries::{
     ROWS_FROM, column_definitions, is_named, is_value_construct, plain_arguments, plain_call,
@@ -79,14 +79,7 @@ impl Binder<'_> {
             columns.extend(scope.columns);
         }
         let ordinality = with_ordinality.then(|| self.new_slot("ordinality"));
-        columns.extend(ordinality.map(|slot| Column {
-            name: "ordinality".to_owned(),
-            slot,
-            ty: Type::Int8,
-            modifier: Modifier::None,
-            base: None,
-            shape: Shape::default(),
-        }));
+        columns.extend(ordinality.map(|slot| Column::new("ordinality", slot, Type::Int8)));
         let rows = Rows {
             plan: Plan::Functions { calls, ordinality }.computing(computed),
             columns,

@@ -1,7 +1,7 @@
 //! Calls of scalar functions.
 
 use aurora_datum::{Datum, Result, SqlState, Type, mysql_function};
-use sqlparser::ast::{self, FunctionArg, FunctionArgExpr, FunctionArgumentClause};
+use sqlparser::ast::{self, FunctionArgumentClause};
 
 use super::common::{collation_of, column_type, conformed, unified};
 use super::compare::{collated_as, comparands, keys_of};
@@ -17,6 +17,7 @@ use crate::bind::{Binder, syntax_error, unsupported};
 use crate::execute::resolve_external;
 use crate::plan::{Comparison, Expr, ExprKind, FieldType, Firmness, Shape};
 use crate::syntax::name_parts;
+use crate::syntax::queries::plain_arguments;
 
 /// These give bytes, and count in bytes, if one of their strings is binary.
 const ON_BYTES: &str = "concat concat_ws substring substr mid left right substring_index trim ltrim rtrim lpad rpad repeat \
@@ -30,13 +31,6 @@ const MISSING: &str = "aes_decrypt aes_encrypt benchmark charset coercibility co
 
 fn is_among(names: &str, name: &str) -> bool {
     names.split(' ').any(|known| known == name)
-}
-
-fn tree_of(argument: &FunctionArg) -> Option<&ast::Expr> {
-    match argument {
-        FunctionArg::Unnamed(FunctionArgExpr::Expr(tree)) => Some(tree),
-        _ => None,
-    }
 }
 
 /// A function of the table. A text that it gives has the collation of its arguments.
@@ -142,7 +136,7 @@ impl Binder<'_> {
             return Ok(value);
         }
         let name = written.name.as_str();
-        let trees: Option<Vec<&ast::Expr>> = list.args.iter().map(tree_of).collect();
+        let trees = plain_arguments(&list.args);
         let Some(trees) = trees.filter(|_| !written.distinct && function.over.is_none()) else {
             return syntax_error(format!("{name} is not an aggregate function"));
         };

@@ -11,7 +11,7 @@ use crate::bind::function::resolve;
 use crate::bind::scope::Column;
 use crate::bind::{Binder, Rows, unsupported};
 use crate::error::fail;
-use crate::plan::{Expr, ExprKind, Plan, SetCall, Shape};
+use crate::plan::{Expr, ExprKind, Plan, SetCall};
 
 /// A call, as the function that finds the objects in its document, and the row that they are laid over.
 struct Populating {
@@ -141,16 +141,8 @@ impl Binder<'_> {
         let (object, row) = (self.new_slot("object"), self.new_slot(name));
         let ordinality = with_ordinality.then(|| self.new_slot("ordinality"));
         let value = self.laid_over(Expr::slot(object, objects.result), base)?;
-        let column = |name: &str, slot, ty| Column {
-            name: name.to_owned(),
-            slot,
-            ty,
-            modifier: Modifier::None,
-            base: None,
-            shape: Shape::default(),
-        };
-        let mut columns = vec![column(name, row, value.ty)];
-        columns.extend(ordinality.map(|slot| column("ordinality", slot, Type::Int8)));
+        let mut columns = vec![Column::new(name, row, value.ty)];
+        columns.extend(ordinality.map(|slot| Column::new("ordinality", slot, Type::Int8)));
         let calls = vec![SetCall {
             function: objects.function,
             arguments: document,

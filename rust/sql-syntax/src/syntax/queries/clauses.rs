@@ -2,9 +2,10 @@
 
 use sqlparser::tokenizer::Token;
 
-use super::edits::{Edits, nesting, word};
+use super::edits::{Edits, word};
 use super::from_values::VALUE_KEYWORDS;
 use super::{EXCLUSIONS, ROWS_FROM};
+use crate::syntax::tokens::nesting;
 
 impl Edits<'_> {
     /// `FOR UPDATE OF a, b NOWAIT` becomes one clause for each table, and `FOR READ ONLY` is dropped.

@@ -5,7 +5,7 @@ use std::ops::Range;
 use sqlparser::keywords::Keyword;
 use sqlparser::tokenizer::{Token, TokenWithSpan};
 
-use crate::syntax::tokens::begins_with;
+use crate::syntax::tokens::{begins_with, nesting};
 
 pub(super) struct Edits<'t> {
     pub tokens: &'t [TokenWithSpan],
@@ -21,15 +21,6 @@ pub(super) fn keyword_of(token: &Token) -> Keyword {
     match token {
         Token::Word(word) => word.keyword,
         _ => Keyword::NoKeyword,
-    }
-}
-
-/// How a token changes the number of open brackets.
-pub(super) fn nesting(token: &Token) -> i32 {
-    match token {
-        Token::LParen | Token::LBracket => 1,
-        Token::RParen | Token::RBracket => -1,
-        _ => 0,
     }
 }
 

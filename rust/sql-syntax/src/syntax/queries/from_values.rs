@@ -5,10 +5,10 @@ use sqlparser::ast;
 use sqlparser::keywords::Keyword as K;
 use sqlparser::tokenizer::Token;
 
-use super::edits::{Edits, keyword_of, nesting, word};
+use super::edits::{Edits, keyword_of, word};
 use super::{ROWS_FROM, is_named};
 use crate::syntax::parse_all;
-use crate::syntax::tokens::of_statement;
+use crate::syntax::tokens::{nesting, of_statement};
 
 /// `user` is left out, because it has always named a table here.
 pub(super) const VALUE_KEYWORDS: &[&str] = &[

@@ -6,7 +6,8 @@ use sqlparser::parser::{Parser, ParserError};
 use sqlparser::tokenizer::Token;
 
 use super::GROUPING_SETS;
-use super::edits::{keyword_of, nesting};
+use super::edits::keyword_of;
+use crate::syntax::tokens::nesting;
 
 type Parsed = Result<Expr, ParserError>;
 

@@ -4,11 +4,10 @@ use aurora_datum::{Error, Result, SqlState};
 use sqlparser::ast;
 use sqlparser::tokenizer::{Token, TokenWithSpan};
 
-use super::elements::nesting;
 use super::tree::{CreateTable, Element, OnCommit, Persistence, TableSource};
 use crate::error::fail;
 use crate::syntax::reader::Reader;
-use crate::syntax::tokens::{begins_with, is_word, of_statement};
+use crate::syntax::tokens::{begins_with, is_word, nesting, of_statement};
 use crate::syntax::{parse_all, refuse};
 
 /// What LIKE can include.
@@ -195,7 +194,7 @@ impl Reader<'_> {
         }
         let mut depth = 0;
         let found = self.rest.windows(2).position(|pair| {
-            depth += nesting(&pair[1]);
+            depth += nesting(&pair[1].token);
             depth == 0
                 && ["into", "from", "union", "intersect", "except"]
                     .iter()

@@ -7,16 +7,7 @@ use sqlparser::tokenizer::{Token, TokenWithSpan};
 use super::tree::Clauses;
 use crate::syntax::parse_all;
 use crate::syntax::reader::Reader;
-use crate::syntax::tokens::{begins_with, is_word};
-
-/// How a token changes the depth of brackets.
-pub(super) fn nesting(token: &TokenWithSpan) -> i32 {
-    match token.token {
-        Token::LParen | Token::LBracket => 1,
-        Token::RParen | Token::RBracket => -1,
-        _ => 0,
-    }
-}
+use crate::syntax::tokens::{begins_with, is_word, nesting};
 
 impl<'a> Reader<'a> {
     pub(super) fn is_at_list(&self) -> bool {
@@ -49,7 +40,7 @@ impl<'a> Reader<'a> {
     pub(super) fn list_item(&mut self) -> Result<Reader<'a>> {
         let mut depth = 0;
         let length = self.rest.iter().position(|token| {
-            depth += nesting(token);
+            depth += nesting(&token.token);
             depth < 0 || depth == 0 && token.token == Token::Comma
         });
         let (item, rest) = self.rest.split_at(length.unwrap_or(self.rest.len()));
@@ -94,7 +85,7 @@ impl<'a> Reader<'a> {
             if depth == 0 && cases == 0 && is_word(next, "in") && !kept.is_empty() {
                 return Err(self.unexpected());
             }
-            depth += nesting(next);
+            depth += nesting(&next.token);
             kept.push(next.clone());
             self.rest = rest;
         }

@@ -9,9 +9,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use aurora_datum::{Error, Result, SqlState};
-use aurora_engine::{Isolation, LockMode, RangeSpec, Table, Attempt, TableSpec, LockWaitPolicy};
-use aurora_page::{DataType, Value, Schema};
-use aurora_session::{Database, LongValues, Options, Transaction};
+use aurora_engine::{LockMode, TableSpec, Table, Attempt, LockWaitPolicy, RangeSpec};
+use aurora_page::{Schema, Value, DataType};
+use aurora_session::{Database, Transaction, LongValues};
 
 use crate::client::Notification;
 use crate::error::OrSql;
@@ -191,13 +191,7 @@ impl<'a> Queue<'a> {
 /// A transaction that sees every commit that has an LSN. The engine does not know that the sender waits for it, and
 /// would miss a deadlock, so its waits are short.
 fn begin_beside(db: &Database, waiter: Via<'_>) -> Result<Transaction> {
-    let options = Options {
-        isolation: Isolation::ReadCommitted,
-        read_only: false,
-        lock_timeout: Some(Duration::from_secs(10)),
-    };
-    let txn = Transaction::new(db.clone(), None, options, None);
-    txn.begin(waiter).or_sql().map(|()| txn)
+    Transaction::read_committed(db, waiter, Some(Duration::from_secs(10))).or_sql()
 }
 
 fn create(db: &Database, waiter: Via<'_>) -> Result<()> {
