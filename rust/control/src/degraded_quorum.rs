@@ -82,12 +82,11 @@ pub fn next_quorum_change(
 
 #[cfg(test)]
 mod tests {
-    use std::collections::BTreeMap;
 
-    use aurora_page::VolumeId;
-    use aurora_proto::{ClusterId, NewCluster, NodeInfo};
+    use aurora_proto::NodeInfo;
 
     use super::*;
+    use crate::testing::manifest_of;
 
     fn manifest() -> Manifest {
         let node = |id: u16| NodeInfo {
@@ -97,17 +96,7 @@ mod tests {
             device: 1,
             incarnation: 1,
         };
-        let mut manifest = Manifest::create(NewCluster {
-            cluster: ClusterId(1),
-            origin: VolumeId(1),
-            region: "local".into(),
-            page_bytes: 32 * 1024,
-            segment_pages: 64,
-            window: 100,
-            nodes: (0..6).map(node).collect(),
-            config: BTreeMap::new(),
-            created_us: 0,
-        });
+        let mut manifest = manifest_of((0..6).map(node).collect());
         manifest.pgs.push(manifest.next_members());
         manifest
     }

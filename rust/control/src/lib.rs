@@ -50,6 +50,8 @@ pub mod placement;
 pub mod promotion;
 pub mod repair;
 pub mod retention;
+#[cfg(test)]
+mod testing;
 
 pub use covering_sets::covers;
 pub use degraded_quorum::{QuorumChange, next_quorum_change};

@@ -222,12 +222,9 @@ pub fn next_source(from: NodeId, sources: &[NodeId]) -> NodeId {
 
 #[cfg(test)]
 mod tests {
-    use std::collections::BTreeMap;
-
-    use aurora_page::VolumeId;
-    use aurora_proto::{ClusterId, NewCluster};
 
     use super::*;
+    use crate::testing::manifest_of;
 
     fn manifest() -> Manifest {
         let node = |id: u16| NodeInfo {
@@ -237,17 +234,7 @@ mod tests {
             device: 1 + u64::from(id / 2),
             incarnation: 3,
         };
-        Manifest::create(NewCluster {
-            cluster: ClusterId(1),
-            origin: VolumeId(1),
-            region: "local".into(),
-            page_bytes: 32 * 1024,
-            segment_pages: 64,
-            window: 100,
-            nodes: (0..6).map(node).collect(),
-            config: BTreeMap::new(),
-            created_us: 0,
-        })
+        manifest_of((0..6).map(node).collect())
     }
 
     fn nodes(ids: &[u16]) -> NodeSet {

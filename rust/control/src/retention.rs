@@ -45,23 +45,12 @@ pub fn timeline_expiry_cutoff_us(now_us: i64, window_us: u64) -> i64 {
 
 #[cfg(test)]
 mod tests {
-    use aurora_page::VolumeId;
-    use aurora_proto::{ClusterId, NewCluster};
 
     use super::*;
+    use crate::testing::manifest_of;
 
     fn manifest() -> Manifest {
-        Manifest::create(NewCluster {
-            cluster: ClusterId(1),
-            origin: VolumeId(1),
-            region: "local".into(),
-            page_bytes: 32 * 1024,
-            segment_pages: 64,
-            window: 100,
-            nodes: vec![],
-            config: Default::default(),
-            created_us: 0,
-        })
+        manifest_of(vec![])
     }
 
     #[test]

@@ -1,14 +1,12 @@
 //! Scheduling the moves of copies while nodes drain, fail and return.
 
-use std::collections::BTreeMap;
-
 use aurora_control::displaced::displaced_groups;
-use aurora_control::moves::{Availability, MOVING_MAX, Mover, Step};
-use aurora_control::{ProbeResult, rebuildable_nodes};
-use aurora_page::VolumeId;
-use aurora_proto::{ClusterId, Manifest, NewCluster, NodeId, NodeSet};
+use aurora_control::{rebuildable_nodes, ProbeResult};
+use aurora_control::moves::{MOVING_MAX, Mover, Step, Availability};
+use aurora_proto::{NodeId, Manifest, NodeSet};
 
 use crate::placement::{nodes, volume};
+use crate::testing::manifest_of;
 
 /// Four nodes in each zone, evenly loaded.
 struct Cluster {
@@ -19,17 +17,7 @@ struct Cluster {
 
 impl Cluster {
     fn new(groups: u32) -> Cluster {
-        let mut manifest = Manifest::create(NewCluster {
-            cluster: ClusterId(1),
-            origin: VolumeId(1),
-            region: "local".into(),
-            page_bytes: 32 * 1024,
-            segment_pages: 64,
-            window: 100,
-            nodes: nodes([4; 3]),
-            config: BTreeMap::new(),
-            created_us: 0,
-        });
+        let mut manifest = manifest_of(nodes([4; 3]));
         manifest.pgs = volume(&manifest.nodes, groups);
         Cluster {
             manifest,

@@ -4,10 +4,11 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use aurora_control::nodes::next_members;
 use aurora_control::placement::{Move, Placement, PlacementError, rebalance};
-use aurora_page::VolumeId;
-use aurora_proto::{ClusterId, Manifest, Membership, NewCluster, NodeId, NodeInfo, NodeSet};
+use aurora_proto::{Membership, NodeId, NodeInfo, NodeSet};
 use aurora_redo::PgId;
 use proptest::prelude::*;
+
+use crate::testing::manifest_of;
 
 /// Nodes with ids from 0, with the given count in each zone.
 pub(crate) fn nodes(zones: [usize; 3]) -> Vec<NodeInfo> {
@@ -198,17 +199,7 @@ fn a_replacement_under_way_is_left_alone() {
 /// would stop its writes.
 #[test]
 fn a_zone_that_is_out_is_out_for_a_new_group_on_its_other_nodes() {
-    let mut manifest = Manifest::create(NewCluster {
-        cluster: ClusterId(1),
-        origin: VolumeId(1),
-        region: "local".into(),
-        page_bytes: 32 << 10,
-        segment_pages: 64,
-        window: 100,
-        nodes: nodes([4, 2, 2]),
-        config: BTreeMap::new(),
-        created_us: 0,
-    });
+    let mut manifest = manifest_of(nodes([4, 2, 2]));
     manifest.pgs = vec![Membership::new(1, [0, 1, 4, 5, 6, 7].map(NodeId))];
     let ids = |ids: [u16; 2]| ids.map(NodeId).into_iter().collect::<NodeSet>();
     let narrow = manifest.spread().without_zone(ids([0, 1])).unwrap();

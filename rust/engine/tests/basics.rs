@@ -7,7 +7,7 @@ use std::ops::Bound;
 use aurora_engine::{EngineError, Mode, RangeSpec, Stop};
 use aurora_page::{Geometry, Lsn, Value, ValueRef};
 use aurora_proto::Volume;
-use common::{Db, check, people};
+use common::{Db, check, int_at, people};
 
 const RW: Mode = Mode::ReadWrite;
 const RO: Mode = Mode::ReadOnly { at: None };
@@ -24,9 +24,7 @@ fn person(id: i64, name: &str, count: i64) -> Vec<Value> {
 fn rows_come_back_and_survive_a_crash_once_durable() {
     let db = Db::new(small());
     db.volume.set_instant(false);
-    let (people, _) = db
-        .run(|engine| engine.create_table("people", people(), false, db.now()))
-        .unwrap();
+    let people = db.create_table("people", people());
     let key = |id: i64| people.key(&[Value::Int(id)]).unwrap();
     let mut txn = db.run(|engine| engine.begin(RW)).unwrap();
     db.run(|engine| engine.insert(&mut txn, &people, person(1, "Ann", 10)))
@@ -88,9 +86,7 @@ fn rows_come_back_and_survive_a_crash_once_durable() {
 #[test]
 fn bad_calls_get_errors_that_say_what_is_wrong() {
     let db = Db::new(small());
-    let (table, _) = db
-        .run(|engine| engine.create_table("people", people(), false, db.now()))
-        .unwrap();
+    let table = db.create_table("people", people());
     let key = |id: i64| table.key(&[Value::Int(id)]).unwrap();
     let mut txn = db.run(|engine| engine.begin(RW)).unwrap();
     db.run(|engine| engine.insert(&mut txn, &table, person(1, "Ann", 1)))
@@ -175,9 +171,7 @@ fn limits_name_themselves_and_leave_the_transaction_usable() {
         ..common::config()
     };
     let db = Db::with(small(), config);
-    let (table, _) = db
-        .run(|engine| engine.create_table("people", people(), false, db.now()))
-        .unwrap();
+    let table = db.create_table("people", people());
     let mut txn = db.run(|engine| engine.begin(RW)).unwrap();
     for id in 0..3 {
         db.run(|engine| engine.insert(&mut txn, &table, person(id, "x", id)))
@@ -202,9 +196,7 @@ fn limits_name_themselves_and_leave_the_transaction_usable() {
 #[test]
 fn ranges_go_both_ways_with_bounds_limits_and_own_changes() {
     let db = Db::new(small());
-    let (table, _) = db
-        .run(|engine| engine.create_table("people", people(), false, db.now()))
-        .unwrap();
+    let table = db.create_table("people", people());
     let key = |id: i64| table.key(&[Value::Int(id)]).unwrap();
     let mut txn = db.run(|engine| engine.begin(RW)).unwrap();
     for id in 0..500 {
@@ -228,21 +220,7 @@ fn ranges_go_both_ways_with_bounds_limits_and_own_changes() {
         .unwrap();
     db.run(|engine| engine.upsert(&mut txn, &table, person(102, "changed", 0)))
         .unwrap();
-    let ids = |spec: RangeSpec| {
-        let mut cursor = db
-            .run(|engine| engine.range(&txn, &table, spec.clone()))
-            .unwrap();
-        let mut ids = Vec::new();
-        while let Some(block) = db.run(|engine| cursor.next_block(engine)).unwrap() {
-            for row in block.rows().unwrap() {
-                let ValueRef::Int(id) = row.value(0).unwrap() else {
-                    panic!()
-                };
-                ids.push(id);
-            }
-        }
-        ids
-    };
+    let ids = |spec: RangeSpec| db.map_range(&txn, &table, spec.clone(), |row| int_at(row, 0));
     let (low, high) = (Bound::Included(key(96)), Bound::Included(key(104)));
     let spec = RangeSpec {
         low: low.clone(),
@@ -294,9 +272,7 @@ fn ranges_go_both_ways_with_bounds_limits_and_own_changes() {
 fn long_values_live_in_overflow_pages_and_go_with_their_rows() {
     let mut db = Db::new(small());
     db.evict_percent = 10;
-    let (table, _) = db
-        .run(|engine| engine.create_table("people", people(), false, db.now()))
-        .unwrap();
+    let table = db.create_table("people", people());
     let key = |id: i64| table.key(&[Value::Int(id)]).unwrap();
     let long: String = (0..50_000u32)
         .map(|n| char::from(b'a' + (n % 26) as u8))
@@ -383,9 +359,7 @@ fn check_free(db: &Db) -> usize {
 #[test]
 fn tokens_make_a_commit_happen_once_and_are_purged_by_age() {
     let db = Db::new(small());
-    let (table, _) = db
-        .run(|engine| engine.create_table("people", people(), false, db.now()))
-        .unwrap();
+    let table = db.create_table("people", people());
     let mut purge_before = 0;
     for id in 0..200 {
         let mut txn = db.run(|engine| engine.begin(RW)).unwrap();
@@ -431,9 +405,7 @@ fn tokens_make_a_commit_happen_once_and_are_purged_by_age() {
 #[test]
 fn back_pressure_waits_and_changes_nothing() {
     let db = Db::new(small());
-    let (table, _) = db
-        .run(|engine| engine.create_table("people", people(), false, db.now()))
-        .unwrap();
+    let table = db.create_table("people", people());
     db.volume.set_instant(false);
     let commit = |id: i64| {
         let mut txn = db.run(|engine| engine.begin(RW)).unwrap();

@@ -11,7 +11,7 @@ use aurora_engine::{
 };
 use aurora_page::{Geometry, Value};
 
-use crate::common::{Db, Random, check, config, people};
+use crate::common::{Db, Random, check, config, int_at, people};
 use crate::load_over::{Model, link, merge, now, row, write};
 
 fn open(config: EngineConfig) -> (Db, Arc<Table>) {
@@ -114,19 +114,7 @@ fn stored_ids(db: &Db, name: &str) -> usize {
         .run(|engine| engine.table_in(&txn, name))
         .unwrap()
         .unwrap();
-    let mut cursor = db
-        .run(|engine| engine.range(&txn, &table, Default::default()))
-        .unwrap();
-    let mut ids = Vec::new();
-    while let Some(block) = db.run(|engine| cursor.next_block(engine)).unwrap() {
-        ids.extend(
-            block
-                .rows()
-                .unwrap()
-                .iter()
-                .map(|row| row.values().unwrap().swap_remove(0)),
-        );
-    }
+    let mut ids = db.map_range(&txn, &table, Default::default(), |row| int_at(row, 0));
     ids.dedup();
     ids.len()
 }

@@ -135,21 +135,9 @@ impl Fixture {
     }
 
     fn rows(&self, txn: &Txn, table: &Arc<Table>) -> Vec<Vec<Value>> {
-        let mut cursor = self
-            .db
-            .run(|engine| engine.range(txn, table, RangeSpec::default()))
-            .unwrap();
-        let mut rows = vec![];
-        while let Some(block) = self.db.run(|engine| cursor.next_block(engine)).unwrap() {
-            rows.extend(
-                block
-                    .rows()
-                    .unwrap()
-                    .iter()
-                    .map(|row| row.values().unwrap()),
-            );
-        }
-        rows
+        self.db.map_range(txn, table, RangeSpec::default(), |row| {
+            row.values().unwrap()
+        })
     }
 
     /// Asserts that all foreign keys and checks hold in the transaction's view, including its own changes.

@@ -20,13 +20,11 @@ fn row(id: i64) -> Vec<Value> {
 }
 
 fn table(db: &Db, name: &str) -> Arc<Table> {
-    db.run(|engine| engine.create_table(name, people(), false, db.now()))
-        .unwrap()
-        .0
+    db.create_table(name, people())
 }
 
 /// Stores the parts that are ready, as the driver would.
-fn store(db: &Db, load: &mut Load) {
+pub(crate) fn store(db: &Db, load: &mut Load) {
     while let Some(part) = load.take_part() {
         let geometry = db.engine.geometry();
         assert!(

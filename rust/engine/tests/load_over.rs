@@ -2,6 +2,7 @@
 //! carried over, and nothing leaks.
 
 use crate::common;
+use crate::load::store;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -23,16 +24,6 @@ pub fn row(id: i64, version: i64) -> Vec<Value> {
         Value::Text(format!("{version}").repeat(len as usize)),
         Value::Int(version),
     ]
-}
-
-fn store(db: &Db, load: &mut Load) {
-    while let Some(part) = load.take_part() {
-        db.volume.add_to_blob(part.blob, part.seal());
-        if part.is_last {
-            db.run(|engine| engine.load_stored(load, part.blob, db.now()))
-                .unwrap();
-        }
-    }
 }
 
 /// The rows that a transaction sees, with their long values.
@@ -131,10 +122,7 @@ fn the_merged_tree_takes_the_place_of_the_old_one() {
             let mut db = Db::new(geometry);
             db.evict_percent = 5;
             let mut random = Random(seed);
-            let table = db
-                .run(|engine| engine.create_table("t", people(), false, db.now()))
-                .unwrap()
-                .0;
+            let table = db.create_table("t", people());
             let mut model = Model::new();
             let ids: Vec<i64> = (0..before).map(|_| random.below(3000) as i64).collect();
             for some in ids.chunks(100) {
@@ -191,10 +179,7 @@ fn a_key_written_by_the_load_and_a_commit_is_a_conflict() {
     let changes: [(&[i64], i64); 4] = [(&[10], 3), (&[10], -1), (&[777], 3), (&[20, 10, 30], 3)];
     for (ids, version) in changes {
         let db = Db::new(Geometry::new(1024, 64));
-        let table = db
-            .run(|engine| engine.create_table("t", people(), false, db.now()))
-            .unwrap()
-            .0;
+        let table = db.create_table("t", people());
         let mut model = Model::new();
         write(&db, &table, &mut model, &(0..300).collect::<Vec<_>>(), 1);
         // Key 10 is in the table and in the load, 777 only in the load, and 20 and 30 only in the table.
@@ -219,10 +204,7 @@ fn a_key_written_by_the_load_and_a_commit_is_a_conflict() {
 #[test]
 fn a_transaction_from_before_the_load_does_not_overwrite_it_and_two_loads_do_not_either() {
     let db = Db::new(Geometry::new(1024, 64));
-    let table = db
-        .run(|engine| engine.create_table("t", people(), false, db.now()))
-        .unwrap()
-        .0;
+    let table = db.create_table("t", people());
     let mut model = Model::new();
     write(&db, &table, &mut model, &(0..300).collect::<Vec<_>>(), 1);
     let mut blind = db.run(|engine| engine.begin(Mode::ReadWrite)).unwrap();
@@ -255,10 +237,7 @@ fn a_transaction_from_before_the_load_does_not_overwrite_it_and_two_loads_do_not
 #[test]
 fn more_changes_than_are_carried_over_are_a_conflict() {
     let db = Db::new(Geometry::new(16 * 1024, 256));
-    let table = db
-        .run(|engine| engine.create_table("t", people(), false, db.now()))
-        .unwrap()
-        .0;
+    let table = db.create_table("t", people());
     let mut model = Model::new();
     write(&db, &table, &mut model, &[1, 2, 3], 1);
     let (mut load, _base) = merge(&db, &table, &Model::from([(20_000, row(20_000, 2))]));

@@ -171,18 +171,10 @@ impl Fixture {
     }
 
     fn contents(&self, txn: &Txn, spec: RangeSpec) -> Vec<(KeyBuf, Vec<Value>)> {
-        let mut cursor = self
-            .db
-            .run(|engine| engine.range(txn, &self.table, spec.clone()))
-            .unwrap();
-        let mut rows = vec![];
-        while let Some(block) = self.db.run(|engine| cursor.next_block(engine)).unwrap() {
-            for view in block.rows().unwrap() {
-                let values = self.values(&view, txn.snapshot());
-                rows.push((self.table.key_of(&values).unwrap(), values));
-            }
-        }
-        rows
+        self.db.map_range(txn, &self.table, spec.clone(), |view| {
+            let values = self.values(view, txn.snapshot());
+            (self.table.key_of(&values).unwrap(), values)
+        })
     }
 
     fn check_txn(&self, txn: &Txn, model: &Model, random: &mut Random) {

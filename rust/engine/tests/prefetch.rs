@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use aurora_engine::{IndexSpec, Mode, Prefetch, RangeSpec, Table, TableSpec};
 use aurora_page::{DataType, Geometry, Lsn, PageId, Schema, Value};
-use common::{Db, column, key};
+use common::{Db, column, int_at, key};
 use parking_lot::Mutex;
 
 /// Records prefetch requests without fetching anything.
@@ -74,19 +74,7 @@ fn read(db: &Db, table: &Arc<Table>, spec: &RangeSpec) -> Vec<i64> {
     let txn = db
         .run(|engine| engine.begin(Mode::ReadOnly { at: None }))
         .unwrap();
-    let mut cursor = db
-        .run(|engine| engine.range(&txn, table, spec.clone()))
-        .unwrap();
-    let mut ids = Vec::new();
-    while let Some(block) = db.run(|engine| cursor.next_block(engine)).unwrap() {
-        for row in block.rows().unwrap() {
-            let Value::Int(id) = row.values().unwrap()[0] else {
-                panic!("no id")
-            };
-            ids.push(id);
-        }
-    }
-    ids
+    db.map_range(&txn, table, spec.clone(), |row| int_at(row, 0))
 }
 
 #[test]

@@ -106,9 +106,7 @@ struct Follower {
 fn cluster() -> (Db, [Follower; 2]) {
     let db = Db::new(Geometry::new(16 << 10, 1 << 12));
     let schema = Schema::not_null(&[("id", DataType::Int64), ("n", DataType::Int64)], 1).unwrap();
-    let (table, _) = db
-        .run(|engine| engine.create_table("t", schema.clone(), false, db.now()))
-        .unwrap();
+    let table = db.create_table("t", schema.clone());
     let mut txn = db.engine.begin_isolated(Isolation::Snapshot, true).unwrap();
     for id in [1, 2] {
         db.run(|engine| engine.insert(&mut txn, &table, vec![Value::Int(id), Value::Int(0)]))

@@ -66,10 +66,7 @@ struct Fixture {
 impl Fixture {
     fn new() -> Fixture {
         let db = Db::new(Geometry::new(1024, 4096));
-        let table = db
-            .run(|engine| engine.create_table("people", people(), false, db.now()))
-            .unwrap()
-            .0;
+        let table = db.create_table("people", people());
         db.volume.set_instant(false);
         db.volume.advance_all();
         let joined = db.volume.last_assigned_lsn();

@@ -35,9 +35,7 @@ fn pages_of_deleted_rows_are_used_again_wherever_they_lie() {
     const ROWS: i64 = 20_000;
     for is_reopened in [false, true] {
         let mut db = Db::new(Geometry::new(1024, 8192));
-        let (table, _) = db
-            .run(|engine| engine.create_table("people", people(), false, db.now()))
-            .unwrap();
+        let table = db.create_table("people", people());
         for from in (0..ROWS).step_by(1_000) {
             insert(&db, &table, from..from + 1_000);
         }

@@ -10,26 +10,15 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use aurora_engine::{EngineError, ErrorClass, Mode, RangeSpec, Table};
 use aurora_page::{Geometry, Lsn, Value, ValueRef};
 use aurora_proto::Volume;
-use common::{Db, Random, check, people};
+use common::{Db, Random, check, int_at, people};
 
 const ACCOUNTS: i64 = 200;
 const EACH: i64 = 100;
 
 fn total(db: &Db, table: &Arc<Table>, mode: Mode) -> (Lsn, i64) {
     let txn = db.run(|engine| engine.begin(mode)).unwrap();
-    let mut cursor = db
-        .run(|engine| engine.range(&txn, table, RangeSpec::default()))
-        .unwrap();
-    let mut sum = 0;
-    while let Some(block) = db.run(|engine| cursor.next_block(engine)).unwrap() {
-        for row in block.rows().unwrap() {
-            let ValueRef::Int(count) = row.value(2).unwrap() else {
-                panic!()
-            };
-            sum += count;
-        }
-    }
-    (txn.snapshot(), sum)
+    let counts = db.map_range(&txn, table, RangeSpec::default(), |row| int_at(row, 2));
+    (txn.snapshot(), counts.iter().sum())
 }
 
 fn transfer(db: &Db, table: &Arc<Table>, random: &mut Random) -> Result<bool, EngineError> {
@@ -66,9 +55,7 @@ fn transfers_lose_nothing_while_readers_sum() {
     let mut db = Db::with(Geometry::new(1024, 64), config);
     db.evict_percent = 2;
     db.lock_polls = u64::MAX;
-    let (table, _) = db
-        .run(|engine| engine.create_table("t", people(), false, db.now()))
-        .unwrap();
+    let table = db.create_table("t", people());
     let mut txn = db.run(|engine| engine.begin(Mode::ReadWrite)).unwrap();
     for id in 0..ACCOUNTS {
         let row = vec![Value::Int(id), Value::Null, Value::Int(EACH)];

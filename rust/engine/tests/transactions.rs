@@ -39,9 +39,7 @@ impl Fixture {
 
     fn with(config: aurora_engine::EngineConfig) -> Fixture {
         let db = Db::with(Geometry::new(1024, 64), config);
-        let (table, _) = db
-            .run(|engine| engine.create_table("people", people(), false, db.now()))
-            .unwrap();
+        let table = db.create_table("people", people());
         let fixture = Fixture { db, table };
         let mut setup = fixture.begin(Isolation::Snapshot);
         for id in 0..10 {

@@ -99,21 +99,8 @@ impl Fixture {
 
     fn seen(&self, txn: &Txn) -> Vec<Vec<Value>> {
         let spec = RangeSpec::default();
-        let mut cursor = self
-            .db
-            .run(|engine| engine.range(txn, &self.table, spec.clone()))
-            .unwrap();
-        let mut rows = Vec::new();
-        while let Some(block) = self.db.run(|engine| cursor.next_block(engine)).unwrap() {
-            rows.extend(
-                block
-                    .rows()
-                    .unwrap()
-                    .iter()
-                    .map(|row| row.values().unwrap()),
-            );
-        }
-        rows
+        self.db
+            .map_range(txn, &self.table, spec.clone(), |row| row.values().unwrap())
     }
 
     fn now(&self) -> Vec<Vec<Value>> {

@@ -22,9 +22,11 @@ use proptest::prelude::*;
 const PAGE_BYTES: usize = 32 * 1024;
 const ID: PageId = PageId(9);
 
-fn leaf_of(schema: &Schema, rows: &[Vec<Value>]) -> Page {
+pub(crate) fn leaf_with(schema: &Schema, rows: &[Vec<Value>], capacity_max: u16) -> Page {
     let mut page = Page::empty(ID, PAGE_BYTES);
-    let capacity = leaf_capacity(schema, PAGE_BYTES, 40).unwrap().min(400);
+    let capacity = leaf_capacity(schema, PAGE_BYTES, 40)
+        .unwrap()
+        .min(capacity_max);
     format_leaf(&mut page, ObjectId(1), &leaf_layout(schema, capacity)).unwrap();
     for row in rows {
         let Ok(key) = encode_key(schema, row) else {
@@ -39,6 +41,10 @@ fn leaf_of(schema: &Schema, rows: &[Vec<Value>]) -> Page {
         }
     }
     page
+}
+
+fn leaf_of(schema: &Schema, rows: &[Vec<Value>]) -> Page {
+    leaf_with(schema, rows, 400)
 }
 
 fn schema_and_rows() -> impl Strategy<Value = (Schema, Vec<Vec<Value>>)> {

@@ -665,14 +665,7 @@ fn expr() -> impl Strategy<Value = Expr> {
             Arithmetic::FloorDiv,
             Arithmetic::Mod,
         ]);
-        let comparison = prop::sample::select(vec![
-            Comparison::Eq,
-            Comparison::Ne,
-            Comparison::Lt,
-            Comparison::Le,
-            Comparison::Gt,
-            Comparison::Ge,
-        ]);
+        let comparison = crate::fold::comparison();
         prop_oneof![
             one().prop_map(Expr::Not),
             one().prop_map(Expr::Negate),

@@ -1,14 +1,14 @@
 //! Compares page scans with row-by-row evaluation on random schemas, rows and expressions. Plain leaves, sealed leaves
 //! and split row ranges must all give the same result.
 
+use crate::batches::leaf_with;
 use crate::typed;
 
 use std::sync::Arc;
 
 use aurora_page::{
-    Column, Compression, DATE_DAYS, DataType, KeyBuf, LeafMut, LeafRef, ObjectId, OverflowRef,
-    Page, PageId, PatchedLeaf, Schema, SealedRef, Value, encode_changes, encode_key, encode_row,
-    format_leaf, leaf_capacity, leaf_layout, seal_with,
+    Column, Compression, DATE_DAYS, DataType, KeyBuf, LeafMut, LeafRef, OverflowRef, Page, PageId,
+    PatchedLeaf, Schema, SealedRef, Value, encode_changes, encode_row, seal_with,
 };
 use aurora_scan::expr::{Arithmetic, Comparison, Expr, Kind, Literal};
 use aurora_scan::{
@@ -23,21 +23,7 @@ const ID: PageId = PageId(9);
 const MEMORY: usize = 1 << 30;
 
 fn leaf_of(schema: &Schema, rows: &[Vec<Value>], delete_every: usize) -> Page {
-    let mut page = Page::empty(ID, PAGE_BYTES);
-    let capacity = leaf_capacity(schema, PAGE_BYTES, 40).unwrap().min(300);
-    format_leaf(&mut page, ObjectId(1), &leaf_layout(schema, capacity)).unwrap();
-    for row in rows {
-        let Ok(key) = encode_key(schema, row) else {
-            continue;
-        };
-        let bytes = encode_row(schema, row);
-        let mut leaf = LeafMut::new(&mut page).unwrap();
-        if let Err(rank) = leaf.view().search(&key)
-            && leaf.view().fits(&bytes)
-        {
-            leaf.insert(rank, &bytes).unwrap();
-        }
-    }
+    let mut page = leaf_with(schema, rows, 300);
     // Create dead slots, which still hold their old values.
     let mut rank = 0;
     while delete_every > 1 && rank < LeafRef::new(&page).unwrap().len() {
@@ -80,7 +66,7 @@ fn literal_of(column: &Column) -> BoxedStrategy<Literal> {
         .boxed()
 }
 
-fn comparison() -> impl Strategy<Value = Comparison> {
+pub(crate) fn comparison() -> impl Strategy<Value = Comparison> {
     prop::sample::select(vec![
         Comparison::Eq,
         Comparison::Ne,

@@ -176,10 +176,9 @@ pub fn pinned(ranges: &[RangeFacts], base_in_progress: Option<Lsn>) -> Option<Ls
 
 #[cfg(test)]
 mod tests {
-    use aurora_page::VolumeId;
-    use aurora_proto::{ClusterId, NewCluster};
 
     use super::*;
+    use crate::testing::manifest_of;
 
     const N0: &[NodeIncarnation] = &[(NodeId(0), 1)];
     const N1: &[NodeIncarnation] = &[(NodeId(1), 1)];
@@ -197,17 +196,7 @@ mod tests {
 
     /// A manifest backtracked from 900 to 600, with only node 0 complete. New LSNs start above 1000.
     fn backtracked() -> Manifest {
-        let created = Manifest::create(NewCluster {
-            cluster: ClusterId(1),
-            origin: VolumeId(1),
-            region: "local".into(),
-            page_bytes: 32 * 1024,
-            segment_pages: 64,
-            window: 100,
-            nodes: vec![],
-            config: Default::default(),
-            created_us: 0,
-        });
+        let created = manifest_of(vec![]);
         let left = created
             .backtracked(Lsn(600), Lsn(900), 10)
             .expect("happened");

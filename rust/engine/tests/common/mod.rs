@@ -8,9 +8,11 @@ pub mod check;
 
 use std::sync::Arc;
 
-use aurora_engine::{Attempt, Engine, EngineConfig, EngineError, Mode, Stop, Table};
+use aurora_engine::{
+    Attempt, Engine, EngineConfig, EngineError, Mode, RangeSpec, RowView, Stop, Table, Txn,
+};
 use aurora_page::{
-    Column, DataType, Geometry, KeyPart, Lsn, Page, PageId, Schema, Value, VolumeId,
+    Column, DataType, Geometry, KeyPart, Lsn, Page, PageId, Schema, Value, ValueRef, VolumeId,
 };
 use aurora_proto::{AssignedLsns, Redo, Refused, Volume};
 use aurora_redo::{BlobId, Mtr, Op, Prev, Record, apply, apply_reference};
@@ -386,6 +388,38 @@ impl Db {
             "no progress after {RESTARTS_MAX} restarts: {last:?}, {:?}",
             self.engine.cache_stats()
         );
+    }
+}
+
+impl Db {
+    /// Creates a table that must not exist.
+    pub fn create_table(&self, name: &str, schema: Schema) -> Arc<Table> {
+        let made = self.run(|engine| engine.create_table(name, schema.clone(), false, self.now()));
+        made.unwrap().0
+    }
+
+    /// Reads a range block by block, and converts each row before it fetches the next block.
+    pub fn map_range<T>(
+        &self,
+        txn: &Txn,
+        table: &Arc<Table>,
+        spec: RangeSpec,
+        mut convert: impl FnMut(&RowView) -> T,
+    ) -> Vec<T> {
+        let cursor = self.run(|engine| engine.range(txn, table, spec.clone()));
+        let (mut cursor, mut rows) = (cursor.unwrap(), Vec::new());
+        while let Some(block) = self.run(|engine| cursor.next_block(engine)).unwrap() {
+            rows.extend(block.rows().unwrap().iter().map(&mut convert));
+        }
+        rows
+    }
+}
+
+/// The integer in a column of a row.
+pub fn int_at(row: &RowView, column: usize) -> i64 {
+    match row.value(column).unwrap() {
+        ValueRef::Int(value) => value,
+        other => panic!("expected an integer, got {other:?}"),
     }
 }
 

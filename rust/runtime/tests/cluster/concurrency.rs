@@ -9,7 +9,7 @@ use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
 use aurora_engine::{ErrorClass, Mode, Table};
 use aurora_page::{Lsn, Value};
 use aurora_runtime::{Cluster, Error, OpenOptions};
-use common::{TempDir, accounts, balance, balance_in, eventually, never, put, row, small};
+use common::{TempDir, accounts, balance, balance_in, begin, eventually, never, put, row, small};
 
 const ACCOUNTS: i64 = 20;
 const EACH: i64 = 1000;
@@ -161,9 +161,7 @@ fn a_thousand_commits_are_reported_to_an_event_loop_once_each() {
     let table = accounts(&cluster);
     let mut waiting = BTreeMap::new();
     for id in 0..1000_u64 {
-        let mut txn = cluster
-            .run(&never, |engine| engine.begin(Mode::ReadWrite))
-            .unwrap();
+        let mut txn = begin(&cluster, Mode::ReadWrite);
         upsert(&cluster, &mut txn, &table, id as i64, 5).unwrap();
         let now = cluster.now_us();
         let commit = cluster
@@ -257,22 +255,16 @@ fn what_was_read_is_durable_when_the_reader_commits() {
     let dir = TempDir::new();
     let cluster = Cluster::open(small(&dir)).unwrap();
     let table = accounts(&cluster);
-    let mut writer = cluster
-        .run(&never, |engine| engine.begin(Mode::ReadWrite))
-        .unwrap();
+    let mut writer = begin(&cluster, Mode::ReadWrite);
     upsert(&cluster, &mut writer, &table, 1, 42).unwrap();
     let now = cluster.now_us();
     let commit = cluster
         .run(&never, |engine| engine.commit(&mut writer, now, None))
         .unwrap();
     // The commit has an LSN but has not been sent. Read-write transactions see it, and read-only ones do not.
-    let mut reader = cluster
-        .run(&never, |engine| engine.begin(Mode::ReadWrite))
-        .unwrap();
+    let mut reader = begin(&cluster, Mode::ReadWrite);
     assert_eq!(balance_in(&cluster, &table, &reader, 1).unwrap(), Some(42));
-    let early = cluster
-        .run(&never, |engine| engine.begin(Mode::ReadOnly { at: None }))
-        .unwrap();
+    let early = begin(&cluster, Mode::ReadOnly { at: None });
     if early.snapshot() < commit.lsn {
         assert_eq!(balance_in(&cluster, &table, &early, 1).unwrap(), None);
     }
@@ -283,13 +275,9 @@ fn what_was_read_is_durable_when_the_reader_commits() {
     cluster.wait_durable(seen.lsn, &never).unwrap();
     assert_eq!(balance(&cluster, &table, 1).unwrap(), Some(42));
     // A conflicting row is durable before the conflict is reported.
-    let mut other = cluster
-        .run(&never, |engine| engine.begin(Mode::ReadWrite))
-        .unwrap();
+    let mut other = begin(&cluster, Mode::ReadWrite);
     upsert(&cluster, &mut other, &table, 2, 1).unwrap();
-    let mut late = cluster
-        .run(&never, |engine| engine.begin(Mode::ReadWrite))
-        .unwrap();
+    let mut late = begin(&cluster, Mode::ReadWrite);
     let first = cluster
         .run(&never, |engine| engine.commit(&mut other, now, None))
         .unwrap();

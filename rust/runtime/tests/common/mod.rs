@@ -65,14 +65,16 @@ pub fn schema() -> Schema {
 }
 
 pub fn accounts(cluster: &Cluster) -> Arc<Table> {
-    let now = cluster.now_us();
-    let created = cluster
-        .run(&never, |engine| {
-            engine.create_table("accounts", schema(), true, now)
-        })
-        .unwrap();
-    let table = created.0;
-    if let Some(commit) = created.1 {
+    durable_table(cluster, "accounts", &schema(), cluster.now_us())
+}
+
+/// Creates a table unless it exists, and waits until it is durable.
+pub fn durable_table(cluster: &Cluster, name: &str, schema: &Schema, now_us: i64) -> Arc<Table> {
+    let created = cluster.run(&never, |engine| {
+        engine.create_table(name, schema.clone(), true, now_us)
+    });
+    let (table, commit) = created.unwrap();
+    if let Some(commit) = commit {
         cluster.wait_durable(commit.lsn, &never).unwrap();
     }
     table
@@ -103,17 +105,7 @@ pub fn put(cluster: &Cluster, table: &Arc<Table>, rows: &[(i64, i64)]) -> Result
 
 pub fn balance(cluster: &Cluster, table: &Arc<Table>, id: i64) -> Result<Option<i64>, Error> {
     let txn = cluster.run(&never, |engine| engine.begin(Mode::ReadOnly { at: None }))?;
-    let key = table.key(&[Value::Int(id)])?;
-    let found = cluster.run(&never, |engine| {
-        engine
-            .get(&txn, table, &key)?
-            .map(|view| view.values())
-            .transpose()
-    })?;
-    Ok(found.map(|values| match values[2] {
-        Value::Int(balance) => balance,
-        ref other => panic!("expected an integer, got {other:?}"),
-    }))
+    balance_in(cluster, table, &txn, id)
 }
 
 /// A balance as of an LSN.
@@ -191,15 +183,7 @@ impl Drop for StopOnDrop<'_> {
 pub fn bulky(cluster: &Cluster) -> Arc<Table> {
     let schema =
         Schema::not_null(&[("id", DataType::Int64), ("bytes", DataType::Bytes)], 1).unwrap();
-    let (table, commit) = cluster
-        .run(&never, |engine| {
-            engine.create_table("bulky", schema.clone(), true, 1)
-        })
-        .unwrap();
-    commit
-        .into_iter()
-        .for_each(|commit| cluster.wait_durable(commit.lsn, &never).unwrap());
-    table
+    durable_table(cluster, "bulky", &schema, 1)
 }
 
 /// Writes 60 KB in one transaction.
@@ -236,9 +220,7 @@ pub fn outgrow_new_wals(cluster: &Cluster) {
 
 /// Whether a row of a bulky table is there.
 pub fn has_bulk(cluster: &Cluster, table: &Arc<Table>, id: i64) -> bool {
-    let txn = cluster
-        .run(&never, |engine| engine.begin(Mode::ReadOnly { at: None }))
-        .unwrap();
+    let txn = begin(cluster, Mode::ReadOnly { at: None });
     let key = table.key(&[Value::Int(id)]).unwrap();
     cluster
         .run(&never, |engine| engine.get(&txn, table, &key))
@@ -278,4 +260,25 @@ pub fn copy_dir(from: &std::path::Path, to: &std::path::Path) {
             assert_eq!(error.kind(), std::io::ErrorKind::NotFound);
         }
     }
+}
+
+pub fn caught_up(cluster: &Cluster) {
+    eventually("every copy has everything", || {
+        let status = cluster.status();
+        let whole = |node: &aurora_runtime::NodeStatus| {
+            node.state == NodeState::Healthy && node.complete_to == status.points.vdl
+        };
+        status.nodes.iter().all(whole)
+    });
+}
+
+pub fn commit_some(cluster: &Cluster, from: i64, count: i64) {
+    let table = accounts(cluster);
+    for id in from..from + count {
+        put(cluster, &table, &[(id, id)]).unwrap();
+    }
+}
+
+pub fn begin(cluster: &Cluster, mode: Mode) -> Txn {
+    cluster.run(&never, |engine| engine.begin(mode)).unwrap()
 }

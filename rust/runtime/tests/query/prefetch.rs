@@ -5,7 +5,7 @@ use crate::common;
 use aurora_engine::{Mode, RangeSpec};
 use aurora_page::Value;
 use aurora_runtime::{Cluster, OpenOptions};
-use common::{TempDir, accounts, eventually, never, put, small};
+use common::{TempDir, accounts, begin, eventually, never, put, small};
 
 const ROWS: i64 = 40_000;
 
@@ -13,9 +13,7 @@ const ROWS: i64 = 40_000;
 /// prefetch threads.
 fn read(cluster: &Cluster, spec: &RangeSpec) -> Vec<i64> {
     let table = accounts(cluster);
-    let txn = cluster
-        .run(&never, |engine| engine.begin(Mode::ReadOnly { at: None }))
-        .unwrap();
+    let txn = begin(cluster, Mode::ReadOnly { at: None });
     let mut cursor = cluster
         .run(&never, |engine| engine.range(&txn, &table, spec.clone()))
         .unwrap();

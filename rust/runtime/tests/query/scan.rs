@@ -16,7 +16,7 @@ use aurora_scan::{
     Aggregate, AggregateFunction, Job, Output, Partial, Plan, RowOrder, ScanError, decode_row,
     encode_row,
 };
-use common::{TempDir, bulky, never, small};
+use common::{TempDir, begin, bulky, never, small};
 
 const ROWS: i64 = 6_000;
 const MEMORY: usize = 64 << 20;
@@ -41,9 +41,7 @@ fn loaded(dir: &TempDir) -> (Cluster, Arc<Table>, Lsn) {
         load.push(&row, &never).unwrap();
     }
     load.finish(&never).unwrap();
-    let mut txn = cluster
-        .run(&never, |engine| engine.begin(Mode::ReadWrite))
-        .unwrap();
+    let mut txn = begin(&cluster, Mode::ReadWrite);
     for id in (0..ROWS).step_by(40) {
         let row = vec![Value::Int(id), Value::Bytes(vec![1; 10])];
         cluster

@@ -10,7 +10,7 @@ use std::sync::Arc;
 use aurora_engine::Mode;
 use aurora_runtime::{Cluster, Error, OpenOptions};
 use aurora_store::{Disk, MemDisk};
-use common::{accounts, balance, never, put, row};
+use common::{accounts, balance, begin, never, put, row};
 
 #[test]
 fn a_read_only_cluster_sends_no_commit_to_its_nodes() {
@@ -34,9 +34,7 @@ fn a_read_only_cluster_sends_no_commit_to_its_nodes() {
         .unwrap();
     assert_eq!(balance(&cluster, &table, 1).unwrap(), Some(1));
     let before = cluster.vdl();
-    let mut txn = cluster
-        .run(&never, |engine| engine.begin(Mode::ReadWrite))
-        .unwrap();
+    let mut txn = begin(&cluster, Mode::ReadWrite);
     cluster
         .run(&never, |engine| engine.upsert(&mut txn, &table, row(2, 2)))
         .unwrap();

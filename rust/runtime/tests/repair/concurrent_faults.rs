@@ -12,8 +12,8 @@ use aurora_store::{Disk, MemDisk};
 use common::moody::moody;
 use common::places::{ShmDir, options};
 use common::{
-    LOG_FILE_BYTES, TempDir, accounts, balance, bulky, eventually, node_dir, put, put_bulk, small,
-    states,
+    LOG_FILE_BYTES, TempDir, accounts, balance, bulky, caught_up, eventually, node_dir, put,
+    put_bulk, small, states,
 };
 
 const HEALTHY: [NodeState; 6] = [NodeState::Healthy; 6];
@@ -22,16 +22,6 @@ fn happened(cluster: &Cluster, what: &str, who: &str) -> usize {
     let events = cluster.events();
     let of = events.iter().filter(|e| e.what == what && e.who == who);
     of.count()
-}
-
-fn caught_up(cluster: &Cluster) {
-    eventually("every copy has everything", || {
-        let status = cluster.status();
-        let whole = |node: &aurora_runtime::NodeStatus| {
-            node.state == NodeState::Healthy && node.complete_to == status.points.vdl
-        };
-        status.nodes.iter().all(whole)
-    });
 }
 
 /// A repair started at open must resume after its node was unreachable, or the node lags forever.

@@ -9,7 +9,7 @@ use std::time::Duration;
 use aurora_runtime::{Cluster, Error, NodeState, OpenOptions};
 use aurora_store::{Disk, MemDisk};
 use common::places::options;
-use common::{accounts, balance, eventually, put, states};
+use common::{accounts, balance, commit_some, eventually, put, states};
 
 /// A cluster whose zones 2 and 3 are on their own devices, which can be unmounted.
 struct Site {
@@ -45,13 +45,6 @@ impl Site {
             ..options(Path::new("/cluster"), Path::new("/mnt"))
         };
         Cluster::open_on(quick, Arc::new(self.disk.clone())).unwrap()
-    }
-}
-
-fn commit_some(cluster: &Cluster, from: i64, count: i64) {
-    let table = accounts(cluster);
-    for id in from..from + count {
-        put(cluster, &table, &[(id, id)]).unwrap();
     }
 }
 

@@ -9,7 +9,7 @@ use aurora_page::{Column, DataType, PageId, PageKind, Schema, Value};
 use aurora_proto::Volume;
 use aurora_runtime::{Cluster, OpenOptions};
 use aurora_store::MemDisk;
-use common::{TempDir, eventually, never};
+use common::{TempDir, begin, eventually, never};
 
 /// The number of null decimal columns. Each takes 16 bytes in a page but one bit in a record, so pages fill with little
 /// log.
@@ -51,9 +51,7 @@ fn row(id: i64) -> Vec<Value> {
 }
 
 fn insert(cluster: &Cluster, table: &Arc<Table>, ids: std::ops::Range<i64>) {
-    let mut txn = cluster
-        .run(&never, |engine| engine.begin(Mode::ReadWrite))
-        .unwrap();
+    let mut txn = begin(cluster, Mode::ReadWrite);
     for id in ids {
         cluster
             .run(&never, |engine| engine.insert(&mut txn, table, row(id)))
@@ -67,9 +65,7 @@ fn insert(cluster: &Cluster, table: &Arc<Table>, ids: std::ops::Range<i64>) {
 }
 
 fn check(cluster: &Cluster, table: &Arc<Table>, id: i64, written: bool) {
-    let txn = cluster
-        .run(&never, |engine| engine.begin(Mode::ReadOnly { at: None }))
-        .unwrap();
+    let txn = begin(cluster, Mode::ReadOnly { at: None });
     let key = table.key(&[Value::Int(id)]).unwrap();
     let found = cluster
         .run(&never, |engine| {

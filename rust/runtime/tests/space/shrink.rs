@@ -15,7 +15,7 @@ use aurora_page::{Geometry, PageId, Value};
 use aurora_runtime::{BackupOptions, Cluster, Fault, NodeState, OpenOptions, RestoreAt, Target};
 use aurora_store::{Disk, MemDisk, NodeConfig, NodeIdentity, NodeStore};
 
-use common::{TempDir, accounts, bulky, eventually, never, put, put_seeded_bulk, states};
+use common::{TempDir, accounts, begin, bulky, eventually, never, put, put_seeded_bulk, states};
 
 const ROWS: i64 = 120;
 const PAGE_BYTES: usize = 16 << 10;
@@ -50,9 +50,7 @@ fn fill(cluster: &Cluster, rows: i64) {
 fn read(cluster: &Cluster, rows: i64) -> Vec<Vec<u8>> {
     let table = bulky(cluster);
     cluster.engine().evict_all();
-    let txn = cluster
-        .run(&never, |engine| engine.begin(Mode::ReadOnly { at: None }))
-        .unwrap();
+    let txn = begin(cluster, Mode::ReadOnly { at: None });
     let row = |id| {
         let key = table.key(&[Value::Int(id)]).unwrap();
         let found = cluster.run(&never, |engine| {

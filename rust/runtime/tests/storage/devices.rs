@@ -12,14 +12,9 @@ use aurora_runtime::{Cluster, Error, NodeState, OpenOptions, OsDisk};
 use aurora_store::{Disk, MemDisk};
 use common::moody::moody;
 use common::places::{ShmDir, options};
-use common::{TempDir, accounts, balance, bulky, eventually, put, put_bulk, states};
-
-fn commit_some(cluster: &Cluster, from: i64, count: i64) {
-    let table = accounts(cluster);
-    for id in from..from + count {
-        put(cluster, &table, &[(id, id)]).unwrap();
-    }
-}
+use common::{
+    TempDir, accounts, balance, bulky, caught_up, commit_some, eventually, put, put_bulk, states,
+};
 
 fn check(cluster: &Cluster, upto: i64) {
     let table = accounts(cluster);
@@ -27,17 +22,6 @@ fn check(cluster: &Cluster, upto: i64) {
     for id in 0..upto {
         assert_eq!(balance(cluster, &table, id).unwrap(), Some(id), "row {id}");
     }
-}
-
-fn caught_up(cluster: &Cluster) {
-    eventually("every copy has everything", || {
-        let status = cluster.status();
-        let vdl = status.points.vdl;
-        status
-            .nodes
-            .iter()
-            .all(|node| node.state == NodeState::Healthy && node.complete_to == vdl)
-    });
 }
 
 #[test]

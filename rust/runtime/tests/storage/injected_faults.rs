@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 
 use aurora_runtime::{Cluster, CommitCrash, Error, Fault, NodeState, OpenOptions};
-use common::{TempDir, accounts, balance, eventually, never, put, small, states};
+use common::{TempDir, accounts, balance, caught_up, eventually, never, put, small, states};
 
 fn in_memory() -> Cluster {
     Cluster::open(OpenOptions {
@@ -18,16 +18,6 @@ fn in_memory() -> Cluster {
 
 fn down(node: &str) -> Fault {
     Fault::NodeDown { node: node.into() }
-}
-
-fn caught_up(cluster: &Cluster) {
-    eventually("every copy has everything", || {
-        let status = cluster.status();
-        let is_whole = |node: &aurora_runtime::NodeStatus| {
-            node.state == NodeState::Healthy && node.complete_to == status.points.vdl
-        };
-        status.nodes.iter().all(is_whole)
-    });
 }
 
 #[test]

@@ -77,9 +77,7 @@ fn open_work_is_cut_off_with_an_error_to_retry() {
     let commits = ten(&cluster, &table, 0);
     let old = cluster.begin_at(commits[2].0, &never).unwrap();
     let new = cluster.begin_at(commits[8].0, &never).unwrap();
-    let mut writer = cluster
-        .run(&never, |engine| engine.begin(Mode::ReadWrite))
-        .unwrap();
+    let mut writer = begin(&cluster, Mode::ReadWrite);
     cluster
         .run(&never, |engine| {
             engine.upsert(&mut writer, &table, row(1, 77))
@@ -255,9 +253,7 @@ fn tables_of_an_abandoned_history_are_not_there() {
     put_bulk(&cluster, &again, 3).unwrap();
     assert!(has_bulk(&cluster, &again, 3) && !has_bulk(&cluster, &again, 1));
     let key = again.key(&[Value::Int(3)]).unwrap();
-    let txn = cluster
-        .run(&never, |engine| engine.begin(Mode::ReadOnly { at: None }))
-        .unwrap();
+    let txn = begin(&cluster, Mode::ReadOnly { at: None });
     let stale = cluster.run(&never, |engine| engine.get(&txn, &later, &key));
     assert!(
         stale.is_err(),
