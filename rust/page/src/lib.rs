@@ -42,7 +42,7 @@
 //! | `page`, `header`, `spare` | the page buffer, its header, and buffer reuse |
 //! | `leaf`, `inner`, `overflow`, `extent` | the kinds of page |
 //! | `sealed`, `zone` | sealed pages, column runs and zone maps |
-//! | `bytes_at`, `crc`, `varint`, `prefetch`, `wire`, `error` | low-level helpers and errors |
+//! | `bytes_at`, `crc`, `varint`, `splitmix`, `prefetch`, `wire`, `error` | low-level helpers and errors |
 //! | `injected_bug` | bugs that the simulator injects to test its checkers |
 
 mod bytes_at;

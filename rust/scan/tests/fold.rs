@@ -18,7 +18,6 @@ use aurora_scan::{
 };
 use proptest::prelude::*;
 
-const PAGE_BYTES: usize = 32 * 1024;
 const ID: PageId = PageId(9);
 const MEMORY: usize = 1 << 30;
 

@@ -5,7 +5,9 @@ use crate::common;
 use std::sync::Arc;
 
 use aurora_redo::BlobId;
-use aurora_store::{BlobLayout, BlobPart, BlobRun, Disk, MemDisk, NodeStore, OpenMode};
+use aurora_store::{
+    BlobLayout, BlobPart, BlobRun, Disk, MemDisk, NodeStore, OpenMode, atomic_file,
+};
 use bytes::Bytes;
 use common::*;
 
@@ -34,10 +36,7 @@ fn files(disk: &MemDisk) -> usize {
 
 fn blob_file(disk: &MemDisk) -> Vec<u8> {
     let path = node_dir().join(format!("blobs/blob-{:032x}", BLOB.0));
-    let file = disk.open(&path, OpenMode::Read).expect("open");
-    let mut bytes = vec![0; file.len().expect("len") as usize];
-    file.read_exact_at(&mut bytes, 0).expect("read");
-    bytes
+    atomic_file::read(disk, &path, u64::MAX).expect("open")
 }
 
 fn write(node: &NodeStore) -> Result<(), aurora_store::StoreError> {

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use aurora_page::{Lsn, PageId};
 use aurora_redo::{History, PgBatch};
 use aurora_store::{
-    Disk, Flush, MemDisk, NodeStore, OpenMode, StoreError, flush_together, layer_path,
+    Disk, Flush, MemDisk, NodeStore, StoreError, atomic_file, flush_together, layer_path,
 };
 use common::{ORIGIN, Rng, Writer, batch, config, new_node, node_dir, open_node, state};
 
@@ -45,10 +45,7 @@ fn alike() -> (Vec<MemDisk>, Vec<NodeStore>) {
 /// The first layer of a node, byte for byte.
 fn layer(disk: &MemDisk) -> Vec<u8> {
     let path = layer_path(&node_dir(), 1);
-    let file = disk.open(&path, OpenMode::Read).expect("a layer");
-    let mut bytes = vec![0; file.len().expect("its length") as usize];
-    file.read_exact_at(&mut bytes, 0).expect("read");
-    bytes
+    atomic_file::read(disk, &path, u64::MAX).expect("a layer")
 }
 
 fn pages(node: &NodeStore, upto: u64) -> Vec<Vec<u8>> {

@@ -417,7 +417,7 @@ fn the_format_is_the_golden_one() {
     golden("log-v1.bin", &bytes);
 }
 
-fn golden(name: &str, bytes: &[u8]) {
+pub(crate) fn golden(name: &str, bytes: &[u8]) {
     let path = Path::new(env!("CARGO_MANIFEST_DIR"))
         .join("tests/golden")
         .join(name);

@@ -11,6 +11,7 @@ use aurora_page::{Lsn, Page, PageId, VolumeId, canonical, seal};
 use aurora_redo::{BlobId, History, Op, PgId, Record, apply, apply_op};
 use aurora_store::{
     Damage, Disk, LayerKind, LogConfig, LogDevice, MemDisk, NodeStore, OpenMode, Roots, StoreError,
+    atomic_file,
 };
 use bytes::Bytes;
 use common::*;
@@ -684,28 +685,8 @@ fn the_formats_are_the_golden_ones() {
     let disk = MemDisk::new();
     let (node, _, _) = filled(&disk, 60, 2, 60);
     let golden = |name: &str, path: &Path| {
-        let file = disk.open(path, OpenMode::Read).expect("open");
-        let mut bytes = vec![0; file.len().expect("len") as usize];
-        file.read_exact_at(&mut bytes, 0).expect("read");
-        let golden = Path::new(env!("CARGO_MANIFEST_DIR"))
-            .join("tests/golden")
-            .join(name);
-        #[expect(
-            clippy::disallowed_methods,
-            reason = "blessing a golden file is asked for by the environment"
-        )]
-        if std::env::var_os("AURORA_BLESS").is_some() {
-            std::fs::write(&golden, &bytes).expect("golden file written");
-        }
-        #[expect(
-            clippy::disallowed_methods,
-            reason = "golden files are in the source tree"
-        )]
-        let expected = std::fs::read(&golden).expect("golden file");
-        assert!(
-            expected == bytes,
-            "{name} differs: a new format needs a new version"
-        );
+        let bytes = atomic_file::read(&disk, path, u64::MAX).expect("open");
+        crate::log::golden(name, &bytes);
     };
     golden("delta-v1.bin", &disk.files(&node_dir().join("layers"))[0]);
     golden("identity-v1.bin", &node_dir().join("identity"));
@@ -723,9 +704,7 @@ fn the_formats_are_the_golden_ones() {
         )
         .expect("put");
     let blob = images.files(&node_dir().join("blobs"))[0].clone();
-    let file = images.open(&blob, OpenMode::Read).expect("open");
-    let mut bytes = vec![0; file.len().expect("len") as usize];
-    file.read_exact_at(&mut bytes, 0).expect("read");
+    let bytes = atomic_file::read(&images, &blob, u64::MAX).expect("open");
     let copy = Path::new("blob");
     disk.create_dir_all(Path::new("")).expect("dir");
     let out = disk.open(copy, OpenMode::Create).expect("create");

@@ -4,10 +4,11 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use aurora_proto::{ClusterId, NodeId};
 use aurora_redo::BlobId;
-use aurora_store::{MemDisk, NodeConfig, NodeIdentity, NodeStore};
+use aurora_store::{MemDisk, NodeConfig, NodeStore};
 use bytes::Bytes;
+
+use crate::own_files_are_read_again::IDENTITY;
 
 const BLOB: BlobId = BlobId(3);
 
@@ -20,13 +21,8 @@ fn damaged(node: &NodeStore) -> Vec<BlobId> {
 #[test]
 fn a_scrub_sees_a_damaged_head_of_an_open_blob() {
     let disk = MemDisk::new();
-    let identity = NodeIdentity {
-        cluster: ClusterId(7),
-        node: NodeId(0),
-        incarnation: 1,
-    };
     let config = NodeConfig::new(4096, 64);
-    let node = NodeStore::create(Arc::new(disk.clone()), Path::new("node"), identity, config);
+    let node = NodeStore::create(Arc::new(disk.clone()), Path::new("node"), IDENTITY, config);
     let node = node.expect("a node");
     let pages = [Bytes::from_static(b"one"), Bytes::from_static(b"two")];
     node.put_blob(BLOB, 1, &pages).expect("stored");

@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use aurora_runtime::{Cluster, Error, NodePlacement, OpenOptions};
-use aurora_store::{Disk, MemDisk, OpenMode};
+use aurora_store::{Disk, MemDisk, OpenMode, atomic_file};
 
 use crate::common::{TempDir, accounts, balance, copy_dir, put};
 
@@ -40,9 +40,7 @@ type Files = Vec<(PathBuf, Vec<u8>)>;
 /// The files of the home directory on a disk that nobody writes to.
 fn home_files(disk: &MemDisk) -> Files {
     let content = |path: PathBuf| {
-        let file = disk.open(&path, OpenMode::Read).unwrap();
-        let mut bytes = vec![0; file.len().unwrap() as usize];
-        file.read_exact_at(&mut bytes, 0).unwrap();
+        let bytes = atomic_file::read(disk, &path, u64::MAX).unwrap();
         (path.strip_prefix("/db").unwrap().to_owned(), bytes)
     };
     let paths = disk.files(Path::new("/db"));

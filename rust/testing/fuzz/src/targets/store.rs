@@ -14,7 +14,7 @@ use aurora_proto::{ClusterId, CopyState, NodeId, NodeSet};
 use aurora_redo::{BlobId, History, Op, PgBatch, PgId, Record};
 use aurora_store::{
     Disk, LogConfig, LogDevice, LogEntry, MemDisk, NodeConfig, NodeIdentity, NodeStore, OpenMode,
-    Roots, Ticket,
+    Roots, Ticket, atomic_file,
 };
 use bytes::Bytes;
 
@@ -111,9 +111,7 @@ fn put(disk: &MemDisk, path: &Path, content: &[u8]) {
 
 fn files_of(disk: &MemDisk, below: &str) -> Vec<(PathBuf, Vec<u8>)> {
     let read = |path: PathBuf| {
-        let file = disk.open(&path, OpenMode::Read).expect("a file");
-        let mut bytes = vec![0; file.len().expect("a length") as usize];
-        file.read_exact_at(&mut bytes, 0).expect("its bytes");
+        let bytes = atomic_file::read(disk, &path, u64::MAX).expect("a file");
         (path, bytes)
     };
     disk.files(below.as_ref()).into_iter().map(read).collect()

@@ -241,7 +241,8 @@ async fn list_extents(client: &Client, session: &Rc<Session>) -> Result<(), Fail
 
 /// Builds a schema with the primary key `id int64`, followed by `columns`.
 pub fn schema(columns: &[(&str, DataType)]) -> Schema {
-    Schema::not_null(&[&[("id", DataType::Int64)], columns].concat(), 1).expect("a valid schema")
+    Schema::not_null(&[&[("id", DataType::Int64)][..], columns].concat(), 1)
+        .expect("a valid schema")
 }
 
 /// Creates a table unless it exists.
