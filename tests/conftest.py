@@ -181,3 +181,10 @@ def mount_small_disk() -> Iterator[Callable[[Path], Path]]:
 @pytest.fixture
 def small_disk(tmp_path: Path, mount_small_disk: Callable[[Path], Path]) -> Path:
     return mount_small_disk(tmp_path / "disk")
+
+
+@pytest.fixture
+def db() -> Iterator[au.Cluster]:
+    """An empty cluster in memory."""
+    with au.open(memory=True) as cluster:
+        yield cluster

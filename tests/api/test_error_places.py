@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 from typing import Any
 
 import pytest
@@ -22,12 +22,6 @@ class Account(au.Row, key="id"):
 class Named(au.Row, key="name", indexes=[au.index("by_note", "note")]):
     name: str
     note: str | None = None
-
-
-@pytest.fixture
-def db() -> Iterator[au.Cluster]:
-    with au.open(memory=True) as cluster:
-        yield cluster
 
 
 @pytest.fixture

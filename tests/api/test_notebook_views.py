@@ -3,18 +3,11 @@
 import xml.etree.ElementTree as ET
 
 import pyarrow as pa
-import pytest
 
 import aurora_engine as au
 from aurora_engine import col
 
 MARKUP = "<script>&"
-
-
-@pytest.fixture
-def db():
-    with au.open(memory=True) as db:
-        yield db
 
 
 def create(db, name, columns):

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import collections
 import uuid
-from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
@@ -34,12 +33,6 @@ class ItemModel(pydantic.BaseModel):
     count: int = 7
     note: str | None = "none given"
     tag: uuid.UUID = pydantic.Field(default_factory=uuid.uuid4)
-
-
-@pytest.fixture
-def db() -> Iterator[au.Cluster]:
-    with au.open(memory=True) as cluster:
-        yield cluster
 
 
 def stored(db: au.Cluster) -> list[tuple[int, int, str | None]]:

@@ -5,13 +5,9 @@ from __future__ import annotations
 import random
 
 import aurora_engine as au
+from tests.readings import Reading, content
 
 ROWS = {number: number * number for number in range(50)}
-
-
-class Reading(au.Row, key="id"):
-    id: int
-    value: int
 
 
 class Photo(au.Row, key="id"):
@@ -43,10 +39,6 @@ def back_up(url: str) -> None:
         fill(db)
         db.snapshot("kept")
         db.backup_now()
-
-
-def content(db: au.Cluster) -> dict[int, int]:
-    return {row.id: row.value for row in db.scan(db.table("readings", Reading))}
 
 
 def restored(url: str) -> dict[int, int]:

@@ -16,28 +16,12 @@ import pytest
 
 import aurora_engine as au
 from aurora_engine import exceptions as ex
+from tests.readings import Reading, content, put
 from tests.s3 import S3
 from tests.support import eventually
 
 DATA = Path(__file__).parents[1] / "data" / "backups"
 KEY = bytes(range(32))
-
-
-class Reading(au.Row, key="id"):
-    id: int
-    value: int
-
-
-def put(db: au.Cluster, table: au.Table[Reading], rows: dict[int, int]) -> au.Commit:
-    with db.transaction() as tx:
-        for key, value in rows.items():
-            tx.upsert(table, Reading(key, value))
-    assert tx.committed is not None
-    return tx.committed
-
-
-def content(db: au.Cluster) -> dict[int, int]:
-    return {row.id: row.value for row in db.scan(db.table("readings", Reading))}
 
 
 def test_everything_is_deleted_and_comes_back(tmp_path: Path) -> None:

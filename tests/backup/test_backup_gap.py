@@ -13,13 +13,9 @@ import pytest
 
 import aurora_engine as au
 from aurora_engine import exceptions as ex
+from tests.readings import Reading
 
 WINDOW = dt.timedelta(milliseconds=200)
-
-
-class Reading(au.Row, key="id"):
-    id: int
-    value: int
 
 
 def _write(db: au.Cluster, value: int) -> au.Commit:

@@ -15,14 +15,10 @@ import pytest
 
 import aurora_engine as au
 from aurora_engine import exceptions as ex
+from tests.readings import Reading, content
 from tests.support import PATIENCE_S, eventually
 
 KEY = bytes(range(32))
-
-
-class Reading(au.Row, key="id"):
-    id: int
-    value: int
 
 
 def put(db: au.Cluster, table: au.Table[Reading], rows: dict[int, int], token: str | None = None) -> au.Commit:
@@ -31,10 +27,6 @@ def put(db: au.Cluster, table: au.Table[Reading], rows: dict[int, int], token: s
             tx.upsert(table, Reading(key, value))
     assert tx.committed is not None
     return tx.committed
-
-
-def content(db: au.Cluster) -> dict[int, int]:
-    return {row.id: row.value for row in db.scan(db.table("readings", Reading))}
 
 
 def test_a_commit_is_found_by_its_token(tmp_path: Path) -> None:

@@ -15,7 +15,8 @@ from cryptography.hazmat.primitives.asymmetric import ec
 
 import aurora_engine as au
 from aurora_engine import exceptions as ex
-from tests.backup.readings import ROWS, back_up, content, fill, restored, verified
+from tests.backup.readings import ROWS, back_up, fill, restored, verified
+from tests.readings import content
 from tests.s3 import S3, Response
 
 PUNCTUATION = "a !\"$&'()+,-.:;<=>@\\^_`{|}"

@@ -13,7 +13,8 @@ import pytest
 
 import aurora_engine as au
 from aurora_engine import exceptions as ex
-from tests.backup.readings import ROWS, Photo, add_photos, back_up, content, restored
+from tests.backup.readings import ROWS, Photo, add_photos, back_up, restored
+from tests.readings import content
 from tests.s3 import S3, Request, Response, s3_error
 from tests.support import count
 

@@ -8,32 +8,13 @@ import signal
 import subprocess
 import sys
 import threading
-from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
 
 import aurora_engine as au
 from aurora_engine import exceptions as ex
-
-
-class Reading(au.Row, key="id"):
-    id: int
-    value: int
-
-
-@pytest.fixture
-def db() -> Iterator[au.Cluster]:
-    with au.open(memory=True) as cluster:
-        yield cluster
-
-
-def put(db: au.Cluster, table: au.Table[Reading], rows: dict[int, int]) -> au.Commit:
-    with db.transaction() as tx:
-        for key, value in rows.items():
-            tx.upsert(table, Reading(key, value))
-    assert tx.committed is not None
-    return tx.committed
+from tests.readings import Reading, put
 
 
 def content(db: au.Cluster, table: au.Table[Reading]) -> dict[int, int]:

@@ -9,14 +9,10 @@ import pytest
 
 import aurora_engine as au
 from aurora_engine import exceptions as ex
+from tests.readings import Reading
 from tests.support import PATIENCE_S
 
 STEPS = 60
-
-
-class Reading(au.Row, key="id"):
-    id: int
-    value: int
 
 
 Model = dict[int, int]

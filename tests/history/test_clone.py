@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import shutil
-from collections.abc import Iterator
 from importlib.metadata import entry_points
 from pathlib import Path
 
@@ -12,31 +11,9 @@ import pytest
 
 import aurora_engine as au
 from aurora_engine import exceptions as ex
+from tests.readings import Reading, content, put
 
 pytest_plugins = ["pytester"]
-
-
-class Reading(au.Row, key="id"):
-    id: int
-    value: int
-
-
-@pytest.fixture
-def db() -> Iterator[au.Cluster]:
-    with au.open(memory=True) as cluster:
-        yield cluster
-
-
-def put(db: au.Cluster, table: au.Table[Reading], rows: dict[int, int]) -> au.Commit:
-    with db.transaction() as tx:
-        for key, value in rows.items():
-            tx.upsert(table, Reading(key, value))
-    assert tx.committed is not None
-    return tx.committed
-
-
-def content(db: au.Cluster) -> dict[int, int]:
-    return {row.id: row.value for row in db.scan(db.table("readings", Reading))}
 
 
 def test_a_clone_goes_its_own_way(db: au.Cluster) -> None:

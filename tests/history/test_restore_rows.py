@@ -4,18 +4,13 @@ from __future__ import annotations
 
 import datetime as dt
 import time
-from collections.abc import Iterator
 
 import pyarrow as pa
 import pytest
 
 import aurora_engine as au
 from aurora_engine import exceptions as ex
-
-
-class Reading(au.Row, key="id"):
-    id: int
-    value: int
+from tests.readings import Reading
 
 
 class Measured(au.Row, key="id"):
@@ -37,12 +32,6 @@ class ByDocument(au.Row, key="key"):
 class ByNumber(au.Row, key="key"):
     key: float
     value: int
-
-
-@pytest.fixture
-def db() -> Iterator[au.Cluster]:
-    with au.open(memory=True) as cluster:
-        yield cluster
 
 
 def content(db: au.Cluster, name: str) -> list[tuple[object, ...]]:

@@ -3,23 +3,12 @@
 from __future__ import annotations
 
 import datetime as dt
-from collections.abc import Iterator
 
 import pytest
 
 import aurora_engine as au
 from aurora_engine import exceptions as ex
-
-
-class Reading(au.Row, key="id"):
-    id: int
-    value: int
-
-
-@pytest.fixture
-def db() -> Iterator[au.Cluster]:
-    with au.open(memory=True) as cluster:
-        yield cluster
+from tests.readings import Reading
 
 
 def put(db: au.Cluster, table: au.Table[Reading], value: int) -> au.Commit:

@@ -46,12 +46,6 @@ def lines(count: int = ROWS) -> pa.Table:
 
 
 @pytest.fixture
-def db() -> Iterator[au.Cluster]:
-    with au.open(memory=True) as cluster:
-        yield cluster
-
-
-@pytest.fixture
 def table(db: au.Cluster) -> au.Table[Line]:
     return db.create_table("lines", Line)
 

@@ -17,12 +17,6 @@ from aurora_engine.__main__ import main
 from aurora_engine._files import decoding
 
 
-@pytest.fixture
-def db():
-    with au.open(memory=True) as cluster:
-        yield cluster
-
-
 def rows(db, name="made"):
     return list(db.scan(db.table(name, rows="tuple")))
 

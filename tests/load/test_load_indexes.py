@@ -44,12 +44,6 @@ class Node(au.Row, key="id", constraints=[au.foreign_key("up", parent="nodes")])
     up: int | None
 
 
-@pytest.fixture
-def db() -> Iterator[au.Cluster]:
-    with au.open(memory=True) as cluster:
-        yield cluster
-
-
 OWNERS = 500
 
 

@@ -7,17 +7,10 @@ import polars as pl
 import pyarrow as pa
 import pytest
 
-import aurora_engine as au
 from aurora_engine import exceptions as ex
 
 NOON = dt.datetime(2024, 1, 1, 12)
 NANOS = pd.Timestamp("2024-01-01 00:00:00.123456789")
-
-
-@pytest.fixture
-def db():
-    with au.open(memory=True) as cluster:
-        yield cluster
 
 
 @pytest.fixture

@@ -22,12 +22,6 @@ EXTENSIONS = {
 }
 
 
-@pytest.fixture
-def db():
-    with au.open(memory=True) as cluster:
-        yield cluster
-
-
 def rows(db, name="made"):
     return list(db.scan(db.table(name, rows="tuple")))
 

@@ -13,12 +13,6 @@ import aurora_engine as au
 from aurora_engine import exceptions as ex
 
 
-@pytest.fixture
-def db():
-    with au.open(memory=True) as cluster:
-        yield cluster
-
-
 def rows(db, name):
     return list(db.scan(db.table(name, rows="dict")))
 

@@ -8,7 +8,6 @@ import importlib.util
 import io
 import sys
 import uuid
-from collections.abc import Iterator
 from decimal import Decimal
 from pathlib import Path
 from typing import Annotated, Any
@@ -48,12 +47,6 @@ def sales(*ids: int) -> list[Sale]:
         )
         for i in ids
     ]  # fmt: skip
-
-
-@pytest.fixture
-def db() -> Iterator[au.Cluster]:
-    with au.open(memory=True) as cluster:
-        yield cluster
 
 
 @pytest.fixture

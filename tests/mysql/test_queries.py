@@ -17,12 +17,6 @@ from tests.sql import case_files
 from tests.support import size
 
 
-@pytest.fixture
-def db():
-    with au.open(memory=True) as cluster:
-        yield cluster
-
-
 def mysql(db, text, *params):
     return db.sql(text, params, dialect="mysql")
 

@@ -18,15 +18,9 @@ from aurora_engine import exceptions as ex
 from aurora_engine.progress import LateBar
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator
+    pass
 
 ROWS = 200_000
-
-
-@pytest.fixture
-def db() -> Iterator[au.Cluster]:
-    with au.open(memory=True) as db:
-        yield db
 
 
 @pytest.fixture

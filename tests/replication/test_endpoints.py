@@ -6,7 +6,6 @@ import collections
 import datetime as dt
 import itertools
 import math
-from collections.abc import Iterator
 from pathlib import Path
 
 import numpy as np
@@ -14,18 +13,8 @@ import pytest
 
 import aurora_engine as au
 from aurora_engine import exceptions as ex
+from tests.readings import Reading
 from tests.support import PATIENCE_S
-
-
-class Reading(au.Row, key="id"):
-    id: int
-    value: int
-
-
-@pytest.fixture
-def db() -> Iterator[au.Cluster]:
-    with au.open(memory=True) as cluster:
-        yield cluster
 
 
 def names(endpoint: au.Endpoint, picks: int = 60) -> collections.Counter[str]:

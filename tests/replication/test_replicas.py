@@ -16,12 +16,8 @@ import pytest
 
 import aurora_engine as au
 from aurora_engine import exceptions as ex
+from tests.readings import Reading
 from tests.support import PATIENCE_S, eventually
-
-
-class Reading(au.Row, key="id"):
-    id: int
-    value: int
 
 
 @pytest.fixture

@@ -2,7 +2,6 @@
 
 import asyncio
 import uuid
-from collections.abc import Iterator
 from decimal import Decimal
 from pathlib import Path
 from typing import Annotated
@@ -37,12 +36,6 @@ class Account(
     balance: Annotated[Decimal, au.precision(18, 2)] | None = None
     token: uuid.UUID = au.default(uuid.uuid4)
     opened: au.Instant = au.default(au.now)
-
-
-@pytest.fixture
-def db() -> Iterator[au.Cluster]:
-    with au.open(memory=True) as cluster:
-        yield cluster
 
 
 def test_defaults_are_made_for_each_row() -> None:

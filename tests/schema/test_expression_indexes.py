@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
 from decimal import Decimal
 from pathlib import Path
 from typing import Annotated, Any
@@ -37,12 +36,6 @@ class Plain(au.Row, key="id"):
     id: int
     n: int
     text: str
-
-
-@pytest.fixture
-def db() -> Iterator[au.Cluster]:
-    with au.open(memory=True) as cluster:
-        yield cluster
 
 
 def test_rows_are_found_by_what_is_computed(db: au.Cluster) -> None:

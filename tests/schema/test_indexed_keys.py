@@ -13,12 +13,6 @@ from aurora_engine import col
 from aurora_engine import exceptions as ex
 
 
-@pytest.fixture
-def db():
-    with au.open(memory=True) as opened:
-        yield opened
-
-
 def table_of(db, columns):
     db.sql(f"CREATE TABLE t ({columns})")
     return db.table("t", rows="tuple")

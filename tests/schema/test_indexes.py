@@ -7,7 +7,6 @@ import signal
 import subprocess
 import sys
 import threading
-from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
@@ -35,12 +34,6 @@ class Plain(au.Row, key="id"):
     id: int
     group: int | None
     text: str = ""
-
-
-@pytest.fixture
-def db() -> Iterator[au.Cluster]:
-    with au.open(memory=True) as cluster:
-        yield cluster
 
 
 def fill(db: au.Cluster, table: au.Table[Plain], count: int, groups: int = 7) -> None:

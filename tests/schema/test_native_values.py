@@ -58,12 +58,6 @@ JOB = Job(1, ["a,b", 'c"\\', "", "NULL"], [1, None], timedelta(-400, 5, 7), Stat
 
 
 @pytest.fixture
-def db():
-    with au.open(memory=True) as opened:
-        yield opened
-
-
-@pytest.fixture
 def jobs(db):
     table = db.create_table("jobs", Job)
     db.insert_many(table, [JOB])

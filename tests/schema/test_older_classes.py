@@ -21,12 +21,6 @@ class UserModel(pydantic.BaseModel):
 
 
 @pytest.fixture
-def db():
-    with au.open(memory=True) as db:
-        yield db
-
-
-@pytest.fixture
 def users(db):
     """A handle from before the column was added."""
     users = db.create_table("users", User)

@@ -8,12 +8,8 @@ import urllib.request
 import pytest
 
 import aurora_engine as au
+from tests.readings import Reading
 from tests.support import PATIENCE_S
-
-
-class Reading(au.Row, key="id"):
-    id: int
-    value: int
 
 
 def test_metrics_have_auroras_names_and_units() -> None:

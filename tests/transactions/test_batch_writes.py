@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Iterator, Mapping
+from collections.abc import Mapping
 from decimal import Decimal
 from types import MappingProxyType
 from typing import Annotated, Any, NamedTuple
@@ -35,12 +35,6 @@ class Pair(NamedTuple):
     owner: str
     balance: Decimal
     note: str | None
-
-
-@pytest.fixture
-def db() -> Iterator[au.Cluster]:
-    with au.open(memory=True) as cluster:
-        yield cluster
 
 
 @pytest.fixture

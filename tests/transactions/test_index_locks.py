@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
@@ -28,12 +27,6 @@ class Job(
     priority: int
     state: str = "waiting"
     runs: int = 0
-
-
-@pytest.fixture
-def db() -> Iterator[au.Cluster]:
-    with au.open(memory=True) as cluster:
-        yield cluster
 
 
 @pytest.fixture

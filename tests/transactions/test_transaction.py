@@ -28,12 +28,6 @@ class Entry(au.Row, key=("book", au.desc("page"), "line")):
 
 
 @pytest.fixture
-def db() -> Iterator[au.Cluster]:
-    with au.open(memory=True) as cluster:
-        yield cluster
-
-
-@pytest.fixture
 def accounts(db: au.Cluster) -> au.Table[Account]:
     table = db.create_table("accounts", Account)
     with db.transaction() as tx:

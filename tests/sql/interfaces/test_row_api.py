@@ -25,12 +25,6 @@ class Item(au.Row, key="id"):
     price: str
 
 
-@pytest.fixture
-def db():
-    with au.open(memory=True) as db:
-        yield db
-
-
 def test_a_keyless_table_takes_equal_rows_in_every_form_and_hides_its_key(db):
     events = db.create_table("events", Event)
     with db.transaction() as tx:

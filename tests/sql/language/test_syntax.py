@@ -30,12 +30,6 @@ NESTINGS = {
 }
 
 
-@pytest.fixture
-def db():
-    with au.open(memory=True) as db:
-        yield db
-
-
 def outcome(db, statement):
     """The SQLSTATE of a statement, or "ok". It runs on a thread with a small stack."""
     found = []

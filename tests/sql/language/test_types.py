@@ -17,12 +17,6 @@ DOMAINS = [
 ]
 
 
-@pytest.fixture
-def db():
-    with au.open(memory=True) as opened:
-        yield opened
-
-
 def run(db: au.Cluster, statements: list[str]) -> None:
     for statement in statements:
         db.sql(statement)

@@ -29,12 +29,6 @@ SAMPLES = {
 }
 
 
-@pytest.fixture
-def db():
-    with au.open(memory=True) as db:
-        yield db
-
-
 def plan(session, query, *parameters):
     return "\n".join(line for (line,) in session.sql(f"EXPLAIN {query}", *parameters))
 

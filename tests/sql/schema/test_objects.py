@@ -12,12 +12,6 @@ from tests.sql.statements import run, state
 from tests.support import eventually
 
 
-@pytest.fixture
-def db():
-    with au.open(memory=True) as db:
-        yield db
-
-
 def create_all(source):
     run(
         source,

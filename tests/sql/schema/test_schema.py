@@ -22,12 +22,6 @@ PETS = """CREATE TABLE pets (
 )"""
 
 
-@pytest.fixture
-def db():
-    with au.open(memory=True) as db:
-        yield db
-
-
 def state(db, statement):
     with pytest.raises(au.AuroraError) as caught:
         db.sql(statement)
