@@ -6,9 +6,7 @@ use crate::common;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use aurora_engine::{
-    Alter, EngineError, IndexSpec, Mode, RangeSpec, RowView, Table, TableSpec, Txn,
-};
+use aurora_engine::{Alter, EngineError, IndexSpec, Mode, RangeSpec, Table, TableSpec, Txn};
 use aurora_page::{DataType, Geometry, Lsn, Schema, Value};
 use common::{Db, Random, check, column, key};
 use proptest::prelude::*;
@@ -144,20 +142,6 @@ impl Fixture {
             .push((lsn, self.name.clone(), self.names(), rows));
     }
 
-    fn resolve(&self, view: &RowView, at: Lsn) -> Vec<Value> {
-        let resolve = |value: Value| {
-            let Value::Overflow(reference) = value else {
-                return value;
-            };
-            let mut reader = aurora_engine::OverflowReader::new(reference, at);
-            let bytes = self
-                .db
-                .run(|engine| engine.resume_overflow_read(&mut reader));
-            Value::Text(String::from_utf8(bytes.unwrap()).unwrap())
-        };
-        view.values().unwrap().into_iter().map(resolve).collect()
-    }
-
     fn contents(&self, txn: &Txn, table: &Arc<Table>) -> Rows {
         let spec = RangeSpec::default();
         let mut cursor = self
@@ -170,7 +154,7 @@ impl Fixture {
                 assert_eq!(page.schema_version(), table.schema.version);
             }
             for view in block.rows().unwrap() {
-                let values = self.resolve(&view, txn.snapshot());
+                let values = self.db.text_values(&view, txn.snapshot());
                 let names = table
                     .schema
                     .columns()
@@ -463,9 +447,7 @@ fn indexes_follow_rows_of_earlier_definitions() {
     let index = |name: &str, column| IndexSpec::by(name, &[(column, false)], true);
     let mut spec = TableSpec::new(schema());
     spec.indexes = vec![index("by_text", 1)];
-    let (table, _) = db
-        .run(|engine| engine.create_table_with("t", &spec, false, db.now()))
-        .unwrap();
+    let table = db.create_table_with("t", &spec);
     let row = |id: i64| {
         vec![
             Value::Int(id),
@@ -567,8 +549,7 @@ fn indexes_follow_rows_of_earlier_definitions() {
 fn a_default_keeps_its_value_when_its_column_is_widened_first() {
     let db = Db::new(Geometry::new(1024, 64));
     let spec = TableSpec::new(schema());
-    db.run(|engine| engine.create_table_with("t", &spec, false, db.now()))
-        .unwrap();
+    db.create_table_with("t", &spec);
     let decimal = |precision, scale| DataType::Decimal { precision, scale };
     let alter = |change: Alter| db.run(|engine| engine.alter_table("t", &change, db.now()));
     alter(Alter::AddColumn {

@@ -61,13 +61,9 @@ impl Fixture {
             }],
             ..TableSpec::new(Schema::new(1, columns, key(&[0])).unwrap())
         };
-        let make = |name: &str, spec: &TableSpec| {
-            let made = db.run(|engine| engine.create_table_with(name, spec, false, db.now()));
-            made.unwrap().0
-        };
         let (parents, rows) = (
-            make("parents", &TableSpec::new(parents)),
-            make("rows", &rows),
+            db.create_table_with("parents", &TableSpec::new(parents)),
+            db.create_table_with("rows", &rows),
         );
         let fixture = Fixture { db, rows };
         for from in (0..=ROWS).step_by(100) {

@@ -59,12 +59,8 @@ impl Fixture {
     fn new(on_delete: ReferenceAction, evict_percent: u64) -> Fixture {
         let mut db = Db::new(Geometry::new(1024, 64));
         db.evict_percent = evict_percent;
-        let make = |name: &str, spec: &TableSpec| {
-            let made = db.run(|engine| engine.create_table_with(name, spec, false, db.now()));
-            made.unwrap().0
-        };
-        let parents = make("parents", &parent_spec());
-        let children = make("children", &child_spec(on_delete));
+        let parents = db.create_table_with("parents", &parent_spec());
+        let children = db.create_table_with("children", &child_spec(on_delete));
         db.volume.set_instant(false);
         Fixture {
             db,
@@ -317,9 +313,7 @@ fn a_row_may_refer_to_itself_and_takes_a_chain_with_it() {
         }],
         ..TableSpec::new(Schema::new(1, columns, key(&[0])).unwrap())
     };
-    let (table, _) = db
-        .run(|engine| engine.create_table_with("people", &spec, false, db.now()))
-        .unwrap();
+    let table = db.create_table_with("people", &spec);
     let mut txn = db.run(|engine| engine.begin(Mode::ReadWrite)).unwrap();
     for (id, boss) in [(1, 1), (2, 1), (3, 2), (4, 3), (5, 5)] {
         let row = vec![Value::Int(id), Value::Int(boss)];
@@ -457,9 +451,7 @@ fn a_column_of_few_bits_runs_out_of_numbers() {
             Schema::new(1, vec![column(1, "id", DataType::Int8, false)], key(&[0])).unwrap(),
         )
     };
-    let (table, _) = db
-        .run(|engine| engine.create_table_with("small", &spec, false, db.now()))
-        .unwrap();
+    let table = db.create_table_with("small", &spec);
     for expected in 1..=127 {
         let mut row = vec![Value::Null];
         db.run(|engine| engine.assign_auto_increment(&table, &mut row, db.now()))

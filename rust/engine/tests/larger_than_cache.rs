@@ -63,11 +63,10 @@ impl Fixture {
             ..TableSpec::new(Schema::new(1, columns, key(&[0])).unwrap())
         };
         let parents = TableSpec::new(Schema::new(1, vec![id], key(&[0])).unwrap());
-        let make = |name: &str, spec: &TableSpec| {
-            let made = db.run(|engine| engine.create_table_with(name, spec, false, db.now()));
-            made.unwrap().0
-        };
-        let (parents, rows) = (make("parents", &parents), make("rows", &spec));
+        let (parents, rows) = (
+            db.create_table_with("parents", &parents),
+            db.create_table_with("rows", &spec),
+        );
         let fixture = Fixture { db, parents, rows };
         fixture.write(|engine, txn| {
             let ids = 0..FAMILIES;

@@ -23,6 +23,10 @@ fn table(db: &Db, name: &str) -> Arc<Table> {
     db.create_table(name, people())
 }
 
+fn begin_load(db: &Db, table: &Arc<Table>) -> Load {
+    db.run(|engine| engine.begin_load(table, db.now())).unwrap()
+}
+
 /// Stores the parts that are ready, as the driver would.
 pub(crate) fn store(db: &Db, load: &mut Load) {
     while let Some(part) = load.take_part() {
@@ -74,9 +78,7 @@ fn loads_of_any_size_appear_at_once() {
             db.evict_percent = 5;
             let table = table(&db, "t");
             db.volume.set_instant(false);
-            let mut load = db
-                .run(|engine| engine.begin_load(&table, db.now()))
-                .unwrap();
+            let mut load = begin_load(&db, &table);
             push(&db, &mut load, 0..rows);
             db.run(|engine| engine.load_finish(&mut load, db.now()))
                 .unwrap();
@@ -124,9 +126,7 @@ fn loads_of_any_size_appear_at_once() {
 fn a_load_that_never_ended_is_swept_by_the_next_engine() {
     let db = Db::new(Geometry::new(1024, 64));
     let table = table(&db, "t");
-    let mut load = db
-        .run(|engine| engine.begin_load(&table, db.now()))
-        .unwrap();
+    let mut load = begin_load(&db, &table);
     push(&db, &mut load, 0..2000);
     // The sweep leaves a running load alone.
     while db.run(|engine| engine.sweep(db.now())).unwrap() {}
@@ -137,9 +137,7 @@ fn a_load_that_never_ended_is_swept_by_the_next_engine() {
     check::everything(&db);
     assert_eq!(count(&db, &table), 0);
     // An aborted load is swept without a restart too.
-    let mut load = db
-        .run(|engine| engine.begin_load(&table, db.now()))
-        .unwrap();
+    let mut load = begin_load(&db, &table);
     push(&db, &mut load, 0..500);
     db.engine.load_abort(&mut load);
     while db.run(|engine| engine.sweep(db.now())).unwrap() {}
@@ -150,9 +148,7 @@ fn a_load_that_never_ended_is_swept_by_the_next_engine() {
 fn loads_meet_writers_and_bad_rows() {
     let db = Db::new(Geometry::new(1024, 64));
     let table = table(&db, "t");
-    let mut load = db
-        .run(|engine| engine.begin_load(&table, db.now()))
-        .unwrap();
+    let mut load = begin_load(&db, &table);
     push(&db, &mut load, 0..100);
     let error = db
         .run(|engine| engine.load_push(&mut load, &row(99), db.now()))
@@ -189,9 +185,7 @@ fn loads_meet_writers_and_bad_rows() {
     assert_eq!(error, EngineError::TableNotEmpty { table: "t".into() });
     // A row that is inserted during the load makes the load fail.
     let other = self::table(&db, "u");
-    let mut load = db
-        .run(|engine| engine.begin_load(&other, db.now()))
-        .unwrap();
+    let mut load = begin_load(&db, &other);
     push(&db, &mut load, 0..100);
     let mut txn = db.run(|engine| engine.begin(Mode::ReadWrite)).unwrap();
     db.run(|engine| engine.insert(&mut txn, &other, row(7)))
@@ -209,9 +203,7 @@ fn loads_meet_writers_and_bad_rows() {
     while db.run(|engine| engine.sweep(db.now())).unwrap() {}
     // A load whose table was dropped writes no more pages.
     let third = self::table(&db, "v");
-    let mut load = db
-        .run(|engine| engine.begin_load(&third, db.now()))
-        .unwrap();
+    let mut load = begin_load(&db, &third);
     push(&db, &mut load, 0..10);
     db.run(|engine| engine.drop_table("v", db.now())).unwrap();
     db.run(|engine| engine.load_finish(&mut load, db.now()))
@@ -242,9 +234,7 @@ fn a_load_keeps_a_few_blobs_in_memory_at_the_most() {
     ] {
         let db = Db::new(geometry);
         let table = table(&db, "t");
-        let mut load = db
-            .run(|engine| engine.begin_load(&table, db.now()))
-            .unwrap();
+        let mut load = begin_load(&db, &table);
         let (mut built, mut gone) = (0, 0);
         for id in 0..30_000 {
             db.run(|engine| engine.load_push(&mut load, &row(id), db.now()))
@@ -272,9 +262,7 @@ fn the_blobs_of_a_large_load_are_large_and_come_in_parts() {
         let mut db = Db::new(geometry);
         db.evict_percent = 5;
         let table = table(&db, "t");
-        let mut load = db
-            .run(|engine| engine.begin_load(&table, db.now()))
-            .unwrap();
+        let mut load = begin_load(&db, &table);
         let (mut open, mut whole) = (BTreeMap::new(), Vec::new());
         let mut store = |load: &mut Load| {
             while let Some(part) = load.take_part() {

@@ -7,9 +7,9 @@ use crate::load::store;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use aurora_engine::{EngineError, Load, Mode, OverflowReader, RangeSpec, Table, Txn};
+use aurora_engine::{EngineError, Load, Mode, RangeSpec, RowView, Table, Txn};
 use aurora_page::{Geometry, Value};
-use common::{Db, Random, check, people};
+use common::{Db, Random, check, int_at, people};
 
 pub type Model = BTreeMap<i64, Vec<Value>>;
 
@@ -28,27 +28,8 @@ pub fn row(id: i64, version: i64) -> Vec<Value> {
 
 /// The rows that a transaction sees, with their long values.
 fn read(db: &Db, txn: &Txn, table: &Arc<Table>) -> Model {
-    let mut cursor = db
-        .run(|engine| engine.range(txn, table, RangeSpec::default()))
-        .unwrap();
-    let mut rows = Model::new();
-    while let Some(block) = db.run(|engine| cursor.next_block(engine)).unwrap() {
-        for row in block.rows().unwrap() {
-            let mut values = row.values().unwrap();
-            if let Value::Overflow(reference) = values[1] {
-                let mut reader = OverflowReader::new(reference, txn.snapshot());
-                let bytes = db
-                    .run(|engine| engine.resume_overflow_read(&mut reader))
-                    .unwrap();
-                values[1] = Value::Text(String::from_utf8(bytes).unwrap());
-            }
-            let Value::Int(id) = values[0] else {
-                panic!("a key is an int")
-            };
-            rows.insert(id, values);
-        }
-    }
-    rows
+    let entry = |row: &RowView| (int_at(row, 0), db.text_values(row, txn.snapshot()));
+    Model::from_iter(db.map_range(txn, table, RangeSpec::default(), entry))
 }
 
 pub fn now(db: &Db, table: &Arc<Table>) -> Model {

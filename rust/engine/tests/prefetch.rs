@@ -1,7 +1,5 @@
 //! Prefetching: which pages readers request, and that a cached scan requests none.
 
-use crate::common;
-
 use std::ops::Bound;
 use std::sync::Arc;
 
@@ -41,10 +39,7 @@ fn filled() -> (Db, Arc<Table>) {
         indexes: vec![IndexSpec::by("by_other", &[(1, false)], false)],
         ..TableSpec::new(Schema::new(1, columns, key(&[0])).unwrap())
     };
-    let make = |engine: &aurora_engine::Engine<common::MemVolume>| {
-        engine.create_table_with("rows", &spec, false, db.now())
-    };
-    let table = db.run(make).unwrap().0;
+    let table = db.create_table_with("rows", &spec);
     for chunk in 0..ROWS / 500 {
         let mut txn = db.run(|engine| engine.begin(Mode::ReadWrite)).unwrap();
         for id in chunk * 500..(chunk + 1) * 500 {

@@ -24,8 +24,7 @@ fn table(db: &Db, name: &str) -> Arc<Table> {
         indexes: vec![IndexSpec::by("n_fk", &[(1, false)], false)],
         ..TableSpec::new(Schema::new(1, columns, key(&[0])).unwrap())
     };
-    let made = db.run(|engine| engine.create_table_with(name, &spec, false, db.now()));
-    made.unwrap().0
+    db.create_table_with(name, &spec)
 }
 
 fn put(

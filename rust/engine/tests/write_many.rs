@@ -58,9 +58,7 @@ fn person(id: i64, count: i64) -> Vec<Value> {
 impl Fixture {
     fn new(spec: &TableSpec) -> Fixture {
         let db = Db::new(Geometry::new(1024, 64));
-        let (table, _) = db
-            .run(|engine| engine.create_table_with("people", spec, false, db.now()))
-            .unwrap();
+        let table = db.create_table_with("people", spec);
         Fixture { db, table }
     }
 

@@ -9,7 +9,8 @@ pub mod check;
 use std::sync::Arc;
 
 use aurora_engine::{
-    Attempt, Engine, EngineConfig, EngineError, Mode, RangeSpec, RowView, Stop, Table, Txn,
+    Attempt, Engine, EngineConfig, EngineError, Mode, RangeSpec, RowView, Stop, Table, TableSpec,
+    Txn,
 };
 use aurora_page::{
     Column, DataType, Geometry, KeyPart, Lsn, Page, PageId, Schema, Value, ValueRef, VolumeId,
@@ -396,6 +397,25 @@ impl Db {
     pub fn create_table(&self, name: &str, schema: Schema) -> Arc<Table> {
         let made = self.run(|engine| engine.create_table(name, schema.clone(), false, self.now()));
         made.unwrap().0
+    }
+
+    /// The same, with indexes and constraints.
+    pub fn create_table_with(&self, name: &str, spec: &TableSpec) -> Arc<Table> {
+        let made = self.run(|engine| engine.create_table_with(name, spec, false, self.now()));
+        made.unwrap().0
+    }
+
+    /// The values of a row whose overflow values are text.
+    pub fn text_values(&self, view: &RowView, at: Lsn) -> Vec<Value> {
+        let resolve = |value: Value| {
+            let Value::Overflow(reference) = value else {
+                return value;
+            };
+            let mut reader = aurora_engine::OverflowReader::new(reference, at);
+            let bytes = self.run(|engine| engine.resume_overflow_read(&mut reader));
+            Value::Text(String::from_utf8(bytes.unwrap()).unwrap())
+        };
+        view.values().unwrap().into_iter().map(resolve).collect()
     }
 
     /// Reads a range block by block, and converts each row before it fetches the next block.

@@ -20,8 +20,8 @@ use aurora_runtime::OsDisk;
 use aurora_store::MemDisk;
 use common::moody::moody;
 use common::{
-    TempDir, accounts, balance, bulky, eventually, has_bulk, never, node_dir, put, put_bulk, small,
-    states,
+    TempDir, accounts, balance, bulky, durable_table, eventually, has_bulk, never, node_dir, put,
+    put_bulk, small, states,
 };
 use gated::Gated;
 use objects::{FailureMode, Fault, Objects};
@@ -393,13 +393,7 @@ fn a_node_that_is_lost_meanwhile_is_rebuilt_when_everything_is_there() {
 const LATER: i64 = 5000;
 
 fn later_table(cluster: &Cluster) -> Arc<Table> {
-    let make =
-        |engine: &aurora_engine::Engine<_>| engine.create_table("later", common::schema(), true, 1);
-    let (table, commit) = cluster.run(&never, make).unwrap();
-    if let Some(commit) = commit {
-        cluster.wait_durable(commit.lsn, &never).unwrap();
-    }
-    table
+    durable_table(cluster, "later", &common::schema(), 1)
 }
 
 #[test]

@@ -9,7 +9,7 @@ use aurora_page::{Column, DataType, PageId, PageKind, Schema, Value};
 use aurora_proto::Volume;
 use aurora_runtime::{Cluster, OpenOptions};
 use aurora_store::MemDisk;
-use common::{TempDir, begin, eventually, never};
+use common::{TempDir, begin, durable_table, eventually, never};
 
 /// The number of null decimal columns. Each takes 16 bytes in a page but one bit in a record, so pages fill with little
 /// log.
@@ -31,16 +31,7 @@ fn wide_schema() -> Schema {
 }
 
 fn wide(cluster: &Cluster) -> Arc<Table> {
-    let now = cluster.now_us();
-    let (table, commit) = cluster
-        .run(&never, |engine| {
-            engine.create_table("wide", wide_schema(), true, now)
-        })
-        .unwrap();
-    commit
-        .into_iter()
-        .for_each(|commit| cluster.wait_durable(commit.lsn, &never).unwrap());
-    table
+    durable_table(cluster, "wide", &wide_schema(), cluster.now_us())
 }
 
 fn row(id: i64) -> Vec<Value> {

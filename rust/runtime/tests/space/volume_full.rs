@@ -11,7 +11,7 @@ use aurora_page::Value;
 use aurora_proto::Volume;
 use aurora_runtime::{Cluster, Error, OpenOptions};
 use aurora_store::MemDisk;
-use common::{bulky, has_bulk, never};
+use common::{bulky, durable_table, has_bulk, never};
 
 const SEGMENT: u64 = 1 << 20;
 const SEGMENTS: u64 = 16;
@@ -27,14 +27,7 @@ fn open(disk: &Arc<MemDisk>) -> Cluster {
 
 fn table(cluster: &Cluster, name: &str) -> Arc<Table> {
     let schema = bulky(cluster).schema.clone();
-    let now = cluster.now_us();
-    let (table, commit) = cluster
-        .run(&never, |e| e.create_table(name, schema.clone(), true, now))
-        .unwrap();
-    commit
-        .into_iter()
-        .for_each(|commit| cluster.wait_durable(commit.lsn, &never).unwrap());
-    table
+    durable_table(cluster, name, &schema, cluster.now_us())
 }
 
 /// Writes a row of `bytes` bytes.

@@ -5,9 +5,7 @@ use std::sync::Arc;
 
 use aurora_control::backup::branched;
 use aurora_page::{Lsn, VolumeId};
-use aurora_proto::{
-    Ack, CopyState, Manifest, Membership, NewCluster, NodeId, NodeInfo, Writer, WriterStart,
-};
+use aurora_proto::{Ack, Manifest, Membership, NewCluster, NodeId, NodeInfo, Writer, WriterStart};
 use aurora_redo::PgId;
 use aurora_store::{
     Disk, Fork, ForkTarget, NodeConfig, NodeIdentity, NodeStore, Roots, StoreError, fork_linked,
@@ -112,7 +110,7 @@ impl Volume {
             config: config_of(&manifest),
             blobs: site.blobs.clone(),
         };
-        let states = states(&manifest, &tails, seed.at);
+        let states = manifest.branch_states(NODE, seed.at, &tails);
         let fork = Fork {
             sources: vec![source],
             target: &target,
@@ -220,7 +218,7 @@ impl Volume {
         }
         let numbered = self.writer.last_assigned_lsn();
         self.store
-            .flush(&states(&self.manifest, &tails, numbered))?;
+            .flush(&self.manifest.branch_states(NODE, numbered, &tails))?;
         for (pg, scl) in (0..).map(PgId).zip(&tails) {
             let (node, epoch, scl) = (NODE, self.writer.epoch(), *scl);
             self.writer.on_ack(
@@ -287,18 +285,4 @@ pub(super) struct ClosedVolume {
     latest_pages: LatestPages,
     tails: Vec<Lsn>,
     vdl: Lsn,
-}
-
-fn states(manifest: &Manifest, tails: &[Lsn], vdl: Lsn) -> Vec<CopyState> {
-    let history = Arc::new(manifest.history.clone());
-    let state = |(pg, scl): (u32, &Lsn)| CopyState {
-        pg: PgId(pg),
-        node: NODE,
-        epoch: manifest.epoch,
-        installed: manifest.epoch,
-        history: Arc::clone(&history),
-        scl: *scl,
-        vdl_hint: vdl,
-    };
-    (0..).zip(tails).map(state).collect()
 }
