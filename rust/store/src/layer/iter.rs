@@ -24,36 +24,40 @@ pub(crate) trait Source {
     fn next(&mut self) -> Result<Option<Self::Item>, StoreError>;
 }
 
-/// Iterates over a delta layer's records, starting at a given page.
+/// A position among the blocks of a layer, which starts at a given page.
 #[derive(Debug)]
-pub(crate) struct LayerRecords {
+pub(crate) struct LayerCursor<B> {
     layer: Arc<Layer>,
     meta: Arc<Meta>,
     block: usize,
     from: PageId,
-    reader: Option<(u64, RecordReader)>,
+    /// What is left of the block that was read last.
+    unread: B,
     /// The offsets of corrupt blocks to skip. Their pages are fetched from another copy.
     skip: Arc<BTreeSet<u64>>,
 }
 
-impl LayerRecords {
+impl<B: Default> LayerCursor<B> {
     pub(crate) fn new(
         layer: Arc<Layer>,
         from: PageId,
         skip: Arc<BTreeSet<u64>>,
-    ) -> Result<LayerRecords, StoreError> {
+    ) -> Result<Self, StoreError> {
         let meta = layer.meta()?;
         let block = meta.blocks.partition_point(|b| b.last_page < from.0);
-        Ok(LayerRecords {
+        Ok(LayerCursor {
             layer,
             meta,
             block,
             from,
-            reader: None,
+            unread: B::default(),
             skip,
         })
     }
 }
+
+/// Iterates over a delta layer's records. The reader comes with the offset of its block.
+pub(crate) type LayerRecords = LayerCursor<Option<(u64, RecordReader)>>;
 
 /// A sorted source of records: a delta layer file, or the memory layer.
 #[derive(Debug)]
@@ -75,7 +79,7 @@ impl Source for Records {
             Records::Layer(source) => source,
         };
         loop {
-            if let Some((offset, reader)) = &mut source.reader {
+            if let Some((offset, reader)) = &mut source.unread {
                 while let Some(record) = reader.next() {
                     let record = record.map_err(|e| source.layer.unreadable(*offset, &e))?;
                     if record.page >= source.from {
@@ -87,9 +91,9 @@ impl Source for Records {
                 return Ok(None);
             };
             source.block += 1;
-            source.reader = None;
+            source.unread = None;
             if !source.skip.contains(&entry.offset) {
-                source.reader = Some((
+                source.unread = Some((
                     entry.offset,
                     RecordReader::new(source.layer.block(entry.offset, entry.len)?),
                 ));
@@ -99,34 +103,7 @@ impl Source for Records {
 }
 
 /// Iterates over the locations of an image layer's images, starting at a given page.
-#[derive(Debug)]
-pub(crate) struct Images {
-    layer: Arc<Layer>,
-    meta: Arc<Meta>,
-    block: usize,
-    from: PageId,
-    listing: std::vec::IntoIter<ImageEntry>,
-    skip: Arc<BTreeSet<u64>>,
-}
-
-impl Images {
-    pub(crate) fn new(
-        layer: Arc<Layer>,
-        from: PageId,
-        skip: Arc<BTreeSet<u64>>,
-    ) -> Result<Images, StoreError> {
-        let meta = layer.meta()?;
-        let block = meta.blocks.partition_point(|b| b.last_page < from.0);
-        Ok(Images {
-            layer,
-            meta,
-            block,
-            from,
-            listing: Vec::new().into_iter(),
-            skip,
-        })
-    }
-}
+pub(crate) type Images = LayerCursor<std::vec::IntoIter<ImageEntry>>;
 
 impl Source for Images {
     type Item = (Arc<Layer>, ImageEntry);
@@ -137,7 +114,7 @@ impl Source for Images {
 
     fn next(&mut self) -> Result<Option<Self::Item>, StoreError> {
         loop {
-            for entry in self.listing.by_ref() {
+            for entry in self.unread.by_ref() {
                 if entry.page >= self.from && !self.skip.contains(&entry.offset) {
                     return Ok(Some((self.layer.clone(), entry)));
                 }
@@ -147,7 +124,7 @@ impl Source for Images {
             };
             self.block += 1;
             if !self.skip.contains(&block.offset) {
-                self.listing = self.layer.listing(block)?.into_iter();
+                self.unread = self.layer.listing(block)?.into_iter();
             }
         }
     }
