@@ -16,8 +16,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use aurora_page::{SplitMix};
-use aurora_proto::{NodeInfo, Manifest, NodeSet, NodeId, QuorumSlot, Membership};
+use aurora_page::SplitMix;
+use aurora_proto::{Manifest, Membership, NodeId, NodeInfo, NodeSet, QuorumSlot};
 use aurora_redo::PgId;
 use thiserror::Error;
 

@@ -1,9 +1,9 @@
 //! Scheduling the moves of copies while nodes drain, fail and return.
 
 use aurora_control::displaced::displaced_groups;
-use aurora_control::{rebuildable_nodes, ProbeResult};
-use aurora_control::moves::{MOVING_MAX, Mover, Step, Availability};
-use aurora_proto::{NodeId, Manifest, NodeSet};
+use aurora_control::moves::{Availability, MOVING_MAX, Mover, Step};
+use aurora_control::{ProbeResult, rebuildable_nodes};
+use aurora_proto::{Manifest, NodeId, NodeSet};
 
 use crate::placement::{nodes, volume};
 use crate::testing::manifest_of;

@@ -8,8 +8,8 @@ use aurora_engine::{
     LockMode, LockRequest, LockWaitPolicy, RemoteLocks, Stop, Subscriber, Table, Txn, Update,
     WriteSet,
 };
-use aurora_page::{VolumeId, DataType, Lsn, Geometry, Value, Schema};
-use aurora_proto::{Refused, Volume, AssignedLsns};
+use aurora_page::{DataType, Geometry, Lsn, Schema, Value, VolumeId};
+use aurora_proto::{AssignedLsns, Refused, Volume};
 use aurora_redo::Mtr;
 use parking_lot::Mutex;
 

@@ -112,5 +112,5 @@ pub use types::{
     DATE_DAYS, DECIMAL_PRECISION_MAX, DataType, TIME_US_END, TIMESTAMP_US, decimal_max,
 };
 pub use value::{OverflowRef, Value, ValueRef};
-pub use varint::{put_sized, put_varint, read_varint};
+pub use varint::{put_length_prefixed, put_varint, read_varint};
 pub use zone::zone_prefix;

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use aurora_page::{Lsn, PageId};
 use aurora_redo::{History, PgBatch};
 use aurora_store::{
-    Disk, Flush, MemDisk, NodeStore, StoreError, atomic_file, flush_together, layer_path,
+    Flush, MemDisk, NodeStore, StoreError, atomic_file, flush_together, layer_path,
 };
 use common::{ORIGIN, Rng, Writer, batch, config, new_node, node_dir, open_node, state};
 

@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use aurora_page::{ObjectId, PageKind, put_sized, put_varint};
+use aurora_page::{ObjectId, PageKind, put_length_prefixed, put_varint};
 use aurora_proto::Volume;
 
 use crate::changes::format::{EntryHeader, encode_definition, put_schema_change, tag};
@@ -205,13 +205,13 @@ impl Edit<'_> {
             };
             if let Some(name) = name.filter(|name| is_replicated(name)) {
                 out.push(tag::NUMBERS);
-                put_sized(&mut out, name.as_bytes());
+                put_length_prefixed(&mut out, name.as_bytes());
                 put_varint(&mut out, *next as u64);
             }
         }
         for token in &effects.tokens {
             out.push(tag::TOKEN);
-            put_sized(&mut out, token.as_bytes());
+            put_length_prefixed(&mut out, token.as_bytes());
         }
         Ok(out)
     }
@@ -249,7 +249,7 @@ impl Edit<'_> {
         for ((_, rows), index) in effects.rows.iter().zip(indexes) {
             entry.push(tag::ROWS);
             put_varint(&mut entry, index);
-            put_sized(&mut entry, rows);
+            put_length_prefixed(&mut entry, rows);
         }
         entry.extend_from_slice(counters_and_tokens);
         let header = EntryHeader {

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use aurora_page::{
-    ObjectId, PageId, Schema, Value, decode_row, put_sized, put_varint, read_varint,
+    ObjectId, PageId, Schema, Value, decode_row, put_length_prefixed, put_varint, read_varint,
 };
 use thiserror::Error;
 
@@ -103,7 +103,7 @@ fn sides(has_before: bool, has_after: bool) -> u8 {
 pub(crate) fn put_row_change(out: &mut Vec<u8>, before: Option<&[u8]>, after: Option<&[u8]>) {
     out.push(sides(before.is_some(), after.is_some()));
     for row in before.into_iter().chain(after) {
-        put_sized(out, row);
+        put_length_prefixed(out, row);
     }
 }
 
@@ -123,9 +123,9 @@ pub(crate) fn encode_definition(table: &Table) -> Vec<u8> {
     }
     let mut out = Vec::new();
     put_varint(&mut out, table.id.0);
-    put_sized(&mut out, table.name.as_bytes());
-    put_sized(&mut out, &table.schema.encode());
-    put_sized(&mut out, &definition.encode());
+    put_length_prefixed(&mut out, table.name.as_bytes());
+    put_length_prefixed(&mut out, &table.schema.encode());
+    put_length_prefixed(&mut out, &definition.encode());
     out
 }
 

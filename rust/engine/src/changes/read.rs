@@ -1,6 +1,6 @@
 //! Reads the change log for a consumer. Requests and replies have a stable encoding, because they cross regions.
 
-use aurora_page::{put_sized, put_varint};
+use aurora_page::{put_length_prefixed, put_varint};
 use aurora_proto::Volume;
 
 use crate::changes::format::{EntryHeader, Input, Malformed};
@@ -202,7 +202,7 @@ impl LogReply {
         for chunk in &self.chunks {
             put_varint(&mut out, chunk.id as u64);
             put_varint(&mut out, chunk.number as u64);
-            put_sized(&mut out, &chunk.bytes);
+            put_length_prefixed(&mut out, &chunk.bytes);
         }
         out
     }

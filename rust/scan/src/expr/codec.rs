@@ -29,7 +29,7 @@
 
 use std::sync::Arc;
 
-use aurora_page::{DataType, TIME_US_END, put_sized, put_varint, read_varint};
+use aurora_page::{DataType, TIME_US_END, put_length_prefixed, put_varint, read_varint};
 use thiserror::Error;
 
 use super::function::Function;
@@ -97,7 +97,7 @@ impl Expr {
         match self {
             Expr::Column(ColumnName::Name(name)) => {
                 out.push(1);
-                put_sized(out, name.as_bytes());
+                put_length_prefixed(out, name.as_bytes());
             }
             Expr::Column(ColumnName::Id(id)) => put_tagged(out, 2, &id.to_le_bytes()),
             Expr::Literal(literal) => {
@@ -150,8 +150,8 @@ impl Expr {
                 out.extend_from_slice(&[19, call.result.code()]);
                 out.extend_from_slice(&call.result.param().to_le_bytes());
                 out.push(call.is_key.into());
-                put_sized(out, call.code.as_bytes());
-                put_sized(out, call.text.as_bytes());
+                put_length_prefixed(out, call.code.as_bytes());
+                put_length_prefixed(out, call.text.as_bytes());
                 put_all(out, arguments);
             }
             // Aggregates have no encoding, so write a tag that the decoder rejects.
@@ -191,11 +191,11 @@ impl Literal {
             }
             Literal::Text(v) => {
                 out.push(7);
-                put_sized(out, v.as_bytes());
+                put_length_prefixed(out, v.as_bytes());
             }
             Literal::Bytes(v) => {
                 out.push(8);
-                put_sized(out, v);
+                put_length_prefixed(out, v);
             }
             Literal::Uuid(v) => put_tagged(out, 9, v),
             Literal::Duration(v) => put_tagged(out, 10, &v.to_le_bytes()),

@@ -5,8 +5,8 @@
 use std::fmt;
 
 use aurora_datum::{Error, Result};
-use aurora_engine::{LockMode, LockWaitPolicy, Attempt};
-use aurora_session::{Transaction, Waiter, Database, Thread};
+use aurora_engine::{Attempt, LockMode, LockWaitPolicy};
+use aurora_session::{Database, Thread, Transaction, Waiter};
 use rustc_hash::FxHashMap;
 
 use super::claims::{Claim, Claimant};

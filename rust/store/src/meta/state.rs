@@ -18,7 +18,7 @@ use aurora_proto::{CopyState, NodeId};
 use aurora_redo::varint::{Reader, put_i64, put_u64};
 use aurora_redo::{History, Interval, PgId, RedoError};
 
-use crate::disk::{Disk, OpenMode};
+use crate::disk::Disk;
 use crate::error::StoreError;
 use crate::meta::file;
 use crate::types::CommitPoint;
@@ -209,7 +209,7 @@ fn within(inner: &History, outer: &History, upto: Lsn) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::MemDisk;
+    use crate::{MemDisk, OpenMode};
 
     #[test]
     fn round_trips_and_detects_corruption() {

@@ -13,7 +13,7 @@ use crate::leaf::layout_columns;
 use crate::page::is_page_bytes;
 use crate::shape::Shape;
 use crate::types::DataType;
-use crate::varint::{put_sized, put_varint, read_varint};
+use crate::varint::{put_length_prefixed, put_varint, read_varint};
 
 const MAGIC: [u8; 4] = *b"ARN1";
 const FORMAT: u16 = 1;

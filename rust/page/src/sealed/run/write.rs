@@ -3,7 +3,7 @@
 use std::ops::Range;
 
 use super::bits::{self, bits_for};
-use super::head::{RunHeader, StoredColumn, RunLeaf, CAPACITY_MAX, Coding};
+use super::head::{CAPACITY_MAX, Coding, RunHeader, RunLeaf, StoredColumn};
 use crate::bytes_at::{array_at, bit_at};
 use crate::cell::Cell;
 use crate::crc::{crc32c, crc32c_append};
@@ -12,7 +12,7 @@ use crate::leaf::LeafRef;
 use crate::page::Page;
 use crate::sealed::pack::{Ordinal, Prefixed, codes, fixed_zone, min_and_max, var_zone};
 use crate::sealed::{frame, seal};
-use crate::varint::put_sized;
+use crate::varint::put_length_prefixed;
 use crate::zone::ZONE_EMPTY;
 
 /// A run ends once it has this many rows, so that one column of numbers fits the CPU's L1 cache.

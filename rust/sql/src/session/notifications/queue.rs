@@ -9,9 +9,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use aurora_datum::{Error, Result, SqlState};
-use aurora_engine::{LockMode, TableSpec, Table, Attempt, LockWaitPolicy, RangeSpec};
-use aurora_page::{Schema, Value, DataType};
-use aurora_session::{Database, Transaction, LongValues};
+use aurora_engine::{Attempt, LockMode, LockWaitPolicy, RangeSpec, Table, TableSpec};
+use aurora_page::{DataType, Schema, Value};
+use aurora_session::{Database, LongValues, Transaction};
 
 use crate::client::Notification;
 use crate::error::OrSql;
