@@ -5,8 +5,9 @@ use std::sync::Arc;
 
 use aurora_engine::{IndexSpec, Mode, Prefetch, RangeSpec, Table, TableSpec};
 use aurora_page::{DataType, Geometry, Lsn, PageId, Schema, Value};
-use common::{Db, column, int_at, key};
 use parking_lot::Mutex;
+
+use crate::common::{Db, column, int_at, key};
 
 /// Records prefetch requests without fetching anything.
 #[derive(Default)]
