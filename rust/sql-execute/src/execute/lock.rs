@@ -101,7 +101,12 @@ pub(super) fn still_passes<'p>(
 
 /// Whether reading a plan may lock rows. A shared query may.
 pub(super) fn may_lock(plan: &Plan) -> bool {
-    plan.has_operator(&|part| matches!(part, Plan::Lock { .. } | Plan::Shared { .. }))
+    plan.has_operator(&|part| {
+        matches!(
+            part,
+            Plan::Lock { .. } | Plan::Shared { .. } | Plan::WithScan { .. }
+        )
+    })
 }
 
 /// It reads and locks each row only when it is asked for. Taking a lock may move the snapshot, so the transaction

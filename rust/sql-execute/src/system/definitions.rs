@@ -108,7 +108,7 @@ impl Directory {
     }
 
     /// An expression of a table's check or index, with the present names of enums.
-    pub(super) fn member_text(&self, table: u32, text: &str) -> String {
+    pub fn member_text(&self, table: u32, text: &str) -> String {
         let text = &self.with_extension_names(text);
         let text = &self.with_collation_names(text);
         if !marked_types(text).is_empty() {

@@ -101,7 +101,10 @@ fn is_harmless(value: &Expr) -> bool {
         && !value.has_operator(&|plan| {
             matches!(
                 plan,
-                Plan::Lock { .. } | Plan::Functions { .. } | Plan::Shared { .. }
+                Plan::Lock { .. }
+                    | Plan::Functions { .. }
+                    | Plan::Shared { .. }
+                    | Plan::WithScan { .. }
             )
         })
 }

@@ -108,9 +108,10 @@ impl Optimizer<'_> {
             }
             Plan::WorkTable { .. } | Plan::WithScan { .. } => streamed(LIST_LENGTH),
             Plan::With { query, input, .. } => {
+                let moved = take_independent(conditions, &SlotSet::new());
                 let query = self.below(&mut query.plan, Vec::new(), &Goal::ALL)?;
                 let goal = self.goal_below(goal, conditions).translated(|_| None);
-                let input = self.below(input, Vec::new(), &goal)?;
+                let input = self.below(input, moved, &goal)?;
                 Estimate::of(input.rows, query.total + input.total)
             }
             Plan::Shared { index, .. } => {

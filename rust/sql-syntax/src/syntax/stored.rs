@@ -231,14 +231,10 @@ pub fn with_column_ids(mut expr: &ast::Expr, id_of: &dyn Fn(&str) -> Option<u16>
         if let Some((count, _)) = cast_type(pieces, at) {
             return Some((count, joined(&pieces[at..at + count])));
         }
-        let count = if is_at(pieces, Some(at + 1), &["."]) {
-            3
-        } else {
-            1
-        };
-        let name = pieces.get(at + count - 1)?.name()?;
-        // The name of a function, a type or a collation may also be that of a column.
-        let is_other = is_at(pieces, at.checked_sub(1), &["collate"])
+        let mut path = path_at(pieces, at);
+        let (count, name) = ((2 * path.len()).checked_sub(1)?, path.pop()?);
+        // The name of a function, a type, a collation or a field may also be that of a column.
+        let is_other = is_at(pieces, at.checked_sub(1), &["collate", "."])
             || pieces.get(at + count).is_some_and(|next| {
                 matches!(next.token, Token::LParen | Token::SingleQuotedString(_))
             });

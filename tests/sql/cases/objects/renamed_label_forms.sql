@@ -45,3 +45,17 @@ INSERT INTO jobs (e) VALUES ('done');
 ! 23514
 UPDATE jobs SET is_new = false;
 ! 428C9
+ALTER TYPE step RENAME TO stage;
+= ALTER TYPE
+ALTER TYPE stage RENAME VALUE 'open' TO 'fresh';
+= ALTER TYPE
+CREATE TABLE flags (w wear, is_new bool GENERATED ALWAYS AS (w = 'new'::wear) STORED);
+= CREATE TABLE
+ALTER TYPE wear RENAME TO age;
+= ALTER TYPE
+ALTER TYPE age RENAME VALUE 'new' TO 'mint';
+= ALTER TYPE
+INSERT INTO flags VALUES ('mint') RETURNING *;
+: w age | is_new boolean
+| mint | t
+= INSERT 0 1

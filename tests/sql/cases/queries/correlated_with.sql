@@ -22,7 +22,7 @@ SELECT (WITH c AS (SELECT id FROM t WHERE id <= o.id) SELECT count(*) FROM c, c 
 | 243
 SELECT id, x.* FROM t o, LATERAL (
   WITH a AS (SELECT o.n + nextval('s') v FROM t), b AS (SELECT max(v) m FROM a)
-  SELECT v, (TABLE b) FROM a WHERE v NOT IN (TABLE b) AND EXISTS (SELECT FROM a z WHERE z.v = a.v + 1) ORDER BY v DESC) x;
+  SELECT v, (TABLE b) m FROM a WHERE v NOT IN (TABLE b) AND EXISTS (SELECT FROM a z WHERE z.v = a.v + 1) ORDER BY v DESC) x;
 : id integer | v bigint | m bigint
 | 1 | 18 | 19
 | 1 | 17 | 19
@@ -55,6 +55,12 @@ SELECT id, k FROM t o, LATERAL (WITH c AS (SELECT o.id k, random()) SELECT k FRO
 | 1 | 1
 | 2 | 2
 | 3 | 3
+SELECT x.* FROM t o, LATERAL (
+  WITH c AS (SELECT id FROM t WHERE id >= o.id FOR UPDATE) SELECT b.id FROM c JOIN t b USING (id) FOR UPDATE OF b) x WHERE x.id = o.id;
+: id integer
+| 1
+| 2
+| 3
 
 -- Only the rows that are read are computed.
 SELECT (WITH c AS (SELECT o.id + nextval('s') FROM t) SELECT (TABLE c LIMIT 1) - (TABLE c LIMIT 1)) FROM t o;

@@ -148,7 +148,11 @@ impl Alteration<'_> {
         let columns = self.table.table().schema.columns();
         let name_of = |id| Some(quoted(&columns.iter().find(|of| of.id == id)?.name));
         let text = with_column_names(&generation.text, &name_of);
-        Ok(self.ddl.directory()?.with_marked_types(&text))
+        let directory = self.ddl.directory()?;
+        Ok(match directory.table(self.table.name()) {
+            Some((table, _)) => directory.member_text(table.oid, &text),
+            None => directory.with_marked_types(&text),
+        })
     }
 
     /// Binds the expression of a generated column again, and rewrites the table if that has changed it.
