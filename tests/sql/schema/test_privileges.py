@@ -312,7 +312,9 @@ def test_the_database_owner_is_a_role_within_that_database_only(db):
     with db.sql_session(user="ann") as ann, db.sql_session(user="bob") as bob:
         assert (run(ann, asked), run(bob, asked)) == ([(True, True)], [(False, False)])
         run(ann, "TABLE shared", "CREATE TABLE s.own ()", "ALTER TABLE s.own OWNER TO pg_database_owner")
-        run(ann, "SET ROLE pg_database_owner", "TABLE s.own", "RESET ROLE")
+        run(ann, "CREATE TABLE s.given ()", "REASSIGN OWNED BY ann TO pg_database_owner")
+        run(ann, "SET ROLE pg_database_owner", "TABLE s.own", "TABLE s.given", "RESET ROLE")
+        assert state(ann, "DROP OWNED BY pg_database_owner") == "2BP01"
         assert state(bob, "TABLE shared") == state(bob, "SET ROLE pg_database_owner") == DENIED
         run(db, "ALTER DATABASE aurora OWNER TO bob")
         assert state(ann, "TABLE shared") == state(ann, "DROP SCHEMA s CASCADE") == DENIED

@@ -3,6 +3,7 @@
 use aurora_datum::{Result, SqlState};
 
 use super::dependents::Item;
+use crate::catalog::predefined::DATABASE_OWNER;
 use crate::catalog::{ADMIN, Guarded, PUBLIC, Rights, Serial, USER};
 use crate::error::fail;
 use crate::schema::Ddl;
@@ -27,10 +28,11 @@ impl Ddl<'_> {
     /// The OID of a role whose privileges the session must have.
     fn acting_for(&self, name: &RoleName) -> Result<u32> {
         let role = self.user(name)?;
-        match self
-            .objects()?
-            .has_privileges_of(self.authority()?.role, role.oid)
-        {
+        match self.objects()?.has_privileges_in(
+            self.authority()?.role,
+            role.oid,
+            &self.path().database,
+        ) {
             true => self.hold_role(&role),
             false => fail(
                 SqlState::INSUFFICIENT_PRIVILEGE,
@@ -48,12 +50,13 @@ impl Ddl<'_> {
             .iter()
             .map(|name| self.acting_for(name))
             .collect::<Result<Vec<_>>>()?;
-        match roles.contains(&ADMIN) {
-            true => fail(
+        let required = [(ADMIN, USER), (DATABASE_OWNER, "pg_database_owner")];
+        match required.iter().find(|(oid, _)| roles.contains(oid)) {
+            Some((_, name)) => fail(
                 SqlState::DEPENDENT_OBJECTS_STILL_EXIST,
-                format!("the objects of role \"{USER}\" are required by the database system"),
+                format!("the objects of role \"{name}\" are required by the database system"),
             ),
-            false => Ok(roles),
+            None => Ok(roles),
         }
     }
 
