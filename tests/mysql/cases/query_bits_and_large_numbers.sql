@@ -66,3 +66,33 @@ SELECT d = '9007199254740992' a, d + 0 > '9007199254740992' b, d IN ('9007199254
 SELECT x = '9007199254740993' a, x = '9007199254740992' b FROM (SELECT i x FROM n UNION SELECT MAX(i) FROM n) q;
 : a integer | b integer
 | 1 | 0
+-- An aggregate, a subquery and the operand of CASE or FIELD are no columns.
+SELECT MAX(i) = '9007199254740992' a, MIN(i) = 9007199254740992e0 b, MAX(i) IN ('9007199254740993', 1) c, SUM(i) = '9007199254740992' d, SUM(i) IN ('9007199254740992', 1) e, MAX(i) BETWEEN '1' AND 9007199254740992 f FROM n;
+: a integer | b integer | c integer | d integer | e integer | f integer
+| 1 | 1 | 1 | 0 | 1 | 1
+SELECT (SELECT i FROM n) = '9007199254740992' a, CASE i WHEN '9007199254740992' THEN 1 END b, CASE d WHEN '9007199254740992' THEN 1 END c, CASE i WHEN '9007199254740993' THEN 1 END d, FIELD(i, '9007199254740992') e FROM n;
+: a integer | b integer | c integer | d integer | e integer
+| 1 | 1 | 1 | 1 | 1
+SELECT x = '9007199254740992' a FROM (SELECT MAX(i) x FROM n) q;
+: a integer
+| 0
+-- A column rounds a constant to its type.
+SELECT i = '9007199254740992.6' a, i > '9007199254740992.6' b, i = '9007199254740993.4' c, i = (SELECT '9007199254740992') d, d IN (SELECT '9007199254740992') e, u = 18446744073709551615e0 f FROM n;
+: a integer | b integer | c integer | d integer | e integer | f integer
+| 1 | 0 | 0 | 0 | 0 | 1
+-- A search in an index is exact, even with a mixed list.
+CREATE TABLE k (i bigint PRIMARY KEY, u bigint unsigned);
+= 0
+INSERT INTO k VALUES (9007199254740992, 9007199254740992), (9007199254740993, 9007199254740993), (5, 5), (6, 6), (7, 7);
+= 5
+SELECT u FROM k FORCE INDEX (PRIMARY) WHERE i IN ('9007199254740993', 1);
+: u integer
+| 9007199254740993
+SELECT i FROM k WHERE u = 9007199254740992e0;
+: i integer
+| 9007199254740992
+-- In a UNION with text, a BIT gives its digits.
+SELECT a FROM b WHERE a = 65 UNION ALL SELECT 'x';
+: a binary
+| 0x3635
+| 0x78

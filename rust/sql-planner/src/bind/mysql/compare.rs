@@ -59,8 +59,8 @@ fn is_stored(value: &Expr) -> bool {
 
 /// Whether a computed number meets a text. Where several values are compared, both then become floats.
 ///
-/// MySQL does that for a column too, but not when it searches an index. A column stays exact here, so that a statement
-/// never changes the neighbours of a large key.
+/// MySQL does that for a column too, but not when it searches an index. So for `IN` and `BETWEEN`, a column stays
+/// exact here. The operand of `CASE` always counts as computed.
 fn meets_text(number: &Expr, other: &Expr) -> bool {
     Class::of(number).is_number()
         && !is_stored(number)
