@@ -12,6 +12,7 @@ import pymysql
 import pytest
 
 import aurora_engine as au
+from aurora_engine import exceptions as ex
 from tests.mysql.servers import ask, needs_mysql, refusal, running_mysql, serving
 from tests.support import PATIENCE_S, QUICK, eventually, size
 
@@ -415,6 +416,7 @@ def test_a_commit_that_stops_waiting_for_the_global_read_lock_is_rolled_back(con
 
 
 @pytest.mark.parametrize("writing", [0, 1], ids=["owner", "member"])
+@pytest.mark.full_tier
 def test_an_asyncio_commit_at_the_global_read_lock_times_out_or_is_canceled(tmp_path, writing):
     async def run(db, holder):
         async with (
@@ -427,7 +429,7 @@ def test_an_asyncio_commit_at_the_global_read_lock_times_out_or_is_canceled(tmp_
             ask(holder, "flush tables with read lock")
             abandoned, awaited = canceled.commit(), patient.commit()
             # The owner answers in order, so the other two commits are waiting by then.
-            with pytest.raises(au.LockTimeout):
+            with pytest.raises(ex.LockTimeout):
                 await asyncio.wait_for(hurried.commit(), PATIENCE_S)
             abandoned.cancel()
             await asyncio.sleep(0)
