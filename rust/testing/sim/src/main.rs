@@ -17,18 +17,18 @@ static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 const USAGE: &str =
     "usage: aurora-sim [--seeds A..B] [--kind NAME] [--planted NAME | --mutations] [options]
-  --seeds A..B     the worlds to run (default 0..100)
+  --seeds A..B     the runs to run (default 0..100)
   --kind NAME      pages, ring, bank, append, ...; all (the default) takes them in turn
   --planted NAME   with an injected bug
   --scale          what volumes of many groups on many nodes cost, as a table
-  --mutations      each mistake in turn, until it is caught, as a table
+  --mutations      each injected bug in turn, until it is caught, as a table
   --beyond         more is lost than the volume promises to bear
   --faults N       at most so many faults
   --end US         faults end after so many virtual microseconds
   --jobs N         threads (default: all cores)
-  --trace          one world, event by event
+  --trace          one run, event by event
   --keep-going     do not stop at the first failure
-  --verbose        a line for each world";
+  --verbose        a line for each run";
 
 #[derive(Default)]
 struct Arguments {
@@ -119,7 +119,7 @@ fn kind(name: &str) -> Result<Option<Scenario>, String> {
 fn bug(name: &str) -> Result<InjectedBug, String> {
     let found = InjectedBug::all().find(|bug| bug.name() == name);
     let known: Vec<String> = InjectedBug::all().map(InjectedBug::name).collect();
-    found.ok_or_else(|| format!("unknown mistake {name}; known: {}", known.join(" ")))
+    found.ok_or_else(|| format!("unknown injected bug {name}; known: {}", known.join(" ")))
 }
 
 /// The command that replays a run with its trace.
@@ -184,7 +184,7 @@ fn report_failure(config: &Config, report: Report) {
         .iter()
         .for_each(|line| println!("  {line}"));
     println!(
-        "after {tries} smaller worlds, with {} faults, at {} us:\n  {what}\n  {}",
+        "after {tries} smaller runs, with {} faults, at {} us:\n  {what}\n  {}",
         report.faults,
         report.now_us,
         command(&small)
@@ -254,7 +254,7 @@ fn run_seeds(arguments: &Arguments, jobs: usize) -> bool {
             };
             println!("{failed}{}", line(&config, &report));
         } else if done.is_multiple_of((all / 20).max(1)) {
-            eprintln!("{done} of {all} worlds, {} failed", failed.len());
+            eprintln!("{done} of {all} runs, {} failed", failed.len());
         }
         if report.failure.is_some() {
             failed.push((config, report));
@@ -265,14 +265,14 @@ fn run_seeds(arguments: &Arguments, jobs: usize) -> bool {
     let of_time = virtual_us as f64 / 1e6;
     let speed = of_time / seconds / jobs as f64;
     println!(
-        "{done} worlds, {of_time:.0} virtual seconds in {seconds:.1} s on {jobs} threads: {speed:.0} virtual seconds per second and thread; {stopped} stopped, {late} late, {} failed",
+        "{done} runs, {of_time:.0} virtual seconds in {seconds:.1} s on {jobs} threads: {speed:.0} virtual seconds per second and thread; {stopped} stopped, {late} late, {} failed",
         failed.len()
     );
     // Allow only about one run in 1,000 to miss its first deadline. Random message loss cannot explain more than that.
     let late_max = 1 + done / 1000;
     if late > late_max {
         println!(
-            "{late} worlds needed a second deadline, and at most {late_max} may; find what delays their retries"
+            "{late} runs needed a second deadline, and at most {late_max} may; find what delays their retries"
         );
     }
     let clean = failed.is_empty() && late <= late_max;

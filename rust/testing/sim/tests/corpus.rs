@@ -64,7 +64,7 @@ const CORPUS: &[Regression] = &[
     database(
         Workload::Load,
         71,
-        "whole groups are given to copies that lack blobs, more than the bound of other worlds",
+        "whole groups are given to copies that lack blobs, more than the bound of other runs",
     ),
     database(
         Workload::Load,

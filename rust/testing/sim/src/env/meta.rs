@@ -34,7 +34,7 @@ impl SimMeta {
             .borrow()
             .last()
             .cloned()
-            .expect("a world begins with a manifest")
+            .expect("a run begins with a manifest")
     }
 
     /// The epoch of the current manifest.

@@ -48,7 +48,7 @@ impl WorkDone {
             .map(|(kind, count)| format!("{count} times {kind}"))
             .collect();
         format!(
-            "the world does not come to an end: {} events, {} pages given from node to node; mostly {}",
+            "the run does not come to an end: {} events, {} pages given from node to node; mostly {}",
             self.events,
             self.pages,
             most.join(", ")
@@ -128,7 +128,7 @@ mod tests {
             failure = effort.spend(&Event::RetryRead(1));
         }
         assert_eq!(effort.events, EVENTS_MAX + 1);
-        let expected = "the world does not come to an end: 3000001 events, 0 pages given from node to node; \
+        let expected = "the run does not come to an end: 3000001 events, 0 pages given from node to node; \
                         mostly 3000000 times a late read, 1 times a fault";
         assert_eq!(failure.as_deref(), Some(expected));
     }
@@ -172,7 +172,7 @@ mod tests {
         for _ in 0..fits {
             assert_eq!(effort.spend(&transfer), None);
         }
-        let expected = "the world does not come to an end: 126 events, 252000 pages given from node to node; \
+        let expected = "the run does not come to an end: 126 events, 252000 pages given from node to node; \
                         mostly 126 times an answer with pages";
         assert_eq!(effort.spend(&transfer).as_deref(), Some(expected));
     }

@@ -126,7 +126,7 @@ impl Simulation {
                 sim.finish()
             }
             Ok(Err(what)) | Err(what) => Report {
-                failure: Some(format!("the world cannot begin: {what}")),
+                failure: Some(format!("the run cannot begin: {what}")),
                 ..Report::blank(seed)
             },
         }
@@ -510,7 +510,7 @@ fn first_manifest(config: &Config) -> Manifest {
         manifest = manifest.with_tails();
     }
     let placed = Placement::of_volume(&manifest, NodeSet::EMPTY);
-    let mut placement = placed.expect("a world has three zones");
+    let mut placement = placed.expect("a run has three zones");
     let members = |pg| placement.place(PgId(pg));
     let placed: Result<_, _> = (0..config.segments as u32).map(members).collect();
     manifest.pgs = placed.expect("each zone has two nodes at the least");
