@@ -284,7 +284,8 @@ impl ObjectReader for Objects<'_> {
     }
 }
 
-/// Reads the newest manifest. Returns it with any delta applied, and the full manifest on which it is based.
+/// Reads the backup's newest manifest, which is stored either in full or as a delta against an earlier full manifest.
+/// Returns `(current, base)`: the manifest with any delta applied, and the full manifest without it.
 pub(crate) fn newest(
     store: &dyn BackupStore,
     options: &BackupOptions,

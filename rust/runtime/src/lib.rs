@@ -33,6 +33,12 @@
 //! | excluded | a node that does not count towards quorums after a long outage of its zone |
 //! | spare | a storage server that may be erased to become a node |
 //! | column run | consecutive leaves that a bulk load or a repack stored column by column |
+//! | owner | the process that holds the directory lock or the writer's lease, and serves the other processes |
+//! | member | a process's handle on a shared cluster, with its own engine; the owner's process has one too |
+//! | sequencer | the owner's engine, which holds the lock table and assigns the LSNs of all members' commits |
+//! | feed | the sequencer's stream of MTRs and timeline switches, which keeps the members' buffer pools current |
+//! | service | the callback with which the owner runs members' requests, such as DDL and bulk loads |
+//! | courier | a member that sends its loads or commits to the storage nodes on the owner's behalf |
 //!
 //! # Layers
 //!

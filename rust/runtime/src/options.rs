@@ -16,7 +16,7 @@ use crate::meta::wal_layout::WalMode;
 use crate::util::deadline::stretched;
 use crate::util::text::plural;
 
-/// The longest backtrack window, as in Aurora [UG].
+/// The longest backtrack window: 72 hours, the limit in the Amazon Aurora User Guide.
 pub const WINDOW_MAX: Duration = Duration::from_secs(72 * 3600);
 
 /// The maximum number of replicas in a cluster.
@@ -40,7 +40,7 @@ const MEMORY_DIVISOR: u64 = 4;
 const REPLICA_CACHE_BYTES_MAX: u64 = 256 << 20;
 /// A segment of fewer pages has no room for its own extent map and some data.
 pub const SEGMENT_PAGES_MIN: u64 = 32;
-/// The size of a volume's segment unless the caller sets it: 10 GiB, as in Aurora [P17].
+/// The default segment size: 10 GiB, following the Aurora paper (Verbitski et al., SIGMOD 2017).
 pub const SEGMENT_BYTES_DEFAULT: u64 = 10 << 30;
 /// The default time after which an unresponsive instance is considered dead.
 pub const DETECTION_DEFAULT: Duration = Duration::from_secs(1);
@@ -78,7 +78,8 @@ pub struct OpenOptions {
     pub takeover: bool,
     /// Set where several processes share the cluster; see [`crate::Member`].
     pub shared: Option<SharedOptions>,
-    /// Whether only the owner may read a new cluster (modes 0700 and 0600). Otherwise the umask decides.
+    /// Whether a new cluster's files are accessible only to the operating system user who creates them (modes 0700 and
+    /// 0600). Otherwise the umask decides.
     pub private: bool,
     /// Open a cluster that has lost too many copies, even though the newest commits may be missing.
     pub salvage: bool,
@@ -92,8 +93,8 @@ pub struct OpenOptions {
     pub region: Option<String>,
     /// Budget of the buffer pool, in bytes.
     pub cache_bytes: u64,
-    /// Whether `cache_bytes` is a share of the machine's memory. Only the first writer or the sequencer then gets all
-    /// of it.
+    /// Whether `cache_bytes` was computed from the available memory instead of set by the caller. If so, replicas and
+    /// the members of a shared cluster get smaller buffer pools than the engine that commits.
     pub cache_fits_machine: bool,
     /// The size limit of the local disk cache, which holds pages that repeatedly miss the buffer pool.
     pub disk_cache_bytes: u64,
@@ -118,7 +119,8 @@ pub struct OpenOptions {
     pub background_bytes_per_s: u64,
     /// The rate limit for filling copies that are lost, lagging or moving to another node.
     pub repair_bytes_per_s: u64,
-    /// The minimum number of replicas. Missing ones are added until the cluster is closed.
+    /// The minimum number of replicas. If the cluster has fewer, the open adds temporary ones, which last until the
+    /// close.
     pub replicas: usize,
     /// An instance that is unresponsive for this long is considered dead.
     pub detection: Duration,
@@ -162,7 +164,8 @@ pub struct RemoteOptions {
     /// The `HOST:PORT` at which other instances reach this process while it is the writer. The default is a free port
     /// on the local address that is used to connect to etcd.
     pub listen: Option<String>,
-    /// The instance whose lease need not be waited for, because it is known to be dead.
+    /// The instance id of a writer that is presumed dead. If that writer holds the lease, this process takes the lease
+    /// without waiting for it to expire.
     pub replaces: Option<u64>,
 }
 
@@ -310,8 +313,9 @@ impl OpenOptions {
         }
     }
 
-    /// The buffer pool size of a member. The member in the owner's process gets more, because it shares most pages with
-    /// the sequencer.
+    /// Returns the buffer pool size of a member of a shared cluster. The owner's process runs both a member and the
+    /// engine that commits. Their pools share most pages in memory, so that member can have a larger pool at little
+    /// cost.
     pub(crate) fn member_cache_bytes(&self, is_owner: bool) -> u64 {
         let small = self.replica_cache_bytes();
         match is_owner {

@@ -1,4 +1,6 @@
-"""An inner page of a B+tree: separators and children. A separator is the smallest key of the child to its right.
+"""An inner page of a B+tree: separators and children.
+
+A separator is a lower bound for the keys of the child to its right. It need not be a key that the child holds.
 
 ::
 

@@ -277,7 +277,8 @@ impl Edit<'_> {
         if !self.logs_rows_of(table) {
             return Ok(());
         }
-        // A missing spool means that the log was just switched on. The retry writes the attachment.
+        // If the change log was enabled or reconfigured after the caller prepared this commit, the table's rows have
+        // not been spooled for the current settings. `WaitCommit` makes the caller retry, and spool them first.
         let spool = spool.filter(|spool| spool.is_for(&self.effects.policy));
         let spool = spool.ok_or(Stop::WaitCommit)?;
         self.effects.spooled.push(Spooled {

@@ -76,11 +76,11 @@ impl LockClaims {
 }
 
 impl<V: Volume> Engine<V> {
-    /// Joins an owner's feed as `admission` specifies. A returning follower has applied the timeline `old` up to
-    /// `applied`. `switch` makes the volume report the start of the feed. Returns whether the follower has lost its
-    /// cache.
+    /// Starts to follow an owner's feed, as `admission` specifies. A reconnecting follower has applied the timeline
+    /// `old` up to `applied`. The `switch` callback must set the volume's timeline and LSNs to `admission.start`.
+    /// Returns whether the follower had to discard its cache.
     ///
-    /// Unless it is resumed, its open transactions can still read, but their writes fail with a retryable error.
+    /// Unless `admission.is_resumed`, open transactions can still read, but their writes fail with a retryable error.
     pub fn join_feed(
         &self,
         admission: &Admission,

@@ -1,4 +1,5 @@
-//! The follower's side: applies the feed, and prepares its transactions for the sequencer.
+//! The follower's side of write forwarding. A follower is a member process's engine. It applies the feed (the stream of
+//! changes from the sequencer), and prepares its own transactions for the sequencer, the engine that commits them.
 
 use std::sync::Arc;
 
@@ -16,7 +17,8 @@ use crate::txn::changed_keys::key_hash;
 use crate::txn::conflicts::Verdict;
 use crate::txn::{Commit, Txn};
 
-/// The oldest read points of a follower. The sequencer holds them on its behalf.
+/// The oldest snapshot LSNs that a follower's readers and writing transactions still use. The sequencer retains page
+/// versions and conflict history back to these LSNs.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub struct OldestReadPoints {
     pub(crate) reader: Lsn,
@@ -66,7 +68,8 @@ impl<V: Volume> Engine<V> {
         Ok(self.apply_with(&redo, update.pages))
     }
 
-    /// Switches to another branch. `switch` makes the volume report the branch point as numbered and durable.
+    /// Moves this follower to a new timeline, for example after a backtrack. The `switch` callback must set the
+    /// volume's last assigned LSN and its durable LSN to `update.at`, after which the new timeline continues.
     pub fn follow_branch(&self, update: BranchUpdate, switch: impl FnOnce()) {
         let history = Arc::new(update.history);
         self.rebranch(&history, update.common, update.kept, update.at, switch);
@@ -164,7 +167,9 @@ impl<V: Volume> Engine<V> {
     /// Closes a transaction that the sequencer has committed. `is_released` says whether the sequencer has released its
     /// locks. It is false if a later sequencer reported the outcome.
     pub fn close_forwarded(&self, txn: &mut Txn, commit: Commit, is_released: bool) -> Commit {
-        // A large commit may have overtaken a cancelled lock request, so it still sends an explicit release.
+        // Skip the message that releases the locks if the sequencer has already released them. Always send it after a
+        // large commit, which can bypass the request queue: an earlier, cancelled lock request may then reach the
+        // sequencer after the commit, and acquire a lock that nothing else would release.
         if let Some(remote) = self
             .remote_locks()
             .filter(|_| is_released && !self.is_large(txn))

@@ -1,4 +1,8 @@
-//! Transactions that run in one process and commit in another.
+//! Write forwarding: transactions that run in one process and commit in another.
+//!
+//! The *sequencer* is the engine that commits for all processes. It runs in the cluster's *owner* process. A *follower*
+//! is the engine on which a *member* process runs its transactions. The *feed* is the stream of MTRs and timeline
+//! switches from the sequencer to the followers.
 //!
 //! ```text
 //!   follower                                   sequencer

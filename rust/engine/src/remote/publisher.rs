@@ -66,8 +66,8 @@ impl<F: Clone> Publisher<F> {
         }
     }
 
-    /// Starts the grace period of an owner that has just recovered the volume [19]. Its predecessor's members have read
-    /// points that it does not know yet, so garbage collection waits. The feed is kept for them too.
+    /// Starts the grace period in which the previous owner's members may reconnect [19]. Meanwhile garbage collection
+    /// is held back, because their read points are still unknown, and updates are buffered for replay to them.
     pub fn begin_grace<V: Volume>(&mut self, engine: &Engine<V>) {
         skip_if_bug!(ReadPointsNotAwaited, self.grace = Some(engine.guest(0, "")));
         self.now.durable = self.now.at;

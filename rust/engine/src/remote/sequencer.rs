@@ -108,8 +108,9 @@ impl Guest {
         })
     }
 
-    /// Takes locks for a follower that has applied the feed up to `applied`. Returns false if one is not free, or if
-    /// the follower may lack a commit of an earlier holder. It must then send a request, whose reply follows the feed.
+    /// Acquires locks without a message, for a follower in this process that has applied the feed up to `applied`.
+    /// Returns false if a lock is unavailable, or if the follower may not have applied its previous holder's commit.
+    /// The follower must then send an ordinary request, whose reply arrives after that commit in the feed.
     pub fn take_directly(&self, request: &DirectRequest, applied: Lsn) -> bool {
         let (txn, specs) = (request.txn, &request.specs);
         let mut txns = self.txns.lock();
@@ -381,8 +382,8 @@ impl<V: Volume> Engine<V> {
         now_us: i64,
         token: Option<&str>,
     ) -> Attempt<Commit> {
-        // Proceed if the follower's transaction already holds the commit gate's lock. A session that wants to close the
-        // gate may be queued behind it, which makes this second request fail.
+        // The commit gate is a lock that a session can take to block all commits. Ignore a failure to pass it if the
+        // follower's transaction already holds it: this second request fails whenever such a session is queued.
         if let Err(closed) = received.txn.pass_commit_gate(LockWaitPolicy::NoWait)
             && !self
                 .locks

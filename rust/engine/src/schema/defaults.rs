@@ -1,8 +1,8 @@
 //! Column defaults, which are stored with the table.
 //!
-//! The engine accepts only complete rows. It stores the defaults for the callers that build rows, as part of the
-//! definition, so that they are versioned with it. As in PostgreSQL, an added column's initial value is its default
-//! until another one is set.
+//! The engine never fills in a default on insert: callers must supply a value for every column. It only stores the
+//! defaults for them, in the table's definition, so that each schema version has its own. As in PostgreSQL, the value
+//! that `ADD COLUMN` gives to existing rows is also the column's default until another one is set.
 
 use aurora_page::{DataType, EvolveError, Value, decode_value, encode_value, widen, widens};
 
@@ -25,8 +25,8 @@ impl Table {
 }
 
 impl Definition {
-    /// Sets a column's default, or removes it if `value` is null. `value_type` is the value's type, in case the column
-    /// has been widened since.
+    /// Sets a column's default, or removes it if `value` is null. `value_type` is the column type for which the caller
+    /// built `value`. If the column now has a wider type, the value is converted to it.
     pub(crate) fn set_default(
         &mut self,
         table: &Table,
@@ -68,7 +68,7 @@ impl Definition {
         self.declare(table, name, |declaration| declaration.default = None)
     }
 
-    /// Forgets the defaults and declarations of columns that the table does not have any more.
+    /// Removes the default values and the SQL declarations (such as default expressions) of dropped columns.
     pub(crate) fn forget_dropped_columns(&mut self, table: &Table) {
         let columns = table.schema.columns();
         let is_kept = |id: u16| columns.iter().any(|column| column.id == id);

@@ -44,7 +44,7 @@ impl Cluster {
         self.parts().instances.add_replica(spec, true)
     }
 
-    /// Removes a replica permanently. Its open views can still read.
+    /// Removes a replica permanently. Read-only snapshots (views) that are already open on it remain usable.
     ///
     /// # Errors
     /// [`Error::UnknownInstance`]; [`Error::Unavailable`] for the writer.

@@ -1,4 +1,5 @@
-//! The messages between an owner and its members.
+//! The messages between the process that has a shared cluster's storage open (the *owner*) and the processes that use
+//! the cluster through it (the *members*). The *feed* is the owner's stream of changes to the members.
 
 use aurora_engine::{
     Admission, Commit, CommitRequest, HeldLocks, LockReply, LockRequest, OldestReadPoints,
@@ -94,8 +95,8 @@ pub(super) enum ToMember {
     /// Announces the durable LSN. Also serves as the owner's heartbeat.
     Durable {
         lsn: Lsn,
-        /// The feed position that the member reaches with this message. The member compares it with
-        /// `Presence::position` to see whether it is up to date.
+        /// The feed position: a counter that the owner increments before it acknowledges commits, and also publishes in
+        /// shared memory. While the published value equals this one, the member has every acknowledged commit.
         position: u64,
         /// The sequence number of the newest [`ToOwner::Sync`] that this message answers.
         ticket: u64,
@@ -112,7 +113,8 @@ pub(super) enum ToMember {
     },
     /// The member's failover rank: the number of distinct (role, tier) pairs that take over before it.
     Rank(u32),
-    /// Tells the member in the owner's process to transfer ownership to the member with this session id.
+    /// Starts a planned failover to the member with this session id. The owner's process also runs a member, which
+    /// receives this message and shuts the owner down.
     StepDown(u64),
     /// Asks a replica to run a fragment (share) of another member's query, and to answer with [`Call::Shared`].
     Share {
@@ -133,6 +135,7 @@ pub(super) enum Call {
         pages: Vec<PageId>,
         at: Lsn,
     },
+    /// Reserves a range of `count` auto-increment values for a table, none below `least`.
     Numbers {
         table: ObjectId,
         least: i64,
@@ -142,27 +145,30 @@ pub(super) enum Call {
     Map,
     /// Proposes leaves for repacking into column runs, because a query at this LSN had to read all of their columns.
     Repack(Vec<UsedPages>, Lsn),
-    /// Registers the member as a courier, which forwards the writes of the load or session with this id to the storage
-    /// nodes. The connection then carries only those writes.
+    /// Offers to send writes to the storage nodes on the owner's behalf. A member that does so is called a courier. The
+    /// id selects the writes: those of one bulk load, or the commits of one member's session. From then on, the owner
+    /// uses this connection only to pass those writes to the member.
     Carry(u64),
     /// Returns the names of the replicas among which a query can be split.
     Replicas,
-    /// Has a replica run a share of a query, and returns the result, if any.
+    /// Asks the owner to relay a fragment of a query to the named replica. Returns the replica's result, if any.
     Share {
         replica: String,
         request: Bytes,
     },
-    /// Delivers a replica's result for a share.
+    /// Delivers a replica's result for the query fragment with this ticket. `None` if the replica could not run it.
     Shared {
         ticket: u64,
         result: Option<Bytes>,
     },
-    /// A request to the `Service`. Further messages for it may follow.
+    /// An encoded operation that must run in the owner's process, such as DDL or a bulk load. The owner passes the
+    /// bytes to the [`crate::Service`] callback that it was opened with. The member may then send further input, such
+    /// as rows to load.
     Service(Bytes),
     /// A part of a query, for the storage nodes in the owner's process.
     Scan(ScanCall),
     ReclaimAutoValues(UnusedAutoValues),
-    /// The next auto-increment value of a table, as the owner's process knows it.
+    /// Returns a table's next auto-increment value, as the owner's process knows it, without reserving it.
     PeekNumber(ObjectId),
 }
 

@@ -59,8 +59,8 @@ impl Timeline {
         let late = || begun.elapsed() > DRAIN_MAX;
         self.drain(&late, interrupt)?;
         let branching = self.pause_lsn_assignment()?;
-        // Few commits remain after the drain. The interrupt must not be polled under the manifest lock: see
-        // `util::interrupt`.
+        // Wait for the few commits that started during the drain. Do not poll `interrupt` here: it may run a signal
+        // handler that uses the cluster, which would deadlock on the manifest lock.
         let ends = || self.storage.is_closed() || late();
         match self.volume.wait(self.volume.last_assigned_lsn(), &ends) {
             Ok(()) => Ok(branching),
@@ -136,20 +136,23 @@ impl Branching<'_> {
             .collect()
     }
 
-    /// Commits the switch. `next` is derived from [`Branching::manifest`], with a new epoch and a timeline that
-    /// continues after `at`. For a forward backtrack, `known` lists the nodes that hold all of that timeline up to
-    /// `at`.
+    /// Writes the manifest `next` and switches the volume to its timeline. The caller derives `next` from
+    /// [`Branching::manifest`], with a new epoch and a timeline that continues after `at`. When returning to a timeline
+    /// that an earlier backtrack abandoned, `complete_nodes` lists the nodes that hold all its records up to `at`.
     ///
     /// # Errors
-    /// If the manifest write fails, nothing has changed. If it cannot be rolled back, or too few copies follow, the
-    /// volume fails and the next open decides the outcome.
+    /// If the manifest write fails and is rolled back, nothing has changed. If its outcome is unknown, or too few
+    /// copies install the new timeline, the volume stops. The next open then recovers the timeline that the manifest
+    /// names.
     pub(crate) fn finish(mut self, next: Manifest, at: Lsn, known: &[NodeId]) -> Result<(), Error> {
         self.commit_switch(next, at, known, false)
     }
 
-    /// Like [`Branching::finish`], but branches at the current VDL and cuts off the commits in flight. Each copy's new
-    /// state then follows from its WAL alone, so later acknowledgements survive even if the state cannot be persisted.
-    /// Failovers are blocked until the guard is dropped, so the caller can record its event first.
+    /// Switches timelines as after a writer crash: `at` is the current VDL, and the commits in flight above it are
+    /// discarded. Recovery can derive each copy's new state from its WAL, so later commits stay durable even if writing
+    /// that state fails.
+    ///
+    /// Unlike [`Branching::finish`], this keeps the guard, so the caller can log its event before a failover can start.
     ///
     /// # Errors
     /// As [`Branching::finish`].
@@ -379,9 +382,12 @@ enum Completeness {
 
 /// Installs the epoch and timeline on every copy, and creates the new writer.
 ///
-/// The writer needs each group's last record, to which the next record will link. That LSN comes from the old writer
-/// (`ends`), or else from the back link of the first truncated record. The highest SCL is only an upper bound: one
-/// copy's SCL may be beyond the last record, and only that copy could acknowledge a record that linked there.
+/// Each record stores the LSN of the previous record in its protection group (its back link), so the new writer needs
+/// each group's last surviving record. `last_records` holds those that the old writer knows. Others are taken from the
+/// back link of the first discarded record.
+///
+/// The highest SCL among the copies is only a fallback. If the last record is 90 and one copy's SCL is 100, a back link
+/// to 100 would leave the other copies waiting for a record that does not exist.
 fn install(
     manifest: &Manifest,
     history: &Arc<History>,
@@ -417,8 +423,9 @@ fn install(
                 };
                 copy.raise_vdl_hint(at);
                 if let Some(tail) = tails.get_mut(index) {
-                    // A copy's SCL may be where the timelines diverge, which can be in the gap after an LSN interval.
-                    // Round it down to a real LSN.
+                    // A timeline consists of LSN intervals with unused gaps between them, and the switch can leave an
+                    // SCL in a gap. Round it down to the end of the preceding interval, so that no back link points
+                    // into a gap.
                     *tail = (*tail).max(history.floor(copy.scl()));
                 }
             }

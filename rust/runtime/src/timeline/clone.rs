@@ -41,7 +41,7 @@ pub(crate) struct Seed {
     pub(crate) at: Lsn,
     /// For each group, its last record in the clone, or a higher LSN with no record in between.
     pub(crate) tails: Vec<Lsn>,
-    /// Alternative sets of nodes, each of which holds everything up to `at`.
+    /// The alternative sets of parent nodes to clone from. The nodes of each set together hold all records up to `at`.
     pub(crate) sources: Vec<CoveringSet>,
 }
 

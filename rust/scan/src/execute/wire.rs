@@ -19,8 +19,8 @@ use crate::execute::spill::decode_row;
 use crate::expr::{Aggregate, AggregateFunction, BoundExpr, Expr};
 use crate::plan::{Output, Plan};
 
-/// The minimum number of incoming groups for which the integer key index is sized before a merge. With fewer, that
-/// costs more than it saves.
+/// Before merging a partial `GROUP BY` result with at least this many groups, the receiver preallocates its lookup
+/// table for integer group keys. For fewer groups, preallocating costs more than it saves.
 const DENSE_GROUPS_MIN: usize = 64 << 10;
 
 #[derive(Serialize, Deserialize)]

@@ -14,19 +14,21 @@ use crate::layer::{DeltaWriter, ImageWriter, Layer};
 use crate::meta::state::State;
 use crate::types::Roots;
 
-/// The maximum number of one page's records that a merge holds in memory, since a hot page can have millions. Each such
-/// batch is checked for garbage independently, as the records of different layers are.
+/// The maximum number of one page's redo records that compaction holds in memory, since a hot page can have millions.
+/// Compaction looks for obsolete records within each batch separately, just as it does within each layer file.
 const GROUP_RECORDS_MAX: usize = 512;
 
 /// The state of background work between calls.
 #[derive(Debug, Default)]
 pub(crate) struct Background {
     pub(crate) job: Job,
-    /// Whether the layers have been searched for image candidates since the node was opened.
+    /// Whether the layer files have been scanned for pages whose redo records are worth materializing as a page image.
+    /// This scan runs once after the node is opened.
     pub(crate) searched: bool,
     /// The last layer that `collect` examined. The next call resumes after it.
     pub(crate) collected: u64,
-    /// The inputs and progress of the recent passes that found no garbage.
+    /// How far garbage collection has searched without finding anything to reclaim, and the node's state at the time.
+    /// While that state is unchanged, the search is not repeated.
     pub(crate) clean: Option<GcProgress>,
     /// For each layer, the offsets of corrupt blocks whose data has been fetched from another copy. An entry is removed
     /// once the layer has been rewritten without those blocks.

@@ -94,8 +94,8 @@ pub(super) enum Failure {
 }
 
 impl Member {
-    /// Runs a request in the owner's `Service`. With `is_repeatable`, the request is retried on the next owner if the
-    /// current one stops.
+    /// Runs a request in the owner's process, through its request handler ([`crate::Service`]). With `is_repeatable`,
+    /// the request is retried on the next owner if the current one stops.
     ///
     /// # Errors
     /// Any error from the service; [`Error::CallUnknown`] if the outcome is unknown; otherwise as for [`Member::sync`].

@@ -43,9 +43,9 @@ pub(super) struct Progress {
 /// A commit that the waiting thread will complete itself. If it is dropped instead, the owner's threads complete it.
 struct HeldCommit {
     route: Arc<Route>,
-    /// Set until the sequencer has run the commit.
+    /// The request, until the owner's engine has run the commit.
     request: Option<CommitRequest>,
-    /// Set from then until the commit is durable.
+    /// The reply to a commit that has run. It is withheld until the commit is durable.
     reply: Option<Batch>,
 }
 

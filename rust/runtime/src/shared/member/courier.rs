@@ -17,7 +17,8 @@ use crate::util::random::random_u64;
 /// The pause before a member registers again as the courier of its commits.
 const OFFER_AGAIN: Duration = Duration::from_millis(500);
 
-/// Sends the blobs of one load until it is dropped.
+/// A guard for the thread that sends one bulk load's data files (blobs) to the storage nodes. Dropping it stops the
+/// thread.
 pub struct Courier {
     /// Identifies this courier to the owner. Pass it as [`LoadOptions::courier`](crate::LoadOptions::courier).
     pub ticket: u64,

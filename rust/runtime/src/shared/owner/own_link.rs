@@ -24,8 +24,8 @@ use crate::shared::socket::{Outbox, frame_of, without_notice};
 use crate::util::clock::wall_us;
 use crate::util::interrupt::Interrupt;
 
-/// [`OwnLink::try_commit`] leaves out a commit of this many rows, or as many KiB. It would hold up an event loop, and a
-/// cache miss would waste its work.
+/// [`OwnLink::try_commit`] declines a commit of at least this many rows or KiB. Running it inline would stall an event
+/// loop, and a cache miss would waste the work done.
 const IMMEDIATE_SIZE_MAX: usize = 64;
 
 /// Applies the messages in the member's in-memory queue.
@@ -71,8 +71,8 @@ impl OwnLink {
 
     /// Whether a request may skip the socket now.
     ///
-    /// A large commit may skip it even if earlier requests are pending, because sending its rows would block the link.
-    /// It already holds all its locks, so it depends on no request that it overtakes.
+    /// A large commit may skip the socket even if earlier requests are pending there, because sending its rows would
+    /// block the link. Running it before them is safe, because it already holds all its locks.
     pub fn is_direct(&self, is_large_commit: bool) -> bool {
         self.peer.upgrade().is_some_and(|peer| {
             let is_idle = peer.served.load(Ordering::Acquire) == self.sent.load(Ordering::Acquire);
@@ -136,7 +136,7 @@ impl OwnLink {
     /// Gives a small commit its LSN and releases its locks, if that needs no wait. Returns its reply, for
     /// [`OwnLink::answer`] or [`OwnLink::answer_later`]. [`OwnLink::is_direct`] must have returned true.
     ///
-    /// The request stays in place if it must still be served: the attempt then had no effect.
+    /// If the commit cannot run at once, this has no effect and leaves `request` set.
     pub fn try_commit(&self, request: &mut Option<CommitRequest>) -> Option<Batch> {
         let Some(CommitRequest::Commit {
             id,
@@ -226,7 +226,7 @@ impl OwnLink {
         Ok(())
     }
 
-    /// As [`OwnLink::answer`], on the reply thread. It does not block.
+    /// Passes a commit's reply to the reply thread, which delivers it once the commit is durable. Does not block.
     pub fn answer_later(&self, batch: Batch) {
         let start = || {
             let (server, peer) = (self.server.clone(), self.peer.clone());
@@ -241,7 +241,7 @@ impl OwnLink {
         if let Some(replier) = self.replier.get_or_init(start) {
             replier.send(batch);
         } else if let Some(peer) = self.peer.upgrade() {
-            // The member asks for the outcome on its next link.
+            // The reply thread could not start, so disconnect. The member reconnects and asks for the commit's outcome.
             peer.outbox.close();
         }
     }

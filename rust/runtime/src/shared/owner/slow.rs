@@ -68,8 +68,8 @@ impl<'scope, 'env> SlowCommits<'scope, 'env> {
         }
     }
 
-    /// Whether a commit goes straight to the slow queue. A schema change does while the queue is busy: if it overtook a
-    /// slow commit, the member would have to resend that commit.
+    /// Whether a commit goes straight to the slow queue. Large commits do. So do schema changes while the queue is
+    /// busy, because running one first would force the member to revalidate and resend the queued commits.
     pub fn takes(&self, set: &WriteSet) -> bool {
         set.reaches(SLOW_SIZE) || set.has_drafts() && !self.open.lock().is_empty()
     }

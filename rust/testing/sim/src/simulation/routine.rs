@@ -1,4 +1,4 @@
-//! The fault-free activity of a run: writes, compaction and node rebuilds.
+//! The simulated cluster's normal work between injected faults: writes, compaction and node rebuilds.
 
 use aurora_control::{OpenDecision, Policy, ProbeResult, opening};
 use aurora_coordinator::Send;
@@ -42,8 +42,8 @@ impl Simulation {
             .collect()
     }
 
-    /// The reason why the volume cannot be opened for writing now, if any. Outside the fault model, this is a valid way
-    /// to stop.
+    /// Returns why too few copies remain to open the volume for writing, or `None` if it can be opened. This is an
+    /// acceptable end for a run that injects more failures than the quorums are designed to tolerate.
     pub(crate) fn refusal(&self) -> Option<String> {
         let manifest = self.meta.latest();
         let of = manifest.members().len();
@@ -108,8 +108,8 @@ impl Simulation {
         Some(replace)
     }
 
-    /// Randomly chooses whether the next manifest write or its reply is lost. Nothing is lost in runs that check
-    /// failover times.
+    /// Randomly chooses whether the next manifest write succeeds normally, is repeated, or loses its request or reply.
+    /// Runs that check failover times get no such faults.
     pub(crate) fn draw_write_outcome(&mut self) -> WriteOutcome {
         let fates = [
             WriteOutcome::Repeated,
@@ -262,8 +262,8 @@ impl Simulation {
         if !self.machines[machine].up || self.machines[machine].boot != boot {
             return;
         }
-        // Use the newest instance as the nominal sender. Gossip involves no instance, but a blob transfer that it
-        // triggers needs an address for its reply.
+        // Every simulated node message names a database instance as its sender, so use the newest one. Gossip itself
+        // runs only between storage nodes, but it can trigger a blob transfer, which needs a reply address.
         let from = self.caller(self.newest_instance());
         let manifest = self.meta.latest();
         for id in self.machines[machine].ids {
