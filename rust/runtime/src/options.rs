@@ -13,7 +13,7 @@ use crate::error::Error;
 use crate::meta::layout::NodePlacement;
 use crate::meta::placement::COPIES_PER_GROUP;
 use crate::meta::wal_layout::WalMode;
-use crate::util::deadline::stretched;
+use crate::util::deadline::scaled_timeout;
 use crate::util::text::plural;
 
 /// The longest backtrack window: 72 hours, the limit in the Amazon Aurora User Guide.
@@ -286,7 +286,7 @@ impl OpenOptions {
             replicas: 0,
             detection: DETECTION_DEFAULT,
             rebuild_after: REBUILD_AFTER_DEFAULT,
-            silent_after: stretched(HUNG_AFTER_DEFAULT),
+            silent_after: scaled_timeout(HUNG_AFTER_DEFAULT),
             replace_after: REPLACE_AFTER_DEFAULT,
             repair_across_zones: false,
             narrow_after: EXCLUDE_ZONE_AFTER_DEFAULT,

@@ -222,8 +222,8 @@ impl Backend {
         Ok(())
     }
 
-    pub fn forget_lock(&self, wait: &LockWait) {
-        either!(self, it => it.forget_lock(wait));
+    pub fn abandon_lock_wait(&self, wait: &LockWait) {
+        either!(self, it => it.abandon_lock_wait(wait));
     }
 
     pub fn ordered_scan(

@@ -213,7 +213,7 @@ impl<V: Volume> Engine<V> {
         };
         let forget = |_: &mut _, lsn: Lsn, (): &()| self.invalidate_reserved_ranges(id, lsn);
         Ok(self
-            .mutate_pinning(MtrConcurrency::Concurrent, now_us, set, forget)?
+            .mutate_system_with(MtrConcurrency::Concurrent, now_us, set, forget)?
             .1)
     }
 
@@ -282,7 +282,7 @@ impl<V: Volume> Engine<V> {
             Ok(())
         };
         Ok(self
-            .mutate_pinning(MtrConcurrency::Concurrent, now_us, store, |_, _, _| {})?
+            .mutate_system_with(MtrConcurrency::Concurrent, now_us, store, |_, _, _| {})?
             .1)
     }
 
@@ -363,7 +363,7 @@ impl<V: Volume> Engine<V> {
         };
         let note = |_: &mut _, lsn: Lsn, ends: &(i64, i64)| noted(range(lsn, *ends));
         let (ends, commit) =
-            self.mutate_pinning(MtrConcurrency::Concurrent, now_us, reserve, note)?;
+            self.mutate_system_with(MtrConcurrency::Concurrent, now_us, reserve, note)?;
         Ok(range(commit.map_or(Lsn::NONE, |commit| commit.lsn), ends))
     }
 }

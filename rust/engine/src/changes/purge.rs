@@ -55,7 +55,7 @@ impl<V: Volume> Engine<V> {
                 .try_for_each(|(id, chunk)| edit.delete_row(table, &key_of(table, id, chunk)?))
         };
         Ok(self
-            .mutate_pinning(MtrConcurrency::Concurrent, now_us, delete, |_, _, _| {})?
+            .mutate_system_with(MtrConcurrency::Concurrent, now_us, delete, |_, _, _| {})?
             .1)
     }
 

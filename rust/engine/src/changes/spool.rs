@@ -154,7 +154,7 @@ impl<V: Volume> Engine<V> {
             return Ok(head.policy.clone());
         }
         let read = |edit: &mut Edit<'_>, _: &_| Ok(edit.effects.policy.clone());
-        Ok(self.mutate_pinning(turn, now_us, read, |_, _, _| {})?.0)
+        Ok(self.mutate_system_with(turn, now_us, read, |_, _, _| {})?.0)
     }
 
     /// Creates a comparison side that scans each of `trees` in turn, as of `at`.
@@ -194,7 +194,7 @@ impl<V: Volume> Engine<V> {
                 spools.insert(*id, Arc::downgrade(&spool.alive));
             };
             let (next_chunk, _) =
-                self.mutate_pinning(MtrConcurrency::Concurrent, now_us, write, keep)?;
+                self.mutate_system_with(MtrConcurrency::Concurrent, now_us, write, keep)?;
             spool.next_chunk = Some(next_chunk);
             spool.buffer.clear();
         }

@@ -93,7 +93,7 @@ impl RowScan {
                 for slot in ranks.map(|rank| leaf.slot(rank)) {
                     let value =
                         |column| (column < leaf.column_count()).then(|| leaf.value(slot, column));
-                    match index.plain_entry(value, &mut values) {
+                    match index.entry_fast_path(value, &mut values) {
                         Some(key) => entries.push(schema, key, values.iter().copied()),
                         None => self.rows.push_back(RowView::stored(page.clone(), slot)),
                     }

@@ -489,11 +489,11 @@ impl<V: Volume> Engine<V> {
         make: impl FnOnce(&mut Edit<'_>, &Conflicts) -> Attempt<T>,
         noted: impl FnOnce(&mut Conflicts, Lsn, &T),
     ) -> Attempt<(T, Option<Commit>)> {
-        self.mutate_pinning(MtrConcurrency::Serial, now_us, make, noted)
+        self.mutate_system_with(MtrConcurrency::Serial, now_us, make, noted)
     }
 
     /// [`Engine::mutate_system`] with an explicit [`MtrConcurrency`].
-    pub(crate) fn mutate_pinning<T>(
+    pub(crate) fn mutate_system_with<T>(
         &self,
         turn: MtrConcurrency,
         now_us: i64,

@@ -255,7 +255,9 @@ impl Edit<'_> {
         for index in &table.indexes {
             let key = match index.def.unique && !table.definition.referenced.is_empty() {
                 true => None,
-                false => index.plain_entry(|column| Some(leaf.value_at(rank, column)), &mut values),
+                false => {
+                    index.entry_fast_path(|column| Some(leaf.value_at(rank, column)), &mut values)
+                }
             };
             entries.push(match key {
                 Some(key) => Some(Entry {

@@ -98,9 +98,9 @@ impl<V: Volume> Engine<V> {
         // Ignore the list of missed pages if recovery discarded commits that this follower had applied, because the
         // list does not cover their pages.
         let missed = admission.missed.as_ref().filter(|_| applied <= common);
-        let mut spared = missed.map_or(Vec::new(), |_| self.cached_heads());
-        let is_spared = |page| missed.is_some_and(|missed| missed.binary_search(&page).is_err());
-        spared.retain(|head| head.lsn() <= applied && is_spared(head.id()));
+        let mut valid_pages = missed.map_or(Vec::new(), |_| self.cached_heads());
+        let is_unchanged = |page| missed.is_some_and(|missed| missed.binary_search(&page).is_err());
+        valid_pages.retain(|head| head.lsn() <= applied && is_unchanged(head.id()));
         if let Some(remote) = self.remote_locks() {
             remote.lose_all();
         }
@@ -116,7 +116,7 @@ impl<V: Volume> Engine<V> {
             }
             switch();
         });
-        self.warm_with(self.branch(), spared, at);
+        self.warm_with(self.branch(), valid_pages, at);
         has_missed && missed.is_none()
     }
 }

@@ -34,20 +34,20 @@ pub struct Publisher<F> {
     /// Where the feed of a new member would begin.
     now: FeedStart,
     position: u64,
-    raise: Box<dyn Fn(u64) -> u64 + Send>,
+    advance_counter: Box<dyn Fn(u64) -> u64 + Send>,
     /// Holds back garbage collection during the grace period.
     grace: Option<Guest>,
     backlog: Option<Backlog<F>>,
 }
 
 impl<F: Clone> Publisher<F> {
-    /// Creates a publisher. `raise` advances the shared counter that members compare with their own position to detect
-    /// that they are behind. It gets the last position, and returns the next.
-    pub fn new(raise: impl Fn(u64) -> u64 + Send + 'static) -> Publisher<F> {
+    /// Creates a publisher. `advance_counter` advances the shared counter that members compare with their own position
+    /// to detect that they are behind. It gets the last position, and returns the next.
+    pub fn new(advance_counter: impl Fn(u64) -> u64 + Send + 'static) -> Publisher<F> {
         Publisher {
             now: FeedStart::default(),
             position: 0,
-            raise: Box::new(raise),
+            advance_counter: Box::new(advance_counter),
             grace: None,
             backlog: None,
         }
@@ -128,7 +128,7 @@ impl<F: Clone> Publisher<F> {
 
     /// Advances the shared counter, so that every member catches up with the feed before its next transaction.
     pub fn advance(&mut self) {
-        self.position = (self.raise)(self.position);
+        self.position = (self.advance_counter)(self.position);
     }
 
     /// The durable LSN that may be announced to members.
@@ -163,9 +163,9 @@ impl<F: Clone> Publisher<F> {
     ) -> (Admission, Vec<F>) {
         self.note_durable(vdl);
         // Replay the backlog only to a member that can account for every change before it.
-        let known = missed.as_ref().map(|(upto, _)| *upto).or(applied);
+        let covered_upto = missed.as_ref().map(|(upto, _)| *upto).or(applied);
         let (start, frames) = match &self.backlog {
-            Some(backlog) if known >= Some(backlog.start.at) => {
+            Some(backlog) if covered_upto >= Some(backlog.start.at) => {
                 (backlog.start.clone(), backlog.frames.clone())
             }
             _ => (self.now.clone(), Vec::new()),

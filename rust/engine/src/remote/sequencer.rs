@@ -163,7 +163,7 @@ impl Guest {
 /// A follower's transaction, ready for [`Engine::commit_received`].
 pub struct Received {
     txn: Txn,
-    of_follower: TxnId,
+    follower_txn: TxnId,
 }
 
 impl<V: Volume> Engine<V> {
@@ -302,8 +302,8 @@ impl<V: Volume> Engine<V> {
             writer: guest.name.clone(),
             auto_values,
         }));
-        let of_follower = set.txn;
-        Ok(Ok(Received { txn, of_follower }))
+        let follower_txn = set.txn;
+        Ok(Ok(Received { txn, follower_txn }))
     }
 
     /// Puts a follower's rows into the write buffer of `txn`, which must already contain the follower's schema changes.
@@ -389,12 +389,12 @@ impl<V: Volume> Engine<V> {
                 .locks
                 .table
                 .lock()
-                .holds(received.of_follower, COMMIT_GATE_LOCK)
+                .holds(received.follower_txn, COMMIT_GATE_LOCK)
         {
             return Err(closed);
         }
         let commit = self.commit(&mut received.txn, now_us, token)?;
-        guest.release(received.of_follower);
+        guest.release(received.follower_txn);
         Ok(commit)
     }
 

@@ -344,7 +344,7 @@ impl Index {
     /// The fast path of [`Index::entry`]: returns the entry's key, and borrows its values into `values`. Returns `None`
     /// if a condition, an expression, a long value or an error needs the full path.
     #[inline]
-    pub(crate) fn plain_entry<'v>(
+    pub(crate) fn entry_fast_path<'v>(
         &self,
         value: impl Fn(usize) -> Option<ValueRef<'v>>,
         values: &mut SmallVec<[ValueRef<'v>; 6]>,

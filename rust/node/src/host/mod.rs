@@ -42,7 +42,7 @@ pub struct HostConfig {
     /// The nodes of the volume have the ids below this number.
     pub nodes: u16,
     /// Bytes of records in one answer to gossip.
-    pub give_bytes: u64,
+    pub gossip_reply_bytes: u64,
     /// Bytes in one part of a transfer of pages, or of a recovery's job.
     pub part_bytes: u64,
     /// Bytes of pages that the receiver of a part stores as one layer.
@@ -60,7 +60,7 @@ impl HostConfig {
         HostConfig {
             segment_pages: manifest.segment_pages,
             nodes: HostConfig::id_limit(manifest),
-            give_bytes: part_bytes,
+            gossip_reply_bytes: part_bytes,
             part_bytes,
             export_bytes: part_bytes,
             blobs_at_once: 4,

@@ -94,7 +94,7 @@ impl Host {
                     pages,
                 }));
             }
-            let bytes = source.config.give_bytes;
+            let bytes = source.config.gossip_reply_bytes;
             let answer = answer(source.records(gap, bytes)?, bytes);
             let is_whole = gap.after >= kept_from(store, is_tail.then_some(state));
             Ok(is_whole.then_some(ToNode::Answer(id, answer)))

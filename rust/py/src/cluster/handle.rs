@@ -757,7 +757,7 @@ impl Cluster {
 
     fn _set_choose(&self, py: Python<'_>, choose: Option<Py<PyAny>>) -> PyResult<()> {
         let cluster = self.db.local(py)?;
-        cluster.set_choose(choose.map(crate::cluster::instance::policy));
+        cluster.set_writer_chooser(choose.map(crate::cluster::instance::policy));
         Ok(())
     }
 

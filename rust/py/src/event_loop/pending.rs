@@ -463,7 +463,7 @@ impl Pending {
         self.stop_timer(py, &awaited);
         self.txn.in_flight.forget(awaited.id);
         if let Ok(cluster) = self.txn.core.db.cluster(py) {
-            cluster.forget_lock(&awaited.wait);
+            cluster.abandon_lock_wait(&awaited.wait);
         }
     }
 
@@ -575,7 +575,7 @@ impl PoolDone {
                 Ok(Want::Lock(wait)) if pending.get().is_done(py)? => {
                     // Cancelled meanwhile: its place in the queue is of no use.
                     let cluster = pending.get().txn.core.db.cluster(py)?;
-                    cluster.forget_lock(wait);
+                    cluster.abandon_lock_wait(wait);
                     Ok(())
                 }
                 Ok(Want::Lock(wait)) => Pending::go_on(pending, Progress::Lock(*wait)),

@@ -26,7 +26,7 @@ use crate::storage::Storage;
 use crate::storage::site::Site;
 use crate::timeline::Timeline;
 use crate::util::clock::wall_us;
-use crate::util::deadline::stretched;
+use crate::util::deadline::scaled_timeout;
 use crate::util::worker::Rounds;
 use crate::volume::EmbeddedVolume;
 
@@ -201,7 +201,7 @@ impl Backups {
         self.closed_at.get_or_init(|| self.volume.vdl());
         // A failed upload does not fail the close: the commits are durable in the cluster, and the backup status
         // reports the failure.
-        let limit = stretched(CLOSE_WAIT);
+        let limit = scaled_timeout(CLOSE_WAIT);
         let waited = self.await_backup(options, limit, interrupt, |wait| wait.last_commits());
         !matches!(waited, Err(Error::Interrupted))
     }

@@ -154,8 +154,8 @@ impl Cluster {
     }
 
     /// Cancels a wait of [`Cluster::notify_lock`]. If the lock was just granted, the transaction keeps it.
-    pub fn forget_lock(&self, wait: &LockWait) {
-        self.parts().instances.forget_lock(wait);
+    pub fn abandon_lock_wait(&self, wait: &LockWait) {
+        self.parts().instances.abandon_lock_wait(wait);
     }
 
     /// How many transactions of this process wait for a lock.
@@ -183,7 +183,7 @@ impl Cluster {
     }
 
     /// Sets the hook that picks the next writer. `None` selects the built-in rule.
-    pub fn set_choose(&self, choose: Option<WriterChooser>) {
+    pub fn set_writer_chooser(&self, choose: Option<WriterChooser>) {
         *self.parts().instances.choose.lock() = choose;
     }
 

@@ -160,7 +160,7 @@ impl Instances {
         })
     }
 
-    pub(crate) fn forget_lock(&self, wait: &LockWait) {
+    pub(crate) fn abandon_lock_wait(&self, wait: &LockWait) {
         let _ = self.writer().cancel_lock_wait(wait, 0);
         self.locks.unregister(wait.txn);
     }

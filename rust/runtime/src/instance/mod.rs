@@ -195,7 +195,7 @@ impl Instance {
     }
 
     /// Advances the position in the redo stream. The caller holds `applying`.
-    pub(crate) fn take(&self, upto: Lsn) {
+    pub(crate) fn set_redo_position(&self, upto: Lsn) {
         self.taken.store(upto.0, Ordering::Release);
     }
 

@@ -434,7 +434,7 @@ impl Instances {
         let vdl = self.volume.vdl();
         let next = self.volume.stream.next(instance.taken(), vdl, count_max);
         let worked = instance.follow_redo(next, vdl, |lsn, applied| {
-            instance.take(lsn);
+            instance.set_redo_position(lsn);
             match applied {
                 Some((redo, pages)) => instance.applied(pages, wall_us() - redo.time_us()),
                 None => instance.rejoined(),

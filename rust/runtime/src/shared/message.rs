@@ -34,13 +34,13 @@ pub(super) struct Hello {
     /// The cluster-wide options that the caller of `open` gave.
     pub settings: Option<Settings>,
     /// The member's previous state, if it is reconnecting.
-    pub returning: Option<Returning>,
+    pub returning: Option<RejoinState>,
 }
 
 #[derive(Debug, Serialize, Deserialize)]
-pub(super) struct Returning {
+pub(super) struct RejoinState {
     pub origin: VolumeId,
-    pub number: u32,
+    pub member_id: u32,
     /// The last LSN that the member has applied.
     pub applied: Lsn,
     pub held: HeldLocks,
@@ -53,7 +53,7 @@ pub(super) struct Welcome {
     pub owner: String,
     pub settings: Settings,
     /// The id and the name that the owner has assigned to the member.
-    pub number: u32,
+    pub member_id: u32,
     pub name: String,
     pub origin: VolumeId,
     pub geometry: Geometry,
@@ -70,7 +70,7 @@ pub(super) enum ToOwner {
         ticket: u64,
         durable: Lsn,
         /// Whether the owner must first make sure that it has not been replaced [18].
-        confirms: bool,
+        checks_epoch: bool,
     },
     /// Reports the member's read points and statistics, and renews its lease.
     Report(Report),
@@ -82,7 +82,7 @@ pub(super) struct Report {
     pub readable: Lsn,
     pub cache: CacheStatus,
     /// The median and the 99th percentile of a replica's lag.
-    pub shown_us: (u32, u32),
+    pub lag_p50_p99_us: (u32, u32),
     pub rejoins: u64,
     pub connections: usize,
     pub direct_bytes: u64,
@@ -116,15 +116,15 @@ pub(super) enum ToMember {
     /// Starts a planned failover to the member with this session id. The owner's process also runs a member, which
     /// receives this message and shuts the owner down.
     StepDown(u64),
-    /// Asks a replica to run a fragment (share) of another member's query, and to answer with [`Call::Shared`].
-    Share {
+    /// Asks a replica to run a fragment of another member's query, and to answer with [`Call::FragmentResult`].
+    RunFragment {
         ticket: u64,
         request: Bytes,
     },
-    /// To a replica: cancel the share with this ticket.
-    CancelShare(u64),
+    /// To a replica: cancel the query fragment with this ticket.
+    CancelFragment(u64),
     /// Tells the member in the owner's process to check its in-memory queue, through which all further messages arrive.
-    Diverted,
+    CheckLocalQueue,
 }
 
 /// A request on a connection for calls.
@@ -136,28 +136,28 @@ pub(super) enum Call {
         at: Lsn,
     },
     /// Reserves a range of `count` auto-increment values for a table, none below `least`.
-    Numbers {
+    ReserveAutoValues {
         table: ObjectId,
         least: i64,
         count: i64,
     },
     /// Returns the placement of a distributed volume's copies.
-    Map,
+    VolumeMap,
     /// Proposes leaves for repacking into column runs, because a query at this LSN had to read all of their columns.
     Repack(Vec<UsedPages>, Lsn),
     /// Offers to send writes to the storage nodes on the owner's behalf. A member that does so is called a courier. The
     /// id selects the writes: those of one bulk load, or the commits of one member's session. From then on, the owner
     /// uses this connection only to pass those writes to the member.
-    Carry(u64),
+    RegisterCourier(u64),
     /// Returns the names of the replicas among which a query can be split.
     Replicas,
     /// Asks the owner to relay a fragment of a query to the named replica. Returns the replica's result, if any.
-    Share {
+    RelayFragment {
         replica: String,
         request: Bytes,
     },
     /// Delivers a replica's result for the query fragment with this ticket. `None` if the replica could not run it.
-    Shared {
+    FragmentResult {
         ticket: u64,
         result: Option<Bytes>,
     },
@@ -169,7 +169,7 @@ pub(super) enum Call {
     Scan(ScanCall),
     ReclaimAutoValues(UnusedAutoValues),
     /// Returns a table's next auto-increment value, as the owner's process knows it, without reserving it.
-    PeekNumber(ObjectId),
+    PeekAutoValue(ObjectId),
 }
 
 #[derive(Debug, Serialize, Deserialize)]

@@ -40,7 +40,7 @@ fn unless_default<T: PartialEq>(value: T, default: T) -> Option<T> {
 }
 
 /// Rejects an option whose given value differs from the cluster's.
-fn same<T: PartialEq + Debug>(
+fn check_matches<T: PartialEq + Debug>(
     option: &'static str,
     cluster: T,
     given: Option<T>,
@@ -125,30 +125,30 @@ impl Settings {
                 "zone"
             }
         };
-        same("wal", name(wal), self.wal.map(name))?;
-        same("window", parts.timeline.window(), self.window)?;
-        same(
+        check_matches("wal", name(wal), self.wal.map(name))?;
+        check_matches("window", parts.timeline.window(), self.window)?;
+        check_matches(
             "volume_bytes_max",
             own.volume_bytes_max,
             self.volume_bytes_max,
         )?;
-        same(
+        check_matches(
             "background_bytes_per_s",
             own.background_bytes_per_s,
             self.background_bytes_per_s,
         )?;
-        same(
+        check_matches(
             "repair_bytes_per_s",
             own.repair_bytes_per_s,
             self.repair_bytes_per_s,
         )?;
-        same(
+        check_matches(
             "repair_across_zones",
             own.repair_across_zones,
             self.repair_across_zones,
         )?;
-        same("writers", running.writers(), self.writers)?;
-        same("lease", running.lease(), self.lease)?;
+        check_matches("writers", running.writers(), self.writers)?;
+        check_matches("lease", running.lease(), self.lease)?;
         self.check_backup(parts.backups.options())
     }
 
@@ -170,17 +170,17 @@ impl Settings {
             let own = running.key.as_ref().map_or("no key", |_| "the owner's key");
             return Err(conflict("backup_key", own.into(), "another key".into()));
         }
-        same(
+        check_matches(
             "backup_retention_days",
             running.retention_days(),
             given.retention_days,
         )?;
-        same(
+        check_matches(
             "backup_bytes_per_s",
             running.bytes_per_s(),
             given.bytes_per_s,
         )?;
-        same("backup_interval", running.interval(), given.interval)
+        check_matches("backup_interval", running.interval(), given.interval)
     }
 
     /// Returns the options with which a member reopens the cluster as its next owner.

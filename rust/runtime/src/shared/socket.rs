@@ -388,28 +388,28 @@ struct Queue {
     largest: usize,
     has_helper: bool,
     is_broken: bool,
-    diverted: Option<Diverted>,
+    local_queue: Option<LocalQueue>,
 }
 
 /// An in-memory queue that replaces the socket for a receiver in this process.
-struct Diverted {
+struct LocalQueue {
     /// The frame that a flush sends through the socket to wake the receiver.
-    notice: Frame,
-    messages: Vec<DivertedMessage>,
+    wakeup: Frame,
+    messages: Vec<LocalMessage>,
     bytes: usize,
     largest: usize,
 }
 
 /// A message in the in-memory queue.
-pub(super) enum DivertedMessage {
+pub(super) enum LocalMessage {
     Encoded(Frame),
     /// A feed update, not encoded.
     Feed(Update),
 }
 
-impl Diverted {
+impl LocalQueue {
     /// Queues a message. Returns the queued bytes, not counting the largest message.
-    fn keep(&mut self, message: DivertedMessage, bytes: usize) -> usize {
+    fn enqueue(&mut self, message: LocalMessage, bytes: usize) -> usize {
         self.bytes += bytes;
         self.largest = self.largest.max(bytes);
         self.messages.push(message);
@@ -419,25 +419,25 @@ impl Diverted {
 
 thread_local! {
     /// Whether this thread is about to take the diverted frames itself.
-    static WILL_TAKE: Cell<bool> = const { Cell::new(false) };
+    static SUPPRESS_WAKEUP: Cell<bool> = const { Cell::new(false) };
 }
 
 /// Runs `work` without waking the receiver of diverted frames. The caller must take them afterwards. `work` must not
 /// panic.
-pub(super) fn without_notice<T>(work: impl FnOnce() -> T) -> T {
-    let before = WILL_TAKE.replace(true);
+pub(super) fn without_wakeup<T>(work: impl FnOnce() -> T) -> T {
+    let before = SUPPRESS_WAKEUP.replace(true);
     let done = work();
-    WILL_TAKE.set(before);
+    SUPPRESS_WAKEUP.set(before);
     done
 }
 
 impl Outbox {
-    /// Diverts all further frames to an in-memory queue, which [`Outbox::take_diverted`] drains. To wake the receiver,
-    /// `notice` is sent through the socket now and at each flush.
-    pub fn divert(self: &Arc<Self>, notice: Frame) {
+    /// Diverts all further frames to an in-memory queue, which [`Outbox::drain_local_queue`] drains. To wake the
+    /// receiver, `wakeup` is sent through the socket now and at each flush.
+    pub fn use_local_queue(self: &Arc<Self>, wakeup: Frame) {
         let mut queue = self.queue.lock();
-        queue.diverted = (!queue.is_broken).then_some(Diverted {
-            notice,
+        queue.local_queue = (!queue.is_broken).then_some(LocalQueue {
+            wakeup,
             messages: Vec::new(),
             bytes: 0,
             largest: 0,
@@ -447,28 +447,31 @@ impl Outbox {
     }
 
     /// Whether frames go to the in-memory queue. Once true, this stays true until the connection closes.
-    pub fn is_diverted(&self) -> bool {
-        self.queue.lock().diverted.is_some()
+    pub fn has_local_queue(&self) -> bool {
+        self.queue.lock().local_queue.is_some()
     }
 
     /// Like [`Outbox::push`], but queues an update without encoding it. The outbox must be diverted. `size` is the
     /// update's encoded size, if known.
-    pub fn push_diverted(&self, update: Update, size: Option<usize>) -> usize {
+    pub fn push_local(&self, update: Update, size: Option<usize>) -> usize {
         let size = size.or_else(|| postcard::serialize_with_flavor(&update, Size::default()).ok());
         let mut queue = self.queue.lock();
-        let keep = |diverted: &mut Diverted| {
-            diverted.keep(DivertedMessage::Feed(update), size.unwrap_or(0))
+        let enqueue = |local_queue: &mut LocalQueue| {
+            local_queue.enqueue(LocalMessage::Feed(update), size.unwrap_or(0))
         };
-        queue.diverted.as_mut().map_or(0, keep)
+        queue.local_queue.as_mut().map_or(0, enqueue)
     }
 
     /// Removes and returns the queued diverted messages.
-    pub fn take_diverted(&self) -> Vec<DivertedMessage> {
+    pub fn drain_local_queue(&self) -> Vec<LocalMessage> {
         let mut queue = self.queue.lock();
-        queue.diverted.as_mut().map_or(Vec::new(), |diverted| {
-            (diverted.bytes, diverted.largest) = (0, 0);
-            std::mem::take(&mut diverted.messages)
-        })
+        queue
+            .local_queue
+            .as_mut()
+            .map_or(Vec::new(), |local_queue| {
+                (local_queue.bytes, local_queue.largest) = (0, 0);
+                std::mem::take(&mut local_queue.messages)
+            })
     }
 
     pub fn new(socket: Arc<Socket>) -> Arc<Outbox> {
@@ -479,9 +482,9 @@ impl Outbox {
     /// Queues a frame. Returns the queued bytes, not counting the largest frame.
     pub fn push(&self, frame: Frame) -> usize {
         let mut queue = self.queue.lock();
-        if let Some(diverted) = &mut queue.diverted {
+        if let Some(local_queue) = &mut queue.local_queue {
             let bytes = frame.len();
-            return diverted.keep(DivertedMessage::Encoded(frame), bytes);
+            return local_queue.enqueue(LocalMessage::Encoded(frame), bytes);
         }
         if !queue.is_broken {
             queue.bytes += frame.len();
@@ -502,18 +505,18 @@ impl Outbox {
     /// Returns the number of queued bytes.
     pub fn bytes(&self) -> usize {
         let queue = self.queue.lock();
-        queue.bytes + queue.diverted.as_ref().map_or(0, |it| it.bytes)
+        queue.bytes + queue.local_queue.as_ref().map_or(0, |it| it.bytes)
     }
 
     /// Starts sending what is queued.
     pub fn flush(self: &Arc<Self>) {
         let mut queue = self.queue.lock();
-        if let Some(notice) = queue.diverted.as_ref().map(|it| it.notice.clone()) {
-            if WILL_TAKE.get() {
+        if let Some(wakeup) = queue.local_queue.as_ref().map(|it| it.wakeup.clone()) {
+            if SUPPRESS_WAKEUP.get() {
                 return;
             }
-            queue.bytes += notice.len();
-            queue.frames.push_back(notice);
+            queue.bytes += wakeup.len();
+            queue.frames.push_back(wakeup);
         }
         if queue.has_helper || queue.send(&self.socket) {
             return;
@@ -577,7 +580,7 @@ impl Queue {
 
     fn discard(&mut self) {
         self.frames.clear();
-        self.diverted = None;
+        self.local_queue = None;
         (self.sent, self.bytes, self.is_broken) = (0, 0, true);
     }
 }

@@ -119,15 +119,15 @@ impl Timeline {
         let next = edited
             .map_err(edit_error)?
             .with_complete(branching.complete());
-        let known = self.complete_nodes_of(manifest, &timeline_ref);
-        if let (TimelineRef::Abandoned(past), []) = (&timeline_ref, &known[..]) {
+        let complete_nodes = self.complete_nodes_of(manifest, &timeline_ref);
+        if let (TimelineRef::Abandoned(past), []) = (&timeline_ref, &complete_nodes[..]) {
             return Err(self
                 .volume
                 .abandoned_timeline_unavailable(&manifest.abandoned[*past]));
         }
         // A distributed cluster takes one more epoch for its recovery.
         let epoch = next.epoch + u64::from(self.storage.remote.is_some());
-        branching.finish(next, lsn, &known)?;
+        branching.finish(next, lsn, &complete_nodes)?;
         Ok(done(epoch))
     }
 

@@ -56,18 +56,21 @@ impl Timeline {
         interrupt: &dyn Fn() -> bool,
     ) -> Result<Branching<'_>, Error> {
         let begun = Instant::now();
-        let late = || begun.elapsed() > DRAIN_MAX;
-        self.drain(&late, interrupt)?;
+        let is_overdue = || begun.elapsed() > DRAIN_MAX;
+        self.drain(&is_overdue, interrupt)?;
         let branching = self.pause_lsn_assignment()?;
         // Wait for the few commits that started during the drain. Do not poll `interrupt` here: it may run a signal
         // handler that uses the cluster, which would deadlock on the manifest lock.
-        let ends = || self.storage.is_closed() || late();
-        match self.volume.wait(self.volume.last_assigned_lsn(), &ends) {
+        let should_abort = || self.storage.is_closed() || is_overdue();
+        match self
+            .volume
+            .wait(self.volume.last_assigned_lsn(), &should_abort)
+        {
             Ok(()) => Ok(branching),
-            Err(Error::Interrupted) if late() && self.volume.lacks_quorum() => {
+            Err(Error::Interrupted) if is_overdue() && self.volume.lacks_quorum() => {
                 Err(self.volume.quorum_lost())
             }
-            Err(Error::Interrupted) if late() => {
+            Err(Error::Interrupted) if is_overdue() => {
                 let what = format!("commits in flight did not become durable within {DRAIN_MAX:?}");
                 let source = std::io::Error::new(std::io::ErrorKind::TimedOut, what);
                 Err(Error::io(&self.storage.dir, source))
@@ -78,13 +81,19 @@ impl Timeline {
 
     /// Waits interruptibly for the commits in flight, without blocking new ones. Ignores other errors, which recur
     /// after the pause.
-    fn drain(&self, late: &dyn Fn() -> bool, interrupt: &dyn Fn() -> bool) -> Result<(), Error> {
+    fn drain(
+        &self,
+        is_overdue: &dyn Fn() -> bool,
+        interrupt: &dyn Fn() -> bool,
+    ) -> Result<(), Error> {
         let interrupted = Cell::new(false);
-        let ends = || {
+        let should_abort = || {
             interrupted.set(interrupt());
-            interrupted.get() || self.storage.is_closed() || late()
+            interrupted.get() || self.storage.is_closed() || is_overdue()
         };
-        let _ = self.volume.wait(self.volume.last_assigned_lsn(), &ends);
+        let _ = self
+            .volume
+            .wait(self.volume.last_assigned_lsn(), &should_abort);
         match interrupted.get() {
             true => Err(Error::Interrupted),
             false => Ok(()),
@@ -144,8 +153,13 @@ impl Branching<'_> {
     /// If the manifest write fails and is rolled back, nothing has changed. If its outcome is unknown, or too few
     /// copies install the new timeline, the volume stops. The next open then recovers the timeline that the manifest
     /// names.
-    pub(crate) fn finish(mut self, next: Manifest, at: Lsn, known: &[NodeId]) -> Result<(), Error> {
-        self.commit_switch(next, at, known, false)
+    pub(crate) fn finish(
+        mut self,
+        next: Manifest,
+        at: Lsn,
+        complete_nodes: &[NodeId],
+    ) -> Result<(), Error> {
+        self.commit_switch(next, at, complete_nodes, false)
     }
 
     /// Switches timelines as after a writer crash: `at` is the current VDL, and the commits in flight above it are
@@ -164,8 +178,8 @@ impl Branching<'_> {
         &mut self,
         next: Manifest,
         at: Lsn,
-        known: &[NodeId],
-        in_flight: bool,
+        complete_nodes: &[NodeId],
+        discards_in_flight: bool,
     ) -> Result<(), Error> {
         let timeline = self.timeline;
         if let Some(remote) = &timeline.storage.remote {
@@ -193,17 +207,17 @@ impl Branching<'_> {
             }
         }
         self.mark_wal_failed(wal_failed);
-        let prepared = self.prepare((&next, &history), at, known, in_flight);
+        let prepared = self.prepare((&next, &history), at, complete_nodes, discards_in_flight);
         let is_kept = at <= timeline.volume.history().common_prefix(&history);
         let groups = (0..next.pgs.len() as u32).map(PgId);
         let end = |pg| timeline.volume.last_upto(pg, is_kept.then_some(at)?);
-        let ends: Vec<Option<Lsn>> = groups.map(end).collect();
+        let last_records: Vec<Option<Lsn>> = groups.map(end).collect();
         let nodes = timeline.volume.nodes();
         self.switch(&history, at, || {
-            install(&next, &history, at, (prepared, ends), &nodes)
+            install(&next, &history, at, (prepared, last_records), &nodes)
         });
         drop(devices);
-        self.persist_states(in_flight)
+        self.persist_states(discards_in_flight)
     }
 
     /// Switches a distributed cluster to the new timeline by running an ordinary recovery, because no lock can cover
@@ -253,7 +267,7 @@ impl Branching<'_> {
                 // Switch the caches before the volume, so that abandoned pages can no longer be read.
                 for other in &others {
                     other.rebranch_follower(history, at);
-                    other.take(at);
+                    other.set_redo_position(at);
                 }
                 timeline.volume.switch(history.clone(), writer);
             });
@@ -288,41 +302,46 @@ impl Branching<'_> {
         &self,
         (next, history): (&Manifest, &Arc<History>),
         at: Lsn,
-        known: &[NodeId],
-        in_flight: bool,
+        complete_nodes: &[NodeId],
+        discards_in_flight: bool,
     ) -> Vec<Vec<Completeness>> {
         let volume = &self.timeline.volume;
         let backward = at <= volume.history().common_prefix(history);
-        // A copy that the manifest does not list yet is empty, even if its node is in `known`.
+        // A copy that the manifest does not list yet is empty, even if its node is in `complete_nodes`.
         let holds = |pg, id| next.membership(pg).is_some_and(|pg| pg.holds(id));
         let of_node = |node: &Arc<Node>| {
             let copies = node.with_copies(|copies| {
                 let of = |copy: &Copy| (copy.state().pg, copy.scl(), copy.scl_on_timeline(history));
                 copies.values().map(of).collect::<Vec<_>>()
             });
-            let of_copy = |(pg, scl, agreed): (PgId, Lsn, Lsn)| {
+            let of_copy = |(pg, scl, scl_on_new_timeline): (PgId, Lsn, Lsn)| {
                 let tail = volume.tail(pg);
-                if in_flight && scl > at {
+                if discards_in_flight && scl > at {
                     // This copy has records beyond `at`. Let it derive its new SCL from the back link of the first such
                     // record, which is still in memory because the record is above the copy's VDL. Do not use `at` as
                     // the SCL: the next record would link to an LSN that is not a record of this group, and a recovery
                     // could follow that link only with a persisted copy state.
                     Completeness::Links(Vec::new())
-                } else if tail.is_none() && known.is_empty() {
+                } else if tail.is_none() && complete_nodes.is_empty() {
                     Completeness::UpTo(Lsn::NONE)
-                } else if agreed >= at || (backward && scl >= tail && tail <= at && agreed >= tail)
+                } else if scl_on_new_timeline >= at
+                    || (backward && scl >= tail && tail <= at && scl_on_new_timeline >= tail)
                 {
-                    Completeness::UpTo(at.min(agreed))
-                } else if known.contains(&node.id()) && holds(pg, node.id()) {
+                    Completeness::UpTo(at.min(scl_on_new_timeline))
+                } else if complete_nodes.contains(&node.id()) && holds(pg, node.id()) {
                     Completeness::UpTo(at)
                 } else if backward {
                     // When going back on the current timeline, no disk read is needed: the copy has its records' back
                     // links in memory.
                     Completeness::Links(Vec::new())
                 } else {
-                    // Read the back links of the records above `agreed`, where the copy diverges from the new timeline.
-                    // If they are unreadable, peers supply those records.
-                    Completeness::Links(node.store.links(pg, agreed).unwrap_or_default())
+                    // Read the back links of the records above `scl_on_new_timeline`, where the copy diverges from the
+                    // new timeline. If they are unreadable, peers supply those records.
+                    Completeness::Links(
+                        node.store
+                            .links(pg, scl_on_new_timeline)
+                            .unwrap_or_default(),
+                    )
                 }
             };
             copies.into_iter().map(of_copy).collect()
@@ -330,9 +349,9 @@ impl Branching<'_> {
         volume.nodes().iter().map(of_node).collect()
     }
 
-    /// Persists the copies' new states, which a recovery cannot derive from the WAL unless `in_log` is set. A node that
-    /// fails is marked as lost, and the volume fails if too few remain.
-    fn persist_states(&self, in_log: bool) -> Result<(), Error> {
+    /// Persists the copies' new states, which a recovery cannot derive from the WAL unless `is_derivable_from_wal` is
+    /// set. A node that fails is marked as lost, and the volume fails if too few remain.
+    fn persist_states(&self, is_derivable_from_wal: bool) -> Result<(), Error> {
         let timeline = self.timeline;
         let last = timeline.volume.history().first_new_lsn().prev();
         let nodes = timeline.volume.nodes();
@@ -351,7 +370,7 @@ impl Branching<'_> {
                 match write.join() {
                     Ok(Ok(())) => {}
                     // Retry later. Until the disk accepts the write, a recovery can derive the new state from the WAL.
-                    Ok(Err(error)) if in_log && node.may_flush_later(&error) => {
+                    Ok(Err(error)) if is_derivable_from_wal && node.may_flush_later(&error) => {
                         timeline.storage.background.note(error);
                         timeline.faults.write_states_later(node);
                     }
@@ -392,23 +411,23 @@ fn install(
     manifest: &Manifest,
     history: &Arc<History>,
     at: Lsn,
-    (known, mut ends): (Vec<Vec<Completeness>>, Vec<Option<Lsn>>),
+    (completeness, mut last_records): (Vec<Vec<Completeness>>, Vec<Option<Lsn>>),
     nodes: &[Arc<Node>],
 ) -> Writer {
     let mut tails = vec![Lsn::NONE; manifest.pgs.len()];
-    for (node, known) in nodes.iter().zip(known) {
+    for (node, completeness) in nodes.iter().zip(completeness) {
         node.with_state(|state| {
             state.install(manifest.epoch, history);
-            for (copy, known) in state.copies.values_mut().zip(known) {
+            for (copy, completeness) in state.copies.values_mut().zip(completeness) {
                 let (epoch, index) = (manifest.epoch, copy.state().pg.0 as usize);
-                let falls =
-                    matches!(known, Completeness::Links(_)) && copy.scl_on_timeline(history) >= at;
-                if falls && let Some(end) = ends.get_mut(index) {
+                let reaches_branch_point = matches!(completeness, Completeness::Links(_))
+                    && copy.scl_on_timeline(history) >= at;
+                if reaches_branch_point && let Some(end) = last_records.get_mut(index) {
                     *end = end.or(copy.last_upto(at));
                 }
                 // Ignore a rejection. A copy that has promised a newer epoch keeps it, and the writer discards its
                 // acknowledgements.
-                let _ = match known {
+                let _ = match completeness {
                     Completeness::UpTo(upto) if upto > copy.scl_on_timeline(history) => {
                         copy.install_complete(epoch, history, upto)
                     }
@@ -431,7 +450,7 @@ fn install(
             }
         });
     }
-    for (tail, end) in tails.iter_mut().zip(ends) {
+    for (tail, end) in tails.iter_mut().zip(last_records) {
         *tail = end.unwrap_or(Lsn::MAX).min(*tail);
     }
     let start = WriterStart::of_branch(manifest, at, &tails, BYTES_IN_FLIGHT_MAX);

@@ -172,12 +172,16 @@ impl Timeline {
         let complete = &manifest.abandoned[*past].complete;
         let available = self.storage.link.acknowledging(manifest).into_iter();
         let same = available.filter(|node| complete.contains(node));
-        let known: Vec<NodeId> = same.map(|(id, _)| id).collect();
+        let complete_nodes: Vec<NodeId> = same.map(|(id, _)| id).collect();
         // Require a full copy in each group, because log-only copies cannot serve pages.
         let stores_pages = |id: &NodeId| !self.volume.is_tail(*id);
-        let is_present = |pg: &Membership| known.iter().any(|id| stores_pages(id) && pg.holds(*id));
+        let is_present = |pg: &Membership| {
+            complete_nodes
+                .iter()
+                .any(|id| stores_pages(id) && pg.holds(*id))
+        };
         match manifest.pgs.iter().all(is_present) {
-            true => known,
+            true => complete_nodes,
             false => Vec::new(),
         }
     }

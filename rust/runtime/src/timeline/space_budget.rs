@@ -35,7 +35,7 @@ struct DiskSpace {
 
 impl DiskSpace {
     /// The bytes of history after an LSN. A layer that spans the LSN counts proportionally.
-    fn after(&self, floor: Lsn) -> u64 {
+    fn bytes_after(&self, floor: Lsn) -> u64 {
         let part = |(lsns, bytes): &(RangeInclusive<Lsn>, u64)| {
             let all = lsns.end().0 - lsns.start().0 + 1;
             let newer = lsns.end().0.saturating_sub(floor.0).min(all);
@@ -45,21 +45,21 @@ impl DiskSpace {
     }
 
     /// The bytes that history may use, given the current GC horizon `floor`.
-    fn share(&self, floor: Lsn, one_in: u64) -> u64 {
-        self.free.saturating_add(self.after(floor)) / one_in
+    fn share(&self, floor: Lsn, divisor: u64) -> u64 {
+        self.free.saturating_add(self.bytes_after(floor)) / divisor
     }
 
     /// The lowest GC horizon at which the history fits in its share, or [`Lsn::NONE`] if it already fits.
-    fn lowest(&self, floor: Lsn, one_in: u64) -> Lsn {
-        let share = self.share(floor, one_in);
-        if self.after(floor) <= share {
+    fn lowest(&self, floor: Lsn, divisor: u64) -> Lsn {
+        let share = self.share(floor, divisor);
+        if self.bytes_after(floor) <= share {
             return Lsn::NONE;
         }
         let newest = self.deltas.iter().map(|(lsns, _)| lsns.end().0).max();
         let (mut low, mut high) = (floor.0, newest.unwrap_or(floor.0));
         while low < high {
             let middle = low + (high - low) / 2;
-            match self.after(Lsn(middle)) <= share {
+            match self.bytes_after(Lsn(middle)) <= share {
                 true => high = middle,
                 false => low = middle + 1,
             }
@@ -68,16 +68,16 @@ impl DiskSpace {
     }
 
     /// Whether the history uses over half of its share. Below that, its growth is too little to extrapolate from.
-    fn is_tight(&self, floor: Lsn, one_in: u64) -> bool {
-        self.after(floor) > self.share(floor, one_in) / 2
+    fn is_tight(&self, floor: Lsn, divisor: u64) -> bool {
+        self.bytes_after(floor) > self.share(floor, divisor) / 2
     }
 
-    /// The time span that fits in the share, extrapolated from the span `now` of the current history.
-    fn reach(&self, floor: Lsn, one_in: u64, now: Duration) -> Duration {
-        if !self.is_tight(floor, one_in) {
+    /// The time span that fits in the share, extrapolated from the span `current_span` of the current history.
+    fn reach(&self, floor: Lsn, divisor: u64, current_span: Duration) -> Duration {
+        if !self.is_tight(floor, divisor) {
             return Duration::MAX;
         }
-        now.mul_f64(self.share(floor, one_in) as f64 / self.after(floor) as f64)
+        current_span.mul_f64(self.share(floor, divisor) as f64 / self.bytes_after(floor) as f64)
     }
 }
 
@@ -92,30 +92,34 @@ impl SpaceBudget {
     pub(crate) fn count_free(&mut self, uncollected: u64) {
         let each = uncollected / self.space.len().max(1) as u64;
         let space = self.space.iter_mut();
-        space.for_each(|room| room.free = room.free.saturating_add(each));
+        space.for_each(|disk| disk.free = disk.free.saturating_add(each));
     }
 
     /// The bytes that expire if the GC horizon rises to `floor`.
     pub(crate) fn expiring_bytes(&self, floor: Lsn) -> u64 {
-        let expiring_bytes =
-            |room: &DiskSpace| room.after(self.floor) - room.after(floor.max(self.floor));
+        let expiring_bytes = |disk: &DiskSpace| {
+            disk.bytes_after(self.floor) - disk.bytes_after(floor.max(self.floor))
+        };
         self.space.iter().map(expiring_bytes).sum()
     }
 
     /// The lowest GC horizon at which the history fits on every disk, or [`Lsn::NONE`] if it already fits.
-    pub(crate) fn lowest(&self, one_in: u64) -> Lsn {
-        let lowest = self.space.iter().map(|r| r.lowest(self.floor, one_in));
+    pub(crate) fn lowest(&self, divisor: u64) -> Lsn {
+        let lowest = self.space.iter().map(|r| r.lowest(self.floor, divisor));
         lowest.max().unwrap_or(Lsn::NONE)
     }
 
     /// Whether the history uses over half of its share on any disk.
-    pub(crate) fn is_tight(&self, one_in: u64) -> bool {
-        self.space.iter().any(|r| r.is_tight(self.floor, one_in))
+    pub(crate) fn is_tight(&self, divisor: u64) -> bool {
+        self.space.iter().any(|r| r.is_tight(self.floor, divisor))
     }
 
-    /// The time span that fits on the fullest disk, extrapolated from the span `now` of the current history.
-    pub(crate) fn reach(&self, one_in: u64, now: Duration) -> Duration {
-        let reaches = self.space.iter().map(|r| r.reach(self.floor, one_in, now));
+    /// The time span that fits on the fullest disk, extrapolated from the span `current_span` of the current history.
+    pub(crate) fn reach(&self, divisor: u64, current_span: Duration) -> Duration {
+        let reaches = self
+            .space
+            .iter()
+            .map(|r| r.reach(self.floor, divisor, current_span));
         reaches.min().unwrap_or(Duration::MAX)
     }
 }
@@ -147,7 +151,7 @@ impl Timeline {
 mod tests {
     use super::*;
 
-    fn room(free: u64, deltas: &[(u64, u64, u64)]) -> DiskSpace {
+    fn disk(free: u64, deltas: &[(u64, u64, u64)]) -> DiskSpace {
         let layer = |&(first, last, bytes): &(u64, u64, u64)| (Lsn(first)..=Lsn(last), bytes);
         DiskSpace {
             free,
@@ -159,14 +163,14 @@ mod tests {
     fn history_begins_where_it_fits_into_its_share() {
         let deltas = [(1, 100, 1000), (101, 200, 1000), (201, 300, 1000)];
         // A fifth of 15,000 is enough.
-        assert_eq!(room(12_000, &deltas).lowest(Lsn::NONE, 5), Lsn::NONE);
+        assert_eq!(disk(12_000, &deltas).lowest(Lsn::NONE, 5), Lsn::NONE);
         // A fifth of 10,000 fits the last two layers.
-        assert_eq!(room(7_000, &deltas).lowest(Lsn::NONE, 5), Lsn(100));
+        assert_eq!(disk(7_000, &deltas).lowest(Lsn::NONE, 5), Lsn(100));
         // Half of 3,000 fits one and a half layers.
-        assert_eq!(room(0, &deltas).lowest(Lsn::NONE, 2), Lsn(150));
+        assert_eq!(disk(0, &deltas).lowest(Lsn::NONE, 2), Lsn(150));
         // Bytes below the GC horizon are not history, which shrinks the share.
-        assert_eq!(room(0, &deltas).lowest(Lsn(100), 2), Lsn(200));
-        assert_eq!(room(0, &[]).lowest(Lsn::NONE, 2), Lsn::NONE);
+        assert_eq!(disk(0, &deltas).lowest(Lsn(100), 2), Lsn(200));
+        assert_eq!(disk(0, &[]).lowest(Lsn::NONE, 2), Lsn::NONE);
     }
 
     /// If expired bytes counted as neither history nor free space until collected, each check would cut more history.
@@ -175,7 +179,7 @@ mod tests {
         let deltas = [(1, 100, 1000), (101, 200, 1000), (201, 300, 1000)];
         let at = |floor| SpaceBudget {
             floor,
-            space: vec![room(0, &deltas)],
+            space: vec![disk(0, &deltas)],
         };
         let lowest = at(Lsn::NONE).lowest(2);
         assert_eq!(lowest, Lsn(150));
@@ -191,17 +195,17 @@ mod tests {
         let deltas = [(1, 100, 1000)];
         // The history uses less than half of its share of 3,000.
         assert_eq!(
-            room(14_000, &deltas).reach(Lsn::NONE, 5, hour),
+            disk(14_000, &deltas).reach(Lsn::NONE, 5, hour),
             Duration::MAX
         );
         // The share of 1,500 is one and a half times the history.
         assert_eq!(
-            room(6_500, &deltas).reach(Lsn::NONE, 5, hour),
+            disk(6_500, &deltas).reach(Lsn::NONE, 5, hour),
             hour.mul_f64(1.5)
         );
         // The share is half of the history.
         assert_eq!(
-            room(1_500, &deltas).reach(Lsn::NONE, 5, hour),
+            disk(1_500, &deltas).reach(Lsn::NONE, 5, hour),
             hour.mul_f64(0.5)
         );
     }

@@ -11,6 +11,6 @@ pub fn stretch_deadlines(factor: u16) {
     FACTOR.store(factor.max(1).into(), Ordering::Relaxed);
 }
 
-pub(crate) fn stretched(deadline: Duration) -> Duration {
+pub(crate) fn scaled_timeout(deadline: Duration) -> Duration {
     deadline * FACTOR.load(Ordering::Relaxed)
 }

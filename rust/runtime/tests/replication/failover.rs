@@ -163,7 +163,7 @@ fn a_crashed_writer_is_found_and_replaced_by_the_lowest_tier() {
         old.begin(Mode::ReadWrite),
         Err(aurora_engine::Stop::Failed(EngineError::WriterMoved { writer: Some(by), .. })) if by == "first"
     ));
-    cluster.set_choose(Some(Arc::new(|_| Some("big".into()))));
+    cluster.set_writer_chooser(Some(Arc::new(|_| Some("big".into()))));
     // On a busy machine, even a fast policy can miss its time limit.
     let ignored = || {
         let events = cluster.events();
@@ -181,7 +181,7 @@ fn a_crashed_writer_is_found_and_replaced_by_the_lowest_tier() {
     // A policy that does not answer in time is not waited for.
     let failed_over = Arc::new(Barrier::new(2));
     let gate = failed_over.clone();
-    cluster.set_choose(Some(Arc::new(move |_| {
+    cluster.set_writer_chooser(Some(Arc::new(move |_| {
         gate.wait();
         Some("instance-2".into())
     })));

@@ -28,7 +28,7 @@ use crate::error::StoreError;
 use crate::layer::Layer;
 use crate::layer::footer::BlockEntry;
 use crate::node::NodeStore;
-use crate::node::jobs::Vacancies;
+use crate::node::jobs::EmptyMapVersions;
 use crate::types::{LayerKind, Roots};
 
 impl NodeStore {
@@ -37,7 +37,7 @@ impl NodeStore {
     ///
     /// Returns true if the group was once in use and, as far as this copy knows, is unused at and above the GC horizon.
     pub fn reclaim_if_unused(&self, pg: PgId, roots: &Roots) -> Result<bool, StoreError> {
-        let mut found: BTreeMap<PageId, Vacancies> = BTreeMap::new();
+        let mut found: BTreeMap<PageId, EmptyMapVersions> = BTreeMap::new();
         let mut is_unused = true;
         for (map, _, _) in self.geometry().map_layout(u64::from(pg.0)) {
             for history in &roots.histories {
@@ -57,17 +57,17 @@ impl NodeStore {
             }
         }
         let was_used = !found.is_empty();
-        self.record_vacancies(found);
+        self.record_empty_maps(found);
         Ok(was_used && is_unused)
     }
 
-    fn record_vacancies(&self, found: BTreeMap<PageId, Vacancies>) {
+    fn record_empty_maps(&self, found: BTreeMap<PageId, EmptyMapVersions>) {
         let mut background = self.background.lock();
-        let mut known = self.vacancies.write();
-        for (map, vacancies) in found {
-            if known.get(&map) != Some(&vacancies) {
-                known.insert(map, vacancies);
-                background.clean = None;
+        let mut known = self.empty_maps.write();
+        for (map, empty_maps) in found {
+            if known.get(&map) != Some(&empty_maps) {
+                known.insert(map, empty_maps);
+                background.gc_progress = None;
             }
         }
     }
@@ -86,23 +86,27 @@ impl NodeStore {
     }
 
     /// The vacancies that allow versions of a page to be dropped. Empty for a map page.
-    pub(crate) fn vacancies_of(&self, page: PageId, roots: &Roots) -> Vacancies {
+    pub(crate) fn empty_map_versions_of(&self, page: PageId, roots: &Roots) -> EmptyMapVersions {
         let geometry = self.geometry();
         let map = geometry.extent_of(page).map(|e| geometry.map_position(e).0);
-        map.map_or_else(Vacancies::default, |map| {
-            self.vacancies_in(map..=map, roots)
+        map.map_or_else(EmptyMapVersions::default, |map| {
+            self.empty_map_versions_in(map..=map, roots)
         })
     }
 
     /// The usable vacancies of a range of map pages. A vacancy above the SCL persisted by the last flush is not usable
     /// yet, because a restart needs the records before it to recompute the SCL.
-    fn vacancies_in(&self, maps: RangeInclusive<PageId>, roots: &Roots) -> Vacancies {
+    fn empty_map_versions_in(
+        &self,
+        maps: RangeInclusive<PageId>,
+        roots: &Roots,
+    ) -> EmptyMapVersions {
         let mut usable = Vec::new();
-        for (map, known) in self.vacancies.read().range(maps) {
+        for (map, known) in self.empty_maps.read().range(maps) {
             let upto = roots.floor.min(self.persisted_scl(*map));
             usable.extend(known.0.iter().filter(|(_, at)| *at <= upto));
         }
-        Vacancies(usable)
+        EmptyMapVersions(usable)
     }
 
     /// Returns whether the layer has records or images that a vacancy makes obsolete, and how many bytes the check
@@ -116,7 +120,7 @@ impl NodeStore {
         for block in &layer.meta()?.blocks {
             let first = self.pages_of(self.group_of(PageId(block.first_page)));
             let last = PageId(block.last_page.max(block.first_page));
-            let near = self.vacancies_in(*first.start()..=last, roots);
+            let near = self.empty_map_versions_in(*first.start()..=last, roots);
             if near.0.iter().any(|(_, at)| at.0 > block.first_lsn) {
                 read += u64::from(block.len);
                 if self.block_holds_vacated(layer, block, roots)? {
@@ -133,8 +137,10 @@ impl NodeStore {
         block: &BlockEntry,
         roots: &Roots,
     ) -> Result<bool, StoreError> {
-        let is_vacated =
-            |page, origin, lsn| self.vacancies_of(page, roots).cover(origin, lsn, roots);
+        let is_vacated = |page, origin, lsn| {
+            self.empty_map_versions_of(page, roots)
+                .cover(origin, lsn, roots)
+        };
         if layer.kind() == LayerKind::Image {
             let images = layer.listing(block)?;
             return Ok(images.iter().any(|i| is_vacated(i.page, i.origin, i.lsn)));

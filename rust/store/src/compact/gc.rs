@@ -124,12 +124,15 @@ impl NodeStore {
             used += found.cost;
             if !found.justifies_rewrite(layer.footer.weight) {
                 match found.is_partial {
-                    true => background.clean = None,
-                    false => background.clean.iter_mut().for_each(|c| c.layers += 1),
+                    true => background.gc_progress = None,
+                    false => background
+                        .gc_progress
+                        .iter_mut()
+                        .for_each(|c| c.layers += 1),
                 }
                 continue;
             }
-            background.clean = None;
+            background.gc_progress = None;
             let inputs = vec![layer.clone()];
             background.job = match layer.kind() {
                 LayerKind::Delta => self.merge_job(inputs, roots, &Arc::default())?,
@@ -143,7 +146,10 @@ impl NodeStore {
         }
         if used < budget {
             used += self.collect_blobs()?;
-            background.clean.iter_mut().for_each(|c| c.blobs = true);
+            background
+                .gc_progress
+                .iter_mut()
+                .for_each(|c| c.blobs = true);
         }
         Ok(used)
     }
@@ -151,14 +157,14 @@ impl NodeStore {
     /// Whether earlier passes found nothing to collect, and the inputs of garbage collection have not changed since.
     fn is_clean(&self, background: &mut Background, roots: &Roots) -> bool {
         let now = GcProgress::now(self, roots);
-        match &background.clean {
+        match &background.gc_progress {
             Some(clean) if clean.has_same_inputs(&now) => {
                 let layers = self.map.set().all().count();
                 let idle = matches!(background.job, Job::None);
                 idle && clean.blobs && clean.layers >= layers
             }
             _ => {
-                background.clean = Some(now);
+                background.gc_progress = Some(now);
                 false
             }
         }

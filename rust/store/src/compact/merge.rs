@@ -56,7 +56,7 @@ impl NodeStore {
         if roots.histories.is_empty() {
             return Ok(0);
         }
-        if !std::mem::replace(&mut background.searched, true) {
+        if !std::mem::replace(&mut background.has_scanned_for_images, true) {
             self.find_candidates()?;
         }
         let job = &mut background.job;
@@ -248,8 +248,8 @@ impl NodeStore {
             group.clear();
             return Ok(());
         }
-        let vacancies = self.vacancies_of(page, roots);
-        group.retain(|r| !vacancies.cover(r.origin, r.lsn, roots));
+        let empty_maps = self.empty_map_versions_of(page, roots);
+        group.retain(|r| !empty_maps.cover(r.origin, r.lsn, roots));
         if group.first().is_some_and(|r| r.lsn > roots.floor)
             && group.iter().all(|r| roots.contain(r.origin, r.lsn))
         {
@@ -448,8 +448,8 @@ impl NodeStore {
         image: &ImageEntry,
         roots: &Roots,
     ) -> Result<bool, StoreError> {
-        let vacancies = self.vacancies_of(image.page, roots);
-        if self.is_moved_away(image.page) || vacancies.cover(image.origin, image.lsn, roots) {
+        let empty_maps = self.empty_map_versions_of(image.page, roots);
+        if self.is_moved_away(image.page) || empty_maps.cover(image.origin, image.lsn, roots) {
             return Ok(false);
         }
         for history in roots

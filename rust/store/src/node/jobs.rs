@@ -24,12 +24,12 @@ pub(crate) struct Background {
     pub(crate) job: Job,
     /// Whether the layer files have been scanned for pages whose redo records are worth materializing as a page image.
     /// This scan runs once after the node is opened.
-    pub(crate) searched: bool,
+    pub(crate) has_scanned_for_images: bool,
     /// The last layer that `collect` examined. The next call resumes after it.
     pub(crate) collected: u64,
     /// How far garbage collection has searched without finding anything to reclaim, and the node's state at the time.
     /// While that state is unchanged, the search is not repeated.
-    pub(crate) clean: Option<GcProgress>,
+    pub(crate) gc_progress: Option<GcProgress>,
     /// For each layer, the offsets of corrupt blocks whose data has been fetched from another copy. An entry is removed
     /// once the layer has been rewritten without those blocks.
     pub(crate) replaced: BTreeMap<u64, BTreeSet<u64>>,
@@ -119,9 +119,9 @@ pub(crate) struct ScrubCursor {
 /// Versions of an extent map page in which every extent is free. There are several only if the retained timelines
 /// differ.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Vacancies(pub(crate) Vec<(VolumeId, Lsn)>);
+pub(crate) struct EmptyMapVersions(pub(crate) Vec<(VolumeId, Lsn)>);
 
-impl Vacancies {
+impl EmptyMapVersions {
     /// Whether the record or image at `lsn` is obsolete, because every retained timeline that contains it also contains
     /// a later all-free version of its extent map.
     pub(crate) fn cover(&self, origin: VolumeId, lsn: Lsn, roots: &Roots) -> bool {

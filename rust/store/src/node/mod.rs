@@ -41,7 +41,7 @@ use crate::meta::identity::NodeIdentity;
 use crate::meta::layer_list;
 use crate::meta::rewrite::Rewrite;
 use crate::meta::state::State;
-use crate::node::jobs::{Background, ScrubCursor, Vacancies};
+use crate::node::jobs::{Background, EmptyMapVersions, ScrubCursor};
 use crate::types::{Damage, LayerInfo, NodeConfig};
 
 pub(crate) const LAYERS: &str = "layers";
@@ -70,7 +70,7 @@ pub struct NodeStore {
     /// Protection groups whose copies have moved to other nodes.
     pub(crate) moved_groups: RwLock<Arc<BTreeSet<PgId>>>,
     /// The all-free versions of each extent map page that have been found since the node was opened.
-    pub(crate) vacancies: RwLock<BTreeMap<PageId, Vacancies>>,
+    pub(crate) empty_maps: RwLock<BTreeMap<PageId, EmptyMapVersions>>,
     state: RwLock<Arc<State>>,
     /// Held while the state file is written, so that readers of the state never wait for a disk.
     writing: Mutex<()>,
@@ -147,7 +147,7 @@ impl NodeStore {
             damaged: Mutex::new(damaged),
             scrubbed: Mutex::default(),
             moved_groups: RwLock::default(),
-            vacancies: RwLock::default(),
+            empty_maps: RwLock::default(),
             state: RwLock::new(Arc::new(state)),
             writing: Mutex::new(()),
             disk,

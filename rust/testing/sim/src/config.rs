@@ -212,7 +212,7 @@ pub struct Config {
     /// The number of unflushed bytes at which a machine flushes its nodes' records to layer files.
     pub flush_bytes: u64,
     /// The maximum bytes of records that a node sends to a peer in one reply.
-    pub give_bytes: u64,
+    pub gossip_reply_bytes: u64,
     /// The repair budget per control tick, in managed runs.
     pub repair_bytes: u64,
     /// The size of an engine's buffer pool.
@@ -256,7 +256,7 @@ impl Config {
             window: *rng.pick(&[20, 100, 1000]),
             log_file_bytes: *rng.pick(&[64 << 10, 256 << 10]),
             flush_bytes: *rng.pick(&[4 << 10, 32 << 10, 256 << 10]),
-            give_bytes: 2 << 10,
+            gossip_reply_bytes: 2 << 10,
             repair_bytes: 0,
             cache_bytes: 0,
             conflict_bytes: 0,
@@ -288,7 +288,7 @@ impl Config {
             window: *rng.pick(&[2_500, 10_000]),
             log_file_bytes: *rng.pick(&[256 << 10, 1 << 20]),
             flush_bytes: *rng.pick(&[16 << 10, 64 << 10, 256 << 10]),
-            give_bytes: 128 << 10,
+            gossip_reply_bytes: 128 << 10,
             cache_bytes: *rng.pick(&[32 << 10, 64 << 10, 1 << 20]),
             conflict_bytes: *rng.pick(&[512, 4 << 10, 1 << 20]),
             net: NetConfig {
@@ -330,7 +330,7 @@ impl Config {
                 tails: true,
                 // Use larger transfers, because two lost full copies may have to be rebuilt from one full copy and
                 // three log-only ones.
-                give_bytes: 16 << 10,
+                gossip_reply_bytes: 16 << 10,
                 ..Config::draw(seed)
             },
             Scenario::Backup | Scenario::Branches => Config {
@@ -410,7 +410,7 @@ impl Config {
             machines: 12,
             regroup: true,
             segments: rng.between(segments_max / 2, segments_max),
-            repair_bytes: self.give_bytes * rng.between(1, 4) / 2,
+            repair_bytes: self.gossip_reply_bytes * rng.between(1, 4) / 2,
             across_zones: kind.rebuilds_online() && rng.chance(800),
             ..self
         }
@@ -424,7 +424,7 @@ impl Config {
     /// The size of one part of a transfer between nodes. Repairs in managed runs expect a whole group at once.
     pub(crate) fn part_bytes(&self) -> u64 {
         match self.stresses_reads_and_transfers() && !self.kind.is_managed() {
-            true => self.give_bytes,
+            true => self.gossip_reply_bytes,
             false => u64::MAX,
         }
     }

@@ -120,7 +120,7 @@ impl Member {
                         .channel
                         .take()
                         .into_iter()
-                        .for_each(|channel| self.core.keep(channel));
+                        .for_each(|channel| self.core.recycle_channel(channel));
                     return done;
                 }
                 Err(Failure::Lost) if is_repeatable => {}
@@ -140,7 +140,7 @@ impl Member {
         interrupt: &dyn Fn() -> bool,
     ) -> Result<OpenCall, Error> {
         let (core, call) = (self.core.clone(), Call::Service(Bytes::of(request)?));
-        let (channel, _) = core.until_answered(&call, interrupt, |channel| {
+        let (channel, _) = core.call_with_retry(&call, interrupt, |channel| {
             core.receive::<Reply>(channel, interrupt)
         })?;
         let channel = Some(channel);
@@ -339,7 +339,7 @@ impl Core {
     ) -> Result<(), Error> {
         let branch = self.instance.branch();
         let range = self.ask(
-            &Call::Numbers {
+            &Call::ReserveAutoValues {
                 table,
                 least,
                 count,
@@ -356,18 +356,18 @@ impl Core {
         call: &Call,
         interrupt: &dyn Fn() -> bool,
     ) -> Result<T, Error> {
-        let (channel, reply) = self.until_answered(call, interrupt, |channel| {
+        let (channel, reply) = self.call_with_retry(call, interrupt, |channel| {
             match self.reply(channel, interrupt)? {
                 CallEvent::Done(reply) => Ok(reply),
                 CallEvent::Progress(..) => Err(Failure::Lost),
             }
         })?;
-        self.keep(channel);
+        self.recycle_channel(channel);
         reply
     }
 
     /// Sends a call and reads the reply with `answer`. Retries on the next owner whenever the connection is lost.
-    pub(super) fn until_answered<T>(
+    pub(super) fn call_with_retry<T>(
         &self,
         call: &Call,
         interrupt: &dyn Fn() -> bool,
@@ -438,7 +438,7 @@ impl Core {
                 .is_none_or(|route| route.outbox.socket.is_refusing())
     }
 
-    pub(super) fn keep(&self, channel: Channel) {
+    pub(super) fn recycle_channel(&self, channel: Channel) {
         let mut idle = self.channels.lock();
         if idle.len() < IDLE_MAX && self.check_open().is_ok() {
             idle.push(channel);
@@ -458,11 +458,11 @@ impl Core {
             if self.owner_finder.locator.is_some() && self.link.lock().generation != generation {
                 return true;
             }
-            let goes_on = match interrupt() {
+            let abort_check = match interrupt() {
                 true => Err(Error::Interrupted),
                 false => self.check_owner(&self.link.lock()),
             };
-            goes_on
+            abort_check
                 .map_err(|error| reason.replace(Some(error)))
                 .is_err()
         };

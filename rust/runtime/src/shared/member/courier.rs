@@ -15,7 +15,7 @@ use crate::util::interrupt::Interrupt;
 use crate::util::random::random_u64;
 
 /// The pause before a member registers again as the courier of its commits.
-const OFFER_AGAIN: Duration = Duration::from_millis(500);
+const REGISTER_RETRY_PAUSE: Duration = Duration::from_millis(500);
 
 /// A guard for the thread that sends one bulk load's data files (blobs) to the storage nodes. Dropping it stops the
 /// thread.
@@ -37,15 +37,15 @@ impl Member {
     /// # Errors
     /// As [`Member::sync`].
     pub fn courier(&self, interrupt: Interrupt<'_>) -> Result<Option<Courier>, Error> {
-        if !self.core.has_own_path() {
+        if !self.core.connects_to_nodes() {
             return Ok(None);
         }
         let (ticket, has_ended) = (random_u64()?, Arc::<AtomicBool>::default());
-        let channel = self.core.offer(ticket, interrupt)?;
+        let channel = self.core.register_courier(ticket, interrupt)?;
         let (core, ended) = (self.core.clone(), has_ended.clone());
         self.core
             .spawn("aurora-courier", move || {
-                core.carry(channel, &|| ended.load(Ordering::Acquire));
+                core.forward_writes(channel, &|| ended.load(Ordering::Acquire));
             })
             .map(|()| Some(Courier { ticket, has_ended }))
     }
@@ -57,13 +57,13 @@ impl Core {
         let core = self.clone();
         self.spawn("aurora-courier", move || {
             while core.check_open().is_ok() {
-                if core.has_own_path()
-                    && let Ok(channel) =
-                        core.offer(core.owner_finder.session, &|| !core.has_own_path())
+                if core.connects_to_nodes()
+                    && let Ok(channel) = core
+                        .register_courier(core.owner_finder.session, &|| !core.connects_to_nodes())
                 {
-                    core.carry(channel, &|| false);
+                    core.forward_writes(channel, &|| false);
                 }
-                std::thread::sleep(OFFER_AGAIN);
+                std::thread::sleep(REGISTER_RETRY_PAUSE);
             }
         })
     }
@@ -80,21 +80,21 @@ impl Core {
             .map_err(|it| Error::io(&self.owner_finder.dir, it))
     }
 
-    fn has_own_path(&self) -> bool {
+    fn connects_to_nodes(&self) -> bool {
         self.direct.is_some() && self.owner.lock().is_none()
     }
 
     /// Registers with the owner as the courier for `ticket`.
-    fn offer(&self, ticket: u64, interrupt: Interrupt<'_>) -> Result<Channel, Error> {
+    fn register_courier(&self, ticket: u64, interrupt: Interrupt<'_>) -> Result<Channel, Error> {
         let registered = |channel: &mut Channel| self.receive::<Vec<Parcel>>(channel, interrupt);
         Ok(self
-            .until_answered(&Call::Carry(ticket), interrupt, registered)?
+            .call_with_retry(&Call::RegisterCourier(ticket), interrupt, registered)?
             .0)
     }
 
     /// Forwards the writes that the owner has prepared (parcels) to the storage nodes, until the owner disconnects or
     /// this member cannot reach a quorum. The owner itself sends any parcel that is dropped here.
-    fn carry(&self, mut channel: Channel, has_ended: Interrupt<'_>) {
+    fn forward_writes(&self, mut channel: Channel, has_ended: Interrupt<'_>) {
         while let Ok(parcels) = self.receive::<Vec<Parcel>>(&mut channel, has_ended) {
             let newest = parcels.iter().map(|it| it.pg).max().unwrap_or_default();
             let Ok(Some((direct, _))) = self.map(newest, has_ended) else {

@@ -12,7 +12,7 @@ use crate::io::dir_lock::{already_open, is_free, kill_owner};
 use crate::io::members_file::{has_members, lease_of_members};
 use crate::options::{MemberRole, OpenOptions, SharedOptions};
 use crate::shared::member::locator::Locator;
-use crate::shared::message::{Hello, Opening, Returning, Welcome};
+use crate::shared::message::{Hello, Opening, RejoinState, Welcome};
 use crate::shared::owner::Owner;
 use crate::shared::owner::call::Service;
 use crate::shared::settings::Settings;
@@ -124,7 +124,7 @@ impl OwnerFinder {
 
     /// Updates the options after the first join: the member keeps its name under later owners, and never creates the
     /// cluster again. In a distributed cluster, also registers the member as a failover candidate.
-    pub fn settle(&mut self, name: &str) {
+    pub fn note_joined(&mut self, name: &str) {
         self.options.create = false;
         self.options.shared.get_or_insert_default().name = Some(name.to_owned());
         if let Some(locator) = self.locator.as_ref().filter(|_| self.can_own()) {
@@ -223,7 +223,7 @@ impl OwnerFinder {
     pub fn join(
         &self,
         settings: Option<Settings>,
-        returning: Option<Returning>,
+        returning: Option<RejoinState>,
         lease: Duration,
         interrupt: &dyn Fn() -> bool,
     ) -> Result<Joined, NotJoined> {

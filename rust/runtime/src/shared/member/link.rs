@@ -20,12 +20,12 @@ use crate::io::members_file::{MembersFile, has_members};
 use crate::shared::member::Core;
 use crate::shared::member::join::{Joined, NotJoined, RETRY, unresponsive_message};
 use crate::shared::member::sender::Route;
-use crate::shared::message::{Report, Returning, ToMember, ToOwner};
+use crate::shared::message::{RejoinState, Report, ToMember, ToOwner};
 use crate::shared::owner::Owner;
 use crate::shared::presence::Presence;
 use crate::shared::socket::{POLL, malformed};
 use crate::util::clock::wall_us;
-use crate::util::deadline::stretched;
+use crate::util::deadline::scaled_timeout;
 
 const REPORT_EVERY: Duration = Duration::from_millis(100);
 /// Before it takes over, a member waits `lease / RANK_DELAY_LEASE_PART`, clamped to `RANK_DELAY`, for each rank ahead
@@ -63,7 +63,7 @@ impl Core {
         loop {
             while let Some(message) = joined.inbox.next()? {
                 match message {
-                    ToMember::Diverted => self.follow_own_feed(),
+                    ToMember::CheckLocalQueue => self.follow_own_feed(),
                     message => self.apply(message)?,
                 }
             }
@@ -109,7 +109,8 @@ impl Core {
         let is_replaced = |owner: &mut Arc<Owner>| {
             let remote = owner.cluster().parts().storage.remote.as_ref();
             let mut both = remote.iter().zip(&self.owner_finder.locator);
-            owner.is_replaced() || both.any(|(own, locator)| locator.knows_other(own.instance))
+            owner.is_replaced()
+                || both.any(|(own, locator)| locator.has_seen_other_owner(own.instance))
         };
         if let Some(replaced) = self.owner.lock().take_if(is_replaced) {
             hand_over(replaced, None);
@@ -189,11 +190,11 @@ impl Core {
             }
             ToMember::Committed { slot, outcome } => self.note_outcome(slot, outcome),
             ToMember::Rank(rank) => self.rank.store(rank, Ordering::Release),
-            ToMember::Diverted => return Err(malformed("a notice among diverted messages")),
-            ToMember::Share { ticket, request } => self
-                .begin_share(ticket, request)
+            ToMember::CheckLocalQueue => return Err(malformed("a notice among diverted messages")),
+            ToMember::RunFragment { ticket, request } => self
+                .begin_fragment(ticket, request)
                 .map_err(io::Error::other)?,
-            ToMember::CancelShare(ticket) => self.end_share(ticket),
+            ToMember::CancelFragment(ticket) => self.end_fragment(ticket),
             ToMember::StepDown(successor) => {
                 let owner = self.owner.lock().take();
                 owner
@@ -212,7 +213,7 @@ impl Core {
             .intervals()
             .last()
             .map_or(Lsn::MAX, |open| open.first);
-        self.open_from.store(open.0, Ordering::Release);
+        self.last_interval_start.store(open.0, Ordering::Release);
         link.history = history.clone();
         self.feed_start.store(at.0, Ordering::Release);
         self.volume.numbered.store(at.0, Ordering::Release);
@@ -231,7 +232,7 @@ impl Core {
                 bytes: cache.bytes,
                 bytes_max: cache.bytes_max,
             },
-            shown_us: if is_replica {
+            lag_p50_p99_us: if is_replica {
                 (instance.lag_us(50), instance.lag_us(99))
             } else {
                 (0, 0)
@@ -250,7 +251,7 @@ impl Core {
         let settings = self.link.lock().settings.clone();
         let is_closed = || self.check_open().is_err();
         let rank_delay = settings.lease() / RANK_DELAY_LEASE_PART;
-        let head_start = stretched(rank_delay.clamp(RANK_DELAY.0, RANK_DELAY.1)) * rank;
+        let head_start = scaled_timeout(rank_delay.clamp(RANK_DELAY.0, RANK_DELAY.1)) * rank;
         // The rank delay starts when the directory lock is released, because a large process takes long to exit.
         let mut free_since = None;
         // If this process becomes the owner: its new engine and that engine's timeline id. The member's cached pages
@@ -264,9 +265,9 @@ impl Core {
         };
         while !is_closed() {
             let held = self.instance.remote_locks()?.held();
-            let returning = Returning {
+            let returning = RejoinState {
                 origin: self.volume.origin,
-                number: self.number,
+                member_id: self.member_id,
                 applied: if can_resume {
                     self.instance.published()
                 } else {

@@ -226,7 +226,7 @@ impl Locator {
     }
 
     /// Whether the lease holder, or the owner dialed last, differs from `instance`.
-    pub fn knows_other(&self, instance: u64) -> bool {
+    pub fn has_seen_other_owner(&self, instance: u64) -> bool {
         let state = self.state.lock();
         (state.holder.0.iter().chain(&state.target)).any(|it| it.instance != instance)
     }

@@ -11,20 +11,20 @@
 //! | `wait` | waits for the feed, for durability and for locks |
 //! | `commit` | forwards commits, and wakes their callers |
 //! | `call` | calls to the owner, page fetches among them |
-//! | `numbers` | returns reserved auto-increment values, and looks up the next one |
+//! | `auto_values` | returns reserved auto-increment values, and looks up the next one |
 //! | `owner_scan`, `owner_rows` | queries that go to the storage nodes in the owner's process |
 //! | `ordered` | chooses where the leaves of an ordered scan come from |
 //! | `storage` | reads and queries that go straight to the nodes of a distributed cluster |
 //! | `courier` | sends its loads and commits to those nodes |
 //! | `shares` | queries that several replicas share |
 
+mod auto_values;
 pub(crate) mod call;
 pub(crate) mod commit;
 pub(crate) mod courier;
 mod join;
 mod link;
 mod locator;
-mod numbers;
 mod ordered;
 mod own_feed;
 mod owner_rows;
@@ -76,7 +76,7 @@ pub struct Member {
 struct Core {
     /// The configuration for finding an owner. It is immutable, so a forked child can read it without a lock.
     owner_finder: OwnerFinder,
-    number: u32,
+    member_id: u32,
     instance: Arc<Instance>,
     volume: Arc<FollowedVolume>,
     sender: Arc<Sender>,
@@ -99,7 +99,7 @@ struct Core {
     /// read before they are durable.
     feed_start: AtomicU64,
     /// The first LSN after the timeline's most recent branch point. Every later LSN is on the current timeline.
-    open_from: AtomicU64,
+    last_interval_start: AtomicU64,
     commits: Mutex<Forwarder<Core>>,
     /// Whether a forwarded commit may be waiting for the commit gate. If not, a lock reply need not lock `commits`.
     waits_at_gate: AtomicBool,
@@ -190,7 +190,7 @@ impl Member {
     ) -> Result<Member, Error> {
         let (welcome, dir) = (&joined.welcome, owner_finder.dir.clone());
         let io = |source| Error::io(&dir, source);
-        owner_finder.settle(&welcome.name);
+        owner_finder.note_joined(&welcome.name);
         let start = &welcome.admission.start;
         let (sender, at) = (Arc::<Sender>::default(), start.at);
         let volume = Arc::new(FollowedVolume {
@@ -210,7 +210,7 @@ impl Member {
         let engine = Engine::follower(
             followed,
             config,
-            RemoteLocks::new(welcome.number, sender.clone()),
+            RemoteLocks::new(welcome.member_id, sender.clone()),
             branch,
         )?;
         let completions = Arc::new(CompletionQueue::new().map_err(io)?);
@@ -224,7 +224,7 @@ impl Member {
             class: CLASS_DEFAULT.to_owned(),
         };
         let core = Arc::new(Core {
-            number: welcome.number,
+            member_id: welcome.member_id,
             instance: Arc::new(Instance::new(0, spec, engine, at)),
             volume,
             sender,
@@ -249,7 +249,7 @@ impl Member {
             position: AtomicU64::new(0),
             confirmed: Mutex::default(),
             feed_start: AtomicU64::new(0),
-            open_from: AtomicU64::new(0),
+            last_interval_start: AtomicU64::new(0),
             commits: Mutex::new(Forwarder::new(owner_finder.session)),
             waits_at_gate: AtomicBool::new(false),
             completions,
@@ -352,10 +352,10 @@ impl Member {
     /// Fails if this member is closed, read-only or a replica.
     pub fn check_writable(&self) -> Result<(), Error> {
         self.check_open()?;
-        if self.core.instance.is_writer() && self.core.number != 0 {
+        if self.core.instance.is_writer() && self.core.member_id != 0 {
             return Ok(());
         }
-        Err(match self.core.number {
+        Err(match self.core.member_id {
             0 => Error::ReadOnly {
                 reason: "it was opened with read_only=True".into(),
             },

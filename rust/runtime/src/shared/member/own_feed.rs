@@ -14,7 +14,7 @@ use crate::shared::member::Core;
 use crate::shared::member::sender::Route;
 use crate::shared::message::ToMember;
 use crate::shared::owner::own_link::Follow;
-use crate::shared::socket::{DivertedMessage, Outbox, message_of};
+use crate::shared::socket::{LocalMessage, Outbox, message_of};
 use crate::util::interrupt::Interrupt;
 
 /// How the current link's messages arrive. A thread holds the lock on this value while it applies queued messages.
@@ -33,8 +33,8 @@ pub(super) enum OwnFeed {
 impl Core {
     pub(super) fn begin_own_feed(&self, route: &Route) {
         let mut feed = self.own_feed.lock();
-        let diverted = route.own.as_ref().and_then(|own| own.divert());
-        *feed = diverted.map_or(OwnFeed::Off, OwnFeed::Announced);
+        let local_queue = route.own.as_ref().and_then(|own| own.use_local_queue());
+        *feed = local_queue.map_or(OwnFeed::Off, OwnFeed::Announced);
     }
 
     /// Stops using the in-memory queue. Returns false if a message failed, and so may be only partly applied.
@@ -42,14 +42,15 @@ impl Core {
         !matches!(std::mem::take(&mut *self.own_feed.lock()), OwnFeed::Failed)
     }
 
-    /// Handles a `Diverted` notice. All earlier messages in the socket have been read, so the queue may now be applied.
+    /// Handles a `CheckLocalQueue` notice. All earlier messages in the socket have been read, so the queue may now be
+    /// applied.
     pub(super) fn follow_own_feed(self: &Arc<Self>) {
         let mut feed = self.own_feed.lock();
         if let OwnFeed::Announced(queue) = &*feed {
             *feed = OwnFeed::On(queue.clone());
         }
         drop(feed);
-        self.take_own_feed();
+        self.apply_own_feed();
     }
 
     /// Waits until the LSN `durable` is durable, and applies the feed so far. Returns false if the caller must send a
@@ -66,27 +67,27 @@ impl Core {
         let Some((position, durable)) = own.sync(durable, interrupt)? else {
             return Ok(false);
         };
-        self.take_own_feed();
+        self.apply_own_feed();
         Ok(self.position.load(Ordering::Acquire) >= position && self.vdl() >= durable)
     }
 
-    /// Returns [`Core::take_own_feed`] as a callback. Its reference is weak, because the member's own link keeps it.
+    /// Returns [`Core::apply_own_feed`] as a callback. Its reference is weak, because the member's own link keeps it.
     pub(super) fn own_feed_follower(self: &Arc<Self>) -> Follow {
         let core = Arc::downgrade(self);
-        Arc::new(move || core.upgrade().iter().for_each(Core::take_own_feed))
+        Arc::new(move || core.upgrade().iter().for_each(Core::apply_own_feed))
     }
 
     /// Applies the queued messages.
-    pub(super) fn take_own_feed(self: &Arc<Self>) {
+    pub(super) fn apply_own_feed(self: &Arc<Self>) {
         let mut feed = self.own_feed.lock();
         let OwnFeed::On(queue) = &*feed else {
             return;
         };
         let apply = || -> io::Result<()> {
-            let mut messages = queue.take_diverted().into_iter();
+            let mut messages = queue.drain_local_queue().into_iter();
             messages.try_for_each(|message| match message {
-                DivertedMessage::Encoded(frame) => self.apply(message_of(&frame)?),
-                DivertedMessage::Feed(update) => self.apply(ToMember::Feed(update)),
+                LocalMessage::Encoded(frame) => self.apply(message_of(&frame)?),
+                LocalMessage::Feed(update) => self.apply(ToMember::Feed(update)),
             })
         };
         if !matches!(catch_unwind(AssertUnwindSafe(apply)), Ok(Ok(()))) {

@@ -25,7 +25,7 @@ pub(super) struct OwnerRows {
     scan: Box<RowScan>,
     /// The connection that represents the scan in the owner's query statistics. It reads no rows: a reading connection
     /// is closed when a `LIMIT` ends the scan early, and the scan would then count as failed.
-    counted: Mutex<Option<Channel>>,
+    stats_channel: Mutex<Option<Channel>>,
     /// Connections on which the scan is open, and that no thread is using.
     idle: Mutex<Vec<Channel>>,
 }
@@ -50,14 +50,14 @@ impl OwnerRows {
             job: None,
             bounds: [low, high].map(|key| key.map(|key| key.to_vec())),
         });
-        let Some(counted) = connect(core, &scan, true, interrupt)? else {
+        let Some(stats_channel) = connect(core, &scan, true, interrupt)? else {
             return Ok(None);
         };
         scan.job = job;
         Ok(
             connect(core, &scan, false, interrupt)?.map(|reading| OwnerRows {
                 scan,
-                counted: Mutex::new(Some(counted)),
+                stats_channel: Mutex::new(Some(stats_channel)),
                 idle: Mutex::new(vec![reading]),
             }),
         )
@@ -110,13 +110,13 @@ impl OwnerRows {
     /// Ends the scan at the owner, and adds the nodes' read statistics to `report`.
     pub fn finish(&self, core: &Core, report: &mut ScanReport) {
         let channels = std::mem::take(&mut *self.idle.lock());
-        let counted = self.counted.lock().take();
-        for mut channel in channels.into_iter().chain(counted) {
+        let stats_channel = self.stats_channel.lock().take();
+        for mut channel in channels.into_iter().chain(stats_channel) {
             let end = ScanCall::EndRows(Box::new(report.clone()));
             // All rows have arrived, so a failure only leaves the report incomplete.
             if let Ok(Ok(read)) = ask::<ScanReport>(core, &mut channel, end, &|| false) {
                 report.add(read);
-                core.keep(channel);
+                core.recycle_channel(channel);
             }
         }
     }
@@ -132,7 +132,7 @@ fn connect(
     let call = Call::Scan(ScanCall::OpenRows { scan, is_first });
     let read_reply =
         |channel: &mut Channel| core.read_scan_reply::<()>(channel, interrupt, &|_| ());
-    match core.until_answered(&call, interrupt, read_reply)? {
+    match core.call_with_retry(&call, interrupt, read_reply)? {
         (channel, Ok(())) => Ok(Some(channel)),
         (_, Err(ScanFault::Cluster(error))) => Err(*error),
         (_, Err(_)) => Ok(None),

@@ -79,8 +79,8 @@ impl Member {
             let on_progress = |more| on_progress(report.parts + more, parts.len() as u64);
             let read_reply =
                 |channel: &mut Channel| core.read_scan_reply(channel, interrupt, &on_progress);
-            let (channel, folded) = core.until_answered(&call, interrupt, read_reply)?;
-            core.keep(channel);
+            let (channel, folded) = core.call_with_retry(&call, interrupt, read_reply)?;
+            core.recycle_channel(channel);
             let folded: FoldedParts = match folded {
                 Ok(folded) => folded,
                 Err(fault) => return fault.into_outcome(),

@@ -1,12 +1,12 @@
 //! Splits one large query of a distributed cluster among several replicas. The head is the member that issued the
-//! query, and a share is the subset of extents that one replica handles.
+//! query, and a fragment is the subset of extents that one replica handles.
 //!
 //! ```text
-//!   head ── shares of the extents ──> owner ──> replicas ── tasks ──> nodes
+//!   head ───── query fragments ─────> owner ──> replicas ── tasks ──> nodes
 //!        <─────────────── one merged result from each ───── <── partial results ──
 //! ```
 //! The storage nodes still do the scanning. The replicas relieve the head of merging the many partial results. The head
-//! runs any share that a replica does not answer.
+//! runs any fragment that a replica does not answer.
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
@@ -32,16 +32,16 @@ use crate::shared::message::{Bytes, Call};
 use crate::shared::socket::{POLL, decode};
 use crate::util::interrupt::Interrupt;
 
-/// The minimum number of tasks in a share. With fewer, a replica has nothing to merge.
+/// The minimum number of tasks in a fragment. With fewer, a replica has nothing to merge.
 const TASKS_MIN: usize = 2;
-/// A replica rejects its share if it cannot catch up with the read point within this time.
+/// A replica rejects its fragment if it cannot catch up with the read point within this time.
 const CATCH_UP_LIMIT: Duration = Duration::from_secs(1);
-/// A replica rejects further shares while it runs this many.
+/// A replica rejects further fragments while it runs this many.
 const RUNNING_MAX: usize = 8;
 
-/// One replica's share of a query. The head pins the read point against garbage collection.
+/// One replica's fragment of a query. The head pins the read point against garbage collection.
 #[derive(Debug, Serialize, Deserialize)]
-pub(in crate::shared) struct ShareRequest {
+pub(in crate::shared) struct FragmentRequest {
     table: ObjectId,
     at: Lsn,
     job: Bytes,
@@ -68,14 +68,14 @@ impl Core {
             return Ok((Vec::new(), parts));
         }
         let boundary = |index: usize| index * tasks.len() / replicas.len();
-        let request = |index: usize| ShareRequest {
+        let request = |index: usize| FragmentRequest {
             table,
             at,
             job: Bytes(job.clone()),
             parts: tasks[boundary(index)..boundary(index + 1)].concat(),
             groups: groups.to_vec(),
         };
-        let requests: Vec<ShareRequest> = (0..replicas.len()).map(request).collect();
+        let requests: Vec<FragmentRequest> = (0..replicas.len()).map(request).collect();
         let results = self.ask_replicas(&replicas, &requests, interrupt)?;
         let unanswered = requests
             .into_iter()
@@ -85,11 +85,11 @@ impl Core {
         Ok((results.into_iter().flatten().collect(), left))
     }
 
-    /// Sends the replicas their shares in parallel. Only the calling thread may call `interrupt`.
+    /// Sends the replicas their fragments in parallel. Only the calling thread may call `interrupt`.
     fn ask_replicas(
         &self,
         replicas: &[String],
-        requests: &[ShareRequest],
+        requests: &[FragmentRequest],
         interrupt: Interrupt<'_>,
     ) -> Result<Vec<Option<Share>>, Error> {
         let (stop, (done, answers)) = (AtomicBool::new(false), channel());
@@ -98,7 +98,7 @@ impl Core {
             for (index, (replica, request)) in replicas.iter().zip(requests).enumerate() {
                 let (done, stop) = (done.clone(), || stop.load(Ordering::Acquire));
                 let ask = move || done.send((index, self.ask_replica(replica, request, &stop)));
-                // If the thread cannot start, this share stays unanswered and the head runs it itself.
+                // If the thread cannot start, this fragment stays unanswered and the head runs it itself.
                 let _ = (Builder::new().name("aurora-share".into())).spawn_scoped(scope, ask);
             }
             drop(done);
@@ -119,11 +119,13 @@ impl Core {
     fn ask_replica(
         &self,
         name: &str,
-        request: &ShareRequest,
+        request: &FragmentRequest,
         stop: Interrupt<'_>,
     ) -> Option<Share> {
         let (replica, request, begun) = (name.into(), Bytes::of(request).ok()?, Instant::now());
-        let result: Option<Bytes> = self.ask(&Call::Share { replica, request }, stop).ok()?;
+        let result: Option<Bytes> = self
+            .ask(&Call::RelayFragment { replica, request }, stop)
+            .ok()?;
         let folded: Folded = decode(&result?.0).ok()?;
         let report = NodeReport {
             node: name.into(),
@@ -133,33 +135,37 @@ impl Core {
         Some((report, folded))
     }
 
-    /// Runs a share in a thread of its own, because the link's thread must go on applying the feed.
-    pub(super) fn begin_share(self: &Arc<Self>, ticket: u64, request: Bytes) -> Result<(), Error> {
+    /// Runs a fragment in a thread of its own, because the link's thread must go on applying the feed.
+    pub(super) fn begin_fragment(
+        self: &Arc<Self>,
+        ticket: u64,
+        request: Bytes,
+    ) -> Result<(), Error> {
         let (core, mut running) = (self.clone(), self.shares.lock());
         let has_room = running.len() < RUNNING_MAX;
         running.extend(has_room.then_some(ticket));
         drop(running);
         let run = move || {
             let has_ended = || core.check_open().is_err() || !core.shares.lock().contains(&ticket);
-            let run = AssertUnwindSafe(|| core.run_share(&request.0, &has_ended));
+            let run = AssertUnwindSafe(|| core.run_fragment(&request.0, &has_ended));
             let result = has_room.then(|| catch_unwind(run).ok()?).flatten();
-            core.end_share(ticket);
+            core.end_fragment(ticket);
             // Retry until the answer is delivered, because the head waits for it as long as this replica is connected.
-            let answer = Call::Shared { ticket, result };
+            let answer = Call::FragmentResult { ticket, result };
             while core.ask::<()>(&answer, &|| false).is_err() && core.check_open().is_ok() {
                 std::thread::sleep(POLL);
             }
         };
         self.spawn("aurora-share", run)
-            .inspect_err(|_| self.end_share(ticket))
+            .inspect_err(|_| self.end_fragment(ticket))
     }
 
-    pub(super) fn end_share(&self, ticket: u64) {
+    pub(super) fn end_fragment(&self, ticket: u64) {
         self.shares.lock().retain(|other| *other != ticket);
     }
 
-    fn run_share(&self, request: &[u8], has_ended: Interrupt<'_>) -> Option<Bytes> {
-        let (request, begun) = (decode::<ShareRequest>(request).ok()?, Instant::now());
+    fn run_fragment(&self, request: &[u8], has_ended: Interrupt<'_>) -> Option<Bytes> {
+        let (request, begun) = (decode::<FragmentRequest>(request).ok()?, Instant::now());
         let job = Arc::new(Job::decode(&request.job.0)?);
         (self.wait_durable(request.at, &|| begun.elapsed() > CATCH_UP_LIMIT)).ok()?;
         let source = (request.table, &request.parts[..], &request.groups[..]);

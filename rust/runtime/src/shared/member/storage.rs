@@ -139,7 +139,7 @@ impl Core {
         let map = match known {
             Some((map, _)) => map,
             None => {
-                let Some(map) = self.ask::<Option<VolumeMap>>(&Call::Map, interrupt)? else {
+                let Some(map) = self.ask::<Option<VolumeMap>>(&Call::VolumeMap, interrupt)? else {
                     return Ok(None);
                 };
                 let map = Arc::new(map);

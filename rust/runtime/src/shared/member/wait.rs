@@ -39,8 +39,8 @@ impl Member {
     /// `OwnerUnavailable`, [`Error::Closed`], [`Error::Interrupted`].
     pub fn sync(&self, interrupt: &dyn Fn() -> bool) -> Result<(), Error> {
         let is_trusted = || self.core.members.read().is_some() && self.is_confirmed();
-        let confirms = self.is_distributed() && self.core.instance.is_writer() && !is_trusted();
-        self.sync_confirming(confirms, interrupt)
+        let checks_epoch = self.is_distributed() && self.core.instance.is_writer() && !is_trusted();
+        self.sync_confirming(checks_epoch, interrupt)
     }
 
     /// Waits until the member sees the effects of a call that the owner has answered. Unlike [`Member::sync`], this
@@ -52,13 +52,17 @@ impl Member {
         self.sync_confirming(false, interrupt)
     }
 
-    fn sync_confirming(&self, confirms: bool, interrupt: &dyn Fn() -> bool) -> Result<(), Error> {
-        if !confirms && self.core.sync_own_feed(Lsn::NONE, interrupt)? {
+    fn sync_confirming(
+        &self,
+        checks_epoch: bool,
+        interrupt: &dyn Fn() -> bool,
+    ) -> Result<(), Error> {
+        if !checks_epoch && self.core.sync_own_feed(Lsn::NONE, interrupt)? {
             return Ok(());
         }
-        let asked = confirms.then(Instant::now);
+        let asked = checks_epoch.then(Instant::now);
         self.core
-            .wait_synced((Lsn::NONE, confirms), interrupt, |link, ticket| {
+            .wait_synced((Lsn::NONE, checks_epoch), interrupt, |link, ticket| {
                 let failed = link
                     .unconfirmed
                     .as_ref()
@@ -128,7 +132,7 @@ impl Member {
     ) -> Result<(), Error> {
         let (core, begun, parker) = (&self.core, Instant::now(), Parker::current());
         // Apply the queued messages first. In the owner's process, the grant is already queued if the lock was free.
-        core.take_own_feed();
+        core.apply_own_feed();
         loop {
             core.lock_waiters
                 .register(wait.txn, Waiter::Thread(parker.clone()));
@@ -146,11 +150,11 @@ impl Member {
             if !core.instance.is_lock_awaited(wait) {
                 return Ok(());
             }
-            let goes_on = match !woken && interrupt() {
+            let abort_check = match !woken && interrupt() {
                 true => Err(Error::Interrupted),
                 false => core.check_open(),
             };
-            goes_on.inspect_err(|_| self.forget_lock(wait))?;
+            abort_check.inspect_err(|_| self.abandon_lock_wait(wait))?;
         }
     }
 
@@ -176,7 +180,7 @@ impl Member {
     }
 
     /// Abandons a lock wait without waiting for the owner's reply.
-    pub fn forget_lock(&self, wait: &LockWait) {
+    pub fn abandon_lock_wait(&self, wait: &LockWait) {
         if let Some(remote) = self.core.instance.remote_locks() {
             remote.forget(wait);
         }
@@ -206,7 +210,8 @@ fn error_of(encoded: &[u8]) -> Error {
 impl Core {
     #[inline]
     fn is_durable_in_timeline(&self, lsn: Lsn) -> bool {
-        let is_recent = || lsn.is_none() || lsn.0 >= self.open_from.load(Ordering::Acquire);
+        let is_recent =
+            || lsn.is_none() || lsn.0 >= self.last_interval_start.load(Ordering::Acquire);
         lsn <= self.vdl() && (is_recent() || self.link.lock().has(lsn))
     }
 
@@ -279,14 +284,14 @@ impl Core {
         })
     }
 
-    fn send_sync(&self, link: &mut Link, (durable, confirms): (Lsn, bool)) -> u64 {
+    fn send_sync(&self, link: &mut Link, (durable, checks_epoch): (Lsn, bool)) -> u64 {
         link.tickets.0 += 1;
         let ticket = link.tickets.0;
         let durable = durable.max(Lsn(self.feed_start.load(Ordering::Acquire)));
         self.sender.send(&ToOwner::Sync {
             ticket,
             durable,
-            confirms,
+            checks_epoch,
         });
         ticket
     }

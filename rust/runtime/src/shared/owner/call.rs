@@ -208,21 +208,21 @@ impl Server {
                     self.serve_scan(socket, call, &mut open_rows)?;
                     continue;
                 }
-                Call::Numbers {
+                Call::ReserveAutoValues {
                     table,
                     least,
                     count,
                 } => self
-                    .numbers(table, (least, count))
+                    .reserve_auto_values(table, (least, count))
                     .and_then(|range| Bytes::of(&range)),
                 Call::ReclaimAutoValues(unused) => {
                     (self.cluster.reclaim_unused_auto_values(&unused))
                         .and_then(|lsn| Bytes::of(&lsn))
                 }
-                Call::PeekNumber(table) => self
+                Call::PeekAutoValue(table) => self
                     .peek_auto_value(table)
                     .and_then(|next| Bytes::of(&next)),
-                Call::Map => {
+                Call::VolumeMap => {
                     let parts = self.cluster.parts();
                     Bytes::of(
                         &parts
@@ -236,12 +236,12 @@ impl Server {
                     self.cluster.parts().query.offer_for_repack(loose, at);
                     Bytes::of(&())
                 }
-                Call::Carry(ticket) => return self.serve_courier(socket, ticket),
+                Call::RegisterCourier(ticket) => return self.serve_courier(socket, ticket),
                 Call::Replicas => Bytes::of(&self.replicas()),
-                Call::Share { replica, request } => {
+                Call::RelayFragment { replica, request } => {
                     Bytes::of(&self.share(&replica, request, socket))
                 }
-                Call::Shared { ticket, result } => {
+                Call::FragmentResult { ticket, result } => {
                     self.shares.answer(ticket, result);
                     Bytes::of(&())
                 }
@@ -291,7 +291,11 @@ impl Server {
         })
     }
 
-    fn numbers(&self, table: ObjectId, wanted: (i64, i64)) -> Result<NumberRange, Error> {
+    fn reserve_auto_values(
+        &self,
+        table: ObjectId,
+        wanted: (i64, i64),
+    ) -> Result<NumberRange, Error> {
         let (cluster, should_abort) = (&self.cluster, || self.is_overdue());
         cluster.check_writable()?;
         let range = cluster.run(&should_abort, |engine| {

@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 use aurora_engine::{Guest, HeldLocks, LockClaims};
 use parking_lot::{Condvar, Mutex};
 
-use crate::util::deadline::stretched;
+use crate::util::deadline::scaled_timeout;
 
 /// How long members have to reclaim their locks. A slower member is presumed dead or suspended. If it returns, its open
 /// transactions get a retryable error.
@@ -20,7 +20,7 @@ pub(super) struct Gate {
 impl Gate {
     pub fn new(holders: Vec<u32>) -> Gate {
         Gate {
-            claims: Mutex::new(LockClaims::new(holders, stretched(CLAIM_WITHIN))),
+            claims: Mutex::new(LockClaims::new(holders, scaled_timeout(CLAIM_WITHIN))),
             opened: Condvar::new(),
             begun: Instant::now(),
         }

@@ -27,7 +27,7 @@ const TIMES_MAX: usize = 4096;
 /// A member, as the owner knows it.
 pub(super) struct Peer {
     pub session: u64,
-    pub number: u32,
+    pub member_id: u32,
     pub name: String,
     pub role: MemberRole,
     pub tier: u8,
@@ -92,8 +92,8 @@ pub(super) struct Hub {
 
 impl Hub {
     pub fn new(salt: u64, members: Option<Arc<Presence>>) -> Hub {
-        let word = members.clone();
-        let raise = move |last| word.as_deref().map_or(last + 1, Presence::advance);
+        let presence = members.clone();
+        let raise = move |last| presence.as_deref().map_or(last + 1, Presence::advance);
         let feed = Mutex::new(Feed {
             peers: Vec::new(),
             publisher: Publisher::new(raise),
@@ -115,16 +115,16 @@ impl Hub {
     }
 
     /// Converts a branch number sent by a member to the engine's own.
-    pub fn engine_branch(&self, named: u64) -> u64 {
-        named.wrapping_sub(self.salt)
+    pub fn engine_branch(&self, member_branch: u64) -> u64 {
+        member_branch.wrapping_sub(self.salt)
     }
 }
 
 impl Feed {
     /// Returns the member in the owner's process, if it is the only member and receives its messages in memory.
-    pub fn alone(&self) -> Option<Arc<Peer>> {
+    pub fn sole_local_member(&self) -> Option<Arc<Peer>> {
         match &self.peers[..] {
-            [only] if only.outbox.is_diverted() => Some(only.clone()),
+            [only] if only.outbox.has_local_queue() => Some(only.clone()),
             _ => None,
         }
     }
@@ -164,7 +164,7 @@ impl Feed {
         });
     }
 
-    pub fn has_news_for(&self, peer: &Peer) -> bool {
+    pub fn has_unsent_position(&self, peer: &Peer) -> bool {
         peer.sent_position.load(Ordering::Relaxed) != self.publisher.position()
     }
 
@@ -187,7 +187,7 @@ impl Subscriber for Hub {
 
     fn publish(&self, update: Update) {
         let mut feed = self.lock();
-        let needs_frame = feed.alone().is_none() || feed.publisher.keeps_frames();
+        let needs_frame = feed.sole_local_member().is_none() || feed.publisher.keeps_frames();
         let message = ToMember::Feed(update);
         // Release the feed lock while encoding, because a large update takes long and replies need the lock.
         let encode = || MutexGuard::unlocked(&mut feed, || frame_of(&message).ok());
@@ -199,10 +199,10 @@ impl Subscriber for Hub {
         // The member in this process receives the update itself, unencoded, including any pages attached to it.
         let mut update = Some(update);
         for peer in &feed.peers {
-            let waiting = match update.take_if(|_| peer.outbox.is_diverted()) {
+            let waiting = match update.take_if(|_| peer.outbox.has_local_queue()) {
                 Some(update) => Some(
                     peer.outbox
-                        .push_diverted(update, frame.as_deref().map(Vec::len)),
+                        .push_local(update, frame.as_deref().map(Vec::len)),
                 ),
                 None => frame.clone().map(|frame| peer.queue(frame)),
             };
@@ -252,7 +252,7 @@ impl LockWaker for GrantSender {
                 let feed = hub.lock();
                 feed.peers
                     .iter()
-                    .find(|peer| peer.number == txn.follower())
+                    .find(|peer| peer.member_id == txn.follower())
                     .cloned()
             };
             if let Some(peer) = self.0.upgrade().and_then(find)

@@ -123,10 +123,10 @@ impl Server {
             ToOwner::Sync {
                 ticket,
                 durable,
-                confirms,
+                checks_epoch,
             } => {
                 batch.add_sync((ticket, durable));
-                batch.confirms |= confirms;
+                batch.checks_epoch |= checks_epoch;
             }
             _ if peer.role == MemberRole::Reader => {
                 return Err(malformed("a reader tried to write"));
@@ -168,9 +168,9 @@ impl Server {
         token: Option<String>,
         set: WriteSet,
     ) -> Forwarded {
-        let named = (id, self.hub.engine_branch(branch));
+        let id_and_branch = (id, self.hub.engine_branch(branch));
         Forwarded {
-            named,
+            id_and_branch,
             token,
             set,
             received: None,
@@ -183,7 +183,7 @@ impl Server {
         &self,
         peer: &Peer,
         Forwarded {
-            named,
+            id_and_branch,
             token,
             set,
             received: kept,
@@ -198,7 +198,7 @@ impl Server {
         let mut receive = || match kept.take() {
             Some(received) => Ok(Ok(*received)),
             None => cluster.run(&should_abort, |engine| {
-                engine.receive(&peer.guest, *named, set)
+                engine.receive(&peer.guest, *id_and_branch, set)
             }),
         };
         let outcome = match cluster.check_writable().and_then(|()| receive()) {
@@ -226,7 +226,7 @@ impl Server {
             }
             _ => {}
         }
-        batch.commits.push((named.0.slot, outcome));
+        batch.commits.push((id_and_branch.0.slot, outcome));
         Ok(true)
     }
 

@@ -250,7 +250,7 @@ impl Owner {
         let peers = server.hub.peers();
         if let Some(members) = &server.hub.members {
             let holders = peers.iter().filter(|peer| peer.guest.has_locks());
-            members.swap_holders(&holders.map(|peer| peer.number).collect::<Vec<_>>());
+            members.swap_holders(&holders.map(|peer| peer.member_id).collect::<Vec<_>>());
         }
         if server.cluster.parts().storage.remote.is_some() {
             // Send the failover order before closing the cluster, because members disconnect as soon as the lease is
@@ -382,7 +382,7 @@ impl Server {
                         if self.stage() == Stage::Stopped && !socket.is_closed() {
                             return;
                         }
-                        self.dismiss(&peer);
+                        self.remove_member(&peer);
                     }
                     Err(error) => {
                         outbox.put(&Err::<Welcome, _>(sendable(error)));
@@ -461,14 +461,14 @@ impl Server {
         let mut feed = self.hub.lock();
         // If the only member is in this process, publish the durable LSN only on heartbeats. Otherwise that member
         // would appear out of date, and have to sync, whenever one of its own commits is about to be answered.
-        if is_heartbeat || feed.alone().is_none() {
+        if is_heartbeat || feed.sole_local_member().is_none() {
             feed.publisher.note_durable(self.cluster.vdl());
         }
         let mut due = feed.peers.clone();
         due.retain(|peer| {
             let is_replica = peer.role == MemberRole::Replica;
             is_heartbeat
-                || (is_replica && feed.has_news_for(peer))
+                || (is_replica && feed.has_unsent_position(peer))
                 || peer.outbox.bytes() > QUEUE_BYTES_DUE
         });
         due.iter().for_each(|peer| feed.queue_durable(peer, 0));

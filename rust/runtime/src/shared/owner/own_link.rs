@@ -20,7 +20,7 @@ use crate::shared::owner::Server;
 use crate::shared::owner::hub::Peer;
 use crate::shared::owner::replies::{Batch, Replier};
 use crate::shared::owner::slow::{Forwarded, NEVER, is_long_wait};
-use crate::shared::socket::{Outbox, frame_of, without_notice};
+use crate::shared::socket::{Outbox, frame_of, without_wakeup};
 use crate::util::clock::wall_us;
 use crate::util::interrupt::Interrupt;
 
@@ -58,9 +58,10 @@ impl OwnLink {
     }
 
     /// Diverts the owner's further messages from the socket to an in-memory queue, and returns that queue.
-    pub fn divert(&self) -> Option<Arc<Outbox>> {
+    pub fn use_local_queue(&self) -> Option<Arc<Outbox>> {
         let peer = self.peer.upgrade()?;
-        peer.outbox.divert(frame_of(&ToMember::Diverted).ok()?);
+        peer.outbox
+            .use_local_queue(frame_of(&ToMember::CheckLocalQueue).ok()?);
         Some(peer.outbox.clone())
     }
 
@@ -112,7 +113,7 @@ impl OwnLink {
     ) -> Result<Option<(u64, Lsn)>, Error> {
         let both = self.server.upgrade().zip(self.peer.upgrade());
         let Some((server, peer)) =
-            both.filter(|(_, peer)| self.serves_requests && peer.outbox.is_diverted())
+            both.filter(|(_, peer)| self.serves_requests && peer.outbox.has_local_queue())
         else {
             return Ok(None);
         };
@@ -151,14 +152,14 @@ impl OwnLink {
             return None;
         }
         let (server, peer) = self.server.upgrade().zip(self.peer.upgrade())?;
-        let (cluster, named) = (&server.cluster, (*id, server.hub.engine_branch(*branch)));
+        let (cluster, id_and_branch) = (&server.cluster, (*id, server.hub.engine_branch(*branch)));
         let attempt = |batch: &mut Batch| {
             let engine = cluster.engine();
             // Rule out a failure first, because `check_writable` would retry the writes to a full disk.
             if cluster.check_open().is_ok()
                 && cluster.parts().volume.failure().is_none()
                 && cluster.check_writable().is_ok()
-                && let Ok(Ok(mut received)) = engine.receive(&peer.guest, named, set)
+                && let Ok(Ok(mut received)) = engine.receive(&peer.guest, id_and_branch, set)
                 && let Ok(commit) = cluster.committing(&engine, |engine| {
                     engine.commit_received(&peer.guest, &mut received, wall_us(), token.as_deref())
                 })
@@ -167,7 +168,7 @@ impl OwnLink {
             }
             Ok(())
         };
-        let batch = without_notice(|| serve_own(&peer, attempt));
+        let batch = without_wakeup(|| serve_own(&peer, attempt));
         (self.follow)();
         if batch.as_ref().is_some_and(|it| it.commits.is_empty()) {
             return None;
@@ -197,7 +198,7 @@ impl OwnLink {
                 server.serve_message(&peer, ToOwner::Commit(request), batch)
             }
         };
-        let batch = without_notice(|| serve_own(&peer, serve));
+        let batch = without_wakeup(|| serve_own(&peer, serve));
         // Apply the feed now, so that transactions waiting for this commit's locks need not wait for its fsync.
         (self.follow)();
         if let Some(commit) = waiting {
@@ -221,7 +222,7 @@ impl OwnLink {
             self.answer_later(batch);
             return Err(Error::Interrupted);
         }
-        without_notice(|| server.reply_to_own(&peer, batch));
+        without_wakeup(|| server.reply_to_own(&peer, batch));
         (self.follow)();
         Ok(())
     }
@@ -233,7 +234,7 @@ impl OwnLink {
             let follow = self.follow.clone();
             Replier::start(move |batch| {
                 if let Some((server, peer)) = server.upgrade().zip(peer.upgrade()) {
-                    without_notice(|| server.reply_to_own(&peer, batch));
+                    without_wakeup(|| server.reply_to_own(&peer, batch));
                     follow();
                 }
             })

@@ -26,7 +26,7 @@ pub(in crate::shared) struct Batch {
     /// LSN that must be durable.
     sync: Option<(u64, Lsn)>,
     /// Whether the sync reply needs a check of the owner's epoch. One check serves all requests that have arrived.
-    pub confirms: bool,
+    pub checks_epoch: bool,
 }
 
 impl Batch {
@@ -51,7 +51,7 @@ impl Waiting {
         let (batch, count) = &mut *self.merged.lock();
         batch.commits.extend(later.commits);
         later.sync.into_iter().for_each(|sync| batch.add_sync(sync));
-        batch.confirms |= later.confirms;
+        batch.checks_epoch |= later.checks_epoch;
         *count += 1;
     }
 
@@ -124,7 +124,7 @@ impl<'scope, 'env> Replies<'scope, 'env> {
         let is_pending = self.waiting.pending.load(Ordering::Acquire) > 0;
         let is_shared = is_pending || peer.guest.has_locks();
         self.is_confirming &= is_pending;
-        batch.confirms |= self.is_confirming && batch.sync.is_some();
+        batch.checks_epoch |= self.is_confirming && batch.sync.is_some();
         // A new transaction is waiting for this sync, so answer it ahead of the queued commits.
         if is_shared && let Some(sync) = batch.sync.take_if(is_durable) {
             server.reply(
@@ -132,7 +132,7 @@ impl<'scope, 'env> Replies<'scope, 'env> {
                 Batch {
                     commits: Vec::new(),
                     sync: Some(sync),
-                    confirms: std::mem::take(&mut batch.confirms),
+                    checks_epoch: std::mem::take(&mut batch.checks_epoch),
                 },
             );
         }
@@ -141,7 +141,7 @@ impl<'scope, 'env> Replies<'scope, 'env> {
         }
         match is_shared.then(|| self.replier()).flatten() {
             Some(replier) => {
-                self.is_confirming |= batch.confirms;
+                self.is_confirming |= batch.checks_epoch;
                 replier.send(batch);
             }
             None => server.reply(peer, batch),
@@ -193,7 +193,7 @@ impl Server {
         let replies: Vec<ToMember> = batch.commits.into_iter().filter_map(confirm).collect();
         let (mut ticket, durable) = batch.sync.unwrap_or_default();
         let link = &cluster.parts().storage.link;
-        match batch.confirms.then(|| link.confirm_epoch()) {
+        match batch.checks_epoch.then(|| link.confirm_epoch()) {
             // Leave the ticket unanswered. The member repeats the sync with the next owner.
             _ if self.is_replaced() => ticket = 0,
             Some(Err(error)) => {
@@ -232,12 +232,15 @@ mod tests {
             waiting.add(Batch {
                 commits: Vec::from_iter((ticket % 500 == 0).then_some((ticket, Ok(None)))),
                 sync: Some((ticket.into(), Lsn(u64::from(ticket % 700)))),
-                confirms: ticket == 2,
+                checks_epoch: ticket == 2,
             });
         }
         let (batch, count) = waiting.merged.into_inner();
         assert_eq!((count, waiting.pending.into_inner()), (1000, 1000));
-        assert_eq!((batch.sync, batch.confirms), (Some((1000, Lsn(699))), true));
+        assert_eq!(
+            (batch.sync, batch.checks_epoch),
+            (Some((1000, Lsn(699))), true)
+        );
         let slots: Vec<u32> = batch.commits.iter().map(|(slot, _)| *slot).collect();
         assert_eq!(slots, [500, 1000]);
     }

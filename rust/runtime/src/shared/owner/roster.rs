@@ -53,7 +53,7 @@ impl Server {
         {
             earlier.outbox.close();
             drop(earlier.serving.lock());
-            self.dismiss(earlier);
+            self.remove_member(earlier);
         }
         let _admitting = self.admitting.lock();
         let peer = self.new_peer(hello, outbox)?;
@@ -81,7 +81,7 @@ impl Server {
             is_shared: self.hub.members.is_some(),
             owner: own.map_or(engine.name(), |own| &own.name).to_owned(),
             settings: self.settings.clone(),
-            number: peer.number,
+            member_id: peer.member_id,
             name: peer.name.clone(),
             origin: volume.origin(),
             geometry: volume.geometry(),
@@ -135,7 +135,7 @@ impl Server {
             settings.check(&self.cluster, is_reader)?;
         }
         let peers = self.hub.peers();
-        let number = match (&hello.returning, &self.hub.members) {
+        let member_id = match (&hello.returning, &self.hub.members) {
             (Some(returning), _) if returning.origin != self.cluster.parts().volume.origin() => {
                 return Err(Error::NotACluster {
                     path: dir.clone(),
@@ -143,21 +143,21 @@ impl Server {
                     got: "now a different cluster".into(),
                 });
             }
-            (Some(returning), _) if !is_reader => returning.number,
+            (Some(returning), _) if !is_reader => returning.member_id,
             (None, Some(members)) if !is_reader => members.next_member(),
             _ => 0,
         };
-        if !is_reader && peers.iter().any(|peer| peer.number == number) {
+        if !is_reader && peers.iter().any(|peer| peer.member_id == member_id) {
             return Err(Error::corrupt(format!(
-                "two members have the number {number}; open the cluster again"
+                "two members have the number {member_id}; open the cluster again"
             )));
         }
         let pid = remote.map_or_else(|| outbox.socket.peer_pid(), |_| hello.pid);
         let name = self.name_for(hello, &peers, pid)?;
         Ok(Arc::new(Peer {
             session: hello.session,
-            number,
-            guest: self.cluster.engine().guest(number, &name),
+            member_id,
+            guest: self.cluster.engine().guest(member_id, &name),
             name,
             role: member.role,
             tier: member.tier.unwrap_or(TIER_DEFAULT),
@@ -213,7 +213,7 @@ impl Server {
     }
 
     /// Forgets a member, and releases its locks and read points.
-    pub(super) fn dismiss(&self, peer: &Arc<Peer>) {
+    pub(super) fn remove_member(&self, peer: &Arc<Peer>) {
         let _admitting = self.admitting.lock();
         let mut feed = self.hub.lock();
         feed.peers.retain(|other| !Arc::ptr_eq(other, peer));
@@ -276,7 +276,7 @@ impl Server {
             } else {
                 (0, None)
             };
-            let (p50, p99) = report.map_or((0, 0), |report| report.shown_us);
+            let (p50, p99) = report.map_or((0, 0), |report| report.lag_p50_p99_us);
             InstanceStatus {
                 name: peer.name.clone(),
                 role: if is_owner { "writer" } else { peer.role.name() },

@@ -1,4 +1,4 @@
-//! Relays the fragments (*shares*) of a member's query to the replicas, and their results back. The owner must relay
+//! Relays the fragments of a member's query to the replicas, and their results back. The owner must relay
 //! them because members do not connect to each other.
 
 use std::sync::mpsc::{SyncSender, sync_channel};
@@ -34,14 +34,14 @@ impl Server {
         replicas.map(|peer| peer.name.clone()).collect()
     }
 
-    /// Sends a share to a replica and waits for the result. `None` if the replica rejects it or leaves, or if `caller`
-    /// disconnects.
+    /// Sends a fragment to a replica and waits for the result. `None` if the replica rejects it or leaves, or if
+    /// `caller` disconnects.
     pub(super) fn share(&self, replica: &str, request: Bytes, caller: &Socket) -> Option<Bytes> {
         let peer = self.hub.peers().into_iter().find(|it| it.name == replica)?;
         // Use a random ticket, so that a late result meant for an earlier owner cannot match it.
         let (ticket, (call, results)) = (random_u64().ok()?, sync_channel(1));
         self.shares.0.lock().insert(ticket, call);
-        peer.send(&ToMember::Share { ticket, request });
+        peer.send(&ToMember::RunFragment { ticket, request });
         let mut result = None;
         while result.is_none()
             && !(caller.is_hung_up() || peer.outbox.socket.is_closed())
@@ -50,7 +50,7 @@ impl Server {
             result = results.recv_timeout(POLL).ok();
         }
         if self.shares.0.lock().remove(&ticket).is_some() {
-            peer.send(&ToMember::CancelShare(ticket));
+            peer.send(&ToMember::CancelFragment(ticket));
         }
         result.flatten()
     }

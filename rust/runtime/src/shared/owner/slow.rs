@@ -25,7 +25,7 @@ const SLOW_COLD_SIZE: usize = 64;
 /// A commit that a member has sent.
 pub(super) struct Forwarded {
     /// The commit's id, and the id of the timeline on which its transaction ran.
-    pub named: (CommitId, u64),
+    pub id_and_branch: (CommitId, u64),
     pub token: Option<String>,
     pub set: WriteSet,
     /// The partial work of a commit that was suspended at a wait.

@@ -220,7 +220,7 @@ impl<'a> Volume<'a> {
         config.segment_pages = SEGMENT_PAGES;
         config.log_file_bytes = (copies * 128).next_power_of_two().max(64 << 10);
         config.flush_bytes = u64::MAX;
-        config.give_bytes = 1 << 20;
+        config.gossip_reply_bytes = 1 << 20;
         let meta = SimMeta::default();
         let first = manifest(scale)?;
         meta.cas(0, &first).map_err(|error| error.to_string())?;
@@ -278,7 +278,7 @@ impl<'a> Volume<'a> {
     fn install(&mut self) -> Result<u64, String> {
         let mut sends = Vec::new();
         let writing = self.instance.writing().ok_or("there is no writer")?;
-        writing.remind(&mut sends);
+        writing.resend_unacknowledged(&mut sends);
         let count = sends.len() as u64;
         self.deliver(sends)?;
         Ok(count)

@@ -84,7 +84,7 @@ impl Volume<'_> {
     fn install_everywhere(&mut self) -> Result<(), String> {
         (0..2).try_for_each(|_| {
             let mut sends = Vec::new();
-            self.writing()?.remind(&mut sends);
+            self.writing()?.resend_unacknowledged(&mut sends);
             self.deliver_and_count(sends)
         })
     }

@@ -167,7 +167,7 @@ impl Simulation {
         for _ in 0..count {
             self.append(id);
         }
-        let (remind, is_quiet) = (self.work.chance(250), self.ending);
+        let (resend_unacknowledged, is_quiet) = (self.work.chance(250), self.ending);
         let Some(writing) = self.instances.get_mut(&id).and_then(Instance::writing) else {
             return;
         };
@@ -176,8 +176,8 @@ impl Simulation {
             return;
         }
         writing.send(sends);
-        if remind {
-            writing.remind(sends);
+        if resend_unacknowledged {
+            writing.resend_unacknowledged(sends);
             for node in writing
                 .roster
                 .manifest
@@ -286,7 +286,7 @@ impl Simulation {
             let before = self.machines[machine].disk.operations();
             let done = self.machines[machine]
                 .flush()
-                .and_then(|()| self.machines[machine].tend_layers(&manifest));
+                .and_then(|()| self.machines[machine].compact_and_collect(&manifest));
             self.charge_disk_time(machine, before);
             self.note(format_args!("m{machine} tends its layers"));
             if let Err(error) = done {

@@ -98,7 +98,7 @@ impl Machine {
             host: Host::new(HostConfig {
                 segment_pages: config.segment_pages,
                 nodes: config.nodes,
-                give_bytes: config.give_bytes,
+                gossip_reply_bytes: config.gossip_reply_bytes,
                 part_bytes: config.part_bytes(),
                 export_bytes: config.part_bytes().min(16 << 10),
                 blobs_at_once: 2,
@@ -346,7 +346,7 @@ impl Machine {
     }
 
     /// Runs compaction and GC. Corruption is handled elsewhere.
-    pub fn tend_layers(&mut self, manifest: &Manifest) -> Result<(), String> {
+    pub fn compact_and_collect(&mut self, manifest: &Manifest) -> Result<(), String> {
         self.host.kept = manifest.histories().cloned().map(Arc::new).collect();
         for node in self.nodes.values().filter(|node| node.alive()) {
             let Some((store, roots)) = node.store.as_ref().zip(self.roots(node.id, manifest))

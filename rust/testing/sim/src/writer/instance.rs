@@ -447,7 +447,7 @@ impl Writing {
     }
 
     /// Resends the epoch, and then the unacknowledged batches, to the members that lack them.
-    pub fn remind(&mut self, sends: &mut Vec<Send>) {
+    pub fn resend_unacknowledged(&mut self, sends: &mut Vec<Send>) {
         let writer = self.volume.writer();
         self.roster.remind_of_epoch(&writer, sends);
         self.roster.remind_of_batches(&writer, sends);

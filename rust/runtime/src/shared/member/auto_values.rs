@@ -42,7 +42,9 @@ impl Member {
         let is_known_locally =
             core.instance.reserved_range(table).is_some() || core.own_cluster().is_some();
         let asks = !is_known_locally && core.link.lock().is_up;
-        if asks && let Ok(next) = core.ask(&Call::PeekNumber(table), &|| is_late() || interrupt()) {
+        if asks
+            && let Ok(next) = core.ask(&Call::PeekAutoValue(table), &|| is_late() || interrupt())
+        {
             return Ok(next);
         }
         self.run(interrupt, |engine| {
