@@ -344,7 +344,7 @@ impl InstanceSet for Supervisor {
 
     fn join_stream(&self, old: &Arc<Instance>) -> Lsn {
         let tip = self.volume.join_stream(old.id);
-        old.take(tip);
+        old.set_redo_position(tip);
         tip
     }
 }

@@ -74,7 +74,7 @@ impl Alteration<'_> {
                         "converting a column that the same statement drops or has converted",
                     )])?;
                     let (ty, modifier) = self.ddl.type_of(match data_type {
-                        ast::DataType::Collate(plain, _) => &**plain,
+                        ast::DataType::Collate(plain, _) => plain,
                         plain => plain,
                     })?;
                     let mut new = SqlColumn::new(name_of(column), ty, modifier)?;
