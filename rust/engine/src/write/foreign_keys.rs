@@ -257,8 +257,8 @@ impl<V: Volume> Engine<V> {
             .any(|link| link.reference().def.parent_index.is_some()))
     }
 
-    /// Returns the primary keys of up to `most` child rows that reference `values`.
-    pub(crate) fn child_keys(
+    /// Returns the primary keys of up to `most` child rows that reference exactly `values`.
+    fn exact_child_keys(
         &self,
         txn: &Txn,
         link: &Link,
@@ -270,9 +270,20 @@ impl<V: Volume> Engine<V> {
         let Ok(prefix) = index.tree.key(values) else {
             return Ok(Vec::new());
         };
-        let mut keys = self.first_rows(txn, (&link.child, index), &prefix, most)?;
+        self.first_rows(txn, (&link.child, index), &prefix, most)
+    }
+
+    /// Returns the primary keys of up to `most` child rows that reference `values` in any spelling.
+    pub(crate) fn child_keys(
+        &self,
+        txn: &Txn,
+        link: &Link,
+        values: &[Value],
+        most: usize,
+    ) -> Attempt<Vec<KeyBuf>> {
+        let mut keys = self.exact_child_keys(txn, link, values, most)?;
         if keys.len() < most && values.iter().any(|value| matches!(value, Value::Text(_))) {
-            keys.extend(self.respelled_children(txn, link, values, &keys)?);
+            keys.extend(self.respelled_children(txn, link, values, &keys, most)?);
             keys.truncate(most);
         }
         Ok(keys)
@@ -429,9 +440,12 @@ impl<V: Volume> Engine<V> {
         cause: Cause,
     ) -> Attempt<Option<EngineError>> {
         let parent = self.latest_linked_table(txn, &link.child, &link.reference().def.parent)?;
-        if self.has_parent(txn, link.reference(), &parent, values)?
-            || self.child_keys(txn, link, values, 1)?.is_empty()
-        {
+        // A child's write answers only for the spelling that it wrote.
+        let children = || match cause {
+            Cause::Child => self.exact_child_keys(txn, link, values, 1),
+            _ => self.child_keys(txn, link, values, 1),
+        };
+        if self.has_parent(txn, link.reference(), &parent, values)? || children()?.is_empty() {
             return Ok(None);
         }
         let shown = self.readable_orphans(txn, link, values)?;

@@ -6,6 +6,8 @@
 //! MySQL's dialect indexes the collation keys of case-insensitive columns at both ends of a foreign key. The parent's
 //! unique index shows that no other parent can have the other spelling, and the child's index finds the rows.
 
+use std::sync::Arc;
+
 use aurora_page::{KeyBuf, Value};
 use aurora_proto::Volume;
 use aurora_scan::collation;
@@ -45,8 +47,12 @@ fn prefix_of(index: &Index, values: &[Value]) -> Option<KeyBuf> {
 }
 
 impl<V: Volume> Engine<V> {
-    /// The child's index that compares as the parent's key does, if that key ignores case.
-    fn caseless_index<'l>(&self, txn: &Txn, link: &'l Link) -> Attempt<Option<&'l Index>> {
+    /// The child's index that compares as the parent's key does, and that key, if it ignores case.
+    fn caseless_indexes<'l>(
+        &self,
+        txn: &Txn,
+        link: &'l Link,
+    ) -> Attempt<Option<(&'l Index, Arc<Index>)>> {
         let reference = link.reference();
         for index in &link.child.indexes {
             if index
@@ -63,12 +69,12 @@ impl<V: Volume> Engine<V> {
             let referred = parent
                 .referred_columns(reference.def.parent_index.as_deref())
                 .unwrap_or_default();
-            if parent.indexes.iter().any(|key| {
+            if let Some(key) = parent.indexes.iter().find(|key| {
                 key.def.unique
                     && key.def.parts.len() == referred.len()
                     && case_flags(key, &referred) == flags
             }) {
-                return Ok(Some(index));
+                return Ok(Some((index, key.clone())));
             }
         }
         Ok(None)
@@ -82,12 +88,13 @@ impl<V: Volume> Engine<V> {
         values: &[Value],
         of_parent: &[Value],
     ) -> Attempt<bool> {
-        let index = self.caseless_index(txn, link)?;
-        Ok(index.is_some_and(|index| prefix_of(index, values) == prefix_of(index, of_parent)))
+        let indexes = self.caseless_indexes(txn, link)?;
+        Ok(indexes
+            .is_some_and(|(index, _)| prefix_of(index, values) == prefix_of(index, of_parent)))
     }
 
     /// Returns the primary keys of the child rows that have another spelling of `values`, and no exact parent. `exact`
-    /// are all the rows with the same spelling.
+    /// are all the rows with the same spelling. The caller needs at most `most` rows of both kinds.
     #[inline(never)]
     pub(super) fn respelled_children(
         &self,
@@ -95,10 +102,13 @@ impl<V: Volume> Engine<V> {
         link: &Link,
         values: &[Value],
         exact: &[KeyBuf],
+        most: usize,
     ) -> Attempt<Vec<KeyBuf>> {
-        let index = self.caseless_index(txn, link)?;
-        let Some((index, prefix)) =
-            index.and_then(|index| Some((index, prefix_of(index, values)?)))
+        let Some((index, parent_index)) = self.caseless_indexes(txn, link)? else {
+            return Ok(Vec::new());
+        };
+        let Some((prefix, parent_prefix)) =
+            prefix_of(index, values).zip(prefix_of(&parent_index, values))
         else {
             return Ok(Vec::new());
         };
@@ -106,6 +116,16 @@ impl<V: Volume> Engine<V> {
         self.check_readable(txn, child, index)?;
         let parent = self.latest_linked_table(txn, child, &reference.def.parent)?;
         let exact: FxHashSet<&KeyBuf> = exact.iter().collect();
+        self.check_readable(txn, &parent, &parent_index)?;
+        // Usually no spelling of the parent is left. The index then gives the answer, and no row is read.
+        if self
+            .first_rows(txn, (&parent, &parent_index), &parent_prefix, 1)?
+            .is_empty()
+        {
+            let mut found = self.first_rows(txn, (child, index), &prefix, most)?;
+            found.retain(|key| !exact.contains(key));
+            return Ok(found);
+        }
         let mut found = Vec::new();
         for key in self.first_rows(txn, (child, index), &prefix, usize::MAX)? {
             if !exact.contains(&key)
