@@ -41,7 +41,7 @@ POSTGRESQL = [
     "SELECT unistr(repeat('é', 150000000)) IS NULL",
     """SELECT ('"' || repeat('\\u00e9', 50000000) || '"')::json IS NULL""",
     """SELECT quote_ident(repeat('"', 100000000)) IS NULL""",
-    "SELECT normalize(repeat(U&'\\0301\\0323', 30000000)) IS NULL",
+    "SELECT normalize(repeat(U&'\\0301\\0323a', 30000000)) IS NULL",
     "CREATE TABLE made AS " + ENDLESS,
     f"CREATE TABLE defaulted (n int DEFAULT {ENDLESS.removeprefix('SELECT')})",
 ]
@@ -203,3 +203,33 @@ def test_values_are_built_from_several_chunks(db: au.Cluster) -> None:
 def test_a_huge_text_is_not_read_as_a_small_value(db: au.Cluster) -> None:
     with pytest.raises(ex.SqlError, match="limit of 64 MiB"):
         db.sql("SELECT repeat('0', 70000000)::int")
+
+
+@pytest.mark.parametrize("target", ["SIGNED", "DOUBLE", "DATETIME", "TIME"])
+def test_a_huge_text_is_not_read_as_a_small_value_in_mysql(db: au.Cluster, target: str) -> None:
+    with db.sql_session(dialect="mysql") as session, pytest.raises(ex.SqlError, match="limit of 64 MiB"):
+        session.sql(f"SELECT CAST(? AS {target})", ["0" * 70_000_000])
+
+
+@pytest.mark.full_tier
+def test_a_run_of_combining_marks_is_limited(db: au.Cluster) -> None:
+    with pytest.raises(ex.SqlError, match="consecutive combining marks"):
+        db.sql("SELECT normalize($1::text)", ["\u0301" * 1_000_001])
+
+
+def test_a_sort_of_many_keys_keeps_the_last_of_each(db: au.Cluster) -> None:
+    pairs = [(n * 7919 % 9001, n) for n in range(20_000)]
+    given, kept = (", ".join(f'"{key}": {n}' for key, n in of) for of in (pairs, sorted(dict(pairs).items())))
+    assert list(db.sql("SELECT $1::text::jsonb::text", ["{" + given + "}"])) == [("{" + kept + "}",)]
+
+
+@pytest.mark.parametrize("length", [127, 128, 129, 256, 1000])
+def test_white_space_and_digits_are_skipped_in_blocks(db: au.Cluster, length: int) -> None:
+    query = "SELECT ('{' || $1::text || '}')::text[]::text, $1::text::jsonb::text"
+    space, digits = " " * length, "7" * length
+    assert list(db.sql(query, [space + digits + space])) == [("{" + digits + "}", digits)]
+
+
+def test_an_error_quotes_only_the_start_of_a_long_text(db: au.Cluster) -> None:
+    with pytest.raises(ex.SqlError, match=r'x\.\.\."'):
+        db.sql("SELECT repeat('x', 2000000)::int[]")

@@ -1,8 +1,9 @@
-//! Copies and searches that a timeout or a cancel request can stop.
+//! Copies, searches and sorts that a timeout or a cancel request can stop.
 //!
 //! A value can have a gigabyte, and even the simplest pass over that can take seconds. These passes check for an
 //! [interrupt](crate::interrupt) once for each full chunk, so a value that is shorter than a chunk costs nothing extra.
 
+use std::cmp::Ordering;
 use std::iter::{from_fn, repeat_n};
 use std::sync::Arc;
 
@@ -10,7 +11,7 @@ use memchr::memmem::Finder;
 
 use crate::error::Result;
 use crate::identifier::truncated;
-use crate::interrupt::{check, step};
+use crate::interrupt::{check, spend, step};
 
 pub(crate) const CHUNK_BYTES: usize = 1 << 20;
 
@@ -197,4 +198,76 @@ pub(crate) fn unpadded(mut text: &str) -> &str {
         text = &text[..text.len() - BLOCK.len()];
     }
     text.trim_end_matches(' ')
+}
+
+const BLOCK_BYTES: usize = 128;
+
+/// The length of the first blocks whose bytes all pass a test. A block has no early exit, so that it is vectorized.
+#[cold]
+fn passing<'a>(blocks: impl Iterator<Item = &'a [u8]>, test: impl Fn(u8) -> bool) -> usize {
+    let faults = |block: &[u8]| {
+        block
+            .iter()
+            .fold(0, |any, &byte| any | u8::from(!test(byte)))
+    };
+    blocks.take_while(|block| faults(block) == 0).count() * BLOCK_BYTES
+}
+
+/// How many bytes at the start pass a simple test. Testing whole blocks is so fast that it needs no checks.
+#[inline]
+pub(crate) fn leading(text: &str, test: impl Fn(u8) -> bool + Copy) -> usize {
+    let (bytes, mut at) = (text.as_bytes(), 0);
+    while bytes.get(at).is_some_and(|&byte| test(byte)) {
+        at += 1;
+        if at == BLOCK_BYTES {
+            at += passing(bytes[at..].chunks_exact(BLOCK_BYTES), test);
+        }
+    }
+    at
+}
+
+/// As [`leading`], at the end.
+#[inline]
+pub(crate) fn trailing(text: &str, test: impl Fn(u8) -> bool + Copy) -> usize {
+    let (bytes, mut end) = (text.as_bytes(), text.len());
+    while end > 0 && test(bytes[end - 1]) {
+        end -= 1;
+        if bytes.len() - end == BLOCK_BYTES {
+            end -= passing(bytes[..end].rchunks_exact(BLOCK_BYTES), test);
+        }
+    }
+    bytes.len() - end
+}
+
+/// A stable sort. `size` gives the number of bytes that a comparison with an item may read.
+pub(crate) fn sorted<T>(
+    mut items: Vec<T>,
+    size: impl Fn(&T) -> usize + Copy,
+    order: impl Fn(&T, &T) -> Ordering + Copy,
+) -> Result<Vec<T>> {
+    const FEW: usize = 8;
+    const RUN_MAX: usize = 1 << 14;
+    let count = items.len();
+    if count <= FEW || count <= RUN_MAX && items.iter().map(size).sum::<usize>() <= 16 * CHUNK_BYTES
+    {
+        items.sort_by(order);
+        return Ok(items);
+    }
+    check()?;
+    let right = items.split_off(count / 2);
+    items.shrink_to_fit();
+    let left = sorted(items, size, order)?;
+    let mut right = sorted(right, size, order)?.into_iter().peekable();
+    let mut merged = Vec::with_capacity(count);
+    for item in left {
+        let units = 16 + size(&item);
+        while let Some(less) = right.next_if(|other| order(other, &item).is_lt()) {
+            spend(units)?;
+            merged.push(less);
+        }
+        spend(units)?;
+        merged.push(item);
+    }
+    merged.extend(right);
+    Ok(merged)
 }

@@ -1,5 +1,6 @@
 //! Errors and their SQLSTATE codes.
 
+use std::borrow::Cow;
 use std::fmt::{self, Display};
 
 /// The result of anything that can fail with a SQLSTATE.
@@ -281,7 +282,15 @@ impl Error {
 
     pub(crate) fn invalid_input(type_name: impl Display, text: &str) -> Error {
         SqlState::INVALID_TEXT_REPRESENTATION.error(format!(
-            "invalid input syntax for type {type_name}: \"{text}\""
+            "invalid input syntax for type {type_name}: \"{}\"",
+            excerpt(text)
+        ))
+    }
+
+    #[cold]
+    pub(crate) fn long_input(type_name: impl Display) -> Error {
+        SqlState::PROGRAM_LIMIT_EXCEEDED.error(format!(
+            "the input for type {type_name} exceeds the limit of 64 MiB"
         ))
     }
 
@@ -330,4 +339,25 @@ pub(crate) fn check_size(bytes: usize) -> Result<()> {
     }
     // A value is built in a buffer and then copied, and a full buffer moves to one of twice its size.
     Ok(aurora_memory::reserve(2 * bytes)?)
+}
+
+/// The longest text that is read as a number, a date or another small value. A timeout cannot stop that pass.
+pub(crate) const SMALL_VALUE_TEXT_MAX: usize = 64 << 20;
+
+/// Refuses to read a small value from a text of so many bytes.
+#[inline]
+pub(crate) fn check_small_input(type_name: impl Display, bytes: usize) -> Result<()> {
+    match bytes <= SMALL_VALUE_TEXT_MAX {
+        true => Ok(()),
+        false => Err(Error::long_input(type_name)),
+    }
+}
+
+/// As much of a text as an error quotes.
+pub(crate) fn excerpt(text: &str) -> Cow<'_, str> {
+    const BYTES_MAX: usize = 1 << 20;
+    match text.len() <= BYTES_MAX {
+        true => text.into(),
+        false => format!("{}...", crate::truncated(text, BYTES_MAX)).into(),
+    }
 }

@@ -8,8 +8,21 @@ pub(crate) fn is_space(c: char) -> bool {
     matches!(c, ' ' | '\t'..='\r')
 }
 
+/// [`is_space`] without branches.
+fn is_space_byte(byte: u8) -> bool {
+    (byte == b' ') | (byte.wrapping_sub(b'\t') <= b'\r' - b'\t')
+}
+
+pub(crate) fn trim_start(text: &str) -> &str {
+    &text[chunked::leading(text, is_space_byte)..]
+}
+
+pub(crate) fn trim_end(text: &str) -> &str {
+    &text[..text.len() - chunked::trailing(text, is_space_byte)]
+}
+
 pub(crate) fn trim(text: &str) -> &str {
-    text.trim_matches(is_space)
+    trim_end(trim_start(text))
 }
 
 /// Splits off a leading sign, and says whether it is a minus.
@@ -95,7 +108,7 @@ impl<'a> Scanner<'a> {
     }
 
     pub fn digits(&mut self) -> &'a str {
-        self.take_while(|c| c.is_ascii_digit())
+        self.advance(chunked::leading(self.rest, |byte| byte.is_ascii_digit()))
     }
 
     pub fn letters(&mut self) -> &'a str {
@@ -104,8 +117,8 @@ impl<'a> Scanner<'a> {
 
     /// Skips white space and returns its length.
     pub fn skip_space(&mut self) -> usize {
-        let bytes = self.rest.bytes().position(|byte| !is_space(byte.into()));
-        self.advance(bytes.unwrap_or(self.rest.len())).len()
+        self.advance(chunked::leading(self.rest, is_space_byte))
+            .len()
     }
 
     /// Reads exactly `count` hexadecimal digits, or nothing.

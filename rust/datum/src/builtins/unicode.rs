@@ -1,6 +1,7 @@
 //! Unicode's normal forms, and the functions that read escapes and identifiers.
 
 use unicode_normalization::UnicodeNormalization;
+use unicode_normalization::char::{canonical_combining_class, decompose_compatible};
 
 use super::strings::{ascii_mapped, push_bounded, replaced};
 use crate::chunked;
@@ -27,13 +28,30 @@ pub(super) const FUNCTIONS: &[Declaration] = &[
     ),
 ];
 
+/// The normalizer reads and sorts a whole run of combining marks in one step, which a timeout cannot stop.
+const MARKS_MAX: usize = 1_000_000;
+
+/// Whether a character decomposes into nothing but marks that are reordered.
+fn is_mark(c: char) -> bool {
+    let mut only_marks = !c.is_ascii();
+    decompose_compatible(c, |part| {
+        only_marks = only_marks && canonical_combining_class(part) != 0
+    });
+    only_marks
+}
+
 fn normalized(a: &[Datum]) -> Result<String> {
     let (text, form) = (a[0].str(), a.get(1).map_or("NFC", Datum::str));
-    // The normalizer reads a whole run of combining marks before it yields one, so the input is watched too.
-    let mut watched = Ok(());
-    let text = text.chars().enumerate().map_while(|(round, c)| {
-        if watched.is_ok() {
-            watched = chunked::tick(round);
+    if text.len() <= MARKS_MAX {
+        return in_form(text.chars(), form);
+    }
+    let (mut watched, mut marks) = (Ok(()), 0);
+    let text = text.chars().map_while(|c| {
+        marks = if is_mark(c) { marks + 1 } else { 0 };
+        if marks > MARKS_MAX {
+            watched = Err(SqlState::PROGRAM_LIMIT_EXCEEDED.error(format!(
+                "the text exceeds the limit of {MARKS_MAX} consecutive combining marks"
+            )));
         }
         watched.is_ok().then_some(c)
     });

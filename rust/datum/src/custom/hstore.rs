@@ -163,7 +163,7 @@ fn map(value: &Datum) -> &Hstore {
 
 /// Of several pairs with one key, the first is kept.
 fn from_pairs(mut pairs: Vec<Pair>) -> Result<Datum> {
-    pairs.sort_by(|a, b| key_order(&a.0, &b.0));
+    pairs = chunked::sorted(pairs, |pair| pair.0.len(), |a, b| key_order(&a.0, &b.0))?;
     pairs.dedup_by(|a, b| a.0 == b.0);
     let map = Hstore(pairs);
     spend(map.heap_bytes())?;

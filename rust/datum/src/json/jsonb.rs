@@ -9,6 +9,7 @@ use rustc_hash::FxHashSet;
 
 use super::reader::Kind;
 use super::{check_depth, descend, write_string};
+use crate::chunked;
 use crate::error::{Result, check_size};
 use crate::interrupt::{spend, try_all, try_any, unwatched};
 use crate::numeric::Numeric;
@@ -90,7 +91,11 @@ impl Jsonb {
     /// Of several members with one key, the last is kept.
     pub(crate) fn object(mut members: Vec<Member>) -> Result<Jsonb> {
         members.reverse();
-        members.sort_by(|a, b| key_order(&a.0, &b.0));
+        members = chunked::sorted(
+            members,
+            |member| member.0.len(),
+            |a, b| key_order(&a.0, &b.0),
+        )?;
         members.dedup_by(|a, b| a.0 == b.0);
         let depth = members.iter().map(|(_, value)| value.0.depth).max();
         let bytes = members

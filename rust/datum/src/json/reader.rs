@@ -8,7 +8,7 @@ use crate::chunked;
 use crate::error::{Error, Result, SqlState, check_size};
 use crate::interrupt::spend;
 use crate::numeric::Numeric;
-use crate::scanner::{Scanner, surrogate_pair};
+use crate::scanner::{Scanner, surrogate_pair, trim, trim_start};
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Kind {
@@ -23,7 +23,7 @@ pub(crate) enum Kind {
 impl Kind {
     /// The kind of value that `text` starts with.
     pub fn of(text: &str) -> Kind {
-        match text.trim_ascii_start().as_bytes().first() {
+        match trim_start(text).as_bytes().first() {
             Some(b'{') => Kind::Object,
             Some(b'[') => Kind::Array,
             Some(b'"') => Kind::String,
@@ -108,8 +108,7 @@ pub(crate) fn strip_nulls(text: &str) -> Result<String> {
 
 /// The contents of a valid JSON string.
 pub(crate) fn unquote(token: &str) -> Result<Cow<'_, str>> {
-    let body = token
-        .trim_ascii()
+    let body = trim(token)
         .strip_prefix('"')
         .and_then(|rest| rest.strip_suffix('"'))
         .ok_or_else(invalid)?;
@@ -172,8 +171,9 @@ impl<'a> Reader<'a> {
 
     /// Skips white space, and says what comes next.
     fn kind(&mut self) -> Kind {
+        let is_space = |byte| (byte == b' ') | (byte == b'\t') | (byte == b'\n') | (byte == b'\r');
         self.scanner
-            .take_while(|c| matches!(c, ' ' | '\t' | '\n' | '\r'));
+            .advance(chunked::leading(self.scanner.rest, is_space));
         Kind::of(self.scanner.rest)
     }
 

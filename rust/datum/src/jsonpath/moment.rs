@@ -2,7 +2,7 @@
 
 use std::cmp::Ordering;
 
-use crate::error::{Result, SqlState};
+use crate::error::{Result, SqlState, excerpt};
 use crate::interrupt::confirm;
 use crate::template::time_input::{self, Parts};
 use crate::time::calendar::{SECOND_US, join};
@@ -25,7 +25,10 @@ impl Moment {
         confirm()?;
         parts.map(Moment).map_err(|_| {
             INVALID_ARGUMENT
-                .error(format!("datetime format is not recognized: \"{text}\""))
+                .error(format!(
+                    "datetime format is not recognized: \"{}\"",
+                    excerpt(text)
+                ))
                 .with_hint("give .datetime() a template")
         })
     }

@@ -2,7 +2,7 @@
 
 use std::ops::Range;
 
-use super::number::{micros_of, saturated, string_of, to_decimal, to_integer};
+use super::number::{check_length, micros_of, saturated, string_of, to_decimal, to_integer};
 use super::truncated;
 use crate::error::{Result, SqlState};
 use crate::scanner::{Scanner, is_space};
@@ -141,6 +141,7 @@ fn read_incomplete(text: &str) -> Option<(Civil, i64)> {
 
 /// The date and the time of day of any value, for the functions that accept a date with zeros in it.
 pub(crate) fn to_parts(c: &Context, value: &Datum) -> Result<Option<(Civil, i64)>> {
+    check_length(value, "DATETIME")?;
     if !matches!(value, Datum::Date(_) | Datum::Timestamp(_) | Datum::Interval(_))
         && let Some((date, time)) = read_incomplete(&date_text(c, value))
         // A date of only zeros is invalid as a text, but not as a number.
@@ -176,6 +177,7 @@ fn date_text(c: &Context, value: &Datum) -> String {
 
 /// Reads any value. A `TIME` counts from the start of today.
 pub(crate) fn read_value(c: &Context, value: &Datum) -> Option<Read> {
+    check_length(value, "DATETIME").ok()?;
     let (us, has_time) = match value {
         Datum::Timestamp(us) => (*us, true),
         Datum::Date(days) => (i64::from(*days).checked_mul(DAY_US)?, false),
@@ -191,6 +193,7 @@ pub(crate) fn read_value(c: &Context, value: &Datum) -> Option<Read> {
 
 /// The same with a warning for an invalid value.
 pub(crate) fn to_datetime(c: &Context, value: &Datum) -> Result<Option<Read>> {
+    check_length(value, "DATETIME")?;
     let read = read_value(c, value);
     if !read.as_ref().is_some_and(|read| read.is_whole) {
         let text = value.to_mysql_text(0, c).unwrap_or_default();
@@ -203,6 +206,7 @@ pub(crate) fn to_datetime(c: &Context, value: &Datum) -> Result<Option<Read>> {
 /// The microseconds of a `TIME`, which may be beyond its range, and whether nothing else follows it.
 pub(crate) fn read_time(c: &Context, value: &Datum) -> Option<(i64, bool)> {
     const DATETIME_BYTES_MIN: usize = 12;
+    check_length(value, "TIME").ok()?;
     let text = match value {
         Datum::Interval(time) => return Some((time.micros, true)),
         Datum::Date(_) | Datum::Timestamp(_) => {
@@ -241,6 +245,7 @@ pub(crate) fn read_time(c: &Context, value: &Datum) -> Option<(i64, bool)> {
 
 /// Any value as a `TIME`, with a warning if it is invalid.
 pub(crate) fn to_time(c: &Context, value: &Datum) -> Result<Datum> {
+    check_length(value, "TIME")?;
     let read = read_time(c, value);
     if !matches!(read, Some((_, true))) {
         c.warn(truncated(

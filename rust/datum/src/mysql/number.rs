@@ -1,7 +1,7 @@
 //! Any value as a number.
 
 use super::truncated;
-use crate::error::Result;
+use crate::error::{Result, check_small_input};
 use crate::json::jsonb::Node;
 use crate::numeric::Numeric;
 use crate::scanner::is_space;
@@ -69,6 +69,18 @@ pub(crate) fn string_of(c: &Context, value: &Datum) -> Option<String> {
     }
 }
 
+/// Refuses a value that is too long to be read as a number, a date or a time.
+#[inline]
+pub(crate) fn check_length(value: &Datum, kind: &str) -> Result<()> {
+    let bytes = match value {
+        Datum::Text(text) | Datum::Char(text) => text.len(),
+        Datum::Bytes(bytes) => bytes.len(),
+        Datum::Jsonb(json) => json.heap_bytes(),
+        _ => 0,
+    };
+    check_small_input(kind, bytes)
+}
+
 fn checked_prefix<'t>(c: &Context, text: &'t str, kind: &str) -> Result<&'t str> {
     let (number, is_whole) = prefix(text, kind == "INTEGER");
     if !is_whole {
@@ -90,6 +102,7 @@ pub(crate) fn digits_of(text: &str) -> String {
 
 /// A date or a time counts as its digits. `kind` names the wanted type in a warning.
 pub(crate) fn to_decimal(c: &Context, value: &Datum, kind: &str) -> Result<Numeric> {
+    check_length(value, kind)?;
     if let Some(text) = string_of(c, value) {
         return decimal_of(checked_prefix(c, &text, kind)?);
     }
@@ -110,6 +123,7 @@ pub(crate) fn to_decimal(c: &Context, value: &Datum, kind: &str) -> Result<Numer
 }
 
 pub(crate) fn to_float(c: &Context, value: &Datum) -> Result<f64> {
+    check_length(value, "DOUBLE")?;
     Ok(match (value, string_of(c, value)) {
         (_, Some(text)) => float_of(checked_prefix(c, &text, "DOUBLE")?),
         (Datum::Int(value), _) => *value as f64,

@@ -5,7 +5,7 @@ use std::fmt::{self, Display};
 use num_bigint::BigInt;
 
 use super::{Numeric, Repr, SCALE_MAX, WHOLE_DIGITS_MAX, overflow, shift};
-use crate::error::{Error, Result};
+use crate::error::{Error, Result, check_small_input};
 use crate::scanner::{all_digits, split_sign, trim};
 
 /// A short number that has only digits, a point and a minus sign, as nearly all in bulk data have.
@@ -36,6 +36,7 @@ impl Numeric {
     }
 
     fn parse_any(text: &str) -> Result<Numeric> {
+        check_small_input("numeric", text.len())?;
         let invalid = || Error::invalid_input("numeric", text);
         let (negative, number) = split_sign(trim(text));
         if number.starts_with(char::is_alphabetic) {

@@ -5,9 +5,9 @@ use std::iter::repeat_n;
 use super::array::{Array, Dimension, check_dimension_count, subscript_error};
 use super::{Datum, Record};
 use crate::chunked;
-use crate::error::{Error, Result, SqlState, check_size};
+use crate::error::{Error, Result, SqlState, check_size, check_small_input, excerpt};
 use crate::interrupt::{Pieces, step};
-use crate::scanner::{Scanner, is_space};
+use crate::scanner::{Scanner, is_space, trim_end, trim_start};
 use crate::time::Context;
 use crate::types::Type;
 
@@ -59,7 +59,7 @@ struct Reader<'a> {
 impl Reader<'_> {
     /// Its detail describes what comes next.
     fn malformed(&self) -> Error {
-        let all = self.text.trim_start_matches(is_space);
+        let all = trim_start(self.text);
         let detail = match self.scanner.peek() {
             _ if !all.starts_with(['{', '[']) => {
                 "Array value must start with \"{\" or dimension information."
@@ -73,7 +73,10 @@ impl Reader<'_> {
             Some(_) => "Unexpected array element.",
         };
         SqlState::INVALID_TEXT_REPRESENTATION
-            .error(format!("malformed array literal: \"{}\"", self.text))
+            .error(format!(
+                "malformed array literal: \"{}\"",
+                excerpt(self.text)
+            ))
             .with_detail(detail)
     }
 
@@ -93,7 +96,8 @@ impl Reader<'_> {
     fn bound(&mut self) -> Result<i64> {
         let digits = self
             .scanner
-            .take_while(|c| matches!(c, '0'..='9' | '+' | '-'));
+            .take_long(|c| matches!(c, '0'..='9' | '+' | '-'))?;
+        check_small_input("integer", digits.len())?;
         digits
             .parse::<i32>()
             .map(i64::from)
@@ -193,7 +197,7 @@ impl Reader<'_> {
                 .then(|| Datum::long_text(item))
                 .transpose();
         }
-        item.truncate(item.trim_end_matches(is_space).len().max(escaped_end));
+        item.truncate(trim_end(&item).len().max(escaped_end));
         if escaped_end == 0 && item.eq_ignore_ascii_case("null") {
             return Ok(Some(Datum::Null));
         }

@@ -2,7 +2,7 @@
 
 use super::{Datum, array_text, bytes, letter};
 use crate::chunked;
-use crate::error::{Error, Result, SqlState};
+use crate::error::{Error, Result, SMALL_VALUE_TEXT_MAX, SqlState};
 use crate::float;
 use crate::interrupt::{paced, spend, unwatched};
 use crate::json::reader;
@@ -11,9 +11,6 @@ use crate::scanner::{all_digits, split_sign, trim};
 use crate::time::interval::Interval;
 use crate::time::{Context, input, output};
 use crate::types::{Category, Type};
-
-/// The longest text that is read as a number, a date or another small value. A timeout cannot stop that pass.
-const SMALL_VALUE_TEXT_MAX: usize = 64 << 20;
 
 impl Datum {
     /// Reads a value of type `ty` from its text.
@@ -27,9 +24,7 @@ impl Datum {
                     || ty == Type::Numeric
                     || ty.category() == Category::Network) =>
             {
-                return Err(SqlState::PROGRAM_LIMIT_EXCEEDED.error(format!(
-                    "the input for type {ty} exceeds the limit of 64 MiB"
-                )));
+                return Err(Error::long_input(ty));
             }
             Type::Enum(of) => match of.labels.iter().find(|label| label.text == text) {
                 Some(label) => Datum::Label(label.clone()),

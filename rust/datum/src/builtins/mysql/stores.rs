@@ -8,7 +8,7 @@ use crate::function::{Declaration, scalar};
 use crate::mysql::json;
 use crate::mysql::moment::{full_year, read_time, read_value, time_value};
 use crate::mysql::number::{
-    decimal_of, prefix, rounded, string_of, to_decimal, to_float, to_integer,
+    check_length, decimal_of, prefix, rounded, string_of, to_decimal, to_float, to_integer,
 };
 use crate::numeric::Numeric;
 use crate::time::Context;
@@ -211,6 +211,7 @@ fn incorrect(c: &Context, a: &[Datum], kind: &str, number: u16) -> Error {
 
 /// `faults` has the error numbers for a text without a number, and for one with more than a number.
 fn number(c: &Context, a: &[Datum], kind: &str, faults: (u16, u16)) -> Result<Numeric> {
+    check_length(&a[0], kind)?;
     let Some(text) = string_of(c, &a[0]) else {
         return to_decimal(c, &a[0], kind);
     };

@@ -2,7 +2,7 @@
 
 use super::span::{Span, union};
 use super::{Kind, Ranges};
-use crate::error::{Error, Result, SqlState, check_size};
+use crate::error::{Error, Result, SqlState, check_size, excerpt};
 use crate::interrupt::spend;
 use crate::scanner::Scanner;
 use crate::time::Context;
@@ -106,7 +106,10 @@ impl Reader<'_> {
             "range"
         };
         SqlState::INVALID_TEXT_REPRESENTATION
-            .error(format!("malformed {kind} literal: \"{}\"", self.text))
+            .error(format!(
+                "malformed {kind} literal: \"{}\"",
+                excerpt(self.text)
+            ))
             .with_detail(detail)
     }
 

@@ -4,6 +4,7 @@
 //! Lower and upper bounds then have one order, and two spans are adjacent if they share a cut.
 
 use crate::cast::convert::integer;
+use crate::chunked;
 use crate::error::{Result, SqlState};
 use crate::interrupt::spend;
 use crate::time::arithmetic::add_days;
@@ -123,7 +124,17 @@ impl Span {
 /// Sorts spans, and joins those that overlap or touch. The other operations take lists in this form.
 pub(super) fn union(mut spans: Vec<Span>) -> Result<Vec<Span>> {
     spend(size_of_val(&spans[..]))?;
-    spans.sort();
+    spans = chunked::sorted(
+        spans,
+        |span| {
+            span.bounds()
+                .into_iter()
+                .flatten()
+                .map(Datum::heap_bytes)
+                .sum()
+        },
+        Span::cmp,
+    )?;
     spans.dedup_by(|next, kept| {
         let joins = next.lower <= kept.upper;
         if joins && next.upper >= kept.upper {
