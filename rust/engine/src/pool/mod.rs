@@ -144,6 +144,11 @@ impl Pool {
         *self.source.write() = Arc::downgrade(source);
     }
 
+    /// Disconnects this pool from its source.
+    pub fn clear_source(&self) {
+        *self.source.write() = Weak::new();
+    }
+
     /// Changes the budget, and drops what exceeds it.
     pub fn resize(&self, cache_bytes: u64, vdl: Lsn) {
         let pages = pages_within(cache_bytes, self.page_bytes) / self.shards.len();
@@ -199,7 +204,8 @@ impl Pool {
     }
 
     /// Returns the page as of `at` from the source pool, if that has a later version too. The later version proves that
-    /// the source has seen every change up to `at`, even if its sequencer has been replaced since.
+    /// the source has seen every change up to `at`. That holds only within one timeline, so the source must be cleared
+    /// before this pool follows another sequencer.
     #[cold]
     fn older_in_source(&self, page: PageId, at: Lsn) -> Option<Arc<Page>> {
         let source = self.source.read().upgrade()?;

@@ -302,4 +302,8 @@ fn a_follower_shares_the_versions_of_its_source() {
     assert!(follower.apply(ID, history(ID)[3..4].to_vec(), None));
     follower.evict_all(Lsn::MAX);
     assert!(is_missing(&follower, 40, 40));
+
+    assert!(!is_missing(&follower, 25, 40));
+    follower.clear_source();
+    assert!(is_missing(&follower, 25, 40));
 }

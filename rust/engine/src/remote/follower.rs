@@ -86,6 +86,12 @@ impl<V: Volume> Engine<V> {
         self.pool.set_source(&sequencer.pool);
     }
 
+    /// Ends [`Engine::share_pages_with`]. Call it before following another sequencer, whose timeline may lack changes
+    /// that the previous one has cached.
+    pub fn stop_sharing_pages(&self) {
+        self.pool.clear_source();
+    }
+
     /// Changes the budget of the buffer pool.
     pub fn resize_cache(&self, cache_bytes: u64) {
         self.pool.resize(cache_bytes, self.volume.fetchable());

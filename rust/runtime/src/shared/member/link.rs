@@ -430,6 +430,7 @@ impl Core {
 
     pub(super) fn link_down(&self) {
         self.commits.lock().link_down();
+        self.instance.stop_sharing_pages();
         let route = self.sender.0.write().take();
         if let Some(route) = route {
             route.outbox.close();
