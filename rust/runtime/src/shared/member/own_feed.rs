@@ -6,6 +6,7 @@ use std::io;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
+use std::time::Duration;
 
 use aurora_page::Lsn;
 
@@ -13,9 +14,13 @@ use crate::error::Error;
 use crate::shared::member::Core;
 use crate::shared::member::sender::Route;
 use crate::shared::message::ToMember;
-use crate::shared::owner::own_link::Follow;
+use crate::shared::owner::own_link::{Effort, Follow};
 use crate::shared::socket::{LocalMessage, Outbox, message_of};
 use crate::util::interrupt::Interrupt;
+
+/// The limits of [`Effort::Brief`]: the size of the queue, and the wait for another thread that is applying it.
+const BRIEF_BYTES_MAX: usize = 256 << 10;
+const BRIEF_WAIT: Duration = Duration::from_millis(1);
 
 /// How the current link's messages arrive. A thread holds the lock on this value while it applies queued messages.
 #[derive(Default)]
@@ -74,12 +79,34 @@ impl Core {
     /// Returns [`Core::apply_own_feed`] as a callback. Its reference is weak, because the member's own link keeps it.
     pub(super) fn own_feed_follower(self: &Arc<Self>) -> Follow {
         let core = Arc::downgrade(self);
-        Arc::new(move || core.upgrade().iter().for_each(Core::apply_own_feed))
+        Arc::new(move |effort: Effort| match (core.upgrade(), effort) {
+            (Some(core), Effort::Brief) => core.try_apply_own_feed(),
+            (Some(core), Effort::Unlimited) => {
+                core.apply_own_feed();
+                true
+            }
+            (None, _) => true,
+        })
+    }
+
+    /// Applies the queued messages if that is quick, and returns whether it did.
+    fn try_apply_own_feed(self: &Arc<Self>) -> bool {
+        let Some(mut feed) = self.own_feed.try_lock_for(BRIEF_WAIT) else {
+            return false;
+        };
+        if matches!(&*feed, OwnFeed::On(queue) if queue.bytes() > BRIEF_BYTES_MAX) {
+            return false;
+        }
+        self.apply_queued(&mut feed);
+        true
     }
 
     /// Applies the queued messages.
     pub(super) fn apply_own_feed(self: &Arc<Self>) {
-        let mut feed = self.own_feed.lock();
+        self.apply_queued(&mut self.own_feed.lock());
+    }
+
+    fn apply_queued(self: &Arc<Self>, feed: &mut OwnFeed) {
         let OwnFeed::On(queue) = &*feed else {
             return;
         };

@@ -28,8 +28,16 @@ use crate::util::interrupt::Interrupt;
 /// loop, and a cache miss would waste the work done.
 const IMMEDIATE_SIZE_MAX: usize = 64;
 
-/// Applies the messages in the member's in-memory queue.
-pub(in crate::shared) type Follow = Arc<dyn Fn() + Send + Sync>;
+/// Applies the messages in the member's in-memory queue. Returns false if that would exceed the [`Effort`].
+pub(in crate::shared) type Follow = Arc<dyn Fn(Effort) -> bool + Send + Sync>;
+
+/// How long a thread may spend on the member's in-memory queue.
+#[derive(Clone, Copy)]
+pub(in crate::shared) enum Effort {
+    /// The thread may hold the GIL or run an event loop.
+    Brief,
+    Unlimited,
+}
 
 /// The in-process shortcut from a member to the owner. It does nothing once the link has ended.
 pub(in crate::shared) struct OwnLink {
@@ -169,7 +177,10 @@ impl OwnLink {
             Ok(())
         };
         let batch = without_wakeup(|| serve_own(&peer, attempt));
-        (self.follow)();
+        if !(self.follow)(Effort::Brief) {
+            // Wake the member's thread to apply the queue instead.
+            peer.outbox.flush();
+        }
         if batch.as_ref().is_some_and(|it| it.commits.is_empty()) {
             return None;
         }
@@ -200,7 +211,7 @@ impl OwnLink {
         };
         let batch = without_wakeup(|| serve_own(&peer, serve));
         // Apply the feed now, so that transactions waiting for this commit's locks need not wait for its fsync.
-        (self.follow)();
+        (self.follow)(Effort::Unlimited);
         if let Some(commit) = waiting {
             server.continue_own(peer, commit);
             return None;
@@ -223,7 +234,7 @@ impl OwnLink {
             return Err(Error::Interrupted);
         }
         without_wakeup(|| server.reply_to_own(&peer, batch));
-        (self.follow)();
+        (self.follow)(Effort::Unlimited);
         Ok(())
     }
 
@@ -235,7 +246,7 @@ impl OwnLink {
             Replier::start(move |batch| {
                 if let Some((server, peer)) = server.upgrade().zip(peer.upgrade()) {
                     without_wakeup(|| server.reply_to_own(&peer, batch));
-                    follow();
+                    follow(Effort::Unlimited);
                 }
             })
         };
