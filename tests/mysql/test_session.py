@@ -418,22 +418,35 @@ def test_a_commit_that_stops_waiting_for_the_global_read_lock_is_rolled_back(con
 @pytest.mark.parametrize("writing", [0, 1], ids=["owner", "member"])
 @pytest.mark.full_tier
 def test_an_asyncio_commit_at_the_global_read_lock_times_out_or_is_canceled(tmp_path, writing):
+    async def unlock_after(commit, holder):
+        try:
+            await commit
+        finally:
+            ask(holder, "unlock tables")
+            # Block the loop until the commits have passed, so that no callback can cancel one late.
+            ask(holder, "insert into t values (1)")
+
     async def run(db, holder):
         async with (
+            db.aio.transaction(lock_timeout=None) as large,
             db.aio.transaction(lock_timeout=0.05) as hurried,
             db.aio.transaction(lock_timeout=None) as canceled,
             db.aio.transaction(lock_timeout=None) as patient,
         ):
             for key, tx in enumerate((hurried, canceled, patient)):
                 await tx.insert(db.table("t"), {"id": key})
+            await large.insert_many(db.table("big"), [{"id": key} for key in range(5000)])
             ask(holder, "flush tables with read lock")
-            abandoned, awaited = canceled.commit(), patient.commit()
+            # A large commit runs in the executor, whose thread must finish while the lock is still held.
+            large.commit().cancel()
+            await asyncio.get_running_loop().shutdown_default_executor()
+            abandoned, awaited = asyncio.create_task(unlock_after(canceled.commit(), holder)), patient.commit()
             # The owner answers in order, so the other two commits are waiting by then.
             with pytest.raises(ex.LockTimeout):
                 await asyncio.wait_for(hurried.commit(), PATIENCE_S)
             abandoned.cancel()
-            await asyncio.sleep(0)
-            ask(holder, "unlock tables")
+            with pytest.raises(asyncio.CancelledError):
+                await abandoned
             await awaited
 
     with contextlib.ExitStack() as stack:
@@ -441,9 +454,11 @@ def test_an_asyncio_commit_at_the_global_read_lock_times_out_or_is_canceled(tmp_
         members = [enter(au.open(tmp_path, shared=True, lease=PATIENCE_S)) for _ in range(2)]
         holder = enter(enter(serving(members[0])).connect())
         ask(holder, "create table t (id int primary key)")
+        ask(holder, "create table big (id int primary key)")
         asyncio.run(run(members[writing], holder))
-        assert ask(holder, "select * from t") == [(2,)]
-        ask(holder, "insert into t values (0), (1)")
+        assert ask(holder, "select * from t order by id") == [(1,), (2,)]
+        ask(holder, "insert into t values (0)")
+        ask(holder, "insert into big values (0)")
 
 
 def test_the_global_read_lock_outlasts_a_change_of_owner(tmp_path):

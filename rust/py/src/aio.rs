@@ -18,6 +18,7 @@ use pyo3::types::PyDict;
 use crate::cluster::handle::Cluster;
 use crate::convert::iterable::bounded;
 use crate::db::Db;
+use crate::event_loop::cancel::CancelCommit;
 use crate::event_loop::in_flight::InFlight;
 use crate::event_loop::pending::{AsyncCore, require_loop};
 use crate::event_loop::ready::Ready;
@@ -75,7 +76,7 @@ impl AnyCall for InThread {
 }
 
 /// A commit that could not be submitted at once.
-struct SlowCommit;
+struct SlowCommit(Py<CancelCommit>);
 
 impl AnyCall for SlowCommit {
     fn poll<'py>(&mut self, _: Python<'py>, _: &Core) -> PyResult<Progress<Bound<'py, PyAny>>> {
@@ -87,7 +88,12 @@ impl AnyCall for SlowCommit {
         py: Python<'py>,
         core: &Core,
     ) -> PyResult<Progress<Bound<'py, PyAny>>> {
-        core.commit(py)?;
+        let submitted = core.submit(Gil(py)).or_raise(py)?;
+        give_back_soon();
+        if let Some(commit) = submitted.forwarded() {
+            self.0.get().set_commit(py, commit);
+        }
+        core.wait_committed(Gil(py), submitted).or_raise(py)?;
         Ok(Progress::Done(py.None().into_bound(py)))
     }
 }
@@ -285,7 +291,7 @@ impl AsyncTransaction {
             error.set_cause(py, Some(unseen));
             return Err(error);
         }
-        let slow = |waits| self.0.enqueue(py, SlowCommit, Some(waits)).map(Some);
+        let slow = |waits| self.commit_slowly(py, waits).map(Some);
         let submitted = match core.try_submit().or_raise(py)? {
             Progress::Done(submitted) => submitted,
             Progress::Durable(held) => return slow(Progress::Durable(held)),
@@ -297,14 +303,33 @@ impl AsyncTransaction {
             return Ok(None);
         }
         let event_loop = self.0.event_loop(py)?;
-        let future = match watched {
+        let forwarded = submitted.forwarded();
+        let future = match watched || forwarded.is_some() {
             true => self.0.new_future(&event_loop)?,
             false => event_loop.call_method0(intern!(py, "create_future"))?,
         };
+        if let Some(commit) = forwarded {
+            let cancel = CancelCommit::new(core);
+            cancel.set_commit(py, commit);
+            future.setattr(intern!(py, "on_cancel"), Py::new(py, cancel)?)?;
+        }
         self.0
             .in_flight
             .wait(&event_loop, &future, core, submitted)?;
         Ok(Some(future))
+    }
+
+    /// Returns the future of a commit that could not be submitted at once.
+    fn commit_slowly<'py>(
+        &self,
+        py: Python<'py>,
+        waits: Progress<Bound<'py, PyAny>>,
+    ) -> PyResult<Bound<'py, PyAny>> {
+        let cancel = Py::new(py, CancelCommit::new(&self.0.core))?;
+        let commit = SlowCommit(cancel.clone_ref(py));
+        let future = self.0.enqueue(py, commit, Some(waits))?;
+        future.setattr(intern!(py, "on_cancel"), cancel)?;
+        Ok(future)
     }
 }
 

@@ -164,35 +164,11 @@ impl InFlight {
         drop(gone);
     }
 
-    /// If the commit `id` waits for the commit gate, lets a cancel of its future roll it back, and returns true. Other
-    /// commits cannot be canceled, so they are spared the cost of a callback.
-    fn watch_at_gate(self: &Arc<Self>, py: Python<'_>, id: u64) -> PyResult<bool> {
-        let (future, home) = match self.waiting.lock().get(&id) {
-            Some(Waiting {
-                what: What::Commit {
-                    submitted, future, ..
-                },
-                home,
-            }) if submitted.is_pending() => (future.clone_ref(py), home.clone()),
-            _ => return Ok(false),
-        };
-        let in_flight = self.clone();
-        let cancel = Bound::new(py, CancelCommit { in_flight, id })?;
-        let add = future.getattr(py, intern!(py, "add_done_callback"))?;
-        // A loop that was closed meanwhile has nobody waiting on it.
-        let _ =
-            (home.event_loop).call_method1(py, intern!(py, "call_soon_threadsafe"), (add, cancel));
-        Ok(true)
-    }
-
     /// Resolves the futures of every commit that has become durable, each on its own loop.
-    fn drain(self: &Arc<Self>, py: Python<'_>, here: &Arc<Home>) -> PyResult<()> {
+    fn drain(&self, py: Python<'_>, here: &Arc<Home>) -> PyResult<()> {
         let done = self.db.cluster_any(py)?.completions().drain();
         let mut elsewhere: Vec<(Waiting, Result<(), Error>)> = Vec::new();
         for (id, outcome) in done {
-            if self.watch_at_gate(py, id)? {
-                continue;
-            }
             let Some(waiting) = self.waiting.lock().remove(&id) else {
                 continue;
             };
@@ -267,25 +243,6 @@ struct Reader {
 impl Reader {
     fn __call__(&self, py: Python<'_>) -> PyResult<()> {
         self.in_flight.drain(py, &self.home)
-    }
-}
-
-/// The done callback of a commit's future. If the commit is still in flight, the future was canceled.
-#[pyclass(module = "aurora_engine._engine", frozen)]
-struct CancelCommit {
-    in_flight: Arc<InFlight>,
-    id: u64,
-}
-
-#[pymethods]
-impl CancelCommit {
-    fn __call__(&self, future: &Bound<'_, PyAny>) -> PyResult<()> {
-        let cluster = self.in_flight.db.cluster_any(future.py())?;
-        let waiting = self.in_flight.waiting.lock();
-        if let Some(What::Commit { submitted, .. }) = waiting.get(&self.id).map(|it| &it.what) {
-            submitted.cancel(cluster);
-        }
-        Ok(())
     }
 }
 

@@ -1,5 +1,6 @@
 //! The futures behind the asyncio classes: operations that had to wait, and commits in flight.
 
+pub(crate) mod cancel;
 pub(crate) mod in_flight;
 pub(crate) mod pending;
 pub(crate) mod ready;

@@ -1,5 +1,6 @@
 //! A commit has two phases: `submit` assigns its LSN, and `acknowledge` follows once that is durable.
 
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use aurora_engine::Txn;
@@ -27,7 +28,7 @@ enum Stage {
         snapshot: Lsn,
     },
     /// It is on its way to the owner of a shared cluster, which replies once it is durable or has failed.
-    Forwarded(ForwardedCommit),
+    Forwarded(Arc<ForwardedCommit>),
 }
 
 impl Submitted {
@@ -47,21 +48,15 @@ impl Submitted {
         }
     }
 
-    /// After a completion from [`Submitted::notify`]: whether the commit has only reached the commit gate. Another
-    /// completion then follows.
-    pub fn is_pending(&self) -> bool {
-        matches!(&self.0, Stage::Forwarded(commit) if !commit.has_outcome())
-    }
-
-    /// Rolls the commit back if it waits for the commit gate. Any other commit continues.
-    pub fn cancel(&self, cluster: &Backend) {
-        if let (Stage::Forwarded(commit), Some(member)) = (&self.0, cluster.member()) {
-            member.cancel_forwarded(commit);
+    /// A handle for canceling the commit, if it was sent to the owner of a shared cluster.
+    pub fn forwarded(&self) -> Option<Weak<ForwardedCommit>> {
+        match &self.0 {
+            Stage::Numbered { .. } => None,
+            Stage::Forwarded(commit) => Some(Arc::downgrade(commit)),
         }
     }
 
-    /// Has `id` appear in the cluster's completions when the commit can be acknowledged, or begins to wait for the
-    /// commit gate.
+    /// Has `id` appear in the cluster's completions when the commit can be acknowledged.
     pub fn notify(&self, cluster: &Backend, id: u64) {
         match (&self.0, cluster.member()) {
             (Stage::Numbered { commit, .. }, _) => cluster.notify_durable(durable_at(commit), id),
@@ -107,7 +102,7 @@ impl Transaction {
                 self.claim_commit_memory(waiter, &mut state)?;
             }
             if let Some(forwarded) = self.forward(&mut state, limit) {
-                return Ok(Submitted(Stage::Forwarded(forwarded)));
+                return Ok(Submitted(Stage::Forwarded(Arc::new(forwarded))));
             }
             std::mem::replace(&mut *state, State::Ended)
         };
@@ -137,7 +132,9 @@ impl Transaction {
         }
         if let Some(forwarded) = self.forward(&mut state, self.options.lock_timeout) {
             forwarded.send();
-            return Ok(Progress::Done(Submitted(Stage::Forwarded(forwarded))));
+            return Ok(Progress::Done(Submitted(Stage::Forwarded(Arc::new(
+                forwarded,
+            )))));
         }
         let txn = state.open(&self.db)?;
         if self.db.cluster()?.engine().is_large(txn) {

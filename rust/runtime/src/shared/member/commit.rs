@@ -98,11 +98,6 @@ impl ForwardedCommit {
         self.progress.lock().outcome.take()
     }
 
-    /// Whether [`ForwardedCommit::take_outcome`] would return an outcome.
-    pub fn has_outcome(&self) -> bool {
-        self.progress.lock().outcome.is_some()
-    }
-
     /// Leaves the commit to the owner's threads, for a caller that will not block.
     pub fn send(&self) {
         *self.rows.lock() = None;
@@ -201,11 +196,10 @@ impl Member {
         Ok(())
     }
 
-    /// Arranges for `id` to be posted to [`Member::completions`] when the commit's outcome is known. It is also
-    /// posted earlier if the commit begins to wait for the commit gate, where the caller may cancel it.
+    /// Arranges for `id` to be posted to [`Member::completions`] when the commit's outcome is known.
     pub fn notify_forwarded(&self, commit: &ForwardedCommit, id: u64) {
         commit.send();
-        if commit.wake_later(Waiter::Event(id)) || commit.progress.lock().at_gate_since.is_some() {
+        if commit.wake_later(Waiter::Event(id)) {
             self.core.completions.push(vec![(id, Ok(()))]);
         }
     }
@@ -265,9 +259,6 @@ impl Core {
         let (commits, now) = (self.commits.lock(), Instant::now());
         for (caller, wait) in commits.gate_waits() {
             let mut progress = caller.lock();
-            if let (None, Some(Waiter::Event(id))) = (progress.at_gate_since, &progress.waiter) {
-                self.completions.push(vec![(*id, Ok(()))]);
-            }
             let waited = now - *progress.at_gate_since.get_or_insert(now);
             let is_overdue = progress.lock_timeout.is_some_and(|limit| waited >= limit);
             drop(progress);

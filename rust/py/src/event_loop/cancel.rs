@@ -1,0 +1,59 @@
+//! Cancels an asyncio commit that waits for the commit gate of a shared cluster.
+
+use std::sync::{Arc, Weak};
+
+use aurora_runtime::ForwardedCommit;
+use parking_lot::Mutex;
+use pyo3::prelude::*;
+
+use crate::statement::txn::Core;
+
+/// The `on_cancel` of a commit's future. Its references are weak, because the future may outlive the transaction.
+#[pyclass(module = "aurora_engine._engine", frozen)]
+pub struct CancelCommit {
+    core: Weak<Core>,
+    state: Mutex<State>,
+}
+
+#[derive(Default)]
+struct State {
+    commit: Weak<ForwardedCommit>,
+    is_canceled: bool,
+}
+
+impl CancelCommit {
+    pub fn new(core: &Arc<Core>) -> CancelCommit {
+        CancelCommit {
+            core: Arc::downgrade(core),
+            state: Mutex::default(),
+        }
+    }
+
+    /// Sets the commit once it has been sent, and cancels it if its future is already canceled.
+    pub fn set_commit(&self, py: Python<'_>, commit: Weak<ForwardedCommit>) {
+        self.state.lock().commit = commit;
+        self.cancel_if_requested(py);
+    }
+
+    fn cancel_if_requested(&self, py: Python<'_>) {
+        let state = self.state.lock();
+        let commit = state.commit.upgrade().filter(|_| state.is_canceled);
+        drop(state);
+        let Some((commit, core)) = commit.zip(self.core.upgrade()) else {
+            return;
+        };
+        if let Ok(cluster) = core.db.cluster(py)
+            && let Some(member) = cluster.member()
+        {
+            member.cancel_forwarded(&commit);
+        }
+    }
+}
+
+#[pymethods]
+impl CancelCommit {
+    fn __call__(&self, py: Python<'_>) {
+        self.state.lock().is_canceled = true;
+        self.cancel_if_requested(py);
+    }
+}
