@@ -265,7 +265,7 @@ fn errors_say_expected_and_got() {
 }
 
 fn golden_schema() -> Schema {
-    use aurora_page::{Column, DataType, KeyPart};
+    use aurora_page::{Column, DataType};
     let types = [
         DataType::Int32,
         DataType::Int64,

@@ -13,6 +13,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use aurora_page::Lsn;
+use aurora_page::SplitMix;
 use aurora_runtime::{
     BackupOptions, BackupStore, Cluster, Error, ObjectStoreError, ObjectStoreFault, OpenOptions,
     Pieces, RestoreAt, Target,
@@ -20,7 +21,7 @@ use aurora_runtime::{
 use aurora_store::MemDisk;
 use parking_lot::Mutex;
 
-use common::seeds::{Dice, run_seeds};
+use common::seeds::run_seeds;
 use common::{accounts, balance, never, put};
 use objects::Objects;
 
@@ -51,7 +52,7 @@ enum Fate {
 #[derive(Debug)]
 struct FaultyStore {
     objects: Arc<Objects>,
-    dice: Mutex<Dice>,
+    dice: Mutex<SplitMix>,
     late: Mutex<Vec<(String, Vec<u8>, bool)>>,
     calm: bool,
     dead: AtomicBool,
@@ -65,7 +66,7 @@ impl FaultyStore {
     fn new(objects: &Arc<Objects>, seed: u64, calm: bool) -> Arc<FaultyStore> {
         Arc::new(FaultyStore {
             objects: objects.clone(),
-            dice: Mutex::new(Dice(seed)),
+            dice: Mutex::new(SplitMix(seed)),
             late: Mutex::default(),
             calm,
             dead: AtomicBool::new(false),
@@ -214,7 +215,7 @@ fn content(cluster: &Cluster) -> State {
 /// A cluster and its expected content, now and at each acknowledged commit.
 struct Scenario {
     seed: u64,
-    dice: Dice,
+    dice: SplitMix,
     disk: MemDisk,
     objects: Arc<Objects>,
     model: State,
@@ -225,7 +226,7 @@ impl Scenario {
     fn new(seed: u64) -> Scenario {
         Scenario {
             seed,
-            dice: Dice(seed),
+            dice: SplitMix(seed),
             disk: MemDisk::faulty(),
             objects: Arc::default(),
             model: State::new(),

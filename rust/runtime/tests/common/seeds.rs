@@ -1,6 +1,4 @@
-//! Random numbers that are the same for the same seed, and the seeds that a test runs.
-
-pub use aurora_page::SplitMix as Dice;
+//! The seeds that a random test runs.
 
 /// Runs the one seed of `<NAME>_SEED`, or as many as `<NAME>_SEEDS` says. The default is `full`, or two in the quick
 /// tier.

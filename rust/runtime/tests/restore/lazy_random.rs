@@ -14,6 +14,7 @@ use std::sync::OnceLock;
 
 use aurora_engine::Table;
 use aurora_page::Lsn;
+use aurora_page::SplitMix;
 use aurora_runtime::{
     BackupOptions, BackupStore, Cluster, Error, NodeState, ObjectStoreError, ObjectStoreFault,
     OpenOptions, Pieces, RestoreAt,
@@ -21,7 +22,7 @@ use aurora_runtime::{
 use aurora_store::MemDisk;
 use parking_lot::Mutex;
 
-use common::seeds::{Dice, run_seeds};
+use common::seeds::run_seeds;
 use common::{accounts, balance, bulky, eventually, has_bulk, never, put, put_bulk, states};
 use objects::Objects;
 
@@ -38,7 +39,7 @@ type State = BTreeMap<i64, i64>;
 #[derive(Debug)]
 struct FlakyStore {
     objects: Arc<Objects>,
-    dice: Mutex<Dice>,
+    dice: Mutex<SplitMix>,
     refuses: u64,
 }
 
@@ -46,7 +47,7 @@ impl FlakyStore {
     fn over(objects: &Arc<Objects>, seed: u64, refuses: u64) -> Arc<FlakyStore> {
         Arc::new(FlakyStore {
             objects: objects.clone(),
-            dice: Mutex::new(Dice(seed)),
+            dice: Mutex::new(SplitMix(seed)),
             refuses,
         })
     }
@@ -129,7 +130,7 @@ fn backed_up() -> &'static BackedUp {
         let cluster = Cluster::open_on(options, Arc::new(MemDisk::new())).unwrap();
         let (table, large) = (accounts(&cluster), bulky(&cluster));
         (0..LARGE).for_each(|id| put_bulk(&cluster, &large, id).unwrap());
-        let (mut state, mut moments, mut dice) = (State::new(), Vec::new(), Dice(1));
+        let (mut state, mut moments, mut dice) = (State::new(), Vec::new(), SplitMix(1));
         for n in 0..60 {
             let id = dice.below(IDS as u64) as i64;
             let rows = [(id, n), ((id + 1) % IDS, 7)];
@@ -161,7 +162,7 @@ fn is_store_error(error: &Error) -> bool {
 
 struct Scenario {
     seed: u64,
-    dice: Dice,
+    dice: SplitMix,
     disk: MemDisk,
     objects: Arc<Objects>,
     model: State,
@@ -173,7 +174,7 @@ impl Scenario {
         *objects.objects.lock().unwrap() = backed_up().0.clone();
         Scenario {
             seed,
-            dice: Dice(seed),
+            dice: SplitMix(seed),
             disk: MemDisk::faulty(),
             objects,
             model: State::new(),

@@ -7,17 +7,18 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use aurora_engine::Table;
+use aurora_page::SplitMix;
 use aurora_runtime::{BackupOptions, Cluster, OpenOptions, RestoreAt};
 use aurora_store::{Disk, MemDisk};
 
 use super::{all_healthy_but_lost, check_bulk, level, place, spread};
-use crate::common::seeds::{Dice, run_seeds};
+use crate::common::seeds::run_seeds;
 use crate::common::{WITHIN, accounts, balance, bulky, never, put, put_bulk};
 use crate::objects::Objects;
 
 /// A cluster on an in-memory disk, and its expected content.
 struct Scenario {
-    dice: Dice,
+    dice: SplitMix,
     disk: Arc<MemDisk>,
     /// The object store of the backup.
     objects: Arc<Objects>,
@@ -32,7 +33,7 @@ struct Scenario {
 
 impl Scenario {
     fn new(seed: u64) -> Scenario {
-        let mut dice = Dice(seed);
+        let mut dice = SplitMix(seed);
         let zones = [(); 3].map(|()| 2 + dice.below(4) as usize);
         // Use at least seven nodes.
         let zones = [zones[0] + 1, zones[1], zones[2]];
