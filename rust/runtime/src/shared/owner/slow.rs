@@ -9,10 +9,11 @@ use std::sync::atomic::Ordering;
 use std::sync::mpsc::{Receiver, Sender, channel};
 use std::thread::{self, Scope, ScopedJoinHandle};
 
-use aurora_engine::{CommitId, Received, Stop, TxnId, WriteSet};
+use aurora_engine::{CommitId, EngineError, Received, Stop, TxnId, WriteSet};
 use parking_lot::Mutex;
 use rustc_hash::FxHashSet;
 
+use crate::error::Error;
 use crate::shared::owner::Server;
 use crate::shared::owner::hub::Peer;
 use crate::shared::owner::replies::{Batch, Replier, Replies};
@@ -124,11 +125,24 @@ impl Server {
         open: &Mutex<FxHashSet<TxnId>>,
         replier: &Replier,
     ) -> std::io::Result<()> {
-        for mut commit in queued {
-            let mut batch = Batch::default();
-            self.commit(peer, &mut commit, NEVER, &mut batch)?;
+        let run = |commit: &mut Forwarded, batch: &mut Batch| {
+            self.commit(peer, commit, NEVER, batch)?;
             open.lock().remove(&commit.set.txn());
             peer.served.fetch_add(1, Ordering::AcqRel);
+            std::io::Result::Ok(())
+        };
+        for mut commit in queued {
+            let mut batch = Batch::default();
+            run(&mut commit, &mut batch)?;
+            // The member will validate this commit again when it gets the reply. Run the queued commits first, because a
+            // schema change among them would make that validation too old as well.
+            if let [(_, Err(Error::Engine(EngineError::SnapshotTooOld { .. })))] = batch.commits[..]
+            {
+                drop(commit);
+                for mut later in Vec::from_iter(queued.try_iter()) {
+                    run(&mut later, &mut batch)?;
+                }
+            }
             replier.send(batch);
         }
         Ok(())
