@@ -7,20 +7,24 @@ from collections.abc import Callable, Generator
 from typing import Any
 
 
-class OperationFuture(asyncio.Future[Any]):
-    """A future that removes itself from its transaction's ``unseen`` when its outcome is retrieved."""
+class CancelableFuture(asyncio.Future[Any]):
+    """A future that calls ``on_cancel`` at the moment when it is canceled."""
 
     on_cancel: Callable[[], None] | None = None
-
-    def __init__(self, loop: asyncio.AbstractEventLoop, unseen: dict[OperationFuture, BaseException | None]) -> None:
-        super().__init__(loop=loop)
-        self._unseen = unseen
 
     def cancel(self, msg: Any = None) -> bool:
         # A done callback would be too late: other code could first release the lock that holds a commit back.
         if self.on_cancel is not None and not self.done():
             self.on_cancel()
         return super().cancel(msg)
+
+
+class OperationFuture(CancelableFuture):
+    """A future that removes itself from its transaction's ``unseen`` when its outcome is retrieved."""
+
+    def __init__(self, loop: asyncio.AbstractEventLoop, unseen: dict[OperationFuture, BaseException | None]) -> None:
+        super().__init__(loop=loop)
+        self._unseen = unseen
 
     def result(self) -> Any:
         self._mark_seen()

@@ -25,12 +25,13 @@ async def sleep(seconds: float) -> None:
 
 
 @cache
-def _future_class() -> Callable[[Any, Any], Any]:
-    from aurora_engine.aio._future import OperationFuture  # noqa: PLC0415 - see the module
+def _future_classes() -> tuple[Callable[..., Any], Callable[..., Any]]:
+    from aurora_engine.aio._future import CancelableFuture, OperationFuture  # noqa: PLC0415 - see the module
 
-    return OperationFuture
+    return CancelableFuture, OperationFuture
 
 
-def operation_future(loop: Any, unseen: Any) -> Any:
-    """Returns a new `OperationFuture`."""
-    return _future_class()(loop, unseen)
+def operation_future(loop: Any, unseen: Any = None) -> Any:
+    """Returns a new `OperationFuture`, or without ``unseen`` a `CancelableFuture`, which is cheaper to await."""
+    cancelable, operation = _future_classes()
+    return cancelable(loop=loop) if unseen is None else operation(loop, unseen)

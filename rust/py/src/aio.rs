@@ -304,8 +304,11 @@ impl AsyncTransaction {
         }
         let event_loop = self.0.event_loop(py)?;
         let forwarded = submitted.forwarded();
-        let future = match watched || forwarded.is_some() {
+        let future = match watched {
             true => self.0.new_future(&event_loop)?,
+            false if forwarded.is_some() => {
+                hooks(py)?.operation_future.bind(py).call1((&event_loop,))?
+            }
             false => event_loop.call_method0(intern!(py, "create_future"))?,
         };
         if let Some(commit) = forwarded {

@@ -157,6 +157,11 @@ impl<C: CommitChannel> Forwarder<C> {
         self.request(channel, commit)
     }
 
+    /// The number of commits whose outcome is pending.
+    pub fn in_flight(&self) -> usize {
+        self.in_flight.len()
+    }
+
     /// Handles the sequencer's reply for the commit in `slot`: completes the commit or sends it again.
     pub fn receive(&mut self, channel: &C, slot: u32, reply: CommitReply<C::Error>) {
         let Some(mut commit) = self.in_flight.remove(&slot) else {

@@ -18,6 +18,10 @@ use crate::shared::owner::replies::Batch;
 use crate::shared::socket::POLL;
 use crate::util::waiters::Parker;
 
+/// With more commits in flight, a new one does not run on the thread that submits it. That is then likely to be a busy
+/// event loop, which is faster if the owner's threads do this work on another core.
+const IMMEDIATE_IN_FLIGHT_MAX: usize = 64;
+
 /// A commit that was forwarded to the owner, whose outcome may still be pending.
 pub struct ForwardedCommit {
     progress: Arc<Mutex<Progress>>,
@@ -52,8 +56,13 @@ struct HeldCommit {
 impl HeldCommit {
     /// Runs the commit at once if it can. A Python thread then releases its row locks before it releases the GIL, so the
     /// next thread finds them free.
-    fn start(route: Arc<Route>, mut request: Option<CommitRequest>) -> Box<HeldCommit> {
-        let reply = (route.own.as_ref()).and_then(|link| link.try_commit(&mut request));
+    fn start(
+        route: Arc<Route>,
+        mut request: Option<CommitRequest>,
+        in_flight: usize,
+    ) -> Box<HeldCommit> {
+        let link = (route.own.as_ref()).filter(|_| in_flight <= IMMEDIATE_IN_FLIGHT_MAX);
+        let reply = link.and_then(|link| link.try_commit(&mut request));
         Box::new(HeldCommit {
             route,
             request,
@@ -143,8 +152,10 @@ impl Member {
             (Ok(()), None) => commits.forward(core, txn, token, progress.clone()),
             (Err(error), _) => core.finish(progress.clone(), Err(error)),
         }
+        let in_flight = commits.in_flight();
         drop(commits);
-        let held = Mutex::new(held.map(|(route, request)| HeldCommit::start(route, request)));
+        let held =
+            Mutex::new(held.map(|(route, request)| HeldCommit::start(route, request, in_flight)));
         ForwardedCommit {
             progress,
             held,
