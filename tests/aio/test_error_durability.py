@@ -10,6 +10,7 @@ import threading
 import weakref
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
 from typing import Any
 
 import pytest
@@ -259,3 +260,29 @@ async def test_a_held_error_follows_the_fate_of_its_cause(
             cluster.close()
     outcomes = await asyncio.wait_for(asyncio.gather(committing, failing, return_exceptions=True), PATIENCE_S)
     assert isinstance(outcomes[1], error)
+
+
+async def test_a_members_blocking_commit_waits_for_the_cause_of_its_failure(tmp_path: Path) -> None:
+    with au.open(tmp_path / "cluster", shared=True, lease=PATIENCE_S) as db:
+        counts = db.create_table("counts", Count)
+        db.insert_many(counts, [Count(1, 0), Count(2, 0)])
+        has_read, may_commit = threading.Event(), threading.Event()
+
+        def lose() -> None:
+            with db.transaction(isolation="serializable") as loser:
+                loser.update(counts, 2, n=loser.get(counts, 1).n + 2)
+                has_read.set()
+                may_commit.wait(PATIENCE_S)
+
+        failing = asyncio.create_task(asyncio.to_thread(lose))
+        assert await asyncio.to_thread(has_read.wait, PATIENCE_S)
+        async with db.aio.transaction() as winner:
+            await winner.update(counts, 1, n=1)
+            with db.faults.pause(interval=dt.timedelta(hours=1)):
+                committing = winner.commit()
+                may_commit.set()
+                done, _ = await asyncio.wait([failing], timeout=0.2)
+            await committing
+        with pytest.raises(ex.SerializationFailure):
+            await failing
+        assert not done, "the error was raised while storage was paused"

@@ -5,6 +5,7 @@ use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
 use aurora_engine::{Commit, CommitChannel, CommitReply, CommitRequest, Engine, Txn};
+use aurora_page::Lsn;
 use parking_lot::Mutex;
 
 use crate::error::Error;
@@ -182,7 +183,8 @@ impl Member {
                 return Err(Error::Interrupted);
             }
         }
-        Ok(())
+        let cause = self.core.cause_of_failure(&commit.progress.lock());
+        self.wait_durable(cause, interrupt)
     }
 
     /// Rolls a commit back if it waits for the commit gate, now or later. Any other commit continues.
@@ -211,7 +213,8 @@ impl Member {
     pub fn notify_forwarded(&self, commit: &ForwardedCommit, id: u64) {
         commit.send();
         if commit.wake_later(Waiter::Event(id)) {
-            self.core.completions.push(vec![(id, Ok(()))]);
+            let cause = self.core.cause_of_failure(&commit.progress.lock());
+            self.core.post_outcome(cause, id);
         }
     }
 }
@@ -232,17 +235,36 @@ impl CommitChannel for Core {
     fn finish(&self, caller: Self::Caller, outcome: Result<Commit, Error>) {
         let mut progress = caller.lock();
         progress.outcome = Some(outcome);
-        let waiter = progress.waiter.take();
+        let (waiter, cause) = (progress.waiter.take(), self.cause_of_failure(&progress));
         drop(progress);
         match waiter {
             Some(Waiter::Thread(parker)) => parker.wake(),
-            Some(Waiter::Event(id)) => self.completions.push(vec![(id, Ok(()))]),
+            Some(Waiter::Event(id)) => self.post_outcome(cause, id),
             None => {}
         }
     }
 }
 
 impl Core {
+    /// The LSN of the other commit that made this one fail, if any. The member's own validation sees commits that are not
+    /// durable yet, and the caller must not learn of them before they are [15].
+    fn cause_of_failure(&self, progress: &Progress) -> Lsn {
+        match &progress.outcome {
+            Some(Err(Error::Engine(error))) => {
+                error.depends_on_lsn().min(self.instance.published())
+            }
+            _ => Lsn::NONE,
+        }
+    }
+
+    /// Posts `id` to the completion queue once `cause` is durable.
+    fn post_outcome(&self, cause: Lsn, id: u64) {
+        match cause.is_none() {
+            true => self.completions.push(vec![(id, Ok(()))]),
+            false => self.notify_durable(cause, id),
+        }
+    }
+
     /// Handles the owner's reply to a commit request, or to a query about the outcome of an in-doubt commit.
     pub(super) fn note_outcome(&self, slot: u32, outcome: Result<Option<Commit>, Error>) {
         let reply = match outcome {

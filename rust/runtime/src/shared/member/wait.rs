@@ -96,16 +96,7 @@ impl Member {
 
     /// Posts `id` to the completion queue once `lsn` is durable or the wait has failed. Does not block.
     pub fn notify_durable(&self, lsn: Lsn, id: u64) {
-        let core = &self.core;
-        let mut link = core.link.lock();
-        let failed = || core.check_owner(&link).err().map(Err);
-        match link.outcome(lsn, core.vdl()).or_else(failed) {
-            Some(outcome) => core.completions.push(vec![(id, outcome)]),
-            None => {
-                link.awaited.push((lsn, id));
-                core.send_sync(&mut link, (lsn, false));
-            }
-        }
+        self.core.notify_durable(lsn, id);
     }
 
     /// Waits until the member has a connection to an owner that is newer than `generation`. Returns that owner's name.
@@ -227,6 +218,18 @@ impl Core {
             let failed = || failed.map(|(_, error)| Err(error_of(error)));
             link.outcome(lsn, self.vdl()).or_else(failed)
         })
+    }
+
+    pub(super) fn notify_durable(&self, lsn: Lsn, id: u64) {
+        let mut link = self.link.lock();
+        let failed = || self.check_owner(&link).err().map(Err);
+        match link.outcome(lsn, self.vdl()).or_else(failed) {
+            Some(outcome) => self.completions.push(vec![(id, outcome)]),
+            None => {
+                link.awaited.push((lsn, id));
+                self.send_sync(&mut link, (lsn, false));
+            }
+        }
     }
 
     pub(super) fn cancel_lock_wait(&self, wait: &LockWait, waited: Duration) {
