@@ -177,9 +177,8 @@ def test_no_field_shows_a_row_that_the_role_may_not_read(urls):
 
 
 def test_every_setting_is_known(urls):
-    # Debian adds the first, and the second is newer than 15.0.
-    query = """SELECT name, vartype, unit, context FROM pg_settings
-               WHERE name NOT IN ('extension_destdir', 'restrict_nonsystem_relation_kind')"""
+    # Debian adds this one.
+    query = "SELECT name, vartype, unit, context FROM pg_settings WHERE name <> 'extension_destdir'"
     with psycopg.connect(urls[0]) as ours, psycopg.connect(urls[1]) as theirs:
         assert set(theirs.execute(query)) <= set(ours.execute(query))
 

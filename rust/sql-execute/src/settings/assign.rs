@@ -232,9 +232,26 @@ impl Settings {
                     extra.filter(|extra| *extra <= 0).map(i8::unsigned_abs);
             }
             "session_replication_role" => self.has_replica_role = value == "replica",
+            "restrict_nonsystem_relation_kind" => {
+                self.restricts_views = includes_views(name, value)?
+            }
             _ => {}
         }
         self.set_other(&name.to_ascii_lowercase(), value)
+    }
+}
+
+/// Checks a setting's list of relation kinds, and returns whether it includes views.
+fn includes_views(name: &str, value: &str) -> Result<bool> {
+    let list = value.trim().to_ascii_lowercase();
+    let kinds: Vec<&str> = list.split(',').map(str::trim).collect();
+    let is_valid = list.is_empty()
+        || kinds
+            .iter()
+            .all(|kind| ["view", "foreign-table"].contains(kind));
+    match is_valid {
+        true => Ok(kinds.contains(&"view")),
+        false => Err(Definition::named(name)?.invalid(value, "view, foreign-table or both")),
     }
 }
 

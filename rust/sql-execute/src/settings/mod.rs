@@ -73,6 +73,8 @@ pub struct Settings {
     pub idle_session_timeout: Option<Duration>,
     /// Whether `session_replication_role` is `replica`.
     pub has_replica_role: bool,
+    /// Whether `restrict_nonsystem_relation_kind` includes `view`.
+    pub restricts_views: bool,
     /// Whether the current user was a superuser when the session became it. It is only shown, and permits nothing.
     pub shows_superuser: bool,
     /// Whether the session is at a replica.
@@ -131,6 +133,7 @@ impl Default for Settings {
             idle_in_transaction_timeout: None,
             idle_session_timeout: None,
             has_replica_role: false,
+            restricts_views: false,
             shows_superuser: true,
             is_standby: false,
             least_severity: severity_rank("notice").unwrap_or(0),

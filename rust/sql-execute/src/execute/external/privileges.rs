@@ -60,6 +60,9 @@ impl<'a, 'p: 'a> Env<'a, 'p> {
     /// Refuses a statement whose plan needs a privilege that the session lacks.
     #[inline]
     pub(in crate::execute) fn check_privileges(&self) -> Result<()> {
+        if self.run.settings.restricts_views {
+            self.refuse_views()?;
+        }
         match self.run.settings.identity.is_admin() {
             true => Ok(()),
             false => {
@@ -68,6 +71,23 @@ impl<'a, 'p: 'a> Env<'a, 'p> {
                     .check_all(&self.run.statement.needs, is_time_travel)
             }
         }
+    }
+
+    /// `pg_dump` restricts views, so that a view which has replaced a table cannot run with its privileges.
+    #[cold]
+    fn refuse_views(&self) -> Result<()> {
+        for need in &self.run.statement.needs.privileges {
+            if let Guarded::Object(object) = &need.on
+                && matches!(object.body, ObjectBody::View(_))
+            {
+                let name = &object.name.name;
+                return fail(
+                    SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE,
+                    format!("access to non-system view \"{name}\" is restricted"),
+                );
+            }
+        }
+        Ok(())
     }
 
     /// Refuses a session that has none of these privileges on a sequence.
