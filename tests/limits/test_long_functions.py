@@ -233,3 +233,9 @@ def test_white_space_and_digits_are_skipped_in_blocks(db: au.Cluster, length: in
 def test_an_error_quotes_only_the_start_of_a_long_text(db: au.Cluster) -> None:
     with pytest.raises(ex.SqlError, match=r'x\.\.\."'):
         db.sql("SELECT repeat('x', 2000000)::int[]")
+
+
+@pytest.mark.parametrize(("ending", "position"), [("c", 5), ("d", 0), ("cc", 0), ("", 1)])
+def test_a_search_text_may_be_longer_than_a_chunk(db: au.Cluster, ending: str, position: int) -> None:
+    query = "SELECT strpos(repeat('ab', 1100002) || 'c', repeat('ab', 1100000) || $1::text)"
+    assert list(db.sql(query, [ending])) == [(position,)]

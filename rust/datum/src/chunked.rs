@@ -133,33 +133,49 @@ pub(crate) fn span(text: &str, test: impl Fn(char) -> bool) -> Result<usize> {
 
 /// The offsets at which `wanted` occurs, without overlaps. An empty `wanted` occurs at the start without end.
 pub(crate) fn matches(bytes: &[u8], wanted: &[u8]) -> impl Iterator<Item = Result<usize>> {
-    let finder = (wanted.len() <= bytes.len()).then(|| Finder::new(wanted));
-    let stride = CHUNK_BYTES.max(wanted.len());
+    // Nothing can interrupt a finder, so it searches for the first chunk only.
+    let (head, rest) = wanted.split_at(wanted.len().min(CHUNK_BYTES));
+    let finder = (wanted.len() <= bytes.len()).then(|| Finder::new(head));
     let (mut start, mut count, mut next_check) = (0, 0, CHUNK_BYTES);
     let mut next = move || -> Result<Option<usize>> {
         while let Some(finder) = &finder
-            && start <= bytes.len()
+            && start + wanted.len() <= bytes.len()
         {
             if start >= next_check {
                 next_check = start + CHUNK_BYTES;
                 check()?;
             }
             // The windows overlap, so that each occurrence is whole in one of them.
-            let window = &bytes[start..bytes.len().min(start + stride + wanted.len())];
+            let window = &bytes[start..bytes.len().min(start + CHUNK_BYTES + head.len())];
             if let Some(at) = finder.find(window).map(|at| start + at) {
+                if !rest.is_empty() && !starts_with(&bytes[at + head.len()..], rest)? {
+                    check()?;
+                    start = at + 1;
+                    continue;
+                }
                 (start, count) = (at + wanted.len(), count + 1);
                 return step(count).map(|()| Some(at));
             }
-            start += stride;
+            start += CHUNK_BYTES;
         }
         Ok(None)
     };
     from_fn(move || next().transpose())
 }
 
+fn starts_with(mut bytes: &[u8], prefix: &[u8]) -> Result<bool> {
+    for chunk in chunks(prefix) {
+        match bytes.strip_prefix(chunk?) {
+            Some(rest) => bytes = rest,
+            None => return Ok(false),
+        }
+    }
+    Ok(true)
+}
+
 /// The first offset at which `wanted` occurs.
 pub(crate) fn find(bytes: &[u8], wanted: &[u8]) -> Result<Option<usize>> {
-    match bytes.len() <= CHUNK_BYTES {
+    match bytes.len().max(wanted.len()) <= CHUNK_BYTES {
         true => Ok(memchr::memmem::find(bytes, wanted)),
         false => matches(bytes, wanted).next().transpose(),
     }
