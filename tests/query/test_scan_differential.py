@@ -124,7 +124,8 @@ def test_random_queries(duck: duckdb.DuckDBPyConnection, form: str, data: st.Dat
     queries = [data.draw(kind(recipe), "query") for kind in data.draw(st.permutations(QUERIES))]
     asked_before = form != "sealed" and data.draw(st.booleans(), "the changes meet a warm scan cache")
     event("rows in the table", {0: "none", MANY_ROWS: "many"}.get(recipe.count, "some"))
-    with au.open(memory=True) as db:
+    # On a slow machine, repacking would change the form of the pages before it is checked.
+    with au.open(memory=True, repack=False) as db:
         table = recipe.create(db)
         if asked_before:
             check(db, table, duck, recipe.first_rows, queries[0])
