@@ -23,9 +23,9 @@
 //!
 //! | module | contents |
 //! |---|---|
+//! | `identifier` | quotes around names |
 //! | `error` | errors and SQLSTATE codes |
 //! | `interrupt` | how a timeout or a cancel request stops a long function |
-//! | `identifier` | quotes around names |
 //! | `chunked` | copies and searches of long values that can be stopped |
 //! | `types` | types, enums and modifiers |
 //! | `scanner` | a cursor over text, for the input functions |
