@@ -83,17 +83,26 @@ fn decode(path: &Path, bytes: &[u8]) -> Result<BTreeSet<u64>, StoreError> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::atomic_file;
+    use crate::disk::mem_disk::MemDisk;
+
+    fn read_back(bytes: &[u8]) -> Result<BTreeSet<u64>, StoreError> {
+        let (disk, layers) = (MemDisk::new(), Path::new("/node/layers"));
+        disk.create_dir_all(layers).expect("created");
+        atomic_file::write(&disk, &path_of(layers), bytes).expect("written");
+        read(&disk, layers)
+    }
 
     #[test]
     fn every_flipped_byte_is_noticed() {
         let numbers = BTreeSet::from([1, 2, 300, u64::MAX]);
-        let (path, bytes) = (Path::new("layers.list"), encode(&numbers));
-        assert_eq!(decode(path, &bytes).expect("as written"), numbers);
+        let bytes = encode(&numbers);
+        assert_eq!(read_back(&bytes).expect("as written"), numbers);
         for at in 0..bytes.len() {
             let mut damaged = bytes.clone();
             damaged[at] ^= 0x20;
-            assert!(decode(path, &damaged).is_err(), "byte {at}");
-            assert!(decode(path, &bytes[..at]).is_err(), "cut at {at}");
+            assert!(read_back(&damaged).is_err(), "byte {at}");
+            assert!(read_back(&bytes[..at]).is_err(), "cut at {at}");
         }
     }
 }
