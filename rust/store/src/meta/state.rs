@@ -16,7 +16,7 @@ use std::sync::Arc;
 use aurora_page::{Lsn, VolumeId};
 use aurora_proto::{CopyState, NodeId};
 use aurora_redo::varint::{Reader, put_i64, put_u64};
-use aurora_redo::{History, Interval, PgId, RedoError};
+use aurora_redo::{History, PgId, RedoError};
 
 use crate::disk::Disk;
 use crate::error::StoreError;
@@ -53,7 +53,7 @@ impl State {
             None => self.skippable_lsn,
             Some(c)
                 if floor(copy) >= floor(c)
-                    && within(&copy.history, &c.history, self.skippable_lsn) =>
+                    && c.history.includes(&copy.history.clip(self.skippable_lsn)) =>
             {
                 self.skippable_lsn
             }
@@ -194,16 +194,6 @@ impl State {
             )
         })
     }
-}
-
-/// Whether timeline `outer` contains all of timeline `inner` up to `upto`.
-fn within(inner: &History, outer: &History, upto: Lsn) -> bool {
-    let mut below = inner.intervals().iter().filter(|i| i.first <= upto);
-    below.all(|i| {
-        let holds =
-            |o: &Interval| o.origin == i.origin && o.first <= i.first && o.last >= i.last.min(upto);
-        outer.intervals().iter().any(holds)
-    })
 }
 
 #[cfg(test)]
