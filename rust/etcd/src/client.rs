@@ -18,8 +18,6 @@ use crate::error::{NetError, Refusal};
 use crate::tls::Tls;
 use crate::url::ClusterUrl;
 
-/// The key of the manifest.
-pub const MANIFEST_KEY: &str = "manifest";
 /// The key that the writer holds. Its value is a [`WriterEntry`].
 pub const WRITER_KEY: &str = "writer";
 /// Each running storage server holds a key that consists of this and its address.
@@ -165,6 +163,11 @@ impl Etcd {
     /// The entries whose keys begin with `prefix`.
     pub fn list(&self, prefix: &str) -> Result<Vec<Entry>, NetError> {
         self.range(prefix, GetOptions::new().with_prefix())
+    }
+
+    /// Like [`Etcd::list`], but the values are empty.
+    pub fn list_keys(&self, prefix: &str) -> Result<Vec<Entry>, NetError> {
+        self.range(prefix, GetOptions::new().with_prefix().with_keys_only())
     }
 
     /// Sets a key if its last change has this revision, or 0 if it does not exist. Returns the new revision.

@@ -46,7 +46,7 @@ pub enum NetError {
 pub enum Refusal {
     /// The request exceeds its limit.
     #[error(
-        "refuses the manifest because the request is too large; raise etcd's --max-request-bytes, and delete snapshots"
+        "refuses the manifest because the request is too large; raise etcd's --max-request-bytes to 131072 or more"
     )]
     TooLarge,
     /// Its database has reached its quota.

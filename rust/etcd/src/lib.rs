@@ -20,7 +20,7 @@ mod tls;
 mod url;
 
 pub use client::{
-    Claim, Entry, Etcd, MANIFEST_KEY, MEMBERS_KEY, MemberEntry, NODES_KEY, WRITER_KEY, WriterEntry,
+    Claim, Entry, Etcd, MEMBERS_KEY, MemberEntry, NODES_KEY, WRITER_KEY, WriterEntry,
 };
 pub use error::{NetError, Refusal};
 pub use metadata::{METADATA_FILE, MetadataServer};

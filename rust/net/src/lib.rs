@@ -15,12 +15,14 @@
 //! | `listener` | accepts connections, and admits only members |
 //! | `tunnel` | byte streams between instances |
 //! | `server` | the storage server |
+//! | `manifest_keys` | the manifest's bytes in etcd, whole or in parts |
 //! | `survey` | a look at a cluster from outside |
 
 mod connection;
 mod fault;
 mod link;
 mod listener;
+mod manifest_keys;
 mod server;
 mod survey;
 mod tunnel;
@@ -29,6 +31,7 @@ pub use aurora_etcd::*;
 pub use connection::{Body, Frame};
 pub use fault::LinkFault;
 pub use link::{Dialer, Link, LinkState};
+pub use manifest_keys::ManifestKeys;
 pub use server::{LocalNode, NodeView, Server, ServerOptions, Worker, collected_bytes_per_s};
 pub use survey::{Survey, survey};
 pub use tunnel::{Inlet, Tunnel};

@@ -4,14 +4,13 @@ use std::collections::BTreeMap;
 use std::sync::mpsc::channel;
 use std::time::{Duration, Instant};
 
-use aurora_etcd::{
-    ClusterUrl, Etcd, MANIFEST_KEY, MEMBERS_KEY, MemberEntry, NODES_KEY, NetError, Tls,
-};
+use aurora_etcd::{ClusterUrl, Etcd, MEMBERS_KEY, MemberEntry, NODES_KEY, NetError, Tls};
 use aurora_node::wire::{Report, Request, Response};
 use aurora_proto::{Manifest, ManifestError};
 
 use crate::connection::Frame;
 use crate::link::{Dialer, LinkState};
+use crate::manifest_keys::ManifestKeys;
 
 /// A server that has not reported after this long counts as silent.
 const REPORT_LIMIT: Duration = Duration::from_secs(2);
@@ -39,7 +38,7 @@ pub struct Survey {
 /// Asks etcd and every storage server.
 pub fn survey(url: ClusterUrl, tls: Tls) -> Result<Survey, NetError> {
     let (cluster, etcd) = (url.name.clone(), Etcd::new(url, tls.clone())?);
-    let manifest = etcd.get(MANIFEST_KEY)?;
+    let manifest = ManifestKeys(&etcd).get()?;
     let manifest = manifest.and_then(|entry| Manifest::decode(&entry.value).ok());
     let registered = etcd.list(NODES_KEY)?.into_iter();
     let registered = registered.map(|entry| entry.key[NODES_KEY.len()..].to_owned());
@@ -85,9 +84,9 @@ pub fn survey(url: ClusterUrl, tls: Tls) -> Result<Survey, NetError> {
         (member, holds_lease)
     });
     // It is read again, because a writer may have sent the nodes a newer one meanwhile.
-    let stored = etcd.get(MANIFEST_KEY)?.map(|entry| entry.value);
+    let stored = ManifestKeys(&etcd).get()?.map(|entry| entry.value);
     let bytes = stored.as_ref().map_or(0, Vec::len) + CHANGE_BYTES;
-    let refusal = etcd.check_write(MANIFEST_KEY, bytes).err();
+    let refusal = ManifestKeys(&etcd).check_write(bytes).err();
     Ok(Survey {
         is_manifest_lost: is_lost(stored.as_deref(), servers.values().flatten()),
         refusal: refusal.filter(|it| matches!(it, NetError::Refused { .. })),

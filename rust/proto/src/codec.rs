@@ -132,18 +132,33 @@ impl Manifest {
     pub fn encode(&self) -> Vec<u8> {
         let body = postcard::to_stdvec(&to_body(self))
             .expect("a Vec takes every byte and the body has plain types");
+        Manifest::frame(self.feature_level().number(), &body)
+    }
+
+    /// Puts a manifest's header before a body.
+    pub fn frame(level: u32, body: &[u8]) -> Vec<u8> {
         let mut out = Vec::with_capacity(HEADER_BYTES + body.len());
         out.extend_from_slice(&MAGIC);
-        out.extend_from_slice(&self.feature_level().number().to_le_bytes());
+        out.extend_from_slice(&level.to_le_bytes());
         out.extend_from_slice(&(body.len() as u32).to_le_bytes());
-        out.extend_from_slice(&crc32c(&body).to_le_bytes());
+        out.extend_from_slice(&crc32c(body).to_le_bytes());
         out.extend_from_slice(&crc32c(&out).to_le_bytes());
-        out.extend_from_slice(&body);
+        out.extend_from_slice(body);
         out
     }
 
     /// Reads what [`Manifest::encode`] wrote [7].
     pub fn decode(bytes: &[u8]) -> Result<Manifest, ManifestError> {
+        let body = Manifest::unframe(bytes, FeatureLevel::SUPPORTED.number())?;
+        let manifest = from_body(
+            postcard::from_bytes(body).map_err(|error| ManifestError::Body(error.to_string()))?,
+        )?;
+        manifest.check_tails()?;
+        Ok(manifest)
+    }
+
+    /// Verifies what [`Manifest::frame`] wrote with a level up to `supported`, and returns the body.
+    pub fn unframe(bytes: &[u8], supported: u32) -> Result<&[u8], ManifestError> {
         let magic = bytes.get(..MAGIC.len()).unwrap_or(bytes);
         if magic != MAGIC {
             return Err(ManifestError::Magic {
@@ -162,7 +177,7 @@ impl Manifest {
             u32_at(header, HEADER_CRC_AT),
             &header[..HEADER_CRC_AT],
         )?;
-        let (level, supported) = (u32_at(header, LEVEL_AT), FeatureLevel::SUPPORTED.number());
+        let level = u32_at(header, LEVEL_AT);
         if level > supported {
             return Err(ManifestError::NewerFormat {
                 expected: supported,
@@ -177,11 +192,7 @@ impl Manifest {
             });
         }
         check_crc("body", u32_at(header, BODY_CRC_AT), body)?;
-        let manifest = from_body(
-            postcard::from_bytes(body).map_err(|error| ManifestError::Body(error.to_string()))?,
-        )?;
-        manifest.check_tails()?;
-        Ok(manifest)
+        Ok(body)
     }
 }
 

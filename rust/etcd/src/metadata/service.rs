@@ -59,7 +59,10 @@ impl pb::PbKvService for Service {
         let found = keys.range(&request.key, &request.range_end);
         let found = found.map(|(key, value)| pb::PbKeyValue {
             key: key.clone(),
-            value: value.bytes.clone(),
+            value: match request.keys_only {
+                true => Vec::new(),
+                false => value.bytes.clone(),
+            },
             mod_revision: value.revision,
             ..Default::default()
         });

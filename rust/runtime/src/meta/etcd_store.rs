@@ -1,19 +1,25 @@
-//! The manifest of a distributed cluster: one key in etcd, changed by compare-and-swap [4].
+//! The manifest of a distributed cluster: stored in etcd, changed by compare-and-swap [4].
 
 use std::fmt::Display;
 use std::path::PathBuf;
 use std::sync::Arc;
 
 use aurora_coordinator::{ManifestWriter, Register, Written};
-use aurora_net::{Etcd, MANIFEST_KEY, NetError, Refusal};
+use aurora_net::{Etcd, ManifestKeys, NetError, Refusal};
 use aurora_proto::{Manifest, ManifestError, MetaError, MetaStore};
 use parking_lot::Mutex;
 
 use crate::error::Error;
 
-/// etcd's default limit on the size of a request.
-const REQUEST_BYTES_MAX: usize = 3 << 19;
-/// The headroom below etcd's size limit, as a divisor of the manifest's size. A new snapshot must leave space for the
+/// The budget for snapshots and abandoned timelines, which an edit may have to write again.
+const RETAINED_BYTES_MAX: usize = 3 << 19;
+/// What a recovery adds to a timeline at most. It is not charged to that budget, because nobody can delete it.
+const INTERVAL_BYTES: usize = 10;
+/// The budget for the intervals of all timelines. Shared ones are encoded once, but each takes memory when decoded.
+const INTERVALS_MAX: usize = 3 << 19;
+/// That budget is raised to this many timelines, so that a long history does not rule out snapshots and backtracks.
+const TIMELINES_MIN: usize = 12;
+/// The headroom below each limit, as a divisor of the manifest's size. A new snapshot must leave space for the
 /// manifest to grow by a half, and a backtrack by a quarter. A cluster that can take no more snapshots can then still
 /// backtrack, and one that can do neither can still record a recovery.
 const SNAPSHOT_HEADROOM_DIVISOR: usize = 2;
@@ -45,14 +51,11 @@ impl Register for EtcdMetaStore {
     type Error = Error;
 
     fn get(&self) -> Result<Option<(i64, Vec<u8>)>, Error> {
-        Ok(self
-            .etcd
-            .get(MANIFEST_KEY)?
-            .map(|it| (it.revision, it.value)))
+        Ok(self.keys().get()?.map(|it| (it.revision, it.value)))
     }
 
     fn swap(&self, revision: i64, value: &[u8]) -> Result<Option<i64>, Error> {
-        Ok(self.etcd.swap(MANIFEST_KEY, revision, value, 0)?)
+        Ok(self.keys().swap(revision, value)?)
     }
 }
 
@@ -73,7 +76,7 @@ impl EtcdMetaStore {
         EtcdMetaStore { on_written, ..self }
     }
 
-    /// Rejects a snapshot or backtrack that would bring the manifest too close to etcd's size limit. Every open needs
+    /// Rejects a snapshot or backtrack that would bring the manifest too close to a size limit. Every open needs
     /// space to record its recovery.
     pub(crate) fn check_size_headroom(&self, now: &Manifest, next: &Manifest) -> Result<(), Error> {
         let (part, what, remedy) = if next.snapshots.len() > now.snapshots.len() {
@@ -89,11 +92,13 @@ impl EtcdMetaStore {
             return Ok(());
         };
         let (bytes, with_headroom) = (next.encode().len(), |size: usize| size + size / part);
-        // Limit the number of LSN intervals too. Those that timelines share are encoded once, but each takes memory
-        // when decoded.
-        if with_headroom(bytes.max(next.intervals())) <= REQUEST_BYTES_MAX {
-            // Also ask etcd, which may be configured with a lower limit than the default.
-            match self.etcd.check_write(MANIFEST_KEY, with_headroom(bytes)) {
+        let lengths = next.histories().map(|it| it.intervals().len());
+        let longest = lengths.max().unwrap_or(0);
+        if with_headroom(bytes.saturating_sub(longest * INTERVAL_BYTES)) <= RETAINED_BYTES_MAX
+            && with_headroom(next.intervals()) <= INTERVALS_MAX.max(longest * TIMELINES_MIN)
+        {
+            // Also ask etcd, which may be configured with a limit that is too low for a split manifest.
+            match self.keys().check_write(with_headroom(bytes)) {
                 Err(NetError::Refused {
                     refusal: Refusal::TooLarge,
                     ..
@@ -107,7 +112,7 @@ impl EtcdMetaStore {
             next.abandoned.len()
         );
         let fault = format!(
-            "the manifest has no room for another {what}: with {got} it would soon be too large for etcd; {remedy}"
+            "the manifest has no room for another {what}: with {got} it would soon be too large; {remedy}"
         );
         Err(Error::unavailable("path", fault, "a smaller manifest", got))
     }
@@ -119,10 +124,13 @@ impl EtcdMetaStore {
 
     /// Deletes from etcd the manifest that this store last read or wrote.
     pub(crate) fn remove(&self) -> Result<(), Error> {
-        self.etcd
-            .remove(MANIFEST_KEY, self.writer.lock().revision())?;
+        self.keys().remove(self.writer.lock().revision())?;
         let found = self.read()?;
         found.map_or(Ok(()), |other| Err(Error::Fenced { by: other.epoch }))
+    }
+
+    fn keys(&self) -> ManifestKeys<'_> {
+        ManifestKeys(&self.etcd)
     }
 
     fn decode(&self, bytes: &[u8]) -> Result<Manifest, Error> {
@@ -150,6 +158,9 @@ impl EtcdMetaStore {
         let found = match written {
             Written::Done => {
                 self.on_written.iter().for_each(|callback| callback(next));
+                // The change is committed. The next one collects whatever a failure leaves behind.
+                let revision = self.writer.lock().revision();
+                let _ = self.keys().collect_garbage(revision);
                 return Ok(());
             }
             Written::Overtaken(other) => Some(self.decode(&other)?),

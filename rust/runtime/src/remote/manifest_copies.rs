@@ -3,7 +3,7 @@
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
-use aurora_net::MANIFEST_KEY;
+use aurora_net::ManifestKeys;
 use aurora_proto::{Manifest, ManifestError, NodeSet, VolumeState};
 use parking_lot::Mutex;
 
@@ -22,8 +22,8 @@ const POLL_INTERVAL: Duration = Duration::from_millis(10);
 pub(super) struct StoredManifest {
     /// The newest version that this process has written.
     written: AtomicU64,
-    /// The etcd revision and the manifest version that were last read, so that an unchanged manifest is not read again.
-    read: Mutex<Option<(i64, u64)>>,
+    /// The etcd revisions and the manifest version of the last read, so that an unchanged manifest is not read again.
+    read: Mutex<(Vec<i64>, u64)>,
     is_lost: AtomicBool,
 }
 
@@ -89,11 +89,12 @@ impl Remote {
             Err(_) => 0,
         };
         let mut read = self.stored.read.lock();
-        if self.etcd.revision(MANIFEST_KEY)? != read.map(|(revision, _)| revision) {
-            let found = self.etcd.get(MANIFEST_KEY)?;
-            *read = found.map(|it| (it.revision, version_of(&it.value)));
+        let keys = ManifestKeys(&self.etcd);
+        let revisions = keys.revisions()?;
+        if revisions != read.0 {
+            *read = (revisions, keys.get()?.map_or(0, |it| version_of(&it.value)));
         }
-        let is_lost = read.is_none_or(|(_, version)| version < written);
+        let is_lost = read.1 < written;
         self.stored.is_lost.store(is_lost, Ordering::Relaxed);
         Ok(())
     }
