@@ -66,10 +66,6 @@ fn later<'py>(
 struct InThread(Py<PyAny>);
 
 impl AnyCall for InThread {
-    fn poll<'py>(&mut self, _: Python<'py>, _: &Core) -> PyResult<Progress<Bound<'py, PyAny>>> {
-        Ok(Progress::Blocked)
-    }
-
     fn resume<'py>(&mut self, py: Python<'py>, _: &Core) -> PyResult<Progress<Bound<'py, PyAny>>> {
         self.0.bind(py).call0().map(Progress::Done)
     }
@@ -79,10 +75,6 @@ impl AnyCall for InThread {
 struct SlowCommit(Py<CancelCommit>);
 
 impl AnyCall for SlowCommit {
-    fn poll<'py>(&mut self, _: Python<'py>, _: &Core) -> PyResult<Progress<Bound<'py, PyAny>>> {
-        Ok(Progress::Blocked)
-    }
-
     fn resume<'py>(
         &mut self,
         py: Python<'py>,
@@ -101,6 +93,8 @@ impl AnyCall for SlowCommit {
 /// The asynchronous side of a cluster.
 #[pyclass(module = "aurora_engine._engine", subclass, frozen)]
 pub struct Aio {
+    /// The cluster.
+    #[pyo3(get)]
     cluster: Py<Cluster>,
     db: Arc<Db>,
     in_flight: Arc<InFlight>,
@@ -121,12 +115,6 @@ impl Aio {
     /// The cluster keeps its asynchronous side, which keeps the cluster: the collector must see that.
     fn __traverse__(&self, visit: PyVisit<'_>) -> Result<(), PyTraverseError> {
         visit.call(&self.cluster)
-    }
-
-    /// The cluster.
-    #[getter]
-    fn cluster<'py>(&self, py: Python<'py>) -> Bound<'py, Cluster> {
-        self.cluster.bind(py).clone()
     }
 
     /// A transaction: `async with db.aio.transaction() as tx`.
@@ -156,13 +144,14 @@ impl Aio {
         key: &Bound<'py, PyAny>,
         columns: Option<&Bound<'py, PyAny>>,
     ) -> PyResult<Bound<'py, PyAny>> {
+        let again = || self.again(Cluster::get, table, key, columns);
         if !self.db.cluster(py)?.is_current() {
-            return self.in_pool(py, get_again(table, key, columns));
+            return later(py, again());
         }
         let get = Get::new(table, key, columns, |table| readable(&self.db, table))?;
         match get.quick(py, &self.db.cluster(py)?.engine())? {
             Some(row) => Ready::with(py, row),
-            None => self.read(py, get, get_again(table, key, columns)),
+            None => self.read(py, get, again()),
         }
     }
 
@@ -176,47 +165,39 @@ impl Aio {
         columns: Option<&Bound<'py, PyAny>>,
     ) -> PyResult<Bound<'py, PyAny>> {
         let keys = bounded("keys", keys)?;
-        let again = {
-            let (table, keys) = (table.clone().unbind(), keys.clone().unbind());
-            let columns = columns.map(|columns| columns.clone().unbind());
-            move |py: Python<'_>, cluster: &Cluster| {
-                let columns = columns.as_ref().map(|columns| columns.bind(py));
-                let rows = cluster.get_many(py, table.bind(py), keys.bind(py), columns);
-                rows.map(|rows| rows.into_any().unbind())
-            }
-        };
+        let again = self.again(Cluster::get_many, table, &keys, columns);
         if !self.db.cluster(py)?.is_current() {
-            return self.in_pool(py, again);
+            return later(py, again);
         }
         let get = GetMany::new(&readable(&self.db, table)?, &keys, columns)?;
         self.read(py, get, again)
     }
 }
 
-/// The same look-up from its beginning.
-fn get_again(
-    table: &Bound<'_, PyAny>,
-    key: &Bound<'_, PyAny>,
-    columns: Option<&Bound<'_, PyAny>>,
-) -> impl FnOnce(Python<'_>, &Cluster) -> PyResult<Py<PyAny>> + Send + 'static {
-    let (table, key) = (table.clone().unbind(), key.clone().unbind());
-    let columns = columns.map(|columns| columns.clone().unbind());
-    move |py, cluster| {
-        let columns = columns.as_ref().map(|columns| columns.bind(py));
-        let row = cluster.get(py, table.bind(py), key.bind(py), columns);
-        row.map(Bound::unbind)
-    }
-}
+/// [`Cluster::get`] or [`Cluster::get_many`].
+type BlockingRead = for<'py> fn(
+    &Cluster,
+    &Bound<'py, PyAny>,
+    &Bound<'py, PyAny>,
+    Option<&Bound<'py, PyAny>>,
+) -> PyResult<Bound<'py, PyAny>>;
 
 impl Aio {
-    /// Reads in the loop's thread pool, because this process must first catch up with the cluster's owner.
-    fn in_pool<'py>(
+    /// The same lookup from its beginning, for the thread pool. There it can wait to catch up with the cluster's owner.
+    fn again(
         &self,
-        py: Python<'py>,
-        read: impl FnOnce(Python<'_>, &Cluster) -> PyResult<Py<PyAny>> + Send + 'static,
-    ) -> PyResult<Bound<'py, PyAny>> {
-        let cluster = self.cluster.clone_ref(py);
-        later(py, move |py| read(py, cluster.get()))
+        read: BlockingRead,
+        table: &Bound<'_, PyAny>,
+        key: &Bound<'_, PyAny>,
+        columns: Option<&Bound<'_, PyAny>>,
+    ) -> impl FnOnce(Python<'_>) -> PyResult<Py<PyAny>> + Send + use<> {
+        let cluster = self.cluster.clone_ref(table.py());
+        let (table, key) = (table.clone().unbind(), key.clone().unbind());
+        let columns = columns.map(|columns| columns.clone().unbind());
+        move |py| {
+            let columns = columns.as_ref().map(|columns| columns.bind(py));
+            read(cluster.get(), table.bind(py), key.bind(py), columns).map(Bound::unbind)
+        }
     }
 
     /// Reads what is durable now, in the pool if not at once. If the cluster goes back meanwhile, `again` asks it anew.
@@ -224,7 +205,7 @@ impl Aio {
         &self,
         py: Python<'py>,
         op: impl Operation,
-        again: impl FnOnce(Python<'_>, &Cluster) -> PyResult<Py<PyAny>> + Send + 'static,
+        again: impl FnOnce(Python<'_>) -> PyResult<Py<PyAny>> + Send + 'static,
     ) -> PyResult<Bound<'py, PyAny>> {
         let (core, _) = Core::view(py, self.db.clone(), None, None)?;
         let mut call = Call::new(op);
@@ -233,9 +214,8 @@ impl Aio {
             Err(error) if !is_a(py, &error, "HistoryChanged") => return Err(error),
             _ => {}
         }
-        let cluster = self.cluster.clone_ref(py);
         later(py, move |py| match core.run(py, call.op) {
-            Err(error) if is_a(py, &error, "HistoryChanged") => again(py, cluster.get()),
+            Err(error) if is_a(py, &error, "HistoryChanged") => again(py),
             read => read.map(Bound::unbind),
         })
     }
@@ -534,6 +514,6 @@ impl AsyncRowIterator {
     /// Ends the iteration and frees the pages it holds.
     fn aclose<'py>(&self, py: Python<'py>) -> PyResult<Bound<'py, PyAny>> {
         self.rows.close(py);
-        Ready::with(py, py.None().into_bound(py))
+        Ready::nothing(py)
     }
 }

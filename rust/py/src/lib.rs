@@ -64,95 +64,58 @@ mod _engine {
     use pyo3::prelude::*;
 
     #[pymodule_export]
-    use super::aio::{Aio, AsyncRowIterator, AsyncTransaction};
-    #[pymodule_export]
-    use super::changes::mysql::{MySqlApplier, MySqlQuery, is_binlog_position};
-    #[pymodule_export]
-    use super::changes::replication::{
-        Applier, AttachedLog, replication_state, update_replication_state,
+    use super::{
+        aio::{Aio, AsyncRowIterator, AsyncTransaction},
+        changes::mysql::{MySqlApplier, MySqlQuery, is_binlog_position},
+        changes::replication::{Applier, AttachedLog, replication_state, update_replication_state},
+        changes::rows::RowChanges,
+        changes::stream::{
+            LogReader, LoggedLoad, change_log, change_log_at, purge_change_log, set_change_log,
+        },
+        cluster::backup::{backups, copy_snapshot, explain_restore},
+        cluster::budget::default_memory_bytes,
+        cluster::faults::Faults,
+        cluster::handle::Cluster,
+        cluster::instance::Instance,
+        convert::iterable::bounded,
+        convert::schema::PySchema,
+        ddl::alter::{add_column, drop_column, rename_column, set_default, widen_column},
+        ddl::constraints::{
+            add_check, add_reference, create_index, drop_constraint, drop_index, drop_not_null,
+            set_not_null,
+        },
+        ddl::objects::{full_name, has_dependents, sql_in_database, stored_name},
+        ddl::statistics::{analyze, statistics},
+        ddl::tables::{
+            create_table, drop_table, open_table, rename_table, table_name, table_names,
+            table_schema, truncate,
+        },
+        event_loop::ready::Ready,
+        expr::expression::{_case, Agg, Expr, coalesce, col, count, lit},
+        expr::functions::{TextFunctions, TimeFunctions},
+        files::{Cells, CsvSplitter, TextStyle, TypeGuess, arrow_columns},
+        interpreter::hooks::register_hooks,
+        interpreter::signals::Cancellable,
+        node::{
+            MetadataServer, StorageNode, drop_distributed, make_certificates, recover_manifest,
+            survey,
+        },
+        query::scan::{GroupBy, Scan},
+        server::Listener,
+        sql::result::{SqlResult, SqlRows},
+        sql::session::{SqlSession, split_sql, sql_statements},
+        sql::stored_text::{sql_text_of, sql_value_of},
+        statement::commit::PyCommit,
+        statement::range::RowIterator,
+        table::batches::Batches,
+        table::handle::PyTable,
+        table::index::PyIndex,
+        testing::{lock_waiters, sql_functions, stretch_deadlines},
+        transaction::blocking::Transaction,
+        transaction::retry::Retry,
+        transaction::savepoint::{AsyncSavepoint, Savepoint},
+        transaction::view::View,
     };
-    #[pymodule_export]
-    use super::changes::rows::RowChanges;
-    #[pymodule_export]
-    use super::changes::stream::{
-        LogReader, LoggedLoad, change_log, change_log_at, purge_change_log, set_change_log,
-    };
-    #[pymodule_export]
-    use super::cluster::backup::{backups, copy_snapshot, explain_restore};
-    #[pymodule_export]
-    use super::cluster::budget::default_memory_bytes;
-    #[pymodule_export]
-    use super::cluster::faults::Faults;
-    #[pymodule_export]
-    use super::cluster::handle::Cluster;
-    #[pymodule_export]
-    use super::cluster::instance::Instance;
-    #[pymodule_export]
-    use super::convert::iterable::bounded;
-    #[pymodule_export]
-    use super::convert::schema::PySchema;
-    #[pymodule_export]
-    use super::ddl::alter::{add_column, drop_column, rename_column, set_default, widen_column};
-    #[pymodule_export]
-    use super::ddl::constraints::{
-        add_check, add_reference, create_index, drop_constraint, drop_index, drop_not_null,
-        set_not_null,
-    };
-    #[pymodule_export]
-    use super::ddl::objects::{full_name, has_dependents, sql_in_database, stored_name};
-    #[pymodule_export]
-    use super::ddl::statistics::{analyze, statistics};
-    #[pymodule_export]
-    use super::ddl::tables::{
-        create_table, drop_table, open_table, rename_table, table_name, table_names, table_schema,
-        truncate,
-    };
-    #[pymodule_export]
-    use super::event_loop::ready::Ready;
-    #[pymodule_export]
-    use super::expr::expression::{_case, Agg, Expr, coalesce, col, count, lit};
-    #[pymodule_export]
-    use super::expr::functions::{TextFunctions, TimeFunctions};
-    #[pymodule_export]
-    use super::files::{Cells, CsvSplitter, TextStyle, TypeGuess, arrow_columns};
-    #[pymodule_export]
-    use super::interpreter::hooks::register_hooks;
-    #[pymodule_export]
-    use super::interpreter::signals::Cancellable;
-    #[pymodule_export]
-    use super::node::{
-        MetadataServer, StorageNode, drop_distributed, make_certificates, recover_manifest, survey,
-    };
-    #[pymodule_export]
-    use super::query::scan::{GroupBy, Scan};
-    #[pymodule_export]
-    use super::server::Listener;
-    #[pymodule_export]
-    use super::sql::result::{SqlResult, SqlRows};
-    #[pymodule_export]
-    use super::sql::session::{SqlSession, split_sql, sql_statements};
-    #[pymodule_export]
-    use super::sql::stored_text::{sql_text_of, sql_value_of};
-    #[pymodule_export]
-    use super::statement::commit::PyCommit;
-    #[pymodule_export]
-    use super::statement::range::RowIterator;
-    #[pymodule_export]
-    use super::table::batches::Batches;
-    #[pymodule_export]
-    use super::table::handle::PyTable;
-    #[pymodule_export]
-    use super::table::index::PyIndex;
-    #[pymodule_export]
-    use super::testing::{lock_waiters, sql_functions, stretch_deadlines};
-    #[pymodule_export]
-    use super::transaction::blocking::Transaction;
-    #[pymodule_export]
-    use super::transaction::retry::Retry;
-    #[pymodule_export]
-    use super::transaction::savepoint::{AsyncSavepoint, Savepoint};
-    #[pymodule_export]
-    use super::transaction::view::View;
 
     #[pymodule_init]
     fn init(module: &Bound<'_, PyModule>) -> PyResult<()> {

@@ -55,6 +55,8 @@ pub struct Cluster {
     pub in_flight: Arc<InFlight>,
     /// See [`Db::named_tables`].
     _named_tables: Arc<Py<PyDict>>,
+    /// The cluster's directory or URL; None in memory.
+    #[pyo3(get)]
     path: Option<String>,
     restored: Option<RestorePlan>,
     /// `None` once the cluster is closed.
@@ -300,12 +302,6 @@ impl Cluster {
         self.db.sql.set_opens_any_past(is_open);
     }
 
-    /// The cluster's directory or URL; None in memory.
-    #[getter]
-    fn path(&self) -> Option<&str> {
-        self.path.as_deref()
-    }
-
     /// The volume durable LSN. Read-only work sees every commit up to it.
     #[getter]
     fn vdl(&self, py: Python<'_>) -> PyResult<u64> {
@@ -348,11 +344,11 @@ impl Cluster {
     #[pyo3(signature = (table, key, *, columns=None))]
     pub fn get<'py>(
         &self,
-        py: Python<'py>,
         table: &Bound<'py, PyAny>,
         key: &Bound<'py, PyAny>,
         columns: Option<&Bound<'py, PyAny>>,
     ) -> PyResult<Bound<'py, PyAny>> {
+        let py = table.py();
         let get = || Get::new(table, key, columns, |table| readable(&self.db, table));
         if table.is_instance_of::<PyIndex>() {
             return self.read(py, get);
@@ -367,17 +363,13 @@ impl Cluster {
     #[pyo3(signature = (table, keys, *, columns=None))]
     pub fn get_many<'py>(
         &self,
-        py: Python<'py>,
         table: &Bound<'py, PyAny>,
         keys: &Bound<'py, PyAny>,
         columns: Option<&Bound<'py, PyAny>>,
-    ) -> PyResult<Bound<'py, PyList>> {
+    ) -> PyResult<Bound<'py, PyAny>> {
         let keys = bounded("keys", keys)?;
-        let rows = self.read(py, || {
-            let table = readable(&self.db, table)?;
-            GetMany::new(&table, &keys, columns)
-        })?;
-        Ok(rows.cast_into()?)
+        let get = || GetMany::new(&readable(&self.db, table)?, &keys, columns);
+        self.read(table.py(), get)
     }
 
     /// A consistent view as of an LSN, a time or a commit, or at the newest durable LSN.

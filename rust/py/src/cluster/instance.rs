@@ -11,7 +11,7 @@ use crate::db::{Db, interruptible};
 use crate::exceptions::duration_if_any;
 use crate::interpreter::attach::attached;
 use crate::statement::lookup::Get;
-use crate::statement::ops::GetMany;
+use crate::statement::ops::{GetMany, Operation};
 use crate::statement::txn::Core;
 use crate::statement::waiting::{LockTimeout, options};
 use crate::table::definition::readable_on;
@@ -34,9 +34,9 @@ impl Instance {
         Some(Connection::open(&self.instance))
     }
 
-    fn once(&self, py: Python<'_>) -> PyResult<Core> {
+    fn read<'py>(&self, py: Python<'py>, op: impl Operation) -> PyResult<Bound<'py, PyAny>> {
         let (core, _) = Core::view(py, self.db.clone(), self.connect(), None)?;
-        Ok(core)
+        core.run(py, op)
     }
 }
 
@@ -135,7 +135,7 @@ impl Instance {
         })?;
         match get.quick(py, &self.instance)? {
             Some(row) => Ok(row),
-            None => self.once(py)?.run(py, get),
+            None => self.read(py, get),
         }
     }
 
@@ -147,14 +147,10 @@ impl Instance {
         table: &Bound<'py, PyAny>,
         keys: &Bound<'py, PyAny>,
         columns: Option<&Bound<'py, PyAny>>,
-    ) -> PyResult<Bound<'py, PyList>> {
+    ) -> PyResult<Bound<'py, PyAny>> {
         self.db.current(py)?;
-        let get = GetMany::new(
-            &readable_on(&self.db, &self.instance, table)?,
-            keys,
-            columns,
-        )?;
-        Ok(self.once(py)?.run(py, get)?.cast_into()?)
+        let table = readable_on(&self.db, &self.instance, table)?;
+        self.read(py, GetMany::new(&table, keys, columns)?)
     }
 
     /// Crashes the instance. It stops responding, and failure detection finds it.

@@ -57,7 +57,7 @@ pub fn create_table(
         .as_ref()
         .map_or_else(|| name.to_owned(), FullName::stored);
     let bare = match schema.get().is_keyless {
-        true => keyless(&scope, name, schema, extras.auto())?,
+        true => keyless(&scope, name, schema, extras.auto.as_deref())?,
         false => TableSpec::new((*schema.get().stored).clone()),
     };
     let existing = match exist_ok && extras.may_have_sort_keys() {

@@ -28,9 +28,5 @@ pub fn running_loop(py: Python<'_>) -> PyResult<Option<Bound<'_, PyAny>>> {
         }
     };
     let running = get.bind(py).call0()?;
-    Ok(if running.is_none() {
-        None
-    } else {
-        Some(running)
-    })
+    Ok((!running.is_none()).then_some(running))
 }

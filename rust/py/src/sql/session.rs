@@ -3,7 +3,7 @@
 use std::os::fd::AsRawFd;
 
 use aurora_datum::{Error, SqlState};
-use aurora_sql::{Dialect, Outcome, Request, Session, TransactionStatus};
+use aurora_sql::{DEFAULT_DATABASE, Dialect, Outcome, Request, Session, TransactionStatus};
 use parking_lot::Mutex;
 use pyo3::prelude::*;
 use pyo3::types::{PyString, PyTuple};
@@ -102,36 +102,17 @@ impl SqlSession {
         dialect: Option<&Bound<'_, PyAny>>,
     ) -> PyResult<SqlSession> {
         let dialect = dialect_of(dialect)?;
-        let mut session = match (database, user) {
-            (name, user) if dialect == Dialect::MySql => with_host(py, |host| {
-                let (sql, name) = (db.sql.clone(), name.unwrap_or(aurora_sql::DEFAULT_DATABASE));
-                match user {
-                    Some(user) => Session::login_mysql(sql, name, user, host),
-                    None => Session::mysql(sql, name, host),
-                }
-            })?,
-            (name, Some(user)) => with_host(py, |host| {
-                Session::login(
-                    db.sql.clone(),
-                    name.unwrap_or(aurora_sql::DEFAULT_DATABASE),
-                    user,
-                    host,
-                )
-            })?,
-            (Some(name), None) => {
-                with_host(py, |host| Session::connect(db.sql.clone(), name, host))?
-            }
-            (None, None) => Session::new(db.sql.clone()),
-        };
+        let (sql, name) = (db.sql.clone(), database.unwrap_or(DEFAULT_DATABASE));
+        let mut session = with_host(py, |host| match (dialect, user) {
+            (Dialect::MySql, Some(user)) => Session::login_mysql(sql, name, user, host),
+            (Dialect::MySql, None) => Session::mysql(sql, name, host),
+            (Dialect::Postgres, Some(user)) => Session::login(sql, name, user, host),
+            (Dialect::Postgres, None) if database.is_some() => Session::connect(sql, name, host),
+            (Dialect::Postgres, None) => Ok(Session::new(sql)),
+        })?;
         with_host(py, |host| session.apply_stored_settings(host))?;
         session.autocommit = autocommit;
         Ok(SqlSession(Mutex::new(Some(session)), dialect))
-    }
-
-    fn status(&self, py: Python<'_>) -> TransactionStatus {
-        lock(py, &self.0)
-            .as_ref()
-            .map_or(TransactionStatus::Idle, Session::status)
     }
 }
 
@@ -237,10 +218,10 @@ impl SqlSession {
     /// "idle", "open" or "failed".
     #[getter]
     fn transaction_status(&self, py: Python<'_>) -> &'static str {
-        match self.status(py) {
-            TransactionStatus::Idle => "idle",
-            TransactionStatus::Open => "open",
-            TransactionStatus::Failed => "failed",
+        match lock(py, &self.0).as_ref().map(Session::status) {
+            None | Some(TransactionStatus::Idle) => "idle",
+            Some(TransactionStatus::Open) => "open",
+            Some(TransactionStatus::Failed) => "failed",
         }
     }
 

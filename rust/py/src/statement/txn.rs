@@ -158,8 +158,10 @@ impl<O: Operation> Call<O> {
 
 /// A [`Call`] of any operation.
 pub trait AnyCall: Send {
-    /// See [`Transaction::poll`].
-    fn poll<'py>(&mut self, py: Python<'py>, core: &Core) -> PyResult<Progress<Bound<'py, PyAny>>>;
+    /// See [`Transaction::poll`]. By default the call needs a thread.
+    fn poll<'py>(&mut self, _: Python<'py>, _: &Core) -> PyResult<Progress<Bound<'py, PyAny>>> {
+        Ok(Progress::Blocked)
+    }
 
     /// See [`Transaction::resume`].
     fn resume<'py>(

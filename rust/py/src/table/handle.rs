@@ -4,7 +4,7 @@ use std::ops::Deref;
 use std::sync::{Arc, Weak};
 
 use aurora_engine::{Index, Stop, Table};
-use aurora_page::{Column, DataType, KEY_BYTES_MAX, KeyBuf, Schema, Value};
+use aurora_page::{Column, DataType, KEY_BYTES_MAX, KeyBuf, Value};
 use aurora_session::{Changes, Defaults, Error, Scan, TableHandle, Transaction};
 use parking_lot::Mutex;
 use pyo3::prelude::*;
@@ -40,6 +40,7 @@ pub struct PyTable {
     /// The schema whose first columns the row class describes: the table's, or an earlier one.
     pub described: Arc<PySchema>,
     /// The class whose defaults it has: that of its rows, or the one that was given for dicts or tuples.
+    #[pyo3(get, name = "_declared")]
     pub declared: Py<PyType>,
     defaults: Defaults<Maker>,
     pub encoders: Encoders,
@@ -87,11 +88,6 @@ impl PyTable {
             None => crate::table::definition::newest(&this.db, slf).unwrap_or_else(|_| slf.clone()),
         };
         table.get().shape.class(slf.py()).clone()
-    }
-
-    #[getter]
-    fn _declared(&self, py: Python<'_>) -> Py<PyType> {
-        self.declared.clone_ref(py)
     }
 
     /// The defaults that are currently stored with the table, by column name.
@@ -220,13 +216,7 @@ impl PyTable {
 
     /// The uncommitted definition that the transaction which opened the handle has given its table.
     pub fn draft(&self, py: Python<'_>) -> Option<Arc<Table>> {
-        Some(
-            self.opened_in
-                .upgrade()?
-                .draft_of(Gil(py), self)
-                .ok()??
-                .table,
-        )
+        Some(self.opener()?.draft_of(Gil(py), self).ok()??.table)
     }
 
     /// A handle whose row class is generated from the table's schema.
@@ -301,7 +291,7 @@ impl PyTable {
         }
         let mut places = Vec::with_capacity(names.len());
         for name in &names {
-            let place = self.schema_ref().column_index(name);
+            let place = self.table.schema.column_index(name);
             let place = place.ok_or_else(|| self.no_column(py, name))? as u16;
             if places.contains(&place) {
                 return Err(no_columns(columns));
@@ -318,9 +308,9 @@ impl PyTable {
         let is_added = |place: &u16| !self.shape.columns().contains(place);
         let part = if self.shape.is_typed() && places.iter().any(is_added) {
             let whole = self.whole(py)?;
-            whole.shape.part(py, self.schema_ref(), places.clone())
+            whole.shape.part(py, &self.table.schema, places.clone())
         } else {
-            self.shape.part(py, self.schema_ref(), places.clone())
+            self.shape.part(py, &self.table.schema, places.clone())
         };
         let part = Arc::new(part?);
         let mut parts = self.parts.lock();
@@ -394,15 +384,11 @@ impl PyTable {
         self.table.schema.columns()
     }
 
-    fn schema_ref(&self) -> &Schema {
-        &self.table.schema
-    }
-
     /// The encoded key of a value, or of a tuple of values for a key of several columns.
     pub fn key(&self, object: &Bound<'_, PyAny>) -> PyResult<KeyBuf> {
-        let parts = self.schema_ref().key();
+        let parts = self.table.schema.key();
         if let [part] = parts {
-            let column = self.schema_ref().key_column(*part);
+            let column = self.table.schema.key_column(*part);
             let json = column.data_type == DataType::Json;
             if object.is_instance_of::<PyTuple>() && !json {
                 return Err(self.wrong_key(object, "the value itself, of"));
@@ -420,7 +406,7 @@ impl PyTable {
     /// The encoded bound of a range: the values of the key's first columns.
     pub fn bound(&self, object: &Bound<'_, PyAny>) -> PyResult<KeyBuf> {
         match object.cast::<PyTuple>() {
-            Ok(values) if (1..=self.schema_ref().key().len()).contains(&values.len()) => {
+            Ok(values) if (1..=self.table.schema.key().len()).contains(&values.len()) => {
                 self.prefix_of(values)
             }
             Ok(_) => Err(self.wrong_key(object, "a tuple of at most")),
@@ -471,7 +457,11 @@ impl PyTable {
     }
 
     fn prefix_of(&self, values: &Bound<'_, PyTuple>) -> PyResult<KeyBuf> {
-        self.check_length(values.py(), encode_prefix(self.schema_ref(), values)?)
+        let (schema, mut key) = (&self.table.schema, KeyBuf::new());
+        for (part, value) in schema.key().iter().zip(values.iter_borrowed()) {
+            push_key_part(&mut key, schema.key_column(*part), part.descending, &value)?;
+        }
+        self.check_length(values.py(), key)
     }
 
     fn check_length(&self, py: Python<'_>, key: KeyBuf) -> PyResult<KeyBuf> {
@@ -496,7 +486,7 @@ impl PyTable {
     }
 
     fn wrong_key(&self, object: &Bound<'_, PyAny>, how: &str) -> PyErr {
-        let schema = self.schema_ref();
+        let schema = &self.table.schema;
         let names: Vec<&str> = schema
             .key()
             .iter()
@@ -532,20 +522,19 @@ impl PyTable {
         };
         for (name, object) in named.iter() {
             let name: &str = name.extract()?;
-            let Some(index) = self.schema_ref().column_index(name) else {
+            let Some(index) = self.table.schema.column_index(name) else {
                 return Err(self.no_column(py, name));
             };
+            let column = &self.columns()[index];
             match object.cast::<Expr>() {
                 Ok(expr) => {
-                    let column = &self.columns()[index];
-                    let bound = expr.get().bind_for(py, self.schema_ref(), column)?;
+                    let bound = expr.get().bind_for(py, &self.table.schema, column)?;
                     changes.expressions.push((index as u16, bound));
                 }
-                Err(_) => changes.values.push((
-                    index as u16,
-                    self.encoders
-                        .value(index, &self.columns()[index], &object)?,
-                )),
+                Err(_) => {
+                    let value = self.encoders.value(index, column, &object)?;
+                    changes.values.push((index as u16, value));
+                }
             }
         }
         Ok(changes)
@@ -576,13 +565,4 @@ impl PyTable {
 fn no_columns(got: &Bound<'_, PyAny>) -> PyErr {
     let expected = "names of columns, each once";
     invalid_option(got.py(), "columns", expected, &describe(got))
-}
-
-/// `values` as the first parts of a key of `schema`.
-fn encode_prefix(schema: &Schema, values: &Bound<'_, PyTuple>) -> PyResult<KeyBuf> {
-    let mut key = KeyBuf::new();
-    for (part, value) in schema.key().iter().zip(values.iter_borrowed()) {
-        push_key_part(&mut key, schema.key_column(*part), part.descending, &value)?;
-    }
-    Ok(key)
 }

@@ -23,6 +23,8 @@ use crate::table::spec::{TIMINGS, name_of};
 /// An index of a table.
 #[pyclass(name = "Index", module = "aurora_engine._engine", frozen, generic)]
 pub struct PyIndex {
+    /// The indexed table.
+    #[pyo3(get)]
     table: Py<PyTable>,
     index: Arc<Index>,
     pub has_nulls_last: bool,
@@ -34,12 +36,6 @@ impl PyIndex {
     #[getter]
     fn name(&self) -> &str {
         self.index.name()
-    }
-
-    /// The indexed table.
-    #[getter]
-    fn table(&self, py: Python<'_>) -> Py<PyTable> {
-        self.table.clone_ref(py)
     }
 
     /// Each column's name, and whether it is descending.

@@ -90,12 +90,24 @@ impl IndexArgs {
         sql_type: impl Fn(&str) -> Option<&'t str>,
         existing: Option<&Table>,
     ) -> PyResult<IndexSpec> {
-        let mut spec = self.by_stored_values(py, table, schema)?;
+        let IndexArgs(name, columns, unique, filter, timing) = self;
+        let part = |(column, descending): &(IndexColumn, bool)| match column {
+            IndexColumn::Name(name) => (Tree::column(name.clone()), *descending),
+            IndexColumn::Expr(expr) => (Tree::clone(&expr.get().tree), *descending),
+        };
+        let parts = columns.iter().map(part).collect();
+        let mut spec = IndexSpec {
+            filter: filter
+                .as_ref()
+                .map(|filter| Tree::clone(&filter.get().tree)),
+            timing: choice(py, "timing", &TIMINGS, timing)?,
+            ..aurora_session::index_spec(table, schema, name, parts, *unique).or_raise(py)?
+        };
         // `exist_ok` must still find an index that an earlier release built on the text.
         if existing.is_some_and(|of| of.indexes.iter().any(|index| index.matches_spec(of, &spec))) {
             return Ok(spec);
         }
-        for ((column, _), (on, _)) in self.1.iter().zip(&mut spec.parts) {
+        for ((column, _), (on, _)) in columns.iter().zip(&mut spec.parts) {
             if let IndexColumn::Name(name) = column
                 && let Some(key) =
                     sql_type(name).and_then(|declared| aurora_sql::sort_key_of(name, declared))
@@ -104,27 +116,6 @@ impl IndexArgs {
             }
         }
         Ok(spec)
-    }
-
-    fn by_stored_values(
-        &self,
-        py: Python<'_>,
-        table: &str,
-        schema: &Schema,
-    ) -> PyResult<IndexSpec> {
-        let IndexArgs(name, columns, unique, filter, timing) = self;
-        let part = |(column, descending): &(IndexColumn, bool)| match column {
-            IndexColumn::Name(name) => (Tree::column(name.clone()), *descending),
-            IndexColumn::Expr(expr) => (Tree::clone(&expr.get().tree), *descending),
-        };
-        let parts = columns.iter().map(part).collect();
-        Ok(IndexSpec {
-            filter: filter
-                .as_ref()
-                .map(|filter| Tree::clone(&filter.get().tree)),
-            timing: choice(py, "timing", &TIMINGS, timing)?,
-            ..aurora_session::index_spec(table, schema, name, parts, *unique).or_raise(py)?
-        })
     }
 }
 
@@ -148,25 +139,9 @@ impl ReferenceArgs {
         (table, schema, indexes): (&str, &Schema, &[IndexSpec]),
         other_table: impl Fn(&str) -> PyResult<Arc<Table>>,
     ) -> PyResult<ReferenceSpec> {
-        let mut spec = self.by_stored_values(py, table, schema)?;
-        if self.parent == table {
-            spec.keys = sort_keys(&spec, schema, (schema, indexes));
-        } else if self.parent_index.is_some() {
-            let parent = other_table(&self.parent)?;
-            spec.keys = sort_keys(&spec, schema, (&parent.schema, &index_specs(&parent)));
-        }
-        Ok(spec)
-    }
-
-    fn by_stored_values(
-        &self,
-        py: Python<'_>,
-        table: &str,
-        schema: &Schema,
-    ) -> PyResult<ReferenceSpec> {
         crate::table::arguments::check_reachable(py, &self.parent)?;
         let position = |column: &String| column_position(table, schema, column).or_raise(py);
-        Ok(ReferenceSpec {
+        let mut spec = ReferenceSpec {
             name: self.name.clone(),
             columns: self.columns.iter().map(position).collect::<PyResult<_>>()?,
             parent: self.parent.clone(),
@@ -175,7 +150,14 @@ impl ReferenceArgs {
             on_delete: choice(py, "on_delete", &ACTIONS, &self.on_delete)?,
             on_update: choice(py, "on_update", &ACTIONS, &self.on_update)?,
             timing: choice(py, "timing", &TIMINGS, &self.timing)?,
-        })
+        };
+        if self.parent == table {
+            spec.keys = sort_keys(&spec, schema, (schema, indexes));
+        } else if self.parent_index.is_some() {
+            let parent = other_table(&self.parent)?;
+            spec.keys = sort_keys(&spec, schema, (&parent.schema, &index_specs(&parent)));
+        }
+        Ok(spec)
     }
 }
 
@@ -245,30 +227,21 @@ pub fn constraints<'py>(table: &Bound<'py, PyTable>) -> PyResult<Bound<'py, PyTu
 
 /// The parts of a table definition other than its columns and key.
 #[derive(FromPyObject)]
+#[pyo3(from_item_all)]
 pub struct Extras {
-    #[pyo3(item)]
     indexes: Vec<IndexArgs>,
     /// Name and condition.
-    #[pyo3(item)]
     checks: Vec<(String, Py<Expr>)>,
-    #[pyo3(item)]
     references: Vec<ReferenceArgs>,
     /// The auto-increment column.
-    #[pyo3(item)]
-    auto: Option<String>,
+    pub auto: Option<String>,
     /// Names of columns with their defaults.
-    #[pyo3(item)]
     defaults: Vec<(String, Py<PyAny>)>,
     /// Names of columns with the SQL types that they store as text.
-    #[pyo3(item)]
     sql_types: Vec<(String, String)>,
 }
 
 impl Extras {
-    pub fn auto(&self) -> Option<&str> {
-        self.auto.as_deref()
-    }
-
     /// Whether an index may be on a column that stores a SQL type as text.
     pub fn may_have_sort_keys(&self) -> bool {
         !self.indexes.is_empty() && !self.sql_types.is_empty()

@@ -11,29 +11,24 @@ use crate::exceptions::Raise;
 use crate::session::{Gil, OrRaise};
 use crate::statement::txn::Core;
 
-/// A savepoint, shared by its blocking and its asynchronous face.
-struct Place {
+/// A savepoint of a transaction: `with tx.savepoint()`.
+#[pyclass(module = "aurora_engine._engine", frozen)]
+pub struct Savepoint {
     core: Arc<Core>,
     savepoint: aurora_engine::Savepoint,
+    /// The savepoint's name, or None.
+    #[pyo3(get)]
     name: Option<String>,
 }
 
-impl Place {
-    fn new(py: Python<'_>, core: &Arc<Core>, name: Option<String>) -> PyResult<Place> {
+impl Savepoint {
+    pub fn new(py: Python<'_>, core: &Arc<Core>, name: Option<String>) -> PyResult<Savepoint> {
         let savepoint = core.savepoint(Gil(py), name.clone()).or_raise(py)?;
-        Ok(Place {
+        Ok(Savepoint {
             core: core.clone(),
             savepoint,
             name,
         })
-    }
-
-    fn rollback(&self, py: Python<'_>) -> PyResult<()> {
-        self.core.rollback_to(Gil(py), self.savepoint).or_raise(py)
-    }
-
-    fn release(&self, py: Python<'_>) -> PyResult<()> {
-        self.core.release(Gil(py), self.savepoint).or_raise(py)
     }
 
     /// The end of a with statement.
@@ -47,16 +42,6 @@ impl Place {
             Some(name) => format!("<{class} {name:?}>"),
             None => format!("<{class}>"),
         }
-    }
-}
-
-/// A savepoint of a transaction: `with tx.savepoint()`.
-#[pyclass(module = "aurora_engine._engine", frozen)]
-pub struct Savepoint(Place);
-
-impl Savepoint {
-    pub fn new(py: Python<'_>, core: &Arc<Core>, name: Option<String>) -> PyResult<Savepoint> {
-        Place::new(py, core, name).map(Savepoint)
     }
 }
 
@@ -75,35 +60,29 @@ impl Savepoint {
         traceback: &Bound<'_, PyAny>,
     ) -> PyResult<bool> {
         let _ = (error, traceback);
-        self.0.leave(py, !kind.is_none())?;
+        self.leave(py, !kind.is_none())?;
         Ok(false)
     }
 
     /// Undoes the changes since the savepoint. The savepoint stays.
     fn rollback(&self, py: Python<'_>) -> PyResult<()> {
-        self.0.rollback(py)
+        self.core.rollback_to(Gil(py), self.savepoint).or_raise(py)
     }
 
     /// Removes the savepoint. The changes stay.
     fn release(&self, py: Python<'_>) -> PyResult<()> {
-        self.0.release(py)
-    }
-
-    /// The savepoint's name, or None.
-    #[getter]
-    fn name(&self) -> Option<&str> {
-        self.0.name.as_deref()
+        self.core.release(Gil(py), self.savepoint).or_raise(py)
     }
 
     fn __repr__(&self) -> String {
-        self.0.describe("Savepoint")
+        self.describe("Savepoint")
     }
 }
 
 /// A savepoint of a transaction on an event loop: `async with tx.savepoint()`.
 #[pyclass(module = "aurora_engine._engine", frozen)]
 pub struct AsyncSavepoint {
-    place: Place,
+    savepoint: Savepoint,
     txn: Arc<AsyncCore>,
     /// The number of its block while that is open.
     block: Mutex<Option<usize>>,
@@ -116,7 +95,7 @@ impl AsyncSavepoint {
         name: Option<String>,
     ) -> PyResult<AsyncSavepoint> {
         Ok(AsyncSavepoint {
-            place: Place::new(py, &txn.core, name)?,
+            savepoint: Savepoint::new(py, &txn.core, name)?,
             txn: txn.clone(),
             block: Mutex::default(),
         })
@@ -149,29 +128,29 @@ impl AsyncSavepoint {
             let message = "a savepoint block ended while a later one was still open, so the transaction was rolled back: nest savepoint blocks";
             return Err(Raise::new(py, "AsyncMisuse", message).err());
         }
-        self.place.leave(py, !kind.is_none())?;
+        self.savepoint.leave(py, !kind.is_none())?;
         Ready::nothing(py)
     }
 
     /// Undoes the changes since the savepoint. The savepoint stays.
     fn rollback<'py>(&self, py: Python<'py>) -> PyResult<Bound<'py, PyAny>> {
-        self.place.rollback(py)?;
+        self.savepoint.rollback(py)?;
         Ready::nothing(py)
     }
 
     /// Removes the savepoint. The changes stay.
     fn release<'py>(&self, py: Python<'py>) -> PyResult<Bound<'py, PyAny>> {
-        self.place.release(py)?;
+        self.savepoint.release(py)?;
         Ready::nothing(py)
     }
 
     /// The savepoint's name, or None.
     #[getter]
     fn name(&self) -> Option<&str> {
-        self.place.name.as_deref()
+        self.savepoint.name.as_deref()
     }
 
     fn __repr__(&self) -> String {
-        self.place.describe("AsyncSavepoint")
+        self.savepoint.describe("AsyncSavepoint")
     }
 }
