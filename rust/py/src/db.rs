@@ -12,7 +12,6 @@ use aurora_sql::SqlDatabase;
 use pyo3::prelude::*;
 use pyo3::types::PyDict;
 
-use crate::convert::errors::raise;
 use crate::interpreter::exit::{detach, protect_thread};
 use crate::session::{Gil, OrRaise};
 
@@ -59,7 +58,7 @@ impl Db {
 
     /// The cluster, for what only an exclusive open can do.
     pub fn local(&self, py: Python<'_>) -> PyResult<&Cluster> {
-        self.cluster(py)?.local().map_err(|error| raise(py, error))
+        self.cluster(py)?.local().or_raise(py)
     }
 
     /// Runs a call at the cluster's owner.
@@ -84,7 +83,7 @@ impl Db {
         call: impl FnOnce(&Cluster) -> Result<T, Error> + Send,
     ) -> PyResult<T> {
         let cluster = self.local(py)?;
-        detach(py, || call(cluster)).map_err(|error| raise(py, error))
+        detach(py, || call(cluster)).or_raise(py)
     }
 
     /// The cluster, even if it is closed.

@@ -1,5 +1,6 @@
 //! Raising the exceptions of `aurora_engine.exceptions`: one tree, defined once, in Python.
 
+use std::fmt::Display;
 use std::time::Duration;
 
 use pyo3::prelude::*;
@@ -122,9 +123,14 @@ pub fn with_detail<'py>(
 }
 
 /// The exception for an argument whose value or type is not the expected one.
-pub fn invalid_option(py: Python<'_>, option: &str, expected: &str, got: &str) -> PyErr {
+pub fn invalid_option(py: Python<'_>, option: &str, expected: &str, got: impl Display) -> PyErr {
     let fault = format!("expected {expected}, got {got}");
-    misused_option(py, option, &fault, expected, got)
+    misused_option(py, option, &fault, expected, &got.to_string())
+}
+
+/// Like [`invalid_option`], for a Python object.
+pub fn invalid_argument(option: &str, expected: &str, got: &Bound<'_, PyAny>) -> PyErr {
+    invalid_option(got.py(), option, expected, describe(got))
 }
 
 /// Like [`invalid_option`], with a message that states the fault in its own words.
@@ -153,11 +159,34 @@ pub fn none_given(py: Python<'_>, option: &str, expected: &str) -> PyErr {
     misused_option(py, option, &format!("needs {expected}"), expected, "none")
 }
 
+/// The value that an argument names.
+pub fn choice<T: Copy>(
+    py: Python<'_>,
+    option: &str,
+    choices: &[(&str, T)],
+    given: &str,
+) -> PyResult<T> {
+    let found = choices.iter().find(|(name, _)| *name == given);
+    found.map(|(_, value)| *value).ok_or_else(|| {
+        let mut names: Vec<String> = choices
+            .iter()
+            .map(|(name, _)| format!("{name:?}"))
+            .collect();
+        let last = names.pop().unwrap_or_default();
+        invalid_option(
+            py,
+            option,
+            &format!("{} or {last}", names.join(", ")),
+            format!("{given:?}"),
+        )
+    })
+}
+
 /// A number of seconds as a duration.
 pub fn duration(py: Python<'_>, option: &str, seconds: f64) -> PyResult<Duration> {
     let expected = "a non-negative duration";
     Duration::try_from_secs_f64(seconds)
-        .map_err(|_| invalid_option(py, option, expected, &format!("{seconds} s")))
+        .map_err(|_| invalid_option(py, option, expected, format!("{seconds} s")))
 }
 
 /// Like [`duration`], for an argument that may be absent.

@@ -17,7 +17,7 @@ pub struct Listener(Server);
 
 fn duplicate(py: Python<'_>, fd: RawFd) -> PyResult<OwnedFd> {
     if fd < 0 {
-        return Err(invalid_option(py, "fd", "an open socket", &fd.to_string()));
+        return Err(invalid_option(py, "fd", "an open socket", fd));
     }
     // SAFETY: the caller keeps its socket open during this call, and only the duplicate is used afterwards.
     Ok(unsafe { BorrowedFd::borrow_raw(fd) }.try_clone_to_owned()?)

@@ -85,7 +85,7 @@ pub fn from_python(error: PyErr) -> Error {
     Error::Caller(Box::new(error))
 }
 
-/// Converts the result of a session call.
+/// Converts the result of a call of the session, the runtime or SQL.
 pub trait OrRaise<T> {
     /// The value, or the error as an exception.
     fn or_raise(self, py: Python<'_>) -> PyResult<T>;
@@ -97,6 +97,20 @@ impl<T> OrRaise<T> for Result<T, Error> {
         // Nearly every call comes through here before it makes an object, which can run a finalizer.
         protect_thread();
         self.map_err(|error| raise_session(py, error))
+    }
+}
+
+impl<T> OrRaise<T> for Result<T, aurora_runtime::Error> {
+    #[inline]
+    fn or_raise(self, py: Python<'_>) -> PyResult<T> {
+        self.map_err(|error| raise(py, error))
+    }
+}
+
+impl<T> OrRaise<T> for Result<T, aurora_datum::Error> {
+    #[inline]
+    fn or_raise(self, py: Python<'_>) -> PyResult<T> {
+        self.map_err(|error| raise_sql(py, error))
     }
 }
 

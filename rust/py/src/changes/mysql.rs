@@ -6,7 +6,7 @@ use parking_lot::Mutex;
 use pyo3::prelude::*;
 
 use crate::cluster::handle::Cluster;
-use crate::session::{blocking, raise_sql};
+use crate::session::{OrRaise, blocking};
 
 /// Whether a text is a GTID set, or a file and an offset.
 #[pyfunction]
@@ -25,7 +25,7 @@ fn run<T: Send>(
         }
         result => Ok(result),
     });
-    result?.map_err(|error| raise_sql(py, error))
+    result?.or_raise(py)
 }
 
 type Login = (String, u16, String, String, Option<Vec<u8>>, u32);

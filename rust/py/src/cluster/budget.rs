@@ -41,12 +41,7 @@ impl Budget {
             Some(bytes) if bytes < least => {
                 let expected =
                     format!("at least {least} (64 MiB, and twice the size of the caches)");
-                return Err(invalid_option(
-                    py,
-                    "memory_bytes",
-                    &expected,
-                    &bytes.to_string(),
-                ));
+                return Err(invalid_option(py, "memory_bytes", &expected, bytes));
             }
             Some(bytes) => Wish::Given(bytes),
             None => Wish::Default(default_memory_bytes().max(least)),

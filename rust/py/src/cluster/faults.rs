@@ -8,9 +8,9 @@ use aurora_session::admin;
 use pyo3::prelude::*;
 
 use crate::cluster::handle::Cluster;
-use crate::convert::errors::raise;
 use crate::db::Db;
 use crate::exceptions::invalid_option;
+use crate::session::OrRaise;
 
 /// Fault injection for one cluster.
 #[pyclass(module = "aurora_engine._engine", frozen)]
@@ -110,9 +110,7 @@ impl Faults {
     /// Crashes a replica.
     fn crash_replica(&self, py: Python<'_>, name: &str) -> PyResult<()> {
         let cluster = self.db.local(py)?;
-        cluster
-            .crash_replica(name)
-            .map_err(|error| raise(py, error))
+        cluster.crash_replica(name).or_raise(py)
     }
 
     /// Corrupts a sector on a node's disk. Returns the file, the offset and the length in bytes.
@@ -164,8 +162,6 @@ fn described(
 }
 
 fn milliseconds(py: Python<'_>, option: &str, count: f64) -> PyResult<Duration> {
-    Duration::try_from_secs_f64(count / 1000.0).map_err(|_| {
-        let got = count.to_string();
-        invalid_option(py, option, "a non-negative duration", &got)
-    })
+    Duration::try_from_secs_f64(count / 1000.0)
+        .map_err(|_| invalid_option(py, option, "a non-negative duration", count))
 }

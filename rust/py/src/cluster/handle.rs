@@ -25,8 +25,8 @@ use crate::convert::iterable::bounded;
 use crate::convert::pytypes::types;
 use crate::db::Db;
 use crate::event_loop::in_flight::InFlight;
-use crate::exceptions::{both_given, duration, duration_if_any};
-use crate::exceptions::{describe, invalid_option, is_a};
+use crate::exceptions::is_a;
+use crate::exceptions::{both_given, duration, duration_if_any, invalid_argument};
 use crate::interpreter::exit::detach;
 use crate::interpreter::signals::signalled;
 use crate::query::options::{mode_name, parse_mode};
@@ -243,7 +243,7 @@ impl Cluster {
         self.budget.lock().take();
         match pending.into_inner() {
             Some(signal) => Err(signal),
-            None => closed.map_err(|error| raise(py, error)),
+            None => closed.or_raise(py),
         }
     }
 
@@ -698,7 +698,7 @@ impl Cluster {
             Some(member) if member.engine().name() == name => Ok(member.engine()),
             _ => cluster.local().and_then(|local| local.instance(name)),
         };
-        Ok(self.handle(found.map_err(|error| raise(py, error))?))
+        Ok(self.handle(found.or_raise(py)?))
     }
 
     #[pyo3(signature = (names=None))]
@@ -706,9 +706,9 @@ impl Cluster {
         let cluster = self.db.cluster(py)?;
         let chosen = match (cluster, names) {
             (Backend::Member(member), _) => member.engine(),
-            (Backend::Local(cluster, _), Some(names)) => cluster
-                .reader_among(&names)
-                .map_err(|error| raise(py, error))?,
+            (Backend::Local(cluster, _), Some(names)) => {
+                cluster.reader_among(&names).or_raise(py)?
+            }
             (Backend::Local(cluster, _), None) => cluster.reader(),
         };
         Ok(self.handle(chosen))
@@ -743,7 +743,7 @@ impl Cluster {
         if let Some(signal) = pending.into_inner() {
             return Err(signal);
         }
-        let done = done.map_err(|error| raise(py, error))?;
+        let done = done.or_raise(py)?;
         Ok((done.from, done.to, done.gap.as_secs_f64()))
     }
 
@@ -774,7 +774,7 @@ impl Cluster {
 
     pub fn writable(&self, py: Python<'_>) -> PyResult<&Backend> {
         let cluster = self.db.cluster(py)?;
-        cluster.check_writable().map_err(|error| raise(py, error))?;
+        cluster.check_writable().or_raise(py)?;
         Ok(cluster)
     }
 
@@ -849,7 +849,7 @@ pub fn lsn_of(db: &Db, object: &Bound<'_, PyAny>, times: bool) -> PyResult<Lsn> 
         return Ok(Lsn(lsn));
     }
     let types = types(py)?;
-    let invalid = |option, expected| Err(invalid_option(py, option, expected, &describe(object)));
+    let invalid = |option, expected| Err(invalid_argument(option, expected, object));
     if times && object.is_instance(types.datetime.bind(py))? {
         let aware = !object.call_method0("utcoffset")?.is_none();
         if !aware {

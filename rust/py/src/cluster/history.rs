@@ -50,6 +50,6 @@ pub fn window<'py>(py: Python<'py>, db: &Db) -> PyResult<Bound<'py, PyDict>> {
 pub fn set_window(py: Python<'_>, db: &Db, seconds: f64) -> PyResult<()> {
     let hours = || plural(seconds / 3600.0, "hour");
     let window = Duration::try_from_secs_f64(seconds)
-        .map_err(|_| invalid_option(py, "window", "0 to 72 hours", &hours()))?;
+        .map_err(|_| invalid_option(py, "window", "0 to 72 hours", hours()))?;
     db.ask(py, admin::SetBacktrackWindow { window })
 }

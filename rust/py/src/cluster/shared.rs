@@ -3,7 +3,7 @@
 use aurora_runtime::{MemberRole, SharedOptions};
 use pyo3::prelude::*;
 
-use crate::exceptions::{duration_if_any, invalid_option};
+use crate::exceptions::{choice, duration_if_any};
 
 /// Role, name, tier, the number of writers, the lease in seconds, `direct_commits` and `share_queries`.
 pub type Options = (
@@ -21,17 +21,13 @@ pub fn options(
     py: Python<'_>,
     (role, name, tier, writers, lease_s, direct_commits, share_queries): Options,
 ) -> PyResult<SharedOptions> {
-    let role = match role.as_str() {
-        "writer" => MemberRole::Writer,
-        "replica" => MemberRole::Replica,
-        "worker" => MemberRole::Worker,
-        other => {
-            let expected = "\"writer\", \"replica\" or \"worker\"";
-            return Err(invalid_option(py, "role", expected, &format!("{other:?}")));
-        }
-    };
+    let roles = [
+        ("writer", MemberRole::Writer),
+        ("replica", MemberRole::Replica),
+        ("worker", MemberRole::Worker),
+    ];
     Ok(SharedOptions {
-        role,
+        role: choice(py, "role", &roles, &role)?,
         name,
         tier,
         writers,

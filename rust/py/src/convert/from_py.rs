@@ -1,5 +1,7 @@
 //! Python objects as values of columns, checked: each refusal names the column, what it takes and what it got.
 
+use std::fmt::Display;
+
 use aurora_page::{
     Column, DataType, KEY_BYTES_MAX, KeyBuf, TIMESTAMP_US, Value, ValueRef, encode_part,
 };
@@ -60,19 +62,23 @@ pub fn stored_form<'py>(object: &Bound<'py, PyAny>) -> PyResult<Option<Bound<'py
     }
 }
 
-/// The length of a string or of bytes that are too long to store. Such an object is refused before it is copied.
-fn excess_length(column: &Column, object: &Bound<'_, PyAny>) -> Option<usize> {
-    column.data_type.fixed_width().is_none().then_some(())?;
-    length_of(object).filter(|length| *length > VALUE_BYTES_MAX)
+/// The class of the exception for an object that is too long, and the limit that it states.
+type Limit = (&'static str, usize);
+const VALUE_LIMIT: Limit = ("RowTooLarge", VALUE_BYTES_MAX);
+const KEY_LIMIT: Limit = ("KeyTooLong", KEY_BYTES_MAX);
+
+/// Refuses a string or bytes that are too long to store, before they are copied.
+#[inline]
+fn check_length(column: &Column, object: &Bound<'_, PyAny>, limit: Limit) -> PyResult<()> {
+    if column.data_type.fixed_width().is_none()
+        && let Some(length) = length_of(object).filter(|length| *length > VALUE_BYTES_MAX)
+    {
+        return Err(too_large(object.py(), column, limit, length));
+    }
+    Ok(())
 }
 
-fn too_large(
-    py: Python<'_>,
-    class: &'static str,
-    column: &Column,
-    limit: usize,
-    got: impl std::fmt::Display,
-) -> PyErr {
+fn too_large(py: Python<'_>, column: &Column, (class, limit): Limit, got: impl Display) -> PyErr {
     let name = &column.name;
     let message =
         format!("column {name:?}: value too large: expected at most {limit} bytes, got {got}");
@@ -84,15 +90,7 @@ fn too_large(
 }
 
 fn of_type(column: &Column, object: &Bound<'_, PyAny>) -> PyResult<Value> {
-    if let Some(got) = excess_length(column, object) {
-        return Err(too_large(
-            object.py(),
-            "RowTooLarge",
-            column,
-            VALUE_BYTES_MAX,
-            got,
-        ));
-    }
+    check_length(column, object, VALUE_LIMIT)?;
     match column.data_type {
         DataType::Int8 | DataType::Int16 | DataType::Int32 | DataType::Int64 => {
             int(column, object).map(Value::Int)
@@ -155,15 +153,7 @@ pub fn push_key_part(
     descending: bool,
     object: &Bound<'_, PyAny>,
 ) -> PyResult<()> {
-    if let Some(got) = excess_length(column, object) {
-        return Err(too_large(
-            object.py(),
-            "KeyTooLong",
-            column,
-            KEY_BYTES_MAX,
-            got,
-        ));
-    }
+    check_length(column, object, KEY_LIMIT)?;
     let mut push = |value: ValueRef<'_>| {
         encode_part(out, column.data_type, value, column.nullable, descending)
     };
@@ -351,31 +341,16 @@ fn timestamp(column: &Column, object: &Bound<'_, PyAny>, zoned: bool) -> PyResul
         return Err(out_of_range(column, object, WHOLE_MICROSECONDS));
     }
     let aware = !object.call_method0(intern!(py, "utcoffset"))?.is_none();
-    match (zoned, aware) {
-        (true, false) => Err(out_of_range(
-            column,
-            object,
-            "an aware datetime (with tzinfo)",
-        )),
-        (false, true) => Err(out_of_range(
-            column,
-            object,
-            "a naive datetime (without tzinfo)",
-        )),
-        _ => {
-            let us = datetime_us(object, types, aware)?;
+    let expected = match (zoned, aware) {
+        (true, false) => "an aware datetime (with tzinfo)",
+        (false, true) => "a naive datetime (without tzinfo)",
+        _ => match datetime_us(object, types, aware)? {
+            us if TIMESTAMP_US.contains(&us) => return Ok(us),
             // The first and the last hours of what Python can hold lie outside of it in UTC, if the zone is another.
-            if TIMESTAMP_US.contains(&us) {
-                Ok(us)
-            } else {
-                Err(out_of_range(
-                    column,
-                    object,
-                    "a timestamp within the years 1 to 9999 in UTC",
-                ))
-            }
-        }
-    }
+            _ => "a timestamp within the years 1 to 9999 in UTC",
+        },
+    };
+    Err(out_of_range(column, object, expected))
 }
 
 /// Microseconds since 1970 of a `datetime`; in UTC if it is aware.
@@ -407,26 +382,23 @@ fn json(column: &Column, object: &Bound<'_, PyAny>) -> PyResult<String> {
     let (py, bytes) = (object.py(), bytes_of(object, SAMPLE_BYTES));
     if bytes > VALUE_BYTES_MAX + 2 * SAMPLE_BYTES {
         let got = format!("about {bytes}");
-        return Err(too_large(py, "RowTooLarge", column, VALUE_BYTES_MAX, got));
+        return Err(too_large(py, column, VALUE_LIMIT, got));
     }
-    match types(py)?.json_dumps.bind(py).call1((object,)) {
-        Ok(text) => match excess_length(column, &text) {
-            Some(got) => Err(too_large(py, "RowTooLarge", column, VALUE_BYTES_MAX, got)),
-            None => Ok(text.cast::<PyString>()?.to_str()?.to_owned()),
-        },
-        Err(error) if error.is_instance_of::<PyRecursionError>(py) => Err(out_of_range(
-            column,
-            object,
-            "JSON that is nested less deeply than Python's recursion limit",
-        )),
+    let expected = match types(py)?.json_dumps.bind(py).call1((object,)) {
+        Ok(text) => {
+            check_length(column, &text, VALUE_LIMIT)?;
+            return Ok(text.cast::<PyString>()?.to_str()?.to_owned());
+        }
+        Err(error) if error.is_instance_of::<PyRecursionError>(py) => {
+            "JSON that is nested less deeply than Python's recursion limit"
+        }
         // NaN, an infinity, or an object that is within itself.
-        Err(error) if error.is_instance_of::<PyValueError>(py) => Err(out_of_range(
-            column,
-            object,
-            "valid JSON (no NaN, infinity or circular reference)",
-        )),
-        Err(_) => Err(mismatch(column, object, "a JSON-serializable value")),
-    }
+        Err(error) if error.is_instance_of::<PyValueError>(py) => {
+            "valid JSON (no NaN, infinity or circular reference)"
+        }
+        Err(_) => return Err(mismatch(column, object, "a JSON-serializable value")),
+    };
+    Err(out_of_range(column, object, expected))
 }
 
 fn null(column: &Column, object: &Bound<'_, PyAny>) -> PyErr {

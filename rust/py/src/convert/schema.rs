@@ -45,9 +45,8 @@ impl PySchema {
     ) -> PyResult<PySchema> {
         let columns = columns
             .into_iter()
-            .map(|(name, kind, nullable)| match parse_type(&kind) {
-                Some(data_type) => Ok((name, data_type, nullable)),
-                None => Err(unknown_type(py, &name, &kind)),
+            .map(|(name, kind, nullable)| {
+                column_type(py, &name, &kind).map(|ty| (name, ty, nullable))
             })
             .collect::<PyResult<Vec<_>>>()?;
         build(py, columns, &key)
@@ -238,31 +237,20 @@ fn build(
             nullable,
         })
         .collect();
-    let key = key
-        .iter()
-        .map(
-            |(name, descending)| match columns.iter().position(|column| column.name == *name) {
-                Some(column) => Ok(KeyPart {
-                    column: column as u16,
-                    descending: *descending,
-                }),
-                None => {
-                    let names: Vec<&str> =
-                        columns.iter().map(|column| column.name.as_str()).collect();
-                    let names = names.join(", ");
-                    let message =
-                        format!("key column {name:?} does not exist; the columns are {names}");
-                    Err(schema_error(
-                        py,
-                        message,
-                        name,
-                        &format!("a key column among {names}"),
-                        name,
-                    ))
-                }
-            },
-        )
-        .collect::<PyResult<Vec<KeyPart>>>()?;
+    let names: Vec<&str> = columns.iter().map(|column| column.name.as_str()).collect();
+    let part = |(name, descending): &(String, bool)| {
+        let Some(column) = names.iter().position(|known| known == name) else {
+            let names = names.join(", ");
+            let message = format!("key column {name:?} does not exist; the columns are {names}");
+            let expected = format!("a key column among {names}");
+            return Err(schema_error(py, message, name, &expected, name));
+        };
+        Ok(KeyPart {
+            column: column as u16,
+            descending: *descending,
+        })
+    };
+    let key = key.iter().map(part).collect::<PyResult<Vec<KeyPart>>>()?;
     match key.is_empty() {
         true => PySchema::new_keyless(columns),
         false => Schema::new(1, columns, key).map(PySchema::of),
@@ -270,10 +258,12 @@ fn build(
     .map_err(|error| Raise::new(py, "SchemaError", error.to_string()).err())
 }
 
-/// The exception for a type name that is not a column type.
-pub fn unknown_type(py: Python<'_>, column: &str, kind: &str) -> PyErr {
-    let message = format!("column {column:?}: {kind} is not a column type");
-    schema_error(py, message, column, "a column type", kind)
+/// The type that is named for a column.
+pub fn column_type(py: Python<'_>, column: &str, kind: &str) -> PyResult<DataType> {
+    parse_type(kind).ok_or_else(|| {
+        let message = format!("column {column:?}: {kind} is not a column type");
+        schema_error(py, message, column, "a column type", kind)
+    })
 }
 
 fn schema_error(py: Python<'_>, message: String, column: &str, expected: &str, got: &str) -> PyErr {
@@ -286,7 +276,7 @@ fn schema_error(py: Python<'_>, message: String, column: &str, expected: &str, g
 
 /// The type of its name, as `DataType`'s display writes it.
 pub fn parse_type(name: &str) -> Option<DataType> {
-    const PLAIN: [DataType; 14] = [
+    const PLAIN: [DataType; 15] = [
         DataType::Bool,
         DataType::Int8,
         DataType::Int16,
@@ -301,12 +291,9 @@ pub fn parse_type(name: &str) -> Option<DataType> {
         DataType::Text,
         DataType::Bytes,
         DataType::Uuid,
+        DataType::Json,
     ];
-    if let Some(plain) = PLAIN
-        .iter()
-        .chain([&DataType::Json])
-        .find(|data_type| data_type.to_string() == name)
-    {
+    if let Some(plain) = PLAIN.iter().find(|data_type| data_type.to_string() == name) {
         return Some(*plain);
     }
     let (precision, scale) = name

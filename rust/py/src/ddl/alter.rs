@@ -1,20 +1,16 @@
 //! Changes the columns of a table.
 
 use aurora_engine::Alter;
-use aurora_page::{Column, DataType, Value};
+use aurora_page::{Column, Value};
 use aurora_session::column_position;
 use pyo3::prelude::*;
 
 use crate::convert::from_py::to_value;
 use crate::convert::scalars::is_null;
-use crate::convert::schema::{parse_type, unknown_type};
+use crate::convert::schema::column_type;
 use crate::ddl::scope::Scope;
 use crate::exceptions::in_table;
 use crate::session::OrRaise;
-
-fn typed(py: Python<'_>, column: &str, kind: &str) -> PyResult<DataType> {
-    parse_type(kind).ok_or_else(|| unknown_type(py, column, kind))
-}
 
 /// Appends a column.
 #[pyfunction]
@@ -27,7 +23,7 @@ pub fn add_column(
     nullable: bool,
     default: &Bound<'_, PyAny>,
 ) -> PyResult<()> {
-    let data_type = typed(py, column, kind)?;
+    let data_type = column_type(py, column, kind)?;
     let initial = if default.is_none() {
         Value::Null
     } else {
@@ -105,6 +101,6 @@ pub fn widen_column(
     column: &str,
     kind: &str,
 ) -> PyResult<()> {
-    let (name, to) = (column.to_owned(), typed(py, column, kind)?);
+    let (name, to) = (column.to_owned(), column_type(py, column, kind)?);
     scope.alter(py, table, Alter::WidenColumn { name, to })
 }

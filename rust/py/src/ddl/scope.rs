@@ -7,7 +7,6 @@ use aurora_session::SchemaEditor;
 use pyo3::prelude::*;
 
 use crate::cluster::handle::Cluster;
-use crate::convert::errors::raise;
 use crate::db::Db;
 use crate::session::{Gil, OrRaise};
 use crate::sql::host::with_host;
@@ -45,10 +44,7 @@ impl Scope {
     }
 
     pub fn check_writable(&self, py: Python<'_>) -> PyResult<()> {
-        self.db
-            .cluster(py)?
-            .check_writable()
-            .map_err(|error| raise(py, error))
+        self.db.cluster(py)?.check_writable().or_raise(py)
     }
 
     /// The definition that a change applies to. A transaction locks the table.

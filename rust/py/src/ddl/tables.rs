@@ -13,7 +13,7 @@ use crate::convert::schema::PySchema;
 use crate::db::permanent_names;
 use crate::ddl::scope::Scope;
 use crate::exceptions::Raise;
-use crate::session::{Gil, OrRaise, raise_sql};
+use crate::session::{Gil, OrRaise};
 use crate::sql::host::with_host;
 use crate::table::arguments::{self, check_reachable};
 use crate::table::definition::check_owner;
@@ -124,8 +124,7 @@ fn keyless(
 ) -> PyResult<TableSpec> {
     let (py, schema) = (schema.py(), schema.get());
     let auto = auto.and_then(|name| Some(schema.stored.column_index(name)? as u16));
-    let mut spec =
-        aurora_sql::keyless_spec(&schema.stored, auto).map_err(|error| raise_sql(py, error))?;
+    let mut spec = aurora_sql::keyless_spec(&schema.stored, auto).or_raise(py)?;
     // An existing table has its hidden key before the columns that were added later.
     if let Some(table) = scope
         .db
@@ -142,7 +141,7 @@ fn keyless(
 fn check_free(py: Python<'_>, scope: &Scope, name: &str) -> PyResult<()> {
     let txn = scope.txn.as_ref().map(|core| &*core.txn);
     let kind = aurora_sql::kind_of_object(&scope.db, txn, Gil(py), name);
-    match kind.map_err(|error| raise_sql(py, error))? {
+    match kind.or_raise(py)? {
         None => Ok(()),
         Some(kind) => {
             let message = format!(

@@ -26,7 +26,9 @@ use crate::convert::scalars::{
 };
 use crate::convert::schema::parse_type;
 use crate::convert::to_py::EPOCH_ORDINAL;
-use crate::exceptions::{Raise, describe, invalid_option, misused_option, none_given};
+use crate::exceptions::{
+    Raise, describe, invalid_argument, invalid_option, misused_option, none_given,
+};
 use crate::expr::functions::{TextFunctions, TimeFunctions};
 use crate::interpreter::hooks::hooks;
 use crate::interpreter::size::length_of;
@@ -247,12 +249,7 @@ impl Expr {
     /// Whether the value is in a list.
     fn is_in(&self, py: Python<'_>, values: &Bound<'_, PyAny>) -> PyResult<Expr> {
         if values.is_instance_of::<PyString>() || values.is_instance_of::<PyBytes>() {
-            return Err(invalid_option(
-                py,
-                "is_in",
-                "a list of values",
-                &describe(values),
-            ));
+            return Err(invalid_argument("is_in", "a list of values", values));
         }
         let list: Vec<Literal> = bounded("is_in", values)?
             .try_iter()?
@@ -317,7 +314,7 @@ impl Expr {
         }
         if !(base > 0.0 && base != 1.0 && base.is_finite()) {
             let expected = "a positive base other than 1";
-            return Err(invalid_option(py, "log", expected, &base.to_string()));
+            return Err(invalid_option(py, "log", expected, base));
         }
         natural.wrap(py, |of| {
             let base = Tree::Literal(Literal::Float(base));
@@ -347,7 +344,7 @@ impl Expr {
             }
         };
         let Some(to) = parse_type(&stored) else {
-            return Err(invalid_option(py, "cast", "a column type", &stored));
+            return Err(invalid_option(py, "cast", "a column type", stored));
         };
         self.wrap(py, |of| Tree::Cast(of, to))
     }
@@ -430,7 +427,7 @@ impl Expr {
     fn quantile(&self, py: Python<'_>, quantile: f64, interpolation: &str) -> PyResult<Py<Agg>> {
         let between = Interpolation::from_name(interpolation).ok_or_else(|| {
             let expected = "\"nearest\", \"lower\", \"higher\", \"midpoint\" or \"linear\"";
-            invalid_option(py, "interpolation", expected, &format!("{interpolation:?}"))
+            invalid_option(py, "interpolation", expected, format!("{interpolation:?}"))
         })?;
         let share = share(py, quantile)?;
         self.aggregate(py, AggregateFunction::Quantile(share, between))
@@ -478,14 +475,7 @@ fn no_modulo(modulo: Option<&Bound<'_, PyAny>>) -> PyResult<()> {
 pub struct Agg;
 
 fn share(py: Python<'_>, quantile: f64) -> PyResult<Fraction> {
-    let wrong = || {
-        invalid_option(
-            py,
-            "quantile",
-            "a number from 0 to 1",
-            &quantile.to_string(),
-        )
-    };
+    let wrong = || invalid_option(py, "quantile", "a number from 0 to 1", quantile);
     Fraction::new(quantile).ok_or_else(wrong)
 }
 
@@ -541,12 +531,7 @@ impl Expr {
     fn checked(py: Python<'_>, size: Size, tree: Tree) -> PyResult<Expr> {
         if size.depth > DEPTH_MAX {
             let expected = format!("at most {DEPTH_MAX} levels");
-            return Err(invalid_option(
-                py,
-                "expression",
-                &expected,
-                &size.depth.to_string(),
-            ));
+            return Err(invalid_option(py, "expression", &expected, size.depth));
         }
         if size.parts > EXPR_PARTS_MAX {
             let expected = format!("at most {EXPR_PARTS_MAX} columns, constants and operations");
@@ -666,12 +651,9 @@ pub fn raise_expr(py: Python<'_>, context: &str, column: Option<&str>, error: Ex
         ExprError::Types { expected, got, .. } => {
             refuse(py, "TypeMismatch", (context, None), column, &expected, &got)
         }
-        ExprError::TooDeep { expected, got } => invalid_option(
-            py,
-            "expression",
-            &format!("at most {expected} levels"),
-            &got.to_string(),
-        ),
+        ExprError::TooDeep { expected, got } => {
+            invalid_option(py, "expression", &format!("at most {expected} levels"), got)
+        }
     }
 }
 
@@ -737,12 +719,9 @@ fn refuse(
 
 /// What a name is given: an expression, the name of a column, or a constant.
 pub fn named(object: &Bound<'_, PyAny>) -> PyResult<Tree> {
-    if let Ok(expr) = object.cast::<Expr>() {
-        return Ok(Tree::clone(&expr.get().tree));
-    }
     match object.cast::<PyString>() {
         Ok(column) => Ok(Tree::column(column.to_str()?)),
-        Err(_) => Ok(Tree::Literal(literal(object)?)),
+        Err(_) => operand(object).map(|(tree, _)| tree),
     }
 }
 
@@ -780,11 +759,7 @@ pub fn literal(object: &Bound<'_, PyAny>) -> PyResult<Literal> {
     }
     if object.is_instance(types.datetime.bind(py))? {
         if has_nanoseconds(object, &types.datetime, "nanosecond")? {
-            return Err(refuse_literal(
-                object,
-                "ValueOutOfRange",
-                WHOLE_MICROSECONDS,
-            ));
+            return Err(out_of_range(object, WHOLE_MICROSECONDS));
         }
         let zoned = !object.call_method0(intern!(py, "utcoffset"))?.is_none();
         let us = datetime_us(object, types, zoned)?;
@@ -807,11 +782,7 @@ pub fn literal(object: &Bound<'_, PyAny>) -> PyResult<Literal> {
     }
     if object.is_instance(types.timedelta.bind(py))? {
         if has_nanoseconds(object, &types.timedelta, "nanoseconds")? {
-            return Err(refuse_literal(
-                object,
-                "ValueOutOfRange",
-                WHOLE_MICROSECONDS,
-            ));
+            return Err(out_of_range(object, WHOLE_MICROSECONDS));
         }
         return duration(object);
     }
@@ -843,7 +814,7 @@ fn numpy_literal(object: &Bound<'_, PyAny>) -> PyResult<Literal> {
     };
     let expected = "a time of whole microseconds that the datetime module can hold";
     let plain = numpy_time(object, dtype)?;
-    literal(&plain.ok_or_else(|| refuse_literal(object, "ValueOutOfRange", expected))?)
+    literal(&plain.ok_or_else(|| out_of_range(object, expected))?)
 }
 
 /// Refuses a string or bytes constant that is too long, before it is copied.
@@ -864,7 +835,7 @@ fn duration(object: &Bound<'_, PyAny>) -> PyResult<Literal> {
     let us = us.and_then(|us| us.checked_add(part("microseconds").ok()?));
     us.map(Literal::Duration).ok_or_else(|| {
         let expected = "a timedelta of less than 292,000 years";
-        refuse_literal(object, "ValueOutOfRange", expected)
+        out_of_range(object, expected)
     })
 }
 
@@ -888,8 +859,12 @@ fn exact(object: &Bound<'_, PyAny>) -> PyResult<Literal> {
         });
     found.ok_or_else(|| {
         let expected = "a finite number of at most 38 digits";
-        refuse_literal(object, "ValueOutOfRange", expected)
+        out_of_range(object, expected)
     })
+}
+
+fn out_of_range(object: &Bound<'_, PyAny>, expected: &str) -> PyErr {
+    refuse_literal(object, "ValueOutOfRange", expected)
 }
 
 fn not_a_literal(object: &Bound<'_, PyAny>) -> PyErr {

@@ -6,7 +6,7 @@ use pyo3::prelude::*;
 use pyo3::types::PyString;
 
 use crate::convert::iterable::bounded;
-use crate::exceptions::{describe, invalid_option, misused_option};
+use crate::exceptions::{invalid_argument, misused_option};
 use crate::expr::expression::Expr;
 
 /// The join condition from `how` and from `(on, left_on, right_on)`.
@@ -60,7 +60,7 @@ fn keys_of(object: &Bound<'_, PyAny>) -> PyResult<Vec<Tree>> {
         return Ok(vec![key]);
     }
     let expected = "names of columns, or expressions";
-    let invalid = |of: &Bound<'_, PyAny>| invalid_option(of.py(), "join", expected, &describe(of));
+    let invalid = |of: &Bound<'_, PyAny>| invalid_argument("join", expected, of);
     let items = bounded("join", object)?
         .try_iter()
         .map_err(|_| invalid(object))?;

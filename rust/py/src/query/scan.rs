@@ -12,7 +12,7 @@ use pyo3_arrow::input::AnyArray;
 
 use crate::convert::arrow_stream::stream_capsule;
 use crate::convert::schema::PySchema;
-use crate::exceptions::{describe, invalid_option};
+use crate::exceptions::{describe, invalid_argument, invalid_option};
 use crate::expr::expression::{Expr, named};
 use crate::interpreter::allocator::keep_a_while;
 use crate::interpreter::attach::attached;
@@ -148,14 +148,14 @@ fn columns_of(
     for object in columns.iter() {
         let Some(tree) = column_or_expr(&object)? else {
             let expected = "the name of a column, or an expression";
-            return Err(invalid_option(py, step, expected, &describe(&object)));
+            return Err(invalid_argument(step, expected, &object));
         };
         let name = match &tree {
             Tree::Column(ColumnName::Name(name)) => name.clone(),
             Tree::Column(other) => other.to_string(),
             _ => {
                 let expected = "a name for the computed column (name=expression)";
-                return Err(invalid_option(py, step, expected, &tree.to_string()));
+                return Err(invalid_option(py, step, expected, tree));
             }
         };
         out.push((name, tree));
@@ -189,7 +189,7 @@ impl Scan {
         for condition in &conditions {
             let Ok(expr) = condition.cast::<Expr>() else {
                 let expected = "a condition, such as col(\"x\") > 5";
-                return Err(invalid_option(py, "filter", expected, &describe(condition)));
+                return Err(invalid_argument("filter", expected, condition));
             };
             trees.push(&*expr.get().tree);
         }
@@ -220,7 +220,7 @@ impl Scan {
         let name = describe(other);
         let Ok(data) = other.extract::<AnyArray>() else {
             let expected = "a table, a scan, or Arrow data (anything with __arrow_c_stream__)";
-            return Err(invalid_option(py, "join", expected, &name));
+            return Err(invalid_option(py, "join", expected, name));
         };
         let (field, arrays) = (data.field()?, data.into_reader()?);
         self.then(py, |scan| {
@@ -286,7 +286,7 @@ impl Scan {
 
     /// Keeps at most this many rows.
     fn limit(&self, py: Python<'_>, rows: i64) -> PyResult<Scan> {
-        let negative = |_| invalid_option(py, "limit", "a non-negative number", &rows.to_string());
+        let negative = |_| invalid_option(py, "limit", "a non-negative number", rows);
         let rows = usize::try_from(rows).map_err(negative)?;
         self.then(py, |scan| Ok(scan.limit(rows)))
     }
@@ -445,7 +445,7 @@ impl<'a, 'py> FromPyObject<'a, 'py> for Directions {
         }
         object.extract().map(Directions::Each).map_err(|_: PyErr| {
             let expected = "True, False, or one of them for each column";
-            invalid_option(object.py(), "descending", expected, &describe(&object))
+            invalid_argument("descending", expected, &object)
         })
     }
 }
@@ -459,7 +459,7 @@ impl Directions {
             Directions::Each(each) => {
                 let expected = format!("as many flags as columns ({})", columns.len());
                 let got = each.len().to_string();
-                return Err(invalid_option(py, "descending", &expected, &got));
+                return Err(invalid_option(py, "descending", &expected, got));
             }
         };
         let named = |(column, descending): (&Bound<'_, PyAny>, bool)| {
@@ -470,7 +470,7 @@ impl Directions {
             let name = name.and_then(|name| name.extract::<String>());
             name.map(|name| (name, true)).map_err(|_| {
                 let expected = "names of columns, or desc(name)";
-                invalid_option(py, "sort", expected, &describe(column))
+                invalid_argument("sort", expected, column)
             })
         };
         columns.iter().zip(each).map(named).collect()

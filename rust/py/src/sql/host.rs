@@ -15,7 +15,7 @@ use pyo3::prelude::*;
 
 use crate::interpreter::exit::protect_thread;
 use crate::interpreter::signals::signalled;
-use crate::session::raise_sql;
+use crate::session::OrRaise;
 
 /// How long a statement keeps the GIL.
 const HOLD_MAX: Duration = Duration::from_millis(1);
@@ -104,6 +104,6 @@ pub fn with_host<T: Send>(
     drop(gil);
     match pending.into_inner() {
         Some(signal) => Err(signal),
-        None => result.map_err(|error| raise_sql(py, error)),
+        None => result.or_raise(py),
     }
 }

@@ -16,8 +16,8 @@ use crate::convert::scalars::{
     WHOLE_MICROSECONDS, has_nanoseconds, is_null, numpy_kind, numpy_time,
 };
 use crate::convert::to_py::EPOCH_ORDINAL;
-use crate::exceptions::{describe, invalid_option};
-use crate::session::raise_sql;
+use crate::exceptions::{describe, invalid_argument};
+use crate::session::{OrRaise, raise_sql};
 
 /// As in PostgreSQL. It also ends the conversion of a list that contains itself.
 const DIMENSIONS_MAX: usize = 6;
@@ -38,12 +38,7 @@ pub fn parameters(params: Option<&Bound<'_, PyAny>>) -> PyResult<Parameters> {
         }
     } else {
         let expected = "a list or tuple with the values of $1, $2, ...";
-        return Err(invalid_option(
-            params.py(),
-            "params",
-            expected,
-            &describe(params),
-        ));
+        return Err(invalid_argument("params", expected, params));
     }
     Ok(all)
 }
@@ -103,10 +98,7 @@ pub fn valid_text<'a>(text: &'a Bound<'_, PyString>) -> PyResult<&'a str> {
 
 fn parsed(object: &Bound<'_, PyAny>, ty: Type) -> PyResult<Parameter> {
     let value = Datum::parse(&Context::default(), object.str()?.to_str()?, ty);
-    Ok(typed(
-        value.map_err(|error| raise_sql(object.py(), error))?,
-        ty,
-    ))
+    Ok(typed(value.or_raise(object.py())?, ty))
 }
 
 /// A value of the standard library, NumPy or pandas.

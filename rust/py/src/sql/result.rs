@@ -9,7 +9,7 @@ use pyo3::types::{PyDict, PyList, PyString, PyTuple};
 use crate::interpreter::hooks::hooks;
 use crate::interpreter::lock::lock;
 use crate::interpreter::signals::check_interrupted;
-use crate::session::raise_sql;
+use crate::session::{OrRaise, raise_sql};
 use crate::sql::host::with_host;
 use crate::sql::values::{datum_to_py, row_to_py};
 
@@ -53,7 +53,7 @@ impl SqlResult {
     ) -> PyResult<Bound<'py, PyList>> {
         let (outcome, rows) = (self.whole(py)?, PyList::empty(py));
         for index in 0.. {
-            let Some(row) = outcome.row(index).map_err(|error| raise_sql(py, error))? else {
+            let Some(row) = outcome.row(index).or_raise(py)? else {
                 break;
             };
             rows.append(convert(row, outcome.context())?)?;
@@ -305,10 +305,7 @@ impl SqlRows {
             check_interrupted(py)?;
             with_host(py, |host| outcome.advance(host))?;
         }
-        let Some(row) = outcome
-            .row(self.next)
-            .map_err(|error| raise_sql(py, error))?
-        else {
+        let Some(row) = outcome.row(self.next).or_raise(py)? else {
             return Ok(None);
         };
         self.next += 1;

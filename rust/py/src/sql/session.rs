@@ -9,10 +9,10 @@ use pyo3::prelude::*;
 use pyo3::types::{PyString, PyTuple};
 
 use crate::db::Db;
-use crate::exceptions::{describe, invalid_option};
+use crate::exceptions::invalid_argument;
 use crate::interpreter::hooks::hooks;
 use crate::interpreter::lock::lock;
-use crate::session::raise_sql;
+use crate::session::{OrRaise, raise_sql};
 use crate::sql::host::with_host;
 use crate::sql::parameters::{parameters, valid_text};
 use crate::sql::result::SqlResult;
@@ -58,7 +58,7 @@ impl SqlArgs<'_, '_> {
     ) -> PyResult<SqlResult> {
         let SqlArgs(text, params) = self;
         let py = text.py();
-        let not_text = |_| invalid_option(py, "text", "a SQL statement as a str", &describe(text));
+        let not_text = |_| invalid_argument("text", "a SQL statement as a str", text);
         let text = valid_text(text.cast::<PyString>().map_err(not_text)?)?;
         let parameters = &parameters(params)?;
         let outcome = with_host(py, |host| run(Request::new(text, parameters, host)));
@@ -79,11 +79,10 @@ fn dialect_of(name: Option<&Bound<'_, PyAny>>) -> PyResult<Dialect> {
     match name.extract::<String>().as_deref() {
         Ok("postgresql") => Ok(Dialect::Postgres),
         Ok("mysql") => Ok(Dialect::MySql),
-        _ => Err(invalid_option(
-            name.py(),
+        _ => Err(invalid_argument(
             "dialect",
             "\"postgresql\" or \"mysql\"",
-            &describe(name),
+            name,
         )),
     }
 }
@@ -172,7 +171,7 @@ impl SqlSession {
 
     /// Those that have arrived already. It never waits for storage.
     fn _arrived(&self, py: Python<'_>) -> PyResult<Vec<(String, String, i32)>> {
-        arrived(open(py, &mut lock(py, &self.0))?).map_err(|error| raise_sql(py, error))
+        arrived(open(py, &mut lock(py, &self.0))?).or_raise(py)
     }
 
     /// A descriptor that is readable when notifications have arrived, or -1 if none can.

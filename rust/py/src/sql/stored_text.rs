@@ -7,7 +7,7 @@ use aurora_datum::{
 use aurora_sql::{Parameter, declared_type};
 use pyo3::prelude::*;
 
-use crate::session::raise_sql;
+use crate::session::OrRaise;
 use crate::sql::parameters::parameter;
 use crate::sql::values::datum_to_py;
 
@@ -18,7 +18,7 @@ fn type_of(declared: &str) -> Result<(Type, Modifier)> {
 /// The text that a column of the declared SQL type stores for a value.
 #[pyfunction]
 pub fn sql_text_of(value: &Bound<'_, PyAny>, declared: &str) -> PyResult<Option<String>> {
-    stored_text(parameter(value, 0)?, declared).map_err(|error| raise_sql(value.py(), error))
+    stored_text(parameter(value, 0)?, declared).or_raise(value.py())
 }
 
 fn stored_text(Parameter { value, ty: from }: Parameter, declared: &str) -> Result<Option<String>> {
@@ -46,5 +46,5 @@ pub fn sql_value_of<'py>(
     declared: &str,
 ) -> PyResult<Bound<'py, PyAny>> {
     let value = type_of(declared).and_then(|(ty, _)| Datum::parse(&Context::default(), text, ty));
-    datum_to_py(py, &value.map_err(|error| raise_sql(py, error))?)
+    datum_to_py(py, &value.or_raise(py)?)
 }

@@ -4,10 +4,10 @@ use aurora_engine::{LockMode, LockWaitPolicy, Txn};
 use aurora_session::Engine;
 use pyo3::prelude::*;
 
+use crate::exceptions::choice;
 use crate::session::Tried;
 use crate::statement::ops::Operation;
 use crate::table::handle::PyTable;
-use crate::table::spec::choice;
 
 /// Locks a table against writers.
 pub struct LockTable(String, LockMode, LockWaitPolicy);

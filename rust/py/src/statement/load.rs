@@ -18,7 +18,7 @@ use pyo3_arrow::PyRecordBatchReader;
 
 use crate::convert::errors::{raise, raise_engine, raise_rows};
 use crate::db::Db;
-use crate::exceptions::{Raise, at_row, in_table, invalid_option};
+use crate::exceptions::{Raise, at_row, choice, in_table};
 use crate::interpreter::attach::attached;
 use crate::interpreter::exit::detach;
 use crate::interpreter::hooks::hooks;
@@ -63,23 +63,14 @@ pub fn options(
     on_conflict: &str,
     memory_bytes: usize,
 ) -> PyResult<LoadOptions> {
-    let on_conflict = match on_conflict {
-        "error" => OnConflict::Error,
-        "replace" => OnConflict::Replace,
-        "skip" => OnConflict::Skip,
-        other => {
-            let expected = "\"error\", \"replace\" or \"skip\"";
-            return Err(invalid_option(
-                py,
-                "on_conflict",
-                expected,
-                &format!("{other:?}"),
-            ));
-        }
-    };
+    let actions = [
+        ("error", OnConflict::Error),
+        ("replace", OnConflict::Replace),
+        ("skip", OnConflict::Skip),
+    ];
     Ok(LoadOptions {
         sort,
-        on_conflict,
+        on_conflict: choice(py, "on_conflict", &actions, on_conflict)?,
         memory_bytes,
         courier: None,
     })

@@ -11,7 +11,7 @@ use pyo3::exceptions::PyStopAsyncIteration;
 use pyo3::prelude::*;
 use pyo3::types::PyBool;
 
-use crate::exceptions::{both_given, describe, in_table, invalid_option, misused_option};
+use crate::exceptions::{both_given, in_table, invalid_argument, invalid_option, misused_option};
 use crate::expr::expression::Expr;
 use crate::interpreter::lock::lock;
 use crate::session::{Gil, Halt, OrRaise, Tried};
@@ -164,12 +164,7 @@ fn row_limit(limit: &Bound<'_, PyAny>) -> PyResult<usize> {
         Ok(number) if !limit.is_instance_of::<PyBool>() => Ok(number),
         _ => {
             let expected = "a non-negative number of rows, or None";
-            Err(invalid_option(
-                limit.py(),
-                "limit",
-                expected,
-                &describe(limit),
-            ))
+            Err(invalid_argument("limit", expected, limit))
         }
     }
 }

@@ -7,7 +7,7 @@ use aurora_runtime::LOCK_TIMEOUT_DEFAULT;
 use aurora_session::Options;
 use pyo3::prelude::*;
 
-use crate::exceptions::{both_given, describe, invalid_option, misused_option};
+use crate::exceptions::{both_given, invalid_argument, invalid_option, misused_option};
 
 /// The options of a transaction, from its arguments.
 pub fn options(
@@ -41,7 +41,7 @@ impl<'a, 'py> FromPyObject<'a, 'py> for LockTimeout {
         }
         let refuse = || {
             let expected = "seconds, a timedelta, or None to wait for ever";
-            invalid_option(object.py(), "lock_timeout", expected, &describe(&object))
+            invalid_argument("lock_timeout", expected, &object)
         };
         let seconds = match object.call_method0("total_seconds") {
             Ok(seconds) => seconds.extract::<f64>(),
@@ -75,7 +75,7 @@ pub fn isolation(py: Python<'_>, name: &str) -> PyResult<Isolation> {
         _ => {
             let expected = "\"read committed\", \"snapshot\" (also called \"repeatable read\") or \"serializable\"";
             let got = format!("{name:?}");
-            Err(invalid_option(py, "isolation", expected, &got))
+            Err(invalid_option(py, "isolation", expected, got))
         }
     }
 }

@@ -48,12 +48,7 @@ pub fn savepoint(got: &Bound<'_, PyAny>) -> PyResult<String> {
     let name = text("savepoint", got)?;
     if name.len() > 255 {
         let expected = "a name of at most 255 bytes";
-        return Err(invalid_option(
-            got.py(),
-            "savepoint",
-            expected,
-            &name.len().to_string(),
-        ));
+        return Err(invalid_option(got.py(), "savepoint", expected, name.len()));
     }
     Ok(name)
 }

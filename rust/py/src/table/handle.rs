@@ -16,10 +16,10 @@ use crate::convert::row_shape::{RowShape, declared_columns};
 use crate::convert::scalars::is_null;
 use crate::convert::schema::{PySchema, hidden_key};
 use crate::db::Db;
-use crate::exceptions::{Raise, describe, invalid_option, none_given};
+use crate::exceptions::{Raise, invalid_argument, none_given};
 use crate::expr::expression::Expr;
 use crate::interpreter::hooks::hooks;
-use crate::session::{Gil, OrRaise, from_python, raise_sql};
+use crate::session::{Gil, OrRaise, from_python};
 use crate::table::arguments::wrong_type;
 use crate::table::defaults::{self, Maker};
 use crate::table::definition::row_class;
@@ -370,8 +370,7 @@ impl PyTable {
                     .and_then(|made| self.encoders.value(index, &self.columns()[index], &made)),
                 Maker::Sql(default) => {
                     let drafting = self.opener().filter(|_| self.table.is_draft());
-                    (default.value(&self.db.session, drafting, &self.table, &Gil(py)))
-                        .map_err(|error| raise_sql(py, error))
+                    (default.value(&self.db.session, drafting, &self.table, &Gil(py))).or_raise(py)
                 }
             };
             made.map_err(from_python)
@@ -564,5 +563,5 @@ impl PyTable {
 
 fn no_columns(got: &Bound<'_, PyAny>) -> PyErr {
     let expected = "names of columns, each once";
-    invalid_option(got.py(), "columns", expected, &describe(got))
+    invalid_argument("columns", expected, got)
 }

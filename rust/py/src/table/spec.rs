@@ -13,7 +13,7 @@ use pyo3::prelude::*;
 use pyo3::types::PyTuple;
 
 use crate::convert::from_py::to_value;
-use crate::exceptions::{in_table, invalid_option};
+use crate::exceptions::{choice, in_table};
 use crate::expr::expression::Expr;
 use crate::interpreter::hooks::hooks;
 use crate::session::OrRaise;
@@ -46,29 +46,6 @@ pub fn name_of<T: PartialEq>(choices: &[(&'static str, T)], value: T) -> &'stati
         .iter()
         .find(|(_, own)| *own == value)
         .map_or("", |(name, _)| name)
-}
-
-/// The value that an argument names.
-pub fn choice<T: Copy>(
-    py: Python<'_>,
-    option: &str,
-    choices: &[(&str, T)],
-    given: &str,
-) -> PyResult<T> {
-    let found = choices.iter().find(|(name, _)| *name == given);
-    found.map(|(_, value)| *value).ok_or_else(|| {
-        let mut names: Vec<String> = choices
-            .iter()
-            .map(|(name, _)| format!("{name:?}"))
-            .collect();
-        let last = names.pop().unwrap_or_default();
-        invalid_option(
-            py,
-            option,
-            &format!("{} or {last}", names.join(", ")),
-            &format!("{given:?}"),
-        )
-    })
 }
 
 /// The declaration of an index: name, columns with whether they descend, unique, condition and timing.

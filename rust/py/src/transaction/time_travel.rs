@@ -12,7 +12,7 @@ use crate::convert::from_py::datetime_us;
 use crate::convert::pytypes::types;
 use crate::convert::to_py::utc_to_py;
 use crate::db::Db;
-use crate::exceptions::{describe, invalid_option, is_a};
+use crate::exceptions::{invalid_argument, is_a};
 use crate::interpreter::hooks::hooks;
 use crate::session::{Gil, OrRaise};
 use crate::statement::commit::PyCommit;
@@ -45,7 +45,7 @@ pub fn target(option: &str, object: &Bound<'_, PyAny>) -> PyResult<Target> {
     } else {
         "a Commit, an LSN, an aware datetime or a snapshot"
     };
-    Err(invalid_option(py, option, expected, &describe(object)))
+    Err(invalid_argument(option, expected, object))
 }
 
 /// The LSN and time of the commit that a point in time refers to.
