@@ -9,7 +9,7 @@ use aurora_engine::Mode;
 use aurora_page::Lsn;
 use aurora_runtime::{
     EndpointRule, Error, NodePlacement, OpenOptions, RemoteOptions, ReplicaSpec, RestorePlan,
-    TableChecksum, WalMode,
+    TableChecksum, WalMode, plural,
 };
 use aurora_session::{Backend, Database, admin};
 use parking_lot::Mutex;
@@ -25,8 +25,9 @@ use crate::convert::iterable::bounded;
 use crate::convert::pytypes::types;
 use crate::db::Db;
 use crate::event_loop::in_flight::InFlight;
-use crate::exceptions::is_a;
-use crate::exceptions::{both_given, duration, duration_if_any, invalid_argument};
+use crate::exceptions::{
+    both_given, duration, duration_if_any, invalid_argument, invalid_option, is_a,
+};
 use crate::interpreter::exit::detach;
 use crate::interpreter::signals::signalled;
 use crate::query::options::{mode_name, parse_mode};
@@ -607,7 +608,10 @@ impl Cluster {
     }
 
     fn _set_window(&self, py: Python<'_>, seconds: f64) -> PyResult<()> {
-        history::set_window(py, &self.db, seconds)
+        let hours = || plural(seconds / 3600.0, "hour");
+        let window = Duration::try_from_secs_f64(seconds)
+            .map_err(|_| invalid_option(py, "window", "0 to 72 hours", hours()))?;
+        self.db.ask(py, admin::SetBacktrackWindow { window })
     }
 
     /// Sets the default parallel query mode and the instance class.
@@ -770,12 +774,6 @@ impl Cluster {
 impl Cluster {
     fn handle(&self, instance: Arc<aurora_runtime::Instance>) -> Instance {
         Instance::new(self.db.clone(), instance)
-    }
-
-    pub fn writable(&self, py: Python<'_>) -> PyResult<&Backend> {
-        let cluster = self.db.cluster(py)?;
-        cluster.check_writable().or_raise(py)?;
-        Ok(cluster)
     }
 
     /// Reads what is durable now. If the cluster goes back meanwhile, the operation is made anew: it reads what is there then, by the

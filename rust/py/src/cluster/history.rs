@@ -1,16 +1,13 @@
 //! Backtrack, snapshots and the backtrack window, as dictionaries that the Python package turns
 //! into records.
 
-use std::time::Duration;
-
-use aurora_runtime::{Backtracked, SnapshotInfo, plural};
+use aurora_runtime::{Backtracked, SnapshotInfo};
 use aurora_session::admin;
 use pyo3::prelude::*;
 use pyo3::types::PyDict;
 
 use crate::convert::to_py::utc_to_py;
 use crate::db::Db;
-use crate::exceptions::invalid_option;
 
 /// The outcome of a backtrack.
 pub fn backtracked<'py>(py: Python<'py>, done: &Backtracked) -> PyResult<Bound<'py, PyDict>> {
@@ -44,12 +41,4 @@ pub fn window<'py>(py: Python<'py>, db: &Db) -> PyResult<Bound<'py, PyDict>> {
     out.set_item("earliest", utc_to_py(py, window.earliest_us)?)?;
     out.set_item("abandoned", window.abandoned)?;
     Ok(out)
-}
-
-/// Sets how far back there shall be.
-pub fn set_window(py: Python<'_>, db: &Db, seconds: f64) -> PyResult<()> {
-    let hours = || plural(seconds / 3600.0, "hour");
-    let window = Duration::try_from_secs_f64(seconds)
-        .map_err(|_| invalid_option(py, "window", "0 to 72 hours", hours()))?;
-    db.ask(py, admin::SetBacktrackWindow { window })
 }

@@ -13,7 +13,7 @@ use aurora_session::Load;
 use parking_lot::Mutex;
 use pyo3::intern;
 use pyo3::prelude::*;
-use pyo3::types::PyType;
+use pyo3::types::{PyIterator, PyType};
 use pyo3_arrow::PyRecordBatchReader;
 
 use crate::convert::errors::{raise, raise_engine, raise_rows};
@@ -37,6 +37,8 @@ const ROWS_UNTOLD: usize = 4096;
 /// Fewer rows are made of Python objects at one time once they have this many bytes.
 const ENCODED_BYTES_MAX: usize = 8 << 20;
 
+pub type Stream = Box<dyn RecordBatchReader + Send>;
+
 enum Failure {
     Cluster(Error),
     Stream(ArrowError),
@@ -53,6 +55,12 @@ impl From<Error> for Failure {
 impl From<FromArrowError> for Failure {
     fn from(error: FromArrowError) -> Failure {
         Failure::Rows(error)
+    }
+}
+
+impl From<PyErr> for Failure {
+    fn from(error: PyErr) -> Failure {
+        Failure::Python(error)
     }
 }
 
@@ -111,10 +119,13 @@ pub fn load(
             interrupt: &interrupt,
         };
         while let Some(part) = attached(|py| Part::next(py, table, &parts))? {
-            job.take(part)?;
+            match part {
+                Part::Stream(stream) => job.take_stream(stream)?,
+                Part::Objects(objects) => job.take_objects(&objects)?,
+            }
         }
         if job.has_infinity {
-            attached(|py| db.allow_infinity(Gil(py)).or_raise(py)).map_err(Failure::Python)?;
+            attached(|py| db.allow_infinity(Gil(py)).or_raise(py))?;
         }
         job.tell_now()?;
         let told = Mutex::new(Instant::now());
@@ -157,30 +168,20 @@ fn would_erase(table: &PyTable, class: &Bound<'_, PyType>, column: usize) -> PyE
 
 /// Rows from one place.
 enum Part {
-    Stream(Box<dyn RecordBatchReader + Send>),
+    Stream(Stream),
     Objects(Py<PyAny>),
 }
 
 impl Part {
-    fn next(
-        py: Python<'_>,
-        table: &PyTable,
-        parts: &Py<pyo3::types::PyIterator>,
-    ) -> Result<Option<Part>, Failure> {
-        let next = || {
-            let Some(part) = parts.bind(py).clone().next() else {
-                return Ok(None);
-            };
-            let part = part?;
-            if part.hasattr(intern!(py, "__arrow_c_stream__"))? {
-                return stream(table, &part).map(|stream| Some(Part::Stream(stream)));
-            }
-            match part.try_iter() {
-                Ok(objects) => Ok(Some(Part::Objects(objects.into_any().unbind()))),
-                Err(_) => Err(no_source(&part)),
-            }
+    fn next(py: Python<'_>, table: &PyTable, parts: &Py<PyIterator>) -> PyResult<Option<Part>> {
+        let Some(part) = parts.bind(py).clone().next().transpose()? else {
+            return Ok(None);
         };
-        next().map_err(Failure::Python)
+        if let Some(stream) = stream(table, &part)? {
+            return Ok(Some(Part::Stream(stream)));
+        }
+        let objects = part.try_iter().map_err(|_| no_source(&part))?;
+        Ok(Some(Part::Objects(objects.into_any().unbind())))
     }
 }
 
@@ -201,14 +202,7 @@ struct Job<'a> {
 }
 
 impl Job<'_> {
-    fn take(&mut self, part: Part) -> Result<(), Failure> {
-        match part {
-            Part::Stream(stream) => self.take_stream(stream),
-            Part::Objects(objects) => self.take_objects(&objects),
-        }
-    }
-
-    fn take_stream(&mut self, stream: Box<dyn RecordBatchReader + Send>) -> Result<(), Failure> {
+    fn take_stream(&mut self, stream: Stream) -> Result<(), Failure> {
         for batch in stream {
             let batch = batch.map_err(Failure::Stream)?;
             let left_out = LeftOut::of(self.table, &batch);
@@ -245,8 +239,7 @@ impl Job<'_> {
             let mut some = some.collect::<Result<Vec<_>, _>>()?;
             if left_out.needs_fill() {
                 let mut numbered = some.iter_mut().zip(self.load.rows()..);
-                attached(|py| numbered.try_for_each(|(row, n)| left_out.fill(py, row, n)))
-                    .map_err(Failure::Python)?;
+                attached(|py| numbered.try_for_each(|(row, n)| left_out.fill(py, row, n)))?;
             }
             for mut values in some {
                 self.load.number(&mut values, self.interrupt)?;
@@ -278,12 +271,11 @@ impl Job<'_> {
                 }
                 let (key, row) = encode(&table.table, &values).or_else(|error| {
                     attached(|py| Err(located(py, table, raise_engine(py, &error), position)))
-                        .map_err(Failure::Python)
                 })?;
                 self.load.push(&key, &row, self.interrupt)?;
             }
             // Only now, so that the error names the first bad row.
-            read.map_err(Failure::Python)?;
+            read?;
             self.tell()?;
         }
     }
@@ -361,22 +353,15 @@ fn encode(table: &Table, values: &[Value]) -> Result<(KeyBuf, Vec<u8>), EngineEr
 }
 
 /// Adds the table and the row's position to an error.
-fn located(py: Python<'_>, table: &PyTable, error: PyErr, position: u64) -> PyErr {
+pub fn located(py: Python<'_>, table: &PyTable, error: PyErr, position: u64) -> PyErr {
     in_table(py, at_row(py, error, position), &table.table.name, None)
 }
 
-/// The record batches of an object that gives an Arrow stream.
-pub fn stream(
-    table: &PyTable,
-    data: &Bound<'_, PyAny>,
-) -> PyResult<Box<dyn RecordBatchReader + Send>> {
+/// The record batches of an object; `None` unless it gives an Arrow stream.
+pub fn stream(table: &PyTable, data: &Bound<'_, PyAny>) -> PyResult<Option<Stream>> {
     let py = data.py();
     if !data.hasattr(intern!(py, "__arrow_c_stream__"))? {
-        return Err(wrong_type(
-            "load",
-            "an object with __arrow_c_stream__",
-            data,
-        ));
+        return Ok(None);
     }
     let names: Vec<&str> = (table.columns().iter().map(|column| &*column.name)).collect();
     let encoders = table.encoders.by_name(py, table.columns())?;
@@ -389,7 +374,7 @@ pub fn stream(
         .plain_stream
         .bind(py)
         .call1((data, names, encoders, dates))?;
-    data.extract::<PyRecordBatchReader>()?.into_reader()
+    Ok(Some(data.extract::<PyRecordBatchReader>()?.into_reader()?))
 }
 
 /// An Arrow stream that broke off.

@@ -2,13 +2,12 @@
 
 use aurora_scan::infinity::has_infinity;
 use aurora_scan::{BatchRows, FromArrowError};
-use pyo3::intern;
 use pyo3::prelude::*;
 use pyo3::types::{PyDict, PyString};
 
 use crate::convert::errors::{raise_engine, raise_rows};
-use crate::exceptions::{at_row, in_table};
-use crate::statement::load::{raise_stream, stream};
+use crate::exceptions::at_row;
+use crate::statement::load::{Stream, located, raise_stream, stream};
 use crate::statement::ops::Write;
 use crate::table::arrow_rows::LeftOut;
 use crate::table::handle::PyTable;
@@ -40,10 +39,9 @@ impl WriteMany {
             } else {
                 None
             });
-        if objects.hasattr(intern!(py, "__arrow_c_stream__"))? {
-            take_stream(&mut rows, this, objects)?;
-        } else {
-            take_objects(&mut rows, this, objects)?;
+        match stream(this, objects)? {
+            Some(batches) => take_stream(py, &mut rows, this, batches)?,
+            None => take_objects(&mut rows, this, objects)?,
         }
         Ok(Write::of(table, rows))
     }
@@ -65,7 +63,7 @@ fn take_objects(
         _ => return Err(no_rows(table, objects)),
     };
     for (index, object) in iterator.enumerate() {
-        let at = |error| in_table(py, at_row(py, error, index as u64), &table.table.name, None);
+        let at = |error| located(py, table, error, index as u64);
         let object = object?;
         let kept = match write.is_upsert() {
             true => kept_columns(table, &object).map_err(at)?,
@@ -83,14 +81,14 @@ fn take_objects(
 }
 
 fn take_stream(
+    py: Python<'_>,
     write: &mut aurora_session::WriteMany,
     table: &PyTable,
-    data: &Bound<'_, PyAny>,
+    batches: Stream,
 ) -> PyResult<()> {
-    let py = data.py();
     let unfit = |error: FromArrowError| raise_rows(py, &table.table.name, &error);
     let mut first = 0;
-    for batch in stream(table, data)? {
+    for batch in batches {
         let batch = batch.map_err(|error| raise_stream(py, &error))?;
         let left_out = LeftOut::of(table, &batch);
         let schema = left_out.schema();
