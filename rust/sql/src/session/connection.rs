@@ -172,6 +172,11 @@ impl Session {
         self.block.is_some()
     }
 
+    /// The transaction of the block, if that has begun one.
+    pub(super) fn begun(&self) -> Option<&Transaction> {
+        self.block.as_ref()?.txn.as_deref()
+    }
+
     pub(super) fn began_us(&self) -> Option<i64> {
         self.block.as_ref().map(|block| block.began_us)
     }

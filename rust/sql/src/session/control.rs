@@ -170,7 +170,6 @@ impl Session {
 
     /// Runs `COMMIT` or `ROLLBACK`, and returns its tag.
     fn end(&mut self, host: &dyn Host, commits: bool, chain: bool) -> Result<&'static str> {
-        let modes = self.settings.modes;
         if chain {
             in_block(&mut self.block, "AND CHAIN")?;
         }
@@ -181,13 +180,25 @@ impl Session {
                 "there is no transaction in progress",
             );
         }
+        let is_committed = self.end_block(host, commits, chain)?;
+        Ok(if is_committed { "COMMIT" } else { "ROLLBACK" })
+    }
+
+    /// Ends the block in either dialect, and returns whether it has committed. A chained block has the same modes.
+    pub(super) fn end_block(
+        &mut self,
+        host: &dyn Host,
+        commits: bool,
+        chain: bool,
+    ) -> Result<bool> {
+        let modes = self.settings.modes;
         let is_committed = commits && self.commit(host)?;
         self.rollback();
         if chain {
             self.begin()?;
             Arc::make_mut(&mut self.settings).modes = modes;
         }
-        Ok(if is_committed { "COMMIT" } else { "ROLLBACK" })
+        Ok(is_committed)
     }
 
     fn rollback_to(&mut self, host: &dyn Host, name: &str) -> Result<()> {
@@ -220,7 +231,7 @@ impl Session {
 
 impl Block {
     /// The index of the newest savepoint with this name.
-    fn find(&self, name: &str) -> Result<usize> {
+    pub(super) fn find(&self, name: &str) -> Result<usize> {
         self.marks
             .iter()
             .rposition(|mark| mark.name == name)

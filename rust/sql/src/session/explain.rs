@@ -1,6 +1,6 @@
 //! Reads the options of `EXPLAIN`, and gives its result.
 
-use aurora_datum::{Context, Datum, Result, SqlState, Type};
+use aurora_datum::{Datum, Result, SqlState, Type};
 use sqlparser::ast;
 
 use super::outcome::Outcome;
@@ -137,11 +137,6 @@ pub(super) fn outcome(column: OutputColumn, rows: Vec<String>) -> Outcome {
         Type::Json => Datum::Json(text.into()),
         _ => Datum::text(text),
     };
-    let (count, values) = (rows.len(), rows.into_iter().map(value).collect());
-    Outcome::rows(
-        "EXPLAIN".into(),
-        vec![column],
-        (values, count),
-        Context::default(),
-    )
+    let values = rows.into_iter().map(value).collect();
+    Outcome::listing("EXPLAIN", vec![column], values)
 }

@@ -213,19 +213,14 @@ impl Session {
             else {
                 continue;
             };
-            let connections = self
-                .settings
-                .activities
-                .iter()
-                .flat_map(|all| all.list())
-                .filter(|of| {
-                    let progress = of.progress.lock();
-                    if holder.oid == role {
-                        progress.user_oid == role
-                    } else {
-                        progress.database == *database
-                    }
-                });
+            let connections = self.connections().into_iter().filter(|of| {
+                let progress = of.progress.lock();
+                if holder.oid == role {
+                    progress.user_oid == role
+                } else {
+                    progress.database == *database
+                }
+            });
             if connections.count() > limit as usize {
                 return fail(
                     SqlState::TOO_MANY_CONNECTIONS,

@@ -85,13 +85,17 @@ impl Outcome {
     /// Rows of text. `names` is not empty.
     pub(super) fn text(tag: &'static str, names: &[&str], values: Vec<String>) -> Outcome {
         let columns = names.iter().map(|name| OutputColumn::text(name)).collect();
-        let count = values.len() / names.len();
-        Outcome::rows(
-            tag.into(),
-            columns,
-            (values.into_iter().map(Datum::text).collect(), count),
-            Context::default(),
-        )
+        Outcome::listing(tag, columns, values.into_iter().map(Datum::text).collect())
+    }
+
+    /// Rows whose text depends on no setting, one after another.
+    pub(super) fn listing(
+        tag: &'static str,
+        columns: Vec<OutputColumn>,
+        values: Vec<Datum>,
+    ) -> Outcome {
+        let count = values.len() / columns.len().max(1);
+        Outcome::rows(tag.into(), columns, (values, count), Context::default())
     }
 
     /// Rows that are all known: their values, and their number.

@@ -173,10 +173,7 @@ impl Session {
         host: &dyn Host,
     ) -> Option<(String, Vec<Parameter>)> {
         let (shape, values) = lift_literals(text)?;
-        let parameters: Vec<_> = values
-            .into_iter()
-            .map(|(value, ty)| Parameter { value, ty })
-            .collect();
+        let parameters: Vec<_> = values.into_iter().map(Parameter::from).collect();
         let request = Request::new(&shape, &parameters, host);
         let prepared = self
             .source()

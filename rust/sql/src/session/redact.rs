@@ -42,15 +42,8 @@ impl Session {
             Via(host),
             self.settings.identity.current(),
         );
-        let (objects, catalog) = (
-            present_objects(db, None, waiter)?,
-            EngineCatalog {
-                db,
-                waiter,
-                at: None,
-                txn: None,
-            },
-        );
+        let objects = present_objects(db, None, waiter)?;
+        let catalog = EngineCatalog::seen_by(db, None, waiter)?;
         let table = catalog
             .table(table)?
             .map(|of| Guarded::Table(of.table().clone()));

@@ -21,6 +21,23 @@ pub struct Parameter {
     pub ty: Type,
 }
 
+impl Parameter {
+    pub(super) fn null(ty: Type) -> Parameter {
+        Parameter::from((Datum::Null, ty))
+    }
+
+    pub(super) fn text(value: Datum) -> Parameter {
+        Parameter::from((value, Type::Text))
+    }
+}
+
+impl From<(Datum, Type)> for Parameter {
+    #[inline]
+    fn from((value, ty): (Datum, Type)) -> Parameter {
+        Parameter { value, ty }
+    }
+}
+
 /// A statement to run.
 #[derive(Clone, Copy)]
 pub struct Request<'a> {

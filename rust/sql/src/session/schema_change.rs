@@ -2,7 +2,6 @@
 
 use std::cell::Cell;
 use std::sync::Arc;
-use std::time::Instant;
 
 use aurora_datum::{Context, Result, SqlState, interrupt};
 use aurora_engine::Isolation;
@@ -141,13 +140,9 @@ pub(super) fn change_schema(
         let message = format!("{name} cannot run inside a transaction block");
         return fail(SqlState::ACTIVE_SQL_TRANSACTION, message);
     }
-    let deadline = settings
-        .statement_timeout
-        .and_then(|limit| Instant::now().checked_add(limit));
     let timed = Timed {
-        host: request.host,
-        deadline,
         lock_timeout: settings.lock_timeout,
+        ..Timed::starting(request.host, settings.statement_timeout)
     };
     let ddl = Ddl {
         txn,

@@ -187,9 +187,10 @@ impl Session {
     /// The objects that the session sees, with those that its transaction has made.
     fn objects(&self, host: &dyn Host) -> Result<Arc<Objects>> {
         let (db, waiter) = (&self.source().db, Via(host));
-        let txn = self.block.as_ref().and_then(|block| block.txn.as_deref());
         db.catch_up(waiter).or_sql()?;
-        Ok(EngineCatalog::seen_by(db, txn, waiter)?.objects()?.0)
+        Ok(EngineCatalog::seen_by(db, self.begun(), waiter)?
+            .objects()?
+            .0)
     }
 
     /// The prepared statement with this name.
@@ -257,13 +258,7 @@ impl Session {
             highest_placeholder(&text).min(PARAMETERS_MAX)
         };
         types.resize(types.len().max(used), Type::Unknown);
-        let nulls: Vec<_> = types[..used]
-            .iter()
-            .map(|&ty| Parameter {
-                value: Datum::Null,
-                ty,
-            })
-            .collect();
+        let nulls: Vec<_> = types[..used].iter().copied().map(Parameter::null).collect();
         let mut statement = self.describe(Request::new(&text, &nulls, host))?;
         let unused = types[used..]
             .iter()
@@ -380,8 +375,7 @@ impl Session {
     fn parameters_of(&self, request: Request<'_>, query: &ast::Statement) -> Result<Vec<Type>> {
         let (db, waiter) = (&self.source().db, Via(request.host));
         db.catch_up(waiter).or_sql()?;
-        let txn = self.block.as_ref().and_then(|block| block.txn.as_deref());
-        let catalog = EngineCatalog::seen_by(db, txn, waiter)?;
+        let catalog = EngineCatalog::seen_by(db, self.begun(), waiter)?;
         let names = Namespace::new(&catalog, &self.settings.path)?;
         Ok(bind(
             request.text,

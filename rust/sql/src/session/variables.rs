@@ -43,7 +43,7 @@ impl Session {
             return self.assume(host, (name, value.as_deref()), is_local);
         }
         self.set(is_local, |settings| settings.set(name, value.as_deref()))?;
-        if name == "aurora_read_at" && self.block.as_ref().is_none_or(|block| block.txn.is_none()) {
+        if name == "aurora_read_at" && self.begun().is_none() {
             // A snapshot may have been replaced, and a clone holds memory.
             self.past = None;
         }

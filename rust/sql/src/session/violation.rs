@@ -72,7 +72,6 @@ impl Session {
             let catalog = EngineCatalog::seen_by(&self.database.db, txn, Via(host)).ok()?;
             Directory::new(&catalog, &self.settings).ok()
         };
-        let txn = self.block.as_ref().and_then(|block| block.txn.as_deref());
-        seen_by(txn).or_else(|| seen_by(None))
+        seen_by(self.begun()).or_else(|| seen_by(None))
     }
 }

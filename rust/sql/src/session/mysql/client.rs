@@ -128,7 +128,7 @@ impl Session {
     }
 
     /// The connections to this instance.
-    pub(super) fn connections(&self) -> Vec<Arc<Activity>> {
+    pub(in crate::session) fn connections(&self) -> Vec<Arc<Activity>> {
         let all = self.settings.activities.as_ref();
         all.map_or_else(Vec::new, |all| all.list())
     }

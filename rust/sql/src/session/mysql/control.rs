@@ -25,7 +25,7 @@ impl Session {
                 read_only,
                 takes_snapshot,
             } => self.begin_mysql(read_only, takes_snapshot, host)?,
-            &S::End { commits, chain } => self.end_mysql(commits, chain, host)?,
+            &S::End { commits, chain } => _ = self.end_block(host, commits, chain)?,
             // Without a transaction there is nothing to return to.
             S::Savepoint(_) if self.autocommit && !self.is_in_block() => {}
             S::Savepoint(name) => {
@@ -131,24 +131,8 @@ impl Session {
         Ok(())
     }
 
-    fn end_mysql(&mut self, commits: bool, chain: bool, host: &dyn Host) -> Result<()> {
-        let modes = self.settings.modes;
-        if commits {
-            self.commit(host)?;
-        }
-        self.rollback();
-        if chain {
-            self.begin()?;
-            Arc::make_mut(&mut self.settings).modes = modes;
-        }
-        Ok(())
-    }
-
     fn has_savepoint(&self, name: &str) -> bool {
-        self.block
-            .iter()
-            .flat_map(|block| &block.marks)
-            .any(|mark| mark.name == name)
+        self.block.iter().any(|block| block.find(name).is_ok())
     }
 
     /// Changes the modes of the next transaction. A change that `is_lasting` applies to the later ones too.

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use aurora_datum::{Datum, Error, Result, SqlState, Type};
+use aurora_datum::{Error, Result, SqlState, Type};
 
 use super::running::streamed;
 use crate::execute::Host;
@@ -41,13 +41,7 @@ impl Session {
             path: Some(self.settings.path.clone()),
             ..PreparedStatement::default()
         };
-        let nulls = vec![
-            Parameter {
-                value: Datum::Null,
-                ty: Type::Unknown
-            };
-            count
-        ];
+        let nulls = vec![Parameter::null(Type::Unknown); count];
         let parameters = self
             .with_variables(Request::new(text, &nulls, host))?
             .unwrap_or(nulls);

@@ -113,10 +113,7 @@ impl Session {
         host: &dyn Host,
     ) -> Option<(String, Vec<Parameter>)> {
         let (shape, values) = lift_literals(text)?;
-        let parameters: Vec<_> = values
-            .into_iter()
-            .map(|(value, ty)| Parameter { value, ty })
-            .collect();
+        let parameters: Vec<_> = values.into_iter().map(Parameter::from).collect();
         let request = Request::new(&shape, &parameters, host);
         // The statement as it was written reports any error.
         let Ok(Command::Data(data)) = self.source().command(request, &self.settings.path) else {

@@ -1,6 +1,6 @@
 //! `SHOW` of variables, warnings, connections and the binary log.
 
-use aurora_datum::{Context, Datum, Error, Result, Type};
+use aurora_datum::{Datum, Error, Result, Type};
 use aurora_runtime::wall_us;
 
 use super::TextRows;
@@ -89,13 +89,7 @@ impl Session {
             ty,
             ..OutputColumn::text(name)
         });
-        let values = (rows.concat(), rows.len());
-        Ok(Outcome::rows(
-            "SHOW".into(),
-            columns.collect(),
-            values,
-            Context::default(),
-        ))
+        Ok(Outcome::listing("SHOW", columns.collect(), rows.concat()))
     }
 
     /// The names and values for which a condition holds.
@@ -112,14 +106,7 @@ impl Session {
         let mut rows = Vec::new();
         for (at, name) in names.enumerate() {
             let row = vec![Datum::text(name), Datum::text(value_at(self, at)?)];
-            let parameters: Vec<_> = row
-                .iter()
-                .cloned()
-                .map(|value| Parameter {
-                    value,
-                    ty: Type::Text,
-                })
-                .collect();
+            let parameters: Vec<_> = row.iter().cloned().map(Parameter::text).collect();
             let found = test
                 .as_ref()
                 .map(|test| self.fetch_mysql(Request::new(test, &parameters, host)));
@@ -204,22 +191,16 @@ impl Session {
                 ]);
             }
         }
-        let names = [
-            "Id", "User", "Host", "db", "Command", "Time", "State", "Info",
+        let columns = vec![
+            ("Id", Type::Int8),
+            ("User", Type::Text),
+            ("Host", Type::Text),
+            ("db", Type::Text),
+            ("Command", Type::Text),
+            ("Time", Type::Int8),
+            ("State", Type::Text),
+            ("Info", Type::Text),
         ];
-        let typed = |name| {
-            (
-                name,
-                if matches!(name, "Id" | "Time") {
-                    Type::Int8
-                } else {
-                    Type::Text
-                },
-            )
-        };
-        TextRows {
-            columns: names.map(typed).to_vec(),
-            rows,
-        }
+        TextRows { columns, rows }
     }
 }

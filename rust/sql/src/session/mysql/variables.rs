@@ -25,8 +25,7 @@ const OF_BINARY_LOG: [&str; 6] = [
 impl Parameter {
     /// A `BIGINT UNSIGNED` of MySQL.
     pub fn unsigned(number: u64) -> Parameter {
-        let (value, ty) = unsigned(number);
-        Parameter { value, ty }
+        unsigned(number).into()
     }
 }
 
@@ -60,8 +59,7 @@ impl Session {
 
     pub(super) fn user_value(&self, name: &str) -> Parameter {
         let found = self.state.mysql.lock().user_variables.get(name).cloned();
-        let (value, ty) = found.unwrap_or((Datum::Null, Type::Unknown));
-        Parameter { value, ty }
+        found.map_or(Parameter::null(Type::Unknown), Parameter::from)
     }
 
     /// The text of a user variable, unless it is null. The name is in lower case.

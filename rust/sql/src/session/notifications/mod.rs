@@ -12,7 +12,7 @@ mod relay;
 use std::os::fd::BorrowedFd;
 use std::sync::Arc;
 
-use aurora_datum::{Datum, Error, Result, SqlState, Type, truncated};
+use aurora_datum::{Datum, Error, Result, SqlState, truncated};
 use aurora_session::Transaction;
 use rustc_hash::FxHashSet;
 
@@ -47,10 +47,7 @@ pub(super) fn notify(
     payload: String,
     run: impl FnOnce(Request<'_>) -> Result<Outcome>,
 ) -> Result<Outcome> {
-    let parameters = [channel_of(channel), payload].map(|text| Parameter {
-        value: Datum::text(text),
-        ty: Type::Text,
-    });
+    let parameters = [channel_of(channel), payload].map(|text| Parameter::text(Datum::text(text)));
     run(Request::new(
         "SELECT pg_catalog.pg_notify($1, $2)",
         &parameters,

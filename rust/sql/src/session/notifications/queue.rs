@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use aurora_datum::{Error, Result, SqlState};
 use aurora_engine::{Attempt, LockMode, LockWaitPolicy, RangeSpec, Table, TableSpec};
-use aurora_page::{DataType, Schema, Value};
+use aurora_page::{DataType, KeyBuf, Schema, Value};
 use aurora_session::{Database, LongValues, Transaction};
 
 use crate::client::Notification;
@@ -145,20 +145,29 @@ impl<'a> Queue<'a> {
         Ok(batches)
     }
 
-    pub fn end(&self) -> Result<Position> {
+    fn key_of(&self, position: Position) -> Result<KeyBuf> {
+        self.table.key(&[Value::Int(position.time_us)]).or_sql()
+    }
+
+    /// The position of the last row above a bound.
+    fn last(&self, low: Bound<KeyBuf>) -> Result<Option<Position>> {
         let last = self.read(&RangeSpec {
+            low,
             reverse: true,
             limit: Some(1),
             ..RangeSpec::default()
         })?;
-        Ok(last.first().map(|batch| batch.position).unwrap_or_default())
+        Ok(last.first().map(|batch| batch.position))
+    }
+
+    pub fn end(&self) -> Result<Position> {
+        Ok(self.last(Bound::Unbounded)?.unwrap_or_default())
     }
 
     /// The next rows after a position. It is empty only at the end.
     pub fn after(&self, position: Position) -> Result<Vec<Batch>> {
-        let low = Bound::Excluded(self.table.key(&[Value::Int(position.time_us)]).or_sql()?);
         self.read(&RangeSpec {
-            low,
+            low: Bound::Excluded(self.key_of(position)?),
             limit: Some(READ_ROWS),
             ..RangeSpec::default()
         })
@@ -176,7 +185,7 @@ impl<'a> Queue<'a> {
                 if !is_old(&last) {
                     return Ok(());
                 }
-                let key = self.table.key(&[Value::Int(last.time_us)]).or_sql()?;
+                let key = self.key_of(last)?;
                 self.txn
                     .step(self.waiter, |engine, txn| {
                         engine.delete(txn, &self.table, &key)
@@ -241,17 +250,9 @@ pub(super) fn append(
         Queue::existing(&beside, waiter)?,
     );
     let committed = newest.end()?;
-    let unseen = RangeSpec {
-        low: Bound::Excluded(own.table.key(&[Value::Int(committed.time_us)]).or_sql()?),
-        reverse: true,
-        limit: Some(1),
-        ..RangeSpec::default()
-    };
+    let unseen = Bound::Excluded(own.key_of(committed)?);
     // A transaction of the Python API appends after each statement.
-    let mut last = own
-        .read(&unseen)?
-        .first()
-        .map_or(committed, |batch| batch.position);
+    let mut last = own.last(unseen)?.unwrap_or(committed);
     if last.number % TRIM_ROWS + rows.len() as i64 >= TRIM_ROWS {
         newest.trim(committed, 2 * rows.len())?;
         // The sender's own commit reports a failure of storage, and the next trim takes the rows that stay.
