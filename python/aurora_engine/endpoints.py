@@ -323,7 +323,7 @@ class Endpoints(Mapping[str, Endpoint]):
     def drop(self, name: str) -> None:
         """Removes a custom endpoint. Its instances are not affected."""
         with self._changing:
-            self._rule(name)
+            self.rule(name)
             self._keep({other: rule for other, rule in self._rules.items() if other != name})
 
     def _keep(self, rules: dict[str, Rule]) -> None:
@@ -332,16 +332,13 @@ class Endpoints(Mapping[str, Endpoint]):
 
     def rule(self, name: str) -> Rule:
         """Returns the membership rule of a custom endpoint."""
-        return self._rule(name)
-
-    def _rule(self, name: str) -> Rule:
         if name not in self._rules:
             hint = f"the endpoints are {', '.join(self._rules)}" if self._rules else "create it first"
             raise UnknownEndpoint(f"endpoint {name!r} does not exist; {hint}", endpoint=name)
         return self._rules[name]
 
     def _members(self, name: str) -> list[str]:
-        rule, instances = self._rule(name), self._cluster._instances()
+        rule, instances = self.rule(name), self._cluster._instances()
         names = rule.names(instances)
         if names:
             return names
@@ -356,7 +353,7 @@ class Endpoints(Mapping[str, Endpoint]):
         raise UnknownInstance(message, instance=name, there=[instance.name for instance in instances])
 
     def __getitem__(self, name: str) -> Endpoint:
-        self._rule(name)
+        self.rule(name)
         return Endpoint(self._cluster, name, lambda: self._members(name))
 
     def __iter__(self) -> Iterator[str]:

@@ -7,7 +7,7 @@ import sys
 import threading
 import time
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+from contextlib import closing, contextmanager
 from dataclasses import dataclass
 from typing import Any
 
@@ -50,11 +50,8 @@ def progress(title: str, source: Totals, *, shown: bool | None) -> Iterator[Repo
     if not is_shown(shown):
         yield lambda _phase, _rows, _bytes: None
         return
-    bar = _Bar(title, source)
-    try:
+    with closing(_Bar(title, source)) as bar:
         yield bar
-    finally:
-        bar.close()
 
 
 @contextmanager
@@ -70,11 +67,8 @@ def byte_progress(title: str, *, shown: bool | None) -> Iterator[Callable[[int, 
     if not is_shown(shown):
         yield lambda _done, _total: None
         return
-    bar = LateBar(title, LATE_AFTER, time.monotonic, "B")
-    try:
+    with closing(LateBar(title, LATE_AFTER, time.monotonic, "B")) as bar:
         yield bar
-    finally:
-        bar.close()
 
 
 @contextmanager

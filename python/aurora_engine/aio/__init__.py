@@ -236,57 +236,57 @@ class Aio(_engine.Aio, Generic[C]):
         self, table: _engine.Table[Any] | str, name: str, condition: _engine.Expr, *, show_progress: bool | None = None
     ) -> _engine.Table[Any]:
         """The awaitable form of ``Cluster.add_check``."""
-        return await self._definition("add_check", table, name, condition, show_progress=show_progress)
+        return await to_thread(self.cluster.add_check, table, name, condition, show_progress=show_progress)
 
     async def add_foreign_key(
         self, table: _engine.Table[Any] | str, *columns: str, parent: _engine.Table[Any] | str, **options: Any
     ) -> _engine.Table[Any]:
         """The awaitable form of ``Cluster.add_foreign_key``."""
-        return await self._definition("add_foreign_key", table, *columns, parent=parent, **options)
+        return await to_thread(self.cluster.add_foreign_key, table, *columns, parent=parent, **options)
 
     async def set_not_null(
         self, table: _engine.Table[Any] | str, column: str, *, show_progress: bool | None = None
     ) -> _engine.Table[Any]:
         """The awaitable form of ``Cluster.set_not_null``."""
-        return await self._definition("set_not_null", table, column, show_progress=show_progress)
+        return await to_thread(self.cluster.set_not_null, table, column, show_progress=show_progress)
 
     async def drop_not_null(self, table: _engine.Table[Any] | str, column: str) -> _engine.Table[Any]:
         """The awaitable form of ``Cluster.drop_not_null``."""
-        return await self._definition("drop_not_null", table, column)
+        return await to_thread(self.cluster.drop_not_null, table, column)
 
     async def drop_constraint(self, table: _engine.Table[Any] | str, name: str) -> _engine.Table[Any]:
         """The awaitable form of ``Cluster.drop_constraint``."""
-        return await self._definition("drop_constraint", table, name)
+        return await to_thread(self.cluster.drop_constraint, table, name)
 
     async def add_column(
         self, table: _engine.Table[Any] | str, column: str, kind: Any, *, default: Any = None
     ) -> _engine.Table[Any]:
         """The awaitable form of ``Cluster.add_column``."""
-        return await self._definition("add_column", table, column, kind, default=default)
+        return await to_thread(self.cluster.add_column, table, column, kind, default=default)
 
     async def set_default(self, table: _engine.Table[Any] | str, column: str, default: Any) -> _engine.Table[Any]:
         """The awaitable form of ``Cluster.set_default``."""
-        return await self._definition("set_default", table, column, default)
+        return await to_thread(self.cluster.set_default, table, column, default)
 
     async def drop_column(
         self, table: _engine.Table[Any] | str, column: str, *, cascade: bool = False
     ) -> _engine.Table[Any]:
         """The awaitable form of ``Cluster.drop_column``."""
-        return await self._definition("drop_column", table, column, cascade=cascade)
+        return await to_thread(self.cluster.drop_column, table, column, cascade=cascade)
 
     async def rename_column(self, table: _engine.Table[Any] | str, column: str, new_name: str) -> _engine.Table[Any]:
         """The awaitable form of ``Cluster.rename_column``."""
-        return await self._definition("rename_column", table, column, new_name)
+        return await to_thread(self.cluster.rename_column, table, column, new_name)
 
     async def alter_column(
         self, table: _engine.Table[Any] | str, column: str, kind: Any, **options: Any
     ) -> _engine.Table[Any]:
         """The awaitable form of ``Cluster.alter_column``."""
-        return await self._definition("alter_column", table, column, kind, **options)
+        return await to_thread(self.cluster.alter_column, table, column, kind, **options)
 
     async def rename_table(self, table: _engine.Table[Any] | str, new_name: str) -> _engine.Table[Any]:
         """The awaitable form of ``Cluster.rename_table``."""
-        return await self._definition("rename_table", table, new_name)
+        return await to_thread(self.cluster.rename_table, table, new_name)
 
     async def truncate(self, table: _engine.Table[Any] | str, *others: _engine.Table[Any] | str) -> None:
         """The awaitable form of ``Cluster.truncate``."""
@@ -299,11 +299,6 @@ class Aio(_engine.Aio, Generic[C]):
     async def statistics(self, table: _engine.Table[Any] | str) -> TableStatistics:
         """The awaitable form of ``Cluster.statistics``."""
         return await in_thread(lambda: self.cluster.statistics(table))
-
-    async def _definition(self, change: str, *args: Any, **options: Any) -> _engine.Table[Any]:
-        """A change of a definition waits for its durability in a thread: there are few of them."""
-        changed: _engine.Table[Any] = await to_thread(getattr(self.cluster, change), *args, **options)
-        return changed
 
     async def failover(self, to: str | None = None, *, force: bool = False) -> Failover:
         """The awaitable form of ``Cluster.failover``."""

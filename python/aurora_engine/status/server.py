@@ -19,7 +19,7 @@ import os
 import socket
 import struct
 import weakref
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Iterator
 from pathlib import Path
 from typing import Any
 
@@ -76,12 +76,18 @@ def live_status(directory: str | os.PathLike[str], open_cluster: Callable[..., A
     return None
 
 
+@contextlib.contextmanager
+def _connected(path: Path) -> Iterator[socket.socket]:
+    with short_address(path) as address, socket.socket(socket.AF_UNIX) as caller:
+        caller.settimeout(_PATIENCE_S)
+        caller.connect(address)
+        yield caller
+
+
 def owner_pid(directory: Path) -> int | None:
     """Returns the process to which a reader would attach, if there is one."""
     try:
-        with short_address(directory / _OWNER_SOCKET) as address, socket.socket(socket.AF_UNIX) as caller:
-            caller.settimeout(_PATIENCE_S)
-            caller.connect(address)
+        with _connected(directory / _OWNER_SOCKET) as caller:
             credentials = caller.getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED, _CREDENTIALS.size)
     except (FileNotFoundError, NotADirectoryError, ConnectionError):
         return None
@@ -96,9 +102,7 @@ def fetch_status(directory: str | os.PathLike[str]) -> dict[str, Any] | None:
     """
     answer = bytearray()
     try:
-        with short_address(Path(directory, SOCKET)) as address, socket.socket(socket.AF_UNIX) as caller:
-            caller.settimeout(_PATIENCE_S)
-            caller.connect(address)
+        with _connected(Path(directory, SOCKET)) as caller:
             while piece := caller.recv(_PIECE_BYTES):
                 answer += piece
     except (FileNotFoundError, NotADirectoryError, ConnectionError):
