@@ -70,10 +70,7 @@ impl Simulation {
         };
         let is_damaged = |node: &NodeId| {
             let machine = &self.machines[self.home[node]];
-            let store = machine
-                .nodes
-                .get(node)
-                .and_then(|node| node.store.as_deref());
+            let store = machine.node_store(*node);
             store.is_none_or(|store| !store.damage().is_empty())
         };
         let nodes = manifest.nodes.iter().map(|info| info.id);

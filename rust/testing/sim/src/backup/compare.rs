@@ -9,13 +9,13 @@ use aurora_page::VolumeId;
 use aurora_proto::{CopyState, NodeId};
 use aurora_redo::{History, PgId};
 use aurora_store::{
-    Disk, ForkTarget, MemDisk, NodeConfig, NodeIdentity, NodeStore, OpenMode, blob_path, layer_path,
+    Disk, ForkTarget, MemDisk, NodeConfig, NodeStore, OpenMode, blob_path, layer_path,
 };
 
 use super::restore::Restored;
 use crate::check::model::read;
 use crate::simulation::Simulation;
-use crate::storage::machine::CLUSTER;
+use crate::storage::machine::node_identity;
 
 /// The origin of a restored volume.
 const ORIGIN: VolumeId = VolumeId(2);
@@ -95,11 +95,7 @@ impl Simulation {
         let target = ForkTarget {
             disk,
             dir,
-            identity: NodeIdentity {
-                cluster: CLUSTER,
-                node: NodeId(0),
-                incarnation: 1,
-            },
+            identity: node_identity(NodeId(0), 1),
             config: NodeConfig::new(self.config.page_bytes, self.config.segment_pages),
             blobs: None,
         };

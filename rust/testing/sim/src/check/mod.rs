@@ -507,21 +507,17 @@ mod tests {
     use std::path::Path;
     use std::sync::Arc;
 
-    use aurora_store::{MemDisk, NodeConfig, NodeIdentity};
+    use aurora_store::{MemDisk, NodeConfig};
 
     use super::*;
-    use crate::storage::machine::CLUSTER;
+    use crate::storage::machine::{CLUSTER, node_identity};
 
     /// Covers a crash between the rename of a repaired blob and the sync of its directory.
     #[test]
     fn a_blob_that_counts_as_sound_is_so_after_a_crash() {
         let (dir, node, blob) = (Path::new("/node"), NodeId(0), BlobId(1));
         let (config, pages) = (NodeConfig::new(1024, 64), [vec![7; 500].into()]);
-        let identity = NodeIdentity {
-            cluster: CLUSTER,
-            node,
-            incarnation: 1,
-        };
+        let identity = node_identity(node, 1);
         let mut repaired = 0;
         for (changes, seed) in (0..12).flat_map(|it| (0..8).map(move |seed| (it, seed))) {
             let disk = MemDisk::faulty();

@@ -3,7 +3,7 @@
 
 use aurora_proto::Volume;
 
-use crate::database::session::{Client, Session};
+use crate::database::client::Client;
 use crate::env::net::InstanceId;
 use crate::managed::Occurrence;
 
@@ -27,13 +27,8 @@ pub(crate) struct Choices {
 
 impl Choices {
     /// Checks the endpoint's choice of the engine at index `chosen`.
-    pub(crate) fn check(
-        &mut self,
-        client: &Client,
-        session: &Session,
-        chosen: usize,
-    ) -> Result<(), String> {
-        let (members, last_tie) = (&session.members, self.tie.take());
+    pub(crate) fn check(&mut self, client: &Client, chosen: usize) -> Result<(), String> {
+        let (members, last_tie) = (&client.session.members, self.tie.take());
         let mut replicas: Vec<usize> = (0..members.count()).collect();
         replicas.retain(|engine_index| {
             *engine_index != members.writer() && !members.at(*engine_index).is_crashed()
@@ -53,7 +48,7 @@ impl Choices {
         {
             return Ok(());
         }
-        let of = |engine_index: usize| standing(client, session, engine_index);
+        let of = |engine_index: usize| standing(client, engine_index);
         for other in &replicas {
             compare(client, of(chosen), of(*other))?;
         }
@@ -62,7 +57,7 @@ impl Choices {
                 .iter()
                 .all(|engine_index| of(*engine_index) == of(chosen))
         {
-            self.tie = Some((session.id, replicas, chosen));
+            self.tie = Some((client.session.id, replicas, chosen));
             if self.tie == last_tie {
                 return Err(format!("equals take no turns, {:?}", members.at(chosen)));
             }
@@ -72,11 +67,11 @@ impl Choices {
     }
 }
 
-fn standing(client: &Client, session: &Session, engine_index: usize) -> ReplicaLoad {
-    let member = session.members.at(engine_index);
-    let first_invisible = session.volume.commit_after(member.readable());
-    let durable = first_invisible.filter(|(last, _)| *last <= session.volume.vdl());
-    let lag_us = durable.map(|(_, time_us)| client.now_us(session) - time_us);
+fn standing(client: &Client, engine_index: usize) -> ReplicaLoad {
+    let member = client.session.members.at(engine_index);
+    let first_invisible = client.session.volume.commit_after(member.readable());
+    let durable = first_invisible.filter(|(last, _)| *last <= client.session.volume.vdl());
+    let lag_us = durable.map(|(_, time_us)| client.now_us() - time_us);
     let lag_us = if member.has_missed() {
         Some(i64::MAX)
     } else {

@@ -154,8 +154,7 @@ impl Simulation {
         };
         let index = self.home[&node];
         let (number, site) = new_site(clones, &self.machines[index]);
-        let store = self.machines[index].nodes.get(&node);
-        let Some(store) = store.and_then(|node| node.store.as_deref()) else {
+        let Some(store) = self.machines[index].node_store(node) else {
             return;
         };
         let forked = Volume::fork(store, seed, &site, number);

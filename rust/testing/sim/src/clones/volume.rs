@@ -7,13 +7,11 @@ use aurora_control::backup::branched;
 use aurora_page::{Lsn, VolumeId};
 use aurora_proto::{Ack, Manifest, Membership, NewCluster, NodeId, NodeInfo, Writer, WriterStart};
 use aurora_redo::PgId;
-use aurora_store::{
-    Disk, Fork, ForkTarget, NodeConfig, NodeIdentity, NodeStore, Roots, StoreError, fork_linked,
-};
+use aurora_store::{Disk, Fork, ForkTarget, NodeConfig, NodeStore, Roots, StoreError, fork_linked};
 
 use crate::check::model::{Table, read};
 use crate::env::rng::Rng;
-use crate::storage::machine::CLUSTER;
+use crate::storage::machine::{CLUSTER, node_identity};
 use crate::writer::random_mtrs::{self, LatestPages};
 
 /// The one node of a clone.
@@ -102,11 +100,7 @@ impl Volume {
         let target = ForkTarget {
             disk: Arc::clone(&site.disk),
             dir: site.dir.clone(),
-            identity: NodeIdentity {
-                cluster: CLUSTER,
-                node: NODE,
-                incarnation: 1,
-            },
+            identity: node_identity(NODE, 1),
             config: config_of(&manifest),
             blobs: site.blobs.clone(),
         };

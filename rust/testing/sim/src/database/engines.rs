@@ -6,9 +6,10 @@ use std::sync::Arc;
 
 use aurora_engine::{Engine, EngineConfig};
 
+use crate::database::client::{Actor, Client};
 use crate::database::failover::switch_writers;
 use crate::database::members::Members;
-use crate::database::session::{Client, Granted, Response, Session, Task};
+use crate::database::session::{Granted, Response, Session, Task};
 use crate::database::{TaskId, Wait};
 use crate::env::net::InstanceId;
 use crate::managed::promotions::watch_engines;
@@ -68,20 +69,16 @@ impl Simulation {
         database.sessions.push(session.clone());
         *database.context.newest.borrow_mut() = Some(session.clone());
         let first_task = database.tasks.len();
-        let client = Client {
-            context: database.context.clone(),
-            number: 100 + id.0,
-        };
+        let client = Actor::new(&database.context, 100 + id.0).with_session(session.clone());
         let mut wake: Vec<(TaskId, u64)> = vec![(first_task, 0)];
-        let mut background_tasks: Vec<Task> =
-            vec![Box::pin(housekeeping(client.clone(), session.clone()))];
+        let mut background_tasks: Vec<Task> = vec![Box::pin(housekeeping(client.clone()))];
         let workload = self.config.kind.workload();
         let is_replicated = workload.is_some_and(Workload::has_replicas);
         if is_replicated {
             wake.push((first_task + 1, 0));
             background_tasks.push(match self.config.kind.is_managed() {
-                true => Box::pin(watch_engines(client, session.clone(), self.config.clone())),
-                false => Box::pin(switch_writers(client, session.clone())),
+                true => Box::pin(watch_engines(client, self.config.clone())),
+                false => Box::pin(switch_writers(client)),
             });
         }
         for (at, task) in background_tasks.into_iter().enumerate() {
@@ -153,19 +150,15 @@ impl Simulation {
 }
 
 /// An engine's housekeeping task: purges old commit tokens and sweeps unused extents.
-async fn housekeeping(client: Client, session: Rc<Session>) {
+async fn housekeeping(client: Client) {
     // Give clients time to resolve the in-doubt commits of an earlier writer first.
     client.sleep(TOKENS_KEPT_US as u64).await;
-    while session.alive.get() && !client.ending() {
+    while client.session.alive.get() && !client.ending() {
         client.pause(1_000_000, 5_000_000).await;
-        let now = client.now_us(&session);
+        let now = client.now_us();
         let _ = client
-            .step(&session, |engine| {
-                engine.purge_tokens(now - TOKENS_KEPT_US, client.now_us(&session))
-            })
+            .step(|engine| engine.purge_tokens(now - TOKENS_KEPT_US, client.now_us()))
             .await;
-        let _ = client
-            .step(&session, |engine| engine.sweep(client.now_us(&session)))
-            .await;
+        let _ = client.step(|engine| engine.sweep(client.now_us())).await;
     }
 }

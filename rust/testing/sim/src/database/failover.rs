@@ -1,37 +1,35 @@
 //! Starts failovers: planned, forced, and after a crash of the writer's engine. [`WriterFailover`] has the procedure.
 
-use std::rc::Rc;
-
 use aurora_control::{Candidate, choose};
 use aurora_engine::{OldWriter, WriterFailover};
 use aurora_proto::Volume;
 
-use crate::database::session::{Client, Session};
+use crate::database::client::Client;
 
 /// How long a planned failover waits for the target replica to catch up. After that it is cancelled, leaving the writer
 /// untouched.
 const CATCH_UP_US: u64 = 2_000_000;
 
 /// Triggers random failovers and replica restarts for as long as the instance lives.
-pub(crate) async fn switch_writers(client: Client, session: Rc<Session>) {
+pub(crate) async fn switch_writers(client: Client) {
     loop {
         client.pause(300_000, 5_000_000).await;
-        if !session.alive.get() || client.ending() {
+        if !client.session.alive.get() || client.ending() {
             return;
         }
         let wrong = match client.below(10) {
-            0..8 => switch_writer(&client, &session).await,
-            _ => restart_replica(&client, &session),
+            0..8 => switch_writer(&client).await,
+            _ => restart_replica(&client),
         };
         if let Err(what) = wrong {
-            return client.fail(format!("a failover of {}: {what}", session.id));
+            return client.fail(format!("a failover of {}: {what}", client.session.id));
         }
     }
 }
 
 /// Chooses the replica to promote, by the production rule.
-fn target(client: &Client, session: &Session) -> Option<usize> {
-    let members = &session.members;
+fn target(client: &Client) -> Option<usize> {
+    let members = &client.session.members;
     let candidate = |engine_index: usize| Candidate {
         name: members.at(engine_index).name.clone(),
         tier: client.below(2) as u8,
@@ -46,26 +44,26 @@ fn target(client: &Client, session: &Session) -> Option<usize> {
 
 /// Runs one random failover, planned or forced. Sometimes the writer crashes first, and sometimes it is restarted
 /// instead of replaced by a replica.
-async fn switch_writer(client: &Client, session: &Rc<Session>) -> Result<(), String> {
-    let (members, is_forced) = (&session.members, client.chance(375));
+async fn switch_writer(client: &Client) -> Result<(), String> {
+    let (members, is_forced) = (&client.session.members, client.chance(375));
     let old = members.at(members.writer());
     if client.chance(if is_forced { 500 } else { 150 }) {
         client.note(format_args!("{old:?} breaks down"));
         old.crash();
         client.pause(20_000, 800_000).await;
     }
-    let engine_index = target(client, session).filter(|_| !client.chance(100));
+    let engine_index = target(client).filter(|_| !client.chance(100));
     if let Some(engine_index) = engine_index.filter(|_| !is_forced) {
-        let (target_lsn, begun) = (session.volume.vdl(), client.context.now_us.get());
+        let (target_lsn, begun) = (client.session.volume.vdl(), client.context.now_us.get());
         while members.at(engine_index).readable() < target_lsn && !old.is_crashed() {
             client.sleep(2_000).await;
-            if !session.alive.get() || client.context.now_us.get() - begun > CATCH_UP_US {
+            if !client.session.alive.get() || client.context.now_us.get() - begun > CATCH_UP_US {
                 return Ok(());
             }
         }
     }
-    match session.alive.get() {
-        true => fail_over(client, session, engine_index, is_forced).await,
+    match client.session.alive.get() {
+        true => fail_over(client, engine_index, is_forced).await,
         false => Ok(()),
     }
 }
@@ -73,11 +71,10 @@ async fn switch_writer(client: &Client, session: &Rc<Session>) -> Result<(), Str
 /// Promotes the engine at `engine_index`. With `None`, restarts the writer.
 pub(crate) async fn fail_over(
     client: &Client,
-    session: &Rc<Session>,
     engine_index: Option<usize>,
     is_forced: bool,
 ) -> Result<(), String> {
-    let (members, old_seat) = (&*session.members, session.members.writer());
+    let (members, old_seat) = (&*client.session.members, client.session.members.writer());
     let (old, target) = (
         members.at(old_seat),
         engine_index.map(|engine_index| members.at(engine_index)),
@@ -86,10 +83,8 @@ pub(crate) async fn fail_over(
     let must_complete = is_forced || old.is_crashed();
     let succession = WriterFailover::begin(old.clone(), target, is_forced);
     let durable = loop {
-        let durable = client
-            .durable(session, succession.last_assigned_lsn())
-            .await;
-        if durable.is_ok() || !must_complete || !session.alive.get() {
+        let durable = client.durable(succession.last_assigned_lsn()).await;
+        if durable.is_ok() || !must_complete || !client.session.alive.get() {
             break durable.or(Err(None));
         }
     };
@@ -107,8 +102,8 @@ pub(crate) async fn fail_over(
 }
 
 /// Crashes a random replica and restarts it.
-fn restart_replica(client: &Client, session: &Session) -> Result<(), String> {
-    let members = &session.members;
+fn restart_replica(client: &Client) -> Result<(), String> {
+    let members = &client.session.members;
     let engine_index = client.below(members.count() as u64) as usize;
     if engine_index == members.writer() {
         return Ok(());

@@ -4,6 +4,7 @@
 //! CAS of the manifest, sends new MTRs to the copies (`writer::appended`), makes commits wait for the VDL, and starts
 //! and stops engines with their instances (`engines`).
 
+pub mod client;
 pub(crate) mod engines;
 pub(crate) mod failover;
 pub mod members;

@@ -6,8 +6,8 @@ use std::rc::Rc;
 use aurora_control::load_balancing::{Reader, pick};
 
 use crate::check::reader_endpoint::Choices;
+use crate::database::client::Client;
 use crate::database::members::Member;
-use crate::database::session::{Client, Session};
 use crate::injected_bug::InjectedBug;
 
 /// The load balancer that all readers of a run share.
@@ -19,8 +19,8 @@ pub(crate) struct Endpoint {
 
 impl Endpoint {
     /// Picks the engine for the next reader. Falls back to the writer if no replica is alive.
-    pub(crate) fn pick(&self, client: &Client, session: &Session) -> usize {
-        let (members, now_us) = (&session.members, client.now_us(session));
+    pub(crate) fn pick(&self, client: &Client) -> usize {
+        let (members, now_us) = (&client.session.members, client.now_us());
         let beats = |engine_index| {
             !members.at(engine_index).is_crashed() || members.has(InjectedBug::DeadReaderTaken)
         };
@@ -42,11 +42,7 @@ impl Endpoint {
         let turn = self.turn.replace(self.turn.get() + 1);
         let engine_index =
             pick(&readers, turn).map_or(members.writer(), |index| replica_indexes[index]);
-        if let Err(what) = self
-            .choices
-            .borrow_mut()
-            .check(client, session, engine_index)
-        {
+        if let Err(what) = self.choices.borrow_mut().check(client, engine_index) {
             client.fail(format!("readers: {what}"));
         }
         engine_index

@@ -7,14 +7,6 @@ pub struct Rng {
     state: [u64; 4],
 }
 
-fn splitmix(state: &mut u64) -> u64 {
-    *state = state.wrapping_add(0x9e37_79b9_7f4a_7c15);
-    let mut z = *state;
-    z = (z ^ (z >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
-    z = (z ^ (z >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
-    z ^ (z >> 31)
-}
-
 impl Default for Rng {
     fn default() -> Rng {
         Rng::new(0)
@@ -24,9 +16,9 @@ impl Default for Rng {
 impl Rng {
     /// Creates a generator from a seed.
     pub fn new(seed: u64) -> Rng {
-        let mut s = seed;
+        let mut seeds = aurora_page::SplitMix(seed);
         Rng {
-            state: std::array::from_fn(|_| splitmix(&mut s)),
+            state: std::array::from_fn(|_| seeds.next()),
         }
     }
 

@@ -81,9 +81,23 @@ impl Simulation {
         }
     }
 
+    /// Draws the duration of a fault. The bounds are multiplied by the run's time scale.
+    fn fault_duration_us(&mut self, min_us: u64, max_us: u64) -> u64 {
+        let scale = self.config.time_scale;
+        self.fault_rng.between(scale * min_us, scale * max_us)
+    }
+
+    fn any_node(&mut self) -> NodeId {
+        NodeId(self.fault_rng.below(u64::from(self.config.nodes)) as u16)
+    }
+
+    fn up_to_three_nodes(&mut self) -> NodeSet {
+        let count = self.fault_rng.between(1, 3);
+        (0..count).map(|_| self.any_node()).collect()
+    }
+
     fn cut(&mut self, nodes: NodeSet, ways: &[Direction]) {
-        let most = self.config.time_scale * 60_000;
-        let delay = self.fault_rng.between(self.config.time_scale * 2_000, most);
+        let delay = self.fault_duration_us(2_000, 60_000);
         self.cut_for(nodes, ways, delay);
     }
 
@@ -99,9 +113,7 @@ impl Simulation {
 
     /// Partitions up to three nodes from the rest.
     pub(crate) fn cut_off(&mut self) {
-        let all = u64::from(self.config.nodes);
-        let nodes = (0..self.fault_rng.between(1, 3)).map(|_| self.fault_rng.below(all));
-        let nodes = nodes.map(|n| NodeId(n as u16)).collect();
+        let nodes = self.up_to_three_nodes();
         self.cut(nodes, &[Direction::In, Direction::Out]);
     }
 
@@ -114,9 +126,7 @@ impl Simulation {
     /// Cuts the links of up to three nodes in one direction.
     pub(crate) fn cut_one_way(&mut self) {
         let way = *self.fault_rng.pick(&[Direction::In, Direction::Out]);
-        let all = u64::from(self.config.nodes);
-        let nodes = (0..self.fault_rng.between(1, 3)).map(|_| self.fault_rng.below(all));
-        let nodes = nodes.map(|n| NodeId(n as u16)).collect();
+        let nodes = self.up_to_three_nodes();
         self.cut(nodes, &[way]);
     }
 
@@ -125,10 +135,7 @@ impl Simulation {
         let Some(id) = self.writer() else { return };
         self.note(format_args!("{id} is isolated"));
         self.net.isolate(id, true);
-        let delay = self.fault_rng.between(
-            self.config.time_scale * 2_000,
-            self.config.time_scale * 60_000,
-        );
+        let delay = self.fault_duration_us(2_000, 60_000);
         self.ends_after(delay, End::Isolation(id));
         if !self.config.kind.is_managed() && self.fault_rng.chance(700) {
             self.start_instance();
@@ -137,14 +144,11 @@ impl Simulation {
 
     /// Slows the links of a random node.
     pub(crate) fn slow_link(&mut self) {
-        let node = NodeId(self.fault_rng.below(u64::from(self.config.nodes)) as u16);
+        let node = self.any_node();
         let times = self.fault_rng.between(5, 50);
         self.note(format_args!("the links of {node} are {times} times slower"));
         self.net.slow_down(node, times);
-        let delay = self.fault_rng.between(
-            self.config.time_scale * 5_000,
-            self.config.time_scale * 100_000,
-        );
+        let delay = self.fault_duration_us(5_000, 100_000);
         self.ends_after(delay, End::FastLink(node));
     }
 
@@ -156,10 +160,7 @@ impl Simulation {
             "the disk of m{machine} is {times} times slower"
         ));
         self.machines[machine].slow = times;
-        let delay = self.fault_rng.between(
-            self.config.time_scale * 5_000,
-            self.config.time_scale * 100_000,
-        );
+        let delay = self.fault_duration_us(5_000, 100_000);
         self.ends_after(delay, End::FastDisk(machine));
     }
 
@@ -175,20 +176,13 @@ impl Simulation {
         ));
         let disk = self.machines[machine].disk.mem();
         disk.set_capacity(Some(disk.used_bytes() + room));
-        let delay = self.fault_rng.between(
-            self.config.time_scale * 5_000,
-            self.config.time_scale * 60_000,
-        );
+        let delay = self.fault_duration_us(5_000, 60_000);
         self.ends_after(delay, End::DiskSpace(machine));
     }
 
     /// Suspends the writer's process or a machine. It later resumes unaware of the pause.
     pub(crate) fn pause(&mut self) {
-        let (now, time_scale) = (self.queue.now_us(), self.config.time_scale);
-        let until = now
-            + self
-                .fault_rng
-                .between(time_scale * 1_000, time_scale * 50_000);
+        let until = self.queue.now_us() + self.fault_duration_us(1_000, 50_000);
         let process = match self.writer() {
             Some(id) if self.fault_rng.chance(500) => Process::Instance(id),
             _ => Process::Machine(self.fault_rng.index(self.machines.len())),
@@ -274,7 +268,7 @@ impl Simulation {
 
     /// Picks a node whose data may be corrupted within the fault model of one zone plus one node.
     pub(crate) fn pick_node_to_corrupt(&mut self) -> Option<NodeId> {
-        let node = NodeId(self.fault_rng.below(u64::from(self.config.nodes)) as u16);
+        let node = self.any_node();
         (!self.data_loss_nodes.contains(node) && self.tolerates_loss(node)).then_some(node)
     }
 

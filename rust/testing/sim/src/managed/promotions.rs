@@ -8,8 +8,8 @@ use aurora_control::{Candidate, Detector, choose};
 
 use super::{DETECTION_TICKS, Occurrence};
 use crate::config::{Config, Scenario};
+use crate::database::client::Client;
 use crate::database::failover::fail_over;
-use crate::database::session::{Client, Session};
 use crate::injected_bug::InjectedBug;
 
 /// The polling interval. It gives the production default of one second for detection.
@@ -23,7 +23,6 @@ struct Rank {
 
 struct Monitor {
     client: Client,
-    session: Rc<Session>,
     bug: Option<InjectedBug>,
     detector: Detector,
     /// The promotion rank by engine index. A restarted engine keeps its rank.
@@ -33,20 +32,20 @@ struct Monitor {
 }
 
 /// Makes random engines unresponsive and replaces them, for as long as their process lives.
-pub(crate) async fn watch_engines(client: Client, session: Rc<Session>, config: Config) {
+pub(crate) async fn watch_engines(client: Client, config: Config) {
     let rank = |_| Rank {
         tier: client.below(2) as u8,
         class: client.below(4) as u8,
     };
     let mut watch = Monitor {
-        ranks: (0..session.members.count()).map(rank).collect(),
+        ranks: (0..client.session.members.count()).map(rank).collect(),
         detector: Detector::new((DETECTION_TICKS * POLL_US) as i64),
         missed: BTreeMap::new(),
         client: client.clone(),
-        session: session.clone(),
+
         bug: config.bug,
     };
-    while session.alive.get() && !(client.ending() && watch.missed.is_empty()) {
+    while client.session.alive.get() && !(client.ending() && watch.missed.is_empty()) {
         let now_us = client.context.now_us.get();
         if let Err(what) = watch.poll_heartbeats(now_us as i64).await {
             return client.fail(format!("promotion: {what}"));
@@ -67,7 +66,7 @@ pub(crate) async fn watch_engines(client: Client, session: Rc<Session>, config: 
 impl Monitor {
     /// Stops an engine's heartbeats. The engine either crashes or keeps working.
     fn stop_one_heartbeat(&mut self) {
-        let members = &self.session.members;
+        let members = &self.client.session.members;
         let engine_index = match self.client.chance(500) {
             true => members.writer(),
             false => self.client.below(members.count() as u64) as usize,
@@ -85,7 +84,7 @@ impl Monitor {
 
     /// Crashes all replicas, so that readers have only the writer.
     fn crash_replicas(&mut self) {
-        let members = &self.session.members;
+        let members = &self.client.session.members;
         if !self.missed.is_empty() {
             return;
         }
@@ -99,7 +98,7 @@ impl Monitor {
     }
 
     async fn poll_heartbeats(&mut self, now_us: i64) -> Result<(), String> {
-        let members = Rc::clone(&self.session.members);
+        let members = Rc::clone(&self.client.session.members);
         let mut dead = Vec::new();
         for engine_index in 0..members.count() {
             let name = &members.at(engine_index).name;
@@ -119,7 +118,7 @@ impl Monitor {
         }
         for engine_index in dead {
             if engine_index == members.writer() {
-                fail_over(&self.client, &self.session, Some(self.successor()?), true).await?;
+                fail_over(&self.client, Some(self.successor()?), true).await?;
             } else {
                 members.at(engine_index).crash();
                 members.add_follower(Some(engine_index))?;
@@ -133,7 +132,7 @@ impl Monitor {
 
     /// Chooses the replica to promote, and checks its rank.
     fn successor(&self) -> Result<usize, String> {
-        let members = &self.session.members;
+        let members = &self.client.session.members;
         let beating =
             || (0..members.count()).filter(|engine_index| !self.missed.contains_key(engine_index));
         let candidate = |engine_index: usize| Candidate {

@@ -115,14 +115,8 @@ struct Client<'m> {
 impl Client<'_> {
     fn new(member: &Member) -> Client<'_> {
         let mut lists = member.cluster.lists.borrow_mut();
-        let (began, txn_index) = (lists.next(), lists.history.transactions.len());
-        lists.history.transactions.push(Transaction {
-            began,
-            ended: u64::MAX,
-            committed: Some(false),
-            strict: true,
-            ..Transaction::default()
-        });
+        let began = lists.next();
+        let txn_index = lists.history.begin(began);
         Client { member, txn_index }
     }
 

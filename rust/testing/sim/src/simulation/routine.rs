@@ -90,10 +90,7 @@ impl Simulation {
                 }
                 self.data_loss_nodes.insert(info.id);
             }
-            let store = machine
-                .nodes
-                .get(&info.id)
-                .and_then(|node| node.store.as_deref());
+            let store = machine.node_store(info.id);
             let incarnation = store.map_or(0, |store: &NodeStore| store.identity().incarnation);
             if incarnation > info.incarnation {
                 replace.push(Replacement {

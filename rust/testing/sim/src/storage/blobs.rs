@@ -39,12 +39,13 @@ pub(crate) struct PendingUpload {
 }
 
 impl Simulation {
+    fn pending_upload(&self, ticket: u64) -> Option<&PendingUpload> {
+        self.database.as_ref()?.stores.get(&ticket)
+    }
+
     /// Sends a blob to every copy that has not answered yet.
     pub(crate) fn store_blob(&mut self, ticket: u64) {
-        let Some(database) = &self.database else {
-            return;
-        };
-        let Some(storing) = database.stores.get(&ticket) else {
+        let Some(storing) = self.pending_upload(ticket) else {
             return;
         };
         let from = storing.session.id;
@@ -72,10 +73,7 @@ impl Simulation {
     }
 
     pub(crate) fn on_retry_blob_upload(&mut self, ticket: u64) {
-        let Some(database) = &self.database else {
-            return;
-        };
-        let Some(storing) = database.stores.get(&ticket) else {
+        let Some(storing) = self.pending_upload(ticket) else {
             return;
         };
         if self.queue.now_us() - storing.began_us > STORE_US_MAX {
@@ -159,10 +157,7 @@ impl Simulation {
     /// its writer is superseded.
     fn has_deleted_blob(&self, node: NodeId, blob: BlobId) -> bool {
         let machine = &self.machines[self.home[&node]];
-        let store = machine
-            .nodes
-            .get(&node)
-            .and_then(|node| node.store.as_deref());
+        let store = machine.node_store(node);
         let is_sound = machine.up && !self.data_loss_nodes.contains(node);
         is_sound && store.is_some_and(|store| store.is_alive() && !store.has_blob(blob))
     }

@@ -132,6 +132,11 @@ impl Machine {
         Ok(machine)
     }
 
+    /// The store of a node, unless the node is lost.
+    pub(crate) fn node_store(&self, id: NodeId) -> Option<&NodeStore> {
+        self.nodes.get(&id)?.store.as_deref()
+    }
+
     pub(crate) fn arc(&self) -> Arc<dyn Disk> {
         Arc::new(self.disk.clone())
     }
@@ -183,11 +188,7 @@ impl Machine {
             };
             log.append(&[entry]).map_err(|e| e.to_string())?;
         }
-        let identity = NodeIdentity {
-            cluster: CLUSTER,
-            node: id,
-            incarnation,
-        };
+        let identity = node_identity(id, incarnation);
         let store = NodeStore::create(self.arc(), &dir, identity, self.node_config())
             .map_err(|e| e.to_string())?;
         let mut node = Node::new(id, Some(store.into()));
@@ -382,7 +383,7 @@ impl Machine {
     /// Whether an injected misdirected write has yet to happen, or has hit a file that a scrub does not read. A scrub
     /// reads only live layers, blobs, the state file and the layer list.
     pub fn has_hidden_misdirected_write(&self, id: NodeId) -> bool {
-        let store = self.nodes.get(&id).and_then(|node| node.store.as_deref());
+        let store = self.node_store(id);
         let layers = store.map(|store| store.layers()).unwrap_or_default();
         let names: Vec<String> = layers
             .iter()
@@ -407,6 +408,15 @@ impl Machine {
 pub(crate) fn in_progress(file: &Path) -> bool {
     let name = file.file_name().and_then(|name| name.to_str());
     name.is_some_and(|name| name.starts_with("new-") || name.ends_with(".new"))
+}
+
+/// The identity of a node of the simulated cluster.
+pub(crate) fn node_identity(node: NodeId, incarnation: u64) -> NodeIdentity {
+    NodeIdentity {
+        cluster: CLUSTER,
+        node,
+        incarnation,
+    }
 }
 
 /// Where a node's directory is.

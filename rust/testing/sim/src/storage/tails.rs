@@ -162,10 +162,7 @@ impl Simulation {
     /// Rebuilds log-only nodes whose corruption persists. Usually it disappears when the layer is trimmed.
     pub(crate) fn rebuild_corrupt_tails(&mut self) {
         for id in self.data_loss_nodes.intersection(self.tails) {
-            let store = self.machines[self.home[&id]]
-                .nodes
-                .get(&id)
-                .and_then(|node| node.store.as_deref());
+            let store = self.machines[self.home[&id]].node_store(id);
             let is_damaged =
                 store.is_some_and(|store| store.is_alive() && !store.damage().is_empty());
             let checks = self.tail_corrupt_checks.entry(id).or_default();
@@ -237,8 +234,7 @@ impl Simulation {
             return "a full copy has not heard of the epoch".into();
         };
         let keeps = |id: &NodeId| {
-            let node = self.machines[self.home[id]].nodes.get(id);
-            let store = node.and_then(|node| node.store.as_deref());
+            let store = self.machines[self.home[id]].node_store(*id);
             store.is_none_or(|store| store.unflushed_bytes() > 0 || store.holds_upto(upto))
         };
         match self.tails.iter().find(keeps) {

@@ -7,11 +7,12 @@ use std::rc::Rc;
 use aurora_engine::{Isolation, Mode};
 use aurora_page::{DataType, Value};
 
-use super::graph::{History, Transaction};
+use super::graph::History;
 use super::{
-    client, first, get, get_for_write, int, level, make_table, read_mode, rows, table, upsert,
+    clients, first, get, get_for_write, int, level, make_table, read_mode, rows, table, upsert,
 };
-use crate::database::session::{Client, ClientContext, Fail, Session, Task};
+use crate::database::client::Client;
+use crate::database::session::{ClientContext, Fail, Task};
 
 /// The number of lists in use at a time, and the length at which a list is retired.
 pub(crate) const LISTS: u64 = 5;
@@ -30,17 +31,16 @@ type Shared = Rc<RefCell<State>>;
 pub(super) fn start(context: &Rc<ClientContext>) -> Vec<Task> {
     let shared = Shared::default();
     let seen = shared.clone();
-    let verify =
-        async move |client: &Client, session: &Rc<Session>| verify(client, session, &seen).await;
+    let verify = async move |client: &Client| verify(client, &seen).await;
     let mut tasks = vec![first(context, setup, verify)];
     let work = async move |client: &Client| transaction(client, &shared).await;
-    tasks.extend((1..=5).map(|number| client(context, number, work.clone())));
+    tasks.extend(clients(context, 1..=5, "append", work));
     tasks
 }
 
-async fn setup(client: &Client, session: &Rc<Session>) -> Result<(), Fail> {
+async fn setup(client: &Client) -> Result<(), Fail> {
     let columns = [("list", DataType::Text)];
-    make_table(client, session, "lists", &columns).await?;
+    make_table(client, "lists", &columns).await?;
     Ok(())
 }
 
@@ -63,53 +63,37 @@ pub(crate) fn show(list: &[i64]) -> Value {
     )
 }
 
-async fn transaction(client: &Client, shared: &Shared) {
-    let session = client.session().await;
-    let txn_index = {
-        let mut state = shared.borrow_mut();
-        let began = client.context.next_order();
-        state.history.transactions.push(Transaction {
-            began,
-            ended: u64::MAX,
-            committed: Some(false),
-            strict: true,
-            ..Transaction::default()
-        });
-        state.history.transactions.len() - 1
-    };
-    let done = run(client, &session, shared, txn_index).await;
+async fn transaction(client: &Client, shared: &Shared) -> Result<(), Fail> {
+    let began = client.context.next_order();
+    let txn_index = shared.borrow_mut().history.begin(began);
+    let done = run(client, shared, txn_index).await;
     let mut state = shared.borrow_mut();
-    let (ended, strict) = (client.context.next_order(), client.is_current(&session));
+    let (ended, strict) = (client.context.next_order(), client.is_current());
     let noted = &mut state.history.transactions[txn_index];
     noted.ended = ended;
     match done {
         Ok(()) => noted.committed = Some(true),
         Err(Fail::InDoubt) => (noted.committed, noted.ended) = (None, u64::MAX),
-        Err(Fail::Refused(error)) => client.fail(format!("append: refused: {error}")),
         Err(_) => {}
     }
     // Require real-time order only if the snapshot was certainly fresh: the transaction ran on the current writer, or
     // its write was acknowledged.
     noted.strict = strict || (noted.committed == Some(true) && !noted.appends.is_empty());
+    done
 }
 
-async fn run(
-    client: &Client,
-    session: &Rc<Session>,
-    shared: &Shared,
-    txn_index: usize,
-) -> Result<(), Fail> {
+async fn run(client: &Client, shared: &Shared, txn_index: usize) -> Result<(), Fail> {
     let reads_only = client.chance(300);
     let mut txn = match reads_only {
-        true => client.begin(session, read_mode(client)).await?,
-        false => client.begin_isolated(session, level(client)).await?,
+        true => client.begin(read_mode(client)).await?,
+        false => client.begin_isolated(level(client)).await?,
     };
     {
         let noted = &mut shared.borrow_mut().history.transactions[txn_index];
         noted.serializable = txn.isolation() == Isolation::Serializable;
         noted.one_snapshot = txn.isolation() != Isolation::ReadCommitted;
     }
-    let lists = table(client, session, &txn, "lists").await?;
+    let lists = table(client, &txn, "lists").await?;
     let mut touched: Vec<i64> = Vec::new();
     for _ in 0..client.between(1, 4) {
         let key = shared.borrow().base + client.below(LISTS) as i64;
@@ -118,8 +102,8 @@ async fn run(
         }
         touched.push(key);
         let row = match reads_only {
-            true => get(client, session, &txn, &lists, key).await?,
-            false => get_for_write(client, session, &mut txn, &lists, key).await?,
+            true => get(client, &txn, &lists, key).await?,
+            false => get_for_write(client, &mut txn, &lists, key).await?,
         };
         let mut list = parse(row.as_ref());
         shared.borrow_mut().history.transactions[txn_index]
@@ -140,20 +124,20 @@ async fn run(
             };
             list.push(value);
             let row = vec![Value::Int(key), show(&list)];
-            upsert(client, session, &mut txn, &lists, row).await?;
+            upsert(client, &mut txn, &lists, row).await?;
         }
         if client.chance(300) {
             client.pause(100, 60_000).await;
         }
     }
-    client.commit(session, &mut txn, None).await.map(drop)
+    client.commit(&mut txn, None).await.map(drop)
 }
 
-async fn verify(client: &Client, session: &Rc<Session>, shared: &Shared) -> Result<(), Fail> {
-    let mut txn = client.begin(session, Mode::ReadWrite).await?;
-    let lists = table(client, session, &txn, "lists").await?;
-    let all = rows(client, session, &txn, &lists).await?;
-    client.commit(session, &mut txn, None).await?;
+async fn verify(client: &Client, shared: &Shared) -> Result<(), Fail> {
+    let mut txn = client.begin(Mode::ReadWrite).await?;
+    let lists = table(client, &txn, "lists").await?;
+    let all = rows(client, &txn, &lists).await?;
+    client.commit(&mut txn, None).await?;
     let mut history = shared.borrow().history.clone();
     history.lists = all
         .iter()

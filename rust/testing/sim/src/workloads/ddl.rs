@@ -9,8 +9,9 @@ use std::rc::Rc;
 use aurora_engine::{EngineError, Mode};
 use aurora_page::{DataType, Value};
 
-use super::{check_refusal, client, first, int, make_table, rows, schema, upsert};
-use crate::database::session::{Client, ClientContext, Fail, Session, Task};
+use super::{check_refusal, first, int, make_table, repeat, rows, schema, upsert};
+use crate::database::client::{Actor, Client};
+use crate::database::session::{ClientContext, Fail, Task};
 
 const TABLES: u64 = 4;
 
@@ -29,8 +30,7 @@ pub(super) type Tables = Rc<RefCell<BTreeMap<String, ExpectedTable>>>;
 pub(super) fn start(context: &Rc<ClientContext>) -> Vec<Task> {
     let known = Tables::default();
     let seen = known.clone();
-    let verify =
-        async move |client: &Client, session: &Rc<Session>| verify(client, session, &seen).await;
+    let verify = async move |client: &Client| verify(client, &seen).await;
     let mut tasks = vec![first(context, setup, verify)];
     tasks.extend(clients(context, &known, 1..=3));
     tasks
@@ -43,36 +43,29 @@ pub(super) fn clients(
     numbers: RangeInclusive<u32>,
 ) -> Vec<Task> {
     let known = known.clone();
-    let work = async move |client: &Client| {
-        let name = format!("t{}_{}", client.number, client.below(TABLES));
-        let session = client.session().await;
+    let work = async move |actor: &Actor| {
+        let name = format!("t{}_{}", actor.number, actor.below(TABLES));
+        let client = &actor.connect().await;
         let done = match client.below(10) {
-            0..2 => create(client, &session, &known, &name).await,
-            2 => remove(client, &session, &known, &name).await,
-            3 => sweep(client, &session).await,
-            _ => fill(client, &session, &known, &name).await,
+            0..2 => create(client, &known, &name).await,
+            2 => remove(client, &known, &name).await,
+            3 => sweep(client).await,
+            _ => fill(client, &known, &name).await,
         };
         check_refusal(client, &format!("ddl: {name}"), done);
     };
-    numbers.map(|n| client(context, n, work.clone())).collect()
+    numbers.map(|n| repeat(context, n, work.clone())).collect()
 }
 
-pub(super) async fn setup(client: &Client, session: &Rc<Session>) -> Result<(), Fail> {
-    make_table(client, session, "other", &[("n", DataType::Int64)]).await?;
+pub(super) async fn setup(client: &Client) -> Result<(), Fail> {
+    make_table(client, "other", &[("n", DataType::Int64)]).await?;
     Ok(())
 }
 
-async fn create(
-    client: &Client,
-    session: &Rc<Session>,
-    known: &Tables,
-    name: &str,
-) -> Result<(), Fail> {
+async fn create(client: &Client, known: &Tables, name: &str) -> Result<(), Fail> {
     let shape = schema(&[("body", DataType::Text)]);
     let made = client
-        .step(session, |engine| {
-            engine.create_table(name, shape.clone(), true, client.now_us(session))
-        })
+        .step(|engine| engine.create_table(name, shape.clone(), true, client.now_us()))
         .await?;
     known.borrow_mut().entry(name.to_owned()).or_default();
     let Some(commit) = made.1 else {
@@ -80,7 +73,7 @@ async fn create(
         // write to it is acknowledged.
         return Ok(());
     };
-    let exists = match client.acknowledged(session, commit).await {
+    let exists = match client.acknowledged(commit).await {
         Ok(_) => Some(true),
         Err(Fail::InDoubt) => None,
         Err(fail) => return Err(fail),
@@ -91,25 +84,18 @@ async fn create(
     Ok(())
 }
 
-async fn remove(
-    client: &Client,
-    session: &Rc<Session>,
-    known: &Tables,
-    name: &str,
-) -> Result<(), Fail> {
+async fn remove(client: &Client, known: &Tables, name: &str) -> Result<(), Fail> {
     let dropped = client
-        .step(session, |engine| {
-            engine.drop_table(name, client.now_us(session))
-        })
+        .step(|engine| engine.drop_table(name, client.now_us()))
         .await;
     let commit = match dropped {
         Ok(Some(commit)) => commit,
         Ok(None) | Err(Fail::Refused(EngineError::UnknownTable { .. })) => {
-            return missing(client, session, known, name);
+            return missing(client, known, name);
         }
         Err(fail) => return Err(fail),
     };
-    let done = client.acknowledged(session, commit).await;
+    let done = client.acknowledged(commit).await;
     let mut known = known.borrow_mut();
     let entry = known.entry(name.to_owned()).or_default();
     match done {
@@ -130,9 +116,9 @@ async fn remove(
 }
 
 /// Fails the run if the current writer lacks a table that must exist.
-fn missing(client: &Client, session: &Session, known: &Tables, name: &str) -> Result<(), Fail> {
+fn missing(client: &Client, known: &Tables, name: &str) -> Result<(), Fail> {
     let exists = known.borrow().get(name).and_then(|known| known.exists);
-    if exists == Some(true) && client.is_current(session) {
+    if exists == Some(true) && client.is_current() {
         client.fail(format!(
             "[10] ddl: table {name} was created and is not there"
         ));
@@ -140,33 +126,28 @@ fn missing(client: &Client, session: &Session, known: &Tables, name: &str) -> Re
     Ok(())
 }
 
-async fn sweep(client: &Client, session: &Rc<Session>) -> Result<(), Fail> {
+async fn sweep(client: &Client) -> Result<(), Fail> {
     client
-        .step(session, |engine| engine.sweep(client.now_us(session)))
+        .step(|engine| engine.sweep(client.now_us()))
         .await
         .map(drop)
 }
 
-async fn fill(
-    client: &Client,
-    session: &Rc<Session>,
-    known: &Tables,
-    name: &str,
-) -> Result<(), Fail> {
-    let mut txn = client.begin(session, Mode::ReadWrite).await?;
-    let found = client.find_table(session, &txn, name).await?;
+async fn fill(client: &Client, known: &Tables, name: &str) -> Result<(), Fail> {
+    let mut txn = client.begin(Mode::ReadWrite).await?;
+    let found = client.find_table(&txn, name).await?;
     let Some(table) = found else {
-        return missing(client, session, known, name);
+        return missing(client, known, name);
     };
     let mut ids = BTreeSet::new();
     for _ in 0..client.between(1, 6) {
         let id = client.below(1 << 20) as i64;
         let text = "x".repeat(client.below(120) as usize);
         let row = vec![Value::Int(id), Value::Text(text)];
-        upsert(client, session, &mut txn, &table, row).await?;
+        upsert(client, &mut txn, &table, row).await?;
         ids.insert(id);
     }
-    let done = client.commit(session, &mut txn, None).await;
+    let done = client.commit(&mut txn, None).await;
     let mut known = known.borrow_mut();
     let entry = known.entry(name.to_owned()).or_default();
     match &done {
@@ -180,15 +161,11 @@ async fn fill(
     done.map(drop)
 }
 
-pub(super) async fn verify(
-    client: &Client,
-    session: &Rc<Session>,
-    known: &Tables,
-) -> Result<(), Fail> {
+pub(super) async fn verify(client: &Client, known: &Tables) -> Result<(), Fail> {
     let known: Vec<_> = known.borrow().clone().into_iter().collect();
     for (name, known) in known {
-        let mut txn = client.begin(session, Mode::ReadWrite).await?;
-        let found = client.find_table(session, &txn, &name).await?;
+        let mut txn = client.begin(Mode::ReadWrite).await?;
+        let found = client.find_table(&txn, &name).await?;
         if known.exists.is_some_and(|exists| exists != found.is_some()) {
             let (expected, got) = (known.exists, found.is_some());
             client.fail(format!(
@@ -196,8 +173,8 @@ pub(super) async fn verify(
             ));
         }
         let Some(table) = found else { continue };
-        let all = rows(client, session, &txn, &table).await?;
-        client.commit(session, &mut txn, None).await?;
+        let all = rows(client, &txn, &table).await?;
+        client.commit(&mut txn, None).await?;
         let ids: BTreeSet<i64> = all.iter().map(|row| int(row, 0)).collect();
         let lost: Vec<_> = known.rows.difference(&ids).take(5).collect();
         let unexpected: Vec<_> = ids

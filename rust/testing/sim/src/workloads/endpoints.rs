@@ -11,8 +11,9 @@ use aurora_page::{DataType, Lsn, Value};
 use aurora_proto::Volume;
 
 use super::{allow_read_only, bank, clients, first, get, int, make_table, table, upsert};
+use crate::database::client::Client;
 use crate::database::reader_endpoint::{Connection, Endpoint};
-use crate::database::session::{Client, ClientContext, Fail, Session, Task};
+use crate::database::session::{ClientContext, Fail, Task};
 use crate::injected_bug::InjectedBug;
 use crate::managed::Occurrence;
 
@@ -30,53 +31,53 @@ struct LastRead {
 
 pub(super) fn start(context: &Rc<ClientContext>) -> Vec<Task> {
     let mut tasks = vec![first(context, setup, bank::check_rows)];
-    let write = async |client: &Client, session: &Rc<Session>| {
+    let write = async |client: &Client| {
         allow_read_only(match client.number {
-            1 => bank::transfer(client, session).await,
-            _ => append(client, session).await,
+            1 => bank::transfer(client).await,
+            _ => append(client).await,
         })
     };
     tasks.extend(clients(context, 1..=2, "endpoints", write));
     // Each reader has its own copy of `last_read`.
     let (endpoint, last_read) = (Rc::new(Endpoint::default()), LastRead::default());
-    let work = async move |client: &Client, session: &Rc<Session>| {
-        let reader = session.by(endpoint.pick(client, session));
-        allow_read_only(view(client, &reader, &last_read).await)
+    let work = async move |client: &Client| {
+        let reader = client.on_engine(endpoint.pick(client));
+        allow_read_only(view(&reader, &last_read).await)
     };
     tasks.extend(clients(context, 3..=6, "endpoints", work));
     tasks
 }
 
-async fn setup(client: &Client, session: &Rc<Session>) -> Result<(), Fail> {
-    bank::setup(client, session).await?;
+async fn setup(client: &Client) -> Result<(), Fail> {
+    bank::setup(client).await?;
     let columns = [("length", DataType::Int64), ("body", DataType::Bytes)];
-    let made = make_table(client, session, "journal", &columns);
+    let made = make_table(client, "journal", &columns);
     made.await.map(drop)
 }
 
 /// Appends a journal entry. Some entries span several pages.
-async fn append(client: &Client, session: &Rc<Session>) -> Result<(), Fail> {
-    let mut txn = client.begin(session, Mode::ReadWrite).await?;
-    let journal = table(client, session, &txn, "journal").await?;
-    let head = get(client, session, &txn, &journal, HEAD).await?;
+async fn append(client: &Client) -> Result<(), Fail> {
+    let mut txn = client.begin(Mode::ReadWrite).await?;
+    let journal = table(client, &txn, "journal").await?;
+    let head = get(client, &txn, &journal, HEAD).await?;
     let length = head.map_or(0, |row| int(&row, 1)) + 1;
     let bytes = match client.chance(300) {
-        true => client.below(4 * session.volume.geometry().page_bytes as u64),
+        true => client.below(4 * client.session.volume.geometry().page_bytes as u64),
         false => 0,
     };
     for (id, bytes) in [(HEAD, 0), (length, bytes as usize)] {
         let body = Value::Bytes(vec![length as u8; bytes]);
         let row = vec![Value::Int(id), Value::Int(length), body];
-        upsert(client, session, &mut txn, &journal, row).await?;
+        upsert(client, &mut txn, &journal, row).await?;
     }
-    client.commit(session, &mut txn, None).await.map(drop)
+    client.commit(&mut txn, None).await.map(drop)
 }
 
 /// Waits until the engine reaches the session's LSN, as Python's `Endpoint` does. Returns false if the engine or the
 /// run ends first.
-async fn catch_up(client: &Client, reader: &Session, last_read: &LastRead) -> bool {
-    let member = reader.engine();
-    let seen = match reader.members.has(InjectedBug::SessionForgets) {
+async fn catch_up(client: &Client, last_read: &LastRead) -> bool {
+    let member = client.session.engine();
+    let seen = match client.session.members.has(InjectedBug::SessionForgets) {
         true => Lsn::NONE,
         false => last_read.lsn.get(),
     };
@@ -85,32 +86,32 @@ async fn catch_up(client: &Client, reader: &Session, last_read: &LastRead) -> bo
     }
     while member.readable() < seen.max(client.context.ready_at.get()) {
         client.sleep(20_000).await;
-        let is_gone = member.is_crashed() || !Rc::ptr_eq(&member, &reader.engine());
-        if is_gone || !reader.alive.get() || client.ending() {
+        let is_gone = member.is_crashed() || !Rc::ptr_eq(&member, &client.session.engine());
+        if is_gone || !client.session.alive.get() || client.ending() {
             return false;
         }
     }
     true
 }
 
-async fn view(client: &Client, reader: &Rc<Session>, last_read: &LastRead) -> Result<(), Fail> {
-    if !catch_up(client, reader, last_read).await {
+async fn view(client: &Client, last_read: &LastRead) -> Result<(), Fail> {
+    if !catch_up(client, last_read).await {
         return Ok(());
     }
-    let _open = Connection::new(reader.engine());
-    let txn = client.begin_at(reader, Isolation::Snapshot, false).await?;
+    let _open = Connection::new(client.session.engine());
+    let txn = client.begin_at(Isolation::Snapshot, false).await?;
     last_read.lsn.set(txn.snapshot());
-    let journal = table(client, reader, &txn, "journal").await?;
-    let head = get(client, reader, &txn, &journal, HEAD).await?;
+    let journal = table(client, &txn, "journal").await?;
+    let head = get(client, &txn, &journal, HEAD).await?;
     let length = head.map_or(0, |row| int(&row, 1));
     let before = last_read.length.replace(length);
     if length < before {
-        let member = reader.engine();
+        let member = client.session.engine();
         client.fail(format!(
             "endpoints: a session goes back, from {before} entries to {length} of {member:?}"
         ));
     }
     // Keep the transaction open for a while, so that readers overlap and the replicas' connection counts differ.
     client.pause(1_000, 200_000).await;
-    bank::check_in(client, reader, &txn).await
+    bank::check_in(client, &txn).await
 }

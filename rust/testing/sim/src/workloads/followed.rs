@@ -8,7 +8,8 @@ use std::rc::Rc;
 use aurora_engine::{Isolation, Mode};
 
 use super::{clients, ddl, first, load, rows};
-use crate::database::session::{Client, ClientContext, Fail, Session, Task};
+use crate::database::client::Client;
+use crate::database::session::{ClientContext, Fail, Task};
 
 /// The ids of the DDL clients and the readers. Lower ids belong to the load workload.
 const DDL_CLIENTS: std::ops::RangeInclusive<u32> = 6..=7;
@@ -17,9 +18,9 @@ const READERS: std::ops::RangeInclusive<u32> = 11..=12;
 pub(super) fn start(context: &Rc<ClientContext>) -> Vec<Task> {
     let (loaded, made) = (load::Shared::default(), ddl::Tables::default());
     let (seen_loaded, seen_made) = (loaded.clone(), made.clone());
-    let verify = async move |client: &Client, session: &Rc<Session>| {
-        load::verify(client, session, &seen_loaded).await?;
-        ddl::verify(client, session, &seen_made).await
+    let verify = async move |client: &Client| {
+        load::verify(client, &seen_loaded).await?;
+        ddl::verify(client, &seen_made).await
     };
     let mut tasks = vec![first(context, ddl::setup, verify)];
     tasks.extend(load::clients(context, &loaded));
@@ -29,18 +30,18 @@ pub(super) fn start(context: &Rc<ClientContext>) -> Vec<Task> {
 }
 
 /// Reads a table on a random engine and compares it with the writer's at the same LSN.
-async fn compare(client: &Client, session: &Rc<Session>) -> Result<(), Fail> {
-    let reader = session.by(client.below(session.members.count() as u64) as usize);
+async fn compare(client: &Client) -> Result<(), Fail> {
+    let reader = client.on_random_engine();
     // Skip a lagging replica that has not applied the workload's setup yet.
-    if reader.engine().readable() < client.context.ready_at.get() {
+    if reader.session.engine().readable() < client.context.ready_at.get() {
         return Ok(());
     }
-    let name = reader.engine().name.clone();
+    let name = reader.session.engine().name.clone();
     // The open transaction protects its snapshot from GC.
-    let txn = client.begin_at(&reader, Isolation::Snapshot, false).await?;
+    let txn = reader.begin_at(Isolation::Snapshot, false).await?;
     let at = txn.snapshot();
-    let on_reader = client.step(&reader, |engine| engine.tables(at)).await?;
-    let on_writer = client.step(session, |engine| engine.tables(at)).await?;
+    let on_reader = reader.step(|engine| engine.tables(at)).await?;
+    let on_writer = client.step(|engine| engine.tables(at)).await?;
     if on_reader != on_writer {
         client.fail(format!(
             "followed: {name} shows the tables {on_reader:?} at {at}, and the writer has {on_writer:?}"
@@ -50,10 +51,10 @@ async fn compare(client: &Client, session: &Rc<Session>) -> Result<(), Fail> {
     let Some(table) = on_reader.get(client.below(on_reader.len() as u64) as usize) else {
         return Ok(());
     };
-    let on_reader = rows(client, &reader, &txn, table).await?;
+    let on_reader = rows(&reader, &txn, table).await?;
     let same = Mode::ReadOnly { at: Some(at) };
-    let at_writer = client.begin(session, same).await?;
-    let on_writer = rows(client, session, &at_writer, table).await?;
+    let at_writer = client.begin(same).await?;
+    let on_writer = rows(client, &at_writer, table).await?;
     if on_reader != on_writer {
         let (on_reader, on_writer) = (on_reader.len(), on_writer.len());
         client.fail(format!(

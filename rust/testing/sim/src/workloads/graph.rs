@@ -82,6 +82,18 @@ enum Edge {
 type Graph = Vec<BTreeMap<usize, Edge>>;
 
 impl History {
+    /// Adds a transaction that began at the logical time `began`, and returns its index.
+    pub(crate) fn begin(&mut self, began: u64) -> usize {
+        self.transactions.push(Transaction {
+            began,
+            ended: u64::MAX,
+            committed: Some(false),
+            strict: true,
+            ..Transaction::default()
+        });
+        self.transactions.len() - 1
+    }
+
     /// Returns the first anomaly, if any.
     pub fn check(&self) -> Result<(), Anomaly> {
         let writers = self.check_values()?;

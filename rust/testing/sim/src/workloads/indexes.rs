@@ -10,10 +10,11 @@ use aurora_engine::{EngineError, IndexSpec, Isolation, Mode, RangeSpec, Table, T
 use aurora_page::{DataType, Value};
 
 use super::{
-    check_refusal, client, clients, first, index_rows, int, level, make_table_with, read_mode,
+    check_refusal, clients, first, index_rows, int, level, make_table_with, read_mode, repeat,
     rows, schema, table,
 };
-use crate::database::session::{Client, ClientContext, Fail, Session, Task};
+use crate::database::client::Client;
+use crate::database::session::{ClientContext, Fail, Task};
 
 /// The number of distinct primary keys, and of distinct values for the unique column.
 const KEYS: u64 = 400;
@@ -24,21 +25,21 @@ const UNIQUE: &str = "by_tag";
 const BUILT: &str = "by_owner";
 
 pub(super) fn start(context: &Rc<ClientContext>) -> Vec<Task> {
-    let verify = async |client: &Client, session: &Rc<Session>| {
-        let txn = client.begin(session, Mode::ReadWrite).await?;
-        check_rows(client, session, &txn).await.map(drop)
+    let verify = async |client: &Client| {
+        let txn = client.begin(Mode::ReadWrite).await?;
+        check_rows(client, &txn).await.map(drop)
     };
     let mut tasks = vec![first(context, setup, verify)];
-    let work = async |client: &Client, session: &Rc<Session>| {
+    let work = async |client: &Client| {
         allow(match client.chance(200) {
-            true => read(client, session).await,
-            false => write(client, session).await,
+            true => read(client).await,
+            false => write(client).await,
         })
     };
     tasks.extend(clients(context, 1..=4, "indexes", work));
-    tasks.push(client(context, 5, async |client| {
-        let session = client.session().await;
-        check_refusal(client, "indexes", allow(build(client, &session).await));
+    tasks.push(repeat(context, 5, async |actor| {
+        let client = &actor.connect().await;
+        check_refusal(client, "indexes", allow(build(client).await));
         client.pause(50_000, 3_000_000).await;
     }));
     tasks
@@ -53,21 +54,19 @@ fn allow(done: Result<(), Fail>) -> Result<(), Fail> {
     }
 }
 
-async fn setup(client: &Client, session: &Rc<Session>) -> Result<(), Fail> {
+async fn setup(client: &Client) -> Result<(), Fail> {
     let columns = [("owner", DataType::Int64), ("tag", DataType::Int64)];
     let spec = TableSpec {
         indexes: vec![IndexSpec::by(UNIQUE, &[(2, false)], true)],
         ..TableSpec::new(schema(&columns))
     };
-    make_table_with(client, session, "items", spec)
-        .await
-        .map(drop)
+    make_table_with(client, "items", spec).await.map(drop)
 }
 
 /// Upserts, updates or deletes a few rows.
-async fn write(client: &Client, session: &Rc<Session>) -> Result<(), Fail> {
-    let mut txn = client.begin_isolated(session, level(client)).await?;
-    let items = table(client, session, &txn, "items").await?;
+async fn write(client: &Client) -> Result<(), Fail> {
+    let mut txn = client.begin_isolated(level(client)).await?;
+    let items = table(client, &txn, "items").await?;
     for _ in 0..client.between(1, 12) {
         let id = client.below(KEYS) as i64;
         let owner = Value::Int(client.below(OWNERS) as i64);
@@ -75,7 +74,7 @@ async fn write(client: &Client, session: &Rc<Session>) -> Result<(), Fail> {
         let key = items.key(&[Value::Int(id)]).map_err(Fail::Refused)?;
         let what = client.below(10);
         client
-            .step(session, |engine| match what {
+            .step(|engine| match what {
                 0..2 => engine.delete(&mut txn, &items, &key).map(drop),
                 2..4 => {
                     let changes = vec![(1, owner.clone())];
@@ -97,17 +96,17 @@ async fn write(client: &Client, session: &Rc<Session>) -> Result<(), Fail> {
     }
     // Uncommitted writes may violate uniqueness, but the indexes must still match the table.
     if client.chance(200) && txn.isolation() != Isolation::ReadCommitted {
-        compare(client, session, &txn, &items).await?;
+        compare(client, &txn, &items).await?;
     }
-    client.commit(session, &mut txn, None).await.map(drop)
+    client.commit(&mut txn, None).await.map(drop)
 }
 
-async fn read(client: &Client, session: &Rc<Session>) -> Result<(), Fail> {
-    let mut txn = client.begin(session, read_mode(client)).await?;
-    let duplicate = check_rows(client, session, &txn).await?;
+async fn read(client: &Client) -> Result<(), Fail> {
+    let mut txn = client.begin(read_mode(client)).await?;
+    let duplicate = check_rows(client, &txn).await?;
     // Commit before reporting a violation. The snapshot may include commits that are not durable yet, and the commit
     // waits for them.
-    client.commit(session, &mut txn, None).await?;
+    client.commit(&mut txn, None).await?;
     if let Some(what) = duplicate {
         client.fail(what);
     }
@@ -115,13 +114,9 @@ async fn read(client: &Client, session: &Rc<Session>) -> Result<(), Fail> {
 }
 
 /// Compares all indexes with the table. Returns a message if a unique value occurs twice.
-async fn check_rows(
-    client: &Client,
-    session: &Rc<Session>,
-    txn: &Txn,
-) -> Result<Option<String>, Fail> {
-    let items = table(client, session, txn, "items").await?;
-    let all = compare(client, session, txn, &items).await?;
+async fn check_rows(client: &Client, txn: &Txn) -> Result<Option<String>, Fail> {
+    let items = table(client, txn, "items").await?;
+    let all = compare(client, txn, &items).await?;
     let mut tags = BTreeMap::new();
     for row in &all {
         if let Some(other) = tags.insert(int(row, 2), int(row, 0)) {
@@ -134,17 +129,12 @@ async fn check_rows(
 }
 
 /// Checks that each readable index matches the table. Returns the table's rows.
-async fn compare(
-    client: &Client,
-    session: &Rc<Session>,
-    txn: &Txn,
-    items: &Arc<Table>,
-) -> Result<Vec<Vec<Value>>, Fail> {
-    let all = rows(client, session, txn, items).await?;
+async fn compare(client: &Client, txn: &Txn, items: &Arc<Table>) -> Result<Vec<Vec<Value>>, Fail> {
+    let all = rows(client, txn, items).await?;
     for name in [UNIQUE, BUILT] {
         // Look the index up again, because taking a lock may have advanced the transaction's snapshot.
         let opened = client
-            .step(session, |engine| {
+            .step(|engine| {
                 let index = engine.index_at(txn, items, name)?;
                 engine.index_range(txn, items, &index, RangeSpec::default())
             })
@@ -154,7 +144,7 @@ async fn compare(
             Err(Fail::Refused(EngineError::UnknownIndex { .. })) if name == BUILT => continue,
             opened => opened?,
         };
-        let found = index_rows(client, session, txn, cursor).await?;
+        let found = index_rows(client, txn, cursor).await?;
         let mut expected = all.clone();
         let descends = name == BUILT;
         expected.sort_by_key(|row| match descends {
@@ -175,61 +165,55 @@ async fn compare(
 }
 
 /// Builds the second index online, or drops it. Some builds are aborted or left unfinished.
-async fn build(client: &Client, session: &Rc<Session>) -> Result<(), Fail> {
-    let txn = client.begin(session, Mode::ReadWrite).await?;
-    let items = table(client, session, &txn, "items").await?;
+async fn build(client: &Client) -> Result<(), Fail> {
+    let txn = client.begin(Mode::ReadWrite).await?;
+    let items = table(client, &txn, "items").await?;
     drop(txn);
-    let now = || client.now_us(session);
+    let now = || client.now_us();
     if items.index(BUILT).is_some() {
-        return drop_built(client, session, &items).await;
+        return drop_built(client, &items).await;
     }
     let spec = IndexSpec::by(BUILT, &[(1, false), (2, true)], false);
     let begun = client
-        .step(session, |engine| engine.begin_index(&items, &spec, now()))
+        .step(|engine| engine.begin_index(&items, &spec, now()))
         .await;
     let mut build = match begun {
         // This client left an earlier build unfinished, so drop that index.
         Err(Fail::Refused(EngineError::IndexExists { .. })) => {
-            return drop_built(client, session, &items).await;
+            return drop_built(client, &items).await;
         }
         begun => begun?,
     };
     let aborts = client.chance(200);
     loop {
         let progress = client
-            .step(session, |engine| engine.index_step(&mut build, now()))
+            .step(|engine| engine.index_step(&mut build, now()))
             .await?;
         if progress.done {
             break;
         }
         if aborts && client.chance(300) {
             let commit = client
-                .step(session, |engine| engine.abandon_index(&build, now()))
+                .step(|engine| engine.abandon_index(&build, now()))
                 .await?;
             client.note(format_args!(
                 "gives up a build after {} rows",
                 progress.rows
             ));
-            return client.confirm(session, commit).await;
+            return client.confirm(commit).await;
         }
         client.pause(100, 60_000).await;
     }
     let (_, commit) = client
-        .step(session, |engine| engine.finish_index(&build, now()))
+        .step(|engine| engine.finish_index(&build, now()))
         .await?;
     client.note(format_args!("has built an index"));
-    client.confirm(session, commit).await
+    client.confirm(commit).await
 }
 
-async fn drop_built(
-    client: &Client,
-    session: &Rc<Session>,
-    items: &Arc<Table>,
-) -> Result<(), Fail> {
+async fn drop_built(client: &Client, items: &Arc<Table>) -> Result<(), Fail> {
     let dropped = client
-        .step(session, |engine| {
-            engine.drop_index(items, BUILT, client.now_us(session))
-        })
+        .step(|engine| engine.drop_index(items, BUILT, client.now_us()))
         .await?;
-    client.confirm(session, dropped).await
+    client.confirm(dropped).await
 }

@@ -6,10 +6,13 @@ use std::collections::BTreeMap;
 use std::rc::Rc;
 
 use aurora_engine::Mode;
-use aurora_page::{DataType, Value};
+use aurora_page::DataType;
 
-use super::{clients, first, make_table, note_seeds, read_mode, rows, seeds, table};
-use crate::database::session::{Client, ClientContext, Fail, Session, Task};
+use super::{
+    clients, first, make_table, note_seeds, read_mode, rows, seeds, table, write_random_version,
+};
+use crate::database::client::Client;
+use crate::database::session::{ClientContext, Fail, Task};
 
 const ROWS: u64 = 24;
 
@@ -19,22 +22,20 @@ type Rows = Rc<RefCell<BTreeMap<i64, Vec<i64>>>>;
 pub(super) fn start(context: &Rc<ClientContext>) -> Vec<Task> {
     let known = Rows::default();
     let seen = known.clone();
-    let verify = async move |client: &Client, session: &Rc<Session>| {
-        check_rows(client, session, Some(&seen)).await
-    };
+    let verify = async move |client: &Client| check_rows(client, Some(&seen)).await;
     let mut tasks = vec![first(context, setup, verify)];
-    let work = async move |client: &Client, session: &Rc<Session>| match client.chance(200) {
-        true => check_rows(client, session, None).await,
-        false => write(client, session, &known).await,
+    let work = async move |client: &Client| match client.chance(200) {
+        true => check_rows(client, None).await,
+        false => write(client, &known).await,
     };
     // Each client writes its own rows, so it knows their expected values.
     tasks.extend(clients(context, 1..=3, "large", work));
     tasks
 }
 
-async fn setup(client: &Client, session: &Rc<Session>) -> Result<(), Fail> {
+async fn setup(client: &Client) -> Result<(), Fail> {
     let columns = [("seed", DataType::Int64), ("body", DataType::Bytes)];
-    make_table(client, session, "large", &columns).await?;
+    make_table(client, "large", &columns).await?;
     Ok(())
 }
 
@@ -49,47 +50,26 @@ fn body(id: i64, seed: i64) -> Vec<u8> {
     (0..len).map(|_| rng.bits() as u8).collect()
 }
 
-async fn write(client: &Client, session: &Rc<Session>, known: &Rows) -> Result<(), Fail> {
-    let mut txn = client.begin(session, Mode::ReadWrite).await?;
-    let large = table(client, session, &txn, "large").await?;
+async fn write(client: &Client, known: &Rows) -> Result<(), Fail> {
+    let mut txn = client.begin(Mode::ReadWrite).await?;
+    let large = table(client, &txn, "large").await?;
     let mut after = BTreeMap::new();
     for _ in 0..client.between(1, 2) {
         let id = i64::from(client.number) * 1000 + client.below(ROWS) as i64;
-        let delete = client.chance(300);
-        let seed = if delete {
-            0
-        } else {
-            client.between(1, 1 << 30) as i64
-        };
-        let key = large.key(&[Value::Int(id)]).map_err(Fail::Refused)?;
-        let row = vec![
-            Value::Int(id),
-            Value::Int(seed),
-            Value::Bytes(body(id, seed)),
-        ];
-        client
-            .step(session, |engine| match delete {
-                true => engine.delete(&mut txn, &large, &key).map(drop),
-                false => engine.upsert(&mut txn, &large, row.clone()),
-            })
-            .await?;
+        let seed = write_random_version(client, &mut txn, &large, id, body).await?;
         after.insert(id, seed);
     }
-    let done = client.commit(session, &mut txn, None).await;
+    let done = client.commit(&mut txn, None).await;
     note_seeds(&mut known.borrow_mut(), after, &done);
     done.map(drop)
 }
 
-async fn check_rows(
-    client: &Client,
-    session: &Rc<Session>,
-    known: Option<&Rows>,
-) -> Result<(), Fail> {
-    let mut txn = client.begin(session, read_mode(client)).await?;
-    let large = table(client, session, &txn, "large").await?;
-    let all = rows(client, session, &txn, &large).await?;
-    let found = seeds(client, session, (all, txn.snapshot()), ("large", body)).await?;
-    client.commit(session, &mut txn, None).await?;
+async fn check_rows(client: &Client, known: Option<&Rows>) -> Result<(), Fail> {
+    let mut txn = client.begin(read_mode(client)).await?;
+    let large = table(client, &txn, "large").await?;
+    let all = rows(client, &txn, &large).await?;
+    let found = seeds(client, (all, txn.snapshot()), ("large", body)).await?;
+    client.commit(&mut txn, None).await?;
     let Some(known) = known else { return Ok(()) };
     for (id, may_be) in known.borrow().iter() {
         let seed = found.get(id).copied().unwrap_or(0);

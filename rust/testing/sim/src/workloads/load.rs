@@ -14,8 +14,9 @@ use std::sync::Arc;
 use aurora_engine::{EngineError, Load, Mode, Table};
 use aurora_page::{DataType, Value};
 
-use super::{first, make_table, note_seeds, rows, seeds, table};
-use crate::database::session::{Client, ClientContext, Fail, Session, Task};
+use super::{first, make_table, note_seeds, rows, seeded_row, seeds, table, write_random_version};
+use crate::database::client::Client;
+use crate::database::session::{ClientContext, Fail, Task};
 
 /// The number of clients that run bulk loads. Each has its own tables.
 const LOADERS: u32 = 2;
@@ -62,9 +63,8 @@ pub(super) fn start(context: &Rc<ClientContext>) -> Vec<Task> {
 /// Starts the workload with a table registry that the caller can read.
 pub(super) fn start_with(context: &Rc<ClientContext>, known: &Shared) -> Vec<Task> {
     let seen = known.clone();
-    let verify =
-        async move |client: &Client, session: &Rc<Session>| verify(client, session, &seen).await;
-    let mut tasks = vec![first(context, async |_, _| Ok(()), verify)];
+    let verify = async move |client: &Client| verify(client, &seen).await;
+    let mut tasks = vec![first(context, async |_| Ok(()), verify)];
     tasks.extend(clients(context, known));
     tasks
 }
@@ -72,52 +72,43 @@ pub(super) fn start_with(context: &Rc<ClientContext>, known: &Shared) -> Vec<Tas
 /// Creates the loaders, and one client that changes rows in transactions.
 pub(super) fn clients(context: &Rc<ClientContext>, known: &Shared) -> Vec<Task> {
     let known = known.clone();
-    super::clients(
-        context,
-        1..=LOADERS + 1,
-        "load",
-        async move |client, session| {
-            let done = match client.number {
-                1..=LOADERS => act(client, session, &known).await,
-                _ => change(client, session, &known).await,
-            };
-            match done {
-                // These errors are expected: during a load, another client may insert into the empty table, or the
-                // table may be dropped.
-                Err(Fail::Refused(
-                    EngineError::TableNotEmpty { .. }
-                    | EngineError::TableDropped { .. }
-                    | EngineError::UnknownTable { .. },
-                )) => Ok(()),
-                done => done,
-            }
-        },
-    )
+    super::clients(context, 1..=LOADERS + 1, "load", async move |client| {
+        let done = match client.number {
+            1..=LOADERS => act(client, &known).await,
+            _ => change(client, &known).await,
+        };
+        match done {
+            // These errors are expected: during a load, another client may insert into the empty table, or the
+            // table may be dropped.
+            Err(Fail::Refused(
+                EngineError::TableNotEmpty { .. }
+                | EngineError::TableDropped { .. }
+                | EngineError::UnknownTable { .. },
+            )) => Ok(()),
+            done => done,
+        }
+    })
 }
 
 /// Checks every table.
-pub(super) async fn verify(
-    client: &Client,
-    session: &Rc<Session>,
-    known: &Shared,
-) -> Result<(), Fail> {
+pub(super) async fn verify(client: &Client, known: &Shared) -> Result<(), Fail> {
     for name in Known::names(known) {
-        check_rows(client, session, known, &name).await?;
+        check_rows(client, known, &name).await?;
     }
     Ok(())
 }
 
 /// Runs a loader's next random action: create, load, check or drop one of its tables.
-async fn act(client: &Client, session: &Rc<Session>, known: &Shared) -> Result<(), Fail> {
+async fn act(client: &Client, known: &Shared) -> Result<(), Fail> {
     let own = format!("load{}_", client.number);
     let mut names = Known::names(known);
     names.retain(|name| name.starts_with(&own));
     let chosen = names.get(client.below(names.len() as u64) as usize);
     match (chosen, client.below(10)) {
-        (Some(name), 0) if names.len() >= TABLES => drop_table(client, session, known, name).await,
-        (Some(name), 0..3) => check_rows(client, session, known, name).await,
-        (Some(name), 3..7) => load(client, session, known, name).await,
-        (Some(name), _) if names.len() >= TABLES => load(client, session, known, name).await,
+        (Some(name), 0) if names.len() >= TABLES => drop_table(client, known, name).await,
+        (Some(name), 0..3) => check_rows(client, known, name).await,
+        (Some(name), 3..7) => load(client, known, name).await,
+        (Some(name), _) if names.len() >= TABLES => load(client, known, name).await,
         _ => {
             let count = {
                 let mut known = known.borrow_mut();
@@ -126,30 +117,23 @@ async fn act(client: &Client, session: &Rc<Session>, known: &Shared) -> Result<(
             };
             let name = format!("{own}{count}");
             let columns = [("seed", DataType::Int64), ("body", DataType::Bytes)];
-            make_table(client, session, &name, &columns).await?;
+            make_table(client, &name, &columns).await?;
             let empty = Contents {
                 even_states: vec![Rows::new()],
                 odd: BTreeMap::new(),
             };
             known.borrow_mut().tables.insert(name.clone(), empty);
-            load(client, session, known, &name).await
+            load(client, known, &name).await
         }
     }
 }
 
-async fn drop_table(
-    client: &Client,
-    session: &Rc<Session>,
-    known: &Shared,
-    name: &str,
-) -> Result<(), Fail> {
+async fn drop_table(client: &Client, known: &Shared, name: &str) -> Result<(), Fail> {
     known.borrow_mut().tables.remove(name);
     let dropped = client
-        .step(session, |engine| {
-            engine.drop_table(name, client.now_us(session))
-        })
+        .step(|engine| engine.drop_table(name, client.now_us()))
         .await?;
-    client.confirm(session, dropped).await
+    client.confirm(dropped).await
 }
 
 /// Generates the value of a row version from its seed. Some values are longer than a page.
@@ -163,46 +147,30 @@ fn body(id: i64, seed: i64) -> Vec<u8> {
     (0..len).map(|_| rng.bits() as u8).collect()
 }
 
-fn row_of(id: i64, seed: i64) -> Vec<Value> {
-    vec![
-        Value::Int(id),
-        Value::Int(seed),
-        Value::Bytes(body(id, seed)),
-    ]
-}
-
 /// Runs one load. An error aborts it, as dropping a load handle does.
-async fn load(
-    client: &Client,
-    session: &Rc<Session>,
-    known: &Shared,
-    name: &str,
-) -> Result<(), Fail> {
-    let txn = client.begin(session, Mode::ReadWrite).await?;
-    let table = table(client, session, &txn, name).await?;
+async fn load(client: &Client, known: &Shared, name: &str) -> Result<(), Fail> {
+    let txn = client.begin(Mode::ReadWrite).await?;
+    let table = table(client, &txn, name).await?;
     drop(txn);
-    let now = client.now_us(session);
-    let is_empty = client
-        .step(session, |engine| engine.is_empty(&table))
-        .await?;
+    let now = client.now_us();
+    let is_empty = client.step(|engine| engine.is_empty(&table)).await?;
     // Use a load that merges with existing rows if the table has any, and sometimes for an empty table too.
     let over = !is_empty || client.chance(200);
     let mut load = client
-        .step(session, |engine| match over {
+        .step(|engine| match over {
             true => engine.begin_merging_load(&table, now),
             false => engine.begin_load(&table, now),
         })
         .await?;
-    let done = fill_and_link(client, session, known, &table, &mut load).await;
+    let done = fill_and_link(client, known, &table, &mut load).await;
     if done.is_err() {
-        session.engine().load_abort(&mut load);
+        client.session.engine().load_abort(&mut load);
     }
     done
 }
 
 async fn fill_and_link(
     client: &Client,
-    session: &Rc<Session>,
     known: &Shared,
     table: &Arc<Table>,
     load: &mut Load,
@@ -220,13 +188,13 @@ async fn fill_and_link(
     // Keep this snapshot open, because linking reads the table as of the load's base LSN.
     let at = load.base();
     let txn = match at {
-        Some(_) => Some(client.begin(session, Mode::ReadOnly { at }).await?),
+        Some(_) => Some(client.begin(Mode::ReadOnly { at }).await?),
         None => None,
     };
     let stored = match &txn {
         Some(txn) => {
-            let all = rows(client, session, txn, table).await?;
-            seeds(client, session, (all, txn.snapshot()), ("load", body)).await?
+            let all = rows(client, txn, table).await?;
+            seeds(client, (all, txn.snapshot()), ("load", body)).await?
         }
         None => Rows::new(),
     };
@@ -247,53 +215,39 @@ async fn fill_and_link(
             client.note(format_args!("gives up the load of {}", table.name));
             return Err(Fail::Gone);
         }
-        let row = row_of(*id, *seed);
+        let row = seeded_row(*id, *seed, body);
         client
-            .step(session, |engine| {
-                engine.load_push(load, &row, client.now_us(session))
-            })
+            .step(|engine| engine.load_push(load, &row, client.now_us()))
             .await?;
-        store_blobs(client, session, load).await?;
+        store_blobs(client, load).await?;
         if index % ROWS_AT_ONCE == 0 {
             client.pause(500, 60_000).await;
         }
     }
     client
-        .step(session, |engine| {
-            engine.load_finish(load, client.now_us(session))
-        })
+        .step(|engine| engine.load_finish(load, client.now_us()))
         .await?;
-    store_blobs(client, session, load).await?;
+    store_blobs(client, load).await?;
     let even = merged.into_iter().filter(|(id, _)| id % 2 == 0).collect();
-    link(client, session, known, load, even).await
+    link(client, known, load, even).await
 }
 
 /// Stores each finished blob on a write quorum, then logs its references.
-async fn store_blobs(client: &Client, session: &Rc<Session>, load: &mut Load) -> Result<(), Fail> {
+async fn store_blobs(client: &Client, load: &mut Load) -> Result<(), Fail> {
     while let Some(part) = load.take_part() {
-        if client.store(session, &part).await? {
+        if client.store(&part).await? {
             client
-                .step(session, |engine| {
-                    engine.load_stored(load, part.blob, client.now_us(session))
-                })
+                .step(|engine| engine.load_stored(load, part.blob, client.now_us()))
                 .await?;
         }
     }
     Ok(())
 }
 
-async fn link(
-    client: &Client,
-    session: &Rc<Session>,
-    known: &Shared,
-    load: &mut Load,
-    after: Rows,
-) -> Result<(), Fail> {
+async fn link(client: &Client, known: &Shared, load: &mut Load, after: Rows) -> Result<(), Fail> {
     let name = load.table().name.clone();
     let linked = client
-        .step(session, |engine| {
-            engine.load_link(load, client.now_us(session))
-        })
+        .step(|engine| engine.load_link(load, client.now_us()))
         .await?;
     if let Some(contents) = known.borrow_mut().tables.get_mut(&name) {
         contents.even_states.push(after.clone());
@@ -303,7 +257,7 @@ async fn link(
         "links {rows} loaded rows of {name} at {}",
         linked.lsn
     ));
-    client.acknowledged(session, linked).await?;
+    client.acknowledged(linked).await?;
     if let Some(contents) = known.borrow_mut().tables.get_mut(&name) {
         contents.even_states = vec![after];
     }
@@ -311,32 +265,22 @@ async fn link(
 }
 
 /// Upserts and deletes rows with odd keys, concurrently with loads.
-async fn change(client: &Client, session: &Rc<Session>, known: &Shared) -> Result<(), Fail> {
+async fn change(client: &Client, known: &Shared) -> Result<(), Fail> {
     let names = Known::names(known);
     let Some(name) = names.get(client.below(names.len() as u64) as usize) else {
         return Ok(());
     };
-    let mut txn = client.begin(session, Mode::ReadWrite).await?;
-    let found = client.find_table(session, &txn, name).await?;
+    let mut txn = client.begin(Mode::ReadWrite).await?;
+    let found = client.find_table(&txn, name).await?;
     // Skip a table that has just been dropped.
     let Some(table) = found else { return Ok(()) };
     let mut after = BTreeMap::new();
     for _ in 0..client.between(1, 4) {
         let id = 2 * client.below(KEYS / 2) as i64 + 1;
-        let seed = match client.chance(300) {
-            true => 0,
-            false => client.between(1, 1 << 30) as i64,
-        };
-        let key = table.key(&[Value::Int(id)]).map_err(Fail::Refused)?;
-        client
-            .step(session, |engine| match seed {
-                0 => engine.delete(&mut txn, &table, &key).map(drop),
-                _ => engine.upsert(&mut txn, &table, row_of(id, seed)),
-            })
-            .await?;
+        let seed = write_random_version(client, &mut txn, &table, id, body).await?;
         after.insert(id, seed);
     }
-    let done = client.commit(session, &mut txn, None).await;
+    let done = client.commit(&mut txn, None).await;
     let mut known = known.borrow_mut();
     let Some(contents) = known.tables.get_mut(name) else {
         return Ok(());
@@ -346,18 +290,13 @@ async fn change(client: &Client, session: &Rc<Session>, known: &Shared) -> Resul
 }
 
 /// Checks a table against its possible contents. A durable read on the current writer also resolves in-doubt loads.
-async fn check_rows(
-    client: &Client,
-    session: &Rc<Session>,
-    known: &Shared,
-    name: &str,
-) -> Result<(), Fail> {
-    let mut txn = client.begin(session, Mode::ReadWrite).await?;
+async fn check_rows(client: &Client, known: &Shared, name: &str) -> Result<(), Fail> {
+    let mut txn = client.begin(Mode::ReadWrite).await?;
     let at = txn.snapshot();
-    let table = table(client, session, &txn, name).await?;
-    let all = rows(client, session, &txn, &table).await?;
-    let found = seeds(client, session, (all, at), ("load", body)).await?;
-    client.commit(session, &mut txn, None).await?;
+    let table = table(client, &txn, name).await?;
+    let all = rows(client, &txn, &table).await?;
+    let found = seeds(client, (all, at), ("load", body)).await?;
+    client.commit(&mut txn, None).await?;
     let (even, odd): (Rows, Rows) = found.into_iter().partition(|(id, _)| id % 2 == 0);
     let mut known = known.borrow_mut();
     let Some(contents) = known.tables.get_mut(name) else {
@@ -375,7 +314,7 @@ async fn check_rows(
             even.len()
         ));
     }
-    if client.is_current(session) {
+    if client.is_current() {
         contents.even_states = vec![even];
     }
     // Odd keys change concurrently, so they are checked only after the run has quiesced.

@@ -30,7 +30,8 @@ use aurora_engine::{
 };
 use aurora_page::{DataType, Lsn, Schema, Value};
 
-use crate::database::session::{Client, ClientContext, Fail, Session, Task};
+use crate::database::client::{Actor, Client};
+use crate::database::session::{ClientContext, Fail, Task};
 
 pub use graph::{Anomaly, History, Transaction};
 
@@ -116,33 +117,30 @@ impl Workload {
 }
 
 /// Creates a client task that waits for the setup and then repeats `work` until the faults end.
-fn client(context: &Rc<ClientContext>, number: u32, work: impl AsyncFn(&Client) + 'static) -> Task {
-    let client = Client {
-        context: context.clone(),
-        number,
-    };
+fn repeat(context: &Rc<ClientContext>, number: u32, work: impl AsyncFn(&Actor) + 'static) -> Task {
+    let actor = Actor::new(context, number);
     Box::pin(async move {
-        client.when_ready().await;
-        while !client.ending() {
-            work(&client).await;
-            client.pause(5_000, 150_000).await;
+        actor.when_ready().await;
+        while !actor.ending() {
+            work(&actor).await;
+            actor.pause(5_000, 150_000).await;
         }
     })
 }
 
-/// Creates one [`client`] for each id in `numbers`, which runs `work` on the newest writer. A non-retryable engine
+/// Creates one client task for each id in `numbers`, which runs `work` on the newest writer. A non-retryable engine
 /// error fails the run, with `name` in the message.
 fn clients(
     context: &Rc<ClientContext>,
     numbers: RangeInclusive<u32>,
     name: &'static str,
-    work: impl AsyncFn(&Client, &Rc<Session>) -> Result<(), Fail> + Clone + 'static,
+    work: impl AsyncFn(&Client) -> Result<(), Fail> + Clone + 'static,
 ) -> Vec<Task> {
-    let turn = async move |client: &Client| {
-        let session = client.session().await;
-        check_refusal(client, name, work(client, &session).await);
+    let turn = async move |actor: &Actor| {
+        let client = &actor.connect().await;
+        check_refusal(client, name, work(client).await);
     };
-    numbers.map(|n| client(context, n, turn.clone())).collect()
+    numbers.map(|n| repeat(context, n, turn.clone())).collect()
 }
 
 fn check_refusal(client: &Client, name: &str, done: Result<(), Fail>) {
@@ -162,25 +160,19 @@ fn allow_read_only(done: Result<(), Fail>) -> Result<(), Fail> {
 /// Creates the first client task. It runs `setup`, and then `verify` once the run has quiesced.
 fn first(
     context: &Rc<ClientContext>,
-    setup: impl AsyncFn(&Client, &Rc<Session>) -> Result<(), Fail> + 'static,
-    verify: impl AsyncFn(&Client, &Rc<Session>) -> Result<(), Fail> + 'static,
+    setup: impl AsyncFn(&Client) -> Result<(), Fail> + 'static,
+    verify: impl AsyncFn(&Client) -> Result<(), Fail> + 'static,
 ) -> Task {
-    let client = Client {
-        context: context.clone(),
-        number: 0,
-    };
+    let actor = Actor::new(context, 0);
     Box::pin(async move {
         loop {
-            let session = client.session().await;
+            let client = actor.connect().await;
             let done = async {
-                let now = client.now_us(&session);
-                if let Some(commit) = client
-                    .step(&session, |engine| engine.bootstrap(now))
-                    .await?
-                {
-                    client.durable(&session, commit.lsn).await?;
+                let now = client.now_us();
+                if let Some(commit) = client.step(|engine| engine.bootstrap(now)).await? {
+                    client.durable(commit.lsn).await?;
                 }
-                setup(&client, &session).await
+                setup(&client).await
             };
             match done.await {
                 Ok(()) => break,
@@ -190,20 +182,20 @@ fn first(
                 Err(_) => client.sleep(30_000).await,
             }
         }
-        client.note(format_args!("the setup is done"));
-        if let Some(session) = &*client.context.newest.borrow() {
-            client.context.ready_at.set(session.engine().published());
+        actor.note(format_args!("the setup is done"));
+        if let Some(newest) = &*actor.context.newest.borrow() {
+            actor.context.ready_at.set(newest.engine().published());
         }
-        client.context.ready.set(true);
-        while !client.context.verified.get() {
-            client.sleep(200_000).await;
-            if !client.ending() || !client.context.quiesced.get() {
+        actor.context.ready.set(true);
+        while !actor.context.verified.get() {
+            actor.sleep(200_000).await;
+            if !actor.ending() || !actor.context.quiesced.get() {
                 continue;
             }
-            let session = client.session().await;
+            let client = actor.connect().await;
             let done = async {
-                verify(&client, &session).await?;
-                list_extents(&client, &session).await
+                verify(&client).await?;
+                list_extents(&client).await
             };
             match done.await {
                 Ok(()) => client.context.verified.set(true),
@@ -217,21 +209,16 @@ fn first(
 }
 
 /// Records each table's and index's extents from the catalogue, for the structure check.
-async fn list_extents(client: &Client, session: &Rc<Session>) -> Result<(), Fail> {
-    while client
-        .step(session, |engine| engine.sweep(client.now_us(session)))
-        .await?
-    {}
-    let at = session.engine().published();
-    client.durable(session, at).await?;
-    let tables = client.step(session, |engine| engine.tables(at)).await?;
+async fn list_extents(client: &Client) -> Result<(), Fail> {
+    while client.step(|engine| engine.sweep(client.now_us())).await? {}
+    let at = client.session.engine().published();
+    client.durable(at).await?;
+    let tables = client.step(|engine| engine.tables(at)).await?;
     let mut listed = Vec::new();
     for table in tables {
         let trees = table.indexes.iter().map(|index| index.tree.clone());
         for tree in std::iter::once(table.clone()).chain(trees) {
-            let runs = client
-                .step(session, |engine| engine.extents_of(&tree, at))
-                .await?;
+            let runs = client.step(|engine| engine.extents_of(&tree, at)).await?;
             listed.push((tree, runs));
         }
     }
@@ -248,31 +235,23 @@ pub fn schema(columns: &[(&str, DataType)]) -> Schema {
 /// Creates a table unless it exists.
 async fn make_table(
     client: &Client,
-    session: &Rc<Session>,
     name: &str,
     columns: &[(&str, DataType)],
 ) -> Result<Arc<Table>, Fail> {
-    make_table_with(client, session, name, TableSpec::new(schema(columns))).await
+    make_table_with(client, name, TableSpec::new(schema(columns))).await
 }
 
 /// Creates a table from a specification, which may include indexes, unless it exists.
-async fn make_table_with(
-    client: &Client,
-    session: &Rc<Session>,
-    name: &str,
-    spec: TableSpec,
-) -> Result<Arc<Table>, Fail> {
+async fn make_table_with(client: &Client, name: &str, spec: TableSpec) -> Result<Arc<Table>, Fail> {
     let (table, commit) = client
-        .step(session, |engine| {
-            engine.create_table_with(name, &spec, true, client.now_us(session))
-        })
+        .step(|engine| engine.create_table_with(name, &spec, true, client.now_us()))
         .await?;
     match commit {
-        Some(commit) => drop(client.acknowledged(session, commit).await?),
+        Some(commit) => drop(client.acknowledged(commit).await?),
         // Wait for durability anyway, because an earlier in-doubt attempt created the table.
         None => {
-            let published = session.engine().published();
-            client.durable(session, published).await?;
+            let published = client.session.engine().published();
+            client.durable(published).await?;
         }
     }
     Ok(table)
@@ -281,27 +260,31 @@ async fn make_table_with(
 /// Commits `rows` to `table` in one transaction.
 async fn populate(
     client: &Client,
-    session: &Rc<Session>,
     table: &Arc<Table>,
     rows: impl Iterator<Item = Vec<Value>>,
 ) -> Result<(), Fail> {
-    let mut txn = client.begin(session, Mode::ReadWrite).await?;
+    let mut txn = client.begin(Mode::ReadWrite).await?;
     for row in rows {
-        upsert(client, session, &mut txn, table, row).await?;
+        upsert(client, &mut txn, table, row).await?;
     }
-    client.commit(session, &mut txn, None).await.map(drop)
+    client.commit(&mut txn, None).await.map(drop)
 }
 
 async fn upsert(
     client: &Client,
-    session: &Rc<Session>,
     txn: &mut Txn,
     table: &Arc<Table>,
     row: Vec<Value>,
 ) -> Result<(), Fail> {
     client
-        .step(session, |engine| engine.upsert(txn, table, row.clone()))
+        .step(|engine| engine.upsert(txn, table, row.clone()))
         .await
+}
+
+/// Deletes one row by id. Returns whether it existed.
+async fn delete(client: &Client, txn: &mut Txn, table: &Arc<Table>, id: i64) -> Result<bool, Fail> {
+    let key = table.key(&[Value::Int(id)]).map_err(Fail::Refused)?;
+    client.step(|engine| engine.delete(txn, table, &key)).await
 }
 
 fn values(rows: Vec<RowView>) -> Attempt<Vec<Vec<Value>>> {
@@ -311,15 +294,12 @@ fn values(rows: Vec<RowView>) -> Attempt<Vec<Vec<Value>>> {
 /// Reads the remaining rows of an index cursor.
 async fn index_rows(
     client: &Client,
-    session: &Rc<Session>,
     txn: &Txn,
     mut cursor: IndexCursor,
 ) -> Result<Vec<Vec<Value>>, Fail> {
     let mut all = Vec::new();
     while let Some(block) = client
-        .step(session, |engine| {
-            cursor.next_rows(engine, txn)?.map(values).transpose()
-        })
+        .step(|engine| cursor.next_rows(engine, txn)?.map(values).transpose())
         .await?
     {
         all.extend(block);
@@ -327,10 +307,34 @@ async fn index_rows(
     Ok(all)
 }
 
+/// Generates the value of a row version from its id and seed.
+type Body = fn(i64, i64) -> Vec<u8>;
+
+fn seeded_row(id: i64, seed: i64, body: Body) -> Vec<Value> {
+    let body = Value::Bytes(body(id, seed));
+    vec![Value::Int(id), Value::Int(seed), body]
+}
+
+/// Writes a new version of a row and returns its seed, or deletes the row and returns 0.
+async fn write_random_version(
+    client: &Client,
+    txn: &mut Txn,
+    table: &Arc<Table>,
+    id: i64,
+    body: Body,
+) -> Result<i64, Fail> {
+    if client.chance(300) {
+        delete(client, txn, table, id).await?;
+        return Ok(0);
+    }
+    let seed = client.between(1, 1 << 30) as i64;
+    upsert(client, txn, table, seeded_row(id, seed, body)).await?;
+    Ok(seed)
+}
+
 /// Checks that each row (id, seed, body) has the value that `body(id, seed)` generates. Returns each row's seed by id.
 async fn seeds(
     client: &Client,
-    session: &Rc<Session>,
     (rows, at): (Vec<Vec<Value>>, Lsn),
     (name, body): (&str, impl Fn(i64, i64) -> Vec<u8>),
 ) -> Result<BTreeMap<i64, i64>, Fail> {
@@ -341,7 +345,7 @@ async fn seeds(
             Some(Value::Bytes(bytes)) => bytes.clone(),
             Some(Value::Overflow(reference)) => {
                 client
-                    .step(session, |engine| engine.read_overflow(at, *reference))
+                    .step(|engine| engine.read_overflow(at, *reference))
                     .await?
             }
             other => {
@@ -378,13 +382,8 @@ fn note_seeds(
 }
 
 /// Looks up a table, and fails the run if it is missing.
-async fn table(
-    client: &Client,
-    session: &Rc<Session>,
-    txn: &Txn,
-    name: &str,
-) -> Result<Arc<Table>, Fail> {
-    let found = client.find_table(session, txn, name).await?;
+async fn table(client: &Client, txn: &Txn, name: &str) -> Result<Arc<Table>, Fail> {
+    let found = client.find_table(txn, name).await?;
     if found.is_none() {
         let at = txn.snapshot();
         client.fail(format!("[10] table {name} is not there at {at}"));
@@ -395,14 +394,13 @@ async fn table(
 /// Reads one row by id.
 async fn get(
     client: &Client,
-    session: &Rc<Session>,
     txn: &Txn,
     table: &Arc<Table>,
     id: i64,
 ) -> Result<Option<Vec<Value>>, Fail> {
     let key = table.key(&[Value::Int(id)]).map_err(Fail::Refused)?;
     client
-        .step(session, |engine| {
+        .step(|engine| {
             let row = engine.get(txn, table, &key)?;
             row.map(|row| row.values()).transpose()
         })
@@ -422,24 +420,23 @@ fn level(client: &Client) -> Isolation {
 /// change, and sometimes at other levels.
 async fn get_for_write(
     client: &Client,
-    session: &Rc<Session>,
     txn: &mut Txn,
     table: &Arc<Table>,
     id: i64,
 ) -> Result<Option<Vec<Value>>, Fail> {
     if txn.isolation() != Isolation::ReadCommitted && client.chance(700) {
-        return get(client, session, txn, table, id).await;
+        return get(client, txn, table, id).await;
     }
     let key = table.key(&[Value::Int(id)]).map_err(Fail::Refused)?;
     let waiting = match client.chance(100) {
         true => LockWaitPolicy::NoWait,
         false => LockWaitPolicy::Wait,
     };
-    if session.alive.get() {
-        session.engine().begin_statement(txn);
+    if client.session.alive.get() {
+        client.session.engine().begin_statement(txn);
     }
     client
-        .step(session, |engine| {
+        .step(|engine| {
             let row = engine.get_for_update(txn, table, &key, waiting)?;
             row.map(|row| row.values()).transpose()
         })
@@ -447,21 +444,14 @@ async fn get_for_write(
 }
 
 /// Reads all rows of a table.
-async fn rows(
-    client: &Client,
-    session: &Rc<Session>,
-    txn: &Txn,
-    table: &Arc<Table>,
-) -> Result<Vec<Vec<Value>>, Fail> {
+async fn rows(client: &Client, txn: &Txn, table: &Arc<Table>) -> Result<Vec<Vec<Value>>, Fail> {
     let mut cursor = client
-        .step(session, |engine| {
-            engine.range(txn, table, RangeSpec::default())
-        })
+        .step(|engine| engine.range(txn, table, RangeSpec::default()))
         .await?;
     let mut all = Vec::new();
     loop {
         let block = client
-            .step(session, |engine| match cursor.next_block(engine)? {
+            .step(|engine| match cursor.next_block(engine)? {
                 Some(block) => values(block.rows()?).map(Some),
                 None => Ok(None),
             })
@@ -476,7 +466,6 @@ async fn rows(
 /// Reads all rows through the table's first index.
 async fn rows_by_index(
     client: &Client,
-    session: &Rc<Session>,
     txn: &Txn,
     table: &Arc<Table>,
 ) -> Result<Vec<Vec<Value>>, Fail> {
@@ -485,17 +474,14 @@ async fn rows_by_index(
         return Err(Fail::Gone);
     };
     let cursor = client
-        .step(session, |engine| {
-            engine.index_range(txn, table, &index, RangeSpec::default())
-        })
+        .step(|engine| engine.index_range(txn, table, &index, RangeSpec::default()))
         .await?;
-    index_rows(client, session, txn, cursor).await
+    index_rows(client, txn, cursor).await
 }
 
 /// Changes one column of one row.
 async fn set(
     client: &Client,
-    session: &Rc<Session>,
     txn: &mut Txn,
     table: &Arc<Table>,
     id: i64,
@@ -503,9 +489,7 @@ async fn set(
 ) -> Result<bool, Fail> {
     let key = table.key(&[Value::Int(id)]).map_err(Fail::Refused)?;
     client
-        .step(session, |engine| {
-            engine.update(txn, table, &key, vec![(1, value.clone())])
-        })
+        .step(|engine| engine.update(txn, table, &key, vec![(1, value.clone())]))
         .await
 }
 

@@ -8,8 +8,9 @@ use std::rc::Rc;
 use aurora_engine::{EngineError, Mode};
 use aurora_page::{DataType, Value};
 
-use super::{client, first, get_for_write, int, level, make_table, populate, rows, set, table};
-use crate::database::session::{Client, ClientContext, Fail, Session, Task};
+use super::{first, get_for_write, int, level, make_table, populate, repeat, rows, set, table};
+use crate::database::client::{Actor, Client};
+use crate::database::session::{ClientContext, Fail, Task};
 
 const COUNTERS: i64 = 4;
 
@@ -19,8 +20,7 @@ pub(super) type Counts = Rc<RefCell<BTreeMap<i64, i64>>>;
 pub(super) fn start(context: &Rc<ClientContext>) -> Vec<Task> {
     let counts = Counts::default();
     let seen = counts.clone();
-    let verify =
-        async move |client: &Client, session: &Rc<Session>| verify(client, session, &seen).await;
+    let verify = async move |client: &Client| verify(client, &seen).await;
     let mut tasks = vec![first(context, setup, verify)];
     tasks.extend((1..=4).map(|number| incrementer(context, number, 'c', &counts)));
     tasks
@@ -34,25 +34,25 @@ pub(super) fn incrementer(
     counts: &Counts,
 ) -> Task {
     let (counts, turn) = (counts.clone(), Cell::new(0u64));
-    client(context, number, async move |client| {
+    repeat(context, number, async move |actor| {
         turn.set(turn.get() + 1);
         let token = format!("{prefix}{number}-{}", turn.get());
-        increment(client, &token, &counts).await;
+        increment(actor, &token, &counts).await;
     })
 }
 
-pub(super) async fn setup(client: &Client, session: &Rc<Session>) -> Result<(), Fail> {
-    let table = make_table(client, session, "counters", &[("n", DataType::Int64)]).await?;
+pub(super) async fn setup(client: &Client) -> Result<(), Fail> {
+    let table = make_table(client, "counters", &[("n", DataType::Int64)]).await?;
     let row = |id| vec![Value::Int(id), Value::Int(0)];
-    populate(client, session, &table, (0..COUNTERS).map(row)).await
+    populate(client, &table, (0..COUNTERS).map(row)).await
 }
 
 /// Increments a counter at most once, retrying after failures.
-async fn increment(client: &Client, token: &str, counts: &Counts) {
-    let id = client.below(COUNTERS as u64) as i64;
+async fn increment(actor: &Actor, token: &str, counts: &Counts) {
+    let id = actor.below(COUNTERS as u64) as i64;
     loop {
-        let session = client.session().await;
-        match attempt(client, &session, id, token).await {
+        let client = &actor.connect().await;
+        match attempt(client, id, token).await {
             Ok(()) => break,
             Err(Fail::InDoubt) => {
                 let happened = client.resolve(token).await;
@@ -79,31 +79,24 @@ async fn increment(client: &Client, token: &str, counts: &Counts) {
     *counts.borrow_mut().entry(id).or_default() += 1;
 }
 
-async fn attempt(client: &Client, session: &Rc<Session>, id: i64, token: &str) -> Result<(), Fail> {
-    let mut txn = client.begin_isolated(session, level(client)).await?;
-    let table = table(client, session, &txn, "counters").await?;
-    let row = get_for_write(client, session, &mut txn, &table, id).await?;
+async fn attempt(client: &Client, id: i64, token: &str) -> Result<(), Fail> {
+    let mut txn = client.begin_isolated(level(client)).await?;
+    let table = table(client, &txn, "counters").await?;
+    let row = get_for_write(client, &mut txn, &table, id).await?;
     let n = row.map_or(i64::MIN, |row| int(&row, 1));
     if client.chance(300) {
         client.pause(100, 60_000).await;
     }
     let next = Value::Int(n.wrapping_add(1));
-    set(client, session, &mut txn, &table, id, next).await?;
-    client
-        .commit(session, &mut txn, Some(token))
-        .await
-        .map(drop)
+    set(client, &mut txn, &table, id, next).await?;
+    client.commit(&mut txn, Some(token)).await.map(drop)
 }
 
-pub(super) async fn verify(
-    client: &Client,
-    session: &Rc<Session>,
-    counts: &Counts,
-) -> Result<(), Fail> {
-    let mut txn = client.begin(session, Mode::ReadWrite).await?;
-    let table = table(client, session, &txn, "counters").await?;
-    let all = rows(client, session, &txn, &table).await?;
-    client.commit(session, &mut txn, None).await?;
+pub(super) async fn verify(client: &Client, counts: &Counts) -> Result<(), Fail> {
+    let mut txn = client.begin(Mode::ReadWrite).await?;
+    let table = table(client, &txn, "counters").await?;
+    let all = rows(client, &txn, &table).await?;
+    client.commit(&mut txn, None).await?;
     for row in &all {
         let (id, n) = (int(row, 0), int(row, 1));
         let happened = counts.borrow().get(&id).copied().unwrap_or(0);

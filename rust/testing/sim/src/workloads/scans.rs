@@ -13,7 +13,8 @@ use aurora_store::ScanPage;
 
 use super::load::{self, Known};
 use super::{clients, rows};
-use crate::database::session::{Client, ClientContext, Fail, Session, Task};
+use crate::database::client::Client;
+use crate::database::session::{ClientContext, Fail, Task};
 
 /// The ids of the scanning clients.
 const SCANNERS: std::ops::RangeInclusive<u32> = 11..=12;
@@ -21,10 +22,10 @@ const SCANNERS: std::ops::RangeInclusive<u32> = 11..=12;
 pub(super) fn start(context: &Rc<ClientContext>) -> Vec<Task> {
     let known = load::Shared::default();
     let mut tasks = load::start_with(context, &known);
-    let work = async move |client: &Client, session: &Rc<Session>| {
+    let work = async move |client: &Client| {
         let names = Known::names(&known);
         match names.get(client.below(names.len() as u64) as usize) {
-            Some(name) => check_rows(client, session, name).await,
+            Some(name) => check_rows(client, name).await,
             None => Ok(()),
         }
     };
@@ -32,9 +33,9 @@ pub(super) fn start(context: &Rc<ClientContext>) -> Vec<Task> {
     tasks
 }
 
-async fn check_rows(client: &Client, session: &Rc<Session>, name: &str) -> Result<(), Fail> {
-    let txn = client.begin(session, Mode::ReadOnly { at: None }).await?;
-    let found = client.find_table(session, &txn, name).await?;
+async fn check_rows(client: &Client, name: &str) -> Result<(), Fail> {
+    let txn = client.begin(Mode::ReadOnly { at: None }).await?;
+    let found = client.find_table(&txn, name).await?;
     // Skip a table that has just been dropped.
     let Some(table) = found else { return Ok(()) };
     let plan = plan(client).bind(&table.schema);
@@ -45,9 +46,9 @@ async fn check_rows(client: &Client, session: &Rc<Session>, name: &str) -> Resul
             return Ok(());
         }
     };
-    let got = scan(client, session, &txn, &table, &job).await?;
+    let got = scan(client, &txn, &table, &job).await?;
     let mut one_by_one = Partial::new(job);
-    let expected = rows(client, session, &txn, &table).await?;
+    let expected = rows(client, &txn, &table).await?;
     let expected = expected
         .iter()
         .try_for_each(|row| one_by_one.fold_row(row, &mut reject_overflow))
@@ -123,23 +124,20 @@ fn plan(client: &Client) -> Plan {
 /// Each extent is aggregated once all its pages have arrived.
 async fn scan(
     client: &Client,
-    session: &Rc<Session>,
     txn: &Txn,
     table: &Arc<Table>,
     job: &Arc<Job>,
 ) -> Result<Result<Partial, ScanError>, Fail> {
     let at = txn.snapshot();
-    let runs = client
-        .step(session, |engine| engine.extents_of(table, at))
-        .await?;
+    let runs = client.step(|engine| engine.extents_of(table, at)).await?;
     let mut total = Partial::new(job.clone());
     for extent in runs.iter().flat_map(|run| run.first..run.first + run.count) {
-        let pages = used_pages(client, session, table, (extent, at)).await?;
+        let pages = used_pages(client, table, (extent, at)).await?;
         if pages.is_empty() {
             continue;
         }
         let mut part = Partial::new(job.clone());
-        for page in client.scan(session, pages, at).await? {
+        for page in client.scan(pages, at).await? {
             if let Err(error) = fold(&mut part, table, &page) {
                 return Ok(Err(error));
             }
@@ -171,15 +169,12 @@ fn fold(part: &mut Partial, table: &Table, page: &ScanPage) -> Result<(), ScanEr
 /// The pages of an extent that the table uses, by its extent map.
 async fn used_pages(
     client: &Client,
-    session: &Rc<Session>,
     table: &Table,
     (extent, at): (u64, aurora_page::Lsn),
 ) -> Result<Vec<PageId>, Fail> {
-    let geometry = session.volume.geometry();
+    let geometry = client.session.volume.geometry();
     let (map, index) = geometry.map_position(extent);
-    let map = client
-        .step(session, |engine| engine.page_at(map, at))
-        .await?;
+    let map = client.step(|engine| engine.page_at(map, at)).await?;
     let entry = match ExtentRef::new(&map).and_then(|map| map.get(index)) {
         Ok(entry) => entry,
         Err(error) => {

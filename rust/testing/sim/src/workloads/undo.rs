@@ -9,8 +9,9 @@ use aurora_engine::{Mode, Txn};
 use aurora_page::{DataType, Lsn, Value};
 use aurora_redo::History;
 
-use super::{clients, first, int, make_table, read_mode, rows, table, upsert};
-use crate::database::session::{Client, ClientContext, Fail, Session, Task};
+use super::{clients, delete, first, int, make_table, read_mode, rows, table, upsert};
+use crate::database::client::Client;
+use crate::database::session::{ClientContext, Fail, Task};
 use crate::simulation::ORIGIN;
 
 const ROWS: u64 = 80;
@@ -24,27 +25,25 @@ type CommitLog = Rc<RefCell<BTreeMap<Lsn, Vec<RowChange>>>>;
 pub(super) fn start(context: &Rc<ClientContext>) -> Vec<Task> {
     let done = CommitLog::default();
     let seen = done.clone();
-    let verify = async move |client: &Client, session: &Rc<Session>| {
-        check_rows(client, session, &seen).await
-    };
+    let verify = async move |client: &Client| check_rows(client, &seen).await;
     let mut tasks = vec![first(context, setup, verify)];
-    let work = async move |client: &Client, session: &Rc<Session>| match client.number {
-        1..4 => change(client, session, &done).await,
-        _ => check_rows(client, session, &done).await,
+    let work = async move |client: &Client| match client.number {
+        1..4 => change(client, &done).await,
+        _ => check_rows(client, &done).await,
     };
     tasks.extend(clients(context, 1..=5, "undo", work));
     tasks
 }
 
-async fn setup(client: &Client, session: &Rc<Session>) -> Result<(), Fail> {
+async fn setup(client: &Client) -> Result<(), Fail> {
     let columns = [("n", DataType::Int64), ("pad", DataType::Text)];
-    make_table(client, session, NAME, &columns).await?;
+    make_table(client, NAME, &columns).await?;
     Ok(())
 }
 
-async fn change(client: &Client, session: &Rc<Session>, done: &CommitLog) -> Result<(), Fail> {
-    let mut txn = client.begin(session, Mode::ReadWrite).await?;
-    let table = table(client, session, &txn, NAME).await?;
+async fn change(client: &Client, done: &CommitLog) -> Result<(), Fail> {
+    let mut txn = client.begin(Mode::ReadWrite).await?;
+    let table = table(client, &txn, NAME).await?;
     let mut changes: BTreeMap<i64, Option<i64>> = BTreeMap::new();
     for _ in 0..client.between(1, 6) {
         let id = client.below(ROWS) as i64;
@@ -56,13 +55,10 @@ async fn change(client: &Client, session: &Rc<Session>, done: &CommitLog) -> Res
             Some(n) => {
                 let pad = "u".repeat(client.below(60) as usize);
                 let row = vec![Value::Int(id), Value::Int(n), Value::Text(pad)];
-                upsert(client, session, &mut txn, &table, row).await?;
+                upsert(client, &mut txn, &table, row).await?;
             }
             None => {
-                let key = table.key(&[Value::Int(id)]).map_err(Fail::Refused)?;
-                let existed = client
-                    .step(session, |engine| engine.delete(&mut txn, &table, &key))
-                    .await?;
+                let existed = delete(client, &mut txn, &table, id).await?;
                 if !existed {
                     continue;
                 }
@@ -71,26 +67,24 @@ async fn change(client: &Client, session: &Rc<Session>, done: &CommitLog) -> Res
         changes.insert(id, n);
     }
     let commit = client
-        .step(session, |engine| {
-            engine.commit(&mut txn, client.now_us(session), None)
-        })
+        .step(|engine| engine.commit(&mut txn, client.now_us(), None))
         .await?;
     if !changes.is_empty() {
         let changes = changes.into_iter().collect();
         done.borrow_mut().insert(commit.lsn, changes);
     }
-    client.acknowledged(session, commit).await.map(drop)
+    client.acknowledged(commit).await.map(drop)
 }
 
-async fn check_rows(client: &Client, session: &Rc<Session>, done: &CommitLog) -> Result<(), Fail> {
-    let mut txn = client.begin(session, read_mode(client)).await?;
-    let table = table(client, session, &txn, NAME).await?;
-    let all = rows(client, session, &txn, &table).await?;
+async fn check_rows(client: &Client, done: &CommitLog) -> Result<(), Fail> {
+    let mut txn = client.begin(read_mode(client)).await?;
+    let table = table(client, &txn, NAME).await?;
+    let all = rows(client, &txn, &table).await?;
     let found: BTreeMap<i64, i64> = all.iter().map(|row| (int(row, 0), int(row, 1))).collect();
-    let (at, expected) = expected(&txn, &session.history, done);
-    client.commit(session, &mut txn, None).await?;
+    let (at, expected) = expected(&txn, &client.session.history, done);
+    client.commit(&mut txn, None).await?;
     if found != expected {
-        let history = &session.history;
+        let history = &client.session.history;
         client.fail(format!(
             "[3] undo: at {at} of {history} the table holds {found:?}, and {expected:?} happened"
         ));
