@@ -75,18 +75,40 @@ impl StateKind {
     }
 }
 
+/// A sum and the number of its terms, for each group.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Sums<T> {
+    pub(crate) sums: Vec<T>,
+    pub(crate) counts: Vec<u64>,
+}
+
+impl<T: Default> Sums<T> {
+    fn grow(&mut self, groups: usize) {
+        self.sums.resize_with(groups, T::default);
+        self.counts.resize(groups, 0);
+    }
+
+    /// Adds the sums of `other`. `to` maps its group numbers to those of `self`.
+    fn merge(
+        &mut self,
+        other: Sums<T>,
+        to: &[u32],
+        add: impl Fn(&mut T, &T) -> Result<(), ScanError>,
+    ) -> Result<(), ScanError> {
+        for ((group, sum), count) in to.iter().zip(&other.sums).zip(other.counts) {
+            add(&mut self.sums[*group as usize], sum)?;
+            self.counts[*group as usize] += count;
+        }
+        Ok(())
+    }
+}
+
 /// The state of one aggregate for all groups, indexed by group number.
 #[derive(Clone, Debug)]
 pub(crate) enum State {
     Count(Vec<u64>),
-    Exact {
-        sums: Vec<i128>,
-        counts: Vec<u64>,
-    },
-    Float {
-        sums: Vec<FloatSum>,
-        counts: Vec<u64>,
-    },
+    Exact(Sums<i128>),
+    Float(Sums<FloatSum>),
     MinMax {
         largest: bool,
         values: Vec<Datum<'static>>,
@@ -98,10 +120,7 @@ pub(crate) enum State {
         sets: Vec<FxHashSet<KeyBuf>>,
         bytes: usize,
     },
-    Moments {
-        sums: Vec<[FloatSum; 2]>,
-        counts: Vec<u64>,
-    },
+    Moments(Sums<[FloatSum; 2]>),
     Sketch(Vec<DistinctSketch>),
     AllValues {
         values: Vec<Vec<f64>>,
@@ -114,14 +133,8 @@ impl State {
     pub(crate) fn new(kind: StateKind, of: Kind) -> State {
         match kind {
             StateKind::Rows | StateKind::Values => State::Count(Vec::new()),
-            StateKind::Sum if of == Kind::Float => State::Float {
-                sums: Vec::new(),
-                counts: Vec::new(),
-            },
-            StateKind::Sum => State::Exact {
-                sums: Vec::new(),
-                counts: Vec::new(),
-            },
+            StateKind::Sum if of == Kind::Float => State::Float(Sums::default()),
+            StateKind::Sum => State::Exact(Sums::default()),
             StateKind::MinMax { largest } => State::MinMax {
                 largest,
                 values: Vec::new(),
@@ -131,10 +144,7 @@ impl State {
                 sets: Vec::new(),
                 bytes: 0,
             },
-            StateKind::Moments => State::Moments {
-                sums: Vec::new(),
-                counts: Vec::new(),
-            },
+            StateKind::Moments => State::Moments(Sums::default()),
             StateKind::Sketch => State::Sketch(Vec::new()),
             StateKind::AllValues => State::AllValues {
                 values: Vec::new(),
@@ -156,23 +166,14 @@ impl State {
     pub(crate) fn grow(&mut self, groups: usize) {
         match self {
             State::Count(counts) => counts.resize(groups, 0),
-            State::Exact { sums, counts } => {
-                sums.resize(groups, 0);
-                counts.resize(groups, 0);
-            }
-            State::Float { sums, counts } => {
-                sums.resize_with(groups, FloatSum::default);
-                counts.resize(groups, 0);
-            }
+            State::Exact(sums) => sums.grow(groups),
+            State::Float(sums) => sums.grow(groups),
             State::MinMax { values, .. } => values.resize(groups, Datum::Null),
             State::Distinct { numbers, sets, .. } => {
                 numbers.resize_with(groups, FxHashSet::default);
                 sets.resize_with(groups, FxHashSet::default);
             }
-            State::Moments { sums, counts } => {
-                sums.resize_with(groups, Default::default);
-                counts.resize(groups, 0);
-            }
+            State::Moments(sums) => sums.grow(groups),
             State::Sketch(sketches) => sketches.resize_with(groups, Default::default),
             State::AllValues { values, .. } => values.resize_with(groups, Vec::new),
             State::Histogram(sketches) => sketches.resize_with(groups, Default::default),
@@ -183,11 +184,11 @@ impl State {
     pub(crate) fn bytes(&self) -> usize {
         match self {
             State::Count(counts) => counts.len() * 8,
-            State::Exact { sums, .. } => sums.len() * 24,
-            State::Float { sums, .. } => sums.len() * 600,
+            State::Exact(Sums { sums, .. }) => sums.len() * 24,
+            State::Float(Sums { sums, .. }) => sums.len() * 600,
             State::MinMax { values, .. } => values.len() * 48,
             State::Distinct { sets, bytes, .. } => sets.len() * 80 + bytes,
-            State::Moments { sums, .. } => sums.len() * 1200,
+            State::Moments(Sums { sums, .. }) => sums.len() * 1200,
             State::Sketch(sketches) => sketches.iter().map(DistinctSketch::bytes).sum(),
             State::AllValues { values, kept } => values.len() * 24 + kept * 8,
             State::Histogram(sketches) => sketches.iter().map(SizeSketch::bytes).sum(),
@@ -197,10 +198,7 @@ impl State {
     /// Adds rows to a `count(*)` state, which needs no column values.
     pub(crate) fn add_rows(&mut self, groups: Option<&PageGroups<'_>>, rows: usize) {
         if let State::Count(counts) = self {
-            match groups {
-                None => counts[0] += rows as u64,
-                Some(groups) => count_rows(counts, groups),
-            }
+            count_rows(counts, groups, rows);
         }
     }
 
@@ -247,17 +245,14 @@ impl State {
         }
         let group_of = |index: usize| groups.map_or(0, |groups| groups.of[index] as usize);
         match self {
-            State::Count(counts) if vector.nulls.is_none() => match groups {
-                None => counts[0] += rows as u64,
-                Some(groups) => count_rows(counts, groups),
-            },
+            State::Count(counts) if vector.nulls.is_none() => count_rows(counts, groups, rows),
             State::Count(counts) => {
                 for index in (0..rows).filter(|index| !vector.is_null(*index)) {
                     counts[group_of(index)] += 1;
                 }
             }
-            State::Exact { sums, counts } => add_exact(sums, counts, vector, groups, rows)?,
-            State::Float { sums, counts } => {
+            State::Exact(Sums { sums, counts }) => add_exact(sums, counts, vector, groups, rows)?,
+            State::Float(Sums { sums, counts }) => {
                 for index in (0..rows).filter(|index| !vector.is_null(*index)) {
                     if let Datum::Float(value) = vector.datum(index, kind) {
                         sums[group_of(index)].add(value);
@@ -328,7 +323,7 @@ impl State {
                     }
                 }
             }
-            State::Moments { sums, counts } => {
+            State::Moments(Sums { sums, counts }) => {
                 for (index, value) in floats(vector, kind, rows) {
                     let [first, second] = &mut sums[group_of(index)];
                     let square = value * value;
@@ -370,30 +365,14 @@ impl State {
                     .zip(more)
                     .for_each(|(at, more)| counts[at] += more);
             }
-            (
-                State::Exact { sums, counts },
-                State::Exact {
-                    sums: more,
-                    counts: n,
-                },
-            ) => {
-                for ((at, more), n) in target_groups().zip(more).zip(n) {
-                    sums[at] = sums[at].checked_add(more).ok_or_else(too_large)?;
-                    counts[at] += n;
-                }
-            }
-            (
-                State::Float { sums, counts },
-                State::Float {
-                    sums: more,
-                    counts: n,
-                },
-            ) => {
-                for ((at, more), n) in target_groups().zip(more).zip(n) {
-                    sums[at].merge(&more);
-                    counts[at] += n;
-                }
-            }
+            (State::Exact(sums), State::Exact(more)) => sums.merge(more, to, |sum, more| {
+                *sum = sum.checked_add(*more).ok_or_else(too_large)?;
+                Ok(())
+            })?,
+            (State::Float(sums), State::Float(more)) => sums.merge(more, to, |sum, more| {
+                sum.merge(more);
+                Ok(())
+            })?,
             (State::MinMax { largest, values }, State::MinMax { values: more, .. }) => {
                 for (at, more) in target_groups().zip(more) {
                     if is_better(*largest, &more, &values[at]) {
@@ -425,19 +404,11 @@ impl State {
                 }
                 *bytes += n;
             }
-            (
-                State::Moments { sums, counts },
-                State::Moments {
-                    sums: more,
-                    counts: n,
-                },
-            ) => {
-                for ((at, more), n) in target_groups().zip(more).zip(n) {
-                    sums[at][0].merge(&more[0]);
-                    sums[at][1].merge(&more[1]);
-                    counts[at] += n;
-                }
-            }
+            (State::Moments(sums), State::Moments(more)) => sums.merge(more, to, |sum, more| {
+                sum[0].merge(&more[0]);
+                sum[1].merge(&more[1]);
+                Ok(())
+            })?,
             (State::Sketch(sketches), State::Sketch(more)) => {
                 target_groups()
                     .zip(more)
@@ -479,17 +450,17 @@ impl State {
             State::Distinct { numbers, sets, .. } => {
                 Value::Int((numbers[group].len() + sets[group].len()) as i64)
             }
-            State::Exact { counts, .. } | State::Float { counts, .. }
+            State::Exact(Sums { counts, .. }) | State::Float(Sums { counts, .. })
                 if counts[group] == 0 && function == AggregateFunction::Mean =>
             {
                 Value::Null
             }
-            State::Exact { sums, counts } if function == AggregateFunction::Mean => {
+            State::Exact(Sums { sums, counts }) if function == AggregateFunction::Mean => {
                 let mean = sums[group] as f64 / counts[group] as f64;
                 Value::Float64(mean / pow10_float(scale))
             }
-            State::Exact { sums, .. } => value_of(Datum::Exact(sums[group]), data_type)?,
-            State::Float { sums, counts } => {
+            State::Exact(Sums { sums, .. }) => value_of(Datum::Exact(sums[group]), data_type)?,
+            State::Float(Sums { sums, counts }) => {
                 let sum = sums[group].value();
                 Value::Float64(if function == AggregateFunction::Mean {
                     sum / counts[group] as f64
@@ -512,8 +483,8 @@ impl State {
                     .map_or(Value::Null, Value::Float64),
                 _ => Value::Null,
             },
-            State::Moments { counts, .. } if counts[group] < 2 => Value::Null,
-            State::Moments { sums, counts } => {
+            State::Moments(Sums { counts, .. }) if counts[group] < 2 => Value::Null,
+            State::Moments(Sums { sums, counts }) => {
                 let variance = variance(&sums[group], counts[group] as f64);
                 Value::Float64(if function == AggregateFunction::StdDev {
                     variance.sqrt()
@@ -543,7 +514,11 @@ fn floats<'v>(
     })
 }
 
-fn count_rows(counts: &mut [u64], groups: &PageGroups<'_>) {
+fn count_rows(counts: &mut [u64], groups: Option<&PageGroups<'_>>, rows: usize) {
+    let Some(groups) = groups else {
+        counts[0] += rows as u64;
+        return;
+    };
     match &groups.rows {
         Some(rows) => {
             for (count, rows) in counts.iter_mut().zip(rows) {

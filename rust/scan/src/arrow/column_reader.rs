@@ -6,7 +6,8 @@ use std::str::from_utf8;
 use arrow_array::cast::AsArray;
 use arrow_array::types::*;
 use arrow_array::{
-    Array, ArrowPrimitiveType, GenericStringArray, OffsetSizeTrait, PrimitiveArray, StringViewArray,
+    Array, ArrayAccessor, ArrowPrimitiveType, GenericStringArray, OffsetSizeTrait, PrimitiveArray,
+    StringViewArray,
 };
 use arrow_buffer::NullBuffer;
 use arrow_schema::{DataType as Arrow, TimeUnit};
@@ -304,22 +305,20 @@ fn time<'a>(array: &'a dyn Array) -> Option<Read<'a>> {
 /// neither does. The zone's name is irrelevant, because Arrow stores UTC.
 fn timestamp<'a>(array: &'a dyn Array, zoned: bool) -> Option<Read<'a>> {
     use TimeUnit::*;
+    fn read<'a, T: ArrowTimestampType>(array: &'a dyn Array) -> Read<'a> {
+        primitive::<T, _>(array, |v| checked_timestamp(microseconds(v, T::UNIT)?))
+    }
     let Arrow::Timestamp(unit, zone) = array.data_type() else {
         return None;
     };
     if zone.is_some() != zoned {
         return None;
     }
-    let value = |count: i64, unit| microseconds(count, unit).and_then(checked_timestamp);
     Some(match unit {
-        Second => primitive::<TimestampSecondType, _>(array, move |v| value(v, Second)),
-        Millisecond => {
-            primitive::<TimestampMillisecondType, _>(array, move |v| value(v, Millisecond))
-        }
-        Microsecond => {
-            primitive::<TimestampMicrosecondType, _>(array, move |v| value(v, Microsecond))
-        }
-        Nanosecond => primitive::<TimestampNanosecondType, _>(array, move |v| value(v, Nanosecond)),
+        Second => read::<TimestampSecondType>(array),
+        Millisecond => read::<TimestampMillisecondType>(array),
+        Microsecond => read::<TimestampMicrosecondType>(array),
+        Nanosecond => read::<TimestampNanosecondType>(array),
     })
 }
 
@@ -402,23 +401,14 @@ fn json<'a>(array: &'a dyn Array) -> Option<Read<'a>> {
 }
 
 fn bytes<'a>(array: &'a dyn Array) -> Option<Read<'a>> {
+    fn read<'a>(array: impl ArrayAccessor<Item = &'a [u8]> + 'a) -> Read<'a> {
+        Box::new(move |row| Ok(ValueRef::Bytes(array.value(row))))
+    }
     Some(match array.data_type() {
-        Arrow::Binary => {
-            let array = array.as_binary::<i32>();
-            Box::new(move |row| Ok(ValueRef::Bytes(array.value(row))))
-        }
-        Arrow::LargeBinary => {
-            let array = array.as_binary::<i64>();
-            Box::new(move |row| Ok(ValueRef::Bytes(array.value(row))))
-        }
-        Arrow::BinaryView => {
-            let array = array.as_binary_view();
-            Box::new(move |row| Ok(ValueRef::Bytes(array.value(row))))
-        }
-        Arrow::FixedSizeBinary(_) => {
-            let array = array.as_fixed_size_binary();
-            Box::new(move |row| Ok(ValueRef::Bytes(array.value(row))))
-        }
+        Arrow::Binary => read(array.as_binary::<i32>()),
+        Arrow::LargeBinary => read(array.as_binary::<i64>()),
+        Arrow::BinaryView => read(array.as_binary_view()),
+        Arrow::FixedSizeBinary(_) => read(array.as_fixed_size_binary()),
         _ => return None,
     })
 }

@@ -108,14 +108,7 @@ impl Test {
                 };
                 let mut search = |mask: &mut [u8]| {
                     keep_with_needles(page, page_column, pattern.needles(), mask);
-                    by_column(
-                        condition,
-                        Some(page_column),
-                        page,
-                        column_map,
-                        mask,
-                        &mut *fetch,
-                    )
+                    by_column(condition, *column, page, column_map, mask, &mut *fetch)
                 };
                 if !negated {
                     return search(mask);
@@ -139,14 +132,7 @@ impl Test {
                 if let Some(page_column) = column_map[*column] {
                     keep_listed_texts(page, page_column, listed_texts(condition), mask);
                 }
-                by_column(
-                    condition,
-                    column_map[*column],
-                    page,
-                    column_map,
-                    mask,
-                    fetch,
-                )
+                by_column(condition, *column, page, column_map, mask, fetch)
             }
             Test::Semi(semi) => semi.apply(page, column_map, mask, fetch),
             Test::Any(branches) => {
@@ -444,13 +430,13 @@ fn text_may_pass(condition: &Typed, column: &ColumnView<'_>) -> bool {
 /// Evaluates a single-column condition. For a dictionary column, evaluates only the first selected row with each code.
 fn by_column(
     condition: &Typed,
-    page_column: Option<usize>,
+    column: usize,
     page: &PageView<'_>,
     column_map: &[Option<usize>],
     mask: &mut [u8],
     fetch: OverflowFetcher<'_>,
 ) -> Result<(), ScanError> {
-    let Some(sealed) = page_column.and_then(|page_column| page.column(page_column).sealed) else {
+    let Some(sealed) = column_map[column].and_then(|index| page.column(index).sealed) else {
         return by_rows(condition, page, column_map, mask, fetch);
     };
     let (SealedData::Dictionary { codes, len, .. } | SealedData::VarDictionary { codes, len, .. }) =

@@ -103,14 +103,7 @@ impl<'a, 'p> Rows<'a, 'p> {
         let (low, high) = number_zone(&view)?;
         let value = if largest { high } else { low };
         let lies_inside = low <= high && low != i128::MIN && high != i128::MAX;
-        lies_inside.then(|| Vector {
-            values: Values::Small {
-                values: vec![value as i64],
-                low: value,
-                high: value,
-            },
-            nulls: None,
-        })
+        lies_inside.then(|| Vector::small(vec![value as i64], (value, value), None))
     }
 
     /// Evaluates with vectorized loops. Returns `None` if the rows must be evaluated one by one.
@@ -121,6 +114,11 @@ impl<'a, 'p> Rows<'a, 'p> {
         recurse(|| self.try_vectorized_node(typed))
     }
 
+    /// Evaluates both operands of a binary operator, if both can be vectorized.
+    fn operands(&self, left: &Typed, right: &Typed) -> Result<Option<(Vector, Vector)>, ScanError> {
+        Ok(self.try_vectorized(left)?.zip(self.try_vectorized(right)?))
+    }
+
     fn try_vectorized_node(&self, typed: &Typed) -> Result<Option<Vector>, ScanError> {
         match &typed.node {
             Node::Column(column) => Ok(self.column(*column)),
@@ -128,7 +126,7 @@ impl<'a, 'p> Rows<'a, 'p> {
             Node::Arithmetic(operator @ (Arithmetic::Mod | Arithmetic::FloorDiv), left, right)
                 if (left.kind, right.kind) == (Kind::Int, Kind::Int) =>
             {
-                let both = self.try_vectorized(left)?.zip(self.try_vectorized(right)?);
+                let both = self.operands(left, right)?;
                 Ok(both.and_then(|(a, b)| divided(*operator, a, &b.values)))
             }
             // Vectorize a CASE if every row takes the ELSE branch. SQL's division is such a CASE, with a branch for
@@ -150,8 +148,7 @@ impl<'a, 'p> Rows<'a, 'p> {
                     && left.kind.scale().is_some()
                     && right.kind.scale().is_some() =>
             {
-                let (Some(a), Some(b)) = (self.try_vectorized(left)?, self.try_vectorized(right)?)
-                else {
+                let Some((a, b)) = self.operands(left, right)? else {
                     return Ok(None);
                 };
                 let both = match operator {
@@ -166,8 +163,7 @@ impl<'a, 'p> Rows<'a, 'p> {
                     (Kind::Date, Kind::Date) | (Kind::Timestamp { .. }, Kind::Timestamp { .. })
                 ) =>
             {
-                let (Some(a), Some(b)) = (self.try_vectorized(left)?, self.try_vectorized(right)?)
-                else {
+                let Some((a, b)) = self.operands(left, right)? else {
                     return Ok(None);
                 };
                 if may_be_infinite(left.kind, &a) || may_be_infinite(left.kind, &b) {
@@ -199,19 +195,10 @@ impl<'a, 'p> Rows<'a, 'p> {
                     _ => return Ok(None),
                 };
                 let values = a.0.iter().zip(&b.0).map(|(a, b)| join(*a, *b)).collect();
-                Ok(Some(Vector {
-                    values: Values::Float(values),
-                    nulls: union_nulls(a.1, b.1),
-                }))
+                Ok(Some(Vector::float((values, union_nulls(a.1, b.1)))))
             }
             Node::Cast(of, None) if typed.kind == Kind::Float && of.kind == Kind::Int => {
-                let Some(of) = self.floats(of)? else {
-                    return Ok(None);
-                };
-                Ok(Some(Vector {
-                    values: Values::Float(of.0),
-                    nulls: of.1,
-                }))
+                Ok(self.floats(of)?.map(Vector::float))
             }
             _ => Ok(None),
         }
@@ -231,7 +218,7 @@ impl<'a, 'p> Rows<'a, 'p> {
         if !numbers && !times {
             return Ok(None);
         }
-        let (Some(a), Some(b)) = (self.try_vectorized(left)?, self.try_vectorized(right)?) else {
+        let Some((a, b)) = self.operands(left, right)? else {
             return Ok(None);
         };
         let Some((a, b)) = at_one_scale((a, left.kind), (b, right.kind)) else {
@@ -261,23 +248,19 @@ impl<'a, 'p> Rows<'a, 'p> {
         if let Node::Literal(Datum::Float(v)) = &typed.node {
             return Ok(Some((vec![*v; self.positions.len()], None)));
         }
-        Ok(match self.try_vectorized(typed)? {
-            Some(Vector {
-                values: Values::Float(values),
-                nulls,
-            }) => Some((values, nulls)),
-            Some(Vector {
-                values: Values::Small { values, .. },
-                nulls,
-            }) if typed.kind == Kind::Int => {
-                Some((values.into_iter().map(|v| v as f64).collect(), nulls))
+        let Some(vector) = self.try_vectorized(typed)? else {
+            return Ok(None);
+        };
+        let is_int = typed.kind == Kind::Int;
+        let values = match vector.values {
+            Values::Float(values) => values,
+            Values::Small { values, .. } if is_int => {
+                values.into_iter().map(|v| v as f64).collect()
             }
-            Some(Vector {
-                values: Values::Constant(v),
-                nulls,
-            }) if typed.kind == Kind::Int => Some((vec![v as f64; self.positions.len()], nulls)),
-            _ => None,
-        })
+            Values::Constant(v) if is_int => vec![v as f64; self.positions.len()],
+            _ => return Ok(None),
+        };
+        Ok(Some((values, vector.nulls)))
     }
 
     fn column(&self, column: usize) -> Option<Vector> {
@@ -367,6 +350,17 @@ impl<'a, 'p> Rows<'a, 'p> {
 }
 
 impl Vector {
+    /// Creates a vector of 64-bit values within these bounds.
+    fn small(values: Vec<i64>, (low, high): (i128, i128), nulls: Option<Vec<bool>>) -> Vector {
+        let values = Values::Small { values, low, high };
+        Vector { values, nulls }
+    }
+
+    fn float((values, nulls): Floats) -> Vector {
+        let values = Values::Float(values);
+        Vector { values, nulls }
+    }
+
     /// Creates a vector that has the same number in every row.
     fn constant(number: i128) -> Vector {
         Vector {
@@ -384,18 +378,7 @@ impl Vector {
         let mut non_null = Vec::new();
         kernels::positions_of(&mask, &mut non_null);
         let values = non_null.iter().map(|at| values[usize::from(*at)]).collect();
-        let values = Values::Small {
-            values,
-            low: *low,
-            high: *high,
-        };
-        Some((
-            Vector {
-                values,
-                nulls: None,
-            },
-            non_null,
-        ))
+        Some((Vector::small(values, (*low, *high), None), non_null))
     }
 
     /// Builds a vector from individually evaluated values.
@@ -531,14 +514,8 @@ fn truncated(every: TruncationInterval, of: Kind, vector: Vector) -> Option<Vect
         }
         *value = last.1;
     }
-    Some(Vector {
-        values: Values::Small {
-            values,
-            low: floor(low).into(),
-            high: floor(high).into(),
-        },
-        nulls: vector.nulls,
-    })
+    let bounds = (floor(low).into(), floor(high).into());
+    Some(Vector::small(values, bounds, vector.nulls))
 }
 
 /// Returns the union of two null masks.
@@ -631,10 +608,7 @@ fn exact(operator: Arithmetic, a: Vector, b: Vector) -> Option<Vector> {
         }
         _ => return None,
     };
-    Some(Vector {
-        values: Values::Small { values, low, high },
-        nulls,
-    })
+    Some(Vector::small(values, (low, high), nulls))
 }
 
 /// Divides 64-bit integers by a positive constant, and returns the quotients or remainders. Returns `None` for any
@@ -663,10 +637,7 @@ fn divided(operator: Arithmetic, dividend: Vector, divisor: &Values) -> Option<V
             .for_each(|value| *value = value.div_euclid(divisor));
         (low.div_euclid(wide), high.div_euclid(wide))
     };
-    Some(Vector {
-        values: Values::Small { values, low, high },
-        nulls: dividend.nulls,
-    })
+    Some(Vector::small(values, (low, high), dividend.nulls))
 }
 
 fn bounds(values: &Values) -> Option<(i128, i128)> {

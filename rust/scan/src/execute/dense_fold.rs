@@ -24,7 +24,7 @@ impl Partial {
         fetch: OverflowFetcher<'_>,
     ) -> Result<bool, ScanError> {
         let is_leaf = matches!(page, PageView::Leaf(_));
-        let counts = |state: &State| matches!(state, State::Count(_) | State::Exact { .. });
+        let counts = |state: &State| matches!(state, State::Count(_) | State::Exact(_));
         // Without group keys or rejected rows, the general path already reads sequentially, so this one gains nothing.
         let is_plain = job.plan().keys.is_empty() && passed == mask.len();
         if is_leaf

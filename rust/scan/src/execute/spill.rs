@@ -29,7 +29,7 @@ use crate::aggregate::decode::Reader;
 use crate::aggregate::float_sum::FloatSum;
 use crate::aggregate::group::value_of;
 use crate::aggregate::sketch::{DistinctSketch, SizeSketch};
-use crate::aggregate::state::{State, StateKind};
+use crate::aggregate::state::{State, StateKind, Sums};
 use crate::error::ScanError;
 use crate::execute::partial::Partial;
 use crate::expr::{Datum, Kind, put_tagged};
@@ -190,11 +190,11 @@ impl State {
         let number = |out: &mut Vec<u8>, n: u64| out.extend_from_slice(&n.to_le_bytes());
         match self {
             State::Count(counts) => number(out, counts[group]),
-            State::Exact { sums, counts } => {
+            State::Exact(Sums { sums, counts }) => {
                 out.extend_from_slice(&sums[group].to_le_bytes());
                 number(out, counts[group]);
             }
-            State::Float { sums, counts } => {
+            State::Float(Sums { sums, counts }) => {
                 sums[group].put(out);
                 number(out, counts[group]);
             }
@@ -207,7 +207,7 @@ impl State {
                 put_len(out, sets[group].len());
                 sets[group].iter().for_each(|value| put_bytes(out, value));
             }
-            State::Moments { sums, counts } => {
+            State::Moments(Sums { sums, counts }) => {
                 sums[group].iter_mut().for_each(|sum| sum.put(out));
                 number(out, counts[group]);
             }
@@ -228,11 +228,11 @@ impl State {
         state.grow(1);
         match &mut state {
             State::Count(counts) => counts[0] = from.number()?,
-            State::Exact { sums, counts } => {
+            State::Exact(Sums { sums, counts }) => {
                 sums[0] = i128::from_le_bytes(from.array()?);
                 counts[0] = from.number()?;
             }
-            State::Float { sums, counts } => {
+            State::Float(Sums { sums, counts }) => {
                 sums[0] = FloatSum::read(from)?;
                 counts[0] = from.number()?;
             }
@@ -253,7 +253,7 @@ impl State {
                     sets[0].insert(KeyBuf::from_slice(value));
                 }
             }
-            State::Moments { sums, counts } => {
+            State::Moments(Sums { sums, counts }) => {
                 sums[0] = [FloatSum::read(from)?, FloatSum::read(from)?];
                 counts[0] = from.number()?;
             }

@@ -112,6 +112,10 @@ impl Binder<'_> {
         recurse(|| self.bind_node(expr))
     }
 
+    fn bind_all(&mut self, list: &[Expr]) -> Result<Vec<Typed>, ExprError> {
+        list.iter().map(|expr| self.bind(expr)).collect()
+    }
+
     fn bind_node(&mut self, expr: &Expr) -> Result<Typed, ExprError> {
         match expr {
             Expr::Column(name) => self.column(name),
@@ -146,10 +150,7 @@ impl Binder<'_> {
             Expr::In(of, list) => self.is_in(expr, of, list),
             Expr::Case(branches, otherwise) => self.case(expr, branches, otherwise.as_ref()),
             Expr::Coalesce(of) => {
-                let of: Vec<Typed> = of
-                    .iter()
-                    .map(|expr| self.bind(expr))
-                    .collect::<Result<_, _>>()?;
+                let of = self.bind_all(of)?;
                 let kind = unified(expr, of.iter())?;
                 let of = of.into_iter().map(|of| coerce(of, kind)).collect();
                 Ok(Typed::new(kind, Node::Coalesce(of)))
@@ -168,14 +169,8 @@ impl Binder<'_> {
             }
             Expr::Call(function, arguments) => self.call(expr, *function, arguments),
             Expr::Sql(call, of) => {
-                let of = of
-                    .iter()
-                    .map(|of| self.bind(of))
-                    .collect::<Result<_, _>>()?;
-                Ok(Typed::new(
-                    Kind::of(call.result),
-                    Node::Sql(call.clone(), of),
-                ))
+                let node = Node::Sql(call.clone(), self.bind_all(of)?);
+                Ok(Typed::new(Kind::of(call.result), node))
             }
             Expr::Aggregate(aggregate) => {
                 let mut aggregates = self.aggregates.iter();
@@ -466,10 +461,7 @@ impl Binder<'_> {
         function: Function,
         arguments: &[Expr],
     ) -> Result<Typed, ExprError> {
-        let mut arguments: Vec<Typed> = arguments
-            .iter()
-            .map(|argument| self.bind(argument))
-            .collect::<Result<_, _>>()?;
+        let mut arguments = self.bind_all(arguments)?;
         let kinds: Vec<Kind> = arguments.iter().map(|argument| argument.kind).collect();
         match function.result(&kinds) {
             (_, Some(kind)) => {
