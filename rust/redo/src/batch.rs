@@ -56,28 +56,17 @@ impl PrevRecord {
     }
 
     fn flags(&self, r: &Record) -> u8 {
-        let mut flags = r.flags();
-        flags |= if r.origin != self.origin || !self.any {
-            flag::ORIGIN
-        } else {
-            0
-        };
-        if r.prev_pg != Lsn::NONE && self.any && r.prev_pg == self.lsn {
-            flags |= flag::CHAINED;
+        let flags = r.flags();
+        if !self.any {
+            return flags | flag::ORIGIN;
         }
-        if self.any {
-            flags |= if r.lsn == self.lsn.next() {
-                flag::DENSE
-            } else {
-                0
-            };
-            flags |= if r.page == self.page {
-                flag::SAME_PAGE
-            } else {
-                0
-            };
-        }
+        let set = |flag: u8, holds: bool| if holds { flag } else { 0 };
+        let is_chained = r.prev_pg != Lsn::NONE && r.prev_pg == self.lsn;
         flags
+            | set(flag::ORIGIN, r.origin != self.origin)
+            | set(flag::CHAINED, is_chained)
+            | set(flag::DENSE, r.lsn == self.lsn.next())
+            | set(flag::SAME_PAGE, r.page == self.page)
     }
 }
 

@@ -38,7 +38,7 @@ impl Interval {
 }
 
 /// A commit and its time.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub struct CommitPoint {
     /// The LSN of the commit's last record, which is a consistency point (CPL).
     pub lsn: Lsn,

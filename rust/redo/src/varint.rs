@@ -85,10 +85,7 @@ impl<'a> Reader<'a> {
             let byte = self.u8()?;
             let bits = u64::from(byte & 0x7f);
             if (shift == 63 && bits > 1) || byte == 0 {
-                return Err(RedoError::BadVarint {
-                    what: self.what,
-                    at: start,
-                });
+                break;
             }
             value |= bits << shift;
             if byte < 0x80 {

@@ -156,19 +156,10 @@ impl Fork<'_> {
         linked: &LinkedLayers,
         is_delta_written: bool,
     ) -> Result<NodeStore, StoreError> {
-        let target = self.target;
-        let ForkTarget { disk, dir, .. } = target;
         let mut numbers = linked.numbers.clone();
         numbers.extend(is_delta_written.then_some(linked.next));
         linked.layers.sync()?;
-        self.state().write(&**disk, dir)?;
-        layer_list::write(&**disk, &dir.join(LAYERS), &numbers)?;
-        target.identity.write(&**disk, dir)?;
-        if let Some(parent) = dir.parent() {
-            disk.sync_dir(parent).map_err(StoreError::io(parent))?;
-        }
-        let NodeIdentity { cluster, node, .. } = target.identity;
-        let new_store = NodeStore::open(disk.clone(), dir, cluster, node, target.config)?;
+        let new_store = self.target.finish(&self.state(), &numbers)?;
         let mut sources = self.sources.iter();
         sources.try_for_each(|source| new_store.borrow_blobs_of(source))?;
         Ok(new_store)
@@ -206,5 +197,25 @@ impl NodeStore {
     fn borrow_blobs_of(&self, source: &NodeStore) -> Result<(), StoreError> {
         inject_bug!(ForkWithoutBlobs => return Ok(()));
         self.blobs.borrow_from(&source.blobs)
+    }
+}
+
+impl ForkTarget {
+    /// Writes the metadata of a node whose layers are in place, and opens it. The identity file is written last,
+    /// because it makes the directory a valid node.
+    pub(crate) fn finish(
+        &self,
+        state: &State,
+        layers: &BTreeSet<u64>,
+    ) -> Result<NodeStore, StoreError> {
+        let ForkTarget { disk, dir, .. } = self;
+        state.write(&**disk, dir)?;
+        layer_list::write(&**disk, &dir.join(LAYERS), layers)?;
+        self.identity.write(&**disk, dir)?;
+        if let Some(parent) = dir.parent() {
+            disk.sync_dir(parent).map_err(StoreError::io(parent))?;
+        }
+        let NodeIdentity { cluster, node, .. } = self.identity;
+        NodeStore::open(disk.clone(), dir, cluster, node, self.config)
     }
 }

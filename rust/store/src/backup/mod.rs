@@ -25,7 +25,6 @@ use crate::error::StoreError;
 use crate::layer::iter::{LayerRecords, Merge, Records};
 use crate::layer::memory::commit_of;
 use crate::layer::{DeltaWriter, Layer, LayerDir};
-use crate::meta::layer_list;
 use crate::meta::state::State;
 use crate::node::{BLOBS, ForkTarget, LAYERS, NodeStore};
 use crate::types::{CommitPoint, LayerKind};
@@ -210,20 +209,7 @@ impl NodeStore {
             skippable_lsn: states.first().map_or(Lsn::NONE, skippable_lsn),
             released: BTreeMap::new(),
         };
-        state.write(&**disk, dir)?;
-        layer_list::write(&**disk, &dir.join(LAYERS), layers)?;
-        target.identity.write(&**disk, dir)?;
-        if let Some(parent) = dir.parent() {
-            disk.sync_dir(parent).map_err(StoreError::io(parent))?;
-        }
-        let identity = &target.identity;
-        NodeStore::open(
-            disk.clone(),
-            dir,
-            identity.cluster,
-            identity.node,
-            target.config,
-        )
+        target.finish(&state, layers)
     }
 }
 

@@ -131,6 +131,13 @@ impl NodeStore {
         Some(full)
     }
 
+    /// `roots`, with the GC horizon lowered to the one that this node has persisted.
+    fn persisted_roots(&self, roots: &Roots) -> Roots {
+        let mut roots = roots.clone();
+        roots.floor = roots.floor.min(self.floor());
+        roots
+    }
+
     pub(crate) fn merge_job(
         &self,
         inputs: Vec<Arc<Layer>>,
@@ -143,10 +150,7 @@ impl NodeStore {
             .collect();
         let merge = Merge::new(sources.inspect_err(|e| self.record_corruption(e))?);
         let writer = DeltaWriter::create(&self.map.dir, self.map.number())?;
-        let roots = Roots {
-            floor: roots.floor.min(self.floor()),
-            ..roots.clone()
-        };
+        let roots = self.persisted_roots(roots);
         Ok(Job::Merge(Box::new(MergeJob {
             inputs,
             merge,
@@ -168,10 +172,7 @@ impl NodeStore {
             .collect();
         let merge = Merge::new(sources.inspect_err(|e| self.record_corruption(e))?);
         let writer = ImageWriter::create(&self.map.dir, self.map.number())?;
-        let roots = Roots {
-            floor: roots.floor.min(self.floor()),
-            ..roots.clone()
-        };
+        let roots = self.persisted_roots(roots);
         Ok(Job::MergeImages(Box::new(MergeImagesJob {
             inputs,
             merge,

@@ -20,13 +20,8 @@ use crate::disk::{Disk, DiskFile, OpenMode};
 /// A disk in memory. Cloning gives another handle of the same disk.
 #[derive(Clone, Debug)]
 pub struct MemDisk {
-    inner: Arc<Inner>,
-}
-
-#[derive(Debug)]
-struct Inner {
-    names: Mutex<Names>,
-    pub(crate) faults: Arc<FaultState>,
+    names: Arc<Mutex<Names>>,
+    faults: Arc<FaultState>,
 }
 
 /// Files by path. A hash map, because ordering paths is slow.
@@ -43,6 +38,10 @@ struct Names {
 }
 
 impl Names {
+    fn inode(&self, path: &Path) -> io::Result<Arc<Inode>> {
+        self.live.get(path).cloned().ok_or_else(|| not_found(path))
+    }
+
     fn sorted_files(&self, below: &Path) -> Vec<PathBuf> {
         let found = self.live.keys().filter(|p| p.starts_with(below));
         let mut found: Vec<PathBuf> = found.cloned().collect();
@@ -166,30 +165,23 @@ impl MemDisk {
             dirs,
             ..Names::default()
         };
-        MemDisk {
-            inner: Arc::new(Inner {
-                names: Mutex::new(names),
-                faults,
-            }),
-        }
+        let names = Arc::new(Mutex::new(names));
+        MemDisk { names, faults }
     }
 
     /// Halts the simulated machine after `changes` more mutating operations. Later ones fail.
     pub fn stop_after(&self, changes: u64) {
-        self.inner
-            .faults
-            .countdown
-            .store(changes, Ordering::Relaxed);
+        self.faults.countdown.store(changes, Ordering::Relaxed);
     }
 
     /// Whether the simulated machine has halted.
     pub fn has_stopped(&self) -> bool {
-        self.inner.faults.countdown.load(Ordering::Relaxed) == 0
+        self.faults.countdown.load(Ordering::Relaxed) == 0
     }
 
     /// Runs `work` with the halt countdown and the injected sync failures suspended.
     pub fn without_faults<T>(&self, work: impl FnOnce() -> T) -> T {
-        let faults = &self.inner.faults;
+        let faults = &self.faults;
         let countdown = faults.countdown.swap(u64::MAX, Ordering::Relaxed);
         let fail_syncs = faults.fail_syncs.swap(0, Ordering::Relaxed);
         let done = work();
@@ -200,36 +192,34 @@ impl MemDisk {
 
     /// The number of mutating operations so far. Tests use it to enumerate crash points.
     pub fn changes(&self) -> u64 {
-        self.inner.faults.changes.load(Ordering::Relaxed)
+        self.faults.changes.load(Ordering::Relaxed)
     }
 
     /// Bytes written so far, by all files.
     pub fn written_bytes(&self) -> u64 {
-        self.inner.faults.written.load(Ordering::Relaxed)
+        self.faults.written.load(Ordering::Relaxed)
     }
 
     /// Makes the next `n` syncs fail.
     pub fn fail_syncs(&self, n: u64) {
-        self.inner.faults.fail_syncs.store(n, Ordering::Relaxed);
+        self.faults.fail_syncs.store(n, Ordering::Relaxed);
     }
 
     /// Sets the disk's capacity. Writes that would exceed it fail as on a full disk. `None` removes the limit.
     pub fn set_capacity(&self, bytes: Option<u64>) {
-        self.inner
-            .faults
+        self.faults
             .capacity
             .store(bytes.unwrap_or(u64::MAX), Ordering::Relaxed);
     }
 
     /// Bytes in use.
     pub fn used_bytes(&self) -> u64 {
-        self.inner.faults.used.load(Ordering::Relaxed)
+        self.faults.used.load(Ordering::Relaxed)
     }
 
     /// Assigns the paths under `prefix` to a device.
     pub fn set_device(&self, prefix: &Path, device: u64) {
-        self.inner
-            .names
+        self.names
             .lock()
             .devices
             .push((prefix.to_path_buf(), device));
@@ -242,14 +232,14 @@ impl MemDisk {
 
     /// The files at and below a path.
     pub fn files(&self, below: &Path) -> Vec<PathBuf> {
-        self.inner.names.lock().sorted_files(below)
+        self.names.lock().sorted_files(below)
     }
 
     /// Simulates a power cut and returns the surviving state as a new disk without faults. `seed` decides which
     /// unsynced changes survive.
     pub fn crash(&self, seed: u64) -> MemDisk {
         let mut coin = SplitMix(seed ^ 0x9e37_79b9_7f4a_7c15);
-        let names = self.inner.names.lock();
+        let names = self.names.lock();
         let mut kept = names.durable.clone();
         let survive = coin.below(names.pending.len() as u64 + 1) as usize;
         for change in &names.pending[..survive] {
@@ -264,33 +254,27 @@ impl MemDisk {
             *inode = copy.clone();
         }
         let crashed = MemDisk::with(true, kept, names.dirs.clone());
-        crashed.inner.names.lock().devices = names.devices.clone();
-        for inode in crashed.inner.names.lock().live.values() {
+        crashed.names.lock().devices = names.devices.clone();
+        for inode in crashed.names.lock().live.values() {
             inode.add_link();
         }
         crashed
     }
 
     fn lookup(&self, path: &Path) -> io::Result<Arc<Inode>> {
-        self.inner
-            .names
-            .lock()
-            .live
-            .get(path)
-            .cloned()
-            .ok_or_else(|| not_found(path))
+        self.names.lock().inode(path)
     }
 
     fn record(&self, names: &mut Names, change: NameChange) {
         change.apply(&mut names.live);
-        if self.inner.faults.track {
+        if self.faults.track {
             names.pending.push(change);
         }
     }
 
     fn forget(&self, inode: &Inode) {
         if inode.remove_link() {
-            self.inner.faults.shrink(inode.len());
+            self.faults.shrink(inode.len());
         }
     }
 }
@@ -311,12 +295,12 @@ fn already_exists(path: &Path) -> io::Error {
 
 impl Disk for MemDisk {
     fn open(&self, path: &Path, mode: OpenMode) -> io::Result<Arc<dyn DiskFile>> {
-        let faults = self.inner.faults.clone();
+        let faults = self.faults.clone();
         let inode = match mode {
             OpenMode::Read | OpenMode::ReadWrite => self.lookup(path)?,
             OpenMode::Create => {
                 faults.change()?;
-                let mut names = self.inner.names.lock();
+                let mut names = self.names.lock();
                 if names.live.contains_key(path) || names.dirs.contains(path) {
                     return Err(already_exists(path));
                 }
@@ -340,7 +324,7 @@ impl Disk for MemDisk {
     }
 
     fn create_dir_all(&self, path: &Path) -> io::Result<()> {
-        let mut names = self.inner.names.lock();
+        let mut names = self.names.lock();
         for dir in path.ancestors() {
             names.dirs.insert(dir.to_path_buf());
         }
@@ -348,8 +332,8 @@ impl Disk for MemDisk {
     }
 
     fn rename(&self, from: &Path, to: &Path) -> io::Result<()> {
-        self.inner.faults.change()?;
-        let mut names = self.inner.names.lock();
+        self.faults.change()?;
+        let mut names = self.names.lock();
         if !names.live.contains_key(from) {
             return Err(not_found(from));
         }
@@ -364,13 +348,9 @@ impl Disk for MemDisk {
     }
 
     fn link(&self, from: &Path, to: &Path) -> io::Result<()> {
-        self.inner.faults.change()?;
-        let mut names = self.inner.names.lock();
-        let inode = names
-            .live
-            .get(from)
-            .cloned()
-            .ok_or_else(|| not_found(from))?;
+        self.faults.change()?;
+        let mut names = self.names.lock();
+        let inode = names.inode(from)?;
         if names.live.contains_key(to) {
             return Err(already_exists(to));
         }
@@ -380,21 +360,17 @@ impl Disk for MemDisk {
     }
 
     fn remove_file(&self, path: &Path) -> io::Result<()> {
-        self.inner.faults.change()?;
-        let mut names = self.inner.names.lock();
-        let inode = names
-            .live
-            .get(path)
-            .cloned()
-            .ok_or_else(|| not_found(path))?;
+        self.faults.change()?;
+        let mut names = self.names.lock();
+        let inode = names.inode(path)?;
         self.forget(&inode);
         self.record(&mut names, NameChange::Remove(path.to_path_buf()));
         Ok(())
     }
 
     fn remove_dir_all(&self, path: &Path) -> io::Result<()> {
-        self.inner.faults.change()?;
-        let mut names = self.inner.names.lock();
+        self.faults.change()?;
+        let mut names = self.names.lock();
         if !names.dirs.contains(path) {
             return Err(not_found(path));
         }
@@ -409,7 +385,7 @@ impl Disk for MemDisk {
     }
 
     fn list(&self, dir: &Path) -> io::Result<Vec<String>> {
-        let names = self.inner.names.lock();
+        let names = self.names.lock();
         if !names.dirs.contains(dir) {
             return Err(not_found(dir));
         }
@@ -423,15 +399,15 @@ impl Disk for MemDisk {
     }
 
     fn exists(&self, path: &Path) -> bool {
-        let names = self.inner.names.lock();
+        let names = self.names.lock();
         names.live.contains_key(path) || names.dirs.contains(path)
     }
 
     fn sync_dir(&self, dir: &Path) -> io::Result<()> {
-        let faults = &self.inner.faults;
+        let faults = &self.faults;
         faults.change()?;
         faults.sync()?;
-        let mut guard = self.inner.names.lock();
+        let mut guard = self.names.lock();
         let names = &mut *guard;
         let durable = &mut names.durable;
         names.pending.retain(|change| {
@@ -445,7 +421,7 @@ impl Disk for MemDisk {
     }
 
     fn free_bytes(&self, _path: &Path) -> io::Result<u64> {
-        let faults = &self.inner.faults;
+        let faults = &self.faults;
         Ok(faults
             .capacity
             .load(Ordering::Relaxed)
@@ -453,7 +429,7 @@ impl Disk for MemDisk {
     }
 
     fn device_of(&self, path: &Path) -> io::Result<u64> {
-        let names = self.inner.names.lock();
+        let names = self.names.lock();
         let found = names
             .devices
             .iter()

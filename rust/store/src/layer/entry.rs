@@ -55,17 +55,13 @@ impl DeltaBase {
             prev if same && prev.0 == self.lsn => CHAINED,
             _ => 0,
         };
-        flags |= if r.prev_pg == Lsn::NONE {
-            NO_PREV_PG
-        } else {
-            0
-        };
+        if r.prev_pg == Lsn::NONE {
+            flags |= NO_PREV_PG;
+        }
+        if !self.any || self.origin != r.origin.0 {
+            flags |= ORIGIN;
+        }
         flags
-            | if self.any && self.origin == r.origin.0 {
-                0
-            } else {
-                ORIGIN
-            }
     }
 }
 
@@ -273,11 +269,7 @@ impl RecordReader {
 }
 
 pub(crate) fn put_commits(out: &mut Vec<u8>, commits: &[CommitPoint]) {
-    let mut last = CommitPoint {
-        lsn: Lsn::NONE,
-        origin: VolumeId(0),
-        time_us: 0,
-    };
+    let mut last = CommitPoint::default();
     for commit in commits {
         put_u64(out, commit.lsn.0.wrapping_sub(last.lsn.0));
         put_i64(out, commit.origin.0.wrapping_sub(last.origin.0) as i64);
@@ -289,11 +281,7 @@ pub(crate) fn put_commits(out: &mut Vec<u8>, commits: &[CommitPoint]) {
 pub(crate) fn read_commits(block: &[u8]) -> Result<Vec<CommitPoint>, RedoError> {
     let mut reader = Reader::new("layer commits", block);
     let mut out: Vec<CommitPoint> = Vec::new();
-    let mut last = CommitPoint {
-        lsn: Lsn::NONE,
-        origin: VolumeId(0),
-        time_us: 0,
-    };
+    let mut last = CommitPoint::default();
     while reader.remaining() > 0 {
         last.lsn = Lsn(last.lsn.0.wrapping_add(reader.u64()?));
         last.origin = VolumeId(last.origin.0.wrapping_add(reader.i64()? as u64));

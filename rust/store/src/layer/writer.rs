@@ -251,16 +251,14 @@ struct Span {
 
 impl Default for Span {
     fn default() -> Span {
-        Span::EMPTY
+        Span {
+            first: u64::MAX,
+            last: 0,
+        }
     }
 }
 
 impl Span {
-    const EMPTY: Span = Span {
-        first: u64::MAX,
-        last: 0,
-    };
-
     fn add(&mut self, n: u64) {
         self.first = self.first.min(n);
         self.last = self.last.max(n);
@@ -310,8 +308,8 @@ impl LayerStats {
             offset,
             len,
         });
-        self.block_pages = Span::EMPTY;
-        self.block_lsns = Span::EMPTY;
+        self.block_pages = Span::default();
+        self.block_lsns = Span::default();
     }
 
     fn footer(&self, kind: LayerKind, floor: Lsn, replaced: &[u64]) -> Footer {
