@@ -91,6 +91,67 @@ impl ConstraintBuild {
             _ => None,
         }
     }
+
+    /// Validates the row with this key, if it exists.
+    fn validate_key(&self, view: &View<'_>, key: &[u8]) -> Attempt<()> {
+        match RowView::find(view, &self.table, key)? {
+            Some(row) => self.validate_row(view, &row),
+            None => Ok(()),
+        }
+    }
+
+    fn validate_row(&self, view: &View<'_>, row: &RowView) -> Attempt<()> {
+        let table = &*self.table;
+        let broken = match &self.rule {
+            PreparedConstraint::Check(probe) => {
+                check_values(probe, row.values()?, |column, reference| {
+                    long_value(view, table, column as u16, reference)
+                })
+            }
+            PreparedConstraint::NotNull { position, column } => {
+                let checked = column.check(row.value(usize::from(*position))?);
+                checked.map_err(|source| table.value_error(source).into())
+            }
+            PreparedConstraint::Reference {
+                columns,
+                parent,
+                index,
+            } => check_parent(view, (table, index), columns, parent, row),
+        };
+        match broken {
+            Err(Stop::Failed(source)) => {
+                let key = table.key_of(&row.values()?)?;
+                Err(row_violation(table, &key, source).into())
+            }
+            other => other,
+        }
+    }
+
+    /// Fails if the parent row with this key was deleted and a child still references it.
+    fn check_no_orphan(&self, view: &View<'_>, key: &[u8]) -> Attempt<()> {
+        let PreparedConstraint::Reference { parent, index, .. } = &self.rule else {
+            return Ok(());
+        };
+        if RowView::find(view, parent, key)?.is_some() {
+            return Ok(());
+        }
+        let Ok(prefix) = index.tree.key(&parent.key_values(key)?) else {
+            return Ok(());
+        };
+        let Some((page, rank)) = descend_to_prefix(view, &index.tree, &prefix)? else {
+            return Ok(());
+        };
+        let table = &*self.table;
+        let leaf = LeafRef::new(&page)?;
+        let child = index.row_key(table, |at| Ok(leaf.value_at(rank, at)))?;
+        let source = table.parent_missing(
+            index.name(),
+            parent,
+            parent.show_key(key),
+            &parent.key_values(key)?,
+        );
+        Err(row_violation(table, &child, source).into())
+    }
 }
 
 impl<V: Volume> Engine<V> {
@@ -242,7 +303,7 @@ impl<V: Volume> Engine<V> {
         }
         let view = self.view(build.at);
         while let Some(row) = build.pending.front() {
-            self.validate_row(&view, &build.table, &build.rule, row)?;
+            build.validate_row(&view, row)?;
             build.pending.pop_front();
             build.rows += 1;
         }
@@ -288,93 +349,16 @@ impl<V: Volume> Engine<V> {
         let view = self.view(build.at);
         for _ in 0..BATCH {
             if let Some(key) = build.changed.front() {
-                self.validate_key(&view, &build.table, &build.rule, key)?;
+                build.validate_key(&view, key)?;
                 build.changed.pop_front();
             } else if let Some(key) = build.parents.front() {
-                self.check_no_orphan(&view, &build.table, &build.rule, key)?;
+                build.check_no_orphan(&view, key)?;
                 build.parents.pop_front();
             } else {
                 break;
             }
         }
         Ok(())
-    }
-
-    /// Validates the row with this key, if it exists.
-    fn validate_key(
-        &self,
-        view: &View<'_>,
-        table: &Table,
-        rule: &PreparedConstraint,
-        key: &[u8],
-    ) -> Attempt<()> {
-        match RowView::find(view, table, key)? {
-            Some(row) => self.validate_row(view, table, rule, &row),
-            None => Ok(()),
-        }
-    }
-
-    fn validate_row(
-        &self,
-        view: &View<'_>,
-        table: &Table,
-        rule: &PreparedConstraint,
-        row: &RowView,
-    ) -> Attempt<()> {
-        let broken = match rule {
-            PreparedConstraint::Check(probe) => {
-                check_values(probe, row.values()?, |column, reference| {
-                    long_value(view, table, column as u16, reference)
-                })
-            }
-            PreparedConstraint::NotNull { position, column } => {
-                let checked = column.check(row.value(usize::from(*position))?);
-                checked.map_err(|source| table.value_error(source).into())
-            }
-            PreparedConstraint::Reference {
-                columns,
-                parent,
-                index,
-            } => check_parent(view, (table, index), columns, parent, row),
-        };
-        match broken {
-            Err(Stop::Failed(source)) => {
-                let key = table.key_of(&row.values()?)?;
-                Err(row_violation(table, &key, source).into())
-            }
-            other => other,
-        }
-    }
-
-    /// Fails if the parent row with this key was deleted and a child still references it.
-    fn check_no_orphan(
-        &self,
-        view: &View<'_>,
-        table: &Table,
-        rule: &PreparedConstraint,
-        key: &[u8],
-    ) -> Attempt<()> {
-        let PreparedConstraint::Reference { parent, index, .. } = rule else {
-            return Ok(());
-        };
-        if RowView::find(view, parent, key)?.is_some() {
-            return Ok(());
-        }
-        let Ok(prefix) = index.tree.key(&parent.key_values(key)?) else {
-            return Ok(());
-        };
-        let Some((page, rank)) = descend_to_prefix(view, &index.tree, &prefix)? else {
-            return Ok(());
-        };
-        let leaf = LeafRef::new(&page)?;
-        let child = index.row_key(table, |at| Ok(leaf.value_at(rank, at)))?;
-        let source = table.parent_missing(
-            index.name(),
-            parent,
-            parent.show_key(key),
-            &parent.key_values(key)?,
-        );
-        Err(row_violation(table, &child, source).into())
     }
 
     /// Commits the constraint. Returns `None` if [`Engine::constraint_build_step`] must validate more rows first.
@@ -410,10 +394,10 @@ impl<V: Volume> Engine<V> {
                 }
                 let view = self.view(edit.at);
                 for key in build.changed.iter().chain(own) {
-                    self.validate_key(&view, &build.table, &build.rule, key)?;
+                    build.validate_key(&view, key)?;
                 }
                 for key in build.parents.iter().chain(parents) {
-                    self.check_no_orphan(&view, &build.table, &build.rule, key)?;
+                    build.check_no_orphan(&view, key)?;
                 }
                 self.store_constraint(edit, &head, &build.new, &mut chains)
                     .map(Some)

@@ -113,6 +113,12 @@ pub enum PageError {
 }
 
 impl PageError {
+    /// Returns a function that attributes a [`RowError`] to `page`.
+    #[inline]
+    pub fn row(page: PageId) -> impl Fn(RowError) -> Self + Copy {
+        move |source| PageError::Row { page, source }
+    }
+
     /// Builds a [`PageError::Corrupt`].
     pub(crate) fn corrupt(page: PageId, what: &'static str, expected: usize, got: usize) -> Self {
         let (expected, got) = (expected as u64, got as u64);

@@ -162,10 +162,7 @@ impl Builder {
         ids: &mut ReservedPageIds,
         done: &mut Vec<Page>,
     ) -> Attempt<()> {
-        let heap = row_heap_bytes(&table.schema, row).map_err(|source| PageError::Row {
-            page: table.root,
-            source,
-        })?;
+        let heap = row_heap_bytes(&table.schema, row).map_err(PageError::row(table.root))?;
         if self.leaf.as_ref().is_some_and(|leaf| leaf.is_full(heap)) {
             self.end_leaf(table, ids, done)?;
         }

@@ -409,10 +409,7 @@ impl<V: Volume> Engine<V> {
         load.check_takes_rows("load_push_encoded")?;
         let table = load.table();
         if !load.trees[0].accepts_without_decoding(row) {
-            let named = |source| PageError::Row {
-                page: table.root,
-                source,
-            };
+            let named = PageError::row(table.root);
             let values = decode_row(&table.schema, row).map_err(named)?;
             return self.load_push(load, &values, now_us);
         }

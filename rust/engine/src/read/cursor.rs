@@ -425,10 +425,7 @@ impl Cursor {
 
     /// The intersection of the remaining range with a leaf's fences.
     fn within<'k>(&'k self, fences: &'k Fences) -> (Option<&'k KeyBuf>, Option<&'k KeyBuf>) {
-        let low = match (&self.low, &fences.lower) {
-            (Some(a), Some(b)) => Some(a.max(b)),
-            (a, b) => a.as_ref().or(b.as_ref()),
-        };
+        let low = self.low.as_ref().max(fences.lower.as_ref());
         let high = match (&self.high, &fences.upper) {
             (Some(a), Some(b)) => Some(a.min(b)),
             (a, b) => a.as_ref().or(b.as_ref()),
@@ -468,29 +465,18 @@ impl Cursor {
     }
 
     fn advance(&mut self, fences: Fences) {
-        let (next, end) = if self.reverse {
-            (fences.lower, &self.low)
-        } else {
-            (fences.upper, &self.high)
+        let (low, high) = (self.low.as_ref(), self.high.as_ref());
+        self.done = match (self.reverse, &fences.lower, &fences.upper) {
+            (true, Some(lower), _) => low.is_some_and(|low| lower <= low),
+            (false, _, Some(upper)) => high.is_some_and(|high| upper >= high),
+            _ => true,
         };
-        let over = match (&next, end) {
-            (None, _) => true,
-            (Some(next), Some(end)) => {
-                if self.reverse {
-                    next <= end
-                } else {
-                    next >= end
-                }
-            }
-            (Some(_), None) => false,
-        };
-        self.done = over;
-        if !over {
-            *(if self.reverse {
-                &mut self.high
-            } else {
-                &mut self.low
-            }) = next;
+        if self.done {
+            return;
+        }
+        match self.reverse {
+            true => self.high = fences.lower,
+            false => self.low = fences.upper,
         }
     }
 

@@ -79,10 +79,7 @@ fn sources<'c>(
     new: &LeafRef<'_>,
     initials: &'c [u8],
 ) -> Result<Vec<Source<'c>>, PageError> {
-    let row_error = |source| PageError::Row {
-        page: new.page.id(),
-        source,
-    };
+    let row_error = PageError::row(new.page.id());
     let mut cursor = RowCursor::new(new.column_count(), initials);
     let mut sources = Vec::with_capacity(new.column_count());
     for column in 0..new.column_count() {

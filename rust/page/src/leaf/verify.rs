@@ -84,10 +84,7 @@ impl LeafRef<'_> {
                     });
                 }
                 cell.check(column, descriptor.code)
-                    .map_err(|source| PageError::Row {
-                        page: self.page.id(),
-                        source,
-                    })?;
+                    .map_err(PageError::row(self.page.id()))?;
                 let (low, high) = self.zone(column);
                 if let Some((smallest, largest)) = cell_zone(descriptor.code, cell)
                     && (smallest < low || largest > high)

@@ -260,10 +260,7 @@ impl PatchedLeaf {
 
     fn put(&mut self, patch: usize, row: &[u8]) -> Result<(), PageError> {
         let heap_bytes = row_heap_bytes(&LeafRef::new(&self.patches)?, row);
-        let heap_bytes = heap_bytes.map_err(|source| PageError::Row {
-            page: self.header().id,
-            source,
-        })?;
+        let heap_bytes = heap_bytes.map_err(PageError::row(self.header().id))?;
         self.make_room(1, heap_bytes)?;
         LeafMut::new(&mut self.patches)?.insert(patch, row)
     }

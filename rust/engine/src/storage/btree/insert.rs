@@ -72,13 +72,8 @@ impl Edit<'_> {
         row: &[u8],
     ) -> Attempt<()> {
         if LeafRef::new(&*self.page(found.leaf)?)?.fits(row) {
-            return self.change(
-                found.leaf,
-                &Op::LeafInsert {
-                    rank: rank as u16,
-                    row,
-                },
-            );
+            let rank = rank as u16;
+            return self.change(found.leaf, &Op::LeafInsert { rank, row });
         }
         self.split_leaf(table, key, found, rank, row)
     }
@@ -105,20 +100,12 @@ impl Edit<'_> {
         let leaf = LeafRef::new(&page)?;
         if leaf.fits_changes(rank, changes) {
             drop(page);
-            return self.change(
-                found.leaf,
-                &Op::LeafUpdate {
-                    rank: rank as u16,
-                    changes,
-                },
-            );
+            let rank = rank as u16;
+            return self.change(found.leaf, &Op::LeafUpdate { rank, changes });
         }
         // The longer row no longer fits. Delete and reinsert it, which may split the leaf.
         let mut values = leaf.row(rank);
-        let damaged = |source| aurora_page::PageError::Row {
-            page: found.leaf,
-            source,
-        };
+        let damaged = aurora_page::PageError::row(found.leaf);
         for change in aurora_page::read_changes(changes) {
             let change = change.map_err(damaged)?;
             values[change.column] = change.value().map_err(damaged)?.to_owned();
