@@ -85,20 +85,11 @@ impl Scenario {
     /// The client workload, if the scenario has one.
     pub fn workload(self) -> Option<Workload> {
         match self {
-            Scenario::Pages
-            | Scenario::Backup
-            | Scenario::Wide
-            | Scenario::Managed
-            | Scenario::Servers => None,
-            Scenario::Branches | Scenario::Tails | Scenario::WideTails | Scenario::Repair => None,
-            Scenario::RepairTails | Scenario::Embedded | Scenario::ZoneWals | Scenario::Shared => {
-                None
-            }
-            Scenario::Outages | Scenario::LostManifest => None,
             Scenario::Database(workload) => Some(workload),
             Scenario::Together | Scenario::Service => Some(Workload::Replicas),
             Scenario::Elastic => Some(Workload::Endpoints),
             Scenario::Loading | Scenario::EmbeddedLoading => Some(Workload::Followed),
+            _ => None,
         }
     }
 
@@ -156,27 +147,10 @@ impl Scenario {
     /// The scenario's name on the command line.
     pub fn name(self) -> String {
         match self {
-            Scenario::Pages => "pages".to_owned(),
-            Scenario::Backup => "backup".to_owned(),
-            Scenario::Wide => "wide".to_owned(),
-            Scenario::Together => "together".to_owned(),
-            Scenario::Branches => "branches".to_owned(),
-            Scenario::Tails => "tails".to_owned(),
-            Scenario::WideTails => "widetails".to_owned(),
-            Scenario::Managed => "managed".to_owned(),
-            Scenario::Service => "service".to_owned(),
             Scenario::Repair => "mending".to_owned(),
-            Scenario::Elastic => "elastic".to_owned(),
             Scenario::RepairTails => "mendingtails".to_owned(),
-            Scenario::Loading => "loading".to_owned(),
-            Scenario::Embedded => "embedded".to_owned(),
-            Scenario::EmbeddedLoading => "embeddedloading".to_owned(),
-            Scenario::ZoneWals => "zonewals".to_owned(),
-            Scenario::Shared => "shared".to_owned(),
-            Scenario::Servers => "servers".to_owned(),
-            Scenario::Outages => "outages".to_owned(),
-            Scenario::LostManifest => "lostmanifest".to_owned(),
             Scenario::Database(workload) => format!("{workload:?}").to_lowercase(),
+            other => format!("{other:?}").to_lowercase(),
         }
     }
 }
@@ -306,27 +280,22 @@ impl Config {
 
     /// Draws the parameters of any scenario.
     pub fn of(seed: u64, kind: Scenario) -> Config {
-        match kind {
-            Scenario::Pages => Config::draw(seed),
+        let drawn = match kind {
             Scenario::ZoneWals => Config {
-                kind,
                 machines: 1,
                 fault_interval_us: 20_000,
                 ..Config::draw(seed)
             },
             Scenario::Outages => Config {
-                kind,
                 machines: 6,
                 ..Config::draw(seed)
             },
             Scenario::Shared => Config {
-                kind,
                 fault_interval_us: Config::draw(seed).fault_interval_us,
                 end_us: 3_000_000,
                 ..Config::database(seed, Workload::Append)
             },
             Scenario::Tails => Config {
-                kind,
                 tails: true,
                 // Use larger transfers, because two lost full copies may have to be rebuilt from one full copy and
                 // three log-only ones.
@@ -334,19 +303,15 @@ impl Config {
                 ..Config::draw(seed)
             },
             Scenario::Backup | Scenario::Branches => Config {
-                kind,
                 fault_interval_us: Config::draw(seed).fault_interval_us / 2,
                 ..Config::draw(seed)
             },
             Scenario::Database(workload) => Config::database(seed, workload),
-            Scenario::Wide | Scenario::Servers => Config::draw(seed).spread(kind),
-            Scenario::LostManifest if seed % 3 == 2 => Config::draw(seed).spread(kind),
-            Scenario::LostManifest => Config {
-                kind,
-                ..Config::draw(seed)
-            },
-            Scenario::WideTails => Config::of(seed, Scenario::Tails).spread(kind),
-            Scenario::Together => Config::database(seed, Workload::Replicas).spread(kind),
+            Scenario::Wide | Scenario::Servers => Config::draw(seed).spread(),
+            Scenario::LostManifest if seed % 3 == 2 => Config::draw(seed).spread(),
+            Scenario::Pages | Scenario::LostManifest => Config::draw(seed),
+            Scenario::WideTails => Config::of(seed, Scenario::Tails).spread(),
+            Scenario::Together => Config::database(seed, Workload::Replicas).spread(),
             Scenario::Managed => Config {
                 fault_interval_us: 20_000,
                 ..Config::draw(seed).managed(kind, 16)
@@ -371,7 +336,6 @@ impl Config {
             Scenario::Embedded => {
                 let mut rng = Rng::new(seed ^ 0xe3be);
                 Config {
-                    kind,
                     machines: *rng.pick(&[1, 1, 3, 6]),
                     tails: rng.chance(400),
                     // Slow repairs, so that more faults overlap with them.
@@ -380,19 +344,18 @@ impl Config {
                 }
             }
             Scenario::EmbeddedLoading => Config {
-                kind,
                 machines: Config::of(seed, Scenario::Embedded).machines,
                 ..Config::of(seed, Scenario::Loading)
             },
-        }
+        };
+        Config { kind, ..drawn }
     }
 
     /// Spreads the run over 6 to 12 nodes and enables membership changes.
-    fn spread(self, kind: Scenario) -> Config {
+    fn spread(self) -> Config {
         let mut rng = Rng::new(self.seed ^ 0x51de);
         let nodes = *rng.pick(&[6, 9, 9, 12]);
         Config {
-            kind,
             nodes,
             regroup: true,
             machines: *rng.pick(&[3, usize::from(nodes)]),
@@ -405,7 +368,6 @@ impl Config {
     fn managed(self, kind: Scenario, segments_max: u64) -> Config {
         let mut rng = Rng::new(self.seed ^ 0x3a9e);
         Config {
-            kind,
             nodes: 12,
             machines: 12,
             regroup: true,

@@ -2,8 +2,8 @@
 
 use aurora_page::{Compression, DataType, ValueRef, decode_value, encode_changes, u32_at, u64_at};
 use aurora_page::{
-    ExtentRef, InnerRef, LeafRef, OverflowView, Page, PageId, PageKind, RunHeader, Schema,
-    SealedRef, canonical, decode_key, decode_row, encode_key, encode_row, encode_value,
+    ExtentRef, InnerRef, LeafRef, OverflowView, Page, PageError, PageId, PageKind, RunHeader,
+    Schema, SealedRef, canonical, decode_key, decode_row, encode_key, encode_row, encode_value,
     is_page_bytes, read_changes, row_heap_bytes, seal, seal_with, sealed_header, unseal,
 };
 
@@ -37,7 +37,7 @@ pub fn targets() -> Vec<Target> {
         .map(|(value, column)| encode_value(column.data_type, value.as_ref()))
         .collect();
     vec![
-        Target::new("page", plain.collect(), read_page).stamped(stamp),
+        Target::new("page", plain.collect(), |bytes| _ = read_page(bytes)).stamped(stamp),
         Target::new(
             "sealed",
             sealed.into_iter().chain(own).collect(),
@@ -69,50 +69,36 @@ pub fn stamp(bytes: &mut [u8]) {
 }
 
 /// What the CRC vouches for is read after `verify` has looked at it, as the checks of a volume do.
-fn read_page(bytes: &[u8]) {
+fn read_page(bytes: &[u8]) -> Result<(), PageError> {
     let id = PageId(u64_at(bytes, 8));
-    let Ok(page) = Page::from_disk(bytes.into(), id) else {
-        return;
-    };
+    let page = Page::from_disk(bytes.into(), id)?;
     match page.kind() {
         PageKind::Leaf => {
-            let Ok(leaf) = LeafRef::new(&page) else {
-                return;
-            };
-            if leaf.verify().is_err() {
-                return;
-            }
+            let leaf = LeafRef::new(&page)?;
+            leaf.verify()?;
             for rank in 0..leaf.len() {
                 drop((leaf.row(rank), leaf.key_at(rank)));
             }
         }
         PageKind::Inner => {
-            let Ok(inner) = InnerRef::new(&page) else {
-                return;
-            };
-            if inner.verify().is_err() {
-                return;
-            }
+            let inner = InnerRef::new(&page)?;
+            inner.verify()?;
             inner.entries().for_each(|entry| {
                 std::hint::black_box(entry);
             });
         }
         PageKind::Overflow => {
-            let Ok(view) = OverflowView::new(&page) else {
-                return;
-            };
+            let view = OverflowView::new(&page)?;
             std::hint::black_box((view.chunk(), view.next()));
         }
         PageKind::ExtentMap => {
-            let Ok(map) = ExtentRef::new(&page) else {
-                return;
-            };
+            let map = ExtentRef::new(&page)?;
             map.entries().for_each(drop);
         }
         PageKind::Free => {}
     }
     std::hint::black_box(canonical(&page));
-    let _ = unseal(&seal(&page), id, page.bytes().len());
+    unseal(&seal(&page), id, page.bytes().len()).map(drop)
 }
 
 /// Nothing has to be verified first: a sealed page is read as it comes.

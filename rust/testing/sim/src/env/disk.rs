@@ -115,8 +115,13 @@ fn name_of(path: &Path) -> u32 {
 }
 
 impl FaultState {
-    fn performs_syncs(&self) -> bool {
-        !self.skips_syncs.load(Ordering::Relaxed)
+    /// Counts a sync, and performs it unless syncs are skipped.
+    fn sync(&self, perform: impl FnOnce() -> io::Result<()>) -> io::Result<()> {
+        self.count();
+        if self.skips_syncs.load(Ordering::Relaxed) {
+            return Ok(());
+        }
+        perform()
     }
 
     fn count(&self) {
@@ -194,12 +199,7 @@ impl Disk for FaultyDisk {
         self.disk.remove_dir_all(path)
     }
     fn sync_dir(&self, dir: &Path) -> io::Result<()> {
-        self.switches.count();
-        if self.switches.performs_syncs() {
-            self.disk.sync_dir(dir)
-        } else {
-            Ok(())
-        }
+        self.switches.sync(|| self.disk.sync_dir(dir))
     }
 }
 
@@ -216,11 +216,6 @@ impl DiskFile for FaultyFile {
         self.file.write_all_at(buf, self.actual_offset(offset))
     }
     fn sync_data(&self) -> io::Result<()> {
-        self.switches.count();
-        if self.switches.performs_syncs() {
-            self.file.sync_data()
-        } else {
-            Ok(())
-        }
+        self.switches.sync(|| self.file.sync_data())
     }
 }

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use aurora_engine::{Attempt, Engine, EngineError, Stop};
 use aurora_page::{Geometry, Lsn, Page, PageId, VolumeId};
 use aurora_proto::{AssignedLsns, NodeSet, Refused, Volume};
-use aurora_redo::{History, Mtr, Record, apply};
+use aurora_redo::{History, Mtr, apply};
 use parking_lot::Mutex;
 
 use crate::simulation::ORIGIN;
@@ -158,22 +158,13 @@ impl Volume for ModelVolume {
             .next()
             .max(log.history.first_new_lsn());
         let last = base.offset(mtr.len() as u64 - 1);
-        for (index, change) in mtr.records.iter().enumerate() {
-            let lsn = base.offset(index as u64);
-            let record = Record {
-                lsn,
-                origin: ORIGIN,
-                prev_pg: Lsn::NONE,
-                prev_page: mtr.prev_page(index, base),
-                page: change.page,
-                cpl: (lsn == last).then_some(mtr.time_us),
-                op: change.op.clone(),
-            };
-            let versions = log.versions.entry(change.page).or_default();
+        let redo = aurora_proto::Redo::new(AssignedLsns { base, last }, ORIGIN, mtr.clone());
+        for record in redo.records() {
+            let versions = log.versions.entry(record.page).or_default();
             let mut page = match versions.pop_if(|version| version.lsn() >= base) {
                 Some(of_this_mtr) => of_this_mtr,
                 None => (versions.last().cloned())
-                    .unwrap_or_else(|| Page::empty(change.page, self.geometry.page_bytes)),
+                    .unwrap_or_else(|| Page::empty(record.page, self.geometry.page_bytes)),
             };
             apply(&mut page, &record).expect("[5] a record continues its page");
             versions.push(page);

@@ -175,19 +175,8 @@ impl SimVolume {
         if copy.records.iter().any(|record| record.page >= from) {
             self.nearly_full.store(true, Ordering::Relaxed);
         }
-        let record = |index: usize| {
-            let lsn = numbered.base.offset(index as u64);
-            Record {
-                lsn,
-                origin,
-                prev_pg: Lsn::NONE,
-                prev_page: copy.prev_page(index, numbered.base),
-                page: copy.records[index].page,
-                cpl: (lsn == numbered.last).then_some(time_us),
-                op: copy.records[index].op.clone(),
-            }
-        };
-        let records = (0..copy.records.len()).map(record).collect();
+        let redo = aurora_proto::Redo::new(numbered, origin, copy);
+        let records = redo.records().collect();
         self.appended.lock().push(Appended {
             numbered,
             time_us,
