@@ -44,7 +44,7 @@ def counts(changes: au.Changes) -> tuple[int, int, int]:
 
 @pytest.mark.parametrize("is_dropped", [False, True])
 @pytest.mark.parametrize("kind", ["class", "dict", "tuple"])
-def test_a_table_that_was_made_anew_gets_the_rows_of_the_one_before(
+def test_a_table_that_was_recreated_gets_the_rows_of_the_one_before(
     db: au.Cluster, kind: str, is_dropped: bool
 ) -> None:
     """A program that was started since has a handle of the new table only."""

@@ -101,7 +101,7 @@ def test_indexes_are_built_with_the_rows(
         tx.delete(db.table("owners", Owner), 1)
 
 
-def test_a_table_with_rows_is_merged_and_its_indexes_built_anew(db: au.Cluster, accounts: au.Table[Account]) -> None:
+def test_a_table_with_rows_is_merged_and_its_indexes_rebuilt(db: au.Cluster, accounts: au.Table[Account]) -> None:
     db.insert_many(accounts, stream(range(0, 4000, 2)))
     with db.transaction() as tx:
         tx.update(accounts, 8, balance=999)

@@ -71,13 +71,13 @@ def test_a_crash_is_found_and_work_goes_on(db: au.Cluster, counters: au.Table[Co
     silent_ms = re.search(r"instance-1 was unresponsive for (\d+) ms", str(event.detail))
     assert silent_ms is not None
     assert (event.took_s or 0) * 1000 >= int(silent_ms[1]), "nobody could write during the detection either"
-    # The crashed one is made anew and follows.
+    # The crashed one is restarted and follows.
     commit = put(db, counters, 1, 3)
     assert eventually(lambda: "instance-1" in db.instances)
     assert db.instance("instance-1").get(counters, 1, after=commit) == Counter(1, 3)
 
 
-def test_without_a_replica_the_writer_is_made_anew() -> None:
+def test_without_a_replica_the_writer_is_restarted() -> None:
     with au.open(memory=True, detection=dt.timedelta(milliseconds=20)) as db:
         counters = db.create_table("counters", Counter)
         put(db, counters, 1, 1)

@@ -268,7 +268,7 @@ def test_what_comes_while_rows_are_looked_at_is_looked_at_too(
         else:
             db.set_not_null("accounts", "balance")
 
-    def mend(tx: au.Transaction) -> None:
+    def repair(tx: au.Transaction) -> None:
         for row in list(tx.range(accounts)):
             if row.owner == 1000 or row.balance is None or row.balance < 0:
                 tx.update(accounts, row.id, owner=None, balance=0)
@@ -285,12 +285,12 @@ def test_what_comes_while_rows_are_looked_at_is_looked_at_too(
             break
         except (ex.ConstraintViolation, ex.NullViolation) as error:
             named.append(error.details["row_key"])
-            db.run(mend)
+            db.run(repair)
     else:
         breaking.clear()
         # A transaction that began earlier may still commit a bad row.
         wait_for_writers()
-        db.run(mend)
+        db.run(repair)
         add()
     breaking.set()
     broken = [

@@ -281,8 +281,8 @@ def test_truncate_empties_at_once_and_older_views_read_on() -> None:
         assert db.get(accounts, 2) is None
         assert db.scan(accounts).count() == 0
         with db.transaction() as tx:
-            tx.insert(accounts, Account(1, "anew", 1))
-        assert list(db.scan(accounts)) == [Account(1, "anew", 1)]
+            tx.insert(accounts, Account(1, "next", 1))
+        assert list(db.scan(accounts)) == [Account(1, "next", 1)]
         with db.view(at=before) as view:
             assert view.scan(view.table("accounts")).count() == 300
             # The handle of before the truncation as well.

@@ -52,7 +52,7 @@ def step(db: au.Cluster, number: int) -> None:
             table = db.table("things")
             with db.transaction() as tx:
                 for key in range(ROWS):
-                    values = {name: "anew" if name == "text" else 1 for name in columns(number)}
+                    values = {name: "next" if name == "text" else 1 for name in columns(number)}
                     tx.insert(table, table.row(**values, id=key))
         case other:
             raise AssertionError(other)
@@ -92,7 +92,7 @@ def check(db: au.Cluster, changes: int) -> None:
             assert row[name] == 7
         elif changes % STEPS in (2, 3):
             assert row[name] == (row["id"] if row["id"] % 5 == 0 else 7)
-        assert row["text"] == (f"row {row['id']}" if changes < STEPS else "anew")
+        assert row["text"] == (f"row {row['id']}" if changes < STEPS else "next")
 
 
 def child(path: str, first: int) -> None:

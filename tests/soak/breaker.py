@@ -1,6 +1,6 @@
 """Faults that overlap, within what a volume promises to bear: an Availability Zone, and one node beside it.
 
-Each lane is a thread with dice of its own: it waits, has something break, and mends it. So a node is paused while its
+Each lane is a thread with dice of its own: it waits, has something break, and repairs it. So a node is paused while its
 zone is cut off and the writer crashes. What would take away more than the promise covers does not happen.
 """
 
@@ -69,7 +69,7 @@ class Breaker:
             thread.start()
 
     def stop(self) -> None:
-        """Mends everything; raises what no fault may end in."""
+        """Repairs everything; raises what no fault may end in."""
         self._stopping.set()
         for thread in self._threads:
             if thread.ident is not None:

@@ -195,7 +195,7 @@ def test_a_full_disk_is_said_and_passes(db: au.Cluster, counters: au.Table[Count
     assert eventually(lambda: caught_up(db))
 
 
-def test_a_page_that_rots_is_read_elsewhere_and_mended(db: au.Cluster, counters: au.Table[Counter]) -> None:
+def test_a_page_that_rots_is_read_elsewhere_and_repaired(db: au.Cluster, counters: au.Table[Counter]) -> None:
     for n in range(2_000):
         put(db, counters, n, n)
     for node in ("az1-a", "az2-b", "az3-a"):
@@ -205,7 +205,7 @@ def test_a_page_that_rots_is_read_elsewhere_and_mended(db: au.Cluster, counters:
         assert [row.value for row in view.range(counters)] == list(range(2_000))
     assert eventually(lambda: caught_up(db))
     assert [event.who for event in db.events() if event.what == "page corrupted"] == ["az1-a", "az2-b", "az3-a"]
-    # It was mended without a word: nobody learnt that a disk rots.
+    # It was repaired silently: nobody learnt that a disk rots.
     nodes = ["az1/node1", "az2/node4", "az3/node5"]
     for what in ("damage found", "damage mended"):
         assert eventually(lambda what=what: sorted(event.who for event in db.events() if event.what == what) == nodes)

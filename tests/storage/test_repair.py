@@ -2,7 +2,7 @@
 
 Directories are removed while threads commit; nobody opens the cluster again, nobody calls for a repair. What must hold:
 `status()` goes from lost over repairing to healthy, `events()` says what was lost and how long the repair took, commits
-and reads go on throughout, and what was made anew carries the cluster when the copies that it was made from are gone.
+and reads go on throughout, and what was rebuilt carries the cluster when the copies that it was made from are gone.
 """
 
 from __future__ import annotations
@@ -191,7 +191,7 @@ PROGRAM = """
 
 @pytest.mark.parametrize("delay_s", [0.9, 1.0, 1.05, 1.1, 1.2])
 def test_killed_in_the_middle_of_a_repair(tmp_path: Path, delay_s: float):
-    """SIGKILL about when the nodes are made anew. Then two of those that had everything go as well."""
+    """SIGKILL about when the nodes are rebuilt. Then two of those that had everything go as well."""
     path = tmp_path / "cluster"
     program = textwrap.dedent(PROGRAM).format(root=str(Path(__file__).parents[2]), path=str(path))
     count = 0

@@ -54,7 +54,7 @@ fn complete_nodes_supply_the_resumed_timeline_to_the_others() {
     let (manifest, mut replicas) = forwarded(&[0, 1, 2, 3, 4]);
     assert_eq!(manifest.resumed(), Lsn(10));
     assert_eq!(manifest.recalled(NodeId(0), 1), Lsn(10));
-    assert_eq!(manifest.recalled(NodeId(0), 2), Lsn::NONE, "made anew");
+    assert_eq!(manifest.recalled(NodeId(0), 2), Lsn::NONE, "rebuilt");
     assert_eq!(manifest.recalled(NodeId(5), 1), Lsn::NONE);
     let mut recovery = Recovery::new(&manifest, &[]).unwrap();
     (0..6).for_each(|node| fence(&mut recovery, &mut replicas, node));

@@ -197,7 +197,7 @@ fn a_scrub_reads_a_blob_a_little_at_a_time() {
     let last = disk.files(&node_dir().join("blobs"))[0].clone();
     disk.flip(&last, bytes as u64, 1).expect("flipped");
     round(&[BLOB]);
-    write(&node).expect("written anew");
+    write(&node).expect("rewritten");
     round(&[]);
 }
 
@@ -213,7 +213,7 @@ fn damage_in_any_part_is_found() {
         disk.flip(&path, at, 1).expect("flipped");
         assert!(!node.has_durable_blob(BLOB).expect("looked"), "byte {at}");
         assert_eq!(node.scrub(u64::MAX).expect("scrubbed").blobs, [BLOB]);
-        write(&node).expect("written anew");
+        write(&node).expect("rewritten");
         assert!(node.has_durable_blob(BLOB).expect("looked"));
     }
 }

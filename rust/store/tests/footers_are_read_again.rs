@@ -59,7 +59,7 @@ fn a_corrupt_footer_is_repaired_while_the_node_runs() {
         let history = History::new(ORIGIN);
         for page in 0..40 {
             let at = |n: &aurora_store::NodeStore| n.materialise(PageId(page), Lsn(500), &history);
-            let (repaired, other) = (at(&node).expect("mended"), at(&healthy).expect("healthy"));
+            let (repaired, other) = (at(&node).expect("repaired"), at(&healthy).expect("healthy"));
             assert_eq!(repaired.bytes(), other.bytes(), "{places:?}: page {page}");
         }
     }

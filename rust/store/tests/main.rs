@@ -15,7 +15,7 @@ mod footers_are_read_again;
 mod late_copy_keeps_its_proof;
 mod left;
 mod log;
-mod log_write_astray;
+mod misdirected_log_write;
 mod missing_layer;
 mod node;
 mod open_blob_is_read_again;

@@ -558,7 +558,7 @@ fn a_page_begins_in_a_blob() {
     let path = disk.files(&node_dir().join("blobs"))[0].clone();
     disk.flip(&path, 200, 1).expect("flip");
     assert_eq!(node.scrub(u64::MAX).expect("scrubbed").blobs, [id]);
-    node.put_blob(id, 1, &pages).expect("mended");
+    node.put_blob(id, 1, &pages).expect("repaired");
     assert!(node.scrub(u64::MAX).expect("scrubbed").blobs.is_empty());
 }
 

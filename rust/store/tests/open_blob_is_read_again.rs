@@ -32,7 +32,7 @@ fn a_scrub_sees_a_damaged_head_of_an_open_blob() {
         disk.flip(&path, at, 1).expect("flipped");
         assert_eq!(damaged(&node), [BLOB], "byte {at} of the head");
         // Replace the blob, as a repair from a peer would.
-        node.put_blob(BLOB, 1, &pages).expect("stored anew");
+        node.put_blob(BLOB, 1, &pages).expect("stored again");
         assert!(damaged(&node).is_empty());
         assert_eq!(node.blob_pages(BLOB).expect("whole"), pages);
     }

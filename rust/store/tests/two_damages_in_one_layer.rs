@@ -47,7 +47,7 @@ fn two_corrupt_blocks_are_repaired_in_turn() {
             healthy.materialise(PageId(page), Lsn(3000), &history),
         );
         assert_eq!(
-            repaired.expect("mended").bytes(),
+            repaired.expect("repaired").bytes(),
             other.expect("healthy").bytes(),
             "page {page}"
         );

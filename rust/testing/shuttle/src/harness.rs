@@ -42,7 +42,7 @@ struct Arguments {
 }
 
 const USAGE: &str = "[--iterations N] [--seed N] [--only NAME] [--mistakes]
-  --iterations N   orders of each scenario, half drawn anew at each step, half with few changes (PCT)
+  --iterations N   orders of each scenario, half drawn again at each step, half with few changes (PCT)
   --seed N         other orders
   --only NAME      this scenario
   --mistakes       each planted mistake, until an order shows it";

@@ -49,7 +49,7 @@ const CORPUS: &[Regression] = &[
     database(
         Workload::Register,
         37,
-        "a damaged copy was mended by a peer that had installed a later epoch and lacked records of the one before",
+        "a damaged copy was repaired by a peer that had installed a later epoch and lacked records of the one before",
     ),
     database(
         Workload::Load,
@@ -79,12 +79,12 @@ const CORPUS: &[Regression] = &[
     database(
         Workload::Load,
         922,
-        "a node that was made anew, and flushed before the log's mark was durable, took its predecessor's records for its own",
+        "a node that was rebuilt, and flushed before the log's mark was durable, took its predecessor's records for its own",
     ),
     database(
         Workload::Snapshots,
         7355,
-        "a copy was mended with records of a History that it had not installed, and counted them under its own",
+        "a copy was repaired with records of a History that it had not installed, and counted them under its own",
     ),
     database(
         Workload::Large,
@@ -99,7 +99,7 @@ const CORPUS: &[Regression] = &[
     database(
         Workload::Ddl,
         1227,
-        "a node that had installed an epoch before it had a copy forgot it when the log was given up",
+        "a node that had installed an epoch before it had a copy forgot it when the log was discarded",
     ),
     database(Workload::Ring, 1937, "the same, of a promise"),
     database(
@@ -118,7 +118,7 @@ const CORPUS: &[Regression] = &[
     ),
     branches(
         340,
-        "what a copy had told before a way back was held against it after a way forward",
+        "what a copy had acknowledged before a way back was held against it after a way forward",
     ),
     Regression {
         kind: Scenario::Pages,
@@ -165,7 +165,7 @@ const CORPUS: &[Regression] = &[
         seed: 268,
         faults: Some(7),
         end_us: None,
-        description: "the mending of that cut off a History that was known to its end",
+        description: "the fix for that cut off a History that was known to its end",
     },
     Regression {
         kind: Scenario::Backup,
@@ -198,17 +198,17 @@ const CORPUS: &[Regression] = &[
     database(
         Workload::Large,
         2789,
-        "a lost log was made anew before its nodes were removed, and a crash left them beside it",
+        "a lost log was recreated before its nodes were removed, and a crash left them beside it",
     ),
     database(
         Workload::Load,
         6985,
-        "collection left out what a late copy had beyond a gap, and after a crash it knew less than it had told",
+        "collection left out what a late copy had beyond a gap, and after a crash it knew less than it had acknowledged",
     ),
     database(
         Workload::Snapshots,
         7095,
-        "an identity that was written anew and not synced was read as sound, and gone after a crash",
+        "an identity that was rewritten and not synced was read as sound, and gone after a crash",
     ),
     Regression {
         faults: Some(10),
@@ -276,7 +276,7 @@ const CORPUS: &[Regression] = &[
         seed: 2016,
         faults: None,
         end_us: None,
-        description: "the same, where one move was reverted because its newcomer was lost, and that node was made anew at once",
+        description: "the same, where one move was reverted because its newcomer was lost, and that node was rebuilt at once",
     },
     Regression {
         kind: Scenario::Embedded,

@@ -170,7 +170,7 @@ const KNOWN: [Known; 126] = [
         InjectedBug::GivenUpBetweenRecords,
         Scenario::RepairTails,
         1,
-        "tails: pg# is given up to #, and ends with # there",
+        "tails: pg# is truncated to #, and ends with # there",
     ),
     known(
         InjectedBug::In(Bug::FailedRepairForgotten),
@@ -206,7 +206,7 @@ const KNOWN: [Known; 126] = [
         InjectedBug::LossUnnoticed,
         Scenario::Repair,
         0,
-        "renewal: nobody makes them anew",
+        "renewal: nobody rebuilds them",
     ),
     known(
         InjectedBug::LostStillCounts,
@@ -326,7 +326,7 @@ const KNOWN: [Known; 126] = [
         InjectedBug::In(Bug::LogOnlyCopyTrimsEarly),
         Scenario::Tails,
         0,
-        "[10] n# has given up pg# to #, of which",
+        "[10] n# has truncated pg# to #, of which",
     ),
     known(
         InjectedBug::In(Bug::LogOnlyCopyHidesTruncation),
@@ -344,7 +344,7 @@ const KNOWN: [Known; 126] = [
         InjectedBug::AcknowledgeBeforeSync,
         Scenario::Pages,
         1,
-        "[8] n# told that pg# is complete",
+        "[8] n# acknowledged that pg# is complete",
     ),
     known(
         InjectedBug::QuorumOfThree,
@@ -404,7 +404,7 @@ const KNOWN: [Known; 126] = [
         InjectedBug::In(Bug::TrimBeforeFlush),
         Scenario::Pages,
         0,
-        "[8] n# told that pg# is complete",
+        "[8] n# acknowledged that pg# is complete",
     ),
     known(
         InjectedBug::CommitInTwoParts,
@@ -698,7 +698,7 @@ const KNOWN: [Known; 126] = [
         InjectedBug::In(Bug::BlobCollectedEarly),
         Scenario::Database(Workload::Load),
         0,
-        "n# told that it has blob",
+        "n# acknowledged that it has blob",
     ),
     known(
         InjectedBug::In(Bug::RangeCutShort),
@@ -852,7 +852,7 @@ fn bugs_are_caught_in_managed_runs() {
             InjectedBug::In(Bug::LogOnlyCopyTrimsEarly),
             Scenario::RepairTails,
             0,
-            "[10] n# has given up",
+            "[10] n# has truncated",
         ),
         known(
             InjectedBug::In(Bug::GossipWithoutBlob),
@@ -870,7 +870,7 @@ fn bugs_are_caught_in_managed_runs() {
             InjectedBug::In(Bug::TrimBeforeFlush),
             Scenario::Embedded,
             0,
-            "[8] n# told that",
+            "[8] n# acknowledged that",
         ),
     ];
     are_found(&runs, |_| true);
@@ -911,7 +911,7 @@ fn only_a_failure_of_the_same_kind_is_the_same() {
         report.failure = Some(text.to_owned());
         report.kind_of_failure().unwrap_or_default()
     };
-    assert_eq!(kind("[8] n4 told that pg0 is complete to 9"), "[8]");
+    assert_eq!(kind("[8] n4 acknowledged that pg0 is complete to 9"), "[8]");
     assert_eq!(kind("append: G2: T3 did not see"), "append: G2:");
     assert_ne!(kind("append: G1a: T3"), kind("append: G2: T3"));
     assert_eq!(

@@ -65,7 +65,7 @@ pub fn targets() -> Vec<Target> {
             })
             .collect();
         assert!(!of_kind.is_empty(), "the node has a file {begins}");
-        // Bytes of one file may come into the place of another: that is how writes go astray.
+        // Bytes of one file may come into the place of another: a misdirected write does that.
         let samples = of_kind.iter().map(|(_, bytes)| bytes.clone()).collect();
         let places: Vec<Place> = of_kind
             .iter()

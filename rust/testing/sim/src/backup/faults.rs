@@ -46,7 +46,9 @@ impl Simulation {
 
     fn begin_store_outage(&mut self) {
         let until = self.queue.now_us() + self.fault_rng.between(5_000, 80_000);
-        self.note(format_args!("the object store is away until {until}"));
+        self.note(format_args!(
+            "the object store is unreachable until {until}"
+        ));
         if let Some(backup) = &mut self.backup {
             backup.store.outage_until_us = until;
         }
@@ -58,7 +60,7 @@ impl Simulation {
             return;
         };
         if let Some(name) = backup.store.lose_or_corrupt() {
-            self.note(format_args!("the store spoils {name}"));
+            self.note(format_args!("the store loses or corrupts {name}"));
         }
     }
 

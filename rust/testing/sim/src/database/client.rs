@@ -247,7 +247,7 @@ impl Client {
         }
         if let EngineError::Deadlock { .. } | EngineError::LockTimeout { .. } = &error {
             self.context.lock_fails.update(|count| count + 1);
-            self.note(format_args!("gives up a lock: {error}"));
+            self.note(format_args!("stops waiting for a lock: {error}"));
         }
         match error {
             EngineError::Volume(Refused::Fenced { .. }) => Fail::Gone,

@@ -48,7 +48,7 @@ async fn switch_writer(client: &Client) -> Result<(), String> {
     let (members, is_forced) = (&client.session.members, client.chance(375));
     let old = members.at(members.writer());
     if client.chance(if is_forced { 500 } else { 150 }) {
-        client.note(format_args!("{old:?} breaks down"));
+        client.note(format_args!("{old:?} crashes"));
         old.crash();
         client.pause(20_000, 800_000).await;
     }
@@ -108,7 +108,7 @@ fn restart_replica(client: &Client) -> Result<(), String> {
     if engine_index == members.writer() {
         return Ok(());
     }
-    client.note(format_args!("{:?} is made anew", members.at(engine_index)));
+    client.note(format_args!("{:?} is restarted", members.at(engine_index)));
     members.at(engine_index).crash();
     members.add_follower(Some(engine_index)).map(drop)
 }

@@ -187,7 +187,7 @@ impl Simulation {
             Some(id) if self.fault_rng.chance(500) => Process::Instance(id),
             _ => Process::Machine(self.fault_rng.index(self.machines.len())),
         };
-        self.note(format_args!("{process:?} stands still until {until}"));
+        self.note(format_args!("{process:?} is paused until {until}"));
         self.paused.insert(process, until);
         // Simulate a failure detector that declares the writer dead.
         if matches!(process, Process::Instance(_))

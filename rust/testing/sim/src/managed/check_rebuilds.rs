@@ -32,7 +32,7 @@ impl Simulation {
         // Allow one tick for becoming due, and one for a concurrent loss of another node.
         let late = renewed.due.above(REBUILD_TICKS + 2);
         if !late.is_empty() {
-            self.fail(format!("renewal: nobody makes them anew, {late}"));
+            self.fail(format!("renewal: nobody rebuilds them, {late}"));
         }
         for (id, (by, incarnation)) in std::mem::take(&mut self.managed.renewed.hydrating) {
             let machine = &self.machines[self.home[&id]];

@@ -160,7 +160,7 @@ impl Simulation {
         };
         if bytes >= budget {
             self.fail(format!(
-                "repairs: over budget, {bytes} bytes ahead of {budget} a look"
+                "repairs: over budget, {bytes} bytes ahead of {budget} a tick"
             ));
         }
     }

@@ -46,7 +46,7 @@ impl Simulation {
         let ticks = self.ticks_since_heartbeat(id);
         if ticks < DETECTION_TICKS {
             self.fail(format!(
-                "failover: too early, {id} was heard {ticks} looks ago"
+                "failover: too early, {id} was heard {ticks} ticks ago"
             ));
         }
     }
@@ -56,7 +56,7 @@ impl Simulation {
         let ticks = self.ticks_since_heartbeat(newest);
         if ticks > DETECTION_TICKS {
             self.fail(format!(
-                "failover: nobody takes over from {newest}, silent for {ticks} looks"
+                "failover: nobody takes over from {newest}, silent for {ticks} ticks"
             ));
         }
         let Outages { writer, ticks, .. } = self.managed.outages;
@@ -74,7 +74,7 @@ impl Simulation {
             if !(self.is_storage_healthy() && (newest == old || is_successor)) {
                 self.managed.outages.writer = None;
             } else if ticks > OUTAGE_TICKS_MAX {
-                self.fail(format!("failover: no writer {ticks} looks after {old}"));
+                self.fail(format!("failover: no writer {ticks} ticks after {old}"));
             }
         }
     }

@@ -73,8 +73,10 @@ impl Monitor {
         };
         // Leave at least one engine to promote.
         if self.missed.len() + 1 < members.count() {
-            self.client
-                .note(format_args!("{:?} falls silent", members.at(engine_index)));
+            self.client.note(format_args!(
+                "{:?} stops its heartbeats",
+                members.at(engine_index)
+            ));
             self.missed.entry(engine_index).or_default();
             if self.client.chance(500) {
                 members.at(engine_index).crash();
@@ -88,7 +90,7 @@ impl Monitor {
         if !self.missed.is_empty() {
             return;
         }
-        self.client.note(format_args!("all replicas break down"));
+        self.client.note(format_args!("all replicas crash"));
         for engine_index in
             (0..members.count()).filter(|engine_index| *engine_index != members.writer())
         {
@@ -109,7 +111,7 @@ impl Monitor {
             let is_dead = self.detector.check(name, ticks == 0, now_us).is_some();
             if is_dead != (ticks >= DETECTION_TICKS) {
                 return Err(format!(
-                    "{name} was missed at {ticks} looks; taken for dead: {is_dead}"
+                    "{name} was missed at {ticks} ticks; taken for dead: {is_dead}"
                 ));
             }
             if is_dead {

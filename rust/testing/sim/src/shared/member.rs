@@ -100,7 +100,7 @@ impl Process {
     /// Fails the member's pending waits as if the owner had hung. The replies still arrive later.
     pub fn fail_waits(&self, cluster: &Cluster) {
         let Some(member) = &self.member else { return };
-        cluster.note(format_args!("m{} gives up its waits", self.number));
+        cluster.note(format_args!("m{} cancels its waits", self.number));
         let (owner, fault) = ("the owner".into(), "is silent".into());
         let error = EngineError::OwnerUnavailable { owner, fault };
         member.engine.fail_lock_waits(&error);

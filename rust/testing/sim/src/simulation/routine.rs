@@ -79,7 +79,7 @@ impl Simulation {
                 *incarnation += 1;
                 if let Err(error) = machine.create_node(info.id, *incarnation, Some(&recovering)) {
                     let poisoned = machine.log.as_ref().and_then(|log| log.failure());
-                    self.note(format_args!("{} cannot be made anew: {error}", info.id));
+                    self.note(format_args!("{} cannot be rebuilt: {error}", info.id));
                     // Restart the machine if its WAL has failed, because the WAL's contents are unknown until it is
                     // reopened.
                     if let Some(error) = poisoned {

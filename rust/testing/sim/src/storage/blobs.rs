@@ -146,7 +146,7 @@ impl Simulation {
             {
                 let lsn = record.lsn;
                 return Some(format!(
-                    "{node} told that it has blob {blob}, and has it no more when record {lsn} refers to it"
+                    "{node} acknowledged that it has blob {blob}, and has it no more when record {lsn} refers to it"
                 ));
             }
         }

@@ -317,7 +317,7 @@ impl Machine {
             let scl = node.copies.get(pg).map_or(Lsn::NONE, |copy| copy.scl());
             if scl < *acked && lacks(*pg, scl, *acked) {
                 return Err(format!(
-                    "[8] {id} told that {pg} is complete to {acked}, and has it to {scl} after a crash"
+                    "[8] {id} acknowledged that {pg} is complete to {acked}, and has it to {scl} after a crash"
                 ));
             }
         }

@@ -154,7 +154,7 @@ impl Simulation {
         let stays = last < latest.history.first_new_lsn() || last <= latest.collection_floor;
         if last < record || (last > record && !stays) {
             self.fail(format!(
-                "tails: {pg} is given up to {last}, and ends with {record} there"
+                "tails: {pg} is truncated to {last}, and ends with {record} there"
             ));
         }
     }
@@ -169,7 +169,9 @@ impl Simulation {
             *checks = if is_damaged { *checks + 1 } else { 0 };
             if *checks > CORRUPT_CHECKS_MAX {
                 *checks = 0;
-                self.note(format_args!("{id} is given up: its damage stays"));
+                self.note(format_args!(
+                    "{id} is marked as lost: its corruption persists"
+                ));
                 self.lose(id);
                 if !self.config.kind.rebuilds_online() {
                     self.start_instance();
@@ -196,7 +198,7 @@ impl Simulation {
                     let tail_of = self.model.tail(self.pages_of(pg), upto, &latest.history);
                     if full.scl(pg) < tail_of {
                         let what = format!(
-                            "[10] {} has given up {pg} to {upto}, of which {} has what is up to {}",
+                            "[10] {} has truncated {pg} to {upto}, of which {} has what is up to {}",
                             tail.id,
                             full.id,
                             full.scl(pg)

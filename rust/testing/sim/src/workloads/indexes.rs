@@ -196,10 +196,7 @@ async fn build(client: &Client) -> Result<(), Fail> {
             let commit = client
                 .step(|engine| engine.abandon_index(&build, now()))
                 .await?;
-            client.note(format_args!(
-                "gives up a build after {} rows",
-                progress.rows
-            ));
+            client.note(format_args!("aborts a build after {} rows", progress.rows));
             return client.confirm(commit).await;
         }
         client.pause(100, 60_000).await;

@@ -212,7 +212,7 @@ async fn fill_and_link(
     };
     for (index, (id, seed)) in merged.iter().enumerate() {
         if abort_at == Some(index) {
-            client.note(format_args!("gives up the load of {}", table.name));
+            client.note(format_args!("aborts the load of {}", table.name));
             return Err(Fail::Gone);
         }
         let row = seeded_row(*id, *seed, body);

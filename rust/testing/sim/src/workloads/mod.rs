@@ -200,7 +200,7 @@ fn first(
             match done.await {
                 Ok(()) => client.context.verified.set(true),
                 Err(Fail::Refused(error)) => {
-                    return client.fail(format!("the last look is refused: {error}"));
+                    return client.fail(format!("the final check is refused: {error}"));
                 }
                 Err(_) => {}
             }

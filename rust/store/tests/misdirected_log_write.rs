@@ -57,7 +57,12 @@ fn misdirect(file: &dyn DiskFile, before: &[u8], count: u16, by: i64) -> bool {
 
 /// Makes `victim` appends and misdirects the last. Crashes during the first open, and returns the LSNs that the second
 /// finds.
-fn one_astray(count: u16, victim: u64, by: i64, crash: u64) -> Option<Result<Vec<u64>, LogError>> {
+fn one_misdirected(
+    count: u16,
+    victim: u64,
+    by: i64,
+    crash: u64,
+) -> Option<Result<Vec<u64>, LogError>> {
     let disk = MemDisk::faulty();
     let log = LogDevice::create(
         Arc::new(disk.clone()),
@@ -101,7 +106,7 @@ fn acknowledged_appends_are_recovered_or_reported_lost() {
         for victim in 1..=12 {
             for by in (-7..=7).filter(|by| *by != 0) {
                 for crash in 0..4 {
-                    let Some(opened) = one_astray(count, victim, by, crash) else {
+                    let Some(opened) = one_misdirected(count, victim, by, crash) else {
                         continue;
                     };
                     let what = format!("{count} nodes, append {victim}, {by} blocks: {opened:?}");
