@@ -144,7 +144,7 @@ pub use locks::remote::{
 pub use locks::{COMMIT_GATE, LockEntry, LockMode, LockWaitPolicy, LockWaker, WRITERS_GATE};
 pub use naming::{
     INTERNAL_PREFIX, INTERNAL_TEMPORARY_PREFIX, LOG_STATE, QUALIFIED_PREFIX, TABLE_NAME_BYTES_MAX,
-    TEMPORARY_PREFIX, check_new_name, temporary_owner,
+    TEMPORARY_PREFIX, TRANSACTION_COUNTER, check_new_name, temporary_owner,
 };
 pub use pool::{CacheStats, PageReads};
 pub use read::cursor::{Block, Cursor, RangeSpec};
@@ -176,4 +176,5 @@ pub use txn::{Commit, Isolation, Mode, OwnChange, Snapshot, Txn};
 pub use write::actions::Atomic;
 pub use write::batch::NewRows;
 pub use write::for_update::LockingCursor;
+pub use write::row_writers::RowWriter;
 pub use write::tokens::{Purged, TOKEN_BYTES_MAX};

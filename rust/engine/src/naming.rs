@@ -6,6 +6,7 @@
 //! | `aurora.sql.` | in another schema or database | yes |
 //! | `aurora.internal.` | holds SQL's own objects | no |
 //! | `aurora.internal.log.` | holds the change log, or the state of replication | no |
+//! | `aurora.internal.writers.` | holds the last writer of each row of another table | no |
 //! | `aurora.temporary.OWNER.` | belongs to one session | yes |
 //! | `aurora.internal.temporary.OWNER.` | holds that session's own objects | no |
 //! | `aurora.scratch.` | being built by an open transaction | no |
@@ -28,6 +29,9 @@ pub const INTERNAL_PREFIX: &str = "aurora.internal.";
 pub(crate) const LOG_PREFIX: &str = "aurora.internal.log.";
 /// The table that holds the replication settings and the applier's position.
 pub const LOG_STATE: &str = "aurora.internal.log.state";
+/// The empty table whose auto-increment counter numbers transactions.
+pub const TRANSACTION_COUNTER: &str = "aurora.internal.transactions";
+pub(crate) const WRITERS_PREFIX: &str = "aurora.internal.writers.";
 /// The name prefix of temporary tables. The owning session's name and a dot follow.
 pub const TEMPORARY_PREFIX: &str = "aurora.temporary.";
 /// As [`TEMPORARY_PREFIX`], for a temporary table that is not listed.
@@ -58,7 +62,10 @@ pub fn temporary_owner(name: &str) -> Option<&str> {
 /// Whether changes to a table with this name are recorded in the change log.
 #[inline]
 pub(crate) fn is_replicated(name: &str) -> bool {
-    (is_listed(name) || name.starts_with(INTERNAL_PREFIX) && !name.starts_with(LOG_PREFIX))
+    (is_listed(name)
+        || name.starts_with(INTERNAL_PREFIX)
+            && !name.starts_with(LOG_PREFIX)
+            && !name.starts_with(WRITERS_PREFIX))
         && temporary_owner(name).is_none()
 }
 

@@ -40,11 +40,13 @@ pub enum FeatureLevel {
     SqlCalls = 10,
     /// A redo record holds several changes of a leaf. Older code would take it for a corrupt record.
     CombinedRecords = 11,
+    /// Commits record the last writer of each row of some tables. Older code would change rows without that.
+    RowWriters = 12,
 }
 
 impl FeatureLevel {
     /// The highest level that this release opens.
-    pub const SUPPORTED: FeatureLevel = FeatureLevel::CombinedRecords;
+    pub const SUPPORTED: FeatureLevel = FeatureLevel::RowWriters;
 
     /// The level as the manifest's header stores it.
     pub const fn number(self) -> u32 {
@@ -71,6 +73,9 @@ impl Manifest {
     /// The setting that a volume gets before its first combined record.
     pub const COMBINED_RECORDS_KEY: &str = "combined-records";
 
+    /// The setting that a volume gets before it needs [`FeatureLevel::RowWriters`].
+    pub const ROW_WRITERS_KEY: &str = "row-writers";
+
     /// Whether the nodes on the cluster directory's disk have a WAL for each zone.
     pub fn has_zone_wals(&self) -> bool {
         let mut keys = self.config.keys();
@@ -79,7 +84,9 @@ impl Manifest {
 
     /// The lowest level that covers every feature that the volume uses.
     pub fn feature_level(&self) -> FeatureLevel {
-        if self.config.contains_key(Manifest::COMBINED_RECORDS_KEY) {
+        if self.config.contains_key(Manifest::ROW_WRITERS_KEY) {
+            FeatureLevel::RowWriters
+        } else if self.config.contains_key(Manifest::COMBINED_RECORDS_KEY) {
             FeatureLevel::CombinedRecords
         } else if self.config.contains_key(Manifest::SQL_CALLS_KEY) {
             FeatureLevel::SqlCalls

@@ -6,7 +6,7 @@ import aurora_engine as au
 
 REFUSED = [
     "SELECT TOP 1 id FROM t",
-    "SELECT xmin FROM t",
+    "SELECT cmin FROM t",
     "UPDATE t SET n = 2 RETURNING xmax",
     "SELECT * FROM (SELECT a.id FROM t a LEFT JOIN t b ON true) s FOR UPDATE",
     "CREATE DATABASE d LC_COLLATE 'C' LC_CTYPE 'tr_TR.UTF-8'",

@@ -70,7 +70,7 @@ pub struct Tid {
 pub struct Xid(pub u32);
 
 impl Xid {
-    /// What the catalog shows as the oldest id in a table. Rows store no ids, so it never ages. Lower ids are special.
+    /// What the catalog shows as the oldest id in a table. No row needs freezing, so it never ages. Lower ids are special.
     pub const FROZEN: Xid = Xid(3);
 }
 

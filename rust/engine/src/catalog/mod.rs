@@ -570,6 +570,7 @@ impl Edit<'_> {
     /// Frees an object's extents. If there are too many for one MTR, a hidden catalog entry leaves the rest to the
     /// sweep.
     pub(crate) fn free_object(&mut self, id: ObjectId) -> Attempt<()> {
+        self.untrack_writers(id)?;
         if self.free_runs(id)? {
             return Ok(());
         }

@@ -143,7 +143,7 @@ impl<V: Volume> Engine<V> {
 }
 
 /// Returns the name and id of the first catalog entry at or after `from`, if that name starts with `prefix`.
-pub(super) fn first_named(
+pub(crate) fn first_named(
     pages: &impl Pages,
     tables: &Table,
     prefix: &str,

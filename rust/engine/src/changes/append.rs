@@ -111,7 +111,11 @@ impl Edit<'_> {
         let read_only = state.as_deref().and_then(read_only_reason).map(Arc::from);
         Ok(LogHead {
             last: last.transpose()?.unwrap_or(0) as u64,
-            policy: Policy { log, read_only },
+            policy: Policy {
+                log,
+                read_only,
+                writers: self.read_writer_tables()?,
+            },
             ..LogHead::default()
         })
     }

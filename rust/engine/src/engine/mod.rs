@@ -563,7 +563,7 @@ impl<V: Volume> Engine<V> {
         let time_us = now_us.max(last_time_us.saturating_add(1));
         inject_bug!(ClockTrusted => let time_us = now_us);
         let mut edit = self.edit(space, time_us, *branch);
-        let mut fed = None;
+        let (mut fed, mut writers) = (None, None);
         let made = turn.take(claimed.as_ref(), &mut edit, |edit| {
             let head = match log {
                 Some(head) => head,
@@ -571,6 +571,7 @@ impl<V: Volume> Engine<V> {
             };
             edit.effects.policy.clone_from(&head.policy);
             let made = make(edit, conflicts)?;
+            writers = edit.effects.policy.writers.take();
             Ok((made, edit.log_effects(head)?))
         });
         let made = made.and_then(|(made, appended)| {
@@ -583,6 +584,9 @@ impl<V: Volume> Engine<V> {
             fed = mtr.map(|mtr| (numbered, mtr, pages));
             *last_time_us = time_us;
             counts.add(&edit.counted);
+            if let Some(head) = log.as_mut() {
+                head.policy.writers = writers;
+            }
             self.advance_log(log, appended, edit.effects.changes_policy);
             Ok((
                 made,

@@ -60,6 +60,7 @@ impl<V: Volume> Engine<V> {
             };
             edit.check_parents_still_exist(conflicts, id, &table, parents, referred)?;
             edit.log_spool(spool, &head)?;
+            edit.untrack_writers(table.id)?;
             edit.count(table.id, grown);
             for tree in trees {
                 for run in &tree.runs {

@@ -245,6 +245,7 @@ impl<V: Volume> Engine<V> {
         let mut txn = self.begin_txn(set.isolation, true, || set.snapshot);
         (txn.branch, txn.writes.since) = (branch, Some(set.validated));
         txn.applied.clone_from(&set.applied);
+        txn.number = set.number;
         let mut specs: Vec<LockSpec> = set.scratch.iter().map(|name| scratch_lock(name)).collect();
         if !set
             .scratch

@@ -87,6 +87,7 @@ pub struct WriteSet {
     pub(crate) read_keys: Vec<u64>,
     pub(crate) read_ranges: Vec<ReadRange>,
     pub(crate) has_ignored_foreign_keys: bool,
+    pub(crate) number: Option<i64>,
 }
 
 type ListedTable = (TableRef, Vec<RowWrite>);
@@ -219,6 +220,7 @@ impl WriteSet {
             drafts: txn.writes.drafts.iter().map(stored).collect(),
             scratch: txn.writes.scratch.clone(),
             applied: txn.applied.clone(),
+            number: txn.number,
             has_ignored_foreign_keys: txn.deferred.has_ignored_foreign_keys,
             read_keys,
             read_ranges: ranges

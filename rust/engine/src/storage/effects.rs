@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use aurora_page::ObjectId;
+use rustc_hash::FxHashMap;
 
 use crate::schema::table::Table;
 
@@ -12,7 +13,10 @@ pub(crate) struct LogTables {
     pub attachments: Arc<Table>,
 }
 
-/// The cluster's replication settings: whether changes are logged, and whether they are allowed. The settings cannot
+/// The writer table of each tracked tree (`write::row_writers`).
+pub(crate) type WriterTables = FxHashMap<ObjectId, Arc<Table>>;
+
+/// The cluster's settings for changes: where they are recorded, and whether they are allowed. The settings cannot
 /// change during a large commit, because an MTR that changes them waits for it.
 #[derive(Clone, Default)]
 pub(crate) struct Policy {
@@ -20,6 +24,8 @@ pub(crate) struct Policy {
     pub log: Option<Arc<LogTables>>,
     /// Set on a read-only cluster, where only replication from the source cluster may change tables. Holds the reason.
     pub read_only: Option<Arc<str>>,
+    /// An MTR that creates or drops a writer table edits this, and later MTRs inherit the result.
+    pub writers: Option<Arc<WriterTables>>,
 }
 
 /// Row changes that were written to the change log ahead of their commit, as a separate attachment.

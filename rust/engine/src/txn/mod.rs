@@ -122,6 +122,10 @@ pub struct Txn {
     /// The number of times that the commit has started to log new pages in advance (`storage::staging`).
     pub(crate) stagings: u8,
     pub(crate) deferred: Deferred,
+    /// The number under which the commit records its rows in tracked tables (`write::row_writers`).
+    pub(crate) number: Option<i64>,
+    /// Whether the last commit attempt stopped because it needs that number.
+    pub(crate) lacks_number: AtomicBool,
     /// Whether the tables that the transaction redefines must be annotated as needing feature level 10.
     pub(crate) needs_level_10: bool,
     /// The tables read without locks. A schema change may advance the snapshot only if none of them has changed.
@@ -163,6 +167,8 @@ impl Txn {
             spools: None,
             prepared: None,
             stagings: 0,
+            number: None,
+            lacks_number: AtomicBool::new(false),
             deferred: Deferred::default(),
             needs_level_10: false,
             tables_read: Mutex::default(),
@@ -176,6 +182,11 @@ impl Txn {
     /// The transaction id, as lock errors show it.
     pub fn id(&self) -> TxnId {
         self.locks.txn()
+    }
+
+    /// Sets the number that identifies it as the writer of rows. Otherwise the commit draws one if it needs one.
+    pub fn set_number(&mut self, number: i64) {
+        self.number = Some(number);
     }
 
     /// The isolation level.

@@ -34,6 +34,7 @@ impl<V: Volume> Engine<V> {
         heads: &Definitions,
         published: &Published,
     ) -> Attempt<ChangedKeys> {
+        edit.require_number(txn)?;
         let (writes, since) = (&txn.writes, txn.loads_since());
         let mut noted = ChangedKeys::default();
         let mut derived = IndexChanges::for_drafts(&writes.drafts);
@@ -121,7 +122,11 @@ impl<V: Volume> Engine<V> {
             let probes = derived.probes(edit, &head_of);
             *txn.probes.lock() = probes;
         }
-        applied.map(|()| noted)
+        applied?;
+        if let Some(number) = txn.number {
+            edit.record_writer(txn, number)?;
+        }
+        Ok(noted)
     }
 }
 
@@ -232,7 +237,11 @@ impl Change<'_, '_> {
 
     fn update(&mut self, found: &Found, rank: usize, changes: &[(u16, Value)]) -> Attempt<()> {
         if changes.is_empty() {
-            return Ok(());
+            // In a tracked table the row still gets a new writer. Older snapshots notice that only in a newer leaf.
+            return match self.edit.writers_of(self.table.id) {
+                Some(_) => self.edit.work.touch_leaf(found.leaf),
+                None => Ok(()),
+            };
         }
         let columns = changes.iter().map(|(column, _)| usize::from(*column));
         let dropped = self.edit.overflows(found, rank, columns)?;

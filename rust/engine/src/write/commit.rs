@@ -39,6 +39,7 @@ use crate::naming::is_replicated;
 use crate::schema::table::{Table, same_definition};
 use crate::storage::edit::Edit;
 use crate::storage::overflow::Chains;
+use crate::sync::atomic::Ordering;
 use crate::txn::changed_keys::ChangedKeys;
 use crate::txn::conflicts::{Conflicts, Verdict};
 use crate::txn::read_set::Reads;
@@ -86,6 +87,11 @@ impl<V: Volume> Engine<V> {
         }
         txn.chains = chains;
         match attempt {
+            Err(_) if txn.lacks_number.load(Ordering::Relaxed) => {
+                txn.lacks_number.store(false, Ordering::Relaxed);
+                self.supply_number(txn, now_us)?;
+                self.commit(txn, now_us, token)
+            }
             Err(stop) => {
                 self.pin_missing_page(txn, &stop);
                 // One cache miss suggests more, so fetch all needed pages before the retry.

@@ -12,6 +12,7 @@ pub(crate) mod marks;
 pub(crate) mod publish;
 mod repeatable;
 mod respelled;
+pub(crate) mod row_writers;
 pub(crate) mod tokens;
 
 use std::sync::Arc;

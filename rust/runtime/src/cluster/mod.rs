@@ -185,6 +185,13 @@ impl Cluster {
         self.parts().storage.record_feature(key)
     }
 
+    /// Raises the volume's feature level before the writers of a table's rows are first recorded.
+    pub fn allow_row_writers(&self) -> Result<(), Error> {
+        self.check_writable()?;
+        let key = aurora_proto::Manifest::ROW_WRITERS_KEY;
+        self.parts().storage.record_feature(key)
+    }
+
     /// The cluster's id and the time of its last backtrack. `None` unless [`Cluster::allow_format_8`] was ever called.
     pub fn replication_identity(&self) -> Option<String> {
         self.parts().storage.with_recent_manifest(|manifest| {

@@ -36,13 +36,14 @@ use crate::meta::layout;
 pub(crate) const WINDOW_KEY: &str = "window_us";
 
 /// The manifest settings that a clone or a restored volume inherits from its source.
-pub(crate) const INHERITED_KEYS: [&str; 6] = [
+pub(crate) const INHERITED_KEYS: [&str; 7] = [
     WINDOW_KEY,
     Manifest::COLUMN_RUNS_KEY,
     Manifest::SQL_DECLARATIONS_KEY,
     Manifest::CHANGE_LOG_KEY,
     Manifest::SQL_CALLS_KEY,
     Manifest::COMBINED_RECORDS_KEY,
+    Manifest::ROW_WRITERS_KEY,
 ];
 
 /// The file name prefix of manifest versions.

@@ -33,7 +33,7 @@ use aurora_fork::ClosedInFork;
 /// The socket's name in the cluster's directory.
 const SOCKET_FILE: &str = "owner.sock";
 /// `AURS`, and the protocol version. Raise the version with every change of a message.
-const GREETING: [u8; 8] = *b"AURS\x0c\0\0\0";
+const GREETING: [u8; 8] = *b"AURS\x0d\0\0\0";
 /// The frame size limit. It exceeds the largest transaction, including its index entries.
 const FRAME_BYTES_MAX: usize = 1 << 30;
 const READ_BYTES: usize = 16 << 10;

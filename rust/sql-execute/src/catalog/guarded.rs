@@ -4,6 +4,7 @@ use std::fmt;
 use std::sync::Arc;
 
 use aurora_engine::Table;
+use aurora_page::ObjectId;
 
 use super::calls::CallFinder;
 use super::members::Serial;
@@ -92,6 +93,8 @@ pub struct Needs {
     pub privileges: Vec<Need>,
     /// Whether it calls `pg_notify`, which needs a place for its notifications.
     pub outbox: bool,
+    /// The trees of the tables whose `xmin` it names.
+    pub xmin_of: Vec<ObjectId>,
     /// For each read of the password verifiers, the view that reads them, if any.
     pub password_reads: Vec<Option<u32>>,
     /// Set if it reads the catalog.

@@ -9,6 +9,7 @@ use aurora_datum::{Datum, Error, Result, SqlState, Type, Warnings};
 use aurora_engine::{Attempt, RowView, Table, Txn};
 use aurora_page::{Lsn, ValueRef};
 use aurora_session::{Engine, LongValues, Transaction};
+use parking_lot::Mutex;
 use rustc_hash::FxHashMap;
 
 use super::Inputs;
@@ -20,6 +21,7 @@ use super::large_values::reserve_copies;
 use super::operator::Spool;
 use super::rows::{KeySet, Memory, Rows};
 use super::work::{Counts, Usage};
+use super::xmin::RowVersions;
 use crate::catalog::{Objects, Sequence, SqlColumn, SqlTable};
 use crate::error::{OrSql, mysql_code};
 use crate::plan::{Scan, Slot};
@@ -38,6 +40,7 @@ pub(super) struct Run {
     pub memory: Memory,
     pub usage: Usage,
     pub read_locks: Option<ReadLocks>,
+    pub versions: Mutex<RowVersions>,
 }
 
 impl Run {
@@ -51,6 +54,7 @@ impl Run {
             memory: Memory::new(inputs.settings.memory_bytes),
             usage: Usage::default(),
             read_locks: ReadLocks::of(&inputs),
+            versions: Mutex::default(),
             inputs,
         }
     }

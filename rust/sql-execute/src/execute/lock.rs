@@ -52,6 +52,9 @@ pub(super) fn lock_row(
     })?;
     let Some(row) = row else { return Ok(None) };
     env.decode(table, (&row, at), slots.iter().copied().enumerate())?;
+    if env.reads_xmin(table) {
+        env.note_locked_version(table, slots, key)?;
+    }
     Ok(Some(at))
 }
 
@@ -94,7 +97,9 @@ pub(super) fn still_passes<'p>(
     // A volatile condition must not get a second chance to reject a row that has not changed.
     let changed: Vec<&Expr> = recheck
         .iter()
-        .filter(|condition| !condition.slots().iter().all(is_unchanged))
+        .filter(|condition| {
+            !condition.slots().iter().all(is_unchanged) || condition.contains(&Expr::is_xmin)
+        })
         .collect();
     env.passes(changed)
 }
@@ -207,7 +212,7 @@ impl<'p> LockRows<'p> {
             let Some(at) = lock_row(env, (table, slots), &key, (*mode, *waiting))? else {
                 return Ok(false);
             };
-            has_moved |= at != self.read_at;
+            has_moved |= at != self.read_at || env.reads_xmin(table);
         }
         Ok(!has_moved || still_passes(env, self.recheck, (&self.slots, row))?)
     }

@@ -14,6 +14,7 @@
 //! | `scan` | reads of tables and indexes |
 //! | `parallel_query` | reads that run on the storage nodes |
 //! | `sources`, `streaming`, `distinct`, `join`, `aggregate`, `sort`, `window`, `set`, `lock`, `read_ahead` | the other operators |
+//! | `xmin` | the transaction that last wrote a row |
 //! | `change` | INSERT, UPDATE, DELETE and MERGE |
 //! | `work`, `explain` | the measured work of operators, and EXPLAIN |
 
@@ -43,6 +44,7 @@ mod threads;
 mod window;
 mod with;
 mod work;
+mod xmin;
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -313,6 +315,7 @@ impl<'p> State<'p> {
                 env.check_writable()?;
             }
             env.check_privileges()?;
+            env.prepare_xmin()?;
             if change::is_compound(&run.statement) {
                 let (count, rows) = change::run_compound(env)?;
                 *output = Output::Stored(rows, 0);

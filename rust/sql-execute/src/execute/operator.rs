@@ -150,6 +150,7 @@ impl<'p> Node<'p> {
             && let Some(below) = plan.inputs().into_iter().next()
             && plan.contains(&has_effects)
             && !plan.exprs().into_iter().any(Expr::has_subquery)
+            && !plan.exprs().iter().any(|of| of.contains(&Expr::is_xmin))
         {
             needed.extend(plan.exprs().into_iter().flat_map(Expr::slots));
             if let Plan::Limit { ties, .. } = plan {

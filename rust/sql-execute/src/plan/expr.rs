@@ -11,6 +11,10 @@ use crate::collation::key_function;
 use crate::plan::{Plan, Query, Shape, Slot, SlotSet};
 use crate::recurse;
 
+/// The function that gives a row's `xmin`. It takes the id of the table's tree and the first slot of the relation. The
+/// binder appends the columns of the key.
+pub const XMIN_FUNCTION: &str = "aurora_row_xmin";
+
 #[derive(Clone, Debug)]
 pub struct Expr {
     pub kind: ExprKind,
@@ -260,6 +264,11 @@ impl Expr {
             matches!(&self.kind, ExprKind::Subquery(of) if of.query.plan.has_operator(test));
         self.each_operand(&mut |operand| found = found || operand.has_operator(test));
         found
+    }
+
+    /// Whether it is a row's `xmin`, which a lock may change although no slot changes.
+    pub fn is_xmin(&self) -> bool {
+        matches!(&self.kind, ExprKind::Call(function, _) if function.name == XMIN_FUNCTION)
     }
 
     pub fn has_subquery(&self) -> bool {

@@ -27,7 +27,7 @@ pub use change::{
 };
 pub use collated::{CASE_FUNCTIONS, Derivation};
 pub use estimates::Estimates;
-pub use expr::{Comparison, Expr, ExprKind, Quantifier, Subquery, SubqueryKind};
+pub use expr::{Comparison, Expr, ExprKind, Quantifier, Subquery, SubqueryKind, XMIN_FUNCTION};
 pub use keys::{KEY_FUNCTIONS, KeyRule};
 pub use nulls::{is_null_with, rejects_nulls};
 pub use operator::{

@@ -29,11 +29,13 @@ mod scope;
 mod system_columns;
 mod user_types;
 
-use std::collections::BTreeMap;
+use std::cell::RefCell;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use aurora_datum::{Error, Result, SqlState, Type};
 use aurora_engine::Table;
+use aurora_page::ObjectId;
 use rustc_hash::FxHashMap;
 use sqlparser::ast::{self, Spanned};
 
@@ -85,6 +87,8 @@ struct Binder<'a> {
     writes: bool,
     uses_insert_id: bool,
     needs: Needs,
+    /// The trees of the tables whose `xmin` is named.
+    xmin_of: RefCell<BTreeSet<ObjectId>>,
     /// The views that are being expanded, innermost last, and the number of all so far.
     views: Vec<Arc<Object>>,
     view_count: usize,
@@ -332,6 +336,7 @@ impl<'a> Binder<'a> {
             writes: false,
             uses_insert_id: false,
             needs: Needs::default(),
+            xmin_of: RefCell::default(),
             level: Level::default(),
             outer: Vec::new(),
             common_tables: Vec::new(),
@@ -404,6 +409,7 @@ impl<'a> Binder<'a> {
             uses_insert_id: self.uses_insert_id,
             needs: Needs {
                 objects: self.names.map(|names| names.objects.clone()),
+                xmin_of: self.xmin_of.into_inner().into_iter().collect(),
                 ..self.needs
             },
         }

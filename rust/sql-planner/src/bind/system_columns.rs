@@ -1,9 +1,10 @@
 //! The system columns of a table, and WHERE CURRENT OF.
 //!
 //! No row stores them. `ctid` is computed from the primary key, so a search for a `ctid` becomes a search for that key.
+//! `xmin` is looked up by that key.
 
 use aurora_datum::custom::{TID, XID, Xid};
-use aurora_datum::{Datum, Error, Implied, Result, SqlState, Type};
+use aurora_datum::{Datum, Implied, Result, SqlState, Type};
 use sqlparser::ast;
 
 use crate::bind::expr::literal::{array_of, text_constant};
@@ -11,7 +12,8 @@ use crate::bind::scope::Relation;
 use crate::bind::{Binder, unsupported};
 use crate::catalog::{SqlTable, hashed_oid};
 use crate::error::fail;
-use crate::plan::{Comparison, Expr, ExprKind, Quantifier, Slot, Target};
+use crate::execute::resolve_external;
+use crate::plan::{Comparison, Expr, ExprKind, Quantifier, Slot, Target, XMIN_FUNCTION};
 use crate::syntax::queries::{CURRENT_OF, arguments_of};
 use crate::syntax::{name_of, refuse};
 
@@ -54,7 +56,7 @@ fn searched_type(column: &Expr) -> Type {
 }
 
 impl Relation {
-    fn system_column(&self, name: &str) -> Result<Option<Expr>> {
+    fn system_column(&self, binder: &Binder<'_>, name: &str) -> Result<Option<Expr>> {
         let Some((table, slots)) = &self.table else {
             return Ok(self
                 .unlisted
@@ -87,17 +89,28 @@ impl Relation {
             ("xmax", None) => {
                 return unsupported("xmax outside of the RETURNING clause of an INSERT");
             }
-            ("xmin" | "cmin" | "cmax", _) => {
-                let hint =
-                    "rows store no transaction IDs; for optimistic locking, add a version column";
-                return Err(Error::unsupported(format!("the system column {name}")).with_hint(hint));
-            }
+            ("xmin", _) => binder.xmin(table, slots)?,
+            ("cmin" | "cmax", _) => return unsupported(format_args!("the system column {name}")),
             _ => return Ok(None),
         }))
     }
 }
 
 impl Binder<'_> {
+    fn xmin(&self, table: &SqlTable, slots: &[Slot]) -> Result<Expr> {
+        let tree = table.table().id;
+        self.xmin_of.borrow_mut().insert(tree);
+        let call =
+            resolve_external(XMIN_FUNCTION, &[Type::Int8; 2]).expect("the executor declares it")?;
+        let number = |number| Expr::constant(Datum::Int(number), Type::Int8);
+        let mut arguments = vec![number(tree.0 as i64), number(slots[0] as i64)];
+        arguments.extend(key_of(table, slots));
+        Ok(Expr::new(
+            ExprKind::Call(call.function, arguments),
+            XID.ty(),
+        ))
+    }
+
     /// The system column of this name, if one of the relations has it.
     pub(super) fn system_column(&self, relations: &[Relation], name: &str) -> Result<Option<Expr>> {
         let mut found = None;
@@ -105,7 +118,7 @@ impl Binder<'_> {
             .iter()
             .filter(|of| !self.is_mysql() || of.table.is_none())
         {
-            if let Some(value) = relation.system_column(name)?
+            if let Some(value) = relation.system_column(self, name)?
                 && found.replace(value).is_some()
             {
                 return fail(

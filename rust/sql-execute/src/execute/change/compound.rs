@@ -91,6 +91,7 @@ pub(in crate::execute) fn run_compound<'p>(env: &mut Env<'_, 'p>) -> Result<(u64
         env.caches.release();
         // The row's key may have changed, and only a read of the newer snapshot finds it again.
         if compound.missed_a_row {
+            env.prepare_xmin()?;
             continue;
         }
         for part in compound.pending {

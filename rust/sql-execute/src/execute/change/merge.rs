@@ -49,10 +49,11 @@ impl<'p> Changer<'p> {
                 return self.note_missing(env, read_at);
             }
             let read = &self.change.source.slots;
-            if read
-                .iter()
-                .zip(row)
-                .any(|(slot, value)| !is_identical(&env.slots[*slot], value))
+            if env.reads_xmin(self.table)
+                || read
+                    .iter()
+                    .zip(row)
+                    .any(|(slot, value)| !is_identical(&env.slots[*slot], value))
             {
                 let is_matched = still_passes(env, recheck, (read, row))?;
                 action = choose(env, arms, is_matched)?;

@@ -96,6 +96,7 @@ pub(super) fn run<'p>(env: &mut Env<'_, 'p>, change: &'p Change) -> Result<(u64,
             return Ok(outcome);
         }
         env.caches.release();
+        env.prepare_xmin()?;
     }
 }
 
@@ -323,6 +324,9 @@ impl<'p> Changer<'p> {
         self.count += 1;
         if !self.is_part && env.run.statement.columns.is_none() {
             return Ok(());
+        }
+        if env.reads_xmin(self.table) && !matches!(self.change.kind, ChangeKind::Delete { .. }) {
+            env.note_written_version(self.table, self.slots)?;
         }
         self.returned.push(env.list(&self.change.returning)?)
     }

@@ -116,7 +116,8 @@ impl<'p> SubqueryState<'p> {
         }
         // As in PostgreSQL, an uncorrelated query runs once even if it is volatile.
         let is_correlated = !subquery.outer.is_empty();
-        let mut is_repeatable = !(is_correlated && query.plan.is_volatile());
+        let may_differ = || query.plan.is_volatile() || query.plan.contains(&Expr::is_xmin);
+        let mut is_repeatable = !(is_correlated && may_differ());
         let mut inputs: SlotSet = subquery.outer.iter().copied().collect();
         if let SubqueryKind::Test(quantifier, condition) = &subquery.kind {
             if !is_correlated {
@@ -129,7 +130,7 @@ impl<'p> SubqueryState<'p> {
                     ),
                 });
             }
-            is_repeatable &= !condition.is_volatile();
+            is_repeatable &= !condition.is_volatile() && !condition.contains(&Expr::is_xmin);
             inputs.extend(
                 condition
                     .slots()

@@ -1,0 +1,132 @@
+//! The system column `xmin`, which is looked up by the row's key.
+//!
+//! It must belong to the version of the row that the statement has read, although locks move the transaction's snapshot.
+//! So it is read at the statement's first snapshot, except in the rows that the statement has locked or written.
+
+use std::sync::Arc;
+
+use aurora_datum::custom::Xid;
+use aurora_datum::{Datum, Error, Result, SqlState};
+use aurora_engine::{RowWriter, Snapshot};
+use aurora_page::{KeyBuf, ObjectId};
+use aurora_session::ForkSafe;
+use rustc_hash::FxHashMap;
+
+use super::env::Env;
+use super::lock::key_in_slots;
+use crate::catalog::SqlTable;
+use crate::error::OrSql;
+use crate::plan::Slot;
+
+/// The versions of rows that a statement sees.
+#[derive(Default)]
+pub(super) struct RowVersions {
+    snapshot: Option<Arc<ForkSafe<Snapshot>>>,
+    /// The writers of locked and written rows, by the first slot of their relation and their key.
+    newer: FxHashMap<(Slot, KeyBuf), RowWriter>,
+    /// The ID of unknown writers. No other statement shows it, so their rows count as changed.
+    unknown: Option<i64>,
+}
+
+fn refuse_on_replica(error: Error) -> Error {
+    if error.state() != SqlState::READ_ONLY_SQL_TRANSACTION {
+        return error;
+    }
+    Error::unsupported("the first use of a table's xmin on a read-only instance")
+        .with_hint("select xmin from the table on the writer, then start a new transaction here")
+}
+
+impl Env<'_, '_> {
+    /// Whether the statement names the `xmin` of a table.
+    #[inline]
+    pub fn reads_xmin(&self, table: &SqlTable) -> bool {
+        self.run.statement.needs.xmin_of.contains(&table.table().id)
+    }
+
+    /// Called whenever the statement begins to read its rows.
+    pub fn prepare_xmin(&self) -> Result<()> {
+        let trees = &self.run.statement.needs.xmin_of;
+        if trees.is_empty() {
+            return Ok(());
+        }
+        for tree in trees {
+            let tracked = self.run.transaction()?.track_writers(self.waiter, *tree);
+            self.waiter.finish(tracked).map_err(refuse_on_replica)?;
+        }
+        let snapshot = self.step(|_, txn| Ok(txn.hold_snapshot()))?;
+        *self.run.versions.lock() = RowVersions {
+            snapshot: Some(Arc::new(ForkSafe::new(snapshot))),
+            ..RowVersions::default()
+        };
+        Ok(())
+    }
+
+    /// Notes that `slots` hold the newest version of a row, which is locked.
+    pub fn note_locked_version(
+        &mut self,
+        table: &SqlTable,
+        slots: &[Slot],
+        key: &[u8],
+    ) -> Result<()> {
+        let writer = self.at_newest(|env| {
+            env.step(|engine, txn| engine.row_writer(txn, &txn.hold_snapshot(), table.table(), key))
+        })?;
+        let row = (slots[0], KeyBuf::from_slice(key));
+        self.run.versions.lock().newer.insert(row, writer);
+        Ok(())
+    }
+
+    /// Notes that `slots` hold a row as the statement will write it.
+    pub fn note_written_version(&self, table: &SqlTable, slots: &[Slot]) -> Result<()> {
+        if let Some(key) = key_in_slots(self, table, slots)? {
+            self.run
+                .versions
+                .lock()
+                .newer
+                .insert((slots[0], key), RowWriter::Own);
+        }
+        Ok(())
+    }
+
+    /// The value of [`crate::plan::XMIN_FUNCTION`].
+    pub fn xmin(&self, arguments: &[Datum]) -> Result<Datum> {
+        let misused = || Error::unsupported("calling this function").with_hint("select xmin");
+        let [Datum::Int(tree), Datum::Int(relation), key @ ..] = arguments else {
+            return Err(misused());
+        };
+        let mut tables = self.run.statement.tables.iter();
+        let table = tables.find(|of| of.table().id == ObjectId(*tree as u64));
+        let table = table.filter(|_| !key.is_empty()).ok_or_else(misused)?;
+        let parts = table.table().schema.key().iter().zip(key);
+        let values =
+            parts.map(|(part, datum)| table.columns[usize::from(part.column)].to_value(datum));
+        let values = values.collect::<Result<Vec<_>>>()?;
+        let row = (*relation as Slot, table.table().key(&values).or_sql()?);
+        let (newer, snapshot) = {
+            let versions = self.run.versions.lock();
+            (versions.newer.get(&row).copied(), versions.snapshot.clone())
+        };
+        let snapshot = snapshot.ok_or_else(misused)?;
+        let writer = match newer {
+            Some(writer) => writer,
+            None => {
+                self.step(|engine, txn| engine.row_writer(txn, &snapshot, table.table(), &row.1))?
+            }
+        };
+        let id = match writer {
+            RowWriter::Own => self.transaction_id()?,
+            RowWriter::Committed(id) => id,
+            RowWriter::Unknown => self.unknown_writer()?,
+        };
+        Ok(Datum::custom(Xid(id as u32)))
+    }
+
+    fn unknown_writer(&self) -> Result<i64> {
+        if let Some(id) = self.run.versions.lock().unknown {
+            return Ok(id);
+        }
+        let drawn = self.run.transaction()?.unused_number(self.waiter);
+        let id = self.waiter.finish(drawn).map_err(refuse_on_replica)?;
+        Ok(*self.run.versions.lock().unknown.get_or_insert(id))
+    }
+}
