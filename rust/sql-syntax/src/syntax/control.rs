@@ -62,7 +62,7 @@ pub struct TransactionModes {
 
 /// Parses a control statement. Returns `None` for any other kind.
 pub(super) fn parse(text: &str, tokens: &[TokenWithSpan]) -> Result<Option<Control>> {
-    let mut reader = Reader { text, rest: tokens };
+    let mut reader = Reader::new(text, tokens);
     match reader.statement()? {
         Some(_) if !reader.rest.is_empty() => Err(reader.unexpected()),
         control => Ok(control),
@@ -187,10 +187,7 @@ impl Reader<'_> {
         if self.take("default") {
             return Ok((name, None));
         }
-        let mut values = vec![self.setting_item(&name)?];
-        while self.take_token(&Token::Comma) {
-            values.push(self.setting_item(&name)?);
-        }
+        let values = self.comma_separated(|reader| reader.setting_item(&name))?;
         Ok((name, Some(values.join(", "))))
     }
 
@@ -211,9 +208,7 @@ impl Reader<'_> {
             self.expect(&Token::RParen)?;
         }
         let text = self.string()?;
-        let fields = ["hour to minute", "hour"]
-            .into_iter()
-            .find(|words| self.take(words));
+        let fields = self.take_any(&["hour to minute", "hour"]);
         let fields = fields.and_then(IntervalFields::named).unwrap_or_default();
         Ok(format!(
             "INTERVAL '{}'",
@@ -229,31 +224,17 @@ impl Reader<'_> {
             ("temp", Control::DiscardTemporary),
             ("temporary", Control::DiscardTemporary),
         ];
-        let found = forms.into_iter().find(|(word, _)| self.take(word));
-        found
-            .map(|(_, control)| control)
-            .ok_or_else(|| self.unexpected())
+        self.expect_choice(forms)
     }
 
     fn set_constraints(&mut self) -> Result<Control> {
-        let mut names = (!self.take("all")).then(Vec::new);
-        while let Some(names) = names
-            .as_mut()
-            .filter(|names| names.is_empty() || self.take_token(&Token::Comma))
-        {
-            names.push(self.path()?);
-        }
-        let deferred = self.take("deferred");
-        match deferred || self.take("immediate") {
-            true => Ok(Control::SetConstraints { names, deferred }),
-            false => Err(self.unexpected()),
-        }
+        let names = self.read_unless("all", |reader| reader.comma_separated(Self::path))?;
+        let deferred = self.expect_choice([("deferred", true), ("immediate", false)])?;
+        Ok(Control::SetConstraints { names, deferred })
     }
 
     fn some_modes(&mut self) -> Result<TransactionModes> {
-        if self.rest.is_empty() {
-            return Err(self.unexpected());
-        }
+        self.require(!self.rest.is_empty())?;
         self.modes()
     }
 
@@ -268,12 +249,7 @@ impl Reader<'_> {
         let mut has_more = !self.rest.is_empty();
         while has_more {
             if self.take("isolation level") {
-                modes.level = Some(
-                    levels
-                        .into_iter()
-                        .find(|words| self.take(words))
-                        .ok_or_else(|| self.unexpected())?,
-                );
+                modes.level = Some(self.expect_any(&levels)?);
             } else if self.take("read only") {
                 modes.read_only = Some(true);
             } else if self.take("read write") {
@@ -307,7 +283,7 @@ impl Reader<'_> {
             ("transaction isolation level", "transaction_isolation"),
             ("session authorization", "session_authorization"),
         ];
-        if let Some((_, name)) = forms.into_iter().find(|(words, _)| self.take(words)) {
+        if let Some(name) = self.take_choice(forms) {
             return Ok(name.to_owned());
         }
         let mut parts = vec![self.name()?];

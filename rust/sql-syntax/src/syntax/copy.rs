@@ -46,17 +46,10 @@ pub(super) fn split_off_clauses(tokens: &mut Vec<TokenWithSpan>) -> Vec<TokenWit
 /// The clauses of the COPY statement with this text.
 pub fn copy_clauses(text: &str) -> Result<CopyClauses> {
     let tokens = split_off_clauses(&mut of_statement(text)?);
-    let (mut reader, mut options) = (
-        Reader {
-            text,
-            rest: &tokens,
-        },
-        Vec::new(),
-    );
+    let (mut reader, mut options) = (Reader::new(text, &tokens), Vec::new());
     reader.take("with");
-    if reader.take_token(&Token::LParen) {
-        options = reader.comma_separated(|reader| Ok((reader.name()?, reader.copy_argument()?)))?;
-        reader.expect(&Token::RParen)?;
+    if reader.is_at_paren() {
+        options = reader.bracketed(|reader| Ok((reader.name()?, reader.copy_argument()?)))?;
     } else {
         while !reader.rest.is_empty() && !begins_with(reader.rest, "where") {
             options.push(reader.older_copy_option()?);
@@ -77,15 +70,9 @@ impl Reader<'_> {
     fn copy_argument(&mut self) -> Result<CopyArgument> {
         if self.take_token(&Token::Mul) {
             Ok(CopyArgument::AllColumns)
-        } else if self.take_token(&Token::LParen) {
-            let names = self.comma_separated(Self::value)?;
-            self.expect(&Token::RParen)
-                .map(|()| CopyArgument::Columns(names))
-        } else if self
-            .rest
-            .first()
-            .is_some_and(|next| matches!(next.token, Token::Comma | Token::RParen))
-        {
+        } else if self.is_at_paren() {
+            self.bracketed(Self::value).map(CopyArgument::Columns)
+        } else if matches!(self.peek(), Some(Token::Comma | Token::RParen)) {
             Ok(CopyArgument::None)
         } else {
             self.value().map(CopyArgument::Text)
@@ -109,10 +96,7 @@ impl Reader<'_> {
             "escape",
             "encoding",
         ];
-        let words = forms
-            .into_iter()
-            .find(|words| self.take(words))
-            .ok_or_else(|| self.unexpected())?;
+        let words = self.expect_any(&forms)?;
         let (name, argument) = match words {
             "binary" | "csv" => ("format", CopyArgument::Text(words.to_owned())),
             "header" | "freeze" => (words, CopyArgument::None),

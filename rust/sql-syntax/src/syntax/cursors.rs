@@ -70,10 +70,7 @@ impl Reader<'_> {
             self.prepare()?
         } else if self.take("execute") {
             let name = self.name()?;
-            let has_arguments = self
-                .rest
-                .first()
-                .is_some_and(|next| next.token == Token::LParen);
+            let has_arguments = self.is_at_paren();
             let arguments = has_arguments
                 .then(|| self.remainder("VALUES"))
                 .transpose()?;
@@ -102,7 +99,7 @@ impl Reader<'_> {
     }
 
     fn name_or_all(&mut self) -> Result<Option<String>> {
-        (!self.take("all")).then(|| self.name()).transpose()
+        self.read_unless("all", Self::name)
     }
 
     /// Takes the rest of the text, and puts `prefix` and spaces in the place of what came before.
@@ -123,10 +120,7 @@ impl Reader<'_> {
 
     /// Takes the rest, which must begin with a parenthesis or one of these words.
     fn inner_statement(&mut self, words: &[&str]) -> Result<String> {
-        let mut ahead = Reader {
-            text: self.text,
-            rest: self.rest,
-        };
+        let mut ahead = self.clone();
         match ahead.take_token(&Token::LParen) || words.iter().any(|word| ahead.take(word)) {
             true => self.remainder(""),
             false => Err(self.unexpected()),
@@ -156,17 +150,12 @@ impl Reader<'_> {
                 options.scrolls = Some(true);
             } else if self.take("no scroll") {
                 options.scrolls = Some(false);
-            } else if !["insensitive", "asensitive"]
-                .iter()
-                .any(|words| self.take(words))
-            {
-                return Err(self.unexpected());
+            } else {
+                self.expect_any(&["insensitive", "asensitive"])?;
             }
         }
         options.is_held = !self.take("without hold") && self.take("with hold");
-        if !self.take("for") {
-            return Err(self.unexpected());
-        }
+        self.expect_word("for")?;
         Ok((name, options))
     }
 
@@ -179,7 +168,7 @@ impl Reader<'_> {
         ];
         let direction = if self.rest.len() == 1 {
             Direction::Count(1)
-        } else if let Some((_, direction)) = words.into_iter().find(|(word, _)| self.take(word)) {
+        } else if let Some(direction) = self.take_choice(words) {
             direction
         } else if self.take("absolute") {
             Direction::Absolute(self.count()?.ok_or_else(|| self.unexpected())?)
@@ -209,9 +198,7 @@ impl Reader<'_> {
     }
 
     fn count(&mut self) -> Result<Option<i64>> {
-        let Some(Token::Number(..) | Token::Minus | Token::Plus) =
-            self.rest.first().map(|next| &next.token)
-        else {
+        let Some(Token::Number(..) | Token::Minus | Token::Plus) = self.peek() else {
             return Ok(None);
         };
         let error = self.unexpected();
@@ -221,11 +208,7 @@ impl Reader<'_> {
     fn prepare(&mut self) -> Result<Named> {
         let name = self.name()?;
         let mut types = Vec::new();
-        if self
-            .rest
-            .first()
-            .is_some_and(|next| next.token == Token::LParen)
-        {
+        if self.is_at_paren() {
             let end = self
                 .rest
                 .iter()
@@ -238,9 +221,7 @@ impl Reader<'_> {
             })?;
             self.rest = rest;
         }
-        if !self.take("as") {
-            return Err(self.unexpected());
-        }
+        self.expect_word("as")?;
         let text = self.inner_statement(&[
             "select", "values", "table", "with", "insert", "update", "delete", "merge",
         ])?;

@@ -10,10 +10,7 @@ use super::{Parsed, parse_all};
 impl<'a> Reader<'a> {
     /// A reader of what follows `EXPLAIN` and its options, if those come next.
     pub(super) fn after_explain(&self) -> Option<Reader<'a>> {
-        let mut ahead = Reader {
-            text: self.text,
-            rest: self.rest,
-        };
+        let mut ahead = self.clone();
         ahead.take("explain").then_some(())?;
         if ahead.take_token(&Token::LParen) {
             let end = ahead
@@ -31,7 +28,7 @@ impl<'a> Reader<'a> {
 
 /// Returns `None` for any other statement.
 pub(super) fn parse(text: &str, tokens: &[TokenWithSpan]) -> Result<Option<Parsed>> {
-    let Some(mut inner) = (Reader { text, rest: tokens }).after_explain() else {
+    let Some(mut inner) = Reader::new(text, tokens).after_explain() else {
         return Ok(None);
     };
     let options = &tokens[..tokens.len() - inner.rest.len()];

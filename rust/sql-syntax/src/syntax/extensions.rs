@@ -41,9 +41,7 @@ impl Reader<'_> {
             return Err(Error::unsupported("changing the members of an extension"));
         }
         self.expect_word("update")?;
-        self.take("to")
-            .then(|| self.value())
-            .transpose()
+        self.read_after("to", Self::value)
             .map(ObjectAction::UpdateExtension)
     }
 }

@@ -46,7 +46,7 @@ pub enum Simulated {
 
 /// Returns `None` for any other kind of statement.
 pub(super) fn parse(text: &str, tokens: &[TokenWithSpan]) -> Result<Option<FaultStatement>> {
-    let mut reader = Reader { text, rest: tokens };
+    let mut reader = Reader::new(text, tokens);
     let statement = if reader.take("alter system crash") {
         let of_instance =
             reader.take("instance") || reader.take("node") || !reader.take("dispatcher");
@@ -90,8 +90,7 @@ impl Reader<'_> {
         };
         self.expect_word("for interval")?;
         let count = self.number_within("the interval", 1, u32::MAX)?;
-        let unit = UNITS.into_iter().find(|(unit, _)| self.take(unit));
-        let (_, seconds) = unit.ok_or_else(|| self.unexpected())?;
+        let seconds = self.expect_choice(UNITS)?;
         Ok(FaultStatement::Simulate {
             percent,
             what,

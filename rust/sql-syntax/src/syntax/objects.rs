@@ -18,7 +18,7 @@ use crate::error::fail;
 
 /// Returns `None` for any other kind of statement.
 pub(super) fn parse(text: &str, tokens: &[TokenWithSpan]) -> Result<Option<ObjectStatement>> {
-    let mut reader = Reader { text, rest: tokens };
+    let mut reader = Reader::new(text, tokens);
     let statement = if let Some(statement) = reader.role_statement()? {
         Some(ObjectStatement::Role(statement))
     } else if reader.take("create extension") {
@@ -42,19 +42,12 @@ pub(super) fn parse(text: &str, tokens: &[TokenWithSpan]) -> Result<Option<Objec
 
 /// Parses the options of a sequence.
 pub fn parse_sequence_options(text: &str) -> Result<SequenceOptions> {
-    Reader {
-        text,
-        rest: &of_statement(text)?,
-    }
-    .sequence_options()
+    Reader::new(text, &of_statement(text)?).sequence_options()
 }
 
 impl Reader<'_> {
     fn kind(&mut self) -> Option<ObjectKind> {
-        KINDS
-            .into_iter()
-            .find(|(word, _)| self.take(word))
-            .map(|(_, kind)| kind)
+        self.take_choice(KINDS)
     }
 
     fn create(&mut self) -> Result<Option<ObjectStatement>> {
@@ -81,17 +74,14 @@ impl Reader<'_> {
                 persistence: Some(persistence),
                 ..self.sequence_options()?
             }),
-            Type if self.take("as enum") => Creation::Enum(self.labels()?),
+            Type if self.take("as enum") => Creation::Enum(self.bracketed_or_empty(Self::string)?),
             Type if self.take("as range") => Creation::Range(Box::new(self.range_options()?)),
             Type if self.take("as") => Creation::Composite(self.fields()?),
             Type => return Err(Error::unsupported("a new base type")),
             ObjectKind::Domain => Creation::Domain(Box::new(self.domain()?)),
             Database => Creation::Database(self.database_options()?),
             _ => {
-                let owner = self
-                    .take("authorization")
-                    .then(|| self.role_name())
-                    .transpose()?;
+                let owner = self.read_after("authorization", Self::role_name)?;
                 let mut elements = Vec::new();
                 if self.take("create") || self.take("grant") {
                     super::refuse(&[(is_optional, "CREATE SCHEMA IF NOT EXISTS with contents")])?;
@@ -105,18 +95,6 @@ impl Reader<'_> {
             is_optional,
             what,
         }))
-    }
-
-    fn labels(&mut self) -> Result<Vec<String>> {
-        self.expect(&Token::LParen)?;
-        let mut labels = Vec::new();
-        while !self.take_token(&Token::RParen) {
-            if !labels.is_empty() {
-                self.expect(&Token::Comma)?;
-            }
-            labels.push(self.string()?);
-        }
-        Ok(labels)
     }
 
     fn alter(&mut self) -> Result<Option<ObjectStatement>> {
@@ -181,15 +159,13 @@ impl Reader<'_> {
                 ("set logged", Persistence::Permanent),
                 ("set unlogged", Persistence::Unlogged),
             ];
-            ObjectAction::Sequence(
-                match forms.into_iter().find(|(words, _)| self.take(words)) {
-                    Some((_, persistence)) => SequenceOptions {
-                        persistence: Some(persistence),
-                        ..SequenceOptions::default()
-                    },
-                    None => self.sequence_options()?,
+            ObjectAction::Sequence(match self.take_choice(forms) {
+                Some(persistence) => SequenceOptions {
+                    persistence: Some(persistence),
+                    ..SequenceOptions::default()
                 },
-            )
+                None => self.sequence_options()?,
+            })
         } else {
             return Err(Error::unsupported(
                 format!("alter {kind} ... {}", self.rest[0].token).to_ascii_uppercase(),
@@ -242,14 +218,10 @@ impl Reader<'_> {
                 always = Some(false);
             } else if !self.take("set") {
                 rest.push(next.clone());
-                self.rest = &self.rest[1..];
+                self.skip(1);
             }
         }
-        let options = Reader {
-            text: self.text,
-            rest: &rest,
-        }
-        .sequence_options()?;
+        let options = Reader::new(self.text, &rest).sequence_options()?;
         Ok(Some(ObjectAction::AlterIdentity {
             column,
             always,
@@ -281,11 +253,7 @@ impl Reader<'_> {
         tokens.extend_from_slice(options);
         self.rest = rest;
         self.expect(&Token::RParen)?;
-        let options = Reader {
-            text: self.text,
-            rest: &tokens,
-        }
-        .sequence_options()?;
+        let options = Reader::new(self.text, &tokens).sequence_options()?;
         Ok(Some(ObjectAction::AddIdentity {
             column,
             always,
@@ -338,10 +306,7 @@ impl Reader<'_> {
             } else if self.take("cache") {
                 set(&mut options.cache, self.integer()?)?;
             } else if self.take("owned by") {
-                set(
-                    &mut options.owner,
-                    (!self.take("none")).then(|| self.path()).transpose()?,
-                )?;
+                set(&mut options.owner, self.read_unless("none", Self::path)?)?;
             } else if self.take("as") {
                 let Some(ty) = Type::named(&self.name()?).filter(|ty| ty.is_integer()) else {
                     return fail(
@@ -425,7 +390,7 @@ impl Reader<'_> {
             )));
         };
         self.expect_word("is")?;
-        let text = (!self.take("null")).then(|| self.string()).transpose()?;
+        let text = self.read_unless("null", Self::string)?;
         Ok(ObjectStatement::Comment {
             kind,
             name,
@@ -454,7 +419,7 @@ impl Reader<'_> {
 
     /// A name that is not a reserved word.
     pub(super) fn identifier(&mut self) -> Result<String> {
-        match self.rest.first().map(|next| &next.token) {
+        match self.peek() {
             Some(Token::Word(word))
                 if word.quote_style.is_none() && is_reserved(&Ident::new(&word.value)) =>
             {
@@ -465,7 +430,7 @@ impl Reader<'_> {
     }
 
     pub(super) fn string(&mut self) -> Result<String> {
-        match self.rest.first().map(|next| &next.token) {
+        match self.peek() {
             Some(
                 Token::SingleQuotedString(_)
                 | Token::EscapedStringLiteral(_)
@@ -477,7 +442,7 @@ impl Reader<'_> {
 
     pub(super) fn integer(&mut self) -> Result<i64> {
         if !matches!(
-            self.rest.first().map(|next| &next.token),
+            self.peek(),
             Some(Token::Number(..) | Token::Minus | Token::Plus)
         ) {
             return Err(self.unexpected());
@@ -489,21 +454,5 @@ impl Reader<'_> {
                 format!("{digits} is not a value of type bigint"),
             )
         })
-    }
-
-    pub(super) fn expect_word(&mut self, word: &str) -> Result<()> {
-        if self.take(word) {
-            Ok(())
-        } else {
-            Err(self.unexpected())
-        }
-    }
-
-    pub(super) fn expect(&mut self, token: &Token) -> Result<()> {
-        if self.take_token(token) {
-            Ok(())
-        } else {
-            Err(self.unexpected())
-        }
     }
 }

@@ -105,10 +105,7 @@ impl Reader<'_> {
             ("types", Securable::Type),
             ("schemas", Securable::Schema),
         ];
-        let (_, kind) = kinds
-            .into_iter()
-            .find(|(word, _)| self.take(word))
-            .ok_or_else(|| self.unexpected())?;
+        let kind = self.expect_choice(kinds)?;
         Ok(RoleStatement::DefaultPrivileges(
             creators.unwrap_or_else(|| vec![RoleName::CurrentUser]),
             privileges,

@@ -206,17 +206,6 @@ impl Reader<'_> {
         })
     }
 
-    pub(super) fn comma_separated<T>(
-        &mut self,
-        item: impl Fn(&mut Self) -> Result<T>,
-    ) -> Result<Vec<T>> {
-        let mut items = vec![item(self)?];
-        while self.take_token(&Token::Comma) {
-            items.push(item(self)?);
-        }
-        Ok(items)
-    }
-
     fn create_role(&mut self, is_user: bool) -> Result<RoleStatement> {
         let (name, mut options) = (self.identifier()?, self.role_options(true)?);
         options.can_log_in.get_or_insert(is_user);
@@ -224,11 +213,8 @@ impl Reader<'_> {
     }
 
     fn alter_role(&mut self) -> Result<RoleStatement> {
-        let name = (!self.take("all")).then(|| self.role_name()).transpose()?;
-        let database = self
-            .take("in database")
-            .then(|| self.identifier())
-            .transpose()?;
+        let name = self.read_unless("all", Self::role_name)?;
+        let database = self.read_after("in database", Self::identifier)?;
         if name != Some(RoleName::Public)
             && let Some(change) = self.setting_change()?
         {
@@ -350,10 +336,7 @@ impl Reader<'_> {
             reader.role_name()
         })?;
         let is_option = is_only_option || !is_revoke && self.take(&format!("with {option}"));
-        let grantor = self
-            .take("granted by")
-            .then(|| self.role_name())
-            .transpose()?;
+        let grantor = self.read_after("granted by", Self::role_name)?;
         let cascade = is_revoke && !self.take("restrict") && self.take("cascade");
         Ok(Granting {
             is_revoke,

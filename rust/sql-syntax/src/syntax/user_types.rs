@@ -135,18 +135,12 @@ impl Reader<'_> {
 
     /// The list in CREATE TYPE ... AS.
     pub(super) fn fields(&mut self) -> Result<Vec<FieldAction>> {
-        self.expect(&Token::LParen)?;
-        let mut fields = Vec::new();
-        while !self.take_token(&Token::RParen) {
-            if !fields.is_empty() {
-                self.expect(&Token::Comma)?;
-            }
-            fields.push(FieldAction::Add(
-                self.identifier()?,
-                self.type_before_clauses()?,
-            ));
-        }
-        Ok(fields)
+        self.bracketed_or_empty(Self::new_field)
+    }
+
+    fn new_field(&mut self) -> Result<FieldAction> {
+        let name = self.identifier()?;
+        Ok(FieldAction::Add(name, self.type_before_clauses()?))
     }
 
     pub(super) fn range_options(&mut self) -> Result<RangeOptions> {
@@ -199,7 +193,7 @@ impl Reader<'_> {
         }
         while actions.is_empty() || self.take_token(&Token::Comma) {
             actions.push(if self.take("add attribute") {
-                FieldAction::Add(self.identifier()?, self.type_before_clauses()?)
+                self.new_field()?
             } else if self.take("drop attribute") {
                 FieldAction::Drop {
                     is_optional: self.take("if exists"),
@@ -218,7 +212,7 @@ impl Reader<'_> {
     }
 
     /// Nothing depends on a domain's check, and there are no typed tables for a change of a field to cascade to.
-    fn skip_behavior(&mut self) {
+    pub(super) fn skip_behavior(&mut self) {
         if !self.take("restrict") {
             self.take("cascade");
         }
@@ -230,9 +224,7 @@ impl Reader<'_> {
     }
 
     fn constraint_name(&mut self) -> Result<Option<String>> {
-        self.take("constraint")
-            .then(|| self.identifier())
-            .transpose()
+        self.read_after("constraint", Self::identifier)
     }
 
     fn domain_check(&mut self) -> Result<String> {

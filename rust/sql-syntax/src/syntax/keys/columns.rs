@@ -12,10 +12,7 @@ use crate::syntax::tokens::is_word;
 impl Reader<'_> {
     /// Reads all remaining tokens if they are one of these actions of ALTER TABLE.
     pub(in crate::syntax) fn column_action(&self) -> Result<Option<TableAction>> {
-        let mut reader = Reader {
-            text: self.text,
-            rest: self.rest,
-        };
+        let mut reader = self.clone();
         let Some(Ok(column)) =
             (reader.take("alter column") || reader.take("alter")).then(|| reader.name())
         else {
@@ -23,11 +20,7 @@ impl Reader<'_> {
         };
         if reader.take("drop expression") {
             let action = TableAction::DropExpression(column, reader.take("if exists"));
-            return if reader.rest.is_empty() {
-                Ok(Some(action))
-            } else {
-                Err(reader.unexpected())
-            };
+            return reader.check_finished().map(|()| Some(action));
         }
         let had_set = reader.take("set data");
         let mut declaration = reader

@@ -5,7 +5,7 @@ use sqlparser::tokenizer::{Token, TokenWithSpan};
 
 use super::lexer::source;
 use super::session_reader::{
-    count_until, expect, folded_name, list, name, number, rest, text_of, user_variable, variable,
+    count_until, folded_name, name, number, rest, text_of, user_variable, variable,
 };
 use super::session_tree::{BinlogStatement, Given, SessionStatement, Shown};
 use super::variables::{Scope, Variable};
@@ -23,7 +23,7 @@ const LEVELS: [&str; 4] = [
 
 /// Returns `None` for any other statement.
 pub(super) fn parse(text: &str, tokens: &[TokenWithSpan]) -> Result<Option<Parsed>> {
-    let mut reader = Reader { text, rest: tokens };
+    let mut reader = Reader::new(text, tokens);
     let Some(statement) = statement(&mut reader)? else {
         return Ok(None);
     };
@@ -60,12 +60,14 @@ fn statement(r: &mut Reader<'_>) -> Result<Option<SessionStatement>> {
                 only_query,
             }
         }
-        () if r.take("lock tables") || r.take("lock table") => S::LockTables(list(r, table_lock)?),
+        () if r.take("lock tables") || r.take("lock table") => {
+            S::LockTables(r.comma_separated(table_lock)?)
+        }
         () if r.take("unlock tables") || r.take("unlock table") => S::UnlockTables,
         () if r.take("flush") => flush(r)?,
         () if r.take("prepare") => {
             let name = folded_name(r)?;
-            expect(r, "from")?;
+            r.expect_word("from")?;
             S::Prepare {
                 name,
                 query: format!("SELECT {}", rest(r)?),
@@ -74,7 +76,7 @@ fn statement(r: &mut Reader<'_>) -> Result<Option<SessionStatement>> {
         () if r.take("execute") => S::Execute {
             name: folded_name(r)?,
             variables: if r.take("using") {
-                list(r, user_variable)?
+                r.comma_separated(user_variable)?
             } else {
                 Vec::new()
             },
@@ -107,7 +109,7 @@ fn select_into(r: &mut Reader<'_>) -> Result<Option<SessionStatement>> {
         return Ok(None);
     }
     r.rest = &after[1..];
-    let variables = list(r, user_variable)?;
+    let variables = r.comma_separated(user_variable)?;
     let query = [before, std::mem::take(&mut r.rest)]
         .map(|tokens| text_of(r.text, tokens))
         .join(" ");
@@ -115,13 +117,13 @@ fn select_into(r: &mut Reader<'_>) -> Result<Option<SessionStatement>> {
 }
 
 fn access_mode(r: &mut Reader<'_>) -> Result<bool> {
-    Ok(r.take("read only") || expect(r, "read write").map(|()| false)?)
+    Ok(r.take("read only") || r.expect_word("read write").map(|()| false)?)
 }
 
 fn start(r: &mut Reader<'_>) -> Result<SessionStatement> {
     let (mut read_only, mut takes_snapshot) = (None, false);
     if !r.rest.is_empty() {
-        list(r, |r| {
+        r.comma_separated(|r| {
             match r.take("with consistent snapshot") {
                 true => takes_snapshot = true,
                 false => read_only = Some(access_mode(r)?),
@@ -149,7 +151,7 @@ fn end(r: &mut Reader<'_>, commits: bool) -> Result<SessionStatement> {
 
 fn scope(r: &mut Reader<'_>) -> Option<Scope> {
     let scope = Scope::named(source(r.text, r.rest.first()?.span))?;
-    r.rest = &r.rest[1..];
+    r.skip(1);
     Some(scope)
 }
 
@@ -170,10 +172,9 @@ fn set(r: &mut Reader<'_>) -> Result<SessionStatement> {
     let is_lasting = r.take("session transaction") || r.take("local transaction");
     if is_lasting || r.take("transaction") {
         let mut modes = TransactionModes::default();
-        list(r, |r| {
+        r.comma_separated(|r| {
             if r.take("isolation level") {
-                let level = LEVELS.into_iter().find(|level| r.take(level));
-                modes.level = Some(level.ok_or_else(|| r.unexpected())?);
+                modes.level = Some(r.expect_any(&LEVELS)?);
             } else {
                 modes.read_only = Some(access_mode(r)?);
             }
@@ -182,7 +183,9 @@ fn set(r: &mut Reader<'_>) -> Result<SessionStatement> {
         return Ok(SessionStatement::SetTransaction { modes, is_lasting });
     }
     let mut computed = Vec::new();
-    let assignments = list(r, |r| assignments(r, &mut computed))?.concat();
+    let assignments = r
+        .comma_separated(|r| assignments(r, &mut computed))?
+        .concat();
     let query = (!computed.is_empty()).then(|| format!("SELECT {}", computed.join(", ")));
     Ok(SessionStatement::Set { assignments, query })
 }
@@ -298,7 +301,7 @@ fn table_lock(r: &mut Reader<'_>) -> Result<(String, bool)> {
     }
     let is_read = r.take("read local") || r.take("read");
     if !is_read {
-        expect(r, "write")?;
+        r.expect_word("write")?;
     }
     Ok((query, !is_read))
 }

@@ -7,33 +7,14 @@ use super::lexer::source;
 use super::variables::{Scope, Variable, start_of, variable_at};
 use crate::syntax::reader::Reader;
 
-pub(super) fn expect(r: &mut Reader<'_>, words: &str) -> Result<()> {
-    if r.take(words) {
-        Ok(())
-    } else {
-        Err(r.unexpected())
-    }
-}
-
-pub(super) fn list<T>(
-    r: &mut Reader<'_>,
-    mut item: impl FnMut(&mut Reader<'_>) -> Result<T>,
-) -> Result<Vec<T>> {
-    let mut items = vec![item(r)?];
-    while r.take_token(&Token::Comma) {
-        items.push(item(r)?);
-    }
-    Ok(items)
-}
-
 /// A word or a string, as it was written.
 pub(super) fn name(r: &mut Reader<'_>) -> Result<String> {
-    let name = match r.rest.first().map(|next| &next.token) {
+    let name = match r.peek() {
         Some(Token::Word(word)) => word.value.clone(),
         Some(Token::SingleQuotedString(text)) => text.clone(),
         _ => return Err(r.unexpected()),
     };
-    r.rest = &r.rest[1..];
+    r.skip(1);
     Ok(name)
 }
 
@@ -47,7 +28,7 @@ pub(super) fn number(r: &mut Reader<'_>) -> Result<u64> {
         .first()
         .and_then(|next| source(r.text, next.span).parse().ok());
     let number = number.ok_or_else(|| r.unexpected())?;
-    r.rest = &r.rest[1..];
+    r.skip(1);
     Ok(number)
 }
 

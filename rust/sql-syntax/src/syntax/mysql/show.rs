@@ -58,7 +58,7 @@ struct Show {
 
 /// Returns `None` for any other kind of statement.
 pub(super) fn parse(text: &str, tokens: &[TokenWithSpan]) -> Result<Option<Parsed>> {
-    let mut words = Words(Reader { text, rest: tokens });
+    let mut words = Words(Reader::new(text, tokens));
     let show = match words.take_any(&["show", "describe", "desc", "explain"]) {
         Some("show") => words.show()?,
         Some(_) => words.describe()?,
@@ -67,7 +67,7 @@ pub(super) fn parse(text: &str, tokens: &[TokenWithSpan]) -> Result<Option<Parse
     let Some(show) = show else {
         return Ok(None);
     };
-    words.require(words.rest.is_empty())?;
+    words.check_finished()?;
     let literal = |text: Option<String>| match text {
         Some(text) => format!("'{}'", text.replace('\\', "\\\\").replace('\'', "''")),
         None => "NULL".to_owned(),

@@ -25,11 +25,7 @@ const LIKE_OPTIONS: [&str; 9] = [
 
 /// Parses the definition of a column or of a constraint.
 pub fn parse_element(text: &str) -> Result<Element> {
-    Reader {
-        text,
-        rest: &of_statement(text)?,
-    }
-    .table_element()
+    Reader::new(text, &of_statement(text)?).table_element()
 }
 
 impl Reader<'_> {
@@ -69,7 +65,7 @@ impl Reader<'_> {
         ])?;
         let (mut names, mut is_declared) = (Vec::new(), false);
         match self.rest {
-            _ if !self.is_at_list() => {}
+            _ if !self.is_at_paren() => {}
             [_, close, rest @ ..] if close.token == Token::RParen => {
                 (self.rest, is_declared) = (rest, true)
             }
@@ -111,8 +107,7 @@ impl Reader<'_> {
                 ("delete rows", OnCommit::DeleteRows),
                 ("drop", OnCommit::Drop),
             ];
-            let action = actions.into_iter().find(|(words, _)| self.take(words));
-            create.on_commit = Some(action.ok_or_else(|| self.unexpected())?.1);
+            create.on_commit = Some(self.expect_choice(actions)?);
         }
         if self.take("tablespace") {
             self.tablespace()?;
@@ -177,7 +172,7 @@ impl Reader<'_> {
             if !includes {
                 self.expect_word("excluding")?;
             }
-            let named = match LIKE_OPTIONS.into_iter().find(|word| self.take(word)) {
+            let named = match self.take_any(&LIKE_OPTIONS) {
                 Some(option) => vec![option],
                 None => self.expect_word("all").map(|()| LIKE_OPTIONS.to_vec())?,
             };

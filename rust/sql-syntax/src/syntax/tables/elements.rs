@@ -10,32 +10,6 @@ use crate::syntax::reader::Reader;
 use crate::syntax::tokens::{begins_with, is_word, nesting};
 
 impl<'a> Reader<'a> {
-    pub(super) fn is_at_list(&self) -> bool {
-        self.rest
-            .first()
-            .is_some_and(|next| next.token == Token::LParen)
-    }
-
-    pub(super) fn check_finished(&self) -> Result<()> {
-        match self.rest {
-            [] => Ok(()),
-            _ => Err(self.unexpected()),
-        }
-    }
-
-    /// Reads `(a, b, ...)`.
-    pub(super) fn bracketed<T>(
-        &mut self,
-        mut read: impl FnMut(&mut Self) -> Result<T>,
-    ) -> Result<Vec<T>> {
-        self.expect(&Token::LParen)?;
-        let mut items = vec![read(self)?];
-        while self.take_token(&Token::Comma) {
-            items.push(read(self)?);
-        }
-        self.expect(&Token::RParen).map(|()| items)
-    }
-
     /// Splits off the tokens up to the comma or the parenthesis that ends an item of a list.
     pub(super) fn list_item(&mut self) -> Result<Reader<'a>> {
         let mut depth = 0;
@@ -48,10 +22,7 @@ impl<'a> Reader<'a> {
             return Err(self.unexpected());
         }
         self.rest = rest;
-        Ok(Reader {
-            text: self.text,
-            rest: item,
-        })
+        Ok(Reader::new(self.text, item))
     }
 
     /// Whether a table's constraint comes next, and not a column. EXCLUDE is not a reserved word.
@@ -110,7 +81,7 @@ impl<'a> Reader<'a> {
         };
         let follows_check = before.iter().take(3).any(|token| is_word(token, "check"));
         let is_key = || has(&["unique", "primary", "exclude"]);
-        if self.is_at_list() && (follows("set null") || follows("set default")) {
+        if self.is_at_paren() && (follows("set null") || follows("set default")) {
             if follows("update set null") || follows("update set default") {
                 return Err(Error::unsupported(
                     "a column list in an action other than ON DELETE",

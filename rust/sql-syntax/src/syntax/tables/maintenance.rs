@@ -68,7 +68,7 @@ impl Reader<'_> {
         listed: &'static str,
         bare: &'static str,
     ) -> Result<Vec<&'static str>> {
-        if !self.is_at_list() {
+        if !self.is_at_paren() {
             return Ok(bare
                 .split_whitespace()
                 .filter(|word| self.take(word))
@@ -108,7 +108,7 @@ impl Reader<'_> {
         while !self.rest.is_empty() && (tables.is_empty() || self.take_token(&Token::Comma)) {
             let name = self.path()?;
             let columns = self
-                .is_at_list()
+                .is_at_paren()
                 .then(|| self.bracketed(Self::identifier))
                 .transpose()?;
             if columns.is_some() && !analyzes {
@@ -137,8 +137,7 @@ impl Reader<'_> {
             ("database", Database),
             ("system", Database),
         ];
-        let found = kinds.into_iter().find(|(word, _)| self.take(word));
-        let (_, kind) = found.ok_or_else(|| self.unexpected())?;
+        let kind = self.expect_choice(kinds)?;
         let runs_alone = self.take("concurrently")
             || options.contains(&"concurrently")
             || matches!(kind, Schema | Database);
@@ -153,10 +152,7 @@ impl Reader<'_> {
         let mut first = self.path()?;
         Ok(Some(match first.len() == 1 && self.take("on") {
             true => (self.path()?, first.pop()),
-            false => (
-                first,
-                self.take("using").then(|| self.identifier()).transpose()?,
-            ),
+            false => (first, self.read_after("using", Self::identifier)?),
         }))
     }
 }

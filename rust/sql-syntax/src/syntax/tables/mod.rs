@@ -27,7 +27,7 @@ use super::reader::Reader;
 
 /// Returns `None` for any other kind of statement.
 pub(super) fn parse(text: &str, tokens: &[TokenWithSpan]) -> Result<Option<TableStatement>> {
-    let mut reader = Reader { text, rest: tokens };
+    let mut reader = Reader::new(text, tokens);
     Ok(if let Some(statement) = reader.statistics_statement()? {
         Some(TableStatement::Statistics(statement))
     } else if reader.take("create") {

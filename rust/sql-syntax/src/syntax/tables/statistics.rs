@@ -38,7 +38,7 @@ impl Reader<'_> {
     /// Takes nothing of any other kind of statement.
     pub(super) fn statistics_statement(&mut self) -> Result<Option<StatisticsStatement>> {
         let tags = ["CREATE STATISTICS", "ALTER STATISTICS", "DROP STATISTICS"];
-        let Some(tag) = tags.into_iter().find(|words| self.take(words)) else {
+        let Some(tag) = self.take_any(&tags) else {
             return Ok(None);
         };
         let is_optional = self.take(if tag == tags[0] {
@@ -53,9 +53,7 @@ impl Reader<'_> {
             while self.take_token(&Token::Comma) {
                 names.push(self.path()?);
             }
-            if !self.take("cascade") {
-                self.take("restrict");
-            }
+            self.skip_behavior();
             StatisticsAction::Drop
         } else if self.take("rename to") {
             StatisticsAction::Rename(self.identifier()?)
@@ -78,7 +76,7 @@ impl Reader<'_> {
 
     fn statistics_definition(&mut self) -> Result<StatisticsAction> {
         let kinds = self
-            .is_at_list()
+            .is_at_paren()
             .then(|| self.bracketed(Self::name))
             .transpose()?
             .unwrap_or_default();

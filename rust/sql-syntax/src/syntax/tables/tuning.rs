@@ -92,8 +92,7 @@ impl Reader<'_> {
             ("nothing", "n"),
             ("using index", "i"),
         ];
-        let found = forms.into_iter().find(|(words, _)| self.take(words));
-        let (_, letter) = found.ok_or_else(|| self.unexpected())?;
+        let letter = self.expect_choice(forms)?;
         let index = (letter == "i").then(|| self.identifier()).transpose()?;
         Ok(Tuning::ReplicaIdentity(letter, index))
     }
@@ -115,7 +114,7 @@ impl Reader<'_> {
             Some(ParameterChange::Reset(
                 self.bracketed(|list| Ok(list.path()?.join(".")))?,
             ))
-        } else if self.take("set") && self.is_at_list() {
+        } else if self.take("set") && self.is_at_paren() {
             Some(ParameterChange::Set(self.storage_parameters()?))
         } else {
             None
@@ -131,13 +130,7 @@ pub(in crate::syntax) fn respell_index(
     if !begins_with(&tokens, "create index") && !begins_with(&tokens, "create unique index") {
         return Ok(tokens);
     }
-    let (mut reader, mut kept) = (
-        Reader {
-            text,
-            rest: &tokens,
-        },
-        Vec::<TokenWithSpan>::new(),
-    );
+    let (mut reader, mut kept) = (Reader::new(text, &tokens), Vec::<TokenWithSpan>::new());
     while let Some((next, rest)) = reader.rest.split_first() {
         reader.rest = rest;
         match kept.last() {

@@ -35,12 +35,12 @@ impl Words<'_> {
             }
             "rename user" => AccountStatement::Rename(self.list(|words| {
                 let old = words.account()?;
-                words.expect("to")?;
+                words.expect_word("to")?;
                 Ok((old, words.account()?))
             })?),
             "set password" => {
                 let account = self.take("for").then(|| self.account()).transpose()?;
-                self.expect_token(&Token::Eq)?;
+                self.expect(&Token::Eq)?;
                 let options = RoleOptions {
                     password: Some(Verifier::of_password(&self.string()?)?),
                     ..RoleOptions::default()
@@ -57,7 +57,7 @@ impl Words<'_> {
             self.is_next("user") && self.rest.get(1).is_some_and(|of| of.token == Token::LParen);
         if self.take("current_user") || is_call && self.take("user") {
             if self.take_token(&Token::LParen) {
-                self.expect_token(&Token::RParen)?;
+                self.expect(&Token::RParen)?;
             }
             return Ok((None, "%".to_owned()));
         }
@@ -92,7 +92,7 @@ impl Words<'_> {
                 }
                 words.refuse(&["by random password"])?;
                 refuse(&[(words.is_next("as"), "a hash in place of a password")])?;
-                words.expect("by")?;
+                words.expect_word("by")?;
                 options.password = Some(Verifier::of_password(&words.string()?)?);
             }
             Ok((account, options))
@@ -117,7 +117,7 @@ impl Words<'_> {
         self.refuse(&["proxy", "if exists"])?;
         let preposition = if is_revoke { "from" } else { "to" };
         let grantees = |words: &mut Self, option: &str| {
-            words.expect(preposition)?;
+            words.expect_word(preposition)?;
             Ok::<_, Error>(Grantees {
                 is_revoke,
                 accounts: words.list(Words::account)?,
@@ -126,8 +126,8 @@ impl Words<'_> {
         };
         let has_level = self.rest.iter().any(|token| is_word(token, "on"));
         if !has_level && is_revoke && self.take_any(&["all privileges", "all"]).is_some() {
-            self.expect_token(&Token::Comma)?;
-            self.expect("grant option from")?;
+            self.expect(&Token::Comma)?;
+            self.expect_word("grant option from")?;
             return self.list(Words::account).map(AccountStatement::RevokeAll);
         } else if !has_level {
             let roles = self.list(Words::account)?;
@@ -139,10 +139,10 @@ impl Words<'_> {
             while matches!(words.peek(), Some(Token::Word(_))) && !words.is_next("on") {
                 name.push(words.word()?);
             }
-            refuse(&[(words.opens(), "a privilege on columns")])?;
+            refuse(&[(words.is_at_paren(), "a privilege on columns")])?;
             Ok(name.join(" ").to_ascii_uppercase())
         })?;
-        self.expect("on")?;
+        self.expect_word("on")?;
         self.refuse(&["function", "procedure"])?;
         self.take("table");
         let level = self.level()?;
@@ -153,7 +153,7 @@ impl Words<'_> {
     fn level(&mut self) -> Result<Level> {
         if self.take_token(&Token::Mul) {
             return match self.take_token(&Token::Period) {
-                true => self.expect_token(&Token::Mul).map(|()| Level::Cluster),
+                true => self.expect(&Token::Mul).map(|()| Level::Cluster),
                 false => Ok(Level::Database(None)),
             };
         }
@@ -162,7 +162,7 @@ impl Words<'_> {
         }
         let name = self.identifier()?;
         refuse(&[(name.contains('%'), "a pattern of databases")])?;
-        self.expect_token(&Token::Period)?;
+        self.expect(&Token::Period)?;
         self.skip(1);
         Ok(Level::Database(Some(name.replace("\\_", "_"))))
     }

@@ -46,7 +46,7 @@ impl Words<'_> {
                 column.is_auto = true;
                 more.push(key_on(&column, false));
             }
-            _ if self.opens() => column.arguments = self.enclosed(Words::number)?,
+            _ if self.is_at_paren() => column.arguments = self.enclosed(Words::number)?,
             _ => {}
         }
         while self.attribute(&mut column, more)? {}
@@ -72,7 +72,7 @@ impl Words<'_> {
         }
         if self.is_next("constraint") || self.is_next("check") {
             let name = self.constraint_name()?;
-            self.expect("check")?;
+            self.expect_word("check")?;
             more.push(self.check(name)?);
             return Ok(true);
         }
@@ -114,7 +114,7 @@ impl Words<'_> {
             return self.require(name != "now").map(|()| Some(0));
         }
         let digits = self.number().unwrap_or(0);
-        self.expect_token(&Token::RParen).map(|()| Some(digits))
+        self.expect(&Token::RParen).map(|()| Some(digits))
     }
 
     pub(super) fn default_clause(&mut self) -> Result<DefaultClause> {
@@ -122,7 +122,7 @@ impl Words<'_> {
             return Ok(DefaultClause::Now(digits));
         } else if self.take("null") {
             return Ok(DefaultClause::Null);
-        } else if self.opens() {
+        } else if self.is_at_paren() {
             return self.expression().map(DefaultClause::Expression);
         }
         let is_value = |token: &Token| {

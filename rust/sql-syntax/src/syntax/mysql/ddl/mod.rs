@@ -34,7 +34,7 @@ const REFUSED: [&str; 14] = [
 
 /// Returns `None` for any other kind of statement.
 pub(super) fn parse(text: &str, tokens: &[TokenWithSpan]) -> Result<Option<Parsed>> {
-    let mut words = Words(Reader { text, rest: tokens });
+    let mut words = Words(Reader::new(text, tokens));
     if words.take_any(&VERBS).is_none() {
         return Ok(None);
     }
@@ -43,7 +43,7 @@ pub(super) fn parse(text: &str, tokens: &[TokenWithSpan]) -> Result<Option<Parse
         Ok(None) => words.statement()?,
         // The token at fault may be a password.
         account => {
-            let whole = account.and_then(|of| words.require(words.rest.is_empty()).map(|()| of));
+            let whole = account.and_then(|of| words.check_finished().map(|()| of));
             whole.map_err(without_token)?.map(Statement::Account)
         }
     };
@@ -91,7 +91,7 @@ impl Words<'_> {
             ("rename", Some("table" | "tables")) => {
                 Statement::RenameTables(self.list(|words| {
                     let old = words.path()?;
-                    words.expect("to")?;
+                    words.expect_word("to")?;
                     Ok((old, words.path()?))
                 })?)
             }
@@ -131,24 +131,24 @@ impl Words<'_> {
     fn view(&mut self, must_exist: bool) -> Result<ViewDefinition> {
         let (may_exist, mut definer) = (must_exist || self.take("or replace"), None);
         if self.take("algorithm") {
-            self.expect_token(&Token::Eq)?;
+            self.expect(&Token::Eq)?;
             let is_known = self
                 .take_any(&["undefined", "merge", "temptable"])
                 .is_some();
             self.require(is_known)?;
         }
         if self.take("definer") {
-            self.expect_token(&Token::Eq)?;
+            self.expect(&Token::Eq)?;
             definer = self.account_at()?.0;
         }
         self.refuse(&REFUSED)?;
         self.refuse(&["sql security invoker"])?;
         self.take("sql security definer");
-        self.expect("view")?;
+        self.expect_word("view")?;
         let name = self.path()?;
-        let columns = self.opens().then(|| self.enclosed(Words::identifier));
+        let columns = self.is_at_paren().then(|| self.enclosed(Words::identifier));
         let columns = columns.transpose()?.unwrap_or_default();
-        self.expect("as")?;
+        self.expect_word("as")?;
         let last = &self.rest[self.rest.len().saturating_sub(2)..];
         refuse(&[(begins_with(last, "check option"), "WITH CHECK OPTION")])?;
         Ok(ViewDefinition {

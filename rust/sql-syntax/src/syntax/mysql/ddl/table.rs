@@ -27,17 +27,17 @@ const REFUSED_OPTIONS: [&str; 12] = [
 impl Words<'_> {
     pub(super) fn create_table(&mut self) -> Result<Statement> {
         let (is_optional, name) = (self.take("if not exists"), self.path()?);
-        let is_enclosed = |word| self.opens() && begins_with(&self.rest[1..], word);
+        let is_enclosed = |word| self.is_at_paren() && begins_with(&self.rest[1..], word);
         let (is_like, is_query) = (is_enclosed("like"), is_enclosed("select"));
         let (mut actions, mut source) = (Vec::new(), None);
         if is_like || self.is_next("like") {
             self.skip(1 + usize::from(is_like));
             source = Some(Source::Like(self.path()?));
             if is_like {
-                self.expect_token(&Token::RParen)?;
+                self.expect(&Token::RParen)?;
             }
         } else {
-            if self.opens() && !is_query {
+            if self.is_at_paren() && !is_query {
                 self.enclosed(|words| words.element(&mut actions))?;
             }
             while self.table_option(&mut actions)? {
@@ -45,7 +45,7 @@ impl Words<'_> {
             }
             self.refuse(&["ignore", "replace"])?;
             let begins_query = |words: &Self| {
-                words.opens()
+                words.is_at_paren()
                     || ["select", "with", "table"]
                         .iter()
                         .any(|of| words.is_next(of))
@@ -116,7 +116,7 @@ impl Words<'_> {
 
     fn key_parts(&mut self, mut key: KeyDefinition) -> Result<Action> {
         key.parts = self.enclosed(|words| {
-            let is_expression = words.opens();
+            let is_expression = words.is_at_paren();
             let text = match is_expression {
                 true => words.expression()?,
                 false => words.identifier()?,
@@ -124,7 +124,7 @@ impl Words<'_> {
             let mut prefix = None;
             if !is_expression && words.take_token(&Token::LParen) {
                 prefix = Some(words.number()?);
-                words.expect_token(&Token::RParen)?;
+                words.expect(&Token::RParen)?;
             }
             Ok(KeyPart {
                 text,
@@ -155,13 +155,13 @@ impl Words<'_> {
         key_name: Option<String>,
         columns: Vec<String>,
     ) -> Result<ForeignKeyDefinition> {
-        self.expect("references")?;
+        self.expect_word("references")?;
         let mut key = ForeignKeyDefinition {
             name,
             key_name,
             columns,
             parent: self.path()?,
-            parent_columns: match self.opens() {
+            parent_columns: match self.is_at_paren() {
                 true => self.enclosed(Words::identifier)?,
                 false => Vec::new(),
             },
@@ -253,7 +253,7 @@ impl Words<'_> {
             ..KeyDefinition::default()
         };
         self.key_options(&mut key)?;
-        self.expect("on")?;
+        self.expect_word("on")?;
         let (table, action) = (self.path()?, self.key_parts(key)?);
         self.methods()?;
         Ok(Statement::AlterTable(table, vec![action]))
@@ -261,7 +261,7 @@ impl Words<'_> {
 
     pub(super) fn drop_index(&mut self) -> Result<Statement> {
         let action = Action::Drop(Member::Key, self.identifier()?);
-        self.expect("on")?;
+        self.expect_word("on")?;
         let table = self.path()?;
         self.methods()?;
         Ok(Statement::AlterTable(table, vec![action]))
@@ -288,7 +288,7 @@ impl Words<'_> {
             "convert to", "disable keys", "enable keys", "force",
         ];
         let action = match self.take_any(&verbs) {
-            Some("add column" | "add") if self.opens() => {
+            Some("add column" | "add") if self.is_at_paren() => {
                 return self.enclosed(|words| words.element(actions)).map(drop);
             }
             Some("add column" | "add") => match self.constraint()? {
@@ -364,7 +364,7 @@ impl Words<'_> {
             return self.path().map(Action::Rename);
         }
         let old = self.identifier()?;
-        self.expect("to")?;
+        self.expect_word("to")?;
         Ok(match kind {
             Some("column") => Action::RenameColumn(old, self.identifier()?),
             _ => Action::RenameKey(old, self.identifier()?),

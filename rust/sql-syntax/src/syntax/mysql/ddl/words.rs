@@ -6,6 +6,7 @@ use aurora_datum::{Error, Result, SqlState};
 use sqlparser::tokenizer::{Token, TokenWithSpan};
 
 use super::tree::{Encoding, Path};
+use crate::syntax::mysql::session_reader::text_of;
 use crate::syntax::mysql::words::is_reserved;
 use crate::syntax::mysql::{source, tokens};
 use crate::syntax::reader::Reader;
@@ -29,41 +30,9 @@ impl DerefMut for Words<'_> {
     }
 }
 
-impl<'a> Words<'a> {
-    pub fn peek(&self) -> Option<&'a Token> {
-        self.0.rest.first().map(|next| &next.token)
-    }
-
-    pub fn skip(&mut self, count: usize) {
-        self.0.rest = &self.0.rest[count.min(self.0.rest.len())..];
-    }
-
+impl Words<'_> {
     pub fn is_next(&self, words: &str) -> bool {
         begins_with(self.rest, words)
-    }
-
-    pub fn opens(&self) -> bool {
-        self.peek() == Some(&Token::LParen)
-    }
-
-    /// Takes the first of these phrases that comes next.
-    pub fn take_any(&mut self, phrases: &[&'static str]) -> Option<&'static str> {
-        phrases.iter().copied().find(|words| self.take(words))
-    }
-
-    pub fn expect(&mut self, words: &str) -> Result<()> {
-        let is_next = self.take(words);
-        self.require(is_next)
-    }
-
-    pub fn expect_token(&mut self, token: &Token) -> Result<()> {
-        let is_next = self.take_token(token);
-        self.require(is_next)
-    }
-
-    /// A syntax error at the next token, unless the condition holds.
-    pub fn require(&self, holds: bool) -> Result<()> {
-        holds.then_some(()).ok_or_else(|| self.unexpected())
     }
 
     pub fn is_name(&self) -> bool {
@@ -147,22 +116,14 @@ impl<'a> Words<'a> {
     }
 
     pub fn enclosed<T>(&mut self, item: impl FnMut(&mut Self) -> Result<T>) -> Result<Vec<T>> {
-        self.expect_token(&Token::LParen)?;
+        self.expect(&Token::LParen)?;
         let items = self.list(item)?;
-        self.expect_token(&Token::RParen).map(|()| items)
+        self.expect(&Token::RParen).map(|()| items)
     }
 
     /// Takes so many tokens, and gives their text without comments.
     pub fn text_of(&mut self, count: usize) -> String {
-        let (mut text, mut end) = (String::new(), None);
-        for token in self.rest.iter().take(count) {
-            let is_apart = end.is_some_and(|end| end != token.span.start);
-            text.extend([
-                if is_apart { " " } else { "" },
-                source(self.text, token.span),
-            ]);
-            end = Some(token.span.end);
-        }
+        let text = text_of(self.text, &self.rest[..count.min(self.rest.len())]);
         self.skip(count);
         text
     }
@@ -172,7 +133,7 @@ impl<'a> Words<'a> {
         let close = closing(self.rest).ok_or_else(|| self.unexpected())?;
         self.skip(1);
         let text = self.text_of(close - 1);
-        self.expect_token(&Token::RParen).map(|()| text)
+        self.expect(&Token::RParen).map(|()| text)
     }
 
     /// Takes a clause that names a character set or a collation, if one comes next.
