@@ -4,7 +4,7 @@
 //!
 //! | module | contents |
 //! |---|---|
-//! | `error` | the SQLSTATE of each error of the engine |
+//! | `error` | the SQLSTATE of each error of the engine, and the errors that several statements share |
 //! | `password` | what is stored of a password |
 //! | `syntax` | the parser, its limits, and statements that control a session |
 

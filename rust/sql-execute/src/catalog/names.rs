@@ -3,12 +3,12 @@
 use std::borrow::Cow;
 use std::sync::Arc;
 
-use aurora_datum::{Error, Result, SqlState, Styles};
+use aurora_datum::{Error, Result, Styles};
 use aurora_engine::{QUALIFIED_PREFIX, TEMPORARY_PREFIX};
 use serde::{Deserialize, Serialize};
 
 use super::temporary::TemporarySchema;
-use crate::error::fail;
+use crate::error::syntax_error;
 use crate::syntax::{Dialect, split_names};
 
 /// The database and the schema of the Python API's tables.
@@ -225,10 +225,7 @@ impl SearchPath {
                 Ok((Some(self.resolve_schema(schema)), name))
             }
             [_, _, _] => Err(Error::unsupported("a reference to another database")),
-            _ => fail(
-                SqlState::SYNTAX_ERROR,
-                format!("the name {} has too many parts", parts.join(".")),
-            ),
+            _ => syntax_error(format!("the name {} has too many parts", parts.join("."))),
         }
     }
 }

@@ -42,7 +42,7 @@ use sqlparser::ast::{self, Spanned};
 use crate::bind::query::with::CommonTable;
 use crate::bind::scope::{Clause, Column, Level, Relation, Scope};
 use crate::catalog::{Needs, Object, SqlColumn, SqlTable, Use, short_name};
-use crate::error::fail;
+use crate::error::syntax_error;
 use crate::plan::{
     Action, Change, ColumnOrigin, Expr, OutputColumn, Plan, Query, Slot, SlotSet, Statement,
 };
@@ -437,10 +437,6 @@ impl<'a> Binder<'a> {
             None => error.at(position(self.text, node.span())),
         }
     }
-}
-
-fn syntax_error<T>(message: impl Into<String>) -> Result<T> {
-    fail(SqlState::SYNTAX_ERROR, message)
 }
 
 /// The error for a row or a subquery with the wrong number of columns.

@@ -16,7 +16,7 @@ use crate::catalog::{
     Assumed, Catalog, FullName, Guarded, Object, Objects, SearchPath, Serial, SqlTable,
     TextCollation, Use, Used, UsedColumn, View, is_system_schema, no_relation,
 };
-use crate::error::fail;
+use crate::error::{fail, part_of_catalog};
 use crate::plan::{Access, Expr, Plan, Scan, SetCall, Shape, Slot};
 use crate::syntax::{self, Dialect, Privileges, name_parts, parse_query};
 use crate::system;
@@ -288,13 +288,7 @@ impl<'a> Binder<'a> {
             Ok((_, Found::Object(object))) if object.as_view().is_some() => {
                 self.change_through(&object)
             }
-            Ok((name, Found::System(_))) => fail(
-                SqlState::INSUFFICIENT_PRIVILEGE,
-                format!(
-                    "\"{}\" is a part of the catalog, and cannot be changed",
-                    name.name
-                ),
-            ),
+            Ok((name, Found::System(_))) => Err(part_of_catalog(&name.name)),
             Ok((name, _)) => fail(
                 SqlState::WRONG_OBJECT_TYPE,
                 format!("cannot change sequence \"{}\"; use setval", name.name),

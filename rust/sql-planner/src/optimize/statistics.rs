@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use aurora_datum::{Result, SqlState, Type};
+use aurora_datum::{Result, Type};
 use aurora_engine::Table;
 use aurora_page::ObjectId;
 use aurora_session::Database;
@@ -13,7 +13,7 @@ use quick_cache::unsync::Cache;
 
 use super::sample::Sample;
 use crate::catalog::SqlTable;
-use crate::error::OrSql;
+use crate::error::{OrSql, unless_unreadable};
 use crate::execute::Via;
 
 const CACHE_BYTES: u64 = 32 << 20;
@@ -129,13 +129,5 @@ impl Statistics<'_> {
             cache.insert(stored.id, entry);
         }
         Ok(Some(sample))
-    }
-}
-
-/// If a table is damaged, the statement reports that when it reads the same pages.
-fn unless_unreadable<T>(read: Result<T>) -> Result<Option<T>> {
-    match read {
-        Err(error) if error.state() == SqlState::QUERY_CANCELED => Err(error),
-        read => Ok(read.ok()),
     }
 }

@@ -6,7 +6,7 @@ use sqlparser::ast::{self, ColumnOption, GeneratedAs, SequenceOptions};
 use super::constraints::Constraint;
 use super::{Ddl, reject};
 use crate::catalog::{ColumnDefault, Sequence, SqlColumn};
-use crate::error::fail;
+use crate::error::{fail, syntax_error};
 use crate::syntax::{name_of, parse_sequence_options};
 
 /// What the definition of a column says.
@@ -67,12 +67,8 @@ impl Ddl<'_> {
                 },
             }
         }
-        let conflict = |what: &str| {
-            fail(
-                SqlState::SYNTAX_ERROR,
-                format!("column \"{}\" has {what}; keep one", column.name),
-            )
-        };
+        let conflict =
+            |what: &str| syntax_error(format!("column \"{}\" has {what}; keep one", column.name));
         if nullable.contains(&true) && nullable.contains(&false) {
             return conflict("both NULL and NOT NULL");
         }

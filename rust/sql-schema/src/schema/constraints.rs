@@ -13,7 +13,7 @@ use crate::catalog::{
     FullName, NAMESAKE_SUFFIX, PG_TEMP, SqlColumn, SqlTable, constraint_name, note, tuning,
     visible_column,
 };
-use crate::error::{OrSql, fail};
+use crate::error::{OrSql, fail, syntax_error, undefined_object};
 use crate::execute::{Host, Via};
 use crate::syntax::tables::Clauses;
 use crate::syntax::{name_of, refuse, with_column_ids};
@@ -50,10 +50,9 @@ impl<'t> Constraint<'t> {
             TableConstraint::PrimaryKeyUsingIndex(_) | TableConstraint::UniqueUsingIndex(_) => {
                 Err(Error::unsupported("USING INDEX in CREATE TABLE"))
             }
-            TableConstraint::Index(_) | TableConstraint::FulltextOrSpatial(_) => fail(
-                SqlState::SYNTAX_ERROR,
-                "an index cannot be a part of a table definition; use CREATE INDEX".to_owned(),
-            ),
+            TableConstraint::Index(_) | TableConstraint::FulltextOrSpatial(_) => {
+                syntax_error("an index cannot be a part of a table definition; use CREATE INDEX")
+            }
         }
     }
 
@@ -200,10 +199,9 @@ pub(super) fn timing(characteristics: Option<&ast::ConstraintCharacteristics>) -
     };
     reject(&[(enforced.is_some(), "ENFORCED")])?;
     match (deferrable, initially) {
-        (Some(false), Some(ast::DeferrableInitial::Deferred)) => fail(
-            SqlState::SYNTAX_ERROR,
-            "a constraint that is INITIALLY DEFERRED must be DEFERRABLE",
-        ),
+        (Some(false), Some(ast::DeferrableInitial::Deferred)) => {
+            syntax_error("a constraint that is INITIALLY DEFERRED must be DEFERRABLE")
+        }
         (_, Some(ast::DeferrableInitial::Deferred)) => Ok(Timing::Deferred),
         (Some(true), _) => Ok(Timing::Deferrable),
         _ => Ok(Timing::Immediate),
@@ -244,10 +242,7 @@ pub fn set_constraints(
                 .iter()
                 .any(|table| crate::catalog::key_name(table) == *name)
         {
-            return fail(
-                SqlState::UNDEFINED_OBJECT,
-                format!("constraint \"{name}\" does not exist"),
-            );
+            return undefined_object("constraint", name);
         }
         if deferred
             && !timings
@@ -283,10 +278,7 @@ fn key_columns(columns: &[ast::IndexColumn], has_options: bool) -> Result<Vec<as
         ast::Expr::Identifier(name) if *part == ast::IndexColumn::from(name.clone()) => {
             Ok(name.clone())
         }
-        _ => fail(
-            SqlState::SYNTAX_ERROR,
-            format!("a constraint lists names of columns, got {part}"),
-        ),
+        _ => syntax_error(format!("a constraint lists names of columns, got {part}")),
     };
     columns.iter().map(name).collect()
 }

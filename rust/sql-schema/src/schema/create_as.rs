@@ -14,7 +14,7 @@ use super::create::{check_width, spec_of_columns};
 use super::names::check_new_column;
 use crate::bind::bind;
 use crate::catalog::{SqlColumn, internal_name};
-use crate::error::{OrSql, fail};
+use crate::error::{OrSql, fail, syntax_error};
 use crate::execute::{Execution, Explain, Explained, Inputs, explain};
 use crate::optimize::{Record, SampleCache, Statistics, Values, optimize};
 use crate::plan::Statement;
@@ -52,10 +52,7 @@ impl Ddl<'_> {
         let parameters = (arguments.values)(&statement.parameters)?;
         let results = statement.columns.clone().unwrap_or_default();
         if source.names.len() > results.len() {
-            return fail(
-                SqlState::SYNTAX_ERROR,
-                "CREATE TABLE AS names more columns than its query has".to_owned(),
-            );
+            return syntax_error("CREATE TABLE AS names more columns than its query has");
         }
         check_width(results.len())?;
         let mut columns = Vec::new();

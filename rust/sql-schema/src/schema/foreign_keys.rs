@@ -17,7 +17,7 @@ use super::names::{Names, index_specs};
 use super::objects::{Item, still_needed};
 use crate::catalog::{ColumnDefault, SqlColumn, has_key, note, primary_key, short_name};
 
-use crate::error::fail;
+use crate::error::{fail, syntax_error};
 use crate::stored::KeyForm;
 use crate::syntax::{Privileges, refuse};
 
@@ -258,8 +258,7 @@ pub(super) fn check_column(
     };
     let cascades = actions[1] == ReferenceAction::Cascade;
     if own.generation.is_some() && (cascades || actions.into_iter().any(is_set)) {
-        return fail(
-            SqlState::SYNTAX_ERROR,
+        return syntax_error(
             "invalid action for foreign key constraint containing generated column",
         );
     }

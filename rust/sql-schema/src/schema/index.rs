@@ -9,7 +9,7 @@ use super::tables::{Tuned, parameter_text};
 use super::{Ddl, reject};
 use crate::bind::name_for;
 use crate::catalog::{SqlTable, note, tuning};
-use crate::error::{OrSql, fail};
+use crate::error::{OrSql, fail, undefined_object};
 use crate::syntax::name_of;
 
 impl Ddl<'_> {
@@ -149,10 +149,7 @@ fn method_of(using: Option<&ast::IndexType>) -> Result<&'static str> {
         name @ ("gin" | "gist" | "spgist") => {
             Err(Error::unsupported(format!("the index method {name}")))
         }
-        name => fail(
-            SqlState::UNDEFINED_OBJECT,
-            format!("access method \"{name}\" does not exist"),
-        ),
+        name => undefined_object("access method", name),
     }
 }
 

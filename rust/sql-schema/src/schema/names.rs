@@ -7,6 +7,7 @@ use aurora_engine::{Annotations, IndexSpec, SchemaChange, Subject, Table};
 use rustc_hash::FxHashSet;
 use sqlparser::ast;
 
+use super::objects::no_column;
 use super::tables::{Tuned, parameter_text};
 use super::{Ddl, reject};
 use crate::catalog::{
@@ -14,7 +15,7 @@ use crate::catalog::{
     is_system_schema, is_unique_constraint, key_name, missing, no_relation, note, short_name,
     tuning, visible_column, visible_indexes,
 };
-use crate::error::fail;
+use crate::error::{already_exists, fail, part_of_catalog};
 use crate::syntax::{
     self, ObjectKind, is_reserved, name_of, name_parts, position, refuse, split_names,
     with_relations,
@@ -122,10 +123,7 @@ impl<'a> Names<'a> {
             self.relations.insert(name.to_owned());
             return Ok(());
         }
-        fail(
-            SqlState::DUPLICATE_TABLE,
-            format!("relation \"{name}\" already exists"),
-        )
+        already_exists(SqlState::DUPLICATE_TABLE, "relation", name)
     }
 
     /// Takes the given name for a constraint or an index, or else generates PostgreSQL's.
@@ -205,10 +203,7 @@ pub(super) fn check_new_column(columns: &[SqlColumn], name: &str) -> Result<()> 
             SqlState::DUPLICATE_COLUMN,
             format!("\"{name}\" is the name of the table's hidden key; choose another name"),
         ),
-        Some(_) => fail(
-            SqlState::DUPLICATE_COLUMN,
-            format!("column \"{name}\" already exists"),
-        ),
+        Some(_) => already_exists(SqlState::DUPLICATE_COLUMN, "column", name),
     }
 }
 
@@ -252,13 +247,7 @@ impl<'a> Ddl<'a> {
         let candidates = objects.candidates(self.path(), parts)?;
         for name in &candidates {
             if system::relation(&name.schema, &name.name).is_some() {
-                return fail(
-                    SqlState::INSUFFICIENT_PRIVILEGE,
-                    format!(
-                        "\"{}\" is a part of the catalog, and cannot be changed",
-                        name.name
-                    ),
-                );
+                return Err(part_of_catalog(&name.name));
             }
             if catalog.table(&name.stored())?.is_some() || objects.named(name).is_some() {
                 return self.path().check_not_foreign(name).map(|()| name.stored());
@@ -382,10 +371,8 @@ impl<'a> Ddl<'a> {
 
     pub(super) fn position(&self, columns: &[SqlColumn], ident: &ast::Ident) -> Result<usize> {
         let name = name_of(ident);
-        visible_column(columns, &name).ok_or_else(|| {
-            let message = format!("column \"{name}\" does not exist");
-            Error::new(SqlState::UNDEFINED_COLUMN, message).at(position(self.text, ident.span))
-        })
+        visible_column(columns, &name)
+            .ok_or_else(|| no_column(&name).at(position(self.text, ident.span)))
     }
 
     /// The positions of a list of columns, each of which may appear once.

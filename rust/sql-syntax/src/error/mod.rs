@@ -1,7 +1,8 @@
-//! The SQLSTATE of each error of the engine.
+//! The SQLSTATE of each error of the engine, and the errors that several statements share.
 
 mod mysql;
 
+use std::fmt::Display;
 use std::sync::{Mutex, PoisonError};
 
 use aurora_datum::{Error, Result, SqlState};
@@ -212,6 +213,55 @@ fn value_state(error: &ValueError) -> SqlState {
 /// An error as a result.
 pub fn fail<T>(state: SqlState, message: impl Into<String>) -> Result<T> {
     Err(Error::new(state, message))
+}
+
+pub fn syntax_error<T>(message: impl Into<String>) -> Result<T> {
+    fail(SqlState::SYNTAX_ERROR, message)
+}
+
+pub fn repeated_option<T>() -> Result<T> {
+    syntax_error("conflicting or redundant options")
+}
+
+pub fn repeated_column<T>(name: impl Display) -> Result<T> {
+    let message = format!("column \"{name}\" specified more than once");
+    fail(SqlState::DUPLICATE_COLUMN, message)
+}
+
+pub fn undefined_object<T>(kind: &str, name: impl Display) -> Result<T> {
+    let message = format!("{kind} \"{name}\" does not exist");
+    fail(SqlState::UNDEFINED_OBJECT, message)
+}
+
+pub fn already_exists<T>(state: SqlState, kind: &str, name: impl Display) -> Result<T> {
+    fail(state, format!("{kind} \"{name}\" already exists"))
+}
+
+pub fn not_an_aggregate<T>(name: impl Display) -> Result<T> {
+    let message = format!("{name} is not an aggregate function");
+    fail(SqlState::WRONG_OBJECT_TYPE, message)
+}
+
+pub fn no_column_in(relation: impl Display, column: impl Display) -> Error {
+    let message = format!("column \"{column}\" of relation \"{relation}\" does not exist");
+    Error::new(SqlState::UNDEFINED_COLUMN, message)
+}
+
+pub fn part_of_catalog(name: &str) -> Error {
+    Error::new(
+        SqlState::INSUFFICIENT_PRIVILEGE,
+        format!("\"{name}\" is a part of the catalog, and cannot be changed"),
+    )
+}
+
+/// `None` if the tree cannot be read at the newest state, as when this transaction has created it.
+///
+/// It is for estimates. If a table is damaged, a statement reports that when it reads the same pages.
+pub fn unless_unreadable<T>(read: Result<T>) -> Result<Option<T>> {
+    match read {
+        Err(error) if error.state() == SqlState::QUERY_CANCELED => Err(error),
+        read => Ok(read.ok()),
+    }
 }
 
 /// Whether a value is at fault, as in an invalid cast or a division by zero.

@@ -5,7 +5,7 @@ use sqlparser::tokenizer::Token;
 
 use super::reader::Reader;
 use super::roles::{DatabaseLimits, RoleName};
-use crate::error::fail;
+use crate::error::{fail, repeated_option, syntax_error};
 
 #[derive(Debug, Default)]
 pub struct DatabaseOptions {
@@ -30,7 +30,7 @@ impl Reader<'_> {
             }
             let option = self.name()?;
             if seen.contains(&option) {
-                return fail(SqlState::SYNTAX_ERROR, "conflicting or redundant options");
+                return repeated_option();
             }
             seen.push(option.clone());
             self.take_token(&Token::Eq);
@@ -62,10 +62,7 @@ impl Reader<'_> {
                     )));
                 }
                 _ => {
-                    return fail(
-                        SqlState::SYNTAX_ERROR,
-                        format!("option \"{option}\" not recognized"),
-                    );
+                    return syntax_error(format!("option \"{option}\" not recognized"));
                 }
             }
         }

@@ -1,11 +1,11 @@
 //! CREATE EXTENSION and ALTER EXTENSION, and the calls of extensions in stored text.
 
-use aurora_datum::{Error, Result, SqlState};
+use aurora_datum::{Error, Result};
 
 use super::object_tree::{Creation, ObjectAction, ObjectStatement};
 use super::reader::Reader;
 use super::stored::{edited, is_at, path_at};
-use crate::error::fail;
+use crate::error::repeated_option;
 
 impl Reader<'_> {
     pub(super) fn create_extension(&mut self) -> Result<ObjectStatement> {
@@ -29,7 +29,7 @@ impl Reader<'_> {
                 });
             };
             if earlier.is_some() {
-                return fail(SqlState::SYNTAX_ERROR, "conflicting or redundant options");
+                return repeated_option();
             }
         }
     }

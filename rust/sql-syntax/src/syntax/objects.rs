@@ -14,7 +14,7 @@ use super::reader::Reader;
 use super::schema_elements::schema_elements;
 use super::tables::Persistence;
 use super::tokens::{begins_with, of_statement};
-use crate::error::fail;
+use crate::error::{fail, syntax_error};
 
 /// Returns `None` for any other kind of statement.
 pub(super) fn parse(text: &str, tokens: &[TokenWithSpan]) -> Result<Option<ObjectStatement>> {
@@ -266,10 +266,7 @@ impl Reader<'_> {
         fn set<T>(option: &mut Option<T>, value: T) -> Result<()> {
             match option.replace(value) {
                 None => Ok(()),
-                Some(_) => fail(
-                    SqlState::SYNTAX_ERROR,
-                    "an option of the sequence is given twice; keep one",
-                ),
+                Some(_) => syntax_error("an option of the sequence is given twice; keep one"),
             }
         }
         let mut options = SequenceOptions::default();
@@ -362,10 +359,7 @@ impl Reader<'_> {
         let (kind, name, part) = if self.take("column") {
             let mut name = self.path()?;
             let Some(column) = name.pop().filter(|_| !name.is_empty()) else {
-                return fail(
-                    SqlState::SYNTAX_ERROR,
-                    "the column's name must be qualified; write table.column",
-                );
+                return syntax_error("the column's name must be qualified; write table.column");
             };
             (ObjectKind::Table, name, Some(Part::Column(column)))
         } else if self.take("constraint") {

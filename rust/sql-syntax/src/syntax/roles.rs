@@ -6,7 +6,7 @@ use sqlparser::tokenizer::Token;
 use super::privileges::{Privileges, Securable};
 use super::reader::Reader;
 use super::tokens::begins_with;
-use crate::error::fail;
+use crate::error::syntax_error;
 use crate::password::Verifier;
 
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -367,8 +367,7 @@ impl Reader<'_> {
         let mut listed = Privileges::NONE;
         for name in names {
             let Some(privilege) = Privileges::named(&name) else {
-                let message = format!("unrecognized privilege type \"{name}\"");
-                return fail(SqlState::SYNTAX_ERROR, message);
+                return syntax_error(format!("unrecognized privilege type \"{name}\""));
             };
             listed = listed | privilege;
         }

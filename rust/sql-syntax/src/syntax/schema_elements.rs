@@ -4,7 +4,7 @@ use aurora_datum::{Result, SqlState, quoted};
 use sqlparser::tokenizer::Token;
 
 use super::stored::{Piece, is_at, path_at, pieces};
-use crate::error::fail;
+use crate::error::{fail, syntax_error};
 
 /// The kinds of statement, in the order in which they run.
 const KINDS: [&str; 6] = ["sequence", "table", "view", "index", "trigger", "grant"];
@@ -83,8 +83,7 @@ fn element(pieces: &[Piece<'_>]) -> Result<SchemaElement> {
         );
     }
     let Some(rank) = KINDS.iter().position(|word| is(kind, &[word])) else {
-        return fail(
-            SqlState::SYNTAX_ERROR,
+        return syntax_error(
             "CREATE SCHEMA can contain only tables, views, indexes, sequences and grants; end it with a semicolon",
         );
     };

@@ -1,13 +1,13 @@
 //! The statements on domains, composite types and range types.
 
-use aurora_datum::{Error, Result, SqlState};
+use aurora_datum::{Error, Result};
 use sqlparser::ast::{self, DataType};
 use sqlparser::tokenizer::{Token, TokenWithSpan};
 
 use super::reader::Reader;
 use super::tokens::begins_with;
 use super::{parse_all, parse_expr, refuse};
-use crate::error::fail;
+use crate::error::{repeated_option, syntax_error};
 
 /// The name of the field that stands for the star in `(x).*`, which the parser lacks. It has no quotes.
 pub const ALL_FIELDS: &str = "*";
@@ -89,13 +89,10 @@ impl Reader<'_> {
             for earlier in &clauses {
                 match (earlier, &clause) {
                     (SetDefault(_), SetDefault(_)) => {
-                        return fail(SqlState::SYNTAX_ERROR, "multiple default expressions");
+                        return syntax_error("multiple default expressions");
                     }
                     (SetNotNull(one), SetNotNull(other)) if one != other => {
-                        return fail(
-                            SqlState::SYNTAX_ERROR,
-                            "conflicting NULL/NOT NULL constraints",
-                        );
+                        return syntax_error("conflicting NULL/NOT NULL constraints");
                     }
                     _ => {}
                 }
@@ -162,14 +159,11 @@ impl Reader<'_> {
                     return Err(Error::unsupported("a canonical function of a range type"));
                 }
                 _ => {
-                    return fail(
-                        SqlState::SYNTAX_ERROR,
-                        format!("type attribute \"{name}\" not recognized"),
-                    );
+                    return syntax_error(format!("type attribute \"{name}\" not recognized"));
                 }
             };
             if is_repeated {
-                return fail(SqlState::SYNTAX_ERROR, "conflicting or redundant options");
+                return repeated_option();
             }
             if !self.take_token(&Token::Comma) {
                 return self.expect(&Token::RParen).map(|()| options);

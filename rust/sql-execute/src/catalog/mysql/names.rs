@@ -4,7 +4,7 @@ use aurora_datum::{Error, Result, SqlState};
 
 use super::collation::Collation;
 use crate::catalog::{FullName, INFORMATION_SCHEMA, Objects, PUBLIC, SearchPath};
-use crate::error::fail;
+use crate::error::syntax_error;
 
 impl SearchPath {
     /// What `table` or `database.table` stands for. A relation of `information_schema` has no schema.
@@ -13,10 +13,7 @@ impl SearchPath {
             [name] => (&self.database, name),
             [database, name] => (database, name),
             _ => {
-                return fail(
-                    SqlState::SYNTAX_ERROR,
-                    format!("the name {} has too many parts", parts.join(".")),
-                );
+                return syntax_error(format!("the name {} has too many parts", parts.join(".")));
             }
         };
         if database.is_empty() {

@@ -6,7 +6,7 @@ use super::call::{Scalar, Set, flag, integer, oid, text};
 use super::object_names::{convert, name_of};
 use super::privileges::{asked, has_privilege, role_oid, unrecognized};
 use crate::catalog::EVERYONE;
-use crate::error::fail;
+use crate::error::{fail, undefined_object};
 use crate::execute::env::Env;
 use crate::syntax::{Privileges, Securable};
 use crate::system::{Directory, Rows, select};
@@ -145,10 +145,7 @@ fn on_listed(
         Some([found, _]) => holds(env, a, oid(found), privilege),
         None if is_name => {
             let kind = relation.trim_start_matches("pg_").replace('_', " ");
-            fail(
-                SqlState::UNDEFINED_OBJECT,
-                format!("{kind} \"{}\" does not exist", text(object)),
-            )
+            undefined_object(&kind, text(object))
         }
         None => Ok(Datum::Null),
     }

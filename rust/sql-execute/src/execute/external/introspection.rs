@@ -7,7 +7,7 @@ use aurora_engine::{Table, TableSize};
 
 use super::call::{Scalar, Set, oid, text};
 use crate::catalog::{Catalog, FullName, missing};
-use crate::error::fail;
+use crate::error::{fail, undefined_object};
 use crate::execute::env::Env;
 use crate::syntax::{ObjectKind, RESERVED};
 use crate::system::{Directory, Relation, RelationKind, select};
@@ -150,10 +150,7 @@ fn tablespace_size(env: &mut Env<'_, '_>, a: &[Datum]) -> Result<Datum> {
         &a[0],
     ) {
         (Some([_, name]), _) => size_of_databases(env, &|_| text(name) == "pg_default"),
-        (None, Datum::Text(name)) => fail(
-            SqlState::UNDEFINED_OBJECT,
-            format!("tablespace \"{name}\" does not exist"),
-        ),
+        (None, Datum::Text(name)) => undefined_object("tablespace", name),
         (None, _) => Ok(Datum::Null),
     }
 }

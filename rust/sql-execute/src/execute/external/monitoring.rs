@@ -14,7 +14,7 @@ use super::call::{Scalar, integer, oid};
 use super::cluster::ask;
 use crate::catalog::Catalog;
 use crate::client::{Activity, Counted, Event, is_standby, lock_key};
-use crate::error::OrSql;
+use crate::error::{OrSql, unless_unreadable};
 use crate::execute::env::Env;
 use crate::system::{self, Directory, Locks, Rows};
 
@@ -128,14 +128,6 @@ pub(super) fn waits(env: &mut Env<'_, '_>) -> Result<Arc<Locks>> {
     }
     let waits = Arc::new(read_locks(env)?);
     Ok(env.caches.catalog.waits.insert(waits).clone())
-}
-
-/// `None` if the tree cannot be read at the newest state, as when this transaction has created it.
-fn unless_unreadable<T>(read: Result<T>) -> Result<Option<T>> {
-    match read {
-        Err(error) if error.state() == SqlState::QUERY_CANCELED => Err(error),
-        read => Ok(read.ok()),
-    }
 }
 
 /// An estimate from a few pages of the table's tree.

@@ -4,7 +4,7 @@ use aurora_datum::{Array, Datum, Error, Modifier, Result, SqlState, Type};
 
 use super::call::{Scalar, flag, integer, oid, optional, text};
 use crate::catalog::{ObjectBody, TemporarySchema, no_relation};
-use crate::error::fail;
+use crate::error::no_column_in;
 use crate::execute::env::Env;
 use crate::syntax::{parse_type, split_names, type_of, unparenthesized};
 use crate::system::{Directory, constraint_definition, descriptions, index_definition};
@@ -174,13 +174,7 @@ fn serial_sequence(env: &mut Env<'_, '_>, a: &[Datum]) -> Result<Datum> {
         .position(|attribute| attribute.name == column)
     {
         Some(position) => Ok(optional(directory.serial_sequence(table, position + 1))),
-        None => fail(
-            SqlState::UNDEFINED_COLUMN,
-            format!(
-                "column \"{column}\" of relation \"{}\" does not exist",
-                text(&a[0])
-            ),
-        ),
+        None => Err(no_column_in(text(&a[0]), column)),
     }
 }
 

@@ -10,7 +10,7 @@ use crate::bind::from::plain_table;
 use crate::bind::scope::{Clause, find_column};
 use crate::bind::{Binder, Bound, syntax_error, unsupported};
 use crate::catalog::{ColumnDefault, Serial, SqlColumn, SqlTable, visible_column};
-use crate::error::fail;
+use crate::error::{fail, no_column_in};
 use crate::plan::{Action, Change, ChangeKind, Expr, JoinKind, OutputColumn, Plan, Query, Target};
 use crate::syntax::queries::arguments_of;
 use crate::syntax::{parse_expr, refuse};
@@ -20,15 +20,7 @@ pub(crate) fn is_default(tree: &ast::Expr) -> bool {
 }
 
 pub(crate) fn column_position(table: &SqlTable, name: &str) -> Result<usize> {
-    visible_column(&table.columns, name).ok_or_else(|| {
-        Error::new(
-            SqlState::UNDEFINED_COLUMN,
-            format!(
-                "column \"{name}\" of relation \"{}\" does not exist",
-                table.short_name()
-            ),
-        )
-    })
+    visible_column(&table.columns, name).ok_or_else(|| no_column_in(table.short_name(), name))
 }
 
 /// Each assignment to a part of a column makes its expression one level deeper.

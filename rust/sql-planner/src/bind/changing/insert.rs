@@ -1,6 +1,6 @@
 //! INSERT and ON CONFLICT.
 
-use aurora_datum::{Result, SqlState, Type};
+use aurora_datum::{Result, Type};
 use aurora_engine::IndexSource;
 use sqlparser::ast;
 
@@ -13,7 +13,7 @@ use crate::bind::scope::{Clause, Relation, Scope};
 use crate::bind::system_columns::is_absent;
 use crate::bind::{Binder, Bound, syntax_error, unsupported};
 use crate::catalog::{SqlColumn, SqlTable};
-use crate::error::fail;
+use crate::error::repeated_column;
 use crate::plan::{ChangeKind, ConflictAction, Expr, OnConflict, Plan, Target, UniqueKey};
 use crate::syntax::{Privileges, refuse};
 
@@ -222,13 +222,7 @@ impl Binder<'_> {
             if let Some(first) = positions.iter().position(|known| *known == position)
                 && (part.is_whole() || Part::of(&names[first])?.is_whole())
             {
-                return fail(
-                    SqlState::DUPLICATE_COLUMN,
-                    format!(
-                        "column \"{}\" specified more than once",
-                        table.columns[position].name
-                    ),
-                );
+                return repeated_column(&table.columns[position].name);
             }
             positions.push(position);
         }

@@ -15,7 +15,7 @@ use crate::bind::from::{Source, aliased, plain_table};
 use crate::bind::scope::{Column, set_base};
 use crate::bind::{Binder, Rows};
 use crate::catalog::{CheckOption, FullName, Guarded, Object, SqlTable};
-use crate::error::fail;
+use crate::error::no_column_in;
 use crate::plan::{Action, Change, ChangeKind, Expr, Plan, Slot, SlotSet};
 use crate::syntax::{Privileges, name_of, parse_query, refuse};
 
@@ -179,10 +179,7 @@ impl Binder<'_> {
         };
         let relation = &view.name.name;
         let Some(column) = view.columns.iter().find(|column| column.name == name) else {
-            return fail(
-                SqlState::UNDEFINED_COLUMN,
-                format!("column \"{name}\" of relation \"{relation}\" does not exist"),
-            );
+            return Err(no_column_in(relation, name));
         };
         let computed = || {
             Error::unsupported(format!(

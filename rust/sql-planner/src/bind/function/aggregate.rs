@@ -9,7 +9,7 @@ use crate::bind::function::{Call, resolve};
 use crate::bind::query::group::Groups;
 use crate::bind::scope::Clause;
 use crate::bind::{Binder, unsupported};
-use crate::error::fail;
+use crate::error::{fail, not_an_aggregate};
 use crate::plan::{AggregateCall, Expr, SlotSet, SortKey};
 
 /// The aggregates that take WITHIN GROUP.
@@ -139,10 +139,7 @@ impl Binder<'_> {
         }
         let resolved = resolve(name, &arguments)?;
         if !matches!(resolved.function.body, Body::Aggregate(_)) {
-            return fail(
-                SqlState::WRONG_OBJECT_TYPE,
-                format!("{name} is not an aggregate function"),
-            );
+            return not_an_aggregate(name);
         }
         if call.distinct {
             arguments

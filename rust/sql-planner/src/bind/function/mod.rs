@@ -23,7 +23,7 @@ use crate::bind::expr::literal::{array_of, integer_constant, text_constant};
 use crate::bind::expr::{negated_if, record};
 use crate::bind::scope::{Clause, Column};
 use crate::bind::{Binder, syntax_error, unsupported};
-use crate::error::fail;
+use crate::error::{fail, not_an_aggregate};
 use crate::execute::resolve_external;
 use crate::plan::{Comparison, Derivation, Expr, ExprKind, SetCall};
 use crate::syntax::overloads::prefix_symbol;
@@ -152,10 +152,7 @@ impl Binder<'_> {
         let resolved = resolve(name, &arguments)?;
         match resolved.function.body {
             Body::Aggregate(_) => self.aggregate(call, arguments),
-            _ if call.has_aggregate_syntax() => fail(
-                SqlState::WRONG_OBJECT_TYPE,
-                format!("{name} is not an aggregate function"),
-            ),
+            _ if call.has_aggregate_syntax() => not_an_aggregate(name),
             Body::Set(_) | Body::ExternalSet(_) => {
                 let derivation = Derivation::of_all(&arguments);
                 Ok(self

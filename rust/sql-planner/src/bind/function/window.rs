@@ -9,7 +9,7 @@ use crate::bind::expr::literal::integer_constant;
 use crate::bind::function::{Call, resolve};
 use crate::bind::scope::Clause;
 use crate::bind::{Binder, unsupported};
-use crate::error::fail;
+use crate::error::{fail, undefined_object};
 use crate::plan::{
     Derivation, Expr, Frame, FrameBound, FrameExclusion, FrameUnit, Plan, SortKey, Window,
     WindowCall, WindowFunction,
@@ -94,10 +94,7 @@ impl Binder<'_> {
             .find(|(known, _)| *known == name)
         {
             Some((_, spec)) => Ok(spec.clone()),
-            None => fail(
-                SqlState::UNDEFINED_OBJECT,
-                format!("window \"{name}\" does not exist"),
-            ),
+            None => undefined_object("window", name),
         }
     }
 

@@ -3,14 +3,14 @@
 //! Each added column has one value in the first rows, and another that follows from its value in the round before.
 //! For `SEARCH DEPTH FIRST BY id SET path`, these are `ARRAY[ROW(id)]` and `path || ROW(id)`.
 
-use aurora_datum::{Datum, Modifier, Result, SqlState, Type};
+use aurora_datum::{Datum, Modifier, Result, Type};
 
 use crate::bind::expr::compare::check_comparable;
 use crate::bind::expr::literal::array_of;
 use crate::bind::expr::record;
 use crate::bind::scope::{Clause, Column};
 use crate::bind::{Binder, Rows, syntax_error, unsupported};
-use crate::error::fail;
+use crate::error::repeated_column;
 use crate::plan::{Comparison, Expr, ExprKind, Plan, Quantifier, Query, Shape};
 use crate::recurse;
 use crate::syntax::queries::{Cycle, Search, Traversal};
@@ -33,10 +33,7 @@ fn keys_of(names: &[String], columns: &[Column], terms: [&Query; 2]) -> Result<K
             ));
         };
         if positions.contains(&position) {
-            return fail(
-                SqlState::DUPLICATE_COLUMN,
-                format!("column \"{name}\" specified more than once"),
-            );
+            return repeated_column(name);
         }
         check_comparable(columns[position].ty)?;
         positions.push(position);

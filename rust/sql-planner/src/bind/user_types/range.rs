@@ -5,7 +5,7 @@ use sqlparser::ast::{self, FunctionArg, FunctionArgExpr};
 
 use crate::bind::Binder;
 use crate::catalog::Used;
-use crate::error::fail;
+use crate::error::{fail, not_an_aggregate};
 use crate::plan::Expr;
 use crate::syntax::name_parts;
 
@@ -45,10 +45,7 @@ impl Binder<'_> {
             || !list.clauses.is_empty()
             || list.duplicate_treatment.is_some()
         {
-            return fail(
-                SqlState::WRONG_OBJECT_TYPE,
-                format!("{ty} is not an aggregate function"),
-            );
+            return not_an_aggregate(ty);
         }
         let variadic = match &list.args[..] {
             [

@@ -16,7 +16,7 @@ use sqlparser::ast::{self, CopySource};
 
 use super::{Ddl, ignoring_foreign_keys};
 use crate::catalog::SqlTable;
-use crate::error::{OrSql, fail};
+use crate::error::{OrSql, fail, syntax_error};
 use crate::execute::with_row_if_readable;
 use crate::syntax::{self, Parsed, copy_clauses};
 use binary::Tuples;
@@ -78,10 +78,7 @@ impl Ddl<'_> {
         };
         let clauses = copy_clauses(self.text)?;
         if *to && clauses.condition.is_some() {
-            return fail(
-                SqlState::SYNTAX_ERROR,
-                "WHERE clause not allowed with COPY TO; copy a query",
-            );
+            return syntax_error("WHERE clause not allowed with COPY TO; copy a query");
         }
         let options = Options::new(clauses.options, *to, self.context.styles.encoding)?;
         let end = End::of(target, self.client)?;

@@ -3,7 +3,7 @@
 use aurora_datum::{Encoding, Error, Result, SqlState};
 
 use super::format::Format;
-use crate::error::fail;
+use crate::error::{fail, syntax_error};
 use crate::syntax::{CopyArgument, refuse};
 
 const NAMES: &str = "format freeze delimiter null header quote escape force_quote force_not_null force_null encoding";
@@ -39,10 +39,7 @@ impl Given {
         match self.get(name) {
             None => Ok(None),
             Some(CopyArgument::Text(text)) => Ok(Some(text)),
-            Some(_) => fail(
-                SqlState::SYNTAX_ERROR,
-                format!("{name} requires a parameter"),
-            ),
+            Some(_) => syntax_error(format!("{name} requires a parameter")),
         }
     }
 
@@ -53,10 +50,7 @@ impl Given {
         match self.text(name)?.map(str::to_ascii_lowercase).as_deref() {
             Some("true" | "on" | "1") => Ok(true),
             Some("false" | "off" | "0") | None => Ok(false),
-            _ => fail(
-                SqlState::SYNTAX_ERROR,
-                format!("{name} requires a Boolean value"),
-            ),
+            _ => syntax_error(format!("{name} requires a Boolean value")),
         }
     }
 
@@ -112,16 +106,10 @@ impl Options {
     ) -> Result<Options> {
         for (position, (name, _)) in options.iter().enumerate() {
             if !NAMES.split(' ').any(|known| known == name) {
-                return fail(
-                    SqlState::SYNTAX_ERROR,
-                    format!("option \"{name}\" not recognized"),
-                );
+                return syntax_error(format!("option \"{name}\" not recognized"));
             }
             if options[..position].iter().any(|other| other.0 == *name) {
-                return fail(
-                    SqlState::SYNTAX_ERROR,
-                    format!("COPY option {name} is repeated"),
-                );
+                return syntax_error(format!("COPY option {name} is repeated"));
             }
         }
         let given = Given(options);
@@ -145,10 +133,7 @@ impl Options {
             _ => Header::Absent,
         };
         if is_binary && (header != Header::Absent || given.has_any("delimiter null")) {
-            return fail(
-                SqlState::SYNTAX_ERROR,
-                "COPY's binary format has no header, delimiter or null marker",
-            );
+            return syntax_error("COPY's binary format has no header, delimiter or null marker");
         }
         let is_for_other_direction = match writes_file {
             true => header == Header::Matching || given.has_any("force_null force_not_null"),

@@ -6,7 +6,7 @@ use sqlparser::ast;
 
 use super::Item;
 use crate::catalog::{ADMIN, FullName, Locale, Object, ObjectBody, Rights, TextCollation, note};
-use crate::error::fail;
+use crate::error::{already_exists, fail};
 use crate::schema::Ddl;
 use crate::syntax::{CollationSource, name_parts, names_collation, refuse};
 
@@ -92,10 +92,7 @@ impl Ddl<'_> {
         self.require_create(&name.sibling(""))?;
         match self.lock_objects()?.named_collation(name) {
             None => Ok(()),
-            Some(_) => fail(
-                SqlState::DUPLICATE_OBJECT,
-                format!("collation \"{}\" already exists", name.name),
-            ),
+            Some(_) => already_exists(SqlState::DUPLICATE_OBJECT, "collation", &name.name),
         }
     }
 

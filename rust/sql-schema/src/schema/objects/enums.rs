@@ -5,7 +5,7 @@ use aurora_engine::Table;
 
 use super::find::Found;
 use crate::catalog::{ColumnDefault, FullName, Object, ObjectBody, SqlColumn, is_domain_check};
-use crate::error::fail;
+use crate::error::{already_exists, fail};
 use crate::plan::{Expr, ExprKind};
 use crate::schema::Ddl;
 use crate::schema::alter::Alteration;
@@ -76,10 +76,7 @@ impl Ddl<'_> {
     pub(super) fn claim_type(&self, name: &FullName) -> Result<()> {
         match self.lock_objects()?.named_type(name) {
             None => Ok(()),
-            Some(_) => fail(
-                SqlState::DUPLICATE_OBJECT,
-                format!("type \"{}\" already exists", name.name),
-            ),
+            Some(_) => already_exists(SqlState::DUPLICATE_OBJECT, "type", &name.name),
         }
     }
 

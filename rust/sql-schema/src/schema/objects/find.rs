@@ -8,7 +8,7 @@ use aurora_engine::Table;
 use crate::catalog::{
     FullName, Guarded, Object, internal_name, is_system_schema, missing, no_relation,
 };
-use crate::error::{OrSql, fail};
+use crate::error::{OrSql, fail, part_of_catalog};
 use crate::schema::Ddl;
 use crate::syntax::ObjectKind;
 use crate::system::{Directory, Relation, RelationKind};
@@ -42,7 +42,7 @@ impl Found {
             _ => Err(no_relation(&relation.name.name)),
         };
         match (&relation.kind, directory.objects.get(relation.oid)) {
-            (RelationKind::BuiltIn, _) => Err(built_in(&relation.name.name)),
+            (RelationKind::BuiltIn, _) => Err(part_of_catalog(&relation.name.name)),
             (_, Some(object)) => Ok(Found::Object(object.clone())),
             (RelationKind::Index(index), _) => {
                 // The Python API names indexes within each table.
@@ -110,13 +110,6 @@ impl Found {
     }
 }
 
-fn built_in(name: &str) -> Error {
-    Error::new(
-        SqlState::INSUFFICIENT_PRIVILEGE,
-        format!("\"{name}\" is a part of the catalog, and cannot be changed"),
-    )
-}
-
 fn wrong_kind(name: &str, found: ObjectKind, wanted: ObjectKind, is_dropped: bool) -> Error {
     let with_article = |kind| match kind {
         ObjectKind::Index => format!("an {kind}"),
@@ -145,12 +138,12 @@ impl Ddl<'_> {
             ObjectKind::Schema
                 if is_system_schema(&name[0]) || path.name(&name[0], "").is_temporary() =>
             {
-                return Err(built_in(&name[0]));
+                return Err(part_of_catalog(&name[0]));
             }
             ObjectKind::Schema => objects.named(&path.name(&name[0], "")),
             ObjectKind::Extension => objects.extension(&path.database, &name[0]),
             ObjectKind::Collation => match objects.find_collation(path, name).ok() {
-                Some(found) if found.is_predefined() => return Err(built_in(&found.name)),
+                Some(found) if found.is_predefined() => return Err(part_of_catalog(&found.name)),
                 found => found.and_then(|found| objects.get(found.oid)),
             },
             ObjectKind::Role => objects.named(&FullName::of_role(&name[0])),

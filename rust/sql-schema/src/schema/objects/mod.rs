@@ -33,7 +33,7 @@ pub(super) use sequences::{is_owned_by, no_column};
 
 use super::Ddl;
 use crate::catalog::{FullName, ObjectBody, User, is_system_schema};
-use crate::error::fail;
+use crate::error::{already_exists, fail};
 use crate::settings::Settings;
 use crate::syntax::{Creation, ObjectAction, ObjectKind, ObjectStatement, RoleName, SchemaElement};
 use find::as_relation;
@@ -158,15 +158,9 @@ impl Ddl<'_> {
         } else if objects.named(name).is_none() && !is_system_schema(&name.schema) {
             Ok(())
         } else if name.schema.is_empty() {
-            fail(
-                SqlState::DUPLICATE_DATABASE,
-                format!("database \"{shown}\" already exists"),
-            )
+            already_exists(SqlState::DUPLICATE_DATABASE, "database", shown)
         } else {
-            fail(
-                SqlState::DUPLICATE_SCHEMA,
-                format!("schema \"{shown}\" already exists"),
-            )
+            already_exists(SqlState::DUPLICATE_SCHEMA, "schema", shown)
         }
     }
 

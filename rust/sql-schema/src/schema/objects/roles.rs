@@ -10,7 +10,7 @@ use crate::catalog::{
     ADMIN, FullName, Guarded, Membership, Object, ObjectBody, Objects, Rights, Role, USER, User,
     internal_name, missing,
 };
-use crate::error::{OrSql, fail};
+use crate::error::{OrSql, already_exists, fail};
 use crate::schema::Ddl;
 use crate::syntax::{Granting, ObjectKind, RoleName, RoleOptions, RoleStatement};
 
@@ -121,10 +121,7 @@ impl Ddl<'_> {
                 format!("role name \"{name}\" is reserved; choose another name"),
             )
         } else if self.lock_objects()?.named_role(name).is_ok() {
-            fail(
-                SqlState::DUPLICATE_OBJECT,
-                format!("role \"{name}\" already exists"),
-            )
+            already_exists(SqlState::DUPLICATE_OBJECT, "role", name)
         } else {
             Ok(FullName::of_role(name))
         }

@@ -9,7 +9,7 @@ use crate::catalog::{
     CheckOption, Guarded, Object, ObjectBody, Used, View, ViewColumn, declared_type,
     type_declaration,
 };
-use crate::error::{OrSql, fail};
+use crate::error::{OrSql, already_exists, fail, syntax_error};
 use crate::schema::{Ddl, reject};
 use crate::syntax::tables::Persistence;
 use crate::syntax::{Securable, name_parts, parse_query, query_text, refuse};
@@ -132,10 +132,7 @@ impl Ddl<'_> {
             Vec::<ViewColumn>::new(),
         );
         if names.len() > results.len() {
-            return fail(
-                SqlState::SYNTAX_ERROR,
-                "CREATE VIEW names more columns than its query has",
-            );
+            return syntax_error("CREATE VIEW names more columns than its query has");
         }
         for (position, result) in results.into_iter().enumerate() {
             let name = names
@@ -197,10 +194,7 @@ impl Ddl<'_> {
                 .position(|column| column.name == name)
                 .ok_or_else(|| no_column(name))?;
             if view.columns.iter().any(|column| column.name == to) {
-                return fail(
-                    SqlState::DUPLICATE_COLUMN,
-                    format!("column \"{to}\" already exists"),
-                );
+                return already_exists(SqlState::DUPLICATE_COLUMN, "column", to);
             }
             to.clone_into(&mut view.columns[position].name);
         }

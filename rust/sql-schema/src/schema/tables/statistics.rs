@@ -7,7 +7,7 @@ use sqlparser::ast;
 use super::tuning::statistics_target;
 use crate::catalog::tuning::StatisticsObject;
 use crate::catalog::{FullName, Rights, SqlTable};
-use crate::error::fail;
+use crate::error::{already_exists, fail, syntax_error};
 use crate::schema::Ddl;
 use crate::schema::constraints::Target;
 use crate::syntax::refuse;
@@ -65,10 +65,7 @@ impl Ddl<'_> {
                 .iter()
                 .all(|(word, _)| *word != kind.as_str())
         }) {
-            return fail(
-                SqlState::SYNTAX_ERROR,
-                format!("unrecognized statistics kind \"{kind}\""),
-            );
+            return syntax_error(format!("unrecognized statistics kind \"{kind}\""));
         }
         let (target, mut seen) = (Target::of(table, &[]), Vec::new());
         let (mut columns, mut expressions, mut reads) = (Vec::new(), Vec::new(), Vec::new());
@@ -137,10 +134,7 @@ impl Ddl<'_> {
             .statistics_objects()
             .any(|other| other.name == *name)
         {
-            return fail(
-                SqlState::DUPLICATE_OBJECT,
-                format!("statistics object \"{}\" already exists", name.name),
-            );
+            return already_exists(SqlState::DUPLICATE_OBJECT, "statistics object", &name.name);
         }
         let schema = directory
             .objects

@@ -3,7 +3,7 @@
 use aurora_datum::{Result, SqlState};
 use sqlparser::tokenizer::Token;
 
-use crate::error::fail;
+use crate::error::{fail, repeated_option, syntax_error};
 use crate::syntax::ObjectKind;
 use crate::syntax::reader::Reader;
 use crate::syntax::stored::{edited, is_at, path_at, pieces};
@@ -51,17 +51,13 @@ impl Reader<'_> {
                 .name_of(ObjectKind::Collation)
                 .map(CollationSource::Copy);
         }
-        let conflict = || fail(SqlState::SYNTAX_ERROR, "conflicting or redundant options");
         let invalid = |message: String| fail(SqlState::INVALID_OBJECT_DEFINITION, message);
         let mut values: [Option<String>; 6] = Default::default();
         self.expect(&Token::LParen)?;
         loop {
             let option = self.name()?;
             let Some(at) = OPTIONS.iter().position(|known| *known == option) else {
-                return fail(
-                    SqlState::SYNTAX_ERROR,
-                    format!("collation attribute \"{option}\" not recognized"),
-                );
+                return syntax_error(format!("collation attribute \"{option}\" not recognized"));
             };
             let value = if self.take_token(&Token::Eq) {
                 self.value()?
@@ -69,7 +65,7 @@ impl Reader<'_> {
                 "true".to_owned()
             };
             if values[at].replace(value).is_some() {
-                return conflict();
+                return repeated_option();
             }
             if !self.take_token(&Token::Comma) {
                 break;
@@ -89,15 +85,12 @@ impl Reader<'_> {
             None | Some("true" | "on" | "1") => true,
             Some("false" | "off" | "0") => false,
             Some(_) => {
-                return fail(
-                    SqlState::SYNTAX_ERROR,
-                    "deterministic requires a Boolean value",
-                );
+                return syntax_error("deterministic requires a Boolean value");
             }
         };
         let name = match (locale, order, classes) {
             (Some(name), None, None) => name,
-            (Some(_), ..) => return conflict(),
+            (Some(_), ..) => return repeated_option(),
             (None, Some(order), Some(classes)) if !is_icu => {
                 let differs = order.replace("POSIX", "C") != classes.replace("POSIX", "C");
                 crate::syntax::refuse(&[(

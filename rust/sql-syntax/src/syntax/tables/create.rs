@@ -1,11 +1,11 @@
 //! CREATE TABLE, CREATE TABLE AS and SELECT INTO.
 
-use aurora_datum::{Error, Result, SqlState};
+use aurora_datum::{Error, Result};
 use sqlparser::ast;
 use sqlparser::tokenizer::{Token, TokenWithSpan};
 
 use super::tree::{CreateTable, Element, OnCommit, Persistence, TableSource};
-use crate::error::fail;
+use crate::error::syntax_error;
 use crate::syntax::reader::Reader;
 use crate::syntax::tokens::{begins_with, is_word, nesting, of_statement};
 use crate::syntax::{parse_all, refuse};
@@ -145,8 +145,7 @@ impl Reader<'_> {
             ast::SetExpr::Insert(_)
             | ast::SetExpr::Update(_)
             | ast::SetExpr::Delete(_)
-            | ast::SetExpr::Merge(_) => fail(
-                SqlState::SYNTAX_ERROR,
+            | ast::SetExpr::Merge(_) => syntax_error(
                 "syntax error: a new table takes its rows from a query; put the change into WITH",
             ),
             _ => Ok(Box::new(ast::Statement::Query(query))),

@@ -3,7 +3,7 @@
 use aurora_datum::{Result, SqlState};
 use sqlparser::tokenizer::Token;
 
-use crate::error::fail;
+use crate::error::{fail, syntax_error};
 use crate::syntax::object_tree::{ObjectKind, Path};
 use crate::syntax::reader::Reader;
 
@@ -78,10 +78,7 @@ impl Reader<'_> {
             let mut item = list.list_item()?;
             let name = item.name()?;
             let Some(option) = listed.split(' ').find(|known| *known == name) else {
-                return fail(
-                    SqlState::SYNTAX_ERROR,
-                    format!("unrecognized option \"{name}\""),
-                );
+                return syntax_error(format!("unrecognized option \"{name}\""));
             };
             let is_on = match option {
                 "tablespace" => item.tablespace().map(|()| true)?,
@@ -91,10 +88,7 @@ impl Reader<'_> {
                     "true" | "on" | "1" | "auto" => true,
                     "false" | "off" | "0" => false,
                     _ => {
-                        return fail(
-                            SqlState::SYNTAX_ERROR,
-                            format!("{name} requires a Boolean value"),
-                        );
+                        return syntax_error(format!("{name} requires a Boolean value"));
                     }
                 },
             };

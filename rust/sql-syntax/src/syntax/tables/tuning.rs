@@ -4,7 +4,7 @@ use aurora_datum::{Result, SqlState};
 use sqlparser::tokenizer::{Token, TokenWithSpan};
 
 use super::tree::{ColumnTuning, ParameterChange, StorageParameters, Tuning};
-use crate::error::fail;
+use crate::error::{fail, undefined_object};
 use crate::syntax::reader::Reader;
 use crate::syntax::tokens::{begins_with, is_word};
 
@@ -29,10 +29,7 @@ impl Reader<'_> {
                 SqlState::INVALID_PARAMETER_VALUE,
                 "only shared relations can be placed in pg_global tablespace",
             ),
-            name => fail(
-                SqlState::UNDEFINED_OBJECT,
-                format!("tablespace \"{name}\" does not exist"),
-            ),
+            name => undefined_object("tablespace", name),
         }
     }
 
@@ -40,10 +37,7 @@ impl Reader<'_> {
     pub(super) fn table_method(&mut self) -> Result<()> {
         match self.identifier()?.as_str() {
             "heap" => Ok(()),
-            name => fail(
-                SqlState::UNDEFINED_OBJECT,
-                format!("access method \"{name}\" does not exist"),
-            ),
+            name => undefined_object("access method", name),
         }
     }
 

@@ -5,7 +5,7 @@ use sqlparser::ast;
 
 use super::has_type;
 use crate::catalog::{FullName, Object, SqlColumn, short_name};
-use crate::error::{OrSql, fail};
+use crate::error::{OrSql, already_exists, fail, repeated_column};
 use crate::schema::Ddl;
 use crate::schema::create::check_width;
 use crate::schema::objects::dependents::views_with_type;
@@ -31,10 +31,7 @@ fn field<'f>(fields: &'f mut [CompositeField], name: &str) -> Result<&'f mut Com
 
 fn free_name(fields: &[CompositeField], name: &str) -> Result<String> {
     match fields.iter().any(|field| field.name == name) {
-        true => fail(
-            SqlState::DUPLICATE_COLUMN,
-            format!("column \"{name}\" specified more than once"),
-        ),
+        true => repeated_column(name),
         false => Ok(name.to_owned()),
     }
 }
@@ -62,10 +59,7 @@ impl Ddl<'_> {
             .named(name)
             .map(|relation| relation.letter())
         {
-            Some("r" | "v") => fail(
-                SqlState::DUPLICATE_OBJECT,
-                format!("type \"{}\" already exists", name.name),
-            ),
+            Some("r" | "v") => already_exists(SqlState::DUPLICATE_OBJECT, "type", &name.name),
             _ => self.names(&name.stored())?.claim_relation(&name.name),
         }
     }

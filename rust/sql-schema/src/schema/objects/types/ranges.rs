@@ -4,7 +4,7 @@ use aurora_datum::custom::RANGES;
 use aurora_datum::{Definition, Result, SqlState, Type, UserRange, UserType};
 
 use crate::catalog::{ObjectBody, TextCollation};
-use crate::error::fail;
+use crate::error::{fail, syntax_error};
 use crate::schema::Ddl;
 use crate::syntax::{RangeOptions, refuse};
 use crate::system::default_class_name;
@@ -67,10 +67,7 @@ impl Ddl<'_> {
     /// Bounds are compared in the default order of their type, and text by code point.
     fn bound_type(&self, options: &RangeOptions) -> Result<Type> {
         let Some(written) = &options.subtype else {
-            return fail(
-                SqlState::SYNTAX_ERROR,
-                "type attribute \"subtype\" is required",
-            );
+            return syntax_error("type attribute \"subtype\" is required");
         };
         let (ty, _) = self.type_of(written)?;
         if matches!(ty.category_letter(), "P" | "X") {
