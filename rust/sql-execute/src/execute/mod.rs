@@ -268,10 +268,7 @@ fn run_without_tables(
     within: Option<(&Arc<Transaction>, &Arc<Settings>, &dyn Host)>,
 ) -> Run {
     let statement = Statement {
-        action: Action::Query(Query {
-            plan: Plan::one_row(),
-            slots: Vec::new(),
-        }),
+        action: Action::Query(Query::new(Plan::one_row(), Vec::new())),
         columns: None,
         parameters: Vec::new(),
         slot_names,

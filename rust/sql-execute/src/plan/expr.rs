@@ -165,7 +165,7 @@ impl Expr {
     }
 
     pub fn collation_key(self) -> Expr {
-        Expr::new(ExprKind::Call(key_function(), vec![self]), Type::Bytea)
+        Expr::call(key_function(), vec![self], Type::Bytea)
     }
 
     pub fn is_non_null_constant(&self) -> bool {
@@ -186,6 +186,26 @@ impl Expr {
 
     pub fn slot(slot: Slot, ty: Type) -> Expr {
         Expr::new(ExprKind::Slot(slot), ty)
+    }
+
+    pub fn call(function: &'static Function, arguments: Vec<Expr>, ty: Type) -> Expr {
+        Expr::new(ExprKind::Call(function, arguments), ty)
+    }
+
+    pub fn case(parts: Vec<Expr>, ty: Type) -> Expr {
+        Expr::new(ExprKind::Case(parts), ty)
+    }
+
+    pub fn coalesce(values: Vec<Expr>, ty: Type) -> Expr {
+        Expr::new(ExprKind::Coalesce(values), ty)
+    }
+
+    pub fn field(record: Expr, position: usize, ty: Type) -> Expr {
+        Expr::new(ExprKind::Field(Box::new(record), position), ty)
+    }
+
+    pub fn equal(left: Expr, right: Expr) -> Expr {
+        Expr::compare(Comparison::Eq, left, right)
     }
 
     pub fn compare(comparison: Comparison, left: Expr, right: Expr) -> Expr {

@@ -74,10 +74,7 @@ impl KeyRule {
 
     fn call(&self, function: usize, value: Expr, ty: Type) -> Expr {
         let rule = Expr::constant(Datum::text(self.0.as_str()), Type::Text);
-        Expr::new(
-            ExprKind::Call(&KEY_FUNCTIONS[function], vec![value, rule]),
-            ty,
-        )
+        Expr::call(&KEY_FUNCTIONS[function], vec![value, rule], ty)
     }
 
     /// The key of a value.

@@ -102,6 +102,12 @@ pub struct Query {
     pub slots: Vec<Slot>,
 }
 
+impl Query {
+    pub fn new(plan: Plan, slots: Vec<Slot>) -> Query {
+        Query { plan, slots }
+    }
+}
+
 #[derive(Clone, Debug)]
 #[expect(
     clippy::large_enum_variant,

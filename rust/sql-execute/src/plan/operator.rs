@@ -137,6 +137,17 @@ pub struct SetCall {
     pub lookup: Option<Lookup>,
 }
 
+impl SetCall {
+    pub fn new(function: &'static Function, arguments: Vec<Expr>, slots: Vec<Slot>) -> SetCall {
+        SetCall {
+            function,
+            arguments,
+            slots,
+            lookup: None,
+        }
+    }
+}
+
 /// A test of one column of a relation of the catalog.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Lookup {
@@ -223,6 +234,34 @@ pub struct SortKey {
     pub value: Expr,
     pub descending: bool,
     pub nulls_first: bool,
+}
+
+impl SortKey {
+    /// Nulls come last.
+    pub fn ascending(value: Expr) -> SortKey {
+        SortKey {
+            value,
+            descending: false,
+            nulls_first: false,
+        }
+    }
+
+    pub fn ascending_from_null(value: Expr) -> SortKey {
+        SortKey {
+            nulls_first: true,
+            ..SortKey::ascending(value)
+        }
+    }
+
+    /// What follows a key in SQL text.
+    pub fn order_words(descending: bool, nulls_first: bool) -> &'static str {
+        match (descending, nulls_first) {
+            (false, false) => "",
+            (false, true) => " NULLS FIRST",
+            (true, true) => " DESC",
+            (true, false) => " DESC NULLS LAST",
+        }
+    }
 }
 
 /// Sorts its input by partition and order, and adds columns to each row.
@@ -403,6 +442,13 @@ impl Plan {
         }
     }
 
+    pub fn functions(calls: Vec<SetCall>) -> Plan {
+        Plan::Functions {
+            calls,
+            ordinality: None,
+        }
+    }
+
     pub fn filtered(self, conditions: Vec<Expr>) -> Plan {
         match conditions.is_empty() {
             true => self,
@@ -433,6 +479,15 @@ impl Plan {
                 first: None,
                 presorted: 0,
             },
+        }
+    }
+
+    pub fn limited(self, count: Expr) -> Plan {
+        Plan::Limit {
+            input: Box::new(self),
+            offset: None,
+            count: Some(count),
+            ties: Vec::new(),
         }
     }
 

@@ -7,6 +7,7 @@ use super::directory::{
     Attribute, ConstraintKind, Directory, IndexEntry, IndexPart, Relation, RelationKind,
 };
 use crate::catalog::{FullName, ObjectBody, PG_CATALOG};
+use crate::plan::SortKey;
 use crate::syntax::{
     called_function, marked_types, parenthesized, type_of, with_function_names, with_relations,
     with_types, without_type_marks,
@@ -298,12 +299,7 @@ pub fn index_definition(
         );
     }
     let whole = |part: &IndexPart| {
-        let order = match (part.descending, part.nulls_first) {
-            (false, false) => "",
-            (false, true) => " NULLS FIRST",
-            (true, true) => " DESC",
-            (true, false) => " DESC NULLS LAST",
-        };
+        let order = SortKey::order_words(part.descending, part.nulls_first);
         format!(
             "{}{}{}{order}",
             text_of(part),

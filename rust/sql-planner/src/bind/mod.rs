@@ -61,10 +61,7 @@ impl Rows {
 
     fn into_query(self) -> Query {
         let slots = self.slots();
-        Query {
-            plan: self.plan,
-            slots,
-        }
+        Query::new(self.plan, slots)
     }
 }
 

@@ -17,7 +17,7 @@ use crate::catalog::{
     TextCollation, Use, Used, UsedColumn, View, is_system_schema, no_relation,
 };
 use crate::error::{fail, part_of_catalog};
-use crate::plan::{Access, Expr, Plan, Scan, SetCall, Shape, Slot};
+use crate::plan::{Access, Expr, Plan, Scan, SetCall, Slot};
 use crate::syntax::{self, Dialect, Privileges, name_parts, parse_query};
 use crate::system;
 
@@ -432,14 +432,11 @@ impl<'a> Binder<'a> {
                         old.name, used.name.name
                     ),
                 ),
-                None => Ok(Column {
-                    name: old.name.clone(),
-                    slot: self.new_slot(&old.name),
-                    ty: Type::Text,
-                    modifier: Modifier::None,
-                    base: None,
-                    shape: Shape::default(),
-                }),
+                None => Ok(Column::new(
+                    old.name.clone(),
+                    self.new_slot(&old.name),
+                    Type::Text,
+                )),
             }
         };
         used.columns.iter().map(find).collect()
@@ -482,25 +479,14 @@ impl<'a> Binder<'a> {
         alias: &str,
     ) -> Rows {
         let column = |(name, ty): &(&str, Type)| Column {
-            name: (*name).to_owned(),
-            slot: self.new_slot(format!("{alias}.{name}")),
-            ty: *ty,
-            modifier: Modifier::None,
-            base: None,
             shape: mysql::catalog_shape(),
+            ..Column::new(*name, self.new_slot(format!("{alias}.{name}")), *ty)
         };
         let columns: Vec<Column> = function.columns.iter().map(column).collect();
-        let call = SetCall {
-            function,
-            arguments,
-            slots: columns.iter().map(|column| column.slot).collect(),
-            lookup: None,
-        };
+        let slots = columns.iter().map(|column| column.slot).collect();
+        let call = SetCall::new(function, arguments, slots);
         Rows {
-            plan: Plan::Functions {
-                calls: vec![call],
-                ordinality: None,
-            },
+            plan: Plan::functions(vec![call]),
             columns,
         }
     }

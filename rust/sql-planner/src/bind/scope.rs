@@ -74,7 +74,7 @@ pub(super) fn set_base(columns: &mut [Column], relation: u32) {
 }
 
 /// An item of a FROM clause.
-#[derive(Clone)]
+#[derive(Clone, Default)]
 pub(super) struct Relation {
     pub name: String,
     pub columns: Vec<Column>,
@@ -110,15 +110,7 @@ impl Relation {
         Relation {
             name,
             columns,
-            table: None,
-            unlisted: Vec::new(),
-            origin: None,
-            is_scalar: false,
-            is_optional: false,
-            presence: None,
-            own_row: None,
-            derived: None,
-            is_inserted: None,
+            ..Relation::default()
         }
     }
 
@@ -134,7 +126,7 @@ impl Relation {
                 let key = table.key()[0];
                 let is_absent = Expr::slot(slots[key], table.columns[key].ty).tested_for_null();
                 let cases = vec![is_absent, Expr::null(Type::Record), record];
-                Ok(Expr::new(ExprKind::Case(cases), Type::Record))
+                Ok(Expr::case(cases, Type::Record))
             }
             (None, true) => {
                 let Some(presence) = &self.presence else {
@@ -143,8 +135,8 @@ impl Relation {
                     );
                 };
                 let ty = record.ty;
-                Ok(Expr::new(
-                    ExprKind::Case(vec![presence.is_absent(), Expr::null(ty), record]),
+                Ok(Expr::case(
+                    vec![presence.is_absent(), Expr::null(ty), record],
                     ty,
                 ))
             }

@@ -57,7 +57,7 @@ fn call(name: &str, arguments: Vec<Expr>, ty: Type) -> Expr {
     let Some(function) = FUNCTIONS.iter().find(|function| function.name == name) else {
         unreachable!("this module declares {name}")
     };
-    Expr::new(ExprKind::Call(function, arguments), ty)
+    Expr::call(function, arguments, ty)
 }
 
 /// The text with which every match of a pattern of LIKE begins.
@@ -124,10 +124,7 @@ pub(super) fn network_bounds(network: &Expr) -> Option<[Expr; 2]> {
     let builtin = |name, arguments: Vec<Expr>| {
         let found =
             resolve_function(name, &Vec::from_iter(arguments.iter().map(|of| of.ty))).ok()?;
-        Some(Expr::new(
-            ExprKind::Call(found.function, arguments),
-            found.result,
-        ))
+        Some(Expr::call(found.function, arguments, found.result))
     };
     let first = builtin("network", vec![network.clone()])?;
     let last = builtin("broadcast", vec![network.clone()])?;

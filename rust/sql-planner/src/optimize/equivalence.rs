@@ -43,7 +43,7 @@ impl Equivalences {
                 .iter()
                 .filter_map(|condition| equality(condition, left, right));
             let is_stated = keys.any(|(a, b)| class.contains(a) && class.contains(b));
-            (!is_stated).then(|| Expr::compare(Comparison::Eq, ours.clone(), theirs.clone()))
+            (!is_stated).then(|| Expr::equal(ours.clone(), theirs.clone()))
         };
         self.0.iter().filter_map(implied).collect()
     }
@@ -73,7 +73,7 @@ pub(super) fn spread_values(conditions: &mut [Expr], slots: &SlotSet) {
         };
         for (position, (a, b)) in links.extract_if(.., is_linked).collect::<Vec<_>>() {
             let other = if a.kind == column.kind { b } else { a };
-            conditions[position] = Expr::compare(Comparison::Eq, other.clone(), value.clone());
+            conditions[position] = Expr::equal(other.clone(), value.clone());
             values.push((position, (other, value.clone())));
         }
     }

@@ -19,12 +19,7 @@ const GROUP_COST: f64 = 3.0;
 const TRIED_KEYS: usize = 3;
 
 fn limited_to_one(input: Plan) -> Plan {
-    Plan::Limit {
-        input: Box::new(input),
-        offset: None,
-        count: Some(Expr::constant(Datum::Int(1), Type::Int8)),
-        ties: Vec::new(),
-    }
+    input.limited(Expr::constant(Datum::Int(1), Type::Int8))
 }
 
 /// The order in which the first row decides a call of `min` or `max`.
@@ -182,11 +177,7 @@ impl Optimizer<'_> {
         goal: &Goal,
     ) -> Result<Option<Planned>> {
         let ascending = |(slot, key): &(Slot, Expr)| Goal {
-            order: vec![SortKey {
-                value: Expr::slot(*slot, key.ty),
-                descending: false,
-                nulls_first: true,
-            }],
+            order: vec![SortKey::ascending_from_null(Expr::slot(*slot, key.ty))],
             ..*goal
         };
         let tried: Vec<Goal> = match goal.order.is_empty() {

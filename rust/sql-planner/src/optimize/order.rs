@@ -72,11 +72,7 @@ fn pass_limit(mut plan: &mut Plan, rows: Expr) {
 }
 
 fn window_keys(window: &Window) -> Vec<SortKey> {
-    let ascending = |value: &Expr| SortKey {
-        value: value.clone(),
-        descending: false,
-        nulls_first: false,
-    };
+    let ascending = |value: &Expr| SortKey::ascending(value.clone());
     window
         .partition
         .iter()
@@ -102,12 +98,7 @@ fn limit_window(window: &mut Window, rows: Expr) {
         .iter()
         .all(|key| !key.value.is_volatile() && !key.value.has_subquery());
     if is_repeatable && window.calls.iter().all(looks_back) {
-        window.input = Plan::Limit {
-            input: Box::new(take(&mut window.input).sorted(keys)),
-            offset: None,
-            count: Some(rows),
-            ties: Vec::new(),
-        };
+        window.input = take(&mut window.input).sorted(keys).limited(rows);
     }
 }
 

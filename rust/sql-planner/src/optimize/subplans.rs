@@ -7,7 +7,7 @@ use crate::optimize::conditions::equality;
 use crate::optimize::cost::{Estimate, Goal};
 use crate::optimize::groups::is_repeatable;
 use crate::optimize::unnest::{decorrelated, existence};
-use crate::plan::{Comparison, Expr, ExprKind, Quantifier, Query, Subquery, SubqueryKind};
+use crate::plan::{Expr, ExprKind, Quantifier, Query, Subquery, SubqueryKind};
 
 /// Putting a row of a subquery into a hash table.
 const HASHED_ROW_COST: f64 = 2.0;
@@ -80,11 +80,7 @@ impl Optimizer<'_> {
             let (ours, theirs) =
                 equality(condition, &outer, &own).filter(|_| !condition.has_subquery())?;
             let slot = self.new_slot("key");
-            tests.push(Expr::compare(
-                Comparison::Eq,
-                ours.clone(),
-                Expr::slot(slot, theirs.ty),
-            ));
+            tests.push(Expr::equal(ours.clone(), Expr::slot(slot, theirs.ty)));
             outside.push(is_not_null(ours));
             columns.push((slot, theirs.clone()));
         }

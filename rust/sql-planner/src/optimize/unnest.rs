@@ -7,8 +7,8 @@ use crate::optimize::conditions::{equality, split, split_all, substitute, take_i
 use crate::optimize::cost::{Goal, SEEK_COST};
 use crate::optimize::{Optimizer, take};
 use crate::plan::{
-    Comparison, Expr, ExprKind, JoinKind, Plan, Quantifier, Scan, Slot, SlotSet, Subquery,
-    SubqueryKind, is_null_with,
+    Expr, ExprKind, JoinKind, Plan, Quantifier, Scan, Slot, SlotSet, Subquery, SubqueryKind,
+    is_null_with,
 };
 
 /// A join that follows the inner joins: its kind, its right side and its conditions.
@@ -155,11 +155,7 @@ impl Optimizer<'_> {
         for (ours, theirs) in pairs {
             let slot = self.new_slot("value");
             columns.push((slot, theirs.clone()));
-            conditions.push(Expr::compare(
-                Comparison::Eq,
-                ours.clone(),
-                Expr::slot(slot, theirs.ty),
-            ));
+            conditions.push(Expr::equal(ours.clone(), Expr::slot(slot, theirs.ty)));
         }
         let distinct = Plan::Distinct {
             keys: columns.iter().map(|(slot, _)| *slot).collect(),
@@ -259,11 +255,7 @@ impl Optimizer<'_> {
             }
             let slot = self.new_slot("key");
             aggregate.keys.push((slot, theirs.clone()));
-            conditions.push(Expr::compare(
-                Comparison::Eq,
-                ours.clone(),
-                Expr::slot(slot, theirs.ty),
-            ));
+            conditions.push(Expr::equal(ours.clone(), Expr::slot(slot, theirs.ty)));
         }
         (aggregate.input, aggregate.sets) = (input, vec![(0..conditions.len()).collect()]);
         (computed.is_empty() && !conditions.is_empty()).then(|| {

@@ -38,12 +38,7 @@ impl<'p> Printer<'p> {
 
     pub fn sort_keys(&mut self, keys: &'p [SortKey]) -> String {
         let show = |key: &'p SortKey| {
-            let direction = match (key.descending, key.nulls_first) {
-                (false, false) => "",
-                (false, true) => " NULLS FIRST",
-                (true, true) => " DESC",
-                (true, false) => " DESC NULLS LAST",
-            };
+            let direction = SortKey::order_words(key.descending, key.nulls_first);
             self.expr(&key.value) + direction
         };
         keys.iter().map(show).collect::<Vec<_>>().join(", ")

@@ -72,14 +72,7 @@ fn is_invalid_offset(offset: &Datum) -> bool {
         Datum::Float4(value) => *value < 0.0 || value.is_nan(),
         Datum::Float8(value) => *value < 0.0 || value.is_nan(),
         Datum::Numeric(value) => *value < Numeric::new(0, 0) || is_nan(offset),
-        Datum::Interval(value) => {
-            *value
-                < Interval {
-                    months: 0,
-                    days: 0,
-                    micros: 0,
-                }
-        }
+        Datum::Interval(value) => *value < Interval::default(),
         _ => false,
     }
 }

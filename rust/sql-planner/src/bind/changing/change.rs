@@ -184,10 +184,7 @@ impl Binder<'_> {
         let columns = returning.map(|_| columns.collect());
         let returning = outputs.into_iter().map(|output| output.value).collect();
         self.add_presences(&mut source);
-        let source = Query {
-            plan: source,
-            slots: Vec::new(),
-        };
+        let source = Query::new(source, Vec::new());
         let mut change = Change {
             target,
             source,

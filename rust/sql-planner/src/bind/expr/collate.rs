@@ -64,14 +64,12 @@ pub(crate) fn unkeyed(value: &Expr) -> &Expr {
 
 /// The value of a pair that [`KeyRule::pair`] has made.
 pub(crate) fn unpaired(pair: Expr, ty: Type) -> Expr {
-    Expr::new(
-        ExprKind::Field(
-            Box::new(Expr {
-                ty: Type::Record,
-                ..pair
-            }),
-            1,
-        ),
+    Expr::field(
+        Expr {
+            ty: Type::Record,
+            ..pair
+        },
+        1,
         ty,
     )
 }
@@ -310,11 +308,7 @@ impl Binder<'_> {
                     equal != *first,
                     "DISTINCT with a nondeterministic collation in an aggregate other than count",
                 )])?;
-                call.order.push(SortKey {
-                    value: sorted,
-                    descending: false,
-                    nulls_first: false,
-                });
+                call.order.push(SortKey::ascending(sorted));
             }
         }
         Ok(self.add_aggregate(call, ty).derived(derivation))

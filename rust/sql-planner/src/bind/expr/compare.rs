@@ -177,7 +177,7 @@ impl Binder<'_> {
             cases.push(self.compare(comparison, left, right)?);
         }
         cases.push(self.compare(comparison, last_left, last_right)?);
-        let mut conditions = vec![Expr::new(ExprKind::Case(cases), Type::Bool)];
+        let mut conditions = vec![Expr::case(cases, Type::Bool)];
         // The implied bound on the first field lets keyset pagination use an index.
         if let Some((left, right)) = first {
             conditions.insert(
@@ -211,10 +211,7 @@ impl Binder<'_> {
             binder.sharing(right, |binder, right| {
                 let is_equal = binder.compare(Comparison::Eq, left.clone(), right.clone())?;
                 let decided = binder.compare(comparison, left.clone(), right.clone())?;
-                Ok(Expr::new(
-                    ExprKind::Case(vec![is_equal, rest, decided]),
-                    Type::Bool,
-                ))
+                Ok(Expr::case(vec![is_equal, rest, decided], Type::Bool))
             })
         })
     }

@@ -415,7 +415,7 @@ impl Binder<'_> {
                 .into_iter()
                 .zip(results)
                 .flat_map(<[Expr; 2]>::from);
-            Ok(Expr::new(ExprKind::Case(pairs.chain([otherwise]).collect()), ty).with_shape(shape))
+            Ok(Expr::case(pairs.chain([otherwise]).collect(), ty).with_shape(shape))
         };
         let Some(operand) = operand else {
             return build(self, None);

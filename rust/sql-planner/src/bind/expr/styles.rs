@@ -11,18 +11,11 @@ use crate::bind::scope::Clause;
 use crate::plan::{Expr, ExprKind};
 
 impl Binder<'_> {
-    /// Whether the text that is being bound comes from a stored definition.
-    fn reads_stored_text(&self) -> bool {
-        self.names.is_none()
-            || !self.views.is_empty()
-            || self.is_statement && self.level.clause == Clause::Default
-    }
-
     /// An ambiguous `timestamptz` of a stored definition in ISO form. It is read only when the statement runs, for the sake
     /// of the session's time zone, and would then follow the session's `DateStyle` too.
     pub(crate) fn in_iso_form(&self, value: &Expr, ty: Type) -> Option<Expr> {
         let (ExprKind::Constant(Datum::Text(text)), Type::Unknown, Type::TimestampTz, true) =
-            (&value.kind, value.ty, ty, self.reads_stored_text())
+            (&value.kind, value.ty, ty, self.is_in_stored_text())
         else {
             return None;
         };
@@ -76,7 +69,7 @@ impl Binder<'_> {
         });
         // The caller stores a constant default as its value.
         let is_default = matches!(self.level.clause, Clause::Default);
-        let is_stored = self.reads_stored_text();
+        let is_stored = self.is_in_stored_text();
         let will_be_stored = self.keeps_text || !self.is_statement && !is_default;
         if !is_stored && (!will_be_stored || own.is_err())
             || own.as_ref().ok() == standard.as_ref().ok()

@@ -55,10 +55,7 @@ impl Binder<'_> {
     }
 
     pub(crate) fn exists(&mut self, query: &ast::Query) -> Result<Expr> {
-        let query = Query {
-            plan: self.subquery_rows(query)?.plan,
-            slots: Vec::new(),
-        };
+        let query = Query::new(self.subquery_rows(query)?.plan, Vec::new());
         Ok(subquery(SubqueryKind::Exists, query, Type::Bool))
     }
 
@@ -119,10 +116,7 @@ impl Binder<'_> {
             self.test_of(row, symbol, &rows)?,
             self.new_slot("comparison"),
         );
-        let query = Query {
-            plan: rows.plan.computing(vec![(slot, test)]),
-            slots: vec![slot],
-        };
+        let query = Query::new(rows.plan.computing(vec![(slot, test)]), vec![slot]);
         Ok(subquery(SubqueryKind::Scalar, query, Type::Bool))
     }
 
@@ -134,16 +128,8 @@ impl Binder<'_> {
         is_in_order: bool,
     ) -> Result<Vec<Expr>> {
         let Rows { plan, columns } = self.subquery_rows(query)?;
-        let scalar = |plan: Plan, slot, ty| {
-            subquery(
-                SubqueryKind::Scalar,
-                Query {
-                    plan,
-                    slots: vec![slot],
-                },
-                ty,
-            )
-        };
+        let scalar =
+            |plan: Plan, slot, ty| subquery(SubqueryKind::Scalar, Query::new(plan, vec![slot]), ty);
         let may_differ = plan.is_volatile()
             || plan.has_operator(&|part| matches!(part, Plan::Lock { .. } | Plan::Limit { .. }));
         if !may_differ || columns.len() < 2 {
@@ -160,12 +146,7 @@ impl Binder<'_> {
         let (inner, kept) = (self.new_slot("row"), self.new_slot("row"));
         let fields = record(columns.iter().map(Column::expr).collect());
         let row = scalar(plan.computing(vec![(inner, fields)]), inner, Type::Record);
-        let field = |at: usize| {
-            Expr::new(
-                ExprKind::Field(Box::new(Expr::slot(kept, Type::Record)), at),
-                columns[at].ty,
-            )
-        };
+        let field = |at: usize| Expr::field(Expr::slot(kept, Type::Record), at, columns[at].ty);
         let first = Expr::new(
             ExprKind::Let(kept, Box::new(row), Box::new(field(0))),
             columns[0].ty,

@@ -9,7 +9,7 @@ use crate::bind::function::resolve;
 use crate::bind::scope::{Column, Relation, Scope};
 use crate::bind::{Binder, syntax_error};
 use crate::error::fail;
-use crate::plan::{Expr, Plan, SetCall, Shape};
+use crate::plan::{Expr, Plan, SetCall};
 use crate::syntax::name_of;
 
 /// For a function that makes records: the type that it takes, and the function that gives its objects.
@@ -90,26 +90,17 @@ impl Binder<'_> {
             ));
             let (own_type, modifier) = own_type.base_with(modifier);
             columns.push(Column {
-                name,
-                slot,
-                ty: own_type,
                 modifier,
-                base: None,
-                shape: Shape::default(),
+                ..Column::new(name, slot, own_type)
             });
         }
-        let call = SetCall {
-            function: resolve(function, &arguments)?.function,
+        let call = SetCall::new(
+            resolve(function, &arguments)?.function,
             arguments,
-            slots: vec![object],
-            lookup: None,
-        };
+            vec![object],
+        );
         Ok(Some(Source {
-            plan: Plan::Functions {
-                calls: vec![call],
-                ordinality: None,
-            }
-            .computing(values),
+            plan: Plan::functions(vec![call]).computing(values),
             scope: Scope::of(Relation::new(name_of(&alias.name), columns)),
         }))
     }

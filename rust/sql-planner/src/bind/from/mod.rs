@@ -19,7 +19,7 @@ use crate::bind::scope::{Clause, Column, Relation, Scope, find_column, row_of};
 use crate::bind::{Binder, Rows, mysql, syntax_error, unsupported};
 use crate::catalog::{FullName, SqlTable};
 use crate::error::fail;
-use crate::plan::{Comparison, Derivation, Expr, ExprKind, JoinKind, Plan, SetCall, Slot};
+use crate::plan::{Comparison, Derivation, Expr, JoinKind, Plan, SetCall, Slot};
 use crate::syntax::{Dialect, name_of, name_parts, refuse};
 
 /// Tables in one statement. The time to order a join grows with the cube of their number.
@@ -255,7 +255,7 @@ impl Binder<'_> {
             };
             conditions.push(self.compare(Comparison::Eq, ours.expr(), theirs.expr())?);
             let value = match keeps {
-                (true, true) => Expr::new(ExprKind::Coalesce(values), ty),
+                (true, true) => Expr::coalesce(values, ty),
                 (_, keeps_right) => values.swap_remove(usize::from(keeps_right)),
             };
             let shape = value.shape;
@@ -507,12 +507,11 @@ impl Binder<'_> {
                     .map(|(name, ty)| add_column(self, name, *ty))
                     .collect(),
             };
-            calls.push(SetCall {
+            calls.push(SetCall::new(
                 function,
-                arguments: self.arguments(&resolved, arguments)?,
+                self.arguments(&resolved, arguments)?,
                 slots,
-                lookup: None,
-            });
+            ));
         }
         let ordinality =
             with_ordinality.then(|| add_column(self, "ordinality", aurora_datum::Type::Int8));

@@ -126,16 +126,8 @@ impl Binder<'_> {
             base: None,
             shape: value.shape,
         }];
-        let calls = vec![SetCall {
-            function: Implied::Value.function(),
-            arguments: vec![value],
-            slots: vec![slot],
-            lookup: None,
-        }];
-        let plan = Plan::Functions {
-            calls,
-            ordinality: None,
-        };
+        let call = SetCall::new(Implied::Value.function(), vec![value], vec![slot]);
+        let plan = Plan::functions(vec![call]);
         let mut source = aliased(
             self.with_fields_as_columns(Rows { plan, columns }),
             name,

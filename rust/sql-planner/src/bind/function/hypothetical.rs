@@ -89,13 +89,10 @@ impl Binder<'_> {
             };
             let by_values = self.compare(comparison, own.clone(), value.clone())?;
             cases.push(negated_if(true, self.same(own, value)?));
-            cases.push(Expr::new(
-                ExprKind::Coalesce(vec![by_values, by_nulls]),
-                Type::Bool,
-            ));
+            cases.push(Expr::coalesce(vec![by_values, by_nulls], Type::Bool));
         }
         cases.push(Expr::boolean(if_tied));
-        Ok(Expr::new(ExprKind::Case(cases), Type::Bool))
+        Ok(Expr::case(cases, Type::Bool))
     }
 
     /// The number of rows, or of distinct values, that pass a filter.

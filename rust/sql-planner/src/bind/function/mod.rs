@@ -247,7 +247,7 @@ impl Binder<'_> {
                     domain: values[0].shape.domain,
                     ..Default::default()
                 };
-                Expr::new(ExprKind::Coalesce(values), ty).with_shape(shape)
+                Expr::coalesce(values, ty).with_shape(shape)
             }
             ("greatest" | "least", [_, ..]) => {
                 let (values, ty) = self.unify(arguments.to_vec(), &name.to_uppercase())?;
@@ -265,10 +265,7 @@ impl Binder<'_> {
                     .filter(|ty| !(ty.is_integer() && value.ty.is_integer()));
                 let value = binder.cast(value.clone(), ty.unwrap_or(value.ty))?;
                 let ty = value.ty;
-                Ok(Expr::new(
-                    ExprKind::Case(vec![is_equal, Expr::null(ty), value]),
-                    ty,
-                ))
+                Ok(Expr::case(vec![is_equal, Expr::null(ty), value], ty))
             })?,
             ("timestamp" | "timestamptz", [date, time]) if date.ty == Type::Date => {
                 let sum = self.operator("+", vec![date.clone(), time.clone()])?;
@@ -290,7 +287,7 @@ impl Binder<'_> {
                     Expr::null(Type::Int4),
                     bytes,
                 ];
-                Expr::new(ExprKind::Case(cases), Type::Int4)
+                Expr::case(cases, Type::Int4)
             }
             ("unaccent", [dictionary, text]) if dictionary.ty == Type::RegDictionary => {
                 let dictionary = self.cast(dictionary.clone(), Type::Text)?;
@@ -299,10 +296,7 @@ impl Binder<'_> {
             // Dumps of releases before 13 spell SIMILAR TO with it.
             ("similar_escape", [pattern, escape]) => {
                 let escape = self.expect(escape.clone(), Type::Text, name)?;
-                let escape = Expr::new(
-                    ExprKind::Coalesce(vec![escape, text_constant("\\")]),
-                    Type::Text,
-                );
+                let escape = Expr::coalesce(vec![escape, text_constant("\\")], Type::Text);
                 self.call("similar_to_escape", vec![pattern.clone(), escape])?
             }
             ("row", _) => record(arguments.to_vec()),
@@ -397,8 +391,8 @@ impl Binder<'_> {
         let mut operands = vec![all.clone()];
         for (end, default) in ends.into_iter().zip([1, i32::MAX]) {
             let position = self.call("array_position", vec![all.clone(), end])?;
-            operands.push(Expr::new(
-                ExprKind::Coalesce(vec![position, integer_constant(default.into())]),
+            operands.push(Expr::coalesce(
+                vec![position, integer_constant(default.into())],
                 Type::Int4,
             ));
         }
@@ -446,12 +440,9 @@ impl Binder<'_> {
                 let slots: Vec<_> = (0..function.columns.len().max(1))
                     .map(|_| self.new_slot(function.name))
                     .collect();
-                self.level.set_calls.push(SetCall {
-                    function,
-                    arguments,
-                    slots: slots.clone(),
-                    lookup: None,
-                });
+                self.level
+                    .set_calls
+                    .push(SetCall::new(function, arguments, slots.clone()));
                 slots
             }
         };

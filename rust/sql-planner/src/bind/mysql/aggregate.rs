@@ -281,11 +281,7 @@ impl Binder<'_> {
                 .cloned()
                 .map(order_key)
                 .collect::<Result<_>>()?;
-            let ascending = |key: &Expr| SortKey {
-                value: key.clone(),
-                descending: false,
-                nulls_first: true,
-            };
+            let ascending = |key: &Expr| SortKey::ascending_from_null(key.clone());
             written.order.extend(keys.iter().map(ascending));
         }
         let text = |value| {

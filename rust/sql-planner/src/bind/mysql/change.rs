@@ -50,10 +50,7 @@ impl Binder<'_> {
         let (target, kind) = targets.remove(0);
         let change = Change {
             target,
-            source: Query {
-                plan,
-                slots: Vec::new(),
-            },
+            source: Query::new(plan, Vec::new()),
             kind,
             returning: Vec::new(),
             view_checks: Vec::new(),

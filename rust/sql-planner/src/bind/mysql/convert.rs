@@ -33,7 +33,7 @@ pub(super) fn apply(function: &'static Function, arguments: Vec<Expr>, ty: Type)
             return Expr::constant(value, ty);
         }
     }
-    Expr::new(ExprKind::Call(function, arguments), ty)
+    Expr::call(function, arguments, ty)
 }
 
 pub(super) fn wrong_count<T>(name: &str) -> Result<T> {

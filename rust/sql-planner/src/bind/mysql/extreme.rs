@@ -7,7 +7,7 @@ use super::compare::ignores_case;
 use super::convert::{apply, call, converted};
 use super::types::{Class, FRACTION_MAX, bit_number, scale_of};
 use crate::collation::extreme_function;
-use crate::plan::{Expr, ExprKind, Shape};
+use crate::plan::{Expr, Shape};
 
 pub(super) fn extreme(name: &str, values: Vec<Expr>) -> Result<Expr> {
     let (ty, shape) = column_type(&values)?;
@@ -54,10 +54,7 @@ fn among_dates(name: &str, values: Vec<Expr>, text: &Expr) -> Result<Expr> {
     let best = call(&format!("_{name}"), moments.collect::<Result<Vec<_>>>()?)?;
     let mut best = conformed(conformed(best, &Expr::null(ty).with_shape(shape))?, text)?;
     if !is_greatest {
-        best = Expr::new(
-            ExprKind::Coalesce(vec![best, like(name, values, text)?]),
-            text.ty,
-        );
+        best = Expr::coalesce(vec![best, like(name, values, text)?], text.ty);
     }
     Ok(best.with_shape(Shape {
         is_moment: true,

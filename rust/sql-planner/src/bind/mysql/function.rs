@@ -173,10 +173,7 @@ impl Binder<'_> {
                 let model = bit_number(Expr::null(ty).with_shape(shape));
                 let shape = model.shape;
                 let values = arguments.into_iter().map(|value| conformed(value, &model));
-                Ok(
-                    Expr::new(ExprKind::Coalesce(values.collect::<Result<_>>()?), ty)
-                        .with_shape(shape),
-                )
+                Ok(Expr::coalesce(values.collect::<Result<_>>()?, ty).with_shape(shape))
             }
             ("if", 3) => {
                 let (results, ty) = unified(arguments.split_off(1))?;
@@ -185,7 +182,7 @@ impl Binder<'_> {
                     converted_to(arguments.remove(0), Type::Bool)?,
                 );
                 let parts = std::iter::once(condition).chain(results).collect();
-                Ok(Expr::new(ExprKind::Case(parts), ty).with_shape(shape))
+                Ok(Expr::case(parts, ty).with_shape(shape))
             }
             ("greatest" | "least", 2..) => extreme(name, arguments),
             ("field", 2..) => {
@@ -226,7 +223,7 @@ impl Binder<'_> {
             ("nullif", _) => self.sharing(plain(first)?, |binder, value| {
                 let is_equal = binder.compare(Comparison::Eq, value.clone(), second)?;
                 let parts = vec![is_equal, Expr::null(value.ty), value.clone()];
-                Ok(Expr::new(ExprKind::Case(parts), value.ty).with_shape(value.shape))
+                Ok(Expr::case(parts, value.ty).with_shape(value.shape))
             }),
             ("convert", ExprKind::Constant(Datum::Text(set))) => cast::to_charset(first, set),
             ("locate", _) => self.searching([collated_as(first, &second)?, second], |pair| {

@@ -214,11 +214,7 @@ impl Binder<'_> {
                 Expr::slot(is_total, Type::Int4),
                 super::order_key(value.clone()).unwrap_or(value),
             ];
-            order.extend(values.map(|value| SortKey {
-                value,
-                descending: false,
-                nulls_first: true,
-            }));
+            order.extend(values.map(SortKey::ascending_from_null));
         }
         order
     }

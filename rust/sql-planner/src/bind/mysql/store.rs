@@ -218,11 +218,9 @@ impl Binder<'_> {
         let value = self.mysql_store(zero(column), column)?;
         let function = aurora_datum::mysql_function("_instead")
             .unwrap_or_else(|| unreachable!("it is declared"));
-        Ok(Expr::new(
-            ExprKind::Call(
-                function,
-                vec![value, integer(number), text_constant(message)],
-            ),
+        Ok(Expr::call(
+            function,
+            vec![value, integer(number), text_constant(message)],
             column.ty,
         ))
     }
@@ -253,6 +251,6 @@ impl Binder<'_> {
             1048,
             &format!("Column '{}' cannot be null", column.name),
         )?;
-        Ok(Expr::new(ExprKind::Coalesce(vec![value, zero]), column.ty))
+        Ok(Expr::coalesce(vec![value, zero], column.ty))
     }
 }

@@ -253,10 +253,7 @@ impl Binder<'_> {
                 slots,
                 ..
             } if kind == SetKind::Union && slots == left.slots => inputs,
-            plan => vec![Query {
-                plan,
-                slots: left.slots,
-            }],
+            plan => vec![Query::new(plan, left.slots)],
         };
         inputs.push(right);
         let slots: Vec<_> = columns.iter().map(|column| column.slot).collect();
@@ -295,10 +292,7 @@ impl Binder<'_> {
             *slot = self.new_slot(&column.name);
             casts.push((*slot, self.cast(column.expr(), wanted.ty)?));
         }
-        Ok(Query {
-            plan: rows.plan.computing(casts),
-            slots,
-        })
+        Ok(Query::new(rows.plan.computing(casts), slots))
     }
 }
 

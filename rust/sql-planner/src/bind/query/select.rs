@@ -122,14 +122,7 @@ pub(crate) fn with_set_calls(mut plan: Plan, mut calls: Vec<SetCall>, is_sorted:
                 .iter()
                 .all(|argument| argument.slots().is_disjoint(&pending))
         });
-        plan = plan.joined(
-            JoinKind::Inner,
-            Plan::Functions {
-                calls: ready,
-                ordinality: None,
-            },
-            Vec::new(),
-        );
+        plan = plan.joined(JoinKind::Inner, Plan::functions(ready), Vec::new());
         if let Plan::Join(join) = &mut plan {
             join.is_fixed = is_sorted || join.right.is_volatile();
         }

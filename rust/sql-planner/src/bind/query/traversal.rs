@@ -3,7 +3,7 @@
 //! Each added column has one value in the first rows, and another that follows from its value in the round before.
 //! For `SEARCH DEPTH FIRST BY id SET path`, these are `ARRAY[ROW(id)]` and `path || ROW(id)`.
 
-use aurora_datum::{Datum, Modifier, Result, Type};
+use aurora_datum::{Datum, Result, Type};
 
 use crate::bind::expr::compare::check_comparable;
 use crate::bind::expr::literal::array_of;
@@ -11,7 +11,7 @@ use crate::bind::expr::record;
 use crate::bind::scope::{Clause, Column};
 use crate::bind::{Binder, Rows, syntax_error, unsupported};
 use crate::error::repeated_column;
-use crate::plan::{Comparison, Expr, ExprKind, Plan, Quantifier, Query, Shape};
+use crate::plan::{Comparison, Expr, ExprKind, Plan, Quantifier, Query};
 use crate::recurse;
 use crate::syntax::queries::{Cycle, Search, Traversal};
 
@@ -81,14 +81,8 @@ impl Binder<'_> {
                 (&cycle.path, path),
             ]);
         }
-        let column = |(name, ty): (&String, Type)| Column {
-            name: name.clone(),
-            slot: self.new_slot(name),
-            ty,
-            modifier: Modifier::None,
-            base: None,
-            shape: Shape::default(),
-        };
+        let column =
+            |(name, ty): (&String, Type)| Column::new(name.clone(), self.new_slot(name), ty);
         Ok(added.into_iter().map(column).collect())
     }
 
@@ -173,7 +167,7 @@ impl Binder<'_> {
         }
         let [mut first, mut step] = keys;
         let number = |value| Expr::constant(Datum::Int(value), Type::Int8);
-        let depth = Expr::new(ExprKind::Field(Box::new(before), 0), Type::Int8);
+        let depth = Expr::field(before, 0, Type::Int8);
         first.insert(0, number(0));
         step.insert(0, self.operator("+", vec![depth, number(1)])?);
         Ok(Added {
@@ -211,10 +205,7 @@ impl Binder<'_> {
         );
         let goes_on = self.compare(Comparison::Ne, mark, values[0].clone())?;
         let first = values[1].clone();
-        let step = Expr::new(
-            ExprKind::Case([vec![Expr::new(closes, Type::Bool)], values].concat()),
-            ty,
-        );
+        let step = Expr::case([vec![Expr::new(closes, Type::Bool)], values].concat(), ty);
         Ok(([Added { first, step }, path], goes_on))
     }
 }

@@ -216,10 +216,7 @@ impl Binder<'_> {
 
     /// Takes an index among the shared queries.
     fn reserve_shared(&mut self) -> usize {
-        self.shared.push(Query {
-            plan: Plan::one_row(),
-            slots: Vec::new(),
-        });
+        self.shared.push(Query::new(Plan::one_row(), Vec::new()));
         self.shared.len() - 1
     }
 

@@ -221,10 +221,7 @@ impl Binder<'_> {
         let typed = folded(ExprKind::Record(of.field_names.clone(), values), to);
         Ok(match row.kind {
             ExprKind::Record(..) => typed,
-            _ => Expr::new(
-                ExprKind::Case(vec![row.tested_for_null(), Expr::null(to), typed]),
-                to,
-            ),
+            _ => Expr::case(vec![row.tested_for_null(), Expr::null(to), typed], to),
         })
     }
 

@@ -46,7 +46,7 @@ impl DomainRule {
             cases.extend([rule.holds.negated(), Expr::new(fail, ty)]);
         }
         cases.push(value);
-        Ok(Expr::new(ExprKind::Case(cases), ty))
+        Ok(Expr::case(cases, ty))
     }
 }
 
@@ -198,10 +198,7 @@ impl Binder<'_> {
             }
         }
         for (position, field) in declared.fields().unwrap_or_default().iter().enumerate() {
-            let own = Expr::new(
-                ExprKind::Field(Box::new(value.clone()), position),
-                field.ty.base(),
-            );
+            let own = Expr::field(value.clone(), position, field.ty.base());
             for rule in self.rules(&own, field.ty)? {
                 rules.push(DomainRule {
                     holds: Expr::any(vec![value.clone().tested_for_null(), rule.holds]),

@@ -118,7 +118,7 @@ impl Binder<'_> {
         };
         let object = match objects.function.body {
             Body::Set(_) => self.set_call_in_output(&objects, document)?,
-            _ => Expr::new(ExprKind::Call(objects.function, document), objects.result),
+            _ => Expr::call(objects.function, document, objects.result),
         };
         self.laid_over(object, base).map(Some)
     }
@@ -143,12 +143,7 @@ impl Binder<'_> {
         let value = self.laid_over(Expr::slot(object, objects.result), base)?;
         let mut columns = vec![Column::new(name, row, value.ty)];
         columns.extend(ordinality.map(|slot| Column::new("ordinality", slot, Type::Int8)));
-        let calls = vec![SetCall {
-            function: objects.function,
-            arguments: document,
-            slots: vec![object],
-            lookup: None,
-        }];
+        let calls = vec![SetCall::new(objects.function, document, vec![object])];
         let plan = Plan::Functions { calls, ordinality }.computing(vec![(row, value)]);
         Ok(Some(self.with_fields_as_columns(Rows { plan, columns })))
     }

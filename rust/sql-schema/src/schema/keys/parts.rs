@@ -62,7 +62,7 @@ pub(in crate::schema) fn converted_key(
         let number = |value: i64| Expr::constant(Datum::Int(value), Type::Int4);
         let call = resolve_function("_decimal_key", &[Type::Numeric, Type::Int4, Type::Int4])?;
         let arguments = vec![value, number(precision.into()), number(scale.into())];
-        value = Expr::new(ExprKind::Call(call.function, arguments), Type::Numeric);
+        value = Expr::call(call.function, arguments, Type::Numeric);
         modifier = Modifier::Numeric {
             precision: DECIMAL_PRECISION_MAX.into(),
             scale,
