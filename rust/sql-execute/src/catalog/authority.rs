@@ -44,12 +44,7 @@ pub fn present_objects(
         Some(txn) if txn.drafted(waiter, OBJECTS_TABLE).or_sql()?.is_some() => {
             EngineCatalog::of(txn, waiter)?
         }
-        _ => EngineCatalog {
-            db,
-            waiter,
-            at: None,
-            txn: None,
-        },
+        _ => EngineCatalog::seen_by(db, None, waiter)?,
     };
     Ok(catalog.objects()?.0)
 }

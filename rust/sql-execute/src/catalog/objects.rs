@@ -147,6 +147,32 @@ pub struct UsedColumn {
 }
 
 impl Object {
+    pub fn new(oid: u32, name: FullName, body: ObjectBody) -> Object {
+        Object {
+            oid,
+            name,
+            comment: None,
+            body,
+            rights: Rights::default(),
+            config: Config::default(),
+            collation: None,
+        }
+    }
+
+    pub fn with_name(&self, name: FullName) -> Object {
+        Object {
+            name,
+            ..self.clone()
+        }
+    }
+
+    pub fn with_body(&self, body: ObjectBody) -> Object {
+        Object {
+            body,
+            ..self.clone()
+        }
+    }
+
     pub fn kind(&self) -> ObjectKind {
         match self.body {
             ObjectBody::Database => ObjectKind::Database,
@@ -262,15 +288,8 @@ pub const PUBLIC_COMMENT: &str = "standard public schema";
 
 /// What a cluster has before its first object, with PostgreSQL's OIDs.
 static INITIAL: LazyLock<Arc<Objects>> = LazyLock::new(|| {
-    let object = |oid, schema, body| Object {
-        oid,
-        name: FullName::new(DEFAULT_DATABASE, schema, ""),
-        comment: None,
-        body,
-        rights: Rights::default(),
-        config: Config::default(),
-        collation: None,
-    };
+    let object =
+        |oid, schema, body| Object::new(oid, FullName::new(DEFAULT_DATABASE, schema, ""), body);
     Arc::new(Objects::new(vec![
         object(5, "", ObjectBody::Database),
         Object {
@@ -282,15 +301,11 @@ static INITIAL: LazyLock<Arc<Objects>> = LazyLock::new(|| {
 
 /// The maintenance database as the catalog shows it until it is created. No stored object has its OID.
 static MAINTENANCE: LazyLock<Arc<Object>> = LazyLock::new(|| {
-    Arc::new(Object {
-        oid: 4,
-        name: FullName::new(MAINTENANCE_DATABASE, "", ""),
-        comment: None,
-        body: ObjectBody::Database,
-        rights: Rights::default(),
-        config: Config::default(),
-        collation: None,
-    })
+    Arc::new(Object::new(
+        4,
+        FullName::new(MAINTENANCE_DATABASE, "", ""),
+        ObjectBody::Database,
+    ))
 });
 
 impl Objects {
@@ -298,15 +313,8 @@ impl Objects {
         let mut all = Objects::default();
         // Each is stored only once it has been changed, and then replaces this one.
         let roles = predefined::roles().chain([(ADMIN, USER, Role::admin())]);
-        let built_in = |(oid, name, role)| Object {
-            oid,
-            name: FullName::of_role(name),
-            comment: None,
-            body: ObjectBody::Role(role),
-            rights: Rights::default(),
-            config: Config::default(),
-            collation: None,
-        };
+        let built_in =
+            |(oid, name, role)| Object::new(oid, FullName::of_role(name), ObjectBody::Role(role));
         for object in roles.map(built_in).chain(objects) {
             all.replace(object.oid, Some(object));
         }

@@ -274,14 +274,8 @@ pub fn index_definition(
     part: usize,
     is_pretty: bool,
 ) -> Option<String> {
-    let Relation {
-        name,
-        kind: RelationKind::Index(index),
-        ..
-    } = directory.relation(oid)?
-    else {
-        return None;
-    };
+    let relation = directory.relation(oid)?;
+    let (name, index) = (&relation.name, relation.as_index()?);
     let text_of = |part: &IndexPart| part_text(directory, index.table, part, is_pretty);
     if part > 0 {
         let included = index
@@ -340,14 +334,8 @@ pub fn index_definition(
 
 /// What follows the table's name in the statement that creates an index.
 pub fn index_body(directory: &Directory, oid: u32) -> Option<String> {
-    let Relation {
-        name,
-        kind: RelationKind::Index(index),
-        ..
-    } = directory.relation(oid)?
-    else {
-        return None;
-    };
+    let relation = directory.relation(oid)?;
+    let (name, index) = (&relation.name, relation.as_index()?);
     let head = format!(
         "INDEX {} ON {}",
         quoted(&name.name),

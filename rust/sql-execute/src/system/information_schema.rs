@@ -210,10 +210,7 @@ fn column(d: &Directory, of: &Relation, number: usize, attribute: &Attribute) ->
     let sequence = attribute
         .sequence
         .filter(|_| !identity.is_empty())
-        .and_then(|oid| match &d.relation(oid)?.kind {
-            RelationKind::Sequence(counter) => Some(counter.sequence),
-            _ => None,
-        });
+        .and_then(|oid| Some(d.relation(oid)?.as_counter()?.sequence));
     of_relation(
         d,
         of,

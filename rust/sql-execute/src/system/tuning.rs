@@ -77,10 +77,7 @@ pub(super) fn parameter_array(text: Option<&str>) -> Option<Datum> {
 
 impl Directory {
     fn stored_table(&self, oid: u32) -> Option<&Table> {
-        match &self.relation(oid)?.kind {
-            RelationKind::Table(table) => Some(table),
-            _ => None,
-        }
+        self.relation(oid)?.as_table().map(AsRef::as_ref)
     }
 
     /// The text of a note about a table or an index.

@@ -42,9 +42,7 @@ impl Ddl<'_> {
             return Ok(());
         };
         let alteration = || match &found {
-            Found::Table(table) => self
-                .lock(&table.name)
-                .map(|table| Alteration { ddl: *self, table }),
+            Found::Table(table) => self.lock(&table.name).map(|table| self.altering(table)),
             _ => fail(
                 SqlState::WRONG_OBJECT_TYPE,
                 format!(

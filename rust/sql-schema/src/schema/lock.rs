@@ -5,7 +5,7 @@ use aurora_engine::{LockMode, LockWaitPolicy};
 use sqlparser::ast::{self, LockTableMode};
 
 use super::Ddl;
-use crate::error::{OrSql, fail};
+use crate::error::fail;
 use crate::syntax::Privileges;
 
 impl Ddl<'_> {
@@ -45,11 +45,7 @@ impl Ddl<'_> {
             self.check_table(&name, |table| self.require_on(table, any_of))?;
             // A transaction that only reads keeps its tables through its snapshot.
             if !self.txn.options.read_only {
-                self.txn
-                    .step(self.waiter, |engine, txn| {
-                        engine.lock_table(txn, &name, mode, waiting)
-                    })
-                    .or_sql()?;
+                self.step(|engine, txn| engine.lock_table(txn, &name, mode, waiting))?;
             }
             self.require_on(self.table(&name)?.table(), any_of)?;
         }

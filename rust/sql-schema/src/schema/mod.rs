@@ -30,8 +30,8 @@ mod tables;
 use std::sync::Arc;
 
 use aurora_datum::{Context, Error, Result, SqlState, Styles};
-use aurora_engine::{Attempt, SchemaChange, Subject, Table};
-use aurora_session::{Database, SchemaEditor, Transaction};
+use aurora_engine::{Attempt, SchemaChange, Subject, Table, Txn};
+use aurora_session::{Database, Engine, SchemaEditor, Transaction};
 use sqlparser::ast::{self, Statement};
 
 pub use constraints::set_constraints;
@@ -157,11 +157,20 @@ impl<'a> Ddl<'a> {
             engine.begin_statement(txn);
             Attempt::Ok(())
         };
-        self.txn.step(self.waiter, begin).or_sql()
+        self.step(begin)
     }
 
     fn path(&self) -> &'a SearchPath {
         &self.settings.path
+    }
+
+    /// Runs a step of the engine in the transaction.
+    fn step<T>(&self, step: impl FnMut(&Engine, &mut Txn) -> Attempt<T>) -> Result<T> {
+        self.txn.step(self.waiter, step).or_sql()
+    }
+
+    fn altering(&self, table: Arc<SqlTable>) -> alter::Alteration<'a> {
+        alter::Alteration { ddl: *self, table }
     }
 
     fn directory(&self) -> Result<Directory> {

@@ -190,6 +190,27 @@ impl Relation {
         matches!(&self.kind, RelationKind::Table(table) if has_key(table) || visible_indexes(table).next().is_some())
     }
 
+    pub fn as_table(&self) -> Option<&Arc<Table>> {
+        match &self.kind {
+            RelationKind::Table(table) => Some(table),
+            _ => None,
+        }
+    }
+
+    pub fn as_index(&self) -> Option<&IndexEntry> {
+        match &self.kind {
+            RelationKind::Index(index) => Some(index),
+            _ => None,
+        }
+    }
+
+    pub fn as_counter(&self) -> Option<&Counter> {
+        match &self.kind {
+            RelationKind::Sequence(counter) => Some(counter),
+            _ => None,
+        }
+    }
+
     /// Whether one of its columns has an enum or an array of one.
     pub fn has_enums(&self) -> bool {
         self.attributes.iter().any(|of| of.ty.is_defined())

@@ -111,10 +111,7 @@ impl Family {
     }
 
     pub(in crate::system) fn table(&self) -> Option<&Arc<Table>> {
-        match &self.head().kind {
-            RelationKind::Table(table) => Some(table),
-            _ => None,
-        }
+        self.head().as_table()
     }
 
     pub(super) fn is_object(&self, oid: u32) -> bool {

@@ -337,17 +337,11 @@ impl Directory {
     /// All sequences.
     pub fn counters(&self) -> impl Iterator<Item = (&Relation, &Counter)> {
         self.relations()
-            .filter_map(|relation| match &relation.kind {
-                RelationKind::Sequence(counter) => Some((relation, counter)),
-                _ => None,
-            })
+            .filter_map(|relation| Some((relation, relation.as_counter()?)))
     }
 
     pub(super) fn indexes(&self) -> impl Iterator<Item = (&Relation, &IndexEntry)> {
         self.relations()
-            .filter_map(|relation| match &relation.kind {
-                RelationKind::Index(index) => Some((relation, index)),
-                _ => None,
-            })
+            .filter_map(|relation| Some((relation, relation.as_index()?)))
     }
 }

@@ -88,9 +88,7 @@ impl Directory {
             RelationKind::Index(index) => self.relation(index.table)?,
             _ => return None,
         };
-        let RelationKind::Table(table) = &owner.kind else {
-            return None;
-        };
+        let table = owner.as_table()?;
         let mut trees = table.indexes.iter().map(|tree| tree.name());
         Some(Counted::index(
             table,

@@ -116,7 +116,7 @@ impl Ddl<'_> {
                     engine.lock_table(txn, &name, LockMode::Write, LockWaitPolicy::Wait)
                 };
                 if self.settings.bulk_copy {
-                    self.txn.step(self.waiter, hold).or_sql()?;
+                    self.step(hold)?;
                     self.check_copy(tree)?;
                 }
                 let table = self.table(&name)?;

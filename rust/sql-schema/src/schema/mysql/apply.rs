@@ -153,10 +153,7 @@ impl Ddl<'_> {
     }
 
     fn next_auto_value(&self, table: &SqlTable) -> Result<i64> {
-        let next = self.txn.step(self.waiter, |engine, _| {
-            engine.peek_auto_value(table.table())
-        });
-        next.or_sql()
+        self.step(|engine, _| engine.peek_auto_value(table.table()))
     }
 
     fn change_rows(&self, mut design: Design, members: Members, start: Option<i64>) -> Result<()> {
@@ -164,10 +161,7 @@ impl Ddl<'_> {
         let next = self.next_auto_value(&old)?;
         // A rewrite finds the greatest number in use, below which the counter must not go.
         let lowers = start.is_some_and(|start| start < next);
-        let mut alteration = Alteration {
-            ddl: *self,
-            table: old.clone(),
-        };
+        let mut alteration = self.altering(old.clone());
         if lowers || !design.keeps_rows_of(&old) || !alteration.adjust(&design, &members)? {
             return self.rebuild(&mut design, members, &alteration.table, start);
         }

@@ -9,7 +9,7 @@ use super::design::Design;
 use super::rules::INFIXES;
 use super::{error, fault};
 use crate::catalog::mysql::no_table;
-use crate::catalog::{Catalog, FullName, Guarded, Object, SqlColumn, short_name};
+use crate::catalog::{Catalog, FullName, Guarded, SqlColumn, short_name};
 use crate::error::{OrSql, mysql_code};
 use crate::schema::Ddl;
 use crate::schema::objects::{Item, check_row_type_unused, has_dependents};
@@ -135,12 +135,7 @@ impl Ddl<'_> {
             if old.database != new.database {
                 return fault(1450, "a view cannot move to another database");
             }
-            return claim().and_then(|()| {
-                self.store(&Object {
-                    name: new.clone(),
-                    ..Object::clone(&view)
-                })
-            });
+            return claim().and_then(|()| self.store(&view.with_name(new.clone())));
         }
         let table = self.lock_for(old, "ALTER")?;
         check_row_type_unused(table.table(), || {

@@ -16,7 +16,7 @@ use crate::schema::Ddl;
 use crate::schema::alter::Alteration;
 use crate::schema::keys::parts_naming;
 use crate::syntax::{Mentions, ObjectKind, relation_oids};
-use crate::system::{Directory, Relation, RelationKind};
+use crate::system::{Directory, Relation};
 
 /// Something that can be dropped. A table has its name in the engine.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -117,10 +117,7 @@ impl Item {
 fn tables(directory: &Directory) -> impl Iterator<Item = (&Relation, &Arc<Table>)> {
     directory
         .relations()
-        .filter_map(|relation| match &relation.kind {
-            RelationKind::Table(table) => Some((relation, table)),
-            _ => None,
-        })
+        .filter_map(|relation| Some((relation, relation.as_table()?)))
 }
 
 /// The views and the stored sequences that a directory lists.
@@ -553,10 +550,7 @@ impl Ddl<'_> {
                 .or_sql()?;
         }
         let (objects, mut tables) = (self.objects()?, Vec::new());
-        let alteration = |table: &str| {
-            self.lock(table)
-                .map(|table| Alteration { ddl: *self, table })
-        };
+        let alteration = |table: &str| self.lock(table).map(|table| self.altering(table));
         for item in doomed.iter().filter(|item| {
             !doomed
                 .iter()

@@ -96,13 +96,7 @@ impl Ddl<'_> {
             position(&labels, other).map(|at| at + usize::from(*follows))
         })?;
         labels.insert(at, label.to_owned());
-        self.store_type(
-            &Object {
-                body: ObjectBody::Enum(labels),
-                ..Object::clone(object)
-            },
-            false,
-        )
+        self.store_type(&object.with_body(ObjectBody::Enum(labels)), false)
     }
 
     pub(super) fn rename_label(&self, found: &Found, label: &str, to: &str) -> Result<()> {
@@ -110,10 +104,7 @@ impl Ddl<'_> {
         let at = position(&labels, label)?;
         check_new_label(&labels, to, SqlState::DUPLICATE_OBJECT)?;
         to.clone_into(&mut labels[at]);
-        let renamed = Object {
-            body: ObjectBody::Enum(labels),
-            ..Object::clone(object)
-        };
+        let renamed = object.with_body(ObjectBody::Enum(labels));
         self.store_relabelled(&renamed, (label, to))
     }
 }

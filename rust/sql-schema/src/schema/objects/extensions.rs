@@ -161,10 +161,7 @@ impl Ddl<'_> {
         }
         let name = self.claim_extension(&object.name.name, Some(schema))?;
         self.require_create(&name.sibling(""))?;
-        self.store(&Object {
-            name,
-            ..object.clone()
-        })
+        self.store(&object.with_name(name))
     }
 
     /// Each extension has one version, so there is never anything to do.

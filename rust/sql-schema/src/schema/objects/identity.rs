@@ -17,7 +17,6 @@ use crate::catalog::{
 };
 use crate::error::fail;
 use crate::schema::Ddl;
-use crate::schema::alter::Alteration;
 use crate::schema::columns::{identity_sequence, serial_type};
 use crate::schema::names::Names;
 use crate::syntax::{SequenceOptions, name_of, parse_expr, refuse, relation_oids, sequence_name};
@@ -256,11 +255,8 @@ impl Ddl<'_> {
         let old = directory
             .named(&full)
             .ok_or_else(|| no_relation(&serial.name))?;
-        Alteration {
-            ddl: *self,
-            table: table.clone(),
-        }
-        .set_default(serial.position, ColumnDefault::None)?;
+        self.altering(table.clone())
+            .set_default(serial.position, ColumnDefault::None)?;
         let own = OwnSequence {
             oid: self.store_sequence(
                 full.clone(),

@@ -12,7 +12,6 @@ use crate::bind::{bind_default, bind_domain_rules};
 use crate::catalog::{ColumnDefault, Object, ObjectBody, SqlColumn, View, internal_name};
 use crate::error::OrSql;
 use crate::schema::Ddl;
-use crate::schema::alter::Alteration;
 use crate::schema::recompute::Member;
 use crate::syntax::{parse_expr, with_literals};
 
@@ -120,13 +119,10 @@ impl Ddl<'_> {
             let (count, mut failure) = (waiting.len(), None);
             for (object, view) in std::mem::take(&mut waiting) {
                 let store = |query: &str| {
-                    self.store(&Object {
-                        body: ObjectBody::View(View {
-                            query: query.to_owned(),
-                            ..view.clone()
-                        }),
-                        ..Object::clone(object)
-                    })
+                    self.store(&object.with_body(ObjectBody::View(View {
+                        query: query.to_owned(),
+                        ..view.clone()
+                    })))
                 };
                 let is_valid = |query: &str| store(query).map(|()| self.can_bind_view(object));
                 match relabelled(&object.name.name, &view.query, labels, is_valid) {
@@ -163,10 +159,7 @@ impl Ddl<'_> {
             positions
         };
         for table in self.lock_all(|table| !affected(table).is_empty())? {
-            let mut alteration = Alteration {
-                ddl: *self,
-                table: self.lock(&table.name)?,
-            };
+            let mut alteration = self.altering(self.lock(&table.name)?);
             for position in affected(&table) {
                 let column = alteration.table.columns[position].clone();
                 let text = match (&column.generation, column.default) {
@@ -192,10 +185,7 @@ impl Ddl<'_> {
     }
 
     fn restore_column(&self, old: &ColumnText, labels: Labels<'_>) -> Result<()> {
-        let mut alteration = Alteration {
-            ddl: *self,
-            table: self.lock(&old.table)?,
-        };
+        let mut alteration = self.altering(self.lock(&old.table)?);
         let position =
             alteration.position_of(&sqlparser::ast::Ident::with_quote('"', &old.column))?;
         let mut column = alteration.table.columns[position].clone();
@@ -321,10 +311,7 @@ impl Ddl<'_> {
         let users = self.lock_type_users(oid)?;
         let mut members = Vec::from_iter(users.iter().flat_map(|of| of.to_members()));
         for table in self.lock_all(|table| !positions(table).is_empty())? {
-            let alteration = Alteration {
-                ddl: *self,
-                table: self.lock(&table.name)?,
-            };
+            let alteration = self.altering(self.lock(&table.name)?);
             for position in positions(&table) {
                 let rekeys = !table.definition.referenced.is_empty()
                     || table

@@ -71,10 +71,7 @@ impl Ddl<'_> {
     }
 
     fn move_object(&self, object: &Object, name: FullName) -> Result<()> {
-        let moved = Object {
-            name,
-            ..object.clone()
-        };
+        let moved = object.with_name(name);
         if let ObjectBody::Enum(_) | ObjectBody::Type(_) = object.body {
             refuse(&[(
                 object.as_type().is_some_and(Type::is_multirange)
@@ -157,10 +154,7 @@ impl Ddl<'_> {
                 self.edit()
                     .lock(&crate::catalog::internal_name(object.oid))
                     .or_sql()?;
-                self.store(&Object {
-                    name,
-                    ..Object::clone(object)
-                })?;
+                self.store(&object.with_name(name))?;
             }
         }
         for table in self.lock_all(|table| renamed(&FullName::of_stored(&table.name)).is_some())? {

@@ -107,10 +107,7 @@ impl Ddl<'_> {
     }
 
     pub(in crate::schema) fn store_role(&self, object: &Object, role: Role) -> Result<()> {
-        self.store(&Object {
-            body: ObjectBody::Role(role),
-            ..object.clone()
-        })
+        self.store(&object.with_body(ObjectBody::Role(role)))
     }
 
     fn claim_role(&self, name: &str) -> Result<FullName> {
@@ -221,10 +218,7 @@ impl Ddl<'_> {
         if object.oid == ADMIN {
             return built_in("renamed");
         }
-        self.store(&Object {
-            name: self.claim_role(to)?,
-            ..Object::clone(&object)
-        })
+        self.store(&object.with_name(self.claim_role(to)?))
     }
 
     fn drop_role(&self, name: &str, is_optional: bool) -> Result<()> {

@@ -8,8 +8,8 @@ use aurora_page::Value;
 use aurora_session::Engine;
 
 use crate::catalog::{
-    CHANGES_NOTE, Catalog, ColumnDefault, Config, FullName, OBJECTS_TABLE, Object, ObjectBody,
-    Objects, Rights, SqlColumn, TemporarySchema, changes_with, internal_name, missing,
+    CHANGES_NOTE, Catalog, ColumnDefault, FullName, OBJECTS_TABLE, Object, ObjectBody, Objects,
+    Rights, SqlColumn, TemporarySchema, changes_with, internal_name, missing,
 };
 use crate::error::{OrSql, fail};
 use crate::schema::Ddl;
@@ -63,7 +63,7 @@ impl Ddl<'_> {
                 .hold_table(txn, name)
                 .and_then(|()| engine.move_snapshot(txn))
         };
-        self.txn.step(self.waiter, share).or_sql()
+        self.step(share)
     }
 
     /// The same for an object. Returns its newest state.
@@ -128,13 +128,8 @@ impl Ddl<'_> {
         check_length(name.last())?;
         let oid = self.new_oid(&name)?;
         let mut object = Object {
-            oid,
-            name,
-            comment: None,
-            body: body(oid)?,
             rights,
-            config: Config::default(),
-            collation: None,
+            ..Object::new(oid, name, body(oid)?)
         };
         if object.rights.grants.is_none()
             && matches!(
@@ -161,19 +156,15 @@ impl Ddl<'_> {
         if self.settings.mysql.logged.is_some() {
             let objects = self.catalog()?.objects()?.0;
             let used = objects.all().map(|object| i64::from(object.oid)).max();
-            let next = self
-                .txn
-                .step(self.waiter, |engine, _| engine.peek_auto_value(&table));
-            let oid = next.or_sql()?.max(used.unwrap_or(0) + 1);
+            let next = self.step(|engine, _| engine.peek_auto_value(&table))?;
+            let oid = next.max(used.unwrap_or(0) + 1);
             return self
                 .mirror_counter_value(&table, oid + 1)
                 .map(|()| oid as u32);
         }
-        self.txn
-            .step(self.waiter, |engine, _| {
-                engine.assign_auto_increment(&table, &mut row, self.context.statement_us)
-            })
-            .or_sql()?;
+        self.step(|engine, _| {
+            engine.assign_auto_increment(&table, &mut row, self.context.statement_us)
+        })?;
         Ok(if let [Value::Int(oid)] = row {
             oid as u32
         } else {
@@ -187,11 +178,10 @@ impl Ddl<'_> {
         table: &aurora_engine::Table,
         next: i64,
     ) -> Result<()> {
-        let noted = self.txn.step(self.waiter, |_, txn| {
+        self.step(|_, txn| {
             txn.mirror_counter_value(table.name.clone(), next);
             aurora_engine::Attempt::Ok(())
-        });
-        noted.or_sql()
+        })
     }
 
     pub(in crate::schema) fn store(&self, object: &Object) -> Result<()> {
@@ -202,11 +192,7 @@ impl Ddl<'_> {
             return self.store(&private);
         }
         let table = self.objects_table(&object.name)?;
-        self.txn
-            .step(self.waiter, |engine, txn| {
-                engine.upsert(txn, &table, object.row())
-            })
-            .or_sql()?;
+        self.step(|engine, txn| engine.upsert(txn, &table, object.row()))?;
         self.note_change(&table, object.oid)
     }
 
@@ -216,9 +202,7 @@ impl Ddl<'_> {
         }
         let table = self.objects_table(&object.name)?;
         let key = table.key(&[Value::Int(object.oid.into())]).or_sql()?;
-        self.txn
-            .step(self.waiter, |engine, txn| engine.delete(txn, &table, &key))
-            .or_sql()?;
+        self.step(|engine, txn| engine.delete(txn, &table, &key))?;
         self.note_change(&table, object.oid)
     }
 

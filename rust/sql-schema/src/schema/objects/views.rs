@@ -97,10 +97,7 @@ impl Ddl<'_> {
                 self.authority()?
                     .require_owner(&Guarded::Object(object.clone()))?;
                 keep_columns(old, &mut view)?;
-                self.store(&Object {
-                    body: ObjectBody::View(view),
-                    ..Object::clone(object)
-                })
+                self.store(&object.with_body(ObjectBody::View(view)))
             }
             None => {
                 self.names(&name.stored())?

@@ -14,9 +14,7 @@ use crate::error::fail;
 use crate::schema::Ddl;
 use crate::syntax::Privileges;
 use crate::syntax::tables::{Element, parse_element};
-use crate::system::{
-    Attribute, Directory, Relation, RelationKind, constraint_definition, index_body,
-};
+use crate::system::{Attribute, Directory, RelationKind, constraint_definition, index_body};
 
 /// One LIKE clause.
 pub(in crate::schema) struct Likeness {
@@ -31,10 +29,10 @@ impl Likeness {
     }
 
     fn table(&self) -> Option<&Table> {
-        match &self.directory.relation(self.source)?.kind {
-            RelationKind::Table(table) => Some(table),
-            _ => None,
-        }
+        self.directory
+            .relation(self.source)?
+            .as_table()
+            .map(AsRef::as_ref)
     }
 
     fn constraint(&self, table: &Table, name: &str) -> String {
@@ -93,10 +91,9 @@ impl Likeness {
         }));
         if !column.identity.is_empty()
             && self.includes("identity")
-            && let Some(Relation {
-                kind: RelationKind::Sequence(counter),
-                ..
-            }) = column.sequence.and_then(|oid| directory.relation(oid))
+            && let Some(counter) = column
+                .sequence
+                .and_then(|oid| directory.relation(oid)?.as_counter())
         {
             let (of, when) = (
                 counter.sequence,

@@ -124,9 +124,7 @@ impl Ddl<'_> {
     /// Carries out the ON COMMIT clauses, as the last work of a transaction.
     pub fn run_commit_actions(&self) -> Result<()> {
         // The rows must satisfy the deferred constraints before they go.
-        self.txn
-            .step(self.waiter, |engine, txn| engine.check_deferred(txn))
-            .or_sql()?;
+        self.step(|engine, txn| engine.check_deferred(txn))?;
         let tables = self.temporary_tables()?;
         let dropped = tables
             .iter()
@@ -146,13 +144,7 @@ impl Ddl<'_> {
         for table in tables.iter().filter(|table| table.is_draft()) {
             // A bulk load may have given it more rows than a transaction can delete.
             let mut rows = RowScan::new(table.clone());
-            if self
-                .txn
-                .step(self.waiter, |engine, txn| {
-                    rows.step(engine, txn, |_| Ok(()))
-                })
-                .or_sql()?
-            {
+            if self.step(|engine, txn| rows.step(engine, txn, |_| Ok(())))? {
                 let names = Vec::from_iter(tables.iter().map(|table| (table.name.as_str(), None)));
                 return self.edit().truncate(&names).or_sql();
             }
@@ -167,17 +159,13 @@ impl Ddl<'_> {
                 })
                 .or_sql()?;
             for key in &keys {
-                self.txn
-                    .step(self.waiter, |engine, txn| {
-                        txn.defer_until_statement_ends();
-                        engine.delete(txn, table, key)
-                    })
-                    .or_sql()?;
+                self.step(|engine, txn| {
+                    txn.defer_until_statement_ends();
+                    engine.delete(txn, table, key)
+                })?;
             }
         }
-        self.txn
-            .step(self.waiter, |engine, txn| engine.check_constraints(txn))
-            .or_sql()
+        self.step(|engine, txn| engine.check_constraints(txn))
     }
 }
 

@@ -26,10 +26,7 @@ fn needs_level_10(column: &SqlColumn) -> bool {
 impl Ddl<'_> {
     /// [`Alteration::enforce_type`] for all columns of a new table.
     pub(in crate::schema) fn enforce_types(&self, table: &str) -> Result<()> {
-        let mut alteration = Alteration {
-            ddl: *self,
-            table: self.table(table)?,
-        };
+        let mut alteration = self.altering(self.table(table)?);
         let table = alteration.table.clone();
         table
             .columns

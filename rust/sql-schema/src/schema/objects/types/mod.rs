@@ -16,7 +16,6 @@ pub(super) use row_types::{is_row_type_used, row_oid};
 use crate::catalog::{FullName, Object, ObjectBody, SqlColumn, internal_name, type_declaration};
 use crate::error::{OrSql, fail};
 use crate::schema::Ddl;
-use crate::schema::alter::Alteration;
 use crate::syntax::refuse;
 
 /// Copies multiply with each level of nesting, and a table's definition has 64 KB for each column's type.
@@ -85,13 +84,7 @@ impl Ddl<'_> {
         rewrites: bool,
     ) -> Result<()> {
         (definition.parts().into_iter()).try_for_each(|part| self.depend_on_row_type(part))?;
-        self.store_type(
-            &Object {
-                body: ObjectBody::Type(definition),
-                ..object.clone()
-            },
-            rewrites,
-        )
+        self.store_type(&object.with_body(ObjectBody::Type(definition)), rewrites)
     }
 
     /// Stores an object. If it is a type, all that use it get the new version. `rewrites` says whether that changes the
@@ -119,18 +112,12 @@ impl Ddl<'_> {
             {
                 check_definition(ty)?;
                 self.edit().lock(&internal_name(user.oid)).or_sql()?;
-                self.store(&Object {
-                    body: ObjectBody::Type(of.definition.clone()),
-                    ..Object::clone(user)
-                })?;
+                self.store(&user.with_body(ObjectBody::Type(of.definition.clone())))?;
             }
         }
         for table in self.lock_all(|table| has_type(table, new.oid()))? {
-            Alteration {
-                ddl: *self,
-                table: self.lock(&table.name)?,
-            }
-            .adopt_type(new, rewrites)?;
+            self.altering(self.lock(&table.name)?)
+                .adopt_type(new, rewrites)?;
         }
         Ok(())
     }
