@@ -1,7 +1,9 @@
 //! A parallel map for a few I/O-bound tasks.
 
-use std::panic::resume_unwind;
-use std::thread::{Builder, scope};
+use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
+use std::thread::{self, Builder, scope};
+
+use parking_lot::Mutex;
 
 use crate::io::watchdog_disk::with_current_io_class;
 
@@ -33,6 +35,37 @@ pub(crate) fn parallel_map<I: Sync, T: Send>(
     })
 }
 
+/// Like [`parallel_map`], for writes whose outcome the caller must learn. A panic is returned, and the threads do not
+/// inherit the caller's I/O class. The calling thread takes only an item whose thread cannot be started.
+pub(crate) fn parallel_outcomes<I: Send, T: Send>(
+    items: impl IntoIterator<Item = I>,
+    work: impl Fn(I) -> T + Sync,
+) -> Vec<thread::Result<T>> {
+    outcomes_on(Builder::new, items, work)
+}
+
+fn outcomes_on<I: Send, T: Send>(
+    builder: fn() -> Builder,
+    items: impl IntoIterator<Item = I>,
+    work: impl Fn(I) -> T + Sync,
+) -> Vec<thread::Result<T>> {
+    // A thread that fails to start drops its closure, so the closure must not own the item.
+    let slots = Vec::from_iter(items.into_iter().map(|item| Mutex::new(Some(item))));
+    let run = &|at: usize| work(slots[at].lock().take().expect("each item runs once"));
+    scope(|scope| {
+        let start = |at: usize| {
+            builder()
+                .spawn_scoped(scope, move || run(at))
+                .map_err(|_| at)
+        };
+        let threads: Vec<_> = (0..slots.len()).map(start).collect();
+        Vec::from_iter(threads.into_iter().map(|thread| match thread {
+            Ok(thread) => thread.join(),
+            Err(at) => catch_unwind(AssertUnwindSafe(|| run(at))),
+        }))
+    })
+}
+
 #[cfg(test)]
 mod tests {
     use std::sync::Barrier;
@@ -46,6 +79,18 @@ mod tests {
         let callers =
             Caller::Background.runs(|| parallel_map("test", &[(); 2], |()| Caller::current()));
         assert!(callers == [Caller::Background; 2]);
+    }
+
+    #[test]
+    fn the_caller_does_the_work_if_no_thread_starts() {
+        let impossible = || Builder::new().stack_size(1 << 60);
+        let done = outcomes_on(impossible, [1, 2, 3], |item| {
+            assert_ne!(item, 2);
+            (item, thread::current().id())
+        });
+        let own = thread::current().id();
+        let done = Vec::from_iter(done.into_iter().map(Result::ok));
+        assert_eq!(done, [Some((1, own)), None, Some((3, own))]);
     }
 
     #[test]

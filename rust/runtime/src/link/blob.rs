@@ -9,6 +9,7 @@ use aurora_store::{BlobLayout, BlobPart, BlobWriter, StoreError};
 use bytes::Bytes;
 
 use crate::error::Error;
+use crate::io::parallel::parallel_outcomes;
 use crate::link::{NodeLink, Nodes};
 use crate::node::Node;
 
@@ -79,22 +80,18 @@ impl BlobUpload {
         let mut copies = std::mem::take(&mut self.copies);
         copies.retain(|copy| copy.node.is_readable() && copy.node.is_alive());
         let storing = (self.blob, &self.layout);
-        std::thread::scope(|scope| {
-            let taking = copies.into_iter().map(|copy| {
-                let node = copy.node.id();
-                (node, scope.spawn(move || copy.take(storing, part, last)))
-            });
-            for (node, taken) in taking.collect::<Vec<_>>() {
-                match taken.join() {
-                    Ok(Ok(copy)) => self.copies.push(copy),
-                    Ok(Err(error)) => failed = Some(Error::from(error)),
-                    Err(_) => {
-                        let detail = format!("storing blob {} at {node} panicked", self.blob);
-                        failed = Some(Error::Corrupt { detail });
-                    }
+        let nodes = Vec::from_iter(copies.iter().map(|copy| copy.node.id()));
+        let outcomes = parallel_outcomes(copies, |copy| copy.take(storing, part, last));
+        for (node, taken) in nodes.into_iter().zip(outcomes) {
+            match taken {
+                Ok(Ok(copy)) => self.copies.push(copy),
+                Ok(Err(error)) => failed = Some(Error::from(error)),
+                Err(_) => {
+                    let detail = format!("storing blob {} at {node} panicked", self.blob);
+                    failed = Some(Error::Corrupt { detail });
                 }
             }
-        });
+        }
         failed
     }
 }

@@ -14,6 +14,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use aurora_store::{Disk, DiskFile, OpenMode, forward};
 use parking_lot::Mutex;
 
+use crate::io::parallel::parallel_outcomes;
 use crate::meta::layout;
 
 /// The number of concurrent syncs.
@@ -70,14 +71,10 @@ impl DeferredSyncDisk {
                 }
             }
         };
-        std::thread::scope(|scope| {
-            let threads: Vec<_> = (0..threads).map(|_| scope.spawn(work)).collect();
-            let panicked = |_| Err(io::Error::other("an fsync thread panicked"));
-            let ended = threads
-                .into_iter()
-                .map(|t| t.join().unwrap_or_else(panicked));
-            ended.fold(Ok(()), io::Result::and)
-        })
+        let panicked = |_| Err(io::Error::other("an fsync thread panicked"));
+        parallel_outcomes(0..threads, |_| work())
+            .into_iter()
+            .try_for_each(|ended| ended.unwrap_or_else(panicked))
     }
 }
 

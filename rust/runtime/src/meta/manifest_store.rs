@@ -21,7 +21,6 @@ use std::collections::BTreeSet;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::thread::ScopedJoinHandle;
 
 use aurora_proto::{Manifest, ManifestError, MetaError, MetaStore, NodeInfo};
 use aurora_store::{Disk, IDENTITY_FILE, atomic_file, is_host_error, is_link_unsupported};
@@ -29,6 +28,7 @@ use parking_lot::Mutex;
 
 use crate::error::Error;
 use crate::io::dir_lock::LOCK_FILE;
+use crate::io::parallel::parallel_outcomes;
 use crate::meta::etcd_store::EtcdMetaStore;
 use crate::meta::layout;
 
@@ -328,20 +328,14 @@ impl DirMetaStore {
         let write = |replica: &PathBuf| self.write_one(replica, manifest.version, &bytes);
         let (home, nodes) = self.replicas.split_at(1);
         let mut results: Vec<_> = home.iter().map(write).collect();
-        std::thread::scope(|scope| {
-            let threads: Vec<_> = nodes
-                .iter()
-                .map(|replica| scope.spawn(move || write(replica)))
-                .collect();
-            let panicked = |_| WriteFailure {
+        let panicked = |_| {
+            Err(WriteFailure {
                 error: io::Error::other("the writing thread panicked"),
                 in_doubt: true,
-            };
-            let ended = |thread: ScopedJoinHandle<'_, _>| {
-                thread.join().unwrap_or_else(|panic| Err(panicked(panic)))
-            };
-            results.extend(threads.into_iter().map(ended));
-        });
+            })
+        };
+        let ended = parallel_outcomes(nodes, write).into_iter();
+        results.extend(ended.map(|ended| ended.unwrap_or_else(panicked)));
         let mut outcome = WriteOutcome {
             held: BTreeSet::new(),
             in_doubt: BTreeSet::new(),

@@ -21,6 +21,7 @@ use aurora_store::LogEntry;
 use parking_lot::MutexGuard;
 
 use crate::error::Error;
+use crate::io::parallel::parallel_outcomes;
 use crate::meta::manifest_store::Meta;
 use crate::node::Node;
 use crate::remote::Remote;
@@ -355,35 +356,28 @@ impl Branching<'_> {
         let timeline = self.timeline;
         let last = timeline.volume.history().first_new_lsn().prev();
         let nodes = timeline.volume.nodes();
-        std::thread::scope(|scope| {
-            let living = nodes.iter().filter(|node| node.has_log());
-            let writes: Vec<_> = living
-                .map(|node| {
-                    let write = || {
-                        let states = node.with_state(|state| state.states());
-                        states.map_or(Ok(()), |states| states.write(last))
-                    };
-                    (node, scope.spawn(write))
-                })
-                .collect();
-            for (node, write) in writes {
-                match write.join() {
-                    Ok(Ok(())) => {}
-                    // Retry later. Until the disk accepts the write, a recovery can derive the new state from the WAL.
-                    Ok(Err(error)) if is_derivable_from_wal && node.may_flush_later(&error) => {
-                        timeline.storage.background.note(error);
-                        timeline.faults.write_states_later(node);
-                    }
-                    Ok(Err(error)) => {
-                        timeline.volume.mark_lost(node, &error.to_string());
-                        timeline.storage.background.note(error);
-                    }
-                    Err(_) => timeline
-                        .volume
-                        .mark_lost(node, "writing its state panicked"),
-                }
-            }
+        let living = Vec::from_iter(nodes.iter().filter(|node| node.has_log()));
+        let writes = parallel_outcomes(&living, |node| {
+            let states = node.with_state(|state| state.states());
+            states.map_or(Ok(()), |states| states.write(last))
         });
+        for (node, write) in living.into_iter().zip(writes) {
+            match write {
+                Ok(Ok(())) => {}
+                // Retry later. Until the disk accepts the write, a recovery can derive the new state from the WAL.
+                Ok(Err(error)) if is_derivable_from_wal && node.may_flush_later(&error) => {
+                    timeline.storage.background.note(error);
+                    timeline.faults.write_states_later(node);
+                }
+                Ok(Err(error)) => {
+                    timeline.volume.mark_lost(node, &error.to_string());
+                    timeline.storage.background.note(error);
+                }
+                Err(_) => timeline
+                    .volume
+                    .mark_lost(node, "writing its state panicked"),
+            }
+        }
         timeline.repair.forget_jobs();
         timeline.storage.background.wake();
         timeline.volume.check()

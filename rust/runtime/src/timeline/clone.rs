@@ -17,6 +17,7 @@ use aurora_redo::{History, PgId};
 use aurora_store::{Fork, ForkTarget, NodeStore, StoreError, fork_linked};
 
 use crate::error::Error;
+use crate::io::parallel::parallel_outcomes;
 use crate::meta::manifest_store::{DirMetaStore, INHERITED_KEYS};
 use crate::meta::{layout, mounts, wal_layout};
 use crate::node::Node;
@@ -322,15 +323,9 @@ fn link_blobs_in_parallel(stores: Vec<NodeStore>) -> Result<Vec<NodeStore>, Erro
             source: std::io::Error::other("a clone thread panicked"),
         })
     };
-    std::thread::scope(|scope| {
-        let naming: Vec<_> = stores
-            .iter()
-            .map(|store| scope.spawn(|| store.link_borrowed_blobs()))
-            .collect();
-        naming
-            .into_iter()
-            .try_for_each(|named| named.join().unwrap_or_else(died))
-    })?;
+    parallel_outcomes(&stores, NodeStore::link_borrowed_blobs)
+        .into_iter()
+        .try_for_each(|linked| linked.unwrap_or_else(died))?;
     Ok(stores)
 }
 
