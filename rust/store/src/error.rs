@@ -360,6 +360,12 @@ impl StoreError {
         matches!(self, StoreError::NotRestoredYet { .. })
     }
 
+    /// Whether the device has reported a failure, as it does for a bad sector.
+    pub(crate) fn is_device_error(&self) -> bool {
+        const EIO: i32 = 5;
+        matches!(self, StoreError::Io { source, .. } if source.raw_os_error() == Some(EIO))
+    }
+
     pub(crate) fn corrupt(path: &Path, offset: u64, fault: impl ToString) -> StoreError {
         StoreError::Corrupt {
             path: path.to_path_buf(),

@@ -1,6 +1,6 @@
 //! Reads a layer file: finds the blocks that may hold a page, and decodes them.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io::ErrorKind;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -30,6 +30,8 @@ pub(crate) struct Layer {
     meta: Mutex<Option<Arc<Meta>>>,
     /// The blob references that garbage collection has found in this layer so far.
     pub(crate) references: Mutex<References>,
+    /// The offsets at which the scrub's last read met a device error.
+    pub(crate) failed_reads: Mutex<BTreeSet<u64>>,
 }
 
 /// The first and the last reference to each blob, in the blocks of a delta layer that were read so far.
@@ -56,6 +58,7 @@ impl Layer {
             file,
             meta: Mutex::new(meta),
             references: Mutex::default(),
+            failed_reads: Mutex::default(),
         }
     }
 

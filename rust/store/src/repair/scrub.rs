@@ -40,13 +40,7 @@ impl NodeStore {
                 };
                 cursor.block = 0;
             }
-            let scrubbed = self.scrub_layer(&layer, &mut cursor.block, budget, &mut report);
-            // Move on to the next layer after an error too, because a layer's blocks cannot be found without an intact
-            // index.
-            if scrubbed
-                .inspect_err(|e| self.record_corruption(e))
-                .unwrap_or(true)
-            {
+            if self.scrub_layer(&layer, &mut cursor.block, budget, &mut report) {
                 (cursor.layer, cursor.block) = (layer.layer + 1, 0);
             }
             if report.bytes >= budget {
@@ -70,29 +64,33 @@ impl NodeStore {
         block: &mut usize,
         budget: u64,
         report: &mut ScrubReport,
-    ) -> Result<bool, StoreError> {
-        let meta = layer.meta()?;
-        // Reread the footers and the index, because the cached ones would hide corruption on disk.
-        if *block == 0 {
-            report.bytes += u64::from(layer.footer.meta_len);
-            layer.check_footers()?;
-            layer.block(layer.footer.meta_offset, layer.footer.meta_len)?;
-        }
+    ) -> bool {
+        let meta = layer.meta().and_then(|meta| {
+            // Reread the footers and the index, because the cached ones would hide corruption on disk.
+            if *block == 0 {
+                report.bytes += u64::from(layer.footer.meta_len);
+                layer.check_footers()?;
+                layer.block(layer.footer.meta_offset, layer.footer.meta_len)?;
+            }
+            Ok(meta)
+        });
+        // A layer's blocks cannot be found without an intact index.
+        let Some(meta) = self.record_read(layer, 0, meta) else {
+            return true;
+        };
         loop {
             if let Some(entry) = meta.blocks.get(*block) {
                 report.bytes += u64::from(entry.len);
                 self.scrub_block(layer, entry, report);
             } else if let Some(commits) = meta.commits.get(*block - meta.blocks.len()) {
                 report.bytes += u64::from(commits.len);
-                let _ = layer
-                    .commits(commits)
-                    .inspect_err(|e| self.record_corruption(e));
+                self.record_read(layer, commits.offset, layer.commits(commits));
             } else {
-                return Ok(true);
+                return true;
             }
             *block += 1;
             if report.bytes >= budget {
-                return Ok(false);
+                return false;
             }
         }
     }
@@ -105,13 +103,27 @@ impl NodeStore {
             LayerKind::Image => layer.listing(entry).map(|images| {
                 for image in images {
                     report.bytes += u64::from(image.len);
-                    let _ = layer
-                        .image(&image)
-                        .inspect_err(|e| self.record_corruption(e));
+                    self.record_read(layer, image.offset, layer.image(&image));
                 }
             }),
         };
-        let _ = checked.inspect_err(|e| self.record_corruption(e));
+        self.record_read(layer, entry.offset, checked);
+    }
+
+    /// Records the outcome of the scrub's read at `offset`. A device error may be transient, so it counts as corruption
+    /// only if the previous pass had one there too.
+    fn record_read<T>(&self, layer: &Layer, offset: u64, read: Result<T, StoreError>) -> Option<T> {
+        match &read {
+            Ok(_) => _ = layer.failed_reads.lock().remove(&offset),
+            Err(error) if error.is_device_error() => {
+                let is_first = layer.failed_reads.lock().insert(offset);
+                if !is_first {
+                    self.record_corruption(&StoreError::corrupt(&layer.path, offset, error));
+                }
+            }
+            Err(error) => self.record_corruption(error),
+        }
+        read.ok()
     }
 
     fn scrub_blobs(
@@ -141,7 +153,8 @@ impl NodeStore {
                         return Ok(());
                     }
                 }
-                // Do not report the blob as corrupt if the error comes from the host. The next pass retries.
+                // These errors say nothing about the blob. The next pass retries.
+                Err(StoreError::Full { .. } | StoreError::NotRestoredYet { .. }) => {}
                 Err(StoreError::Io { source, .. }) if is_host_error(&source) => {}
                 Err(_) => report.blobs.push(blob),
             }
@@ -239,7 +252,11 @@ impl NodeStore {
                     .inspect_err(|e| self.record_corruption(e))
                 {
                     // Another block is corrupt too. The layer is rewritten when that block has been repaired.
-                    Err(StoreError::Corrupt { .. }) if self.has_other_damage(damage) => {
+                    Err(error)
+                        if (matches!(error, StoreError::Corrupt { .. })
+                            || error.is_device_error())
+                            && self.has_other_damage(damage) =>
+                    {
                         return Ok(());
                     }
                     rewritten => rewritten?,
