@@ -17,7 +17,7 @@ from aurora_engine._schema.rows import part_class, row_class
 from aurora_engine._schema.types import stored_type
 from aurora_engine._util.deep_json import load_deep_json
 from aurora_engine._util.progress import late_bar
-from aurora_engine.aio._loop import operation_future
+from aurora_engine.aio._loop import cancelable_future, operation_future
 from aurora_engine.aio.reads import change_schema_in, restore_in, scan_in, sql_in_transaction
 from aurora_engine.cluster.schema_editor import SchemaEditor
 from aurora_engine.history.diff import restoration
@@ -35,6 +35,7 @@ _engine.register_hooks(
         "plain_stream": stored_stream,
         "progress_bar": late_bar,
         "restoration": restoration,
+        "cancelable_future": cancelable_future,
         "operation_future": operation_future,
         "async_scan": scan_in,
         "async_sql": sql_in_transaction,

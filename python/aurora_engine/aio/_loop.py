@@ -31,7 +31,13 @@ def _future_classes() -> tuple[Callable[..., Any], Callable[..., Any]]:
     return CancelableFuture, OperationFuture
 
 
-def operation_future(loop: Any, unseen: Any = None) -> Any:
-    """Returns a new `OperationFuture`, or without ``unseen`` a `CancelableFuture`, which is cheaper to await."""
-    cancelable, operation = _future_classes()
-    return cancelable(loop=loop) if unseen is None else operation(loop, unseen)
+def cancelable_future(loop: Any) -> Any:
+    """Returns a new `CancelableFuture`, which is cheaper to await than an `OperationFuture`."""
+    cancelable, _ = _future_classes()
+    return cancelable(loop=loop)
+
+
+def operation_future(loop: Any, unseen: Any) -> Any:
+    """Returns a new `OperationFuture`."""
+    _, operation = _future_classes()
+    return operation(loop, unseen)

@@ -286,9 +286,10 @@ impl AsyncTransaction {
         let forwarded = submitted.forwarded();
         let future = match watched {
             true => self.0.new_future(&event_loop)?,
-            false if forwarded.is_some() => {
-                hooks(py)?.operation_future.bind(py).call1((&event_loop,))?
-            }
+            false if forwarded.is_some() => hooks(py)?
+                .cancelable_future
+                .bind(py)
+                .call1((&event_loop,))?,
             false => event_loop.call_method0(intern!(py, "create_future"))?,
         };
         if let Some(commit) = forwarded {

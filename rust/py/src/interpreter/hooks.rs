@@ -24,6 +24,7 @@ pub struct Hooks {
     pub plain_stream: Py<PyAny>,
     pub progress_bar: Py<PyAny>,
     pub restoration: Py<PyAny>,
+    pub cancelable_future: Py<PyAny>,
     pub operation_future: Py<PyAny>,
     pub async_scan: Py<PyAny>,
     pub async_sql: Py<PyAny>,
