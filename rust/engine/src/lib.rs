@@ -165,6 +165,7 @@ pub use schema::enforcement::{DELETE_SETS, FOREIGN_KEYS_DISABLED, MATCH_FULL, NO
 pub use schema::evolve::{Alter, NewConstraint};
 pub use schema::generated::{Generated, Generation};
 pub use schema::index::{INDEX_NAME_BYTES_MAX, Index, IndexOn, IndexSource, IndexSpec};
+pub use schema::spelling::{TextEquality, install_padding_rule};
 pub use schema::statistics::{ColumnStatistics, Statistics};
 pub use schema::table::Table;
 pub use schema::table_list::TableList;

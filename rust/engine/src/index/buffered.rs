@@ -254,19 +254,35 @@ impl<V: Volume> Engine<V> {
 
     /// Returns the primary keys of up to `most` rows whose index entries begin with `prefix`, as the transaction sees
     /// them.
-    #[inline(never)]
     pub(crate) fn first_rows(
         &self,
         txn: &Txn,
-        (table, index): (&Table, &Index),
+        of: (&Table, &Index),
         prefix: &[u8],
+        most: usize,
+    ) -> Attempt<Vec<KeyBuf>> {
+        self.first_rows_in(
+            txn,
+            of,
+            &RangeSpec::prefix(KeyBuf::from_slice(prefix)),
+            most,
+        )
+    }
+
+    /// As [`Engine::first_rows`], for the entries in a range.
+    #[inline(never)]
+    pub(crate) fn first_rows_in(
+        &self,
+        txn: &Txn,
+        (table, index): (&Table, &Index),
+        range: &RangeSpec,
         most: usize,
     ) -> Attempt<Vec<KeyBuf>> {
         let mut limit = most;
         loop {
             let spec = RangeSpec {
                 limit: Some(limit),
-                ..RangeSpec::prefix(KeyBuf::from_slice(prefix))
+                ..range.clone()
             };
             let mut cursor = self.range(txn, &index.tree, spec)?;
             let (mut keys, mut read) = (Vec::new(), 0);

@@ -56,6 +56,15 @@ impl RangeSpec {
         }
     }
 
+    /// Every key between a lower and an upper bound, in ascending order.
+    pub fn between([low, high]: [Bound<KeyBuf>; 2]) -> RangeSpec {
+        RangeSpec {
+            low,
+            high,
+            ..RangeSpec::default()
+        }
+    }
+
     /// Whether a key lies between the bounds.
     pub(crate) fn contains(&self, key: &[u8]) -> bool {
         let is_inside = |bound: &Bound<KeyBuf>, side| match bound {

@@ -11,6 +11,7 @@ pub(crate) mod enforcement;
 pub(crate) mod evolve;
 pub(crate) mod generated;
 pub(crate) mod index;
+pub(crate) mod spelling;
 pub(crate) mod statistics;
 pub(crate) mod table;
 pub(crate) mod table_list;

@@ -9,6 +9,7 @@ use rustc_hash::FxHashMap;
 
 use crate::schema::definition::Timing;
 use crate::schema::index::Entry;
+use crate::schema::spelling::Spellings;
 use crate::schema::table::Table;
 use crate::sync::Mutex;
 use crate::txn::{Isolation, Txn};
@@ -61,6 +62,7 @@ pub(crate) struct ParentChange {
 /// The progress of one foreign key action.
 pub(crate) struct ActionProgress {
     pub parent_change: ParentChange,
+    pub spellings: Option<Spellings>,
     /// The keys of the child rows that referenced the old values.
     pub keys: Vec<KeyBuf>,
     /// The number of `keys` already processed.

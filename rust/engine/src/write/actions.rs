@@ -23,6 +23,7 @@ use crate::index::maintain::long_value;
 use crate::locks::LockWaitPolicy;
 use crate::schema::constraints::as_referring;
 use crate::schema::definition::ReferenceAction;
+use crate::schema::spelling::Spellings;
 use crate::schema::table::Table;
 use crate::storage::row::RowView;
 use crate::txn::deferred::{ActionProgress, Cause, ParentChange};
@@ -217,7 +218,7 @@ impl<V: Volume> Engine<V> {
         if action.done.is_multiple_of(LOCKS_AHEAD) {
             self.expect_locks(txn, child, rest.iter().take(LOCKS_AHEAD));
         }
-        let action_row_count = self.act(txn, &action.parent_change, key);
+        let action_row_count = self.act(txn, action, key);
         match &action_row_count {
             Ok(()) => action.done += 1,
             Err(Stop::WaitLock(_)) => action.has_waited = true,
@@ -235,15 +236,17 @@ impl<V: Volume> Engine<V> {
         let Some((parent_change, _)) = txn.deferred.running_actions.front().cloned() else {
             return Ok(None);
         };
+        let (link, old) = (&parent_change.link, &parent_change.old);
+        let spellings = self.spellings(txn, link, old)?;
         if txn.deferred.waits_for_foreign_keys && parent_change.only_checks() {
             let first = |txn: &Txn| {
                 Ok(self
-                    .child_keys(txn, &parent_change.link, &parent_change.old, 1)?
+                    .child_keys(txn, (link, spellings.as_ref()), old, 1)?
                     .pop())
             };
-            self.share_lock_found(txn, &parent_change.link.child, first)?;
+            self.share_lock_found(txn, &link.child, first)?;
         }
-        let keys = self.affected(txn, &parent_change)?;
+        let keys = self.affected(txn, &parent_change, spellings.as_ref())?;
         if keys.is_empty() {
             txn.deferred.running_actions.pop_front();
             return Ok(None);
@@ -254,6 +257,7 @@ impl<V: Volume> Engine<V> {
         check_limits(0, txn.deferred.action_row_count, limits)?;
         Ok(Some(Box::new(ActionProgress {
             parent_change,
+            spellings,
             keys,
             done: 0,
             has_waited: false,
@@ -261,18 +265,28 @@ impl<V: Volume> Engine<V> {
     }
 
     /// The keys of the rows that an action changes. `RESTRICT` and `NO ACTION` change none, and are checked here.
-    fn affected(&self, txn: &Txn, parent_change: &ParentChange) -> Attempt<Vec<KeyBuf>> {
+    fn affected(
+        &self,
+        txn: &Txn,
+        parent_change: &ParentChange,
+        spellings: Option<&Spellings>,
+    ) -> Attempt<Vec<KeyBuf>> {
         use ReferenceAction::{NoAction, Restrict, SetDefault};
         let ParentChange {
             parent, link, old, ..
         } = parent_change;
         let (action, cause) = parent_change.action();
         let only_checks = parent_change.only_checks();
-        let keys = self.child_keys(txn, link, old, if only_checks { 1 } else { usize::MAX })?;
+        let most = if only_checks { 1 } else { usize::MAX };
+        let mut keys = self.child_keys(txn, (link, spellings), old, most)?;
+        let respelled = self.children_in_new_spelling(txn, parent_change, spellings, most)?;
+        // A later check would find that these rows have a parent.
+        let is_final = action == NoAction && !respelled.is_empty();
+        keys.extend(respelled);
         match action {
             _ if keys.is_empty() => {}
             // The default may itself be the removed parent key, so `SET DEFAULT` is checked too.
-            NoAction | SetDefault if link.postpone(txn, old, cause) => {}
+            NoAction | SetDefault if !is_final && link.postpone(txn, old, cause) => {}
             Restrict | NoAction | SetDefault => {
                 let shown = self.readable_orphans(txn, link, old)?;
                 return Err(link.violation(parent, &shown, cause).into());
@@ -282,7 +296,8 @@ impl<V: Volume> Engine<V> {
         Ok(if only_checks { Vec::new() } else { keys })
     }
 
-    fn act(&self, txn: &mut Txn, parent_change: &ParentChange, key: &[u8]) -> Attempt<()> {
+    fn act(&self, txn: &mut Txn, action: &ActionProgress, key: &[u8]) -> Attempt<()> {
+        let (parent_change, spellings) = (&action.parent_change, action.spellings.as_ref());
         let (child, reference) = (&parent_change.link.child, parent_change.link.reference());
         self.lock(txn, child, key, LockWaitPolicy::Wait)?;
         // The previous lock holder may have deleted the row, or given it another parent.
@@ -294,7 +309,7 @@ impl<V: Volume> Engine<V> {
             return Ok(());
         };
         if key_of(&values) != key_of(&parent_change.old)
-            && !self.is_respelled(txn, &parent_change.link, &values, &parent_change.old)?
+            && !spellings.is_some_and(|of| of.are_equal(&values, &parent_change.old))
         {
             return Ok(());
         }

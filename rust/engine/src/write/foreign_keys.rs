@@ -9,6 +9,7 @@ use crate::engine::Engine;
 use crate::error::{Attempt, EngineError};
 use crate::schema::constraints::Reference;
 use crate::schema::index::{Entry, Index};
+use crate::schema::spelling::Spellings;
 use crate::schema::table::Table;
 use crate::storage::row::RowView;
 use crate::txn::deferred::{Cause, Link, Pending, Violation};
@@ -258,7 +259,7 @@ impl<V: Volume> Engine<V> {
     }
 
     /// Returns the primary keys of up to `most` child rows that reference exactly `values`.
-    fn exact_child_keys(
+    pub(super) fn exact_child_keys(
         &self,
         txn: &Txn,
         link: &Link,
@@ -277,16 +278,24 @@ impl<V: Volume> Engine<V> {
     pub(crate) fn child_keys(
         &self,
         txn: &Txn,
-        link: &Link,
+        (link, spellings): (&Link, Option<&Spellings>),
         values: &[Value],
         most: usize,
     ) -> Attempt<Vec<KeyBuf>> {
         let mut keys = self.exact_child_keys(txn, link, values, most)?;
-        if keys.len() < most && values.iter().any(|value| matches!(value, Value::Text(_))) {
-            keys.extend(self.respelled_children(txn, link, values, &keys, most)?);
+        if let Some(spellings) = spellings.filter(|_| keys.len() < most) {
+            keys.extend(self.respelled_children(txn, (link, spellings), values, &keys, most)?);
             keys.truncate(most);
         }
         Ok(keys)
+    }
+
+    /// Returns the primary key of a child row that references `values` in any spelling.
+    fn first_child(&self, txn: &Txn, link: &Link, values: &[Value]) -> Attempt<Option<KeyBuf>> {
+        let spellings = self.spellings(txn, link, values)?;
+        Ok(self
+            .child_keys(txn, (link, spellings.as_ref()), values, 1)?
+            .pop())
     }
 
     /// Prepares foreign key values for an error message, replacing sort keys and converted values with those of a child
@@ -300,7 +309,7 @@ impl<V: Volume> Engine<V> {
     ) -> Attempt<Vec<Value>> {
         let (reference, mut row) = (link.reference(), None);
         if !reference.keys.is_empty()
-            && let Some(key) = self.child_keys(txn, link, values, 1)?.pop()
+            && let Some(key) = self.first_child(txn, link, values)?
         {
             row = self.get(txn, &link.child, &key)?;
         }
@@ -441,11 +450,13 @@ impl<V: Volume> Engine<V> {
     ) -> Attempt<Option<EngineError>> {
         let parent = self.latest_linked_table(txn, &link.child, &link.reference().def.parent)?;
         // A child's write answers only for the spelling that it wrote.
-        let children = || match cause {
-            Cause::Child => self.exact_child_keys(txn, link, values, 1),
-            _ => self.child_keys(txn, link, values, 1),
+        let child = || match cause {
+            Cause::Child => self
+                .exact_child_keys(txn, link, values, 1)
+                .map(|mut keys| keys.pop()),
+            _ => self.first_child(txn, link, values),
         };
-        if self.has_parent(txn, link.reference(), &parent, values)? || children()?.is_empty() {
+        if self.has_parent(txn, link.reference(), &parent, values)? || child()?.is_none() {
             return Ok(None);
         }
         let shown = self.readable_orphans(txn, link, values)?;

@@ -1,4 +1,4 @@
-//! Finds child rows that spell their parent's key differently, such as `'a'` for `'A'`.
+//! Finds child rows that spell their parent's key differently, such as `'a'` for `'A'` or `'a '`.
 //!
 //! A foreign key compares text exactly, so a checked write cannot create such a row. MySQL can, and its dumps are
 //! restored without checks. When the parent changes, the row must still get the action of its foreign key.
@@ -10,14 +10,16 @@ use std::sync::Arc;
 
 use aurora_page::{KeyBuf, Value};
 use aurora_proto::Volume;
-use aurora_scan::collation;
 use rustc_hash::FxHashSet;
 
 use crate::engine::Engine;
 use crate::error::Attempt;
+use crate::read::cursor::RangeSpec;
+use crate::schema::definition::{ReferenceAction, Timing};
 use crate::schema::index::{Index, IndexSource};
+use crate::schema::spelling::{Spellings, TextEquality, pads};
 use crate::txn::Txn;
-use crate::txn::deferred::Link;
+use crate::txn::deferred::{Link, ParentChange};
 
 /// For an index of all rows that begins with `columns`, says for each of them whether the index ignores its case.
 fn case_flags(index: &Index, columns: &[u16]) -> Option<Vec<bool>> {
@@ -34,63 +36,78 @@ fn case_flags(index: &Index, columns: &[u16]) -> Option<Vec<bool>> {
     columns.iter().map(flag).collect()
 }
 
-/// The prefix of the entries that `index` has for any spelling of `values`.
-fn prefix_of(index: &Index, values: &[Value]) -> Option<KeyBuf> {
-    let indexed = index
-        .parts()
-        .zip(values)
-        .map(|((source, _), value)| match (source, value) {
-            (IndexSource::Expr(_), Value::Text(text)) => Value::Bytes(collation::key(text)),
-            _ => value.clone(),
-        });
-    index.tree.key(&indexed.collect::<Vec<_>>()).ok()
-}
-
 impl<V: Volume> Engine<V> {
-    /// The child's index that compares as the parent's key does, and that key, if it ignores case.
-    fn caseless_indexes<'l>(
-        &self,
-        txn: &Txn,
-        link: &'l Link,
-    ) -> Attempt<Option<(&'l Index, Arc<Index>)>> {
-        let reference = link.reference();
-        for index in &link.child.indexes {
-            if index
-                .parts()
-                .all(|(source, _)| source.collated_column().is_none())
-            {
-                continue;
-            }
-            let flags = case_flags(index, &reference.columns);
-            if !flags.as_ref().is_some_and(|flags| flags.contains(&true)) {
-                continue;
-            }
-            let parent = self.latest_linked_table(txn, &link.child, &reference.def.parent)?;
-            let referred = parent
-                .referred_columns(reference.def.parent_index.as_deref())
-                .unwrap_or_default();
-            if let Some(key) = parent.indexes.iter().find(|key| {
-                key.def.unique
-                    && key.def.parts.len() == referred.len()
-                    && case_flags(key, &referred) == flags
-            }) {
-                return Ok(Some((index, key.clone())));
-            }
-        }
-        Ok(None)
-    }
-
-    /// Whether a child's foreign key values are a spelling of its parent's.
-    pub(super) fn is_respelled(
+    /// How to find other spellings of a foreign key's `values`, if they can have any.
+    #[inline(never)]
+    pub(super) fn spellings(
         &self,
         txn: &Txn,
         link: &Link,
         values: &[Value],
-        of_parent: &[Value],
+    ) -> Attempt<Option<Spellings>> {
+        if !values.iter().any(|value| matches!(value, Value::Text(_))) {
+            return Ok(None);
+        }
+        let (child, reference) = (&link.child, link.reference());
+        let mut columns = Vec::from_iter(reference.columns.iter().map(|at| TextEquality {
+            ignores_case: false,
+            pads: pads(child, *at),
+        }));
+        let has_padding = columns.iter().any(|column| column.pads);
+        let caseless = Vec::from_iter(child.indexes.iter().filter_map(|index| {
+            let flags = case_flags(index, &reference.columns)?;
+            flags.contains(&true).then_some((index, flags))
+        }));
+        if caseless.is_empty() && !has_padding {
+            return Ok(None);
+        }
+        let parent = self.latest_linked_table(txn, child, &reference.def.parent)?;
+        let referred = parent
+            .referred_columns(reference.def.parent_index.as_deref())
+            .unwrap_or_default();
+        let pair = caseless.into_iter().find_map(|(index, flags)| {
+            let key = parent.indexes.iter().find(|key| {
+                key.def.unique
+                    && key.def.parts.len() == referred.len()
+                    && case_flags(key, &referred).as_ref() == Some(&flags)
+            })?;
+            Some((index, Arc::clone(key), flags))
+        });
+        let (index, parent_index) = match pair {
+            Some((index, key, flags)) => {
+                for (column, flag) in columns.iter_mut().zip(flags) {
+                    column.ignores_case = flag;
+                }
+                (index, Some(key))
+            }
+            None if has_padding => (&child.indexes[reference.index], None),
+            None => return Ok(None),
+        };
+        Ok(Some(Spellings {
+            columns,
+            index: index.clone(),
+            parent,
+            parent_index,
+        }))
+    }
+
+    /// Whether the parent's index shows that no spelling of `values` without padding is left.
+    fn lacks_unpadded_parent(
+        &self,
+        txn: &Txn,
+        spellings: &Spellings,
+        values: &[Value],
     ) -> Attempt<bool> {
-        let indexes = self.caseless_indexes(txn, link)?;
-        Ok(indexes
-            .is_some_and(|(index, _)| prefix_of(index, values) == prefix_of(index, of_parent)))
+        let parent = &spellings.parent;
+        if let Some(index) = &spellings.parent_index
+            && let Some(prefix) = index.unpadded_prefix(&spellings.columns, values)
+        {
+            self.check_readable(txn, parent, index)?;
+            return Ok(self
+                .first_rows(txn, (parent, index), &prefix, 1)?
+                .is_empty());
+        }
+        Ok(false)
     }
 
     /// Returns the primary keys of the child rows that have another spelling of `values`, and no exact parent. `exact`
@@ -99,43 +116,61 @@ impl<V: Volume> Engine<V> {
     pub(super) fn respelled_children(
         &self,
         txn: &Txn,
-        link: &Link,
+        (link, spellings): (&Link, &Spellings),
         values: &[Value],
         exact: &[KeyBuf],
         most: usize,
     ) -> Attempt<Vec<KeyBuf>> {
-        let Some((index, parent_index)) = self.caseless_indexes(txn, link)? else {
+        let (child, reference, index) = (&link.child, link.reference(), &spellings.index);
+        let Some(prefix) = index.unpadded_prefix(&spellings.columns, values) else {
             return Ok(Vec::new());
         };
-        let Some((prefix, parent_prefix)) =
-            prefix_of(index, values).zip(prefix_of(&parent_index, values))
-        else {
-            return Ok(Vec::new());
-        };
-        let (child, reference) = (&link.child, link.reference());
         self.check_readable(txn, child, index)?;
-        let parent = self.latest_linked_table(txn, child, &reference.def.parent)?;
-        let exact: FxHashSet<&KeyBuf> = exact.iter().collect();
-        self.check_readable(txn, &parent, &parent_index)?;
-        // Usually no spelling of the parent is left. The index then gives the answer, and no row is read.
-        if self
-            .first_rows(txn, (&parent, &parent_index), &parent_prefix, 1)?
-            .is_empty()
-        {
-            let mut found = self.first_rows(txn, (child, index), &prefix, most)?;
-            found.retain(|key| !exact.contains(key));
-            return Ok(found);
-        }
+        let mut seen: FxHashSet<KeyBuf> = exact.iter().cloned().collect();
+        let padded = index.padded_bounds(&spellings.columns, values);
+        let mut ranges = Vec::from_iter(padded.into_iter().map(RangeSpec::between));
         let mut found = Vec::new();
-        for key in self.first_rows(txn, (child, index), &prefix, usize::MAX)? {
-            if !exact.contains(&key)
-                && let Some(row) = self.get(txn, child, &key)?
-                && let Some(own) = self.foreign_key_values(txn, child, reference, &row)?
-                && !self.has_parent(txn, reference, &parent, &own)?
-            {
-                found.push(key);
+        // Usually no spelling of the parent is left. The index then gives the answer, and no row is read.
+        if self.lacks_unpadded_parent(txn, spellings, values)? {
+            found = self.first_rows(txn, (child, index), &prefix, most)?;
+            found.retain(|key| seen.insert(key.clone()));
+        } else {
+            ranges.push(RangeSpec::prefix(prefix));
+        }
+        for range in &ranges {
+            for key in self.first_rows_in(txn, (child, index), range, usize::MAX)? {
+                if found.len() < most
+                    && seen.insert(key.clone())
+                    && let Some(row) = self.get(txn, child, &key)?
+                    && let Some(own) = self.foreign_key_values(txn, child, reference, &row)?
+                    && spellings.are_equal(&own, values)
+                    && !self.has_parent(txn, reference, &spellings.parent, &own)?
+                {
+                    found.push(key);
+                }
             }
         }
         Ok(found)
+    }
+
+    /// If a parent has changed only the spelling of its key, returns up to `most` children that had the new spelling
+    /// already. They have an exact parent now, but InnoDB runs their action all the same.
+    pub(super) fn children_in_new_spelling(
+        &self,
+        txn: &Txn,
+        change: &ParentChange,
+        spellings: Option<&Spellings>,
+        most: usize,
+    ) -> Attempt<Vec<KeyBuf>> {
+        let def = &change.link.reference().def;
+        // A cascade would not change them. Under a deferrable key, they may have been written ahead of their parent.
+        if let Some((new, spellings)) = change.new.as_ref().zip(spellings)
+            && def.on_update != ReferenceAction::Cascade
+            && def.timing == Timing::Immediate
+            && spellings.are_equal(new, &change.old)
+        {
+            return self.exact_child_keys(txn, &change.link, new, most);
+        }
+        Ok(Vec::new())
     }
 }

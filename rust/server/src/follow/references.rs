@@ -1,63 +1,35 @@
 //! Foreign keys that compare text as the source does.
 //!
 //! At the source `'a'` can refer to `'A'`, and in most collations to `'a '` too. The engine's checks reject such a row,
-//! and its actions miss the second kind. Where a change can reach one, the checks and actions run here instead.
+//! and its cascades respell it. Where a change can reach one, the checks and actions run here instead.
 
-use std::ops::Bound;
 use std::sync::Arc;
 
 use aurora_datum::{Error, Result, SqlState};
-use aurora_engine::{Index, IndexSource, LockWaitPolicy, RangeSpec, ReferenceAction, Table};
+use aurora_engine::{
+    Index, IndexSource, LockWaitPolicy, RangeSpec, ReferenceAction, Table, TextEquality,
+};
 use aurora_page::{KeyBuf, Value};
 use aurora_session::{Interruptible, LongValues, Transaction};
-use aurora_sql::{Collation, OrSql, StoredColumn};
+use aurora_sql::{OrSql, StoredColumn};
 
 /// InnoDB refuses a cascade long before this depth.
 const DEPTH_MAX: usize = 64;
-/// A text with this after it sorts above the text with any number of spaces.
-const ABOVE_PADDING: &str = "  \u{ffff}";
 
 pub(super) fn diverged(table: &str, fault: &str) -> Error {
     Error::new(SqlState::DATA_EXCEPTION, format!("table {table} {fault}"))
 }
 
-/// A column of a foreign key, or of the key that it refers to.
-struct Part {
-    position: u16,
-    collation: Collation,
-}
-
-impl Part {
-    fn all(table: &Table, positions: &[u16]) -> Result<Vec<Part>> {
-        let part = |&position: &u16| {
-            let collation = StoredColumn::of(table, position.into())?.collation();
-            Ok(Part {
-                position,
-                collation,
-            })
-        };
-        positions.iter().map(part).collect()
-    }
-
-    /// What is equal for the values that the source finds equal. A text gets `suffix` in place of its padding.
-    fn key(&self, value: &Value, suffix: &str) -> Value {
-        let Value::Text(text) = value else {
-            return value.clone();
-        };
-        let text = if self.collation.pads() {
-            text.trim_end_matches(' ')
-        } else {
-            text
-        };
-        self.collation.indexed(format!("{text}{suffix}"))
-    }
-
-    fn is_served_by(&self, source: &IndexSource) -> bool {
-        match self.collation.ignores_case() {
-            true => source.collated_column() == Some(self.position),
-            false => *source == IndexSource::Column(self.position),
-        }
-    }
+/// How the source compares the columns at these positions.
+fn equalities(table: &Table, positions: &[u16]) -> Result<Vec<TextEquality>> {
+    let equality = |&position: &u16| {
+        let collation = StoredColumn::of(table, position.into())?.collation();
+        Ok(TextEquality {
+            ignores_case: collation.ignores_case(),
+            pads: collation.pads(),
+        })
+    };
+    positions.iter().map(equality).collect()
 }
 
 fn values_at(row: &[Value], positions: &[u16]) -> Vec<Value> {
@@ -65,28 +37,22 @@ fn values_at(row: &[Value], positions: &[u16]) -> Vec<Value> {
 }
 
 /// The ranges of an index that have all rows with these values, and few others.
-fn ranges(index: &Index, parts: &[Part], values: &[Value]) -> Option<Vec<RangeSpec>> {
+fn ranges(
+    index: &Index,
+    columns: &[u16],
+    parts: &[TextEquality],
+    values: &[Value],
+) -> Option<Vec<RangeSpec>> {
     let mut own = index.parts();
-    let (mut ranges, mut prefix) = (Vec::new(), Vec::new());
-    for (part, value) in parts.iter().zip(values) {
-        own.next()
-            .filter(|(source, descending)| !descending && part.is_served_by(source))?;
-        if part.collation.pads() && matches!(value, Value::Text(_)) {
-            let bound = |suffix| {
-                index
-                    .tree
-                    .key(&[&prefix[..], &[part.key(value, suffix)]].concat())
-                    .ok()
-            };
-            ranges.push(RangeSpec {
-                low: Bound::Included(bound(" ")?),
-                high: Bound::Excluded(bound(ABOVE_PADDING)?),
-                ..RangeSpec::default()
-            });
-        }
-        prefix.push(part.key(value, ""));
+    for (&column, part) in columns.iter().zip(parts) {
+        own.next().filter(|(source, _)| match part.ignores_case {
+            true => source.collated_column() == Some(column),
+            false => **source == IndexSource::Column(column),
+        })?;
     }
-    ranges.push(RangeSpec::prefix(index.tree.key(&prefix).ok()?));
+    let padded = index.padded_bounds(parts, values).into_iter();
+    let mut ranges = Vec::from_iter(padded.map(RangeSpec::between));
+    ranges.push(RangeSpec::prefix(index.unpadded_prefix(parts, values)?));
     index.filter().is_none().then_some(ranges)
 }
 
@@ -139,9 +105,8 @@ impl Tables<'_> {
         let (mut seen, mut open) = (vec![table.name.clone()], vec![table.clone()]);
         while let Some(table) = open.pop() {
             for reference in &table.references {
-                let is_inexact =
-                    |part: &Part| part.collation.pads() || part.collation.ignores_case();
-                if Part::all(&table, &reference.columns)?
+                let is_inexact = |part: &TextEquality| part.pads || part.ignores_case;
+                if equalities(&table, &reference.columns)?
                     .iter()
                     .any(is_inexact)
                 {
@@ -160,12 +125,11 @@ impl Tables<'_> {
 
     /// The keys of the rows whose columns have these values.
     fn find(self, table: &Arc<Table>, columns: &[u16], values: &[Value]) -> Result<Vec<KeyBuf>> {
-        let (parts, mut keys) = (Part::all(table, columns)?, Vec::new());
+        let (parts, mut keys) = (equalities(table, columns)?, Vec::new());
         let mut visit = |row: Vec<Value>| -> aurora_session::Result<()> {
-            let is_equal = |(part, value): (&Part, &Value)| {
-                part.key(&row[usize::from(part.position)], "") == part.key(value, "")
-            };
-            if parts.iter().zip(values).all(is_equal) {
+            let mut pairs = parts.iter().zip(columns).zip(values);
+            if pairs.all(|((part, at), value)| part.key(&row[usize::from(*at)]) == part.key(value))
+            {
                 keys.push(table.key_of(&row)?);
             }
             Ok(())
@@ -173,7 +137,7 @@ impl Tables<'_> {
         let Tables { txn, waiter } = self;
         let mut indexes = table.indexes.iter();
         let Some((index, ranges)) =
-            indexes.find_map(|index| Some((index, ranges(index, &parts, values)?)))
+            indexes.find_map(|index| Some((index, ranges(index, columns, &parts, values)?)))
         else {
             txn.schema(waiter).visit_rows(table, &mut visit).or_sql()?;
             return Ok(keys);

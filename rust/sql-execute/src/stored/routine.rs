@@ -5,10 +5,13 @@ use aurora_scan::expr::{Datum as StoredDatum, EvalError, SqlRoutine, install_sql
 
 use super::code::{Code, Program};
 use crate::catalog::SqlColumn;
+use crate::catalog::mysql::notes;
 use crate::execute::{evaluate_alone, within_limit, writer_context};
 
-/// Lets the engine compute SQL calls. Call it before the process writes to a cluster, through any interface.
+/// Lets the engine compute SQL calls and read collations. Call it before the process writes to a cluster, through any
+/// interface.
 pub fn install_sql_calls() {
+    aurora_engine::install_padding_rule(notes::pads);
     install_sql_compiler(|code| within_limit(|| compile(code)).map_err(|error| for_engine(&error)));
 }
 

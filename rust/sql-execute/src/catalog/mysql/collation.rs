@@ -1,6 +1,5 @@
 //! MySQL's character sets and collations. All text is stored as UTF-8, and a character set only limits its characters.
 
-use aurora_page::Value;
 use serde::{Deserialize, Serialize};
 
 /// A character set.
@@ -120,14 +119,6 @@ impl Collation {
     /// Whether MySQL ignores trailing spaces in it.
     pub fn pads(self) -> bool {
         self != Collation::BINARY && !self.name().contains("_0900_")
-    }
-
-    /// What an index in this collation has for a text.
-    pub fn indexed(self, text: String) -> Value {
-        match self.ignores_case() {
-            true => Value::Bytes(aurora_scan::collation::key(&text)),
-            false => Value::Text(text),
-        }
     }
 
     /// Whether it is the default of its character set.

@@ -76,6 +76,12 @@ pub fn has(table: &Table, member: &str, label: &str) -> bool {
     table.definition.annotation(subject, label).is_some()
 }
 
+/// Whether the column at a position was declared with a collation in which MySQL ignores trailing spaces.
+pub fn pads(table: &Table, position: u16) -> bool {
+    let column = Subject::Column(table.schema.columns()[usize::from(position)].id);
+    read(table, column, COLUMN).is_some_and(|of: Declared| of.collation.pads())
+}
+
 /// The name of the check that enforces the MySQL type of a column.
 pub fn limit_of(table: &Table, column: u16) -> Option<&str> {
     let mut notes = table.definition.annotations.iter();
