@@ -11,9 +11,10 @@ use memchr::memmem::Finder;
 
 use crate::error::Result;
 use crate::identifier::truncated;
-use crate::interrupt::{check, spend, step};
+use crate::interrupt::{check, free_large, spend, step};
 
 pub(crate) const CHUNK_BYTES: usize = 1 << 20;
+pub(crate) const CHUNK_ITEMS: usize = 1 << 16;
 
 /// For a loop over single bytes or characters, given a number that changes by one in each round.
 #[inline]
@@ -73,6 +74,34 @@ pub(crate) fn concat<'a>(parts: impl Iterator<Item = &'a str> + Clone) -> Result
     let bytes = concat_bytes(parts.map(str::as_bytes))?;
     // SAFETY: the bytes are those of whole strings, and `str` has the layout of `[u8]`.
     Ok(unsafe { Arc::from_raw(Arc::into_raw(bytes) as *const str) })
+}
+
+/// Collects items that are cheap to make, such as the clones of an array's elements.
+#[inline]
+pub(crate) fn collect<T: Send + 'static>(mut items: impl Iterator<Item = T>) -> Result<Vec<T>> {
+    let (least, most) = items.size_hint();
+    if most.is_some_and(|most| most < CHUNK_ITEMS) {
+        return Ok(items.collect());
+    }
+    let mut all = Vec::with_capacity(least);
+    loop {
+        let full = all.len() + CHUNK_ITEMS;
+        all.extend(items.by_ref().take(CHUNK_ITEMS));
+        if all.len() < full {
+            return Ok(all);
+        } else if let Err(error) = check() {
+            free_large(all);
+            return Err(error);
+        }
+    }
+}
+
+/// As [`collect`], for clones of the items.
+#[inline]
+pub(crate) fn cloned<'a, T: Clone + Send + 'static>(
+    items: impl IntoIterator<Item = &'a T>,
+) -> Result<Vec<T>> {
+    collect(items.into_iter().cloned())
 }
 
 /// Appends a text to another.
@@ -286,4 +315,41 @@ pub(crate) fn sorted<T>(
     }
     merged.extend(right);
     Ok(merged)
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::mpsc::{Sender, channel};
+    use std::thread::{ThreadId, current};
+
+    use super::*;
+    use crate::error::SqlState;
+    use crate::interrupt::watching;
+
+    struct Witness(Sender<ThreadId>);
+
+    impl Drop for Witness {
+        fn drop(&mut self) {
+            let _ = self.0.send(current().id());
+        }
+    }
+
+    #[test]
+    fn a_copy_has_every_item() {
+        for count in [0, CHUNK_ITEMS - 1, CHUNK_ITEMS, 2 * CHUNK_ITEMS + 1] {
+            assert!(collect(0..count).unwrap().into_iter().eq(0..count));
+        }
+    }
+
+    #[test]
+    fn a_canceled_copy_stops_and_is_freed_by_another_thread() {
+        let (sender, freed) = channel();
+        free_large(Witness(sender.clone()));
+        assert_eq!(freed.recv(), Ok(current().id()));
+        let items = (0..3 * CHUNK_ITEMS).map(move |_| Witness(sender.clone()));
+        let cancel = || Err(SqlState::QUERY_CANCELED.error("canceled"));
+        assert!(watching(&cancel, || collect(items)).is_err());
+        let elsewhere = freed.iter().filter(|thread| *thread != current().id());
+        assert_eq!(elsewhere.count(), CHUNK_ITEMS);
+    }
 }

@@ -110,6 +110,17 @@ pub(crate) fn check() -> Result<()> {
     asked
 }
 
+/// Frees a value of very many parts. If the statement has been stopped, another thread does it, so that the error need
+/// not wait. A statement that goes on frees its own values, because its memory is counted by thread.
+#[cold]
+pub(crate) fn free_large(value: impl Send + 'static) {
+    if LEFT.get() == 0 {
+        // If no thread can start, this one drops the closure and the value.
+        let thread = std::thread::Builder::new().name("aurora-free".into());
+        let _ = thread.spawn(move || drop(value));
+    }
+}
+
 /// [`spend`] for a loop with cheap rounds, given a number that grows by one in each.
 #[inline]
 pub(crate) fn step(round: usize) -> Result<()> {

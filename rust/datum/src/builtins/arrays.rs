@@ -3,8 +3,9 @@
 use rustc_hash::FxHashSet;
 
 use super::strings::{count, join};
+use crate::chunked;
 use crate::error::{Error, Result, SqlState, check_size};
-use crate::function::{Declaration, rows, scalar, set};
+use crate::function::{Declaration, scalar, set};
 use crate::interrupt::{try_all, try_any};
 use crate::time::Context;
 use crate::value::array::{Array, Dimension, check_dimension_count, subscript_error};
@@ -132,18 +133,17 @@ pub(super) const FUNCTIONS: &[Declaration] = &[
         },
     ),
     set("unnest(anyarray) anyelement", |_, a| {
-        rows(a[0].array().items().to_vec())
+        let (array, count) = (a[0].clone(), a[0].array().items().len());
+        let row = move |at: usize| Ok(vec![array.array().items()[at].clone()]);
+        Ok(Box::new((0..count).map(row)))
     }),
     set("generate_subscripts(anyarray, int4, bool?) int4", |_, a| {
-        let mut subscripts: Vec<Datum> = dimension(a)
-            .into_iter()
-            .flat_map(|d| d.lower..=d.upper())
-            .map(Datum::Int)
-            .collect();
+        let subscripts = dimension(a).into_iter().flat_map(|d| d.lower..=d.upper());
+        let rows = subscripts.map(|subscript| Ok(vec![Datum::Int(subscript)]));
         if a.get(2).is_some_and(Datum::bool) {
-            subscripts.reverse();
+            return Ok(Box::new(rows.rev()));
         }
-        rows(subscripts)
+        Ok(Box::new(rows))
     }),
 ];
 
@@ -206,7 +206,10 @@ fn extend(array: &Datum, before: &[Datum], after: &[Datum]) -> Result<Datum> {
         SqlState::DATA_EXCEPTION.error("argument must be empty or one-dimensional array")
     })?;
     let (lower, items) = flat.unwrap_or((1, &[]));
-    vector(lower, [before, items, after].concat())
+    vector(
+        lower,
+        chunked::cloned(before.iter().chain(items).chain(after))?,
+    )
 }
 
 fn concat(_: &Context, a: &[Datum]) -> Result<Datum> {
@@ -231,7 +234,7 @@ fn concat(_: &Context, a: &[Datum]) -> Result<Datum> {
     dimensions[0].length += added;
     Array::shaped(
         dimensions,
-        [a[0].array().items(), a[1].array().items()].concat(),
+        chunked::cloned(a[0].array().items().iter().chain(a[1].array().items()))?,
     )
     .map(Datum::from)
 }
@@ -269,7 +272,7 @@ fn trim(_: &Context, a: &[Datum]) -> Result<Datum> {
     }
     Ok(a[0]
         .array()
-        .slice(&[(None, Some(first.upper() - a[1].int()))])
+        .slice(&[(None, Some(first.upper() - a[1].int()))])?
         .into())
 }
 
@@ -307,5 +310,6 @@ fn fill(_: &Context, a: &[Datum]) -> Result<Datum> {
             lower,
             length: count(length),
         });
-    Array::shaped(dimensions.collect(), vec![a[0].clone(); total]).map(Datum::from)
+    let items = chunked::cloned(std::iter::repeat_n(&a[0], total))?;
+    Array::shaped(dimensions.collect(), items).map(Datum::from)
 }

@@ -1,6 +1,7 @@
 //! Builds and changes `json` and `jsonb` values.
 
 use super::json_access::keys;
+use crate::chunked;
 use crate::error::{Error, Result, SqlState};
 use crate::function::{Declaration, scalar};
 use crate::json::edit::Edit;
@@ -164,12 +165,11 @@ fn jsonb_object(context: &Context, a: &[Datum]) -> Result<Datum> {
 pub(crate) fn alternating(a: &[Datum]) -> Result<Vec<Datum>> {
     let (first, lengths) = (a[0].array().items(), a[0].array().lengths());
     let items = match (a.get(1).map(Datum::array), &lengths[..]) {
-        (None, [] | [_] | [_, 2]) if first.len() % 2 == 0 => first.to_vec(),
-        (Some(values), [] | [_]) if values.lengths() == lengths => first
-            .iter()
-            .zip(values.items())
-            .flat_map(|(key, value)| [key.clone(), value.clone()])
-            .collect(),
+        (None, [] | [_] | [_, 2]) if first.len() % 2 == 0 => chunked::cloned(first)?,
+        (Some(values), [] | [_]) if values.lengths() == lengths => {
+            let pairs = first.iter().zip(values.items());
+            chunked::cloned(pairs.flat_map(|(key, value)| [key, value]))?
+        }
         _ => {
             return Err(subscript_error(
                 "the arrays must hold one value for each key",

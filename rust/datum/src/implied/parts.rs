@@ -1,5 +1,8 @@
 //! Copies of arrays and of `jsonb` values in which the part at some subscripts is replaced.
 
+use std::iter::{repeat, repeat_n};
+
+use crate::chunked::{cloned, collect};
 use crate::error::{Error, Result, SqlState, check_size};
 use crate::interrupt;
 use crate::json::descend;
@@ -81,19 +84,19 @@ fn replaced(array: &Array, part: &[Dimension], source: &[Datum]) -> Result<Datum
         .get(..count)
         .ok_or_else(|| subscript_error("source array too small"))?;
     let (dimensions, mut items) = match (array.dimensions(), part) {
-        ([], _) => return Array::shaped(part.to_vec(), source.to_vec()).map(Datum::from),
+        ([], _) => return Array::shaped(part.to_vec(), cloned(source)?).map(Datum::from),
         ([own], [part]) => {
             let grown = span(own.lower.min(part.lower), own.upper().max(part.upper()))?;
             check_size(grown.length * size_of::<Datum>())?;
-            let mut items = vec![Datum::Null; grown.length];
-            items[(own.lower - grown.lower) as usize..][..own.length]
-                .clone_from_slice(array.items());
-            (vec![grown], items)
+            let null = Datum::Null;
+            let before = repeat_n(&null, (own.lower - grown.lower) as usize);
+            let items = before.chain(array.items()).chain(repeat(&null));
+            (vec![grown], cloned(items.take(grown.length))?)
         }
         (own, _) if own.len() != part.len() => {
             return Err(subscript_error("wrong number of array subscripts"));
         }
-        (own, _) => (own.to_vec(), array.items().to_vec()),
+        (own, _) => (own.to_vec(), cloned(array.items())?),
     };
     interrupt::spend(items.len())?;
     let mut indexes = vec![0_usize];
@@ -102,12 +105,11 @@ fn replaced(array: &Array, part: &[Dimension], source: &[Datum]) -> Result<Datum
             return Err(subscript_error("array subscript out of range"));
         }
         let offset = (part.lower - whole.lower) as usize;
-        indexes = indexes
-            .into_iter()
-            .flat_map(|index| (index * whole.length + offset..).take(part.length))
-            .collect();
+        let inner = |index: usize| (index * whole.length + offset..).take(part.length);
+        indexes = collect(indexes.into_iter().flat_map(inner))?;
     }
-    for (index, value) in indexes.into_iter().zip(source) {
+    for pair in interrupt::paced(indexes.into_iter().zip(source)) {
+        let (index, value) = pair?;
         items[index] = value.clone();
     }
     Array::shaped(dimensions, items).map(Datum::from)
@@ -151,8 +153,7 @@ fn with_value(whole: Option<&Jsonb>, path: &[String], value: &Jsonb) -> Result<J
         .map_or_else(|| empty_container(subscript(step).is_some()), Ok)?;
     match container.node() {
         Node::Object(members) => {
-            let mut members = members.clone();
-            members.retain(|member| *member.0 != **step);
+            let mut members = cloned(members.iter().filter(|member| *member.0 != **step))?;
             members.push((step.as_str().into(), deeper(container.field(step))?));
             Jsonb::object(members)
         }
@@ -169,8 +170,8 @@ fn with_value(whole: Option<&Jsonb>, path: &[String], value: &Jsonb) -> Result<J
             })?;
             check_size(at * size_of::<Node>())?;
             interrupt::spend(at)?;
-            let mut changed = items.clone();
-            changed.resize(items.len().max(at + 1), Jsonb::scalar(Node::Null));
+            let (null, length) = (Jsonb::scalar(Node::Null), items.len().max(at + 1));
+            let mut changed = cloned(items.iter().chain(repeat(&null)).take(length))?;
             changed[at] = deeper(items.get(at))?;
             Jsonb::array(changed)
         }

@@ -4,6 +4,7 @@ use rustc_hash::FxHashSet;
 
 use super::descend;
 use super::jsonb::{Jsonb, Node};
+use crate::chunked::cloned;
 use crate::error::{Error, Result, SqlState};
 
 /// What to do at the end of a path.
@@ -46,8 +47,8 @@ pub(crate) fn subscript(step: &str) -> Option<i64> {
 impl Jsonb {
     pub(crate) fn concat(&self, other: &Jsonb) -> Result<Jsonb> {
         match (self.node(), other.node()) {
-            (Node::Object(a), Node::Object(b)) => Jsonb::object([&a[..], b].concat()),
-            _ => Jsonb::array([self.as_items(), other.as_items()].concat()),
+            (Node::Object(a), Node::Object(b)) => Jsonb::object(cloned(a.iter().chain(b))?),
+            _ => Jsonb::array(cloned(self.as_items().iter().chain(other.as_items()))?),
         }
     }
 
@@ -56,14 +57,10 @@ impl Jsonb {
         let is_kept =
             |item: &&Jsonb| !matches!(item.node(), Node::String(text) if keys.contains(&**text));
         match self.node() {
-            Node::Object(members) => Jsonb::object(
-                members
-                    .iter()
-                    .filter(|member| !keys.contains(&*member.0))
-                    .cloned()
-                    .collect(),
-            ),
-            Node::Array(items) => Jsonb::array(items.iter().filter(is_kept).cloned().collect()),
+            Node::Object(members) => Jsonb::object(cloned(
+                members.iter().filter(|member| !keys.contains(&*member.0)),
+            )?),
+            Node::Array(items) => Jsonb::array(cloned(items.iter().filter(is_kept))?),
             _ => Err(Error::invalid_parameter("cannot delete from scalar")),
         }
     }
@@ -76,12 +73,8 @@ impl Jsonb {
             )));
         };
         let removed = position(subscript, items.len());
-        Jsonb::array(
-            (0..items.len())
-                .filter(|&at| Some(at) != removed)
-                .map(|at| items[at].clone())
-                .collect(),
-        )
+        let kept = (0..items.len()).filter(|&at| Some(at) != removed);
+        Jsonb::array(cloned(kept.map(|at| &items[at]))?)
     }
 
     pub(crate) fn edited(&self, path: &[Option<&str>], edit: Edit) -> Result<Jsonb> {
@@ -109,7 +102,7 @@ impl Jsonb {
         let deeper = |child: &Jsonb| descend(|| child.edited_at(path, level + 1, edit));
         match self.node() {
             Node::Object(members) => {
-                let mut members = members.clone();
+                let mut members = cloned(members)?;
                 match (members.iter().position(|member| *member.0 == *step), edit) {
                     (None, _) => members.extend(
                         edit.addition()
@@ -131,7 +124,7 @@ impl Jsonb {
                 let subscript = subscript(step).ok_or_else(|| {
                     fault(SqlState::INVALID_TEXT_REPRESENTATION, "not an integer")
                 })?;
-                let mut items = items.clone();
+                let mut items = cloned(items)?;
                 match (position(subscript, items.len()), edit) {
                     (None, _) => {
                         if let Some(value) = edit.addition().filter(|_| is_last) {

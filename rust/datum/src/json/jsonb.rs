@@ -11,7 +11,7 @@ use super::reader::Kind;
 use super::{check_depth, descend, write_string};
 use crate::chunked;
 use crate::error::{Result, check_size};
-use crate::interrupt::{spend, try_all, try_any, unwatched};
+use crate::interrupt::{free_large, spend, try_all, try_any, unwatched};
 use crate::numeric::Numeric;
 
 /// A parsed JSON value. Its parts are shared, and `Display` gives its canonical text.
@@ -24,6 +24,15 @@ struct Tree {
     depth: u32,
     /// The size in memory or as text. A shared part counts each time, so this bounds every walk.
     bytes: usize,
+}
+
+impl Drop for Tree {
+    #[inline]
+    fn drop(&mut self) {
+        if self.bytes >= chunked::CHUNK_ITEMS * NODE_BYTES {
+            free_large(std::mem::replace(&mut self.node, Node::Null));
+        }
+    }
 }
 
 pub(crate) type Member = (Arc<str>, Jsonb);
@@ -69,22 +78,24 @@ impl Jsonb {
         let depth = child_depth.unwrap_or(0) + 1;
         check_depth(depth as usize)?;
         check_size(bytes)?;
+        let tree = Tree {
+            node,
+            depth,
+            bytes: NODE_BYTES + bytes,
+        };
         // The children are shared, so only the list of them was made.
-        spend(match &node {
+        spend(match &tree.node {
             Node::Array(items) => 8 * items.len(),
             Node::Object(members) => 32 * members.len(),
             _ => 0,
         })?;
-        Ok(Jsonb(Arc::new(Tree {
-            node,
-            depth,
-            bytes: NODE_BYTES + bytes,
-        })))
+        Ok(Jsonb(Arc::new(tree)))
     }
 
     pub(crate) fn array(items: Vec<Jsonb>) -> Result<Jsonb> {
-        let depth = items.iter().map(|item| item.0.depth).max();
-        let bytes = items.iter().map(Jsonb::heap_bytes).sum();
+        let (depth, bytes) = items.iter().fold((None::<u32>, 0), |(depth, bytes), item| {
+            (depth.max(Some(item.0.depth)), bytes + item.0.bytes)
+        });
         Jsonb::container(Node::Array(items), depth, bytes)
     }
 

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use super::number::shortest;
+use crate::chunked;
 use crate::error::{Error, Result, SqlState, check_size};
 use crate::interrupt::{paced, spend};
 use crate::json::descend;
@@ -262,7 +263,7 @@ fn edited(json: Option<&Jsonb>, steps: &[Step], edit: Edit<'_>) -> Result<Option
         (Step::Member(name), Node::Object(members)) => {
             let others = members.iter().filter(|(key, _)| key != name).cloned();
             let own = inner(json.field(name))?.map(|value| (name.clone(), value));
-            Jsonb::object(others.chain(own).collect())?
+            Jsonb::object(chunked::collect(others.chain(own))?)?
         }
         (Step::Element(place), node) => {
             let items = json.as_items();
@@ -274,7 +275,9 @@ fn edited(json: Option<&Jsonb>, steps: &[Step], edit: Edit<'_>) -> Result<Option
                 return Ok(new.or_else(|| Some(json.clone())));
             }
             let after = &items[at + usize::from(old.is_some())..];
-            Jsonb::array([&items[..at], new.as_slice(), after].concat())?
+            Jsonb::array(chunked::cloned(
+                items[..at].iter().chain(&new).chain(after),
+            )?)?
         }
         _ => json.clone(),
     }))

@@ -3,7 +3,9 @@
 use std::cmp::Ordering;
 
 use super::{Datum, each};
+use crate::chunked::{self, CHUNK_ITEMS};
 use crate::error::{Error, Result, SqlState, check_size};
+use crate::interrupt::free_large;
 
 pub(crate) const DIMENSIONS_MAX: usize = 6;
 
@@ -28,6 +30,15 @@ impl Dimension {
 pub struct Array {
     dimensions: Vec<Dimension>,
     items: Vec<Datum>,
+}
+
+impl Drop for Array {
+    #[inline]
+    fn drop(&mut self) {
+        if self.items.len() >= CHUNK_ITEMS {
+            free_large(std::mem::take(&mut self.items));
+        }
+    }
 }
 
 pub(crate) fn check_dimension_count(count: usize) -> Result<()> {
@@ -95,14 +106,8 @@ impl Array {
         }
         check_size(size_of_val(first.items()).saturating_mul(parts.len()))?;
         let dimensions = [&[Dimension::from_one(parts.len())], first.dimensions()].concat();
-        Array::shaped(
-            dimensions,
-            parts
-                .iter()
-                .flat_map(|part| part.items())
-                .cloned()
-                .collect(),
-        )
+        let items = chunked::cloned(parts.iter().flat_map(|part| part.items()))?;
+        Array::shaped(dimensions, items)
     }
 
     /// All elements, in the order of their subscripts.
@@ -154,54 +159,46 @@ impl Array {
     }
 
     /// The part within inclusive bounds. A missing bound is the array's own.
-    pub fn slice(&self, bounds: &[(Option<i64>, Option<i64>)]) -> Array {
+    pub fn slice(&self, bounds: &[(Option<i64>, Option<i64>)]) -> Result<Array> {
         if bounds.len() > self.dimensions.len() || self.items.is_empty() {
-            return Array::default();
+            return Ok(Array::default());
         }
-        let (mut indexes, mut dimensions) = (vec![0], Vec::new());
+        let (mut indexes, mut dimensions) = (vec![0_usize], Vec::new());
         for (level, dimension) in self.dimensions.iter().enumerate() {
             let (lower, upper) = bounds.get(level).copied().unwrap_or_default();
             let lower = lower.unwrap_or(i64::MIN).max(dimension.lower);
             let upper = upper.unwrap_or(i64::MAX).min(dimension.upper());
             if lower > upper {
-                return Array::default();
+                return Ok(Array::default());
             }
             let offsets =
                 (lower - dimension.lower) as usize..(upper - dimension.lower) as usize + 1;
             dimensions.push(Dimension::from_one(offsets.len()));
-            indexes = indexes
-                .iter()
-                .flat_map(|index| {
-                    offsets
-                        .clone()
-                        .map(move |offset| index * dimension.length + offset)
-                })
-                .collect();
+            indexes = chunked::collect(indexes.iter().flat_map(|index| {
+                offsets
+                    .clone()
+                    .map(move |offset| index * dimension.length + offset)
+            }))?;
         }
-        Array {
-            dimensions,
-            items: indexes
-                .into_iter()
-                .map(|index| self.items[index].clone())
-                .collect(),
-        }
+        let items = chunked::cloned(indexes.into_iter().map(|index| &self.items[index]))?;
+        Ok(Array { dimensions, items })
     }
 
     /// An array of the same shape with converted elements.
     pub fn map(&self, convert: &dyn Fn(&Datum) -> Result<Datum>) -> Result<Datum> {
-        let (mut items, mut bytes) = (Vec::with_capacity(self.items.len()), 0);
+        let mut mapped = Array {
+            dimensions: self.dimensions.clone(),
+            items: Vec::with_capacity(self.items.len()),
+        };
+        let mut bytes = 0;
         for item in each(&self.items) {
             let item = convert(item?)?;
             item.spend_if_large()?;
             bytes += item.heap_bytes();
             check_size(bytes)?;
-            items.push(item);
+            mapped.items.push(item);
         }
-        Ok(Array {
-            dimensions: self.dimensions.clone(),
-            items,
-        }
-        .into())
+        Ok(mapped.into())
     }
 
     /// The bounds as text, such as `[1:2][0:3]`.

@@ -1,6 +1,7 @@
 //! Aggregates that gather their input into a string, an array or JSON.
 
 use crate::builtins::json_build::{member, write_member};
+use crate::chunked;
 use crate::error::{Result, SqlState, check_size};
 use crate::function::{Accumulator, Declaration, aggregate};
 use crate::interrupt::spend;
@@ -18,7 +19,7 @@ pub(in crate::builtins) const FUNCTIONS: &[Declaration] = &[
         join(|bytes| Datum::Bytes(bytes.into()))
     }),
     aggregate("array_agg(anynonarray) anyarray nulls", || {
-        gather(|_, values| Ok(Datum::list(values.to_vec())))
+        gather(|_, values| chunked::cloned(values).map(Datum::list))
     }),
     aggregate("array_agg(anyarray) anyarray nulls", || gather(stack)),
     aggregate("json_agg(anyelement) json stable nulls", || {

@@ -171,7 +171,7 @@ impl<'p> Env<'_, 'p> {
             }
             ExprKind::Array(items) => self.array(items),
             ExprKind::Element(operands) => {
-                self.subscript(operands, |array, subscripts| array.get(subscripts))
+                self.subscript(operands, |array, subscripts| Ok(array.get(subscripts)))
             }
             ExprKind::Slice(operands, given) => {
                 self.subscript(operands, |array, bounds| slice(array, bounds, given))
@@ -327,14 +327,14 @@ impl<'p> Env<'_, 'p> {
     fn subscript(
         &mut self,
         operands: &'p [Expr],
-        pick: impl FnOnce(&Array, &[i64]) -> Datum,
+        pick: impl FnOnce(&Array, &[i64]) -> Result<Datum>,
     ) -> Result<Datum> {
         let values = self.list(operands)?;
         let [Datum::Array(array), subscripts @ ..] = values.as_slice() else {
             return Ok(Datum::Null);
         };
         let subscripts: Option<Vec<i64>> = subscripts.iter().map(integer_of).collect();
-        Ok(subscripts.map_or(Datum::Null, |subscripts| pick(array, &subscripts)))
+        subscripts.map_or(Ok(Datum::Null), |subscripts| pick(array, &subscripts))
     }
 
     fn compare_array(
@@ -426,12 +426,12 @@ pub(super) fn membership(set: &KeySet<'_>, value: Datum) -> Truth {
     set.find(&[Datum::Null]).is_none().then_some(false)
 }
 
-fn slice(array: &Array, bounds: &[i64], given: &[(bool, bool)]) -> Datum {
+fn slice(array: &Array, bounds: &[i64], given: &[(bool, bool)]) -> Result<Datum> {
     let mut bounds = bounds.iter().copied();
     let mut take = |is_given: bool| is_given.then(|| bounds.next()).flatten();
     let bounds: Vec<_> = given
         .iter()
         .map(|(low, high)| (take(*low), take(*high)))
         .collect();
-    array.slice(&bounds).into()
+    array.slice(&bounds).map(Datum::from)
 }
