@@ -124,8 +124,8 @@ impl ForwardedCommit {
 }
 
 impl Member {
-    /// Sends a transaction that has changes or an idempotency token to the owner. It never blocks. `lock_timeout`
-    /// limits the commit's wait for the commit gate.
+    /// Sends a transaction that has changes or an idempotency token to the owner. It does not wait for the outcome, but
+    /// may wait briefly for the feed's lock. `lock_timeout` limits the commit's wait for the commit gate.
     ///
     /// In the owner's process the commit goes on with [`Member::wait_forwarded`] or [`ForwardedCommit::send`].
     pub fn forward(
@@ -324,5 +324,49 @@ impl Core {
         while !self.commits.lock().is_idle() && Instant::now() < deadline {
             std::thread::sleep(RETRY);
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use aurora_engine::Mode;
+
+    use super::*;
+    use crate::options::{OpenOptions, SharedOptions};
+
+    #[test]
+    fn a_commit_runs_at_once_unless_many_are_in_flight() {
+        let dir = std::env::temp_dir().join(format!("aurora-in-flight-{}", std::process::id()));
+        let options = OpenOptions {
+            shared: Some(SharedOptions::default()),
+            segment_bytes: Some(4 << 20),
+            ..OpenOptions::at(&dir)
+        };
+        let timeout = Duration::from_secs(60);
+        let member = Member::open(options, |_, _| Ok(Vec::new()), timeout, &|| false).unwrap();
+        let forward = |token: usize| {
+            let txn = member.run(&|| false, |engine| engine.begin(Mode::ReadWrite));
+            member.forward(txn.unwrap(), Some(token.to_string()), None)
+        };
+        let finish = |commit: ForwardedCommit| {
+            member.wait_forwarded(&commit, &|| false).unwrap();
+            commit.take_outcome().unwrap().unwrap();
+        };
+        let has_run = |commit: &ForwardedCommit| {
+            commit
+                .held
+                .lock()
+                .as_ref()
+                .is_some_and(|it| it.reply.is_some())
+        };
+        // The first commit brings the pages into the cache. The others stay in flight until they are waited for.
+        finish(forward(0));
+        let commits = Vec::from_iter((1..=IMMEDIATE_IN_FLIGHT_MAX + 8).map(forward));
+        let (early, late) = commits.split_at(IMMEDIATE_IN_FLIGHT_MAX);
+        assert!(early.iter().any(has_run));
+        assert!(!late.iter().any(has_run));
+        commits.into_iter().for_each(finish);
+        drop(member);
+        std::fs::remove_dir_all(dir).unwrap();
     }
 }

@@ -9,6 +9,7 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use aurora_page::Lsn;
+use parking_lot::{Mutex, MutexGuard};
 
 use crate::error::Error;
 use crate::shared::member::Core;
@@ -33,6 +34,13 @@ pub(super) enum OwnFeed {
     On(Arc<Outbox>),
     /// A message could not be applied, and the link is closing.
     Failed,
+}
+
+/// Locks the feed, unless that or applying its queue would exceed [`Effort::Brief`].
+fn lock_if_brief(feed: &Mutex<OwnFeed>) -> Option<MutexGuard<'_, OwnFeed>> {
+    let feed = feed.try_lock_for(BRIEF_WAIT)?;
+    let is_long = matches!(&*feed, OwnFeed::On(queue) if queue.bytes() > BRIEF_BYTES_MAX);
+    (!is_long).then_some(feed)
 }
 
 impl Core {
@@ -91,12 +99,9 @@ impl Core {
 
     /// Applies the queued messages if that is quick, and returns whether it did.
     fn try_apply_own_feed(self: &Arc<Self>) -> bool {
-        let Some(mut feed) = self.own_feed.try_lock_for(BRIEF_WAIT) else {
+        let Some(mut feed) = lock_if_brief(&self.own_feed) else {
             return false;
         };
-        if matches!(&*feed, OwnFeed::On(queue) if queue.bytes() > BRIEF_BYTES_MAX) {
-            return false;
-        }
         self.apply_queued(&mut feed);
         true
     }
@@ -121,5 +126,29 @@ impl Core {
             queue.close();
             *feed = OwnFeed::Failed;
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::os::unix::net::UnixStream;
+
+    use super::*;
+    use crate::shared::socket::{Socket, frame_of};
+
+    #[test]
+    fn a_busy_or_long_feed_is_left_to_another_thread() {
+        let (near, _far) = UnixStream::pair().unwrap();
+        let queue = Outbox::new(Arc::new(Socket::of(near).unwrap()));
+        queue.use_local_queue(frame_of(&ToMember::CheckLocalQueue).unwrap());
+        let feed = Mutex::new(OwnFeed::On(queue.clone()));
+        queue.put(&"short");
+        let held = lock_if_brief(&feed).unwrap();
+        assert!(lock_if_brief(&feed).is_none());
+        drop(held);
+        queue.put(&"x".repeat(BRIEF_BYTES_MAX));
+        assert!(lock_if_brief(&feed).is_none());
+        queue.drain_local_queue();
+        assert!(lock_if_brief(&feed).is_some());
     }
 }
