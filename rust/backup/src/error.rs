@@ -64,6 +64,18 @@ pub enum Error {
 }
 
 impl Error {
+    pub(crate) fn invalid(
+        option: &'static str,
+        expected: impl ToString,
+        got: impl ToString,
+    ) -> Error {
+        Error::InvalidOption {
+            option,
+            expected: expected.to_string(),
+            got: got.to_string(),
+        }
+    }
+
     pub(crate) fn io(path: &Path, source: io::Error) -> Error {
         let path = path.to_path_buf();
         match aurora_store::is_full(&source) {

@@ -39,6 +39,16 @@ pub(crate) enum StepError {
 }
 
 impl StepError {
+    pub(crate) fn damaged(name: &str, damage: pack::Damaged) -> StepError {
+        let name = name.into();
+        StepError::Damaged { name, damage }
+    }
+
+    /// The object as a whole is not the expected one.
+    pub(crate) fn mismatch(name: &str, expected: impl ToString, got: impl ToString) -> StepError {
+        StepError::damaged(name, pack::damaged(0, expected, got))
+    }
+
     /// Converts to the public error type, adding the backup's URL.
     pub(crate) fn of(self, options: &BackupOptions) -> Error {
         match self {
@@ -171,23 +181,24 @@ pub(crate) fn read_object(
     entry: Option<&ObjectEntry>,
 ) -> Result<Vec<u8>, StepError> {
     let object = store.get(name).map_err(at(name))?;
-    let damaged = |damage| StepError::Damaged {
-        name: name.into(),
-        damage,
-    };
-    let (raw, packed) = unpack(name, options.key(), &object).map_err(damaged)?;
-    let got = ObjectEntry::from(packed);
+    let damaged = |damage| StepError::damaged(name, damage);
+    let (raw, got) = unpack(name, options.key(), &object).map_err(damaged)?;
     match entry {
-        Some(expected) if *expected != got => Err(StepError::Damaged {
-            name: name.into(),
-            damage: pack::Damaged {
-                at: 0,
-                expected: format!("sha-256 {}", expected.sha256),
-                got: format!("sha-256 {}", got.sha256),
-            },
-        }),
+        Some(expected) if *expected != got => Err(StepError::mismatch(
+            name,
+            format!("sha-256 {}", expected.sha256),
+            format!("sha-256 {}", got.sha256),
+        )),
         _ => Ok(raw),
     }
+}
+
+pub(crate) fn check_sha256(name: &str, expected: &str, got: &str) -> Result<(), StepError> {
+    if expected == got {
+        return Ok(());
+    }
+    let (expected, got) = (format!("sha-256 {expected}"), format!("sha-256 {got}"));
+    Err(StepError::mismatch(name, expected, got))
 }
 
 /// Returns the manifest entry for an object if it already exists, has a valid trailer and unpacks to `raw_bytes` bytes.
@@ -218,6 +229,12 @@ pub(crate) fn check_present(store: &dyn BackupStore) -> Result<(), StepError> {
         return Ok(());
     }
     Err(disappeared())
+}
+
+/// The store reported success before it had taken all pieces of the object.
+pub(crate) fn ended_early(name: &str) -> StepError {
+    let detail = "the upload ended before the end of the object";
+    at(name)(ObjectStoreError::unreachable(detail))
 }
 
 /// Builds the error for a backup that this cluster has written but can no longer find. The condition may be temporary,
@@ -273,14 +290,8 @@ impl ObjectReader for Objects<'_> {
     async fn read_manifest(&self, number: u64) -> Result<BackupManifest, StepError> {
         let name = manifest_name(number);
         let json = self.read(&name, None).await?;
-        serde_json::from_slice(&json).map_err(|error| StepError::Damaged {
-            name,
-            damage: pack::Damaged {
-                at: 0,
-                expected: "a manifest".into(),
-                got: error.to_string(),
-            },
-        })
+        serde_json::from_slice(&json)
+            .map_err(|error| StepError::mismatch(&name, "a manifest", error))
     }
 }
 

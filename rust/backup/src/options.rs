@@ -66,11 +66,8 @@ impl BackupKey {
     /// [`Error::InvalidOption`] unless there are exactly 32 bytes.
     pub fn new(bytes: &[u8]) -> Result<BackupKey, Error> {
         let key = <[u8; pack::KEY_BYTES]>::try_from(bytes);
-        let key = key.map_err(|_| Error::InvalidOption {
-            option: "backup_key",
-            expected: "32 bytes".into(),
-            got: format!("{} bytes", bytes.len()),
-        })?;
+        let got = format!("{} bytes", bytes.len());
+        let key = key.map_err(|_| Error::invalid("backup_key", "32 bytes", got))?;
         Ok(BackupKey(Key::new(key)))
     }
 }
@@ -110,26 +107,17 @@ impl BackupOptions {
 
     /// Validates the options.
     pub fn check(&self) -> Result<(), Error> {
-        if !(RETENTION_DAYS_MIN..=RETENTION_DAYS_MAX).contains(&self.retention_days()) {
-            return Err(Error::InvalidOption {
-                option: "backup_retention_days",
-                expected: format!("{RETENTION_DAYS_MIN} to {RETENTION_DAYS_MAX}"),
-                got: self.retention_days().to_string(),
-            });
+        let days = self.retention_days();
+        if !(RETENTION_DAYS_MIN..=RETENTION_DAYS_MAX).contains(&days) {
+            let expected = format!("{RETENTION_DAYS_MIN} to {RETENTION_DAYS_MAX}");
+            return Err(Error::invalid("backup_retention_days", expected, days));
         }
         if !(INTERVAL_MIN..=INTERVAL_MAX).contains(&self.interval()) {
-            return Err(Error::InvalidOption {
-                option: "backup_interval",
-                expected: "0.1 seconds to 24 hours".into(),
-                got: format!("{:?}", self.interval()),
-            });
+            let (expected, got) = ("0.1 seconds to 24 hours", format!("{:?}", self.interval()));
+            return Err(Error::invalid("backup_interval", expected, got));
         }
         if self.bytes_per_s() == 0 {
-            return Err(Error::InvalidOption {
-                option: "backup_bytes_per_s",
-                expected: "at least 1".into(),
-                got: "0".into(),
-            });
+            return Err(Error::invalid("backup_bytes_per_s", "at least 1", 0));
         }
         match self.url.is_empty() {
             true => Ok(()),
@@ -144,14 +132,14 @@ impl BackupOptions {
             return Ok(());
         };
         match backup.starts_with(&cluster) || cluster.starts_with(&backup) {
-            true => Err(Error::InvalidOption {
-                option: "backup",
-                expected: format!(
+            true => Err(Error::invalid(
+                "backup",
+                format!(
                     "a location that does not overlap the cluster's directory {}",
                     cluster.display()
                 ),
-                got: format!("{:?}", self.url),
-            }),
+                format!("{:?}", self.url),
+            )),
             false => Ok(()),
         }
     }

@@ -191,11 +191,8 @@ impl Setting {
     fn read(manifest: &Manifest) -> Result<Option<Setting>, Error> {
         let text = manifest.config.get(SETTING_KEY);
         let read = text.map(|text| serde_json::from_str(text)).transpose();
-        read.map_err(|error| Error::InvalidOption {
-            option: "backup",
-            expected: "a location or False, because the stored setting is unreadable".into(),
-            got: format!("none ({error})"),
-        })
+        let expected = "a location or False, because the stored setting is unreadable";
+        read.map_err(|error| Error::invalid("backup", expected, format!("none ({error})")))
     }
 
     fn encode(&self) -> String {
@@ -325,11 +322,8 @@ fn absolute(url: &str) -> Result<String, Error> {
         return Ok(url.into());
     }
     let path = directory(url).and_then(|path| path.into_os_string().into_string().ok());
-    path.ok_or_else(|| Error::InvalidOption {
-        option: "backup",
-        expected: "an absolute path, because the working directory is gone or not UTF-8".into(),
-        got: format!("{url:?}"),
-    })
+    let expected = "an absolute path, because the working directory is gone or not UTF-8";
+    path.ok_or_else(|| Error::invalid("backup", expected, format!("{url:?}")))
 }
 
 impl BackupOptions {

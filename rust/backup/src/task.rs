@@ -3,7 +3,7 @@
 
 use std::path::Path;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use std::sync::mpsc::{RecvTimeoutError, channel};
 use std::thread::Builder;
 
@@ -113,6 +113,19 @@ pub(crate) fn run_with_progress<T: Send>(
     });
     task.check()?;
     done
+}
+
+/// Runs `work` on the items with up to `threads` threads. A thread ends at its first error.
+pub(crate) fn for_each_parallel<T: Sync>(
+    name: &str,
+    threads: usize,
+    items: &[T],
+    work: impl Fn(&T) -> Result<(), Error> + Sync,
+) -> Result<(), Error> {
+    let next = AtomicUsize::new(0);
+    in_parallel(name, threads.min(items.len()), &|| {
+        std::iter::from_fn(|| items.get(next.fetch_add(1, Ordering::Relaxed))).try_for_each(&work)
+    })
 }
 
 /// Runs `work` on the calling thread and on `threads - 1` others. Returns the first error.

@@ -7,8 +7,6 @@ pub(crate) use aurora_control::backup::manifest::{
 };
 use serde::{Deserialize, Serialize};
 
-use super::pack::Packed;
-
 /// The name of the object that identifies the backup's cluster, format and encryption.
 pub(crate) const FORMAT_NAME: &str = "format";
 /// The directory that holds the backup histories of restored clusters, one for each cluster id.
@@ -38,16 +36,6 @@ pub(crate) struct FormatObject {
     pub(crate) compression: String,
     pub(crate) encryption: Option<String>,
     pub(crate) key_check: Option<String>,
-}
-
-impl From<Packed> for ObjectEntry {
-    fn from(packed: Packed) -> ObjectEntry {
-        ObjectEntry {
-            bytes: packed.bytes,
-            raw: packed.raw,
-            sha256: packed.sha256,
-        }
-    }
 }
 
 #[cfg(test)]

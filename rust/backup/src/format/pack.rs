@@ -15,6 +15,7 @@ use std::ops::Range;
 use std::path::Path;
 
 pub(crate) use aurora_control::backup::manifest::FORMAT;
+use aurora_control::backup::manifest::ObjectEntry;
 use aurora_page::{crc32c, u32_at};
 use ring::aead::{AES_256_GCM, Aad, LessSafeKey, NONCE_LEN, Nonce, UnboundKey};
 use ring::digest::{self, SHA256};
@@ -49,12 +50,23 @@ pub(crate) struct Damaged {
     pub(crate) got: String,
 }
 
-fn damaged(at: u64, expected: impl ToString, got: impl ToString) -> Damaged {
+pub(crate) fn damaged(at: u64, expected: impl ToString, got: impl ToString) -> Damaged {
     Damaged {
         at,
         expected: expected.to_string(),
         got: got.to_string(),
     }
+}
+
+/// Checks a header or trailer that begins at offset `at` and ends with its own CRC.
+fn check_trailing_crc(bytes: &[u8], at: u64) -> Result<(), Damaged> {
+    let end = bytes.len() - 4;
+    let (stored, got) = (u32_at(bytes, end), crc32c(&bytes[..end]));
+    if stored == got {
+        return Ok(());
+    }
+    let (expected, got) = (format!("crc {stored:08x}"), format!("crc {got:08x}"));
+    Err(damaged(at, expected, got))
 }
 
 /// The encryption key of a backup.
@@ -125,17 +137,6 @@ fn nonce(chunk: u32) -> Nonce {
     Nonce::assume_unique_for_key(bytes)
 }
 
-/// The sizes and the digest of a packed object.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Packed {
-    /// The stored size.
-    pub(crate) bytes: u64,
-    /// The uncompressed size.
-    pub(crate) raw: u64,
-    /// SHA-256 of everything before the tail.
-    pub(crate) sha256: String,
-}
-
 /// Packs an object incrementally. The caller writes out the returned bytes in order.
 pub(crate) struct Packer {
     key: Option<LessSafeKey>,
@@ -194,7 +195,7 @@ impl Packer {
     }
 
     /// Returns the encoded chunk table and trailer, and the object's sizes and digest.
-    pub(crate) fn finish(mut self) -> (Vec<u8>, Packed) {
+    pub(crate) fn finish(mut self) -> (Vec<u8>, ObjectEntry) {
         let mut out = std::mem::take(&mut self.table);
         self.count(&out);
         let table_crc = crc32c(&out);
@@ -208,7 +209,7 @@ impl Packer {
         tail.extend_from_slice(&crc.to_le_bytes());
         tail.extend_from_slice(TAIL_MAGIC);
         out.extend_from_slice(&tail);
-        let packed = Packed {
+        let packed = ObjectEntry {
             bytes: self.bytes + TAIL_BYTES as u64,
             raw: self.raw,
             sha256: hex(sha.as_ref()),
@@ -222,7 +223,7 @@ pub(crate) fn pack(
     name: &str,
     key: Option<&Key>,
     raw: &[u8],
-) -> Result<(Vec<u8>, Packed), std::io::Error> {
+) -> Result<(Vec<u8>, ObjectEntry), std::io::Error> {
     let (mut packer, mut out) = Packer::new(name, key);
     for chunk in raw.chunks(CHUNK_BYTES) {
         out.extend_from_slice(&packer.chunk(chunk)?);
@@ -256,14 +257,7 @@ impl Tail {
                 format!("{:02x?}", &bytes[52..]),
             ));
         }
-        let (stored, got) = (u32_at(bytes, 48), crc32c(&bytes[..48]));
-        if stored != got {
-            return Err(damaged(
-                at,
-                format!("crc {stored:08x}"),
-                format!("crc {got:08x}"),
-            ));
-        }
+        check_trailing_crc(&bytes[..52], at)?;
         let tail = Tail {
             raw: u64::from(u32_at(bytes, 0)) | u64::from(u32_at(bytes, 4)) << 32,
             chunks: u32_at(bytes, 8),
@@ -348,14 +342,7 @@ impl Unpacker {
         if head.len() != HEAD_BYTES || head[..4] != *MAGIC {
             return Err(damaged(0, "magic AUbk", format!("{:02x?}", head.get(..4))));
         }
-        let (stored, got) = (u32_at(head, 44), crc32c(&head[..44]));
-        if stored != got {
-            return Err(damaged(
-                0,
-                format!("crc {stored:08x}"),
-                format!("crc {got:08x}"),
-            ));
-        }
+        check_trailing_crc(head, 0)?;
         let format = u16::from_le_bytes([head[4], head[5]]);
         let flags = u16::from_le_bytes([head[6], head[7]]);
         if format != FORMAT || flags & !ENCRYPTED != 0 {
@@ -425,7 +412,7 @@ pub(crate) fn unpack(
     name: &str,
     key: Option<&Key>,
     object: &[u8],
-) -> Result<(Vec<u8>, Packed), Damaged> {
+) -> Result<(Vec<u8>, ObjectEntry), Damaged> {
     let size = object.len() as u64;
     let tail_at = object
         .len()
@@ -445,7 +432,7 @@ pub(crate) fn unpack(
         let stored = object[entry.at as usize..][..entry.stored as usize].to_vec();
         raw.extend_from_slice(&unpacker.chunk(number, entry, stored)?);
     }
-    let packed = Packed {
+    let packed = ObjectEntry {
         bytes: size,
         raw: tail.raw,
         sha256,

@@ -25,7 +25,7 @@ use std::io;
 use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use aurora_proto::ClusterId;
 use aurora_store::{Disk, DiskFile, NodeIdentity, NotRestoredYet, OpenMode, Shortage, is_full};
@@ -35,7 +35,7 @@ use crate::error::Error;
 use crate::format::manifest::ObjectEntry;
 use crate::options::BackupOptions;
 use crate::redact::redact;
-use crate::task::in_parallel;
+use crate::task::for_each_parallel;
 use object::{FetchError, PendingObject, ReadAction, Source, WHOLE_BYTES};
 use plan::{Plan, PlanObject};
 use serde::{Deserialize, Serialize};
@@ -193,11 +193,8 @@ impl LazyRestore {
                 true => "the key of the backup being restored",
                 false => "no key (the backup being restored is not encrypted)",
             };
-            return Err(Error::InvalidOption {
-                option: "restore_key",
-                expected: named(plan.encrypted).into(),
-                got: if plan.encrypted { "None" } else { "a key" }.into(),
-            });
+            let got = if plan.encrypted { "None" } else { "a key" };
+            return Err(Error::invalid("restore_key", named(plan.encrypted), got));
         }
         // Skip nodes that were rebuilt after the restore began: their files have other content, even if the names are
         // the same.
@@ -511,15 +508,10 @@ impl LazyRestore {
         let needs_sync =
             |pending: &&Arc<PendingObject>| pending.needs_sync.swap(false, Ordering::AcqRel);
         let needs_sync: Vec<_> = self.objects.iter().filter(needs_sync).collect();
-        let next = AtomicUsize::new(0);
-        let worker = || -> Result<(), Error> {
-            while let Some(pending) = needs_sync.get(next.fetch_add(1, Ordering::Relaxed)) {
-                self.with_files(pending, |file| file.sync_data())
-                    .map_err(|error| error.into_error(&self.source.options.url))?;
-            }
-            Ok(())
-        };
-        let synced = in_parallel(SYNC_NAME, SYNC_THREADS.min(needs_sync.len()), &worker);
+        let synced = for_each_parallel(SYNC_NAME, SYNC_THREADS, &needs_sync, |pending| {
+            self.with_files(pending, |file| file.sync_data())
+                .map_err(|error| error.into_error(&self.source.options.url))
+        });
         synced.inspect_err(|_| {
             let all = needs_sync.iter();
             all.for_each(|pending| pending.needs_sync.store(true, Ordering::Release));

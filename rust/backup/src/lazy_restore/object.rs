@@ -13,7 +13,7 @@ use super::plan::PlanObject;
 use super::spans::Spans;
 use crate::error::Error;
 use crate::format::manifest::ObjectEntry;
-use crate::format::pack::{Damaged, TAIL_BYTES, Tail};
+use crate::format::pack::{TAIL_BYTES, Tail};
 use crate::object_store::{BackupStore, ObjectStoreFault};
 use crate::objects::{StepError, at, read_object};
 use crate::options::BackupOptions;
@@ -282,7 +282,7 @@ impl PendingObject {
     }
 
     fn read_index(&self, source: &Source) -> Result<(Index, Pieces), StepError> {
-        let damaged = |damage| self.damaged(damage);
+        let damaged = |damage| StepError::damaged(&self.name, damage);
         let size = self.entry.bytes;
         let back_at = size.saturating_sub(END_BYTES);
         let back = self.range(source, back_at..size);
@@ -309,7 +309,8 @@ impl PendingObject {
         let expected = (&self.entry.sha256, self.entry.raw);
         match expected == (&tail.sha256, tail.raw) {
             true => Ok(()),
-            false => Err(self.mismatch_error(
+            false => Err(StepError::mismatch(
+                &self.name,
                 format!("sha-256 {}, {} raw bytes", expected.0, expected.1),
                 format!("sha-256 {}, {} raw bytes", tail.sha256, tail.raw),
             )),
@@ -320,7 +321,8 @@ impl PendingObject {
     fn explain_failure(&self, source: &Source, failed: StepError) -> StepError {
         let size = source.open_store().map(|store| store.size(&self.name));
         match size {
-            Ok(Ok(Some(size))) if size != self.entry.bytes => self.mismatch_error(
+            Ok(Ok(Some(size))) if size != self.entry.bytes => StepError::mismatch(
+                &self.name,
                 format!("{} bytes", self.entry.bytes),
                 format!("{size} bytes"),
             ),
@@ -338,7 +340,7 @@ impl PendingObject {
         retry_if_corrupt(|| {
             let stored = self.range(source, index.stored(chunks))?;
             let raw = index.unpack(chunks, &stored);
-            let raw = raw.map_err(|damage| self.damaged(damage))?;
+            let raw = raw.map_err(|damage| StepError::damaged(&self.name, damage))?;
             Ok((stored, raw))
         })
     }
@@ -346,18 +348,6 @@ impl PendingObject {
     fn range(&self, source: &Source, range: Range<u64>) -> Result<Vec<u8>, StepError> {
         let bytes = source.open_store()?.get_range(&self.name, range);
         bytes.map_err(at(&self.name))
-    }
-
-    pub(super) fn mismatch_error(&self, expected: String, got: String) -> StepError {
-        let at = 0;
-        self.damaged(Damaged { at, expected, got })
-    }
-
-    fn damaged(&self, damage: Damaged) -> StepError {
-        StepError::Damaged {
-            name: self.name.clone(),
-            damage,
-        }
     }
 }
 

@@ -13,9 +13,9 @@ use super::index::Index;
 use super::object::{FetchError, PendingObject, WHOLE_BYTES};
 use crate::error::Error;
 use crate::format::pack::hex;
-use crate::objects::StepError;
+use crate::objects::{StepError, check_sha256};
 use crate::redact::redact;
-use crate::task::{THREAD, Task, in_parallel};
+use crate::task::{THREAD, Task, for_each_parallel, in_parallel};
 use crate::upload::progress::INTERRUPT_POLL_INTERVAL;
 
 /// The number of objects downloaded in parallel.
@@ -57,23 +57,19 @@ impl LazyRestore {
         let layers = self.objects.iter();
         let layers: Vec<_> = layers.filter(|o| o.file.starts_with("layers")).collect();
         task.expect(layers.iter().map(|o| o.entry.bytes.min(WHOLE_BYTES)).sum());
-        let next = AtomicUsize::new(0);
-        let worker = || -> Result<(), Error> {
-            while let Some(pending) = layers.get(next.fetch_add(1, Ordering::Relaxed)) {
-                task.check()?;
-                let raw = pending.entry.raw;
-                for end in [0..FOOTER_BYTES, raw.saturating_sub(FOOTER_BYTES)..raw] {
-                    let fetched = self.ensure_downloaded(pending, end);
-                    fetched.map_err(|error| match error {
-                        FetchError::Store(failed) => failed.of(&self.source.options),
-                        error => error.into_error(url),
-                    })?;
-                }
-                task.count(pending.entry.bytes.min(WHOLE_BYTES));
+        for_each_parallel(THREAD, FOOTER_THREADS, &layers, |pending| {
+            task.check()?;
+            let raw = pending.entry.raw;
+            for end in [0..FOOTER_BYTES, raw.saturating_sub(FOOTER_BYTES)..raw] {
+                let fetched = self.ensure_downloaded(pending, end);
+                fetched.map_err(|error| match error {
+                    FetchError::Store(failed) => failed.of(&self.source.options),
+                    error => error.into_error(url),
+                })?;
             }
+            task.count(pending.entry.bytes.min(WHOLE_BYTES));
             Ok(())
-        };
-        in_parallel(THREAD, FOOTER_THREADS.min(layers.len()), &worker)
+        })
     }
 
     /// Downloads the remaining data. This is the body of the background thread.
@@ -101,13 +97,9 @@ impl LazyRestore {
             if failures > 0 {
                 let wait = BACK_OFF_MAX.min(BACK_OFF * 2_u32.saturating_pow(failures.min(16) - 1));
                 let until = Instant::now() + wait;
-                while !self.is_stopped()
-                    && !rounds.skip_back_off
-                    && !self
-                        .state_changed
-                        .wait_until(&mut rounds, until)
-                        .timed_out()
-                {}
+                let waits = |rounds: &mut Rounds| !self.is_stopped() && !rounds.skip_back_off;
+                self.state_changed
+                    .wait_while_until(&mut rounds, waits, until);
             }
         }
     }
@@ -205,15 +197,7 @@ impl LazyRestore {
         };
         sha.update(&index.table_bytes);
         let got = hex(sha.finish().as_ref());
-        match got == index.sha256 {
-            true => Ok(()),
-            false => {
-                let expected = format!("sha-256 {}", index.sha256);
-                Err(pending
-                    .mismatch_error(expected, format!("sha-256 {got}"))
-                    .into())
-            }
-        }
+        Ok(check_sha256(&pending.name, &index.sha256, &got)?)
     }
 
     fn download_missing(
@@ -242,12 +226,8 @@ impl LazyRestore {
             let due = Duration::from_secs_f64(sent as f64 / bytes_per_s as f64);
             let until = pace.begun + due;
             let mut rounds = self.rounds.lock();
-            while !self.is_stopped()
-                && !self
-                    .state_changed
-                    .wait_until(&mut rounds, until)
-                    .timed_out()
-            {}
+            self.state_changed
+                .wait_while_until(&mut rounds, |_| !self.is_stopped(), until);
         }
         match self.is_stopped() {
             true => Err(StepError::Other(Error::Closed).into()),

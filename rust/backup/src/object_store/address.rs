@@ -24,11 +24,8 @@ pub(crate) struct BucketAddress {
 
 /// Reads `s3://bucket/prefix?endpoint=…&region=…`, `file:///directory` or a directory.
 pub(crate) fn address(url: &str) -> Result<Address, Error> {
-    let invalid = |got: &str| Error::InvalidOption {
-        option: "backup",
-        expected: "a directory, file:///directory, or s3://bucket/prefix".into(),
-        got: format!("{:?}", redact(got)),
-    };
+    let expected = "a directory, file:///directory, or s3://bucket/prefix";
+    let invalid = |got: &str| Error::invalid("backup", expected, format!("{:?}", redact(got)));
     if let Some(rest) = url.strip_prefix("s3://") {
         let (rest, query) = rest.split_once('?').unwrap_or((rest, ""));
         let (bucket, prefix) = rest.split_once('/').unwrap_or((rest, ""));

@@ -11,7 +11,7 @@ pub(crate) mod probe;
 mod runner;
 pub(crate) mod s3;
 mod temp_uploads;
-mod transfer;
+pub(crate) mod transfer;
 
 use std::fmt;
 use std::ops::Range;
@@ -96,6 +96,14 @@ impl ObjectStoreError {
             what,
             detail: detail.into(),
         }
+    }
+
+    pub(crate) fn unreachable(detail: impl ToString) -> ObjectStoreError {
+        ObjectStoreError::new(ObjectStoreFault::Unreachable, detail.to_string())
+    }
+
+    pub(crate) fn stopped(detail: impl ToString) -> ObjectStoreError {
+        ObjectStoreError::new(ObjectStoreFault::Stopped, detail.to_string())
     }
 
     pub(crate) fn unsupported(detail: impl Into<String>) -> ObjectStoreError {

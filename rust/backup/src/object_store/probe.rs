@@ -18,7 +18,6 @@ const PROBE_NAME: &str = "aurora-probe";
 
 /// Connects and, unless the location already holds a backup, tries a create-only write.
 pub(crate) fn probe(address: Address, private: bool) -> Result<(), ObjectStoreError> {
-    let unreachable = |detail: String| ObjectStoreError::new(ObjectStoreFault::Unreachable, detail);
     let (answer, answered) = channel();
     let connected = Arc::new(Mutex::new(None));
     let shared = connected.clone();
@@ -30,12 +29,14 @@ pub(crate) fn probe(address: Address, private: bool) -> Result<(), ObjectStoreEr
             try_write(&*store)
         }));
     });
-    let thread = thread.map_err(|error| unreachable(error.to_string()))?;
+    let thread = thread.map_err(ObjectStoreError::unreachable)?;
     let Ok(answer) = answered.recv_timeout(TIMEOUT) else {
         if let Some(store) = connected.lock().take() {
             store.stop();
         }
-        return Err(unreachable(format!("no answer within {TIMEOUT:?}")));
+        return Err(ObjectStoreError::unreachable(format!(
+            "no answer within {TIMEOUT:?}"
+        )));
     };
     let _ = thread.join();
     answer

@@ -7,7 +7,7 @@ use tokio::runtime::{Builder, Runtime};
 use tokio::sync::watch;
 use tokio::time::timeout;
 
-use super::{ObjectStoreError, ObjectStoreFault};
+use super::ObjectStoreError;
 
 /// The time limit for cleaning up after a cancelled request. Closing the cluster waits for the cleanup.
 const CLEANUP_TIMEOUT: Duration = Duration::from_secs(2);
@@ -23,9 +23,7 @@ pub(super) struct Runner {
 impl Runner {
     pub(super) fn new() -> Result<Runner, ObjectStoreError> {
         let runtime = Builder::new_current_thread().enable_all().build();
-        let runtime = runtime.map_err(|error| {
-            ObjectStoreError::new(ObjectStoreFault::Unreachable, error.to_string())
-        })?;
+        let runtime = runtime.map_err(ObjectStoreError::unreachable)?;
         Ok(Runner {
             runtime: Some(runtime),
             stopped: watch::Sender::new(false),
@@ -39,7 +37,7 @@ impl Runner {
             tokio::select! {
                 biased;
                 _ = stopped.wait_for(|stopped| *stopped) => {
-                    Err(ObjectStoreError::new(ObjectStoreFault::Stopped, "the cluster is closing"))
+                    Err(ObjectStoreError::stopped("the cluster is closing"))
                 }
                 answer = request => Ok(answer),
             }

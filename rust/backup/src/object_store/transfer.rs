@@ -81,13 +81,13 @@ pub(super) fn check_length(
 ) -> Result<Vec<u8>, ObjectStoreError> {
     if bytes.len() as u64 != wanted {
         let detail = format!("{name}: expected {wanted} bytes, got {}", bytes.len());
-        return Err(ObjectStoreError::new(ObjectStoreFault::Unreachable, detail));
+        return Err(ObjectStoreError::unreachable(detail));
     }
     Ok(bytes)
 }
 
 /// Turns [`ObjectStoreFault::NotFound`] into `None`.
-pub(super) fn if_found<T>(
+pub(crate) fn if_found<T>(
     answer: Result<T, ObjectStoreError>,
 ) -> Result<Option<T>, ObjectStoreError> {
     match answer {

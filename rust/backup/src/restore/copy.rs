@@ -9,9 +9,9 @@ use crate::error::Error;
 use crate::format::manifest::{
     BackupManifest, EraEntry, FormatObject, ObjectEntry, Restorable, SnapshotEntry, manifest_name,
 };
-use crate::format::pack::{CHUNK_BYTES, Key, Packed, Packer, pack, random_id};
+use crate::format::pack::{CHUNK_BYTES, Key, Packer, pack, random_id};
 use crate::object_store::{BackupStore, ObjectStoreError, ObjectStoreFault};
-use crate::objects::{StepError, at, begin, check_format, newest};
+use crate::objects::{StepError, at, begin, check_format, ended_early, newest};
 use crate::options::BackupOptions;
 use crate::task::{RestoreProgress, Task, run_with_progress};
 
@@ -113,11 +113,7 @@ impl SnapshotCopy<'_> {
             return Err(StepError::Other(failed.of(&self.catalog.options)));
         }
         put.map_err(at(name))?;
-        let packed = pieces.packed.ok_or_else(|| {
-            let detail = "the upload ended before the end of the object";
-            at(name)(ObjectStoreError::new(ObjectStoreFault::Unreachable, detail))
-        })?;
-        Ok(packed.into())
+        pieces.packed.ok_or_else(|| ended_early(name))
     }
 
     fn manifest(
@@ -168,7 +164,7 @@ struct Pieces<'a> {
     /// Content that has been read but does not fill a chunk yet.
     raw: Vec<u8>,
     failed: Option<StepError>,
-    packed: Option<Packed>,
+    packed: Option<ObjectEntry>,
 }
 
 impl Pieces<'_> {
@@ -177,7 +173,7 @@ impl Pieces<'_> {
             return Ok(Some(first));
         }
         self.piece().map_err(|failed| {
-            let stopped = ObjectStoreError::new(ObjectStoreFault::Stopped, failed.to_string());
+            let stopped = ObjectStoreError::stopped(&failed);
             self.failed = Some(failed);
             stopped
         })

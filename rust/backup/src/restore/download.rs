@@ -4,7 +4,7 @@ use std::collections::VecDeque;
 use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use aurora_store::{Disk, DiskFile, OpenMode};
 use ring::digest::{self, SHA256};
@@ -12,11 +12,9 @@ use ring::digest::{self, SHA256};
 use super::catalog::Catalog;
 use crate::error::Error;
 use crate::format::manifest::ObjectEntry;
-use crate::format::pack::{
-    ChunkEntry, Damaged, HEAD_BYTES, TAIL_BYTES, Table, Tail, Unpacker, hex,
-};
-use crate::objects::{StepError, at, read_object};
-use crate::task::{THREAD, Task, in_parallel};
+use crate::format::pack::{ChunkEntry, HEAD_BYTES, TAIL_BYTES, Table, Tail, Unpacker, hex};
+use crate::objects::{StepError, at, check_sha256, read_object};
+use crate::task::{THREAD, Task, for_each_parallel};
 
 /// The number of concurrent requests. A remote store is limited by latency, not by bandwidth.
 const THREADS: usize = 4;
@@ -29,40 +27,25 @@ pub(super) struct DownloadTarget {
     pub(super) files: Vec<PathBuf>,
 }
 
-/// Downloads every object into its files.
-pub(super) fn download(
-    disk: &Arc<dyn Disk>,
-    catalog: &Catalog,
-    all: &[DownloadTarget],
-    task: &Task,
-) -> Result<(), Error> {
-    for_each(all, task, &|one| one.download_one(disk, catalog, task))
-}
-
 /// Runs `work` on the items in parallel. No further item starts after a failure.
 pub(super) fn for_each<T: Sync>(
     all: &[T],
     task: &Task,
     work: &(dyn Fn(&T) -> Result<(), Error> + Sync),
 ) -> Result<(), Error> {
-    let (next, failed) = (AtomicUsize::new(0), AtomicUsize::new(0));
-    let worker = || -> Result<(), Error> {
-        while let Some(one) = all.get(next.fetch_add(1, Ordering::Relaxed)) {
-            if failed.load(Ordering::Relaxed) > 0 {
-                break;
-            }
-            task.check()?;
-            work(one).inspect_err(|_| {
-                failed.fetch_add(1, Ordering::Relaxed);
-            })?;
+    let has_failed = AtomicBool::new(false);
+    for_each_parallel(THREAD, THREADS, all, |one| {
+        if has_failed.load(Ordering::Relaxed) {
+            return Ok(());
         }
-        Ok(())
-    };
-    in_parallel(THREAD, THREADS.min(all.len()), &worker)
+        task.check()?;
+        work(one).inspect_err(|_| has_failed.store(true, Ordering::Relaxed))
+    })
 }
 
 impl DownloadTarget {
-    fn download_one(
+    /// Downloads the object into each of its files.
+    pub(super) fn download(
         &self,
         disk: &Arc<dyn Disk>,
         catalog: &Catalog,
@@ -193,12 +176,12 @@ impl<'a> Content<'a> {
     }
 
     fn parts(&self) -> Result<Parts, StepError> {
-        let damaged = |damage| self.damaged(damage);
+        let damaged = |damage| StepError::damaged(self.name, damage);
         let size = self.entry.bytes;
         let stored_size = self.catalog.store.size(self.name).map_err(at(self.name))?;
         if stored_size != Some(size) {
             let got = stored_size.map_or("no such object".into(), |got| format!("{got} bytes"));
-            return Err(self.mismatch_error(format!("{size} bytes"), got));
+            return Err(StepError::mismatch(self.name, format!("{size} bytes"), got));
         }
         let tail = self.range(size - TAIL_BYTES as u64..size)?;
         let tail = Tail::read(&tail, size).map_err(damaged)?;
@@ -238,38 +221,22 @@ impl<'a> Content<'a> {
         let from = (chunk.at - parts.begins) as usize;
         let stored = parts.part_bytes[from..from + chunk.stored as usize].to_vec();
         let raw = parts.unpacker.chunk(number as u32, &chunk, stored);
-        raw.map_err(|damage| self.damaged(damage))
+        raw.map_err(|damage| StepError::damaged(self.name, damage))
     }
 
     fn check(&self, parts: Parts) -> Result<(), StepError> {
         let mut sha = parts.sha;
         sha.update(&parts.table_bytes);
         let got = hex(sha.finish().as_ref());
-        let expected = [&self.entry.sha256, &parts.tail.sha256];
-        if let Some(expected) = expected.into_iter().find(|expected| **expected != got) {
-            return Err(
-                self.mismatch_error(format!("sha-256 {expected}"), format!("sha-256 {got}"))
-            );
-        }
+        check_sha256(self.name, &self.entry.sha256, &got)?;
+        check_sha256(self.name, &parts.tail.sha256, &got)?;
         match parts.tail.raw == self.entry.raw {
             true => Ok(()),
             false => {
                 let expected = format!("{} raw bytes", self.entry.raw);
-                Err(self.mismatch_error(expected, parts.tail.raw.to_string()))
+                Err(StepError::mismatch(self.name, expected, parts.tail.raw))
             }
         }
-    }
-
-    fn damaged(&self, damage: Damaged) -> StepError {
-        StepError::Damaged {
-            name: self.name.into(),
-            damage,
-        }
-    }
-
-    fn mismatch_error(&self, expected: String, got: String) -> StepError {
-        let at = 0;
-        self.damaged(Damaged { at, expected, got })
     }
 
     fn range(&self, range: Range<u64>) -> Result<Vec<u8>, StepError> {

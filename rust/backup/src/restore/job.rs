@@ -11,7 +11,7 @@ use aurora_redo::{BlobId, History};
 use aurora_store::{CommitPoint, NodeFile};
 
 use super::catalog::{BackupList, Catalog, RestoreAt, RestoreObjects, RestorePlan};
-use super::download::{Content, DownloadTarget, download, for_each};
+use super::download::{Content, DownloadTarget, for_each};
 use super::histories;
 use crate::error::Error;
 use crate::lazy_restore::{Destination, LazyRestore, RequiredObject};
@@ -160,7 +160,8 @@ impl Restore<'_> {
         };
         let copies: Vec<DownloadTarget> = parts.iter().map(copies).collect();
         self.expect(&parts)?;
-        download(&to.disk, self.catalog, &copies, self.task)?;
+        let fetch = |copy: &DownloadTarget| copy.download(&to.disk, self.catalog, self.task);
+        for_each(&copies, self.task, &fetch)?;
         for (part, _) in &parts {
             for dir in &dirs[own..] {
                 let link = part.path(dir);

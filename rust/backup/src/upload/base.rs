@@ -12,9 +12,9 @@ use aurora_store::{BlockCheck, ImmutableFile, StoreError};
 use super::driver::{ClusterDriver, Node};
 use crate::error::Error;
 use crate::format::manifest::ObjectEntry;
-use crate::format::pack::{CHUNK_BYTES, Packed, Packer};
-use crate::object_store::{ObjectStoreError, ObjectStoreFault};
-use crate::objects::{StepError, at, run};
+use crate::format::pack::{CHUNK_BYTES, Packer};
+use crate::object_store::ObjectStoreError;
+use crate::objects::{StepError, at, ended_early, run};
 
 const THREAD: &str = "aurora-base";
 /// The thread's nice value. A low priority is safe, because the thread holds no lock that a commit needs.
@@ -80,7 +80,7 @@ pub(super) struct FilePieces<'a> {
     file: &'a ImmutableFile,
     head: Option<Vec<u8>>,
     packer: Option<Packer>,
-    packed: Option<Packed>,
+    packed: Option<ObjectEntry>,
     check: Option<BlockCheck>,
     /// Corruption found in the file, if any.
     damage: Option<StoreError>,
@@ -133,10 +133,7 @@ impl<'a> FilePieces<'a> {
             return Err(StepError::Source { node, error });
         }
         upload_result.map_err(at(name))?;
-        self.packed.map(Into::into).ok_or_else(|| {
-            let detail = "the upload ended before the end of the object";
-            at(name)(ObjectStoreError::new(ObjectStoreFault::Unreachable, detail))
-        })
+        self.packed.ok_or_else(|| ended_early(name))
     }
 
     pub(super) fn next(&mut self) -> Result<Option<Vec<u8>>, ObjectStoreError> {
@@ -148,10 +145,7 @@ impl<'a> FilePieces<'a> {
 
     fn piece(&mut self) -> Result<Option<Vec<u8>>, ObjectStoreError> {
         let failed = |error: std::io::Error| {
-            ObjectStoreError::new(
-                ObjectStoreFault::Unreachable,
-                format!("cannot read the file: {error}"),
-            )
+            ObjectStoreError::unreachable(format!("cannot read the file: {error}"))
         };
         if let Some(head) = self.head.take() {
             return Ok(Some(head));
@@ -178,7 +172,7 @@ impl<'a> FilePieces<'a> {
         };
         // A fenced writer must not overwrite objects that the cluster's new owner has uploaded.
         let owns = self.driver.source.check_writable();
-        owns.map_err(|error| ObjectStoreError::new(ObjectStoreFault::Stopped, error.to_string()))?;
+        owns.map_err(ObjectStoreError::stopped)?;
         let (end, packed) = packer.finish();
         self.packed = Some(packed);
         Ok(Some(end))
@@ -191,7 +185,7 @@ impl<'a> FilePieces<'a> {
     ) -> Result<(), ObjectStoreError> {
         match checked {
             Some(Err(error)) => {
-                let stopped = ObjectStoreError::new(ObjectStoreFault::Stopped, error.to_string());
+                let stopped = ObjectStoreError::stopped(&error);
                 self.damage = Some(error);
                 Err(stopped)
             }
@@ -216,10 +210,7 @@ impl<'a> FilePieces<'a> {
     fn check_stop(&self) -> Result<(), ObjectStoreError> {
         let stop = self.driver.stop.as_ref();
         match stop.is_some_and(|stop| stop.load(Ordering::Acquire)) {
-            true => Err(ObjectStoreError::new(
-                ObjectStoreFault::Stopped,
-                "the cluster is closing",
-            )),
+            true => Err(ObjectStoreError::stopped("the cluster is closing")),
             false => Ok(()),
         }
     }

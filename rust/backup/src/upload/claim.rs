@@ -11,8 +11,9 @@ use std::sync::Arc;
 use aurora_proto::Manifest;
 
 use crate::format::manifest::{CLUSTERS, FORMAT_NAME, FormatObject, history_prefix};
+use crate::object_store::BackupStore;
 use crate::object_store::prefixed::below;
-use crate::object_store::{BackupStore, ObjectStoreFault};
+use crate::object_store::transfer::if_found;
 use crate::objects::{
     StepError, at, begin, check_format, check_key, disappeared, format_object, newest,
     of_another_cluster, read_format,
@@ -116,9 +117,6 @@ fn descends_from(
 }
 
 fn format_in(store: &dyn BackupStore) -> Result<Option<FormatObject>, StepError> {
-    match store.get(FORMAT_NAME) {
-        Ok(bytes) => read_format(&bytes).map(Some),
-        Err(error) if error.what == ObjectStoreFault::NotFound => Ok(None),
-        Err(error) => Err(at(FORMAT_NAME)(error)),
-    }
+    let bytes = if_found(store.get(FORMAT_NAME)).map_err(at(FORMAT_NAME))?;
+    bytes.as_deref().map(read_format).transpose()
 }

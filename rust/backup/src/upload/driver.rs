@@ -283,7 +283,7 @@ impl Driver for ClusterDriver {
     fn pack_range(&self, name: &str, raw: &[u8]) -> Step<(Vec<u8>, ObjectEntry)> {
         let (object, packed) = pack(name, self.options.key(), raw)?;
         self.count(object.len() as u64);
-        Ok((object, packed.into()))
+        Ok((object, packed))
     }
 
     /// Packs chunk by chunk, so that only the packed object is held in memory. Only base uploads are rate limited.
@@ -310,7 +310,7 @@ impl Driver for ClusterDriver {
         let (end, packed) = packer.finish();
         object.extend_from_slice(&end);
         self.count(object.len() as u64);
-        Ok((object, packed.into()))
+        Ok((object, packed))
     }
 
     fn pack_manifest(&self, name: &str, manifest: BackupManifest) -> Step<Vec<u8>> {

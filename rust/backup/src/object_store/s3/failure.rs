@@ -51,7 +51,7 @@ impl Failure {
         let detail = format!("the upload did not end within {} s", limit.as_secs());
         Failure {
             cause: Cause::Network,
-            error: ObjectStoreError::new(ObjectStoreFault::Unreachable, detail),
+            error: ObjectStoreError::unreachable(detail),
         }
     }
 
