@@ -51,16 +51,12 @@ pub(super) fn covers(
         .map(|pg| (pg, read_point(&writer, pg, vdl).0.need))
         .collect();
     drop(writer);
-    let mut routes = remote.client.members().1.to_vec();
-    routes.retain(|it| {
-        responsive
-            .difference(manifest.tails())
-            .contains(it.identity.node)
-    });
+    let mut routes = remote.client.members().to_vec();
+    routes.retain(|it| responsive.difference(manifest.tails()).contains(it.node()));
     routes.sort_by_key(|route| route.endpoint.is_corrupt());
-    let holds = |route: &Route, pg: PgId| manifest.pgs[pg.0 as usize].holds(route.identity.node);
+    let holds = |route: &Route, pg: PgId| manifest.pgs[pg.0 as usize].holds(route.node());
     let is_complete = |route: &Route, (pg, need): (PgId, Lsn)| {
-        holds(route, pg) && remote.has_upto(pg, route.identity.node, need)
+        holds(route, pg) && remote.has_upto(pg, route.node(), need)
     };
     let lags = |route: &Route| {
         needs
@@ -74,7 +70,7 @@ pub(super) fn covers(
     let held: Vec<Vec<bool>> = routes.iter().map(held_by).collect();
     let node = |at: usize| {
         let (route, groups) = (routes[at].clone(), needs.iter().zip(&held[at]));
-        let info = manifest.node(route.identity.node);
+        let info = manifest.node(route.node());
         Some(Arc::new(RemoteNode {
             remote: remote.clone(),
             info: info
@@ -166,11 +162,9 @@ impl SourceNode for RemoteNode {
         let work = Work::Blob { blob };
         let fetch = |route: &Route| self.remote.work::<Bytes>(route, &work);
         let Bytes(bytes) = fetch(&self.route).or_else(|first: Error| {
-            let (members, responsive) = (self.remote.client.members().1, self.remote.responsive());
+            let (members, responsive) = (self.remote.client.members(), self.remote.responsive());
             let others = responsive.without(self.info.id);
-            let mut others = members
-                .iter()
-                .filter(|it| others.contains(it.identity.node));
+            let mut others = members.iter().filter(|it| others.contains(it.node()));
             others.find_map(|route| fetch(route).ok()).ok_or(first)
         })?;
         let (path, length) = (self.dir().join(blob.to_string()), bytes.len() as u64);

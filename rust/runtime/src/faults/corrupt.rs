@@ -57,10 +57,10 @@ impl Faults {
 
 fn corrupt_server(remote: &Remote, targets: NodeSet) -> Result<Option<Corruption>, Error> {
     let (members, targets) = (
-        remote.client.members().1,
+        remote.client.members(),
         targets.intersection(remote.responsive()),
     );
-    let route = members.iter().find(|it| targets.contains(it.identity.node));
+    let route = members.iter().find(|it| targets.contains(it.node()));
     route.map_or(Ok(None), |route| remote.work(route, &Work::Corrupt))
 }
 

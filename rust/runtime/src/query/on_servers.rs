@@ -279,13 +279,10 @@ impl Servers<'_> {
             }
         };
         let tasks = tasks_of(self.geometry, parts).map(task);
-        let routes = self.client.members().1;
+        let routes = self.client.members();
         Run {
             servers: self,
-            routes: routes
-                .iter()
-                .map(|it| (it.identity.node, it.clone()))
-                .collect(),
+            routes: routes.iter().map(|it| (it.node(), it.clone())).collect(),
             tasks: tasks.enumerate().collect(),
             groups,
             table,

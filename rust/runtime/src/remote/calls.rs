@@ -58,16 +58,11 @@ impl Remote {
         at: Lsn,
     ) -> Result<Page, Error> {
         let request = |read, point| ToNode::Read { read, page, point };
-        self.read(
-            volume,
-            (page, at),
-            Lane::Read,
-            request,
-            |answer| match answer {
-                ToInstance::Page { page, .. } => page.map(Arc::unwrap_or_clone),
-                _ => Err(NoPage::NotReady),
-            },
-        )
+        let take = |answer| match answer {
+            ToInstance::Page { page, .. } => page.map(Arc::unwrap_or_clone),
+            _ => Err(NoPage::NotReady),
+        };
+        self.read(volume, (page, at), Lane::Read, request, take)
     }
 
     /// Reads pages of one extent as of `at`, for a scan.
@@ -86,16 +81,11 @@ impl Remote {
             point,
         };
         let own = |Scanned(id, page)| Ok((id, Arc::into_inner(page?).ok_or(NoPage::NotReady)?));
-        let found = self.read(
-            volume,
-            (*first, at),
-            Lane::Bulk,
-            request,
-            |answer| match answer {
-                ToInstance::Scanned { pages, .. } => pages.into_iter().map(own).collect(),
-                _ => Err(NoPage::NotReady),
-            },
-        );
+        let take = |answer| match answer {
+            ToInstance::Scanned { pages, .. } => pages.into_iter().map(own).collect(),
+            _ => Err(NoPage::NotReady),
+        };
+        let found = self.read(volume, (*first, at), Lane::Bulk, request, take);
         let single = |id: &PageId| Ok((*id, ScanPage::Plain(self.page(volume, *id, at)?)));
         match found {
             // Each copy may have a different corrupt page, so read the pages one by one.
@@ -196,9 +186,7 @@ impl Remote {
         let body = Body::new(&ToNode::Confirm { read }).map_err(Error::corrupt)?;
         loop {
             call.check(volume, false, || volume.quorum_lost())?;
-            let members = self.client.members().1;
-            let nodes = members.iter().map(|it| it.identity.node);
-            let nodes = nodes.filter(|node| check.awaits(*node)).collect();
+            let nodes = self.client.members_where(|it| check.awaits(it.node()));
             self.client.ask(nodes, (Lane::Read, true), &body);
             while let Ok(Reply { node, message, .. }) = call.answers.recv_timeout(TICK) {
                 if let ToInstance::Promised { epoch, .. } = message
@@ -231,8 +219,9 @@ impl Remote {
         let blob = Arc::new(blob);
         let mut upload = Upload::new(blob.clone());
         let message = upload.request(volume.epoch());
+        let from = self.client.routes.read().caller;
         let first = Parcel {
-            from: self.client.members().0,
+            from,
             to: volume.members_of(pg),
             pg,
             message: message.clone(),

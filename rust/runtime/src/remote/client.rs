@@ -6,9 +6,9 @@ use std::sync::mpsc::{Receiver, Sender, channel};
 use std::time::{Duration, Instant};
 
 use aurora_net::{Body, Frame, LinkState};
-use aurora_node::wire::{Called, Identity, Request};
+use aurora_node::wire::{Called, Identity, Report, Request};
 use aurora_node::{Caller, Reply, ToInstance};
-use aurora_proto::{NodeSet, ReadRouter};
+use aurora_proto::{NodeId, NodeSet, ReadRouter};
 use aurora_redo::BlobId;
 use parking_lot::{Mutex, RwLock};
 use rustc_hash::FxHashMap;
@@ -24,6 +24,16 @@ pub(crate) struct Route {
 }
 
 impl Route {
+    pub(crate) fn node(&self) -> NodeId {
+        self.identity.node
+    }
+
+    /// The server's report, if it is younger than `limit` and is about this node.
+    pub(super) fn report(&self, limit: Duration) -> Option<Report> {
+        let report = self.endpoint.report(limit);
+        report.filter(|it| it.identity == Some(self.identity))
+    }
+
     pub(super) fn frame(&self, from: Caller, body: &Body) -> Option<Frame> {
         Frame::message(self.identity, from, body).ok()
     }
@@ -61,15 +71,29 @@ impl Default for NodeClient {
 }
 
 impl NodeClient {
-    pub(crate) fn members(&self) -> (Caller, Arc<[Route]>) {
+    pub(crate) fn members(&self) -> Arc<[Route]> {
+        self.routes.read().members.clone()
+    }
+
+    pub(super) fn member_ids(&self) -> NodeSet {
+        self.members_where(|_| true)
+    }
+
+    pub(super) fn members_where(&self, holds: impl Fn(&Route) -> bool) -> NodeSet {
+        let members = self.members();
+        let matching = members.iter().filter(|it| holds(it));
+        matching.map(Route::node).collect()
+    }
+
+    pub(crate) fn caller_and_members(&self) -> (Caller, Arc<[Route]>) {
         let routes = self.routes.read();
         (routes.caller, routes.members.clone())
     }
 
     /// Sends a message to some nodes. With `only_idle`, skips the links that are still sending earlier messages.
     pub(super) fn ask(&self, nodes: NodeSet, (lane, only_idle): (Lane, bool), body: &Body) {
-        let (caller, members) = self.members();
-        for route in members.iter().filter(|it| nodes.contains(it.identity.node)) {
+        let (caller, members) = self.caller_and_members();
+        for route in members.iter().filter(|it| nodes.contains(it.node())) {
             let link = route.endpoint.link(lane);
             if !only_idle || link.is_idle() {
                 link.send(&route.frame(caller, body));

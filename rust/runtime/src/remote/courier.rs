@@ -175,9 +175,7 @@ impl Remote {
 impl NodeClient {
     /// Whether this client has links to enough of a parcel's nodes for a write quorum.
     pub(crate) fn reaches_quorum(&self, parcel: &Parcel) -> bool {
-        let members = self.members().1;
-        let up = members.iter().filter(|it| it.is_up(parcel.lane()));
-        let up: NodeSet = up.map(|it| it.identity.node).collect();
+        let up = self.members_where(|it| it.is_up(parcel.lane()));
         parcel.to.difference(up).len() <= COPIES_PER_ZONE
     }
 
@@ -188,8 +186,8 @@ impl NodeClient {
         // The first parcel decides the lane, because a delivery holds either only log batches or one blob.
         let lane = parcels.first().map_or(Lane::Bulk, Parcel::lane);
         let mut bytes = 0;
-        for route in self.members().1.iter().filter(|it| it.is_up(lane)) {
-            let node = route.identity.node;
+        for route in self.members().iter().filter(|it| it.is_up(lane)) {
+            let node = route.node();
             let own = bodies.iter().filter(|(it, _)| it.to.contains(node));
             bytes += own.clone().map(|(_, it)| it.bytes() as u64).sum::<u64>();
             let frames = own.filter_map(|(parcel, body)| route.frame(parcel.from, body));

@@ -71,15 +71,7 @@ impl Remote {
             return Err(self.unavailable("a drop of this cluster did not finish; repeat drop_cluster() with skip_final_snapshot=True"));
         }
         let spares = self.six_spares(unfinished.as_ref())?;
-        let info = |(id, spare): (u16, &Spare)| {
-            spare.successor(&NodeInfo {
-                id: NodeId(id),
-                az: spare.report.zone.clone(),
-                path: String::new(),
-                device: id.into(),
-                incarnation: 0,
-            })
-        };
+        let info = |(id, spare): (u16, &Spare)| spare.new_node(NodeId(id));
         let mut manifest = new((0..).zip(&spares).map(info).collect())?;
         if let Some(old) = &unfinished {
             // Reuse the unfinished volume's cluster id with a higher epoch, because its servers reject any other id or
@@ -94,7 +86,7 @@ impl Remote {
         if let Some(Files { seed, stream }) = files {
             let nodes = self.routes_of(&manifest);
             let mut full = nodes.clone();
-            full.retain(|it| !manifest.tails().contains(it.identity.node));
+            full.retain(|it| !manifest.tails().contains(it.node()));
             stream(&|file, offset, bytes| {
                 let bytes = Bytes(bytes.to_vec());
                 let put = Work::Put {

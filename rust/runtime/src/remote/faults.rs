@@ -59,16 +59,16 @@ impl Remote {
     /// Sends these nodes their injected disk faults. Returns the nodes that confirm within `timeout`.
     fn send_disk_faults(&self, nodes: NodeSet, timeout: Duration) -> NodeSet {
         let (mut exchange, begun) = (self.client.exchange(), Instant::now());
-        let members = self.client.members().1;
-        for route in members.iter().filter(|it| nodes.contains(it.identity.node)) {
+        let members = self.client.members();
+        for route in members.iter().filter(|it| nodes.contains(it.node())) {
             let faults = self.faults.lock();
             let work = Work::DiskFault {
                 version: (self.instance, faults.changes),
-                fault: faults.disks.get(&route.identity.node).copied(),
+                fault: faults.disks.get(&route.node()).copied(),
             };
             drop(faults);
             if let Ok(work) = work.encode() {
-                exchange.send(route, work, route.identity.node);
+                exchange.send(route, work, route.node());
             }
         }
         let mut confirmed = NodeSet::EMPTY;

@@ -2,7 +2,7 @@
 
 use aurora_control::nodes::with_node;
 use aurora_page::Lsn;
-use aurora_proto::{Manifest, NodeId, NodeInfo, NodeSet};
+use aurora_proto::{Manifest, NodeId, NodeSet};
 use aurora_redo::PgId;
 
 use crate::error::Error;
@@ -41,14 +41,7 @@ impl Remote {
             };
             return Err(Error::invalid("path", expected, address));
         };
-        let info = spare.successor(&NodeInfo {
-            id,
-            az: zone.into(),
-            path: String::new(),
-            device: id.0.into(),
-            incarnation: 0,
-        });
-        let next = with_node(manifest, info);
+        let next = with_node(manifest, spare.new_node(id));
         self.assign(&next, std::slice::from_ref(spare))?;
         Ok(next)
     }
@@ -56,11 +49,10 @@ impl Remote {
     /// Prepares the writer to count acknowledgements from new copies. Returns false until their nodes have reported at
     /// least manifest `version` ([`aurora_coordinator::Roster::admit`]).
     pub(crate) fn admit(&self, copies: &[(PgId, NodeId)], version: u64) -> bool {
-        let members = self.client.members().1;
+        let members = self.client.members();
         let reported = |node| {
-            let route = members.iter().find(|it| it.identity.node == node)?;
-            let report = route.endpoint.report(self.silent_after)?;
-            (report.identity == Some(route.identity)).then_some(report.manifest_version)
+            let route = members.iter().find(|it| it.node() == node)?;
+            Some(route.report(self.silent_after)?.manifest_version)
         };
         let Phase::Writing(roster) = &mut *self.phase.lock() else {
             return false;
@@ -77,11 +69,9 @@ impl Remote {
 
     /// Returns the nodes whose servers respond but no longer have the node's data.
     pub(crate) fn wiped(&self) -> NodeSet {
-        let members = self.client.members().1;
-        let wiped = members.iter().filter(|route| {
+        self.client.members_where(|route| {
             let report = route.endpoint.report(self.silent_after);
             report.is_some_and(|it| it.identity != Some(route.identity))
-        });
-        wiped.map(|route| route.identity.node).collect()
+        })
     }
 }

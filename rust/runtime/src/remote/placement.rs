@@ -2,11 +2,10 @@
 //!
 //! A node is known by the identity in its directory, so it may come back at another address.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use aurora_net::{Body, Frame};
+use aurora_net::Body;
 use aurora_node::ToNode;
 use aurora_node::wire::{Identity, Report, Request};
 use aurora_proto::{Manifest, NodeId, NodeInfo, NodeSet};
@@ -30,6 +29,17 @@ pub(crate) struct Spare {
 }
 
 impl Spare {
+    /// Describes this server as a new node.
+    pub(super) fn new_node(&self, id: NodeId) -> NodeInfo {
+        self.successor(&NodeInfo {
+            id,
+            az: self.report.zone.clone(),
+            path: String::new(),
+            device: id.0.into(),
+            incarnation: 0,
+        })
+    }
+
     /// Returns the manifest entry for a node's next incarnation, on this server. The incarnation number is a timestamp,
     /// so that it differs from those of earlier failed attempts.
     pub(super) fn successor(&self, of: &NodeInfo) -> NodeInfo {
@@ -62,7 +72,7 @@ impl Remote {
         let serving = routes
             .iter()
             .filter(|it| it.endpoint.serves(it.identity, limit));
-        serving.map(|route| route.identity.node).collect()
+        serving.map(|route| route.node()).collect()
     }
 
     /// The healthy servers that are empty or hold a node that `is_stale` accepts. `is_stale` must reject the nodes of
@@ -135,27 +145,13 @@ impl Remote {
     /// Sends messages that the caller retries periodically. Skips a link that is still busy, so that retries do not
     /// pile up.
     pub(super) fn send_if_idle(&self, sends: Vec<(NodeId, ToNode)>) {
-        let (caller, members) = self.client.members();
-        let mut frames: BTreeMap<NodeId, Vec<Frame>> = BTreeMap::new();
-        for route in members
-            .iter()
-            .filter(|it| it.endpoint.link(Lane::Log).is_idle())
-        {
-            frames.insert(route.identity.node, Vec::new());
-        }
-        for (node, message) in sends {
-            let route = members.iter().find(|route| route.identity.node == node);
-            if let Some((route, frames)) = route.zip(frames.get_mut(&node)) {
-                frames.extend(
-                    Body::new(&message)
-                        .ok()
-                        .and_then(|it| route.frame(caller, &it)),
-                );
-            }
-        }
-        for route in members.iter() {
-            let frames = frames.get(&route.identity.node).into_iter().flatten();
-            route.endpoint.link(Lane::Log).send(frames);
+        let (caller, members) = self.client.caller_and_members();
+        let is_idle = |route: &&Route| route.endpoint.link(Lane::Log).is_idle();
+        let idle: Vec<&Route> = members.iter().filter(is_idle).collect();
+        for route in idle {
+            let own = sends.iter().filter(|(node, _)| *node == route.node());
+            let frames = own.filter_map(|(_, it)| route.frame(caller, &Body::new(it).ok()?));
+            route.endpoint.link(Lane::Log).send(&Vec::from_iter(frames));
         }
     }
 
@@ -172,11 +168,9 @@ impl Remote {
     /// Sends a manifest to the nodes that have not reported it yet.
     pub(super) fn configure(&self, manifest: &Manifest) {
         self.inform_replaced(manifest);
-        for route in self.client.members().1.iter() {
-            let lacks = |it: Report| {
-                it.identity == Some(route.identity) && it.manifest_version < manifest.version
-            };
-            if route.endpoint.report(TICK * 5).is_some_and(lacks) {
+        for route in self.client.members().iter() {
+            let lacks = |it: Report| it.manifest_version < manifest.version;
+            if route.report(TICK * 5).is_some_and(lacks) {
                 route
                     .endpoint
                     .request(&Request::Configure(manifest.clone().into()));

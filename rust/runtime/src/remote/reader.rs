@@ -40,10 +40,8 @@ impl Remote {
         let Phase::Writing(roster) = &*self.phase.lock() else {
             return None;
         };
-        let (members, responsive) = (self.client.members().1, self.responsive());
-        let answering = members
-            .iter()
-            .filter(|it| responsive.contains(it.identity.node));
+        let (members, responsive) = (self.client.members(), self.responsive());
+        let answering = members.iter().filter(|it| responsive.contains(it.node()));
         let writer = volume.writer.lock();
         let tails = roster.manifest.tails();
         let group = |pg| {
@@ -66,7 +64,7 @@ impl Remote {
 impl NodeClient {
     /// Connects to the nodes of a map, and drops the links to all others.
     pub(crate) fn follow(&self, dialer: &Dialer, map: &VolumeMap, sends_commits: bool) {
-        let (known, mut new) = (self.members().1, Vec::new());
+        let (known, mut new) = (self.members(), Vec::new());
         let route = |(identity, address): &(Identity, String)| {
             let same = known.iter().find(|it| it.endpoint.address == *address);
             let endpoint = same.map(|it| it.endpoint.clone()).unwrap_or_else(|| {
@@ -103,9 +101,8 @@ impl NodeClient {
         point: ReadPoint,
         copies: NodeSet,
     ) -> Vec<Page> {
-        let (members, (read_id, call)) = (self.members().1, self.calls.begin_read());
-        let connected = members.iter().filter(|it| it.is_up(Lane::Read));
-        let copies = copies.intersection(connected.map(|it| it.identity.node).collect());
+        let (read_id, call) = self.calls.begin_read();
+        let copies = copies.intersection(self.members_where(|it| it.is_up(Lane::Read)));
         let (mut found, mut read) = (vec![None::<Page>; pages.len()], Read::default());
         let mut is_last = false;
         while !is_last && found.iter().any(Option::is_none) {

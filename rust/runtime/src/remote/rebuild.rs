@@ -60,10 +60,7 @@ impl Remote {
         options: &OpenOptions,
     ) -> Vec<NodeChange> {
         let change = |route: &Route| {
-            let (info, path) = (
-                manifest.node(route.identity.node)?,
-                route.endpoint.address.clone(),
-            );
+            let (info, path) = (manifest.node(route.node())?, route.endpoint.address.clone());
             if path != info.path && route.identity.incarnation == info.incarnation {
                 return Some(NodeChange::Moved(NodeInfo {
                     path,
@@ -83,7 +80,7 @@ impl Remote {
             );
             Some(NodeChange::Replaced(spare.into(), node, why))
         };
-        self.client.members().1.iter().filter_map(change).collect()
+        self.client.members().iter().filter_map(change).collect()
     }
 
     /// The server that should replace an unavailable node now, and why.
@@ -93,7 +90,7 @@ impl Remote {
         absent: Duration,
         options: &OpenOptions,
     ) -> Option<(Spare, &'static str)> {
-        let info = manifest.node(route.identity.node)?;
+        let info = manifest.node(route.node())?;
         let mut spares = self.spares_of(manifest);
         // A node may come back after a failed attempt to replace it. It is already excluded from quorums (retired), so
         // treat its server as a spare.
@@ -119,14 +116,9 @@ impl Remote {
     pub(crate) fn repaired_parts(&self) -> Vec<(NodeId, u64)> {
         let repaired = |route: &Route| {
             let report = route.endpoint.report(self.silent_after)?;
-            Some((route.identity.node, report.repaired))
+            Some((route.node(), report.repaired))
         };
-        self.client
-            .members()
-            .1
-            .iter()
-            .filter_map(repaired)
-            .collect()
+        self.client.members().iter().filter_map(repaired).collect()
     }
 
     /// If a node has corruption that it cannot repair, returns its own server as the spare on which to rebuild it, and
@@ -143,17 +135,16 @@ impl Remote {
         let Phase::Writing(roster) = &*self.phase.lock() else {
             return None;
         };
-        let is_unsound = |other: &&Route| {
-            let report = other.endpoint.report(self.silent_after);
-            report.is_none_or(|it| it.is_corrupt || it.identity != Some(other.identity))
+        let is_unsound = |other: &Route| {
+            let report = other.report(self.silent_after);
+            report.is_none_or(|it| it.is_corrupt)
                 || !roster
-                    .behind(&volume.writer.lock(), other.identity.node)
+                    .behind(&volume.writer.lock(), other.node())
                     .is_empty()
         };
-        let members = self.client.members().1;
-        let unsound = members.iter().filter(is_unsound).map(|it| it.identity.node);
+        let unsound = self.client.members_where(is_unsound);
         let endpoint = route.endpoint.clone();
-        (!volume.is_blocked_without(unsound.collect()))
+        (!volume.is_blocked_without(unsound))
             .then_some((Spare { endpoint, report }, "had corrupt files"))
     }
 
@@ -179,12 +170,12 @@ impl Remote {
         options: &OpenOptions,
     ) -> bool {
         let is_due = |route: &Route| {
-            let absent = absences.of(route.identity.node);
+            let absent = absences.of(route.node());
             absent
                 .is_some_and(|absent| self.successor((manifest, route), absent, options).is_some())
         };
         volume.lacks_quorum()
-            && self.client.members().1.iter().any(is_due)
+            && self.client.members().iter().any(is_due)
             && self.can_recover(manifest)
     }
 }

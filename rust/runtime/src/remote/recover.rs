@@ -197,7 +197,7 @@ impl Remote {
     }
 
     fn stored_bytes(&self) -> u64 {
-        let members = self.client.members().1;
+        let members = self.client.members();
         let reports = members
             .iter()
             .filter_map(|it| it.endpoint.report(Duration::MAX));
@@ -209,7 +209,7 @@ impl Remote {
     ///
     /// It reuses the `version` stored in etcd, so that the manifest written at the end of the recovery supersedes it.
     fn with_current_addresses(&self, mut opening: Manifest, version: u64) -> Manifest {
-        for (info, route) in opening.nodes.iter_mut().zip(self.client.members().1.iter()) {
+        for (info, route) in opening.nodes.iter_mut().zip(self.client.members().iter()) {
             info.path.clone_from(&route.endpoint.address);
         }
         Manifest { version, ..opening }

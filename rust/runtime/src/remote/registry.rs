@@ -8,7 +8,6 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use aurora_net::{Claim, Etcd, NODES_KEY, WRITER_KEY, WriterEntry};
-use aurora_proto::NodeSet;
 
 use crate::error::Error;
 use crate::remote::Remote;
@@ -84,13 +83,7 @@ impl Remote {
             return self.claim.lock().release();
         }
         let is_cut_off = volume.is_some_and(|volume| {
-            let members: NodeSet = self
-                .client
-                .members()
-                .1
-                .iter()
-                .map(|it| it.identity.node)
-                .collect();
+            let members = self.client.member_ids();
             volume.is_blocked_without(members.difference(self.responsive_within(self.lease)))
         });
         // Errors are ignored: `is_etcd_reachable` records them, and a process that has taken the lease fences this one.

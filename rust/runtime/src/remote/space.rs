@@ -3,7 +3,7 @@
 use std::ops::ControlFlow;
 use std::time::{Duration, Instant};
 
-use aurora_node::wire::Report;
+use aurora_node::wire::{Called, Report};
 use aurora_node::{Blob, DiskUsage};
 use aurora_proto::NodeSet;
 use aurora_redo::{BlobId, History, PgId};
@@ -24,12 +24,11 @@ impl Remote {
         let reported = |route: &Route| {
             // Skip failed nodes. They collect no garbage, so shortening the backtrack window would not free their
             // space.
-            let report = route.endpoint.report(self.silent_after);
-            let report = report.filter(|it| it.failure.is_none())?;
-            let is_full = !volume.is_tail(route.identity.node);
-            (is_full && report.identity == Some(route.identity)).then(|| (route.clone(), report))
+            let report = route.report(self.silent_after)?;
+            (report.failure.is_none() && !volume.is_tail(route.node()))
+                .then(|| (route.clone(), report))
         };
-        let members = self.client.members().1;
+        let members = self.client.members();
         members.iter().filter_map(reported).collect()
     }
 
@@ -54,22 +53,22 @@ impl Remote {
         let is_full = |route: &&Route| {
             let report = route.endpoint.report(self.silent_after);
             let free = report.and_then(|it| it.size.disk?.free);
-            lacking.contains(route.identity.node) && free.is_some_and(|free| !blob.fits_in(free))
+            lacking.contains(route.node()) && free.is_some_and(|free| !blob.fits_in(free))
         };
-        let members = self.client.members().1;
+        let members = self.client.members();
         let mut able = volume
             .members_of(blob.pg)
             .difference(volume.unavailable_nodes());
         let full: Vec<&Route> = members.iter().filter(is_full).collect();
         // Check whether a quorum would exist if the full nodes had space. Include unavailable ones, since the full disk
         // may be the cause.
-        let with_free_space = able.union(full.iter().map(|it| it.identity.node).collect());
+        let with_free_space = able.union(full.iter().map(|it| it.node()).collect());
         if !volume.is_write_quorum(blob.pg, with_free_space) {
             // The quorum is missing for another reason, so do not report a full disk.
             return Ok(());
         }
         for route in full {
-            able.remove(route.identity.node);
+            able.remove(route.node());
             if !volume.is_write_quorum(blob.pg, able) {
                 return Err(Error::DiskFull {
                     path: route.endpoint.address.clone().into(),
@@ -95,19 +94,29 @@ impl Remote {
         estimated.max_by_key(|size| size.bytes)?.history_share
     }
 
+    /// Sends a call to the `asked` members. Yields the answers that arrive in time, each with its server's address.
+    fn call_each<'a>(
+        &'a self,
+        members: &'a [Route],
+        asked: NodeSet,
+        call: Vec<u8>,
+    ) -> impl Iterator<Item = (&'a String, Called)> {
+        let (mut exchange, begun) = (self.client.exchange(), Instant::now());
+        for route in members.iter().filter(|it| asked.contains(it.node())) {
+            exchange.send(route, call.clone(), &route.endpoint.address);
+        }
+        let next = move || exchange.next(ANSWER_LIMIT.saturating_sub(begun.elapsed()));
+        std::iter::from_fn(next).take(asked.len())
+    }
+
     /// Asks the servers to delete blobs that no record will ever refer to. Returns whether every node has confirmed.
     pub(crate) fn discard_blobs(&self, blobs: &[BlobId]) -> bool {
         let Ok(call) = Work::DiscardBlobs(blobs.to_vec()).encode() else {
             return false;
         };
-        let (asked, members) = (self.responsive(), self.client.members().1);
-        let (mut exchange, begun) = (self.client.exchange(), Instant::now());
-        for route in members.iter().filter(|it| asked.contains(it.identity.node)) {
-            exchange.send(route, call.clone(), ());
-        }
-        let next = || exchange.next(ANSWER_LIMIT.saturating_sub(begun.elapsed()));
-        let answers = std::iter::from_fn(next).take(asked.len());
-        let done = answers.filter(|((), called)| matches!(result_of(called), Some(Ok(()))));
+        let members = self.client.members();
+        let answers = self.call_each(&members, self.responsive(), call);
+        let done = answers.filter(|(_, called)| matches!(result_of(called), Some(Ok(()))));
         done.count() == members.len()
     }
 
@@ -132,16 +141,8 @@ impl Remote {
             Ok(call) => call,
             Err(error) => return on_answer(Err(error)),
         };
-        let (asked, members) = (
-            copies.intersection(self.responsive()),
-            self.client.members().1,
-        );
-        let (mut exchange, begun) = (self.client.exchange(), Instant::now());
-        for route in members.iter().filter(|it| asked.contains(it.identity.node)) {
-            exchange.send(route, call.clone(), &route.endpoint.address);
-        }
-        let next = || exchange.next(ANSWER_LIMIT.saturating_sub(begun.elapsed()));
-        let answers = std::iter::from_fn(next).take(asked.len());
+        let members = self.client.members();
+        let answers = self.call_each(&members, copies.intersection(self.responsive()), call);
         let mut answers = answers.filter_map(|(address, called)| {
             let failed = |it| self.unavailable(format!("the node at {address} has failed: {it}"));
             Some(result_of(&called)?.map_err(failed))

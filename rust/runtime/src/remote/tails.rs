@@ -13,19 +13,14 @@ use crate::volume::EmbeddedVolume;
 impl Remote {
     /// Runs one tick of trimming the log-only nodes, without waiting for any node.
     pub(crate) fn trim_tails(&self, volume: &EmbeddedVolume, is_loading: bool) {
-        let has_layers = |it: &&Route| {
+        let has_layers = |it: &Route| {
             it.endpoint
                 .report(self.silent_after)
                 .is_some_and(|it| it.size.layers > 0)
         };
-        let members = self.client.members().1;
         let facts = TailFacts {
             responsive: self.responsive(),
-            with_layers: members
-                .iter()
-                .filter(has_layers)
-                .map(|it| it.identity.node)
-                .collect(),
+            with_layers: self.client.members_where(has_layers),
             is_loading,
         };
         let mut sends = Vec::new();

@@ -166,6 +166,13 @@ pub(crate) struct PinnedLayerList {
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct Bytes(#[serde(with = "aurora_page::wire::bytes")] pub(crate) Vec<u8>);
 
+impl Bytes {
+    pub(crate) fn of(value: &impl Serialize) -> Result<Bytes, Error> {
+        let encoded = postcard::to_stdvec(value);
+        encoded.map(Bytes).map_err(Error::corrupt)
+    }
+}
+
 impl Work {
     pub(crate) fn encode(&self) -> Result<Vec<u8>, Error> {
         wire::encode(self, Vec::new()).map_err(Error::corrupt)

@@ -148,7 +148,7 @@ impl Remote {
         let unavailable = unavailable.collect();
         let faults = self.faults.lock().links.clone();
         for route in &members {
-            let fault = faults.get(&route.identity.node).copied();
+            let fault = faults.get(&route.node()).copied();
             route.endpoint.set_fault(fault.unwrap_or_default());
         }
         let routes = Routes {
@@ -224,7 +224,7 @@ impl Remote {
     fn send_refill_limit(&self, epoch: u64) {
         let bytes_per_s = self.repair_bytes_per_s;
         let limit = Extension::RefillLimit { epoch, bytes_per_s };
-        for route in self.client.members().1.iter() {
+        for route in self.client.members().iter() {
             if route.endpoint.report(TICK * 5).is_some()
                 && let Ok(call) = limit.to_call(route.identity)
             {
@@ -253,16 +253,15 @@ impl Remote {
         *self.recent_pgcls.lock() = std::mem::replace(&mut watch.pgcls, pgcls);
         let is_stalled = vdl == points.0 && vdl < numbered;
         let mut vouchers = Vec::new();
-        for route in self.client.members().1.iter() {
-            let report = route.endpoint.report(TICK * 5);
-            let Some(report) = report.filter(|it| it.identity == Some(route.identity)) else {
+        for route in self.client.members().iter() {
+            let Some(report) = route.report(TICK * 5) else {
                 continue;
             };
             if report.promised > manifest.epoch {
                 volume.fenced(report.promised);
             }
             if let Some(crashed) = report.crashed {
-                let ends = ends_of(&volume.writer.lock(), route.identity.node);
+                let ends = ends_of(&volume.writer.lock(), route.node());
                 let epoch = manifest.epoch;
                 vouchers.push((
                     route.endpoint.clone(),
@@ -273,7 +272,7 @@ impl Remote {
                     },
                 ));
             }
-            roster.ask_if_behind(&volume.writer.lock(), route.identity.node, &mut sends);
+            roster.ask_if_behind(&volume.writer.lock(), route.node(), &mut sends);
         }
         roster.remind_of_epoch(&volume.writer.lock(), &mut sends);
         let bytes_in_flight = volume.writer.lock().bytes_in_flight();
@@ -316,7 +315,7 @@ impl Remote {
 
     /// The nodes that have answered a heartbeat within `limit`.
     pub(super) fn responsive_within(&self, limit: Duration) -> NodeSet {
-        Remote::serving(&self.client.members().1, limit)
+        Remote::serving(&self.client.members(), limit)
     }
 
     /// The nodes that have answered one of the last few heartbeats.
@@ -363,14 +362,7 @@ impl Remote {
                 .all(|pg| available.iter().any(|id| pg.holds(id)));
             is_covered.then_some(informed)
         });
-        let all = || {
-            self.client
-                .members()
-                .1
-                .iter()
-                .map(|it| it.identity.node)
-                .collect()
-        };
+        let all = || self.client.member_ids();
         informed.flatten().unwrap_or_else(all)
     }
 
@@ -397,8 +389,8 @@ impl Remote {
     pub(crate) fn node(&self, id: NodeId) -> Option<RemoteNode> {
         // Refresh the routes first, so that the status and the next commit agree on which nodes are unreachable.
         self.with_roster(|roster| self.route(roster));
-        let members = self.client.members().1;
-        let route = members.iter().find(|route| route.identity.node == id)?;
+        let members = self.client.members();
+        let route = members.iter().find(|route| route.node() == id)?;
         let report = route.endpoint.report(self.silent_after);
         let scls = self.with_roster(|roster| {
             groups_of(&roster.manifest, id)

@@ -5,12 +5,13 @@ use aurora_engine::{
     Admission, Commit, CommitRequest, HeldLocks, LockReply, LockRequest, OldestReadPoints,
     UnusedAutoValues, Update,
 };
-use aurora_page::{Geometry, Lsn, ObjectId, PageId, VolumeId, wire};
+use aurora_page::{Geometry, Lsn, ObjectId, PageId, VolumeId};
 use serde::{Deserialize, Serialize};
 
 use crate::cluster::status::CacheStatus;
 use crate::error::Error;
 use crate::options::SharedOptions;
+pub(super) use crate::remote::work::Bytes;
 use crate::scan_cache::extent::UsedPages;
 use crate::shared::scan_message::ScanCall;
 use crate::shared::settings::Settings;
@@ -179,17 +180,6 @@ pub(super) enum Reply {
     Progress(u64, u64),
     /// The encoded result.
     Done(Result<Bytes, Error>),
-}
-
-#[derive(Clone, Debug, Serialize, Deserialize)]
-pub(super) struct Bytes(#[serde(with = "wire::bytes")] pub Vec<u8>);
-
-impl Bytes {
-    pub fn of(value: &impl Serialize) -> Result<Bytes, Error> {
-        postcard::to_stdvec(value)
-            .map(Bytes)
-            .map_err(Error::corrupt)
-    }
 }
 
 /// Makes an error serializable. Errors about corrupt pages cannot be serialized, and keep only their text.
