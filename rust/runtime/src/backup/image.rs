@@ -6,7 +6,7 @@ use std::sync::Arc;
 use aurora_backup::{PutPiece, Restore, SourceNode};
 use aurora_node::Seed;
 use aurora_page::Lsn;
-use aurora_proto::{Manifest, Volume};
+use aurora_proto::Manifest;
 use aurora_redo::{BlobId, History};
 use aurora_store::{ImmutableFile, NodeFile};
 
@@ -95,12 +95,8 @@ impl Backups {
         self.storage.check_not_read_only()?;
         self.timeline.check_clock();
         let _work = self.storage.begin_work()?;
-        let (timeline_ref, lsn) = match at {
-            Some(target) => self
-                .timeline
-                .resolve(&self.storage.manifest(), target, false)?,
-            None => (TimelineRef::Current, self.volume.vdl()),
-        };
+        let manifest = self.storage.manifest();
+        let (timeline_ref, lsn) = self.timeline.resolve_or_latest(&manifest, at)?;
         let base = self.flush_and_pin_files()?;
         let mut parent = base.manifest;
         if let TimelineRef::Abandoned(past) = timeline_ref {

@@ -44,10 +44,8 @@ impl Cluster {
         limit: Duration,
         interrupt: &dyn Fn() -> bool,
     ) -> Result<Lsn, Error> {
-        let (parts, options) = (self.parts(), self.active_backup()?);
-        parts
-            .backups
-            .await_backup(options, limit, interrupt, |wait| wait.commits(lsn))
+        let (backups, options) = (&self.parts().backups, self.active_backup()?);
+        backups.await_backup(options, limit, interrupt, |wait| wait.commits(lsn))
     }
 
     /// Takes a base backup now, and waits until it has been uploaded.
@@ -55,10 +53,8 @@ impl Cluster {
     /// # Errors
     /// As [`Cluster::backup_wait`].
     pub fn backup_base(&self, limit: Duration, interrupt: &dyn Fn() -> bool) -> Result<Lsn, Error> {
-        let (parts, options) = (self.parts(), self.active_backup()?);
-        parts
-            .backups
-            .await_backup(options, limit, interrupt, |wait| wait.base())
+        let (backups, options) = (&self.parts().backups, self.active_backup()?);
+        backups.await_backup(options, limit, interrupt, |wait| wait.base())
     }
 
     /// Stores the row counts and digests of a snapshot in the backup, to verify restores against.

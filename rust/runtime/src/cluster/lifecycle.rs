@@ -7,7 +7,6 @@ use std::time::Duration;
 use aurora_backup::{BackupSetup, record_backup_status};
 use aurora_engine::{Engine, EngineConfig};
 use aurora_node::CommitQuery;
-use aurora_page::Geometry;
 use aurora_proto::{Job, Volume, Writer};
 use aurora_redo::History;
 use parking_lot::Mutex;
@@ -46,7 +45,7 @@ use crate::volume::{EmbeddedVolume, Failure};
 
 impl Cluster {
     pub(crate) fn start(options: OpenOptions, opened: open::Opened) -> Result<Cluster, Error> {
-        Cluster::start_with(options, opened, |_, _| ())
+        Cluster::start_with(options, opened, None, |_, _| ())
     }
 
     /// Takes the lease of a distributed cluster, and starts the volume that `open` returns.
@@ -63,7 +62,7 @@ impl Cluster {
         let remote = Remote::connect(&at, &options)?;
         options.path = Some(remote.temp_dir.clone());
         let started = open(&remote, &options)
-            .and_then(|opened| Cluster::start_on(options, opened, Some(remote.clone()), prepare));
+            .and_then(|opened| Cluster::start_with(options, opened, Some(remote.clone()), prepare));
         started.inspect_err(|_| remote.close())
     }
 
@@ -82,21 +81,13 @@ impl Cluster {
             ),
             None => {
                 let opened = open::open(&options, interrupt)?;
-                Cluster::start_with(options, opened, prepare)
+                Cluster::start_with(options, opened, None, prepare)
             }
         }
     }
 
-    /// Starts an opened embedded cluster. `prepare` gets the writer's engine before anything can commit.
+    /// Starts an opened cluster. `prepare` gets the writer's engine before anything can commit.
     pub(crate) fn start_with(
-        options: OpenOptions,
-        opened: open::Opened,
-        prepare: impl FnOnce(&Engine<InstanceVolume>, &History),
-    ) -> Result<Cluster, Error> {
-        Cluster::start_on(options, opened, None, prepare)
-    }
-
-    fn start_on(
         options: OpenOptions,
         opened: open::Opened,
         remote: Option<Arc<Remote>>,
@@ -107,7 +98,7 @@ impl Cluster {
         let backup = setup_of(&options, &opened.site, &manifest, read_only)?;
         let mut writer = Writer::new(opened.writer);
         first_acks(&mut writer, &opened.nodes);
-        let geometry = Geometry::new(manifest.page_bytes as usize, manifest.segment_pages);
+        let geometry = manifest.geometry();
         let history = Arc::new(manifest.history.clone());
         let mut volume = EmbeddedVolume::new(
             writer,
@@ -201,7 +192,7 @@ impl Cluster {
                 .persist_in(parts.storage.disk.clone(), &parts.storage.dir, writes);
         }
         for StartupEvent { what, who, detail } in site.findings {
-            parts.storage.events.note(what, &who, Some(detail), None);
+            parts.storage.note_event(what, &who, detail);
         }
         parts.storage.report_absent_nodes();
         parts.storage.note_discarded();

@@ -17,7 +17,7 @@ use std::thread::JoinHandle;
 
 use aurora_engine::{Attempt, Commit, Engine, Mode, Stop, Txn};
 use aurora_page::Lsn;
-use aurora_proto::Volume;
+use aurora_proto::{Manifest, Volume};
 use aurora_store::Disk;
 use parking_lot::Mutex;
 
@@ -165,23 +165,22 @@ impl Cluster {
 
     /// Raises the volume's feature level before its first SQL declaration is stored.
     pub fn allow_sql_declarations(&self) -> Result<(), Error> {
-        self.check_writable()?;
-        let key = aurora_proto::Manifest::SQL_DECLARATIONS_KEY;
-        self.parts().storage.record_feature(key)
+        self.allow_feature(Manifest::SQL_DECLARATIONS_KEY)
     }
 
     /// Raises the volume's feature level to 8, before a change log or another feature of that on-disk format is first
     /// stored.
     pub fn allow_format_8(&self) -> Result<(), Error> {
-        self.check_writable()?;
-        let key = aurora_proto::Manifest::CHANGE_LOG_KEY;
-        self.parts().storage.record_feature(key)
+        self.allow_feature(Manifest::CHANGE_LOG_KEY)
     }
 
     /// Raises the volume's feature level to 10, before a feature of that on-disk format is first stored.
     pub fn allow_format_10(&self) -> Result<(), Error> {
+        self.allow_feature(Manifest::SQL_CALLS_KEY)
+    }
+
+    fn allow_feature(&self, key: &str) -> Result<(), Error> {
         self.check_writable()?;
-        let key = aurora_proto::Manifest::SQL_CALLS_KEY;
         self.parts().storage.record_feature(key)
     }
 
@@ -195,9 +194,7 @@ impl Cluster {
     /// The cluster's id and the time of its last backtrack. `None` unless [`Cluster::allow_format_8`] was ever called.
     pub fn replication_identity(&self) -> Option<String> {
         self.parts().storage.with_recent_manifest(|manifest| {
-            let may_replicate = manifest
-                .config
-                .contains_key(aurora_proto::Manifest::CHANGE_LOG_KEY);
+            let may_replicate = manifest.config.contains_key(Manifest::CHANGE_LOG_KEY);
             may_replicate
                 .then(|| format!("{:032x} {}", manifest.cluster.0, manifest.history_since_us))
         })

@@ -34,7 +34,7 @@ use crate::storage::Storage;
 use crate::storage::fault_disk::DiskRule;
 use crate::storage::nodes::NodeName;
 use crate::volume::EmbeddedVolume;
-use crate::volume::log_device::Device;
+use crate::volume::log_device::{Device, device_of};
 
 /// An active fault.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -100,9 +100,7 @@ impl Faults {
             unwritten: Mutex::new(NodeSet::EMPTY),
         }
     }
-}
 
-impl Faults {
     /// Schedules another attempt to persist the states of a node's copies.
     pub(crate) fn write_states_later(&self, node: &Node) {
         self.unwritten.lock().insert(node.id());
@@ -140,12 +138,7 @@ impl Faults {
         }
         self.write_states_again();
         let mut missed = false;
-        for node in self
-            .storage
-            .live_nodes()
-            .into_iter()
-            .filter(|node| node.acknowledges())
-        {
+        for node in self.storage.acknowledging_nodes() {
             missed |= self.volume.send_missed(&node);
         }
         self.volume.wake_waiters();
@@ -330,8 +323,7 @@ impl Faults {
             }));
             // If all nodes of a device are full, make the device full instead. Its commits are then held, and report a
             // full disk.
-            let hosts_node = |device: &&Arc<Device>| device.nodes().contains(node.id());
-            let device = devices.iter().find(hosts_node);
+            let device = device_of(&devices, node.id());
             if device.is_some_and(|device| self.is_full(inner, device)) {
                 condition.full = false;
             }

@@ -7,7 +7,6 @@
 use std::time::Instant;
 
 use aurora_control::retention;
-use aurora_node::CommitQuery;
 use aurora_page::Lsn;
 use aurora_proto::{Manifest, Volume};
 use aurora_redo::History;
@@ -80,10 +79,7 @@ impl Maintenance {
         }
         let history = self.volume.history();
         // If the nodes cannot answer, the horizon stays where it is.
-        let found = self
-            .storage
-            .link
-            .find_commit(CommitQuery::AtTime(start_us), &history);
+        let found = self.timeline.commit_at_time(start_us, &history);
         let Some(window_start) = found.ok().flatten().map(|point| point.lsn) else {
             return Ok(());
         };

@@ -112,8 +112,7 @@ impl Maintenance {
     fn reclaim(&self, deadline: Instant) -> Result<(), Error> {
         let is_late = || Instant::now() >= deadline;
         self.sweep_until(deadline, &is_late)?;
-        self.volume
-            .wait(self.volume.last_assigned_lsn(), &is_late)?;
+        self.volume.wait_for_assigned(&is_late)?;
         self.flush_for_space();
         self.advance_gc_horizon(&mut SpaceShortage::default())?;
         let mut idle_rounds = 0;

@@ -70,8 +70,7 @@ impl Maintenance {
             self.instances.run(&should_abort, |engine| {
                 engine.repack_stored(&mut repack, blob, &is_unchanged, wall_us())
             })?;
-            self.volume
-                .wait(self.volume.last_assigned_lsn(), &should_abort)?;
+            self.volume.wait_for_assigned(&should_abort)?;
         }
         Ok(())
     }

@@ -31,8 +31,7 @@ impl Maintenance {
             Some(nodes.map(|node| node.id()).collect()).filter(|it: &NodeSet| !it.is_empty())
         };
         holding(Lsn::MAX)?;
-        let (vdl, mut nodes) = (self.volume.vdl(), self.storage.live_nodes());
-        nodes.retain(|node| node.acknowledges());
+        let (vdl, nodes) = (self.volume.vdl(), self.storage.acknowledging_nodes());
         let (roster, mut sends) = (self.roster_of(&nodes), Vec::new());
         let responsive: NodeSet = nodes.iter().map(|node| node.id()).collect();
         let (pgcl, scl) = (|pg| self.volume.pgcl(pg), |pg, id| roster.scl(pg, id));

@@ -206,12 +206,7 @@ impl Repair {
 
     /// Copies missing blobs to nodes that dropped batches for lack of them, and has those batches resent.
     pub(crate) fn fetch_missing_blobs(&self) {
-        for node in self
-            .storage
-            .live_nodes()
-            .iter()
-            .filter(|node| node.acknowledges())
-        {
+        for node in &self.storage.acknowledging_nodes() {
             let missing = node.take_missing_blobs();
             if missing.is_empty() {
                 continue;

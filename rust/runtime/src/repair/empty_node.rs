@@ -14,7 +14,7 @@ use crate::meta::{layout, wal_layout};
 use crate::node::Node;
 use crate::repair::set_aside::set_aside;
 use crate::storage::discarded;
-use crate::storage::site::{Site, identity, node_config};
+use crate::storage::site::{Site, node_config};
 
 /// Inspects a node's directory. The node counts as lost, and may be rebuilt, only if its disk or a replacement is
 /// mounted.
@@ -64,9 +64,7 @@ pub(crate) fn create_empty_node(
     layout::make_dir(&*site.disk, &dir).map_err(io)?;
     let device = site.disk.device_of(&dir).map_err(io)?;
     let create = || {
-        let (identity, config) = (identity(manifest, info), node_config(manifest));
-        let store = NodeStore::create(site.disk.clone(), &dir, identity, config)?;
-        let node = Node::new(info.clone(), dir.clone(), device, store);
+        let node = site.create_node(manifest, info, device)?;
         node.with_state(|state| {
             if manifest.state != VolumeState::Recovering {
                 state.begin(manifest, Vec::new());

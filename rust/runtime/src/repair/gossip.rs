@@ -33,9 +33,7 @@ impl Repair {
                 }
                 let outcome = self.gossip_to(node, pg, floor);
                 node.note_repair(pg, outcome.is_err());
-                if let Err(error) = outcome {
-                    self.storage.background.note(error);
-                }
+                self.storage.note_failure(outcome);
             }
         }
         if !by_pages.is_empty() {

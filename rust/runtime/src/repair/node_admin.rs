@@ -14,7 +14,7 @@ use std::sync::Arc;
 use aurora_control::nodes::{with_node, without_node};
 use aurora_control::placement::has_spare;
 use aurora_proto::{Manifest, NodeId, NodeInfo, NodeSet, VolumeState};
-use aurora_store::{LogEntry, NodeIdentity, NodeStore};
+use aurora_store::{LogEntry, NodeIdentity};
 use parking_lot::MutexGuard;
 
 use crate::error::Error;
@@ -23,11 +23,10 @@ use crate::meta::manifest_store::Meta;
 use crate::meta::mounts;
 use crate::meta::path_overlap::{check_no_overlap, is_in_other_home};
 use crate::meta::wal_layout;
-use crate::node::Node;
 use crate::options::NODES_MAX;
 use crate::repair::Repair;
 use crate::repair::node_rebuild::failure;
-use crate::storage::site::{Site, identity, node_config};
+use crate::storage::site::{Site, identity};
 use crate::util::text::plural;
 use crate::volume::log_device::Device;
 
@@ -111,8 +110,7 @@ impl Repair {
         let tails = next.tails();
         let mut next = wal_layout::with_node(next, &info, joins.as_deref());
         mounts::note(&mut next, &*site.disk, &site.dir, NodeSet::one(info.id));
-        let identity = identity(&next, &info);
-        let store = NodeStore::create(site.disk.clone(), &dir, identity, node_config(&next))?;
+        let node = site.create_node(&next, &info, info.device)?;
         let is_new = joins.is_none();
         let device = match is_new {
             true => {
@@ -144,7 +142,6 @@ impl Repair {
             return Err(error.into());
         }
         let (id, path) = (info.id, info.path.clone());
-        let node = Node::new(info.clone(), dir, info.device, store);
         node.with_state(|state| state.begin(&meta.manifest, Vec::new()));
         *self.volume.tails.write() = tails;
         if let Some(wal) = joins {

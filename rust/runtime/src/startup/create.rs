@@ -6,17 +6,15 @@ use std::sync::Arc;
 
 use aurora_page::VolumeId;
 use aurora_proto::{ClusterId, Manifest, MetaStore, NewCluster, NodeId, NodeInfo, WriterStart};
-use aurora_store::NodeStore;
 
 use crate::error::Error;
 use crate::meta::manifest_store::{DirMetaStore, ManifestStore, WINDOW_KEY};
 use crate::meta::path_overlap::check_no_overlap;
 use crate::meta::wal_layout::{self, WalMode};
 use crate::meta::{create_cleanup, layout, mounts, placement};
-use crate::node::Node;
 use crate::options::{OpenOptions, SEGMENT_BYTES_DEFAULT};
 use crate::startup::open::Opened;
-use crate::storage::site::{BYTES_IN_FLIGHT_MAX, Site, identity, node_config};
+use crate::storage::site::{BYTES_IN_FLIGHT_MAX, Site};
 use crate::storage::stale_copy;
 use crate::util::clock::wall_us;
 use crate::util::random::random_u64;
@@ -36,31 +34,14 @@ pub(crate) fn create(mut site: Site, options: &OpenOptions) -> Result<Opened, Er
     let manifest = first_manifest(&site, options)?;
     let mut nodes = Vec::new();
     for info in &manifest.nodes {
-        let dir = layout::node_dir(&site.dir, info);
-        let store = NodeStore::create(
-            site.disk.clone(),
-            &dir,
-            identity(&manifest, info),
-            node_config(&manifest),
-        )?;
-        let node = Node::new(info.clone(), dir, info.device, store);
+        let node = site.create_node(&manifest, info, info.device)?;
         node.with_state(|state| state.begin(&manifest, Vec::new()));
         nodes.push(Arc::new(node));
     }
     let devices = make_logs(&site, &manifest)?;
     let meta = begin(&site, &manifest)?;
     let writer = WriterStart::of_new(&manifest, BYTES_IN_FLIGHT_MAX);
-    Ok(Opened {
-        site,
-        meta,
-        manifest,
-        writer,
-        nodes,
-        devices,
-        jobs: Vec::new(),
-        read_only: None,
-        parent_links: None,
-    })
+    Ok(Opened::new(site, meta, manifest, writer, nodes, devices))
 }
 
 /// Creates the empty WALs of all nodes.

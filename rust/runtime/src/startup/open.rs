@@ -46,6 +46,30 @@ pub(crate) struct Opened {
     pub(crate) parent_links: Option<crate::startup::clone_links::CloneLinks>,
 }
 
+impl Opened {
+    /// A writable volume with nothing to catch up.
+    pub(crate) fn new(
+        site: Site,
+        meta: ManifestStore,
+        manifest: Manifest,
+        writer: WriterStart,
+        nodes: Vec<Arc<Node>>,
+        devices: Vec<Arc<Device>>,
+    ) -> Opened {
+        Opened {
+            site,
+            meta,
+            manifest,
+            writer,
+            nodes,
+            devices,
+            jobs: Vec::new(),
+            read_only: None,
+            parent_links: None,
+        }
+    }
+}
+
 /// Opens the cluster that the options name, making it if there is none and they allow it.
 pub(crate) fn open(options: &OpenOptions, interrupt: &dyn Fn() -> bool) -> Result<Opened, Error> {
     options.check()?;
@@ -201,9 +225,7 @@ fn manifest_error(dir: &Path, error: Unreadable) -> Error {
             dir,
             &format!("a directory with a foreign manifest ({error})"),
         ),
-        other => Error::Corrupt {
-            detail: format!("every manifest in {}: {other}", dir.display()),
-        },
+        other => Error::corrupt(format!("every manifest in {}: {other}", dir.display())),
     }
 }
 

@@ -19,7 +19,7 @@ use aurora_coordinator::{Opener, Patience};
 use aurora_proto::{
     Copy, Manifest, MetaStore, NodeInfo, NodeSet, Plan, Recovery, RecoveryError, Replacement,
 };
-use aurora_store::{LogEntry, NodeIdentity, NodeStore};
+use aurora_store::{LogEntry, NodeIdentity, NodeStore, StoreError};
 
 use crate::error::Error;
 use crate::io::access::check_access;
@@ -151,17 +151,10 @@ pub(crate) fn recover(
         }
         let reason = too_few(&recovering, ids(&nodes)).to_string();
         let writer = plan.writer_start(&recovering, BYTES_IN_FLIGHT_MAX);
-        let manifest = recovering;
+        let meta = ManifestStore::Dir(meta);
         return Ok(Opened {
-            site,
-            meta: ManifestStore::Dir(meta),
-            manifest,
-            writer,
-            nodes,
-            devices,
-            jobs: vec![],
             read_only: Some(reason),
-            parent_links: None,
+            ..Opened::new(site, meta, recovering, writer, nodes, devices)
         });
     }
     replicate(&mut opener, &exchange)?;
@@ -185,16 +178,10 @@ pub(crate) fn recover(
     meta.cas(recovering.version, &opened)?;
     local.install(&opened)?;
     let writer = plan.writer_start(&opened, BYTES_IN_FLIGHT_MAX);
+    let meta = ManifestStore::Dir(meta);
     Ok(Opened {
-        site,
-        meta: ManifestStore::Dir(meta),
-        manifest: opened,
-        writer,
-        nodes,
-        devices,
         jobs,
-        read_only: None,
-        parent_links: None,
+        ..Opened::new(site, meta, opened, writer, nodes, devices)
     })
 }
 
@@ -237,32 +224,27 @@ fn open_node(
 ) -> Result<Option<Node>, Error> {
     let dir = layout::node_dir(&site.dir, info);
     check_access(&*site.disk, &dir)?;
-    match NodeIdentity::read(&*site.disk, &dir).map_err(Error::from) {
-        Ok(found) if found == identity(manifest, info) => {}
-        Err(error) if !error.is_loss() => return Err(error),
-        Ok(_) | Err(_) => return Ok(None),
+    if unless_lost(NodeIdentity::read(&*site.disk, &dir))? != Some(identity(manifest, info)) {
+        return Ok(None);
     }
-    let opened = NodeStore::open(
-        site.disk.clone(),
-        &dir,
-        manifest.cluster,
-        info.id,
-        node_config(manifest),
-    );
-    let store = match opened.map_err(Error::from) {
-        Ok(store) => store,
-        Err(error) if !error.is_loss() => return Err(error),
-        Err(_) => return Ok(None),
+    let (disk, config) = (site.disk.clone(), node_config(manifest));
+    let opened = NodeStore::open(disk, &dir, manifest.cluster, info.id, config);
+    let Some(store) = unless_lost(opened)? else {
+        return Ok(None);
     };
     let device = site
         .disk
         .device_of(&dir)
         .map_err(|source| Error::io(&dir, source))?;
     let node = Node::new(info.clone(), dir, device, store);
-    match node.restore(manifest, entries).map_err(Error::from) {
-        Ok(()) => Ok(Some(node)),
+    Ok(unless_lost(node.restore(manifest, entries))?.map(|()| node))
+}
+
+/// Returns `None` if the error means that the node's data is lost.
+fn unless_lost<T>(read: Result<T, StoreError>) -> Result<Option<T>, Error> {
+    match read.map_err(Error::from) {
         Err(error) if error.is_loss() => Ok(None),
-        Err(error) => Err(error),
+        read => read.map(Some),
     }
 }
 
@@ -353,15 +335,9 @@ fn open_for_reading(
     consent.check_closed(&mut site, &manifest, plan.vdl())?;
     let writer = plan.writer_start(&manifest, BYTES_IN_FLIGHT_MAX);
     let devices = wals::devices_as_found(&manifest, logs);
+    let meta = ManifestStore::Dir(meta);
     Ok(Opened {
-        site,
-        meta: ManifestStore::Dir(meta),
-        manifest,
-        writer,
-        nodes,
-        devices,
-        jobs: Vec::new(),
         read_only: Some(reason),
-        parent_links: None,
+        ..Opened::new(site, meta, manifest, writer, nodes, devices)
     })
 }

@@ -106,15 +106,6 @@ pub(crate) fn recover(
     if let Some(raised) = remote.raised_lease() {
         site.note("lease raised", Path::new(&remote.url()), &raised);
     }
-    Ok(Opened {
-        site,
-        meta: meta.store,
-        manifest: meta.manifest,
-        writer,
-        nodes: Vec::new(),
-        devices: Vec::new(),
-        jobs: Vec::new(),
-        read_only: None,
-        parent_links: None,
-    })
+    let Meta { store, manifest } = meta;
+    Ok(Opened::new(site, store, manifest, writer, vec![], vec![]))
 }

@@ -49,10 +49,8 @@ impl Storage {
                     }
                 }
             }
-            if (soon || self.is_flush_due(device))
-                && let Err(error) = self.flush(device)
-            {
-                self.background.note(error);
+            if soon || self.is_flush_due(device) {
+                self.note_failure(self.flush(device));
             }
         }
         // Retry any failed write of a node's copy states.

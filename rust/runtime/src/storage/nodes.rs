@@ -34,6 +34,13 @@ impl Storage {
         self.volume.live_nodes()
     }
 
+    /// The nodes that currently take part in commits.
+    pub(crate) fn acknowledging_nodes(&self) -> Vec<Arc<Node>> {
+        let mut nodes = self.live_nodes();
+        nodes.retain(|node| node.acknowledges());
+        nodes
+    }
+
     /// Directories of the nodes that are lost.
     pub(crate) fn lost_dirs(&self) -> Vec<PathBuf> {
         let nodes = self.volume.nodes();

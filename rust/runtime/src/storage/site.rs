@@ -5,13 +5,15 @@ use std::sync::Arc;
 
 use aurora_backup::{Destination, LazyRestore, NodeDir};
 use aurora_proto::{Manifest, NodeInfo};
-use aurora_store::{Disk, LogError, NodeConfig, NodeIdentity, WalLayout, WalSet};
+use aurora_store::{Disk, LogError, NodeConfig, NodeIdentity, NodeStore, WalLayout, WalSet};
 
+use crate::error::Error;
 use crate::io::aio::write_durable_batch;
 use crate::io::dir_lock::DirectoryLock;
 use crate::meta::deferred_sync::DeferredSyncDisk;
 use crate::meta::layout;
 use crate::meta::wal_layout::DeviceWals;
+use crate::node::Node;
 use crate::options::OpenOptions;
 use crate::storage::Storage;
 use crate::storage::fault_disk::{DiskFaults, FaultDisk};
@@ -81,6 +83,19 @@ impl Site {
             salt: manifest.cluster.0 as u64,
             submit: write_durable_batch,
         }
+    }
+
+    /// Creates the files of an empty node, whose directory is on `device`.
+    pub(crate) fn create_node(
+        &self,
+        manifest: &Manifest,
+        info: &NodeInfo,
+        device: u64,
+    ) -> Result<Node, Error> {
+        let dir = layout::node_dir(&self.dir, info);
+        let (identity, config) = (identity(manifest, info), node_config(manifest));
+        let store = NodeStore::create(self.disk.clone(), &dir, identity, config)?;
+        Ok(Node::new(info.clone(), dir, device, store))
     }
 
     /// Makes the empty WALs of a device.

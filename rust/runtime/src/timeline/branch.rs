@@ -15,7 +15,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use aurora_page::Lsn;
-use aurora_proto::{Copy, Link, Manifest, NodeId, NodeSet, Volume, Writer, WriterStart};
+use aurora_proto::{Copy, Link, Manifest, NodeId, NodeSet, Writer, WriterStart};
 use aurora_redo::{History, PgId};
 use aurora_store::LogEntry;
 use parking_lot::MutexGuard;
@@ -63,10 +63,7 @@ impl Timeline {
         // Wait for the few commits that started during the drain. Do not poll `interrupt` here: it may run a signal
         // handler that uses the cluster, which would deadlock on the manifest lock.
         let should_abort = || self.storage.is_closed() || is_overdue();
-        match self
-            .volume
-            .wait(self.volume.last_assigned_lsn(), &should_abort)
-        {
+        match self.volume.wait_for_assigned(&should_abort) {
             Ok(()) => Ok(branching),
             Err(Error::Interrupted) if is_overdue() && self.volume.lacks_quorum() => {
                 Err(self.volume.quorum_lost())
@@ -92,17 +89,13 @@ impl Timeline {
             interrupted.set(interrupt());
             interrupted.get() || self.storage.is_closed() || is_overdue()
         };
-        let _ = self
-            .volume
-            .wait(self.volume.last_assigned_lsn(), &should_abort);
+        let _ = self.volume.wait_for_assigned(&should_abort);
         match interrupted.get() {
             true => Err(Error::Interrupted),
             false => Ok(()),
         }
     }
-}
 
-impl Timeline {
     /// Stops assigning LSNs, without waiting for the commits in flight.
     ///
     /// # Errors

@@ -4,7 +4,6 @@
 //! its own origin. Its nodes share the parent's layers: as hard links on the same disk, or as open files for an
 //! in-memory clone. Only unflushed records are copied, and either cluster may be deleted first. See `store::fork`.
 
-use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::Arc;
 
@@ -145,13 +144,7 @@ impl Timeline {
     }
 
     fn seed(&self, parent: &Manifest, at: Option<&Target>) -> Result<Seed, Error> {
-        let (timeline_ref, lsn) = match at {
-            Some(target) => self.resolve(parent, target, false)?,
-            None => (
-                TimelineRef::Current,
-                aurora_proto::Volume::vdl(&*self.volume),
-            ),
-        };
+        let (timeline_ref, lsn) = self.resolve_or_latest(parent, at)?;
         let known = self.complete_nodes_of(parent, &timeline_ref);
         let mut tails = Vec::with_capacity(parent.pgs.len());
         for pg in (0..parent.pgs.len() as u32).map(PgId) {
@@ -231,15 +224,8 @@ pub(crate) fn branch_manifest(
     seed: &Seed,
     nodes: Vec<NodeInfo>,
 ) -> Result<Manifest, Error> {
-    let mut config = BTreeMap::new();
-    for key in INHERITED_KEYS {
-        config.extend(
-            parent
-                .config
-                .get(key)
-                .map(|value| (key.into(), value.clone())),
-        );
-    }
+    let mut config = parent.config.clone();
+    config.retain(|key, _| INHERITED_KEYS.contains(&key.as_str()));
     config.extend(super::doubtful_times::inherited(parent, seed.at));
     let members: Vec<NodeId> = nodes.iter().map(|node| node.id).collect();
     let mut manifest = Manifest::create(NewCluster {
@@ -382,14 +368,7 @@ pub(crate) fn begin_branch(
     let meta = begin(&site, &manifest)?;
     let writer = WriterStart::of_branch(&manifest, seed.at, &seed.tails, BYTES_IN_FLIGHT_MAX);
     Ok(Opened {
-        site,
-        meta,
-        manifest,
-        writer,
-        nodes,
-        devices,
-        jobs: Vec::new(),
-        read_only: None,
         parent_links,
+        ..Opened::new(site, meta, manifest, writer, nodes, devices)
     })
 }

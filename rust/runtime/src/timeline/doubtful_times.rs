@@ -3,7 +3,6 @@
 use std::time::{Duration, Instant};
 
 use aurora_control::clock::{ClockError, ClockWatch, DOUBTFUL_KEY, DoubtfulTimes, is_ahead};
-use aurora_node::CommitQuery;
 use aurora_page::Lsn;
 use aurora_proto::Manifest;
 
@@ -88,8 +87,7 @@ impl Timeline {
                 period.after,
                 utc(period.until_us)
             );
-            let events = &self.storage.events;
-            events.note("clock was ahead", "clock", Some(detail), None);
+            self.storage.note_event("clock was ahead", "clock", detail);
         }
         Ok(())
     }
@@ -120,10 +118,7 @@ impl Timeline {
     ) -> Result<Option<(Lsn, i64)>, Error> {
         let mut newest = None;
         for history in manifest.histories() {
-            let found = self
-                .storage
-                .link
-                .find_commit(CommitQuery::AtTime(time_us), history)?;
+            let found = self.commit_at_time(time_us, history)?;
             newest = newest.max(found.map(|commit| (commit.lsn, commit.time_us)));
         }
         Ok(newest)

@@ -31,6 +31,9 @@ pub(crate) enum TimelineRef {
     Snapshot(String),
 }
 
+/// An LSN, and the timeline that it is on.
+type Position = (TimelineRef, Lsn);
+
 impl Timeline {
     /// Resolves a target to its timeline and commit LSN.
     pub(crate) fn resolve(
@@ -38,7 +41,7 @@ impl Timeline {
         manifest: &Manifest,
         target: &Target,
         use_earliest: bool,
-    ) -> Result<(TimelineRef, Lsn), Error> {
+    ) -> Result<Position, Error> {
         match target {
             Target::Time(time_us) => self.resolve_time(manifest, *time_us, use_earliest),
             Target::Lsn(lsn) => self.resolve_lsn(manifest, *lsn, use_earliest),
@@ -52,12 +55,24 @@ impl Timeline {
         }
     }
 
+    /// Without a target, returns the newest durable LSN.
+    pub(crate) fn resolve_or_latest(
+        &self,
+        manifest: &Manifest,
+        at: Option<&Target>,
+    ) -> Result<Position, Error> {
+        match at {
+            Some(target) => self.resolve(manifest, target, false),
+            None => Ok((TimelineRef::Current, self.volume.vdl())),
+        }
+    }
+
     fn resolve_time(
         &self,
         manifest: &Manifest,
         time_us: i64,
         use_earliest: bool,
-    ) -> Result<(TimelineRef, Lsn), Error> {
+    ) -> Result<Position, Error> {
         let found = self.newest_at_time(manifest, time_us, use_earliest);
         let Err(doubtful) = self.check_reliable(manifest, time_us) else {
             return found;
@@ -78,7 +93,7 @@ impl Timeline {
         manifest: &Manifest,
         time_us: i64,
         use_earliest: bool,
-    ) -> Result<(TimelineRef, Lsn), Error> {
+    ) -> Result<Position, Error> {
         let now_us = wall_us();
         let (earliest, earliest_us) = self.earliest(manifest)?;
         let outside = || Error::OutsideWindow {
@@ -103,10 +118,7 @@ impl Timeline {
             false => None,
         };
         let history = past.map_or(&manifest.history, |(_, past)| &past.history);
-        let found = self
-            .storage
-            .link
-            .find_commit(CommitQuery::AtTime(time_us), history)?;
+        let found = self.commit_at_time(time_us, history)?;
         // Cap the result at the VDL, because a later commit is not readable yet. The VDL is itself the end of a commit.
         let vdl = self.volume.vdl();
         let lsn = found.map_or(earliest, |commit| commit.lsn);
@@ -124,7 +136,7 @@ impl Timeline {
         manifest: &Manifest,
         lsn: Lsn,
         use_earliest: bool,
-    ) -> Result<(TimelineRef, Lsn), Error> {
+    ) -> Result<Position, Error> {
         let (earliest, _) = self.earliest(manifest)?;
         let vdl = self.volume.vdl();
         let outside = || Error::OutsideWindow {
@@ -264,6 +276,16 @@ impl Timeline {
     pub(crate) fn time_of_snapshot(&self, snapshot: &aurora_proto::Snapshot) -> Result<i64, Error> {
         let commit = self.commit_at(snapshot.lsn, &snapshot.history)?;
         Ok(commit.map_or(snapshot.created_us, |commit| commit.time_us))
+    }
+
+    /// The newest commit of `history` at or before a time.
+    pub(crate) fn commit_at_time(
+        &self,
+        time_us: i64,
+        history: &History,
+    ) -> Result<Option<CommitPoint>, Error> {
+        let query = CommitQuery::AtTime(time_us);
+        self.storage.link.find_commit(query, history)
     }
 
     /// The newest commit of a timeline at or below an LSN.

@@ -49,6 +49,11 @@ impl EmbeddedVolume {
         self.wait_for(lsn, interrupt, false)
     }
 
+    /// Waits until every LSN that has been assigned so far is durable.
+    pub(crate) fn wait_for_assigned(&self, interrupt: &dyn Fn() -> bool) -> Result<(), Error> {
+        self.wait(self.last_assigned_lsn(), interrupt)
+    }
+
     /// Like [`Self::wait`] for the committer. It also fails if the commit is durable but the writer crashed before
     /// acknowledging it.
     pub(crate) fn wait_to_acknowledge(

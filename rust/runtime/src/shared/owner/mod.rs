@@ -136,11 +136,8 @@ impl Owner {
             // Infer a takeover from `create`, which is always off for a member that takes over.
             let is_successor = !options.create;
             let prepare = |engine: &_, history: &_| subscribe(&hub, engine, history);
-            (
-                Cluster::open_with(options, interrupt, prepare)?,
-                hub,
-                is_successor,
-            )
+            let cluster = Cluster::open_with(options, interrupt, prepare)?;
+            (cluster, hub, is_successor)
         } else {
             let opened = open::open(&options, interrupt)?;
             let (dir, lease) = (&opened.site.dir, options.lease());
@@ -149,11 +146,8 @@ impl Owner {
             members.set_lease(lease);
             let hub = hub_of(Presence::File(members));
             let prepare = |engine: &_, history: &_| subscribe(&hub, engine, history);
-            (
-                Cluster::start_with(options, opened, prepare)?,
-                hub,
-                is_successor,
-            )
+            let cluster = Cluster::start_with(options, opened, None, prepare)?;
+            (cluster, hub, is_successor)
         };
         let listener = listener_of(&cluster)?;
         Owner::start(cluster, hub, listener, (service, own_session), is_successor)
