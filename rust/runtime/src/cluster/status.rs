@@ -1,6 +1,6 @@
 //! The cluster's status report.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
@@ -85,6 +85,17 @@ pub struct CacheStatus {
 }
 
 impl CacheStatus {
+    pub(crate) fn of(instance: &Instance, prefetched: u64) -> CacheStatus {
+        let cache = instance.cache_stats();
+        CacheStatus {
+            hits: cache.hits,
+            misses: cache.misses,
+            prefetched,
+            bytes: cache.bytes,
+            bytes_max: cache.bytes_max,
+        }
+    }
+
     /// Share of look-ups that found their page, from 0 to 1; 1 before the first look-up.
     pub fn hit_ratio(&self) -> f64 {
         let looked = self.hits + self.misses;
@@ -221,35 +232,22 @@ impl Status {
 
     /// Describes in one sentence how the copies are spread over zones and devices, and any resulting risk.
     pub fn fault_domains(&self) -> String {
-        let zones: std::collections::BTreeSet<&str> =
-            self.nodes.iter().map(|node| node.az.as_str()).collect();
-        let mut sentence = match (self.path.is_some(), self.devices) {
-            (false, _) => format!(
-                "{} directories on memory disks: nothing survives this process",
-                self.nodes.len()
-            ),
-            _ if self
-                .path
-                .as_ref()
-                .is_some_and(|path| path.starts_with("aurora://")) =>
-            {
+        let zones: BTreeSet<&str> = self.nodes.iter().map(|node| node.az.as_str()).collect();
+        let (nodes, zones) = (self.nodes.len(), zones.len());
+        let mut sentence = match (&self.path, self.devices) {
+            (None, _) => {
+                format!("{nodes} directories on memory disks: nothing survives this process")
+            }
+            (Some(path), _) if path.starts_with("aurora://") => {
                 let host = |node: &NodeStatus| Some(node.path.rsplit_once(':')?.0.to_owned());
-                let hosts: std::collections::BTreeSet<_> = self.nodes.iter().map(host).collect();
-                let (nodes, hosts) = (self.nodes.len(), plural(hosts.len(), "host"));
-                format!("{nodes} storage nodes in {} zones on {hosts}", zones.len())
+                let hosts: BTreeSet<_> = self.nodes.iter().map(host).collect();
+                let hosts = plural(hosts.len(), "host");
+                format!("{nodes} storage nodes in {zones} zones on {hosts}")
             }
-            (true, 1) => format!(
-                "{} directories in {} zones on 1 device: the device is a single point of failure",
-                self.nodes.len(),
-                zones.len()
+            (_, 1) => format!(
+                "{nodes} directories in {zones} zones on 1 device: the device is a single point of failure"
             ),
-            (true, devices) => {
-                format!(
-                    "{} directories in {} zones on {devices} devices",
-                    self.nodes.len(),
-                    zones.len()
-                )
-            }
+            (_, devices) => format!("{nodes} directories in {zones} zones on {devices} devices"),
         };
         let waits = |node: &&NodeStatus| self.without_spare.contains(&node.id);
         for NodeStatus { az, path, .. } in self.nodes.iter().filter(waits) {
@@ -324,12 +322,12 @@ impl Cluster {
         };
         let mut nodes: Vec<NodeStatus> = manifest.nodes.iter().map(status).collect();
         merge_fault_domains(parts, manifest, &mut nodes);
-        let devices: std::collections::BTreeSet<u64> =
-            nodes.iter().map(|node| node.device).collect();
+        let devices: BTreeSet<u64> = nodes.iter().map(|node| node.device).collect();
         let used_bytes = used_bytes(parts, &nodes);
         let count = |counter: &AtomicU64| counter.load(Ordering::Relaxed);
 
-        let cache = cache_status(parts, &parts.instances.writer());
+        let prefetched = parts.instances.prefetcher.fetched();
+        let cache = CacheStatus::of(&parts.instances.writer(), prefetched);
         Status {
             cluster: manifest.cluster.to_string(),
             path: match &parts.storage.remote {
@@ -343,7 +341,7 @@ impl Cluster {
             floor: manifest.collection_floor,
             segments: volume.segments(),
             segments_released: manifest.released().len() as u64,
-            segment_bytes: manifest.segment_pages * u64::from(manifest.page_bytes),
+            segment_bytes,
             page_bytes: manifest.page_bytes as usize,
             nodes,
             copies: copies(parts, &uptos),
@@ -435,17 +433,6 @@ fn copies(parts: &Parts, uptos: &[Lsn]) -> Vec<(usize, u64)> {
     groups_by_health(answering.flat_map(|node| node.scls()), uptos)
 }
 
-fn cache_status(parts: &Parts, instance: &Instance) -> CacheStatus {
-    let cache = instance.cache_stats();
-    CacheStatus {
-        hits: cache.hits,
-        misses: cache.misses,
-        prefetched: parts.instances.prefetcher.fetched(),
-        bytes: cache.bytes,
-        bytes_max: cache.bytes_max,
-    }
-}
-
 fn instance_status(cluster: &Cluster, instance: &Instance) -> InstanceStatus {
     let (lag_ms, lag_lsns) = cluster.lag(instance);
 
@@ -462,7 +449,7 @@ fn instance_status(cluster: &Cluster, instance: &Instance) -> InstanceStatus {
         rejoins: instance.progress().rejoins,
         connections: instance.connections(),
         direct_bytes: 0,
-        cache: cache_status(cluster.parts(), instance),
+        cache: CacheStatus::of(instance, cluster.parts().instances.prefetcher.fetched()),
     }
 }
 

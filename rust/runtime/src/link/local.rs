@@ -18,7 +18,7 @@ use crate::link::Fetched;
 use crate::link::read_pool::ReadPool;
 use crate::node::{Node, is_fatal};
 use crate::remote::PROBE_EVERY;
-use crate::volume::EmbeddedVolume;
+use crate::volume::{EmbeddedVolume, group_of};
 
 /// Replaying up to this many in-memory records is cheaper than rewriting the page in the disk cache.
 const REPLAYED_MAX: usize = 16;
@@ -79,7 +79,7 @@ impl LocalNodes {
         mut older: Option<(Page, Lsn)>,
     ) -> Result<Fetched, Error> {
         let volume = &self.volume;
-        let pg = PgId(volume.geometry().segment_of(page) as u32);
+        let pg = group_of(volume.geometry(), page);
         let mut candidates = volume.readable(pg, at).difference(volume.lost());
         let mut failures: Vec<(NodeId, StoreError)> = Vec::new();
         loop {

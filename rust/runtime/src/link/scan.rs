@@ -15,7 +15,7 @@ use crate::link::read_pool::{Batch, PageRead};
 use crate::link::{NodeLink, Nodes};
 use crate::node::Node;
 use crate::remote::Remote;
-use crate::volume::EmbeddedVolume;
+use crate::volume::{EmbeddedVolume, group_of};
 
 /// A page or a column run, and the index of the node that returned it. There is no index after a fallback or a remote
 /// read.
@@ -138,7 +138,7 @@ impl ScanReads {
 
     /// Returns the node at `node_index`, if it is reachable and has all records needed to serve the page.
     fn node_if_readable(&self, node_index: usize, page: PageId) -> Option<&Arc<Node>> {
-        let pg = PgId(self.volume.geometry().segment_of(page) as u32);
+        let pg = group_of(self.volume.geometry(), page);
         let node = self
             .nodes
             .get(node_index)

@@ -145,6 +145,7 @@ enum State {
 /// `last`, because the next row may have the same key.
 struct Building {
     load: BulkLoad,
+    on_conflict: OnConflict,
     last: Option<SortedRow>,
 }
 
@@ -179,12 +180,10 @@ impl Cluster {
             engine.loads_by_transaction(&head, false)
         })?;
         let state = match (empty && !by_transaction, options.sort) {
-            (true, Some(false)) => State::Building(Box::new(Building {
-                load: self
-                    .bulk_load(table, index_sort_bytes, interrupt)?
-                    .with_courier(options.courier),
-                last: None,
-            })),
+            (true, Some(false)) => {
+                let load = self.bulk_load(table, index_sort_bytes, interrupt)?;
+                State::Building(Building::new(load, options))
+            }
             (true, None) => State::Sampling(sorter()),
             _ => State::Sorting(sorter()),
         };
@@ -245,14 +244,9 @@ impl Ingest {
         match &mut self.state {
             State::Ended => Err(Error::Closed),
             State::Sorting(sorter) => sorter.push(key, row),
-            State::Building(building) => building.push(
-                self.options.on_conflict,
-                &mut self.counts,
-                key,
-                row,
-                input_index,
-                interrupt,
-            ),
+            State::Building(building) => {
+                building.push(&mut self.counts, key, row, input_index, interrupt)
+            }
             State::Sampling(sorter) => {
                 sorter.push(key, row)?;
                 if sorter.rows() < SAMPLE_ROWS && sorter.bytes() < SAMPLE_BYTES {
@@ -272,13 +266,9 @@ impl Ingest {
             self.state = State::Sorting(sorter);
             return Ok(());
         }
-        let mut building = Building {
-            load: self
-                .cluster
-                .bulk_load(&self.table, self.index_sort_bytes, interrupt)?
-                .with_courier(self.options.courier),
-            last: None,
-        };
+        let (cluster, table) = (&self.cluster, &self.table);
+        let load = cluster.bulk_load(table, self.index_sort_bytes, interrupt)?;
+        let mut building = Building::new(load, self.options);
         let mut rows = sorter.sorted()?;
         while let Some(SortedRow {
             key,
@@ -286,16 +276,9 @@ impl Ingest {
             input_index,
         }) = rows.next()?
         {
-            building.push(
-                self.options.on_conflict,
-                &mut self.counts,
-                &key,
-                &row,
-                input_index,
-                interrupt,
-            )?;
+            building.push(&mut self.counts, &key, &row, input_index, interrupt)?;
         }
-        self.state = State::Building(Box::new(building));
+        self.state = State::Building(building);
         Ok(())
     }
 
@@ -315,15 +298,10 @@ impl Ingest {
                 self.write(sorter, on_progress, interrupt)?
             }
         };
-        let Counts {
-            rows,
-            replaced,
-            skipped,
-        } = self.counts;
         Ok(Loaded {
-            rows,
-            replaced,
-            skipped,
+            rows: self.counts.rows,
+            replaced: self.counts.replaced,
+            skipped: self.counts.skipped,
             commit,
         })
     }
@@ -440,15 +418,23 @@ fn is_retryable(error: &EngineError) -> bool {
 }
 
 impl Building {
+    fn new(load: BulkLoad, options: LoadOptions) -> Box<Building> {
+        Box::new(Building {
+            load: load.with_courier(options.courier),
+            on_conflict: options.on_conflict,
+            last: None,
+        })
+    }
+
     fn push(
         &mut self,
-        on_conflict: OnConflict,
         counts: &mut Counts,
         key: &KeyBuf,
         row: &[u8],
         input_index: u64,
         interrupt: &dyn Fn() -> bool,
     ) -> Result<(), Error> {
+        let on_conflict = self.on_conflict;
         if on_conflict == OnConflict::Error {
             counts.rows += 1;
             self.load

@@ -30,6 +30,7 @@ use crate::remote::client::{Exchange, NodeClient, Route};
 use crate::remote::work::{Bytes, Extent, Fold, Folded, Lane, RequiredState, Work, result_of};
 use crate::scan_cache::extent::UsedPages;
 use crate::volume::change_clock::ChangeClock;
+use crate::volume::group_of;
 
 /// Each aligned range of this many extents goes to one node, as one task.
 const TASK_EXTENTS: u64 = 16;
@@ -124,9 +125,7 @@ fn placement(geometry: Geometry, used: &UsedPages) -> (u64, u64) {
 
 /// Returns the protection groups that store the given extents.
 pub(crate) fn groups_of(geometry: Geometry, parts: &[UsedPages]) -> Vec<PgId> {
-    let groups = parts
-        .iter()
-        .map(|it| PgId(geometry.segment_of(it.first) as u32));
+    let groups = parts.iter().map(|it| group_of(geometry, it.first));
     groups.collect::<BTreeSet<PgId>>().into_iter().collect()
 }
 
@@ -224,7 +223,7 @@ impl Servers<'_> {
             (*pages, *took_us) = (*pages + folded.pages, *took_us + micros(sent.elapsed()));
         }
         let Merged {
-            mut total,
+            total,
             spill,
             report,
         } = merged;
@@ -240,10 +239,7 @@ impl Servers<'_> {
             took_us: micros(begun.elapsed()),
             ..report
         };
-        let scanned = match spill {
-            Some(mut spill) => spill.take(&mut total).and_then(|()| spill.finish())?,
-            None => Scanned::Whole(Box::new(total)),
-        };
+        let scanned = Scanned::of(total, spill)?;
         Ok(Some((scanned, report)))
     }
 

@@ -23,6 +23,7 @@ use crate::query::stats::NodeReport;
 use crate::remote::client::Route;
 use crate::remote::work::{Bytes, Lane, RequiredState, Rows, RowsResult, Work, result_of};
 use crate::util::interrupt::Interrupt;
+use crate::volume::group_of;
 
 /// The rows of a part, and the address of the node that returned them. `None` if no copy returned them.
 pub(crate) type Answer = Result<Option<(RowsResult, String)>, Error>;
@@ -128,7 +129,7 @@ impl ServerRows {
         (maker, part): (&BatchMaker, &Part),
         is_cancelled: Interrupt<'_>,
     ) -> Answer {
-        let group = |page| PgId(servers.geometry.segment_of(page) as u32);
+        let group = |page| group_of(servers.geometry, page);
         let groups: BTreeSet<PgId> = part.leaves.iter().map(|it| group(it.page)).collect();
         let holders: Vec<_> = groups.iter().map(|pg| (servers.locate)(*pg).0).collect();
         // Also list the nearby protection groups in the request, because overflow values are usually stored near their

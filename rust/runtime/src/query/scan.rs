@@ -15,7 +15,7 @@ use std::time::Instant;
 use aurora_engine::Table;
 use aurora_page::{Lsn, ObjectId, OverflowRef};
 use aurora_proto::Volume;
-use aurora_redo::{History, PgId};
+use aurora_redo::History;
 use aurora_scan::{Job, Partial, ScanError};
 use parking_lot::Mutex;
 
@@ -32,6 +32,7 @@ use crate::query::stats::{NodeReport, PqRequest, ScanReport};
 use crate::scan_cache::extent::{CachedExtent, ScanPoint, UsedPages};
 use crate::util::cores::cores;
 use crate::util::helpers::with_helpers;
+use crate::volume::group_of;
 
 /// The maximum number of threads for one scan.
 const THREADS_MAX: usize = 16;
@@ -352,7 +353,7 @@ impl Query {
         scan.parts = parts
             .into_iter()
             .map(|used| {
-                let pg = PgId(self.volume.geometry().segment_of(used.first) as u32);
+                let pg = group_of(self.volume.geometry(), used.first);
                 let holders = holders.entry(pg);
                 let nodes = holders.or_insert_with(|| scan.reads.holders(pg));
                 Part {

@@ -58,6 +58,16 @@ pub fn spill_share(job: &Job, partials: usize) -> usize {
     job.memory_max() / 2 / partials.max(1)
 }
 
+impl Scanned {
+    /// Joins the part of a result that is still in memory with what has been spilled.
+    pub(crate) fn of(mut rest: Partial, spill: Option<Spill>) -> Result<Scanned, Error> {
+        match spill {
+            Some(mut spill) => spill.take(&mut rest).and_then(|()| spill.finish()),
+            None => Ok(Scanned::Whole(Box::new(rest))),
+        }
+    }
+}
+
 impl Spill {
     /// Creates an empty spill. Its temporary file is created only when needed.
     pub fn new(location: TempLocation, job: &Arc<Job>) -> Spill {

@@ -8,7 +8,7 @@ use aurora_net::Body;
 use aurora_node::{Blob, CommitQuery, NoPage, ReadPoint, Reply, Scanned, ToInstance, ToNode};
 use aurora_page::{Lsn, Page, PageId};
 use aurora_proto::{NodeSet, Volume};
-use aurora_redo::{History, PgId};
+use aurora_redo::History;
 use aurora_store::{CommitPoint, ScanPage};
 
 use crate::error::Error;
@@ -16,7 +16,7 @@ use crate::remote::client::{Call, Key};
 use crate::remote::courier::Parcel;
 use crate::remote::endpoint::Lane;
 use crate::remote::{Remote, TICK};
-use crate::volume::EmbeddedVolume;
+use crate::volume::{EmbeddedVolume, group_of};
 
 /// The deadline of a call.
 const CALL_LIMIT: Duration = Duration::from_secs(60);
@@ -104,7 +104,7 @@ impl Remote {
         request: impl Fn(u64, ReadPoint) -> ToNode,
         take: impl Fn(ToInstance) -> Result<T, NoPage>,
     ) -> Result<T, Error> {
-        let pg = PgId(volume.geometry().segment_of(page) as u32);
+        let pg = group_of(volume.geometry(), page);
         let ((read_id, call), mut read) = (self.client.calls.begin_read(), Read::default());
         let router = &self.client.router;
         loop {

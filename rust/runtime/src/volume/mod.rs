@@ -81,6 +81,11 @@ const IN_DOUBT: u8 = 2;
 /// The reason recorded for a node whose directory or identity file was removed.
 pub(crate) const DIRECTORY_MISSING: &str = "its directory is gone";
 
+/// The protection group that stores a page.
+pub(crate) fn group_of(geometry: Geometry, page: PageId) -> PgId {
+    PgId(geometry.segment_of(page) as u32)
+}
+
 /// The volume: the protocol's state machines and the WAL devices.
 pub struct EmbeddedVolume {
     origin: VolumeId,

@@ -221,17 +221,11 @@ impl Core {
     }
 
     fn report(&self, is_replica: bool) {
-        let (instance, cache) = (&self.instance, self.instance.cache_stats());
+        let instance = &self.instance;
         self.sender.send(&ToOwner::Report(Report {
             points: instance.oldest_points(),
             readable: instance.readable(),
-            cache: CacheStatus {
-                hits: cache.hits,
-                misses: cache.misses,
-                prefetched: self.hints.fetched(),
-                bytes: cache.bytes,
-                bytes_max: cache.bytes_max,
-            },
+            cache: CacheStatus::of(instance, self.hints.fetched()),
             lag_p50_p99_us: if is_replica {
                 (instance.lag_us(50), instance.lag_us(99))
             } else {

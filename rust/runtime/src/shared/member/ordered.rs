@@ -15,10 +15,10 @@ use crate::query::ordered_pages::{LastExtent, LeafPages};
 use crate::query::rows_on_servers::{Answer, ReachesServers};
 use crate::query::stats::{PqRequest, ScanReport};
 use crate::shared::member::owner_rows::OwnerRows;
-use crate::shared::member::storage::group_of;
 use crate::shared::member::{Core, Member};
 use crate::shared::owner::call::check_read_point;
 use crate::util::interrupt::Interrupt;
+use crate::volume::group_of;
 
 /// The number of following leaves that are prefetched on a cache miss.
 const READ_AHEAD: usize = 16;

@@ -98,10 +98,7 @@ impl Member {
             report.add(folded.report);
         }
         (report.at, report.spilled) = (at, spill.is_some());
-        let scanned = match spill {
-            Some(mut spill) => spill.take(&mut total).and_then(|()| spill.finish())?,
-            None => Scanned::Whole(Box::new(total)),
-        };
+        let scanned = Scanned::of(total, spill)?;
         report.took_us = micros(begun.elapsed());
         Ok(Some((scanned, report)))
     }

@@ -36,6 +36,7 @@ use crate::shared::member::{Core, Member};
 use crate::shared::message::Call;
 use crate::util::interrupt::Interrupt;
 use crate::volume::change_clock::ChangeClock;
+use crate::volume::group_of;
 
 /// The map is fetched again after this long, because nodes come and go.
 const MAP_TTL: Duration = Duration::from_secs(2);
@@ -56,10 +57,6 @@ struct State {
     map: Option<(Arc<VolumeMap>, Instant)>,
     /// The LSN of each protection group's last record in the feed since the last restart.
     tails: FxHashMap<PgId, Lsn>,
-}
-
-pub(super) fn group_of(geometry: Geometry, page: PageId) -> PgId {
-    PgId(geometry.segment_of(page) as u32)
 }
 
 impl DirectReads {

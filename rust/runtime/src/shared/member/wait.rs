@@ -63,13 +63,9 @@ impl Member {
         let asked = checks_epoch.then(Instant::now);
         self.core
             .wait_synced((Lsn::NONE, checks_epoch), interrupt, |link, ticket| {
-                let failed = link
-                    .unconfirmed
-                    .as_ref()
-                    .filter(|(answered, _)| *answered >= ticket);
-                let failed = || failed.map(|(_, error)| Err(error_of(error)));
                 // Check for a failure first: a later request may have been answered without an epoch check.
-                failed().or((link.tickets.1 >= ticket).then_some(Ok(())))
+                failure_for(&link.unconfirmed, ticket)
+                    .or((link.tickets.1 >= ticket).then_some(Ok(())))
             })?;
         let mut confirmed = self.core.confirmed.lock();
         *confirmed = asked.max(*confirmed);
@@ -193,6 +189,12 @@ impl Link {
     }
 }
 
+/// The failure that the owner has reported, if it answers `ticket` or a later request.
+fn failure_for(reported: &Option<(u64, Vec<u8>)>, ticket: u64) -> Option<Result<(), Error>> {
+    let (answered, error) = reported.as_ref()?;
+    (*answered >= ticket).then(|| Err(error_of(error)))
+}
+
 /// Decodes a saved error for one waiter. Errors are saved in encoded form because they cannot be cloned.
 fn error_of(encoded: &[u8]) -> Error {
     decode(encoded).unwrap_or_else(Error::corrupt)
@@ -211,11 +213,7 @@ impl Core {
             return Ok(());
         }
         self.wait_synced((lsn, false), interrupt, |link, ticket| {
-            let failed = link
-                .not_durable
-                .as_ref()
-                .filter(|(answered, _)| *answered >= ticket);
-            let failed = || failed.map(|(_, error)| Err(error_of(error)));
+            let failed = || failure_for(&link.not_durable, ticket);
             link.outcome(lsn, self.vdl()).or_else(failed)
         })
     }
