@@ -429,6 +429,17 @@ impl Error {
     }
 }
 
+/// Names the file in the error of an I/O operation.
+pub(crate) trait AtPath<T> {
+    fn at_path(self, path: &Path) -> Result<T, Error>;
+}
+
+impl<T> AtPath<T> for io::Result<T> {
+    fn at_path(self, path: &Path) -> Result<T, Error> {
+        self.map_err(|source| Error::io(path, source))
+    }
+}
+
 /// Serializes an I/O error for another process, which rebuilds it from its errno, or from its text if it has none.
 mod io_error {
     use serde::{Deserializer, Serializer};

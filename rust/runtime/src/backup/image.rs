@@ -11,9 +11,10 @@ use aurora_redo::{BlobId, History};
 use aurora_store::{ImmutableFile, NodeFile};
 
 use crate::backup::Backups;
-use crate::error::Error;
+use crate::error::{AtPath, Error};
 use crate::timeline::lookup::{Target, TimelineRef, history_of};
 use crate::util::clock::wall_us;
+use crate::util::interrupt::check_interrupt;
 
 const PIECE_BYTES: u64 = 4 << 20;
 
@@ -156,8 +157,9 @@ impl PinnedImage<'_> {
         for offset in (0..from.bytes).step_by(PIECE_BYTES as usize) {
             self.check()?;
             let mut piece = vec![0; PIECE_BYTES.min(from.bytes - offset) as usize];
-            let read = from.file.read_exact_at(&mut piece, offset);
-            read.map_err(|source| Error::io(node.dir(), source))?;
+            from.file
+                .read_exact_at(&mut piece, offset)
+                .at_path(node.dir())?;
             check.pass(&piece).inspect_err(|it| node.report(it))?;
             put(to, offset, &piece)?;
         }
@@ -198,9 +200,6 @@ impl Image for PinnedImage<'_> {
     }
 
     fn check(&self) -> Result<(), Error> {
-        match (self.interrupt)() {
-            true => Err(Error::Interrupted),
-            false => Ok(()),
-        }
+        check_interrupt(self.interrupt)
     }
 }

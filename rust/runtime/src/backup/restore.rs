@@ -11,7 +11,7 @@ use aurora_proto::{Manifest, MetaStore};
 use aurora_store::{Disk, NodeStore};
 
 use crate::backup::image::Image;
-use crate::error::Error;
+use crate::error::{AtPath, Error};
 use crate::io::dir_lock::LOCK_FILE;
 use crate::meta::create_cleanup;
 use crate::meta::etcd_store::EtcdMetaStore;
@@ -72,7 +72,7 @@ pub(crate) fn copy(options: &OpenOptions, image: &dyn Image) -> Result<Opened, E
                         .and_then(|()| disk.link(&file.path(&dirs[0].dir), &path)),
                     false => file.write(disk, &node.dir, offset, bytes),
                 };
-                written.map_err(|source| Error::io(&path, source))?;
+                written.at_path(&path)?;
             }
             Ok(())
         })
@@ -160,8 +160,7 @@ fn create(
     }
     .map_err(expects_new)?;
     check_new(&site, options)?;
-    let names = site.disk.list(&site.dir);
-    let names = names.map_err(|source| Error::io(&site.dir, source))?;
+    let names = site.disk.list(&site.dir).at_path(&site.dir)?;
     let before = OriginalDir {
         is_created,
         names: names.into_iter().collect(),

@@ -39,6 +39,7 @@ use crate::startup::open;
 use crate::storage::Storage;
 use crate::timeline::Timeline;
 use crate::util::clock::wall_us;
+use crate::util::interrupt::check_interrupt;
 use crate::volume::EmbeddedVolume;
 use crate::volume::completions::CompletionQueue;
 
@@ -253,9 +254,7 @@ impl Cluster {
                 Ok(done) => return Ok(done),
                 Err(stop) => self.settle_on(instance, stop, interrupt)?,
             }
-            if interrupt() {
-                return Err(Error::Interrupted);
-            }
+            check_interrupt(interrupt)?;
         }
     }
 

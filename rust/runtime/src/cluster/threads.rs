@@ -4,13 +4,14 @@ use std::io;
 use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
-use std::thread::{Builder, JoinHandle};
+use std::thread::JoinHandle;
 
 use aurora_backup::LazyRestore;
 
 use crate::cluster::Parts;
-use crate::error::Error;
+use crate::error::{AtPath, Error};
 use crate::io::watchdog_disk::Caller;
+use crate::util::helpers::spawn_named;
 use crate::volume::log_device::Device;
 
 type Body = Box<dyn FnOnce() + Send>;
@@ -18,8 +19,7 @@ type Body = Box<dyn FnOnce() + Send>;
 /// Starts a cluster's threads. On a failure, stops and joins those already started, so that none writes to an unlocked
 /// directory.
 pub(crate) fn start(parts: &Parts) -> Result<Vec<JoinHandle<()>>, Error> {
-    let spawn = |name: &str, body| Builder::new().name(name.into()).spawn(body);
-    start_all(bodies(parts), spawn, || stop(parts))
+    start_all(bodies(parts), spawn_named, || stop(parts))
 }
 
 /// The name of a WAL device's thread.
@@ -32,9 +32,7 @@ fn of_device(parts: &Parts, device: &Arc<Device>) -> Body {
 
 /// Starts a WAL device's thread while the cluster is open.
 pub(crate) fn start_device(parts: &Parts, device: &Arc<Device>) -> Result<JoinHandle<()>, Error> {
-    let thread = Builder::new().name(DEVICE.into());
-    let thread = thread.spawn(of_device(parts, device));
-    thread.map_err(|source| Error::io(Path::new(DEVICE), source))
+    spawn_named(DEVICE, of_device(parts, device)).at_path(Path::new(DEVICE))
 }
 
 fn bodies(parts: &Parts) -> Vec<(&'static str, Body)> {
@@ -136,7 +134,7 @@ mod tests {
         let bodies = vec![("first", body()), ("second", body()), ("third", body())];
         let spawn = |name: &str, body| match name {
             "third" => Err(io::ErrorKind::WouldBlock.into()),
-            _ => Builder::new().spawn(body),
+            _ => std::thread::Builder::new().spawn(body),
         };
         let started = start_all(bodies, spawn, || stopped.store(true, Ordering::Release));
         assert!(matches!(started, Err(Error::Io { path, .. }) if path == Path::new("third")));

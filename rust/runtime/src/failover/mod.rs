@@ -19,7 +19,6 @@ pub(crate) mod monitor;
 use std::sync::Arc;
 use std::sync::atomic::AtomicU8;
 use std::sync::mpsc::sync_channel;
-use std::thread::Builder;
 use std::time::{Duration, Instant};
 
 use aurora_control::{Candidate, choose, class_rank};
@@ -35,7 +34,8 @@ use crate::instance::volume::InstanceVolume;
 use crate::repair::Repair;
 use crate::storage::Storage;
 use crate::timeline::Timeline;
-use crate::util::interrupt::run_interruptible;
+use crate::util::helpers::spawn_named;
+use crate::util::interrupt::{check_interrupt, run_interruptible};
 use crate::util::worker::Rounds;
 use crate::volume::EmbeddedVolume;
 
@@ -188,9 +188,7 @@ impl Supervisor {
             {
                 return Ok(changing);
             }
-            if interrupt() {
-                return Err(Error::Interrupted);
-            }
+            check_interrupt(interrupt)?;
         }
     }
 
@@ -366,10 +364,7 @@ fn ask(hook: WriterChooser, candidates: Vec<Candidate>) -> Option<Option<String>
     let body = move || {
         let _ = answer.send(hook(&candidates));
     };
-    Builder::new()
-        .name("aurora-choose".into())
-        .spawn(body)
-        .ok()?;
+    spawn_named("aurora-choose", body).ok()?;
     answered.recv_timeout(CHOOSE_MAX).ok()
 }
 

@@ -9,6 +9,7 @@ use aurora_control::Detector;
 use crate::error::Error;
 use crate::failover::{Cause, Supervisor};
 use crate::instance::Instance;
+use crate::util::clock::signed_micros;
 
 /// The number of heartbeat checks within one failure detection time. `CHECK_INTERVAL_MAX` caps their interval.
 const CHECKS_PER_DETECTION: u32 = 10;
@@ -20,16 +21,15 @@ impl Supervisor {
         let detection = self.storage.options.detection;
         let check_interval =
             (detection / CHECKS_PER_DETECTION).clamp(Duration::from_millis(1), CHECK_INTERVAL_MAX);
-        let us = |duration: Duration| i64::try_from(duration.as_micros()).unwrap_or(i64::MAX);
-        let mut detector = Detector::new(us(detection));
+        let mut detector = Detector::new(signed_micros(detection));
         let (begun, mut last_us) = (Instant::now(), 0);
         self.control.make(|| {
             if self.storage.is_closed() {
                 return None;
             }
-            let now_us = us(begun.elapsed());
+            let now_us = signed_micros(begun.elapsed());
             // If this process was stopped or starved of CPU, do not count that time against the instances.
-            let pause_us = now_us - last_us - 2 * us(check_interval);
+            let pause_us = now_us - last_us - 2 * signed_micros(check_interval);
             if pause_us > 0 {
                 detector.extend_deadlines(pause_us);
             }

@@ -33,6 +33,7 @@ use crate::node::condition::Condition;
 use crate::storage::Storage;
 use crate::storage::fault_disk::DiskRule;
 use crate::storage::nodes::NodeName;
+use crate::util::helpers::spawn_named;
 use crate::volume::EmbeddedVolume;
 use crate::volume::log_device::{Device, device_of};
 
@@ -230,8 +231,7 @@ impl Faults {
                 faults.end_fault(id);
             }
         };
-        let thread = std::thread::Builder::new().name("aurora-fault".into());
-        if let Err(source) = thread.spawn(wait) {
+        if let Err(source) = spawn_named("aurora-fault", wait) {
             self.end_fault(id);
             return Err(Error::io(&self.storage.dir, source));
         }

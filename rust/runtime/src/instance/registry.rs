@@ -12,7 +12,6 @@
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::thread::Builder;
 use std::time::{Duration, Instant};
 
 use aurora_proto::Manifest;
@@ -23,6 +22,7 @@ use serde_json::json;
 use crate::error::Error;
 use crate::instance::InstanceSpec;
 use crate::instance::set::{CLASS_DEFAULT, Instances, ReplicaSpec, TIER_DEFAULT};
+use crate::util::helpers::spawn_named;
 
 /// The manifest setting that stores the instances and endpoints.
 const REGISTRY_KEY: &str = "roster";
@@ -206,7 +206,7 @@ impl Instances {
             instances.registry.is_due.store(false, Ordering::Release);
             instances.persist_registry();
         };
-        match Builder::new().name("aurora-roster".into()).spawn(body) {
+        match spawn_named("aurora-roster", body) {
             Ok(thread) => self.join_later(thread),
             Err(_) => self.registry.is_due.store(false, Ordering::Release),
         }

@@ -10,7 +10,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::Path;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, Weak};
-use std::thread::{Builder, JoinHandle};
+use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
 use aurora_control::load_balancing::{self, Reader};
@@ -31,6 +31,7 @@ use crate::scan_cache::ScanCache;
 use crate::storage::Storage;
 use crate::telemetry::events::Events;
 use crate::util::clock::wall_us;
+use crate::util::helpers::spawn_named;
 use crate::util::waiters::{Parker, Waiters};
 use crate::volume::EmbeddedVolume;
 use crate::volume::redo_stream::Follower;
@@ -343,7 +344,7 @@ impl Instances {
             instances.volume.stream.leave(followed.id);
             followed.set_thread(false);
         };
-        let thread = Builder::new().name("aurora-replica".into()).spawn(body);
+        let thread = spawn_named("aurora-replica", body);
         let thread = thread.map_err(|source| {
             self.volume.stream.leave(instance.id);
             Error::io(Path::new("a replica's thread"), source)

@@ -9,13 +9,15 @@ use aurora_page::{Lsn, OverflowRef, Page, PageId};
 use aurora_proto::{Refused, Volume};
 use parking_lot::MutexGuard;
 
-use crate::error::Error;
+use crate::error::{AtPath, Error};
 use crate::instance::Instance;
 use crate::instance::lock_wait::LOCK_TIMEOUT_DEFAULT;
 use crate::instance::set::Instances;
 use crate::instance::volume::InstanceVolume;
 use crate::storage::growth::{is_recent, segments_max};
 use crate::util::clock::wall_us;
+use crate::util::helpers::spawn_named;
+use crate::util::interrupt::check_interrupt;
 
 /// How often a caller polls its interrupt while it waits for a page of a lazy restore.
 const INTERRUPT_EVERY: Duration = Duration::from_millis(50);
@@ -27,9 +29,7 @@ const STAGE_WAIT_MAX: Duration = Duration::from_secs(3);
 fn wait_for_large_commit(instance: &Instance, interrupt: &dyn Fn() -> bool) -> Result<(), Error> {
     let mut progress: Option<(Lsn, Instant)> = None;
     while let Some(staged_to) = instance.wait_for_large_commit() {
-        if interrupt() {
-            return Err(Error::Interrupted);
-        }
+        check_interrupt(interrupt)?;
         match progress.filter(|(known, _)| *known == staged_to) {
             // While the large commit's last logged stage is not durable, just wait. Restarting it would not help,
             // because the waiter's commit would queue behind that stage in the log.
@@ -56,9 +56,7 @@ impl Instances {
                 Ok(done) => return Ok(done),
                 Err(stop) => self.settle(&writer, at_writer(stop), seen, interrupt)?,
             }
-            if interrupt() {
-                return Err(Error::Interrupted);
-            }
+            check_interrupt(interrupt)?;
         }
     }
 
@@ -141,10 +139,7 @@ impl Instances {
             // Ignore a failed send: an interrupted caller has dropped the receiver.
             let _ = done.send(fetcher.page(&volume, page, at));
         };
-        std::thread::Builder::new()
-            .name("aurora-fetch".into())
-            .spawn(body)
-            .map_err(|source| Error::io(&self.storage.dir, source))?;
+        spawn_named("aurora-fetch", body).at_path(&self.storage.dir)?;
         loop {
             match answer.recv_timeout(INTERRUPT_EVERY) {
                 Ok(found) => return found,

@@ -23,7 +23,7 @@ use rustix::fs::{FlockOperation, flock};
 use rustix::io::Errno;
 use rustix::process::{Pid, PidfdFlags, Signal, kill_process, pidfd_open};
 
-use crate::error::Error;
+use crate::error::{AtPath, Error};
 use crate::io::permissions::FileMode;
 use aurora_fork::ClosedInFork;
 
@@ -153,7 +153,7 @@ impl DirectoryLock {
             }
             take_over_from_owner(&file, dir, pid)?;
         }
-        write_owner(&file).map_err(|source| Error::io(&path, source))?;
+        write_owner(&file).at_path(&path)?;
         Ok(DirectoryLock::hold(file, dir, mode))
     }
 

@@ -16,6 +16,8 @@ use rustix::mm::{MapFlags, ProtFlags, mmap, munmap};
 
 use aurora_fork::ClosedInFork;
 
+use crate::util::clock::micros;
+
 /// The file's name in the cluster's directory.
 pub(crate) const MEMBERS_FILE: &str = "members";
 
@@ -90,8 +92,7 @@ impl MembersFile {
 
     /// Publishes the lease, so that joining members know how long the owner may be unresponsive.
     pub(crate) fn set_lease(&self, lease: Duration) {
-        let micros = u64::try_from(lease.as_micros()).unwrap_or(u64::MAX);
-        self.words()[LEASE].store(micros, Ordering::Release);
+        self.words()[LEASE].store(micros(lease), Ordering::Release);
     }
 
     /// Replaces the list of members that hold transaction locks, and returns the old list. The next owner waits for

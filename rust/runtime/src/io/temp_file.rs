@@ -14,7 +14,7 @@ use aurora_store::{Disk, is_full};
 use parking_lot::Mutex;
 use rustix::fs::{Mode, OFlags};
 
-use crate::error::Error;
+use crate::error::{AtPath, Error};
 use crate::io::permissions::{FileMode, ModeDisk};
 use crate::util::random::random_u64;
 
@@ -44,8 +44,7 @@ pub(crate) fn clear(disk: &dyn Disk, cluster_dir: &Path) -> Result<(), Error> {
     if !disk.exists(&dir) {
         return Ok(());
     }
-    disk.remove_dir_all(&dir)
-        .map_err(|source| Error::io(&dir, source))
+    disk.remove_dir_all(&dir).at_path(&dir)
 }
 
 /// A temporary file could not be created, written or read.

@@ -7,11 +7,12 @@
 use std::io;
 use std::sync::Arc;
 use std::sync::mpsc::{RecvTimeoutError, Sender, channel};
-use std::thread::Builder;
 use std::time::Duration;
 
 use aurora_control::liveness::PendingCalls;
 use parking_lot::{Condvar, Mutex, MutexGuard};
+
+use crate::util::helpers::spawn_named;
 
 /// How often a waiting caller checks whether the disk is marked as hung.
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
@@ -103,8 +104,9 @@ impl Watchdog {
             return Ok(idle);
         }
         let (helper, jobs) = channel::<Job>();
-        let thread = Builder::new().name("aurora-disk".into());
-        thread.spawn(move || jobs.into_iter().for_each(|job| job()))?;
+        spawn_named("aurora-disk", move || {
+            jobs.into_iter().for_each(|job| job())
+        })?;
         Ok(helper)
     }
 

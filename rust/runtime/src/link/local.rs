@@ -18,6 +18,7 @@ use crate::link::Fetched;
 use crate::link::read_pool::ReadPool;
 use crate::node::{Node, is_fatal};
 use crate::remote::PROBE_EVERY;
+use crate::util::clock::micros;
 use crate::volume::{EmbeddedVolume, group_of};
 
 /// Replaying up to this many in-memory records is cheaper than rewriting the page in the disk cache.
@@ -93,7 +94,7 @@ impl LocalNodes {
             let asked = Instant::now();
             match read(&node.store, (page, older.take()), at, history) {
                 Ok(found) => {
-                    let took_us = u64::try_from(asked.elapsed().as_micros()).unwrap_or(u64::MAX);
+                    let took_us = micros(asked.elapsed());
                     self.router.lock().on_reply(id, took_us);
                     volume.meter.read();
                     for (node, error) in failures {

@@ -3,6 +3,8 @@
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
+use crate::util::clock::micros;
+
 /// A node is slow if a page takes over `SLOW_US`, and over `SLOW_FACTOR` times the mean of the fastest other node.
 const SLOW_US: u64 = 5_000;
 const SLOW_FACTOR: u64 = 8;
@@ -94,10 +96,6 @@ impl NodeLatencies {
         // If no other node has been measured, assume that one of them is faster.
         us > means.min().unwrap_or(0).saturating_mul(SLOW_FACTOR)
     }
-}
-
-pub(crate) fn micros(time: Duration) -> u64 {
-    u64::try_from(time.as_micros()).unwrap_or(u64::MAX)
 }
 
 #[cfg(test)]

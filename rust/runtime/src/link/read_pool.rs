@@ -9,7 +9,7 @@
 use std::ops::ControlFlow;
 use std::sync::Arc;
 use std::sync::mpsc::{Sender, channel};
-use std::thread::{Builder, JoinHandle};
+use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
 use aurora_page::{Lsn, PageId};
@@ -20,6 +20,7 @@ use parking_lot::{Condvar, Mutex};
 use crate::error::Error;
 use crate::node::Node;
 use crate::util::cpu_yield::yield_cpu;
+use crate::util::helpers::spawn_named;
 
 /// How often a waiting scan checks for progress.
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
@@ -130,7 +131,7 @@ impl Helper {
     fn start() -> Option<Helper> {
         let (readings, inbox) = channel::<Arc<Reading>>();
         let work = move || inbox.iter().for_each(|reading| reading.read());
-        let thread = Builder::new().name("aurora-scan".into()).spawn(work).ok()?;
+        let thread = spawn_named("aurora-scan", work).ok()?;
         Some(Helper { readings, thread })
     }
 }

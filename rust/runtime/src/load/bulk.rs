@@ -13,13 +13,15 @@ use aurora_redo::BlobId;
 use parking_lot::Mutex;
 
 use crate::cluster::Cluster;
-use crate::error::Error;
+use crate::error::{AtPath, Error};
 use crate::instance::volume::InstanceVolume;
 use crate::io::external_sort::SortedRow;
 use crate::load::error_row::FirstBadRow;
 use crate::load::indexes::IndexBuilder;
 use crate::storage::blob_upload::{OpenBlobs, PendingPart};
 use crate::util::clock::wall_us;
+use crate::util::helpers::spawn_named;
+use crate::util::interrupt::check_interrupt;
 
 /// The number of threads that compress and store parts of blobs. While one waits for the disks, another compresses.
 const STORING_THREADS: usize = 3;
@@ -120,10 +122,7 @@ impl Cluster {
                     }
                 }
             };
-            let thread = std::thread::Builder::new()
-                .name("aurora-load".into())
-                .spawn(store)
-                .map_err(|source| Error::io(Path::new("aurora-load"), source))?;
+            let thread = spawn_named("aurora-load", store).at_path(Path::new("aurora-load"))?;
             bulk.threads.push(thread);
         }
         Ok(bulk)
@@ -374,9 +373,7 @@ impl BulkLoad {
             }
             self.waiting += 1;
             self.blobs += usize::from(is_last);
-            if interrupt() {
-                return Err(Error::Interrupted);
-            }
+            check_interrupt(interrupt)?;
         }
         while self.waiting > 0 && self.take_stored(false, interrupt)? {}
         Ok(())

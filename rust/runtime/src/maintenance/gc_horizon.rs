@@ -14,7 +14,7 @@ use aurora_redo::History;
 use crate::error::Error;
 use crate::maintenance::Maintenance;
 use crate::timeline::space_budget::{CONFIGURED_WINDOW_DIVISOR, SpaceBudget};
-use crate::util::clock::retention_clock_us;
+use crate::util::clock::{retention_clock_us, signed_micros};
 
 /// The effects of low disk space that have been reported, so that each is reported once.
 #[derive(Default)]
@@ -114,7 +114,7 @@ impl Maintenance {
 
     /// The start of the backtrack window. It is later than configured if disk space is low.
     fn window_start_us(&self, manifest: &Manifest, space: &SpaceBudget) -> Result<i64, Error> {
-        let window_us = i64::try_from(self.timeline.window().as_micros()).unwrap_or(i64::MAX);
+        let window_us = signed_micros(self.timeline.window());
         let start_us = retention_clock_us().saturating_sub(window_us);
         let lowest = space.lowest(self.timeline.window_space_divisor());
         if lowest.is_none() {

@@ -12,7 +12,7 @@ use crate::scan_cache::ScanCache;
 use crate::scan_cache::extent::CachedExtent;
 use crate::scan_cache::runs::CachedRun;
 use crate::util::cpu_yield::yield_cpu;
-use crate::util::interrupt::Interrupt;
+use crate::util::interrupt::{Interrupt, check_interrupt};
 
 /// A query failure: either a cluster error, or an error in evaluating the plan.
 #[derive(Debug, thiserror::Error)]
@@ -89,10 +89,7 @@ impl ExtentEvaluator<'_> {
 
     fn pause(&self) -> Result<(), Error> {
         yield_cpu();
-        match (self.interrupt)() {
-            true => Err(Error::Interrupted),
-            false => Ok(()),
-        }
+        check_interrupt(self.interrupt)
     }
 
     fn fold_leaves(

@@ -19,7 +19,6 @@ use aurora_redo::{History, PgId};
 use aurora_scan::{Job, Partial};
 
 use crate::error::Error;
-use crate::link::pace::micros;
 use crate::query::Query;
 use crate::query::fold::QueryError;
 use crate::query::head::Head;
@@ -29,6 +28,8 @@ use crate::query::stats::{NodeReport, ScanReport};
 use crate::remote::client::{Exchange, NodeClient, Route};
 use crate::remote::work::{Bytes, Extent, Fold, Folded, Lane, RequiredState, Work, result_of};
 use crate::scan_cache::extent::UsedPages;
+use crate::util::clock::micros;
+use crate::util::interrupt::check_interrupt;
 use crate::volume::change_clock::ChangeClock;
 use crate::volume::group_of;
 
@@ -194,9 +195,7 @@ impl Servers<'_> {
         let (mut nodes, mut loose) = (BTreeMap::<NodeId, (u64, u64)>::new(), Vec::new());
         while !run.tasks.is_empty() {
             on_progress(merged.report.parts, all);
-            if interrupt() {
-                return Err(Error::Interrupted.into());
-            }
+            check_interrupt(interrupt)?;
             if !run.send_due()? {
                 return Ok(None);
             }

@@ -16,14 +16,14 @@ use aurora_page::{Lsn, ObjectId};
 use aurora_scan::Job;
 
 use crate::error::Error;
-use crate::link::pace::micros;
 use crate::query::Query;
 use crate::query::leaf_batches::{BatchMaker, Leaves, OrderedError, Part, PartOutput};
 use crate::query::ordered_pages::LeafPages;
 use crate::query::rows_on_servers::{ReachesServers, ServerRows};
 use crate::query::stats::{PqRequest, ScanReport};
+use crate::util::clock::micros;
 use crate::util::cores::cores;
-use crate::util::interrupt::Interrupt;
+use crate::util::interrupt::{Interrupt, check_interrupt};
 use crate::util::pipeline::Parts;
 
 /// The number of leaves in the first parts (units of work), before any batch size is known, and the maximum per part.
@@ -136,9 +136,7 @@ impl OrderedScan {
     ) -> Result<Option<RecordBatch>, OrderedError> {
         loop {
             on_progress(self.report.counters.rows_scanned);
-            if interrupt() {
-                return Err(Error::Interrupted.into());
-            }
+            check_interrupt(interrupt)?;
             if let Some(batch) = self.ready.pop_front() {
                 return Ok(Some(batch));
             }

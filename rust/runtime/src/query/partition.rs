@@ -8,6 +8,7 @@ use aurora_page::{KeyBuf, LeafRef, Lsn, PageId, PageKind};
 use crate::error::Error;
 use crate::query::Query;
 use crate::query::head::Head;
+use crate::util::interrupt::check_interrupt;
 
 /// The pages sampled per partition.
 const PAGES_PER_PART: usize = 8;
@@ -27,9 +28,7 @@ impl Query {
         let wanted = parts.saturating_mul(PAGES_PER_PART).min(pages.len());
         let mut keys = Vec::with_capacity(wanted);
         for index in 0..wanted {
-            if interrupt() {
-                return Err(Error::Interrupted);
-            }
+            check_interrupt(interrupt)?;
             let page = pages[index * pages.len() / wanted];
             let page = self.storage.fetcher.page(&self.volume, page, at)?;
             if page.kind() != PageKind::Leaf || page.object() != table.id {

@@ -15,13 +15,13 @@ use aurora_scan::Job;
 use parking_lot::Mutex;
 
 use crate::error::Error;
-use crate::link::pace::micros;
 use crate::query::hedge::{NextCopy, late_after, next_copy};
 use crate::query::leaf_batches::{BatchMaker, OrderedError, Part, PartOutput};
 use crate::query::on_servers::{OTHER_GROUPS_MAX, POLL_INTERVAL, Servers, encode_job};
 use crate::query::stats::NodeReport;
 use crate::remote::client::Route;
 use crate::remote::work::{Bytes, Lane, RequiredState, Rows, RowsResult, Work, result_of};
+use crate::util::clock::micros;
 use crate::util::interrupt::Interrupt;
 use crate::volume::group_of;
 

@@ -20,7 +20,7 @@ use aurora_scan::{Job, Partial, ScanError};
 use parking_lot::Mutex;
 
 use crate::error::Error;
-use crate::link::pace::{RoundRobin, micros};
+use crate::link::pace::RoundRobin;
 use crate::link::scan::ScanReads;
 use crate::query::Query;
 use crate::query::fold::{ExtentEvaluator, QueryError};
@@ -30,6 +30,7 @@ use crate::query::on_servers::{Caller, Gather};
 use crate::query::spill::{Scanned, Spill, spill_share};
 use crate::query::stats::{NodeReport, PqRequest, ScanReport};
 use crate::scan_cache::extent::{CachedExtent, ScanPoint, UsedPages};
+use crate::util::clock::micros;
 use crate::util::cores::cores;
 use crate::util::helpers::with_helpers;
 use crate::volume::group_of;

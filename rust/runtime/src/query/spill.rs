@@ -17,6 +17,7 @@ use aurora_scan::{Job, Partial, ScanError};
 use crate::error::Error;
 use crate::io::external_sort::{Merge, SortedRow, Sorter};
 use crate::io::temp_file::TempLocation;
+use crate::util::interrupt::check_interrupt;
 
 /// Rows between two checks of memory use and interrupts.
 const CHECK_ROWS: u32 = 64;
@@ -133,9 +134,7 @@ impl SpilledGroups {
             unchecked += 1;
             if unchecked >= CHECK_ROWS || row.row.len() > LARGE_GROUP_BYTES {
                 unchecked = 0;
-                if interrupt() {
-                    return Err(Error::Interrupted);
-                }
+                check_interrupt(interrupt)?;
                 let got = partial.bytes();
                 is_full = got > limit / 4;
                 if got > limit.saturating_mul(2) {

@@ -53,7 +53,6 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock, Weak};
-use std::thread::Builder;
 use std::time::Duration;
 
 use aurora_coordinator::{Opener, Roster, TailTrim};
@@ -62,7 +61,7 @@ use aurora_page::Lsn;
 use aurora_store::Disk;
 use parking_lot::{Condvar, Mutex, RwLock};
 
-use crate::error::Error;
+use crate::error::{AtPath, Error};
 use crate::io::permissions::{FileMode, ModeDisk};
 use crate::io::temp_file::configured_dir;
 use crate::meta::etcd_store::{EtcdMetaStore, recovery_hint};
@@ -73,6 +72,7 @@ use crate::remote::endpoint::Endpoint;
 use crate::remote::faults::InjectedFaults;
 use crate::remote::manifest_copies::StoredManifest;
 use crate::remote::writing::HeartbeatState;
+use crate::util::helpers::spawn_named;
 use crate::util::random::random_u64;
 use crate::volume::{EmbeddedVolume, Failure};
 
@@ -173,8 +173,9 @@ impl Remote {
     }
 
     fn start(&self) -> Result<(), Error> {
-        let made = ModeDisk::new(FileMode::PRIVATE).create_dir_all(&self.temp_dir);
-        made.map_err(|source| Error::io(&self.temp_dir, source))?;
+        ModeDisk::new(FileMode::PRIVATE)
+            .create_dir_all(&self.temp_dir)
+            .at_path(&self.temp_dir)?;
         let mut watch = HeartbeatState::default();
         self.every("aurora-nodes", TICK, move |it| it.tick(&mut watch))?;
         self.every(
@@ -199,10 +200,7 @@ impl Remote {
                 std::thread::sleep(pause);
             }
         };
-        let thread = Builder::new().name(name.into()).spawn(run);
-        thread
-            .map(drop)
-            .map_err(|it| Error::io(Path::new(name), it))
+        spawn_named(name, run).map(drop).at_path(Path::new(name))
     }
 
     /// The cluster's URL.

@@ -19,6 +19,7 @@ use crate::meta::manifest_store::Meta;
 use crate::remote::client::Routes;
 use crate::remote::placement::Spare;
 use crate::remote::{Phase, Remote};
+use crate::util::clock::micros;
 
 /// How long an open waits for the servers that it needs.
 pub(super) const ANSWER_LIMIT: Duration = Duration::from_secs(10);
@@ -139,7 +140,7 @@ impl Remote {
             if accepts_loss {
                 opener.accept_loss();
             }
-            let limit_us = u64::try_from(self.absent_limit().as_micros()).unwrap_or(u64::MAX);
+            let limit_us = micros(self.absent_limit());
             opener.beware(Caution {
                 crashed_us: limit_us,
                 given_up,

@@ -17,7 +17,7 @@ use aurora_proto::{Manifest, NodeId, NodeInfo, NodeSet, VolumeState};
 use aurora_store::{LogEntry, NodeIdentity};
 use parking_lot::MutexGuard;
 
-use crate::error::Error;
+use crate::error::{AtPath, Error};
 use crate::meta::layout::{self, NodePlacement};
 use crate::meta::manifest_store::Meta;
 use crate::meta::mounts;
@@ -157,7 +157,7 @@ impl Repair {
     fn wal_to_join(&self, manifest: &Manifest, info: &NodeInfo) -> Result<Option<PathBuf>, Error> {
         let home = &self.storage.dir;
         let device = self.storage.disk.device_of(home);
-        let is_at_home = device.map_err(|source| Error::io(home, source))? == info.device;
+        let is_at_home = device.at_path(home)? == info.device;
         let is_open = self.volume.devices().iter().any(|device| device.is_home);
         Ok(wal_layout::to_join(manifest, &info.az).filter(|_| is_at_home && is_open))
     }

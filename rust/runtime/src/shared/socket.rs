@@ -30,6 +30,8 @@ use serde::de::DeserializeOwned;
 
 use aurora_fork::ClosedInFork;
 
+use crate::util::helpers::spawn_named;
+
 /// The socket's name in the cluster's directory.
 const SOCKET_FILE: &str = "owner.sock";
 /// `AURS`, and the protocol version. Raise the version with every change of a message.
@@ -522,9 +524,8 @@ impl Outbox {
             return;
         }
         let outbox = self.clone();
-        let helper = std::thread::Builder::new().name("aurora-send".into());
         // If the helper thread cannot start, the next flush sends the rest.
-        queue.has_helper = helper.spawn(move || outbox.drain()).is_ok();
+        queue.has_helper = spawn_named("aurora-send", move || outbox.drain()).is_ok();
     }
 
     fn drain(&self) {

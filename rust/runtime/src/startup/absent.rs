@@ -10,6 +10,7 @@ use crate::io::members_file::has_members;
 use crate::meta::{clean_shutdown, layout, mounts, wal_layout};
 use crate::options::OpenOptions;
 use crate::storage::site::Site;
+use crate::util::interrupt::check_interrupt;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
@@ -65,9 +66,7 @@ pub(crate) fn await_disks(
         {
             break;
         }
-        if interrupt() {
-            return Err(Error::Interrupted);
-        }
+        check_interrupt(interrupt)?;
         std::thread::sleep(POLL_INTERVAL);
     }
     Ok(())

@@ -14,7 +14,7 @@ use std::sync::Arc;
 
 use aurora_store::Disk;
 
-use crate::error::Error;
+use crate::error::{AtPath, Error};
 use crate::io::dir_lock::{self, DirectoryLock};
 use crate::io::permissions::FileMode;
 use crate::node::Node;
@@ -45,8 +45,7 @@ impl LinkDir {
     fn beside(disk: &Arc<dyn Disk>, home: &Path) -> Result<LinkDir, Error> {
         let name = random_name(LINK_DIR_PREFIX)?;
         let dir = home.join(&name);
-        disk.create_dir_all(&dir)
-            .map_err(|source| Error::io(&dir, source))?;
+        disk.create_dir_all(&dir).at_path(&dir)?;
         // From here on, `Drop` removes the directory if anything fails.
         let mut link_dir = LinkDir {
             disk: disk.clone(),
@@ -121,8 +120,7 @@ pub(crate) fn homes(
     cluster: &Path,
     nodes: &[Arc<Node>],
 ) -> Result<Vec<(u64, PathBuf)>, Error> {
-    let device = disk.device_of(cluster);
-    let device = device.map_err(|source| Error::io(cluster, source))?;
+    let device = disk.device_of(cluster).at_path(cluster)?;
     let mut homes = vec![(device, cluster.to_path_buf())];
     for node in nodes {
         if homes.iter().all(|(device, _)| *device != node.device) {

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use aurora_page::VolumeId;
 use aurora_proto::{ClusterId, Manifest, MetaStore, NewCluster, NodeId, NodeInfo, WriterStart};
 
-use crate::error::Error;
+use crate::error::{AtPath, Error};
 use crate::meta::manifest_store::{DirMetaStore, ManifestStore, WINDOW_KEY};
 use crate::meta::path_overlap::check_no_overlap;
 use crate::meta::wal_layout::{self, WalMode};
@@ -58,8 +58,7 @@ pub(crate) fn assign_wals(
     manifest: &mut Manifest,
     chosen: Option<WalMode>,
 ) -> Result<(), Error> {
-    let home = site.disk.device_of(&site.dir);
-    let home = home.map_err(|source| Error::io(&site.dir, source))?;
+    let home = site.disk.device_of(&site.dir).at_path(&site.dir)?;
     // An in-memory cluster defaults to one shared WAL, because per-zone WALs only protect against the loss of a file.
     let default = match options.path {
         Some(_) => WalMode::PerZone,
@@ -74,9 +73,7 @@ pub(crate) fn assign_wals(
 /// Writes the first manifest, which is the commit point of the creation.
 pub(crate) fn begin(site: &Site, manifest: &Manifest) -> Result<ManifestStore, Error> {
     if let Some(deferred_sync) = &site.deferred_sync {
-        deferred_sync
-            .finish()
-            .map_err(|source| Error::io(&site.dir, source))?;
+        deferred_sync.finish().at_path(&site.dir)?;
     }
     let dirs = layout::manifest_replica_dirs(&site.dir, &manifest.nodes);
     let meta = DirMetaStore::new(site.disk.clone(), dirs);
@@ -85,8 +82,7 @@ pub(crate) fn begin(site: &Site, manifest: &Manifest) -> Result<ManifestStore, E
     if !others.is_empty() {
         DirMetaStore::new(site.disk.clone(), others).cas(0, manifest)?;
     }
-    create_cleanup::unmark(&*site.disk, &site.dir)
-        .map_err(|source| Error::io(&site.dir, source))?;
+    create_cleanup::unmark(&*site.disk, &site.dir).at_path(&site.dir)?;
     Ok(ManifestStore::Dir(meta))
 }
 
@@ -104,7 +100,7 @@ pub(crate) fn write_creation_marker(site: &Site, options: &OpenOptions) -> Resul
         .filter(|dir| site.disk.exists(dir))
     {
         if !layout::contents(&*site.disk, &dir)
-            .map_err(|source| Error::io(&dir, source))?
+            .at_path(&dir)?
             .is_empty()
         {
             return Err(not_empty(dir));
@@ -117,7 +113,7 @@ pub(crate) fn write_creation_marker(site: &Site, options: &OpenOptions) -> Resul
     create_cleanup::mark(&*site.disk, &site.dir, dirs)
         // Sync the cluster directory's own entry too, because whoever created it may not have done so.
         .and_then(|()| layout::sync_dir_entry(&*site.disk, &site.dir))
-        .map_err(|source| Error::io(&site.dir, source))
+        .at_path(&site.dir)
 }
 
 fn not_empty(path: PathBuf) -> Error {
@@ -179,7 +175,7 @@ pub(crate) fn make_directories(site: &Site, options: &OpenOptions) -> Result<Vec
             site.disk.device_of(&dir).map(Some)
         };
         let device = make()
-            .map_err(|source| Error::io(&dir, source))?
+            .at_path(&dir)?
             .ok_or_else(|| not_empty(dir.clone()))?;
         nodes.push(NodeInfo {
             id: NodeId(index as u16),

@@ -9,7 +9,7 @@ use aurora_proto::{
 };
 use aurora_store::{Disk, MemDisk};
 
-use crate::error::Error;
+use crate::error::{AtPath, Error};
 use crate::io::dir_lock::{DirectoryLock, last_owner};
 use crate::io::members_file::has_members;
 use crate::io::os_disk::OsDisk;
@@ -121,7 +121,7 @@ pub(crate) fn site_on(options: &OpenOptions, disk: Arc<dyn Disk>) -> Result<Site
         if !options.create || options.read_only {
             return Err(not_a_cluster(&dir, "a path that does not exist"));
         }
-        layout::make_dir(&*disk, &dir).map_err(|source| Error::io(&dir, source))?;
+        layout::make_dir(&*disk, &dir).at_path(&dir)?;
     }
     Ok(Site::new(disk, dir, None))
 }
@@ -150,8 +150,7 @@ pub(crate) fn prepare_site(options: &OpenOptions) -> Result<Site, Error> {
     let Some(path) = &options.path else {
         let disk: Arc<dyn Disk> = Arc::new(MemDisk::new());
         let dir = PathBuf::from(MEMORY_DIR);
-        disk.create_dir_all(&dir)
-            .map_err(|source| Error::io(&dir, source))?;
+        disk.create_dir_all(&dir).at_path(&dir)?;
         return Ok(Site::new(disk, dir, None));
     };
     let mode = file_mode(path, options);
@@ -163,16 +162,13 @@ pub(crate) fn prepare_site(options: &OpenOptions) -> Result<Site, Error> {
         if !options.create || options.read_only {
             return Err(not_a_cluster(path, "a path that does not exist"));
         }
-        layout::make_dir(&OsDisk, path).map_err(|source| Error::io(path, source))?;
+        layout::make_dir(&OsDisk, path).at_path(path)?;
     }
-    let dir = path
-        .canonicalize()
-        .map_err(|source| Error::io(path, source))?;
+    let dir = path.canonicalize().at_path(path)?;
     if !dir.join(crate::io::dir_lock::LOCK_FILE).exists() {
         reject_unrelated_files(&disk, &dir, options)?;
         // The directory already exists. This call sets the permissions of a new cluster on it.
-        disk.create_dir_all(&dir)
-            .map_err(|source| Error::io(&dir, source))?;
+        disk.create_dir_all(&dir).at_path(&dir)?;
     }
     // Reject an exclusive open while shared-mode members are running. Even if their owner has died, they are about to
     // elect another.
@@ -247,10 +243,8 @@ pub(crate) fn check_empty(
     dir: &Path,
     options: &OpenOptions,
 ) -> Result<(), Error> {
-    let names = layout::contents(&**disk, dir).map_err(|source| Error::io(dir, source))?;
-    let unfinished = create_cleanup::marked(&**disk, dir)
-        .map_err(|source| Error::io(dir, source))?
-        .is_some();
+    let names = layout::contents(&**disk, dir).at_path(dir)?;
+    let unfinished = create_cleanup::marked(&**disk, dir).at_path(dir)?.is_some();
     let ours = |name: &str| [crate::io::dir_lock::LOCK_FILE, create_cleanup::TEMP].contains(&name);
     let foreign: Vec<String> = names.into_iter().filter(|name| !ours(name)).collect();
     if foreign.iter().any(|name| name == "up.lock") {
@@ -313,8 +307,7 @@ fn open_existing(
         }
     };
     if !options.read_only {
-        create_cleanup::unmark(&*site.disk, &site.dir)
-            .map_err(|source| Error::io(&site.dir, source))?;
+        create_cleanup::unmark(&*site.disk, &site.dir).at_path(&site.dir)?;
         crate::io::temp_file::clear(&*site.disk, &site.dir)?;
     }
     resume_restore(&mut site, &manifest, options)?;
@@ -385,7 +378,7 @@ fn salvage_manifest(
         return Ok((DirMetaStore::new(site.disk.clone(), dirs), known));
     }
     for path in dirs.iter().filter(|path| path.starts_with(&site.dir)) {
-        layout::make_dir(&*site.disk, path).map_err(|source| Error::io(path, source))?;
+        layout::make_dir(&*site.disk, path).at_path(path)?;
     }
     reject_stale_copy(site, &known, options)?;
     newest(site, known, read_only)

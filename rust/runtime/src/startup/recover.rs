@@ -21,7 +21,7 @@ use aurora_proto::{
 };
 use aurora_store::{LogEntry, NodeIdentity, NodeStore, StoreError};
 
-use crate::error::Error;
+use crate::error::{AtPath, Error};
 use crate::io::access::check_access;
 use crate::meta::manifest_store::{DirMetaStore, ManifestStore};
 use crate::meta::{clean_shutdown, layout, mounts};
@@ -232,10 +232,7 @@ fn open_node(
     let Some(store) = unless_lost(opened)? else {
         return Ok(None);
     };
-    let device = site
-        .disk
-        .device_of(&dir)
-        .map_err(|source| Error::io(&dir, source))?;
+    let device = site.disk.device_of(&dir).at_path(&dir)?;
     let node = Node::new(info.clone(), dir, device, store);
     Ok(unless_lost(node.restore(manifest, entries))?.map(|()| node))
 }

@@ -9,9 +9,7 @@ use aurora_fork::PerProcess;
 /// Microseconds since 1970. The engine keeps commit times increasing even if this clock is set back.
 pub fn wall_us() -> i64 {
     let since = SystemTime::now().duration_since(UNIX_EPOCH);
-    since.map_or(0, |elapsed| {
-        i64::try_from(elapsed.as_micros()).unwrap_or(i64::MAX)
-    })
+    since.map_or(0, signed_micros)
 }
 
 /// The wall clock for retention decisions. It ignores a forward jump for an hour, because data that expired under a
@@ -48,8 +46,8 @@ impl TrustedClock {
 
     fn at(&mut self, now: Instant, wall_us: i64) -> i64 {
         let passed = now.saturating_duration_since(self.at);
-        let expected_us = self.wall_us.saturating_add(micros(passed));
-        if wall_us <= expected_us.saturating_add(micros(JUMP)) {
+        let expected_us = self.wall_us.saturating_add(signed_micros(passed));
+        if wall_us <= expected_us.saturating_add(signed_micros(JUMP)) {
             *self = TrustedClock::new(now, wall_us);
             return wall_us;
         }
@@ -62,7 +60,12 @@ impl TrustedClock {
     }
 }
 
-fn micros(duration: Duration) -> i64 {
+/// Microseconds, saturating.
+pub(crate) fn micros(duration: Duration) -> u64 {
+    u64::try_from(duration.as_micros()).unwrap_or(u64::MAX)
+}
+
+pub(crate) fn signed_micros(duration: Duration) -> i64 {
     i64::try_from(duration.as_micros()).unwrap_or(i64::MAX)
 }
 

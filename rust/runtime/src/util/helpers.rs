@@ -1,9 +1,18 @@
 //! Scoped helper threads that share a task with the calling thread.
 
 use std::sync::mpsc::{RecvTimeoutError, channel};
+use std::thread::JoinHandle;
 use std::time::Duration;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(5);
+
+/// Starts a thread. Unlike [`std::thread::spawn`], it does not panic if the system refuses.
+pub(crate) fn spawn_named(
+    name: &str,
+    body: impl FnOnce() + Send + 'static,
+) -> std::io::Result<JoinHandle<()>> {
+    std::thread::Builder::new().name(name.into()).spawn(body)
+}
 
 /// Runs `help` on up to `count` new threads, and `own` on this one. Starting a thread may fail, so all of them must
 /// take their tasks from a common list.

@@ -19,6 +19,14 @@ const POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// Name of the threads.
 const NAME: &str = "aurora-change";
 
+/// Fails with [`Error::Interrupted`] if the caller has cancelled the call.
+pub(crate) fn check_interrupt(interrupt: Interrupt<'_>) -> Result<(), Error> {
+    match interrupt() {
+        true => Err(Error::Interrupted),
+        false => Ok(()),
+    }
+}
+
 /// Runs `work`, which blocks while it holds locks, on a separate thread. The calling thread polls `interrupt` and
 /// forwards the result to the callback that `work` receives.
 ///

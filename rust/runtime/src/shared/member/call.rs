@@ -21,6 +21,7 @@ use crate::shared::message::{Bytes, Call, Opening, Reply};
 use crate::shared::owner::call::{PAGES_MAX, read_pages};
 use crate::shared::owner::own_call::OwnCall;
 use crate::shared::socket::{Inbox, Socket, decode, frame_of};
+use crate::util::interrupt::check_interrupt;
 
 /// The maximum number of idle connections kept for later calls.
 const IDLE_MAX: usize = 4;
@@ -388,9 +389,7 @@ impl Core {
                     Err(Failure::Lost) => {}
                 }
             }
-            if interrupt() {
-                return Err(Error::Interrupted);
-            }
+            check_interrupt(interrupt)?;
             std::thread::sleep(self.owner_finder.retry());
         }
     }

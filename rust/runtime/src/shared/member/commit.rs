@@ -17,6 +17,7 @@ use crate::shared::member::{Core, Member};
 use crate::shared::message::ToOwner;
 use crate::shared::owner::replies::Batch;
 use crate::shared::socket::POLL;
+use crate::util::interrupt::check_interrupt;
 use crate::util::waiters::Parker;
 
 /// With more commits in flight, a new one does not run on the thread that submits it. That is then likely to be a busy
@@ -201,9 +202,7 @@ impl Member {
     /// [`Error::Interrupted`].
     pub fn wait_token(&self, token: &str, interrupt: &dyn Fn() -> bool) -> Result<(), Error> {
         while self.core.commits.lock().has_token(token) {
-            if interrupt() {
-                return Err(Error::Interrupted);
-            }
+            check_interrupt(interrupt)?;
             std::thread::sleep(RETRY);
         }
         Ok(())

@@ -3,14 +3,14 @@
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::thread::Builder;
 use std::time::Duration;
 
-use crate::error::Error;
+use crate::error::{AtPath, Error};
 use crate::remote::courier::Parcel;
 use crate::shared::member::call::Channel;
 use crate::shared::member::{Core, Member};
 use crate::shared::message::Call;
+use crate::util::helpers::spawn_named;
 use crate::util::interrupt::Interrupt;
 use crate::util::random::random_u64;
 
@@ -74,10 +74,9 @@ impl Core {
         name: &str,
         body: impl FnOnce() + Send + 'static,
     ) -> Result<(), Error> {
-        let thread = Builder::new().name(name.into()).spawn(body);
-        thread
+        spawn_named(name, body)
             .map(drop)
-            .map_err(|it| Error::io(&self.owner_finder.dir, it))
+            .at_path(&self.owner_finder.dir)
     }
 
     fn connects_to_nodes(&self) -> bool {

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 
 use aurora_engine::EngineError;
 
-use crate::error::Error;
+use crate::error::{AtPath, Error};
 use crate::io::dir_lock::{already_open, is_free, kill_owner};
 use crate::io::members_file::{has_members, lease_of_members};
 use crate::options::{MemberRole, OpenOptions, SharedOptions};
@@ -17,6 +17,7 @@ use crate::shared::owner::Owner;
 use crate::shared::owner::call::Service;
 use crate::shared::settings::Settings;
 use crate::shared::socket::{Inbox, POLL, Socket, frame_of};
+use crate::util::interrupt::check_interrupt;
 use crate::util::random::random_u64;
 
 /// The pause between two attempts to find an owner.
@@ -64,7 +65,7 @@ impl OwnerFinder {
             Error::unavailable("shared", fault, "a cluster in a directory", "one in memory")
         })?;
         // Make all paths absolute, because the process may change its working directory later.
-        let absolute = |path: &Path| std::path::absolute(path).map_err(|it| Error::io(path, it));
+        let absolute = |path: &Path| std::path::absolute(path).at_path(path);
         let dir = match &mut options.remote {
             Some(remote) => absolute(&remote.tls)
                 .map(|tls| remote.tls = tls)
@@ -181,9 +182,7 @@ impl OwnerFinder {
                     None
                 }
             };
-            if interrupt() {
-                return Err(Error::Interrupted);
-            }
+            check_interrupt(interrupt)?;
             if begun.elapsed() > timeout {
                 return Err(match unresponsive_pid {
                     Some(pid) => unresponsive_error(pid, lease).into(),

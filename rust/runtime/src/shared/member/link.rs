@@ -13,7 +13,7 @@ use aurora_proto::Volume;
 use aurora_redo::History;
 
 use crate::cluster::status::CacheStatus;
-use crate::error::Error;
+use crate::error::{AtPath, Error};
 use crate::instance::Instance;
 use crate::io::dir_lock::{is_free, kill_owner, last_owner};
 use crate::io::members_file::{MembersFile, has_members};
@@ -26,6 +26,7 @@ use crate::shared::presence::Presence;
 use crate::shared::socket::{POLL, malformed};
 use crate::util::clock::wall_us;
 use crate::util::deadline::scaled_timeout;
+use crate::util::helpers::spawn_named;
 
 const REPORT_EVERY: Duration = Duration::from_millis(100);
 /// Before it takes over, a member waits `lease / RANK_DELAY_LEASE_PART`, clamped to `RANK_DELAY`, for each rank ahead
@@ -367,7 +368,7 @@ impl Core {
                 .as_ref()
                 .and_then(|owner| owner.presence()),
             None if is_member => {
-                let file = MembersFile::open(dir, false).map_err(|it| Error::io(dir, it))?;
+                let file = MembersFile::open(dir, false).at_path(dir)?;
                 Some(Arc::new(Presence::File(file)))
             }
             None => None,
@@ -448,5 +449,5 @@ fn hand_over(owner: Arc<Owner>, successor: Option<u64>) {
     // Ignore errors, because the successor recovers whatever the close leaves undone. If the thread cannot start,
     // dropping `owner` closes the cluster.
     let close = move || drop(owner.hand_over(successor, &|| false));
-    let _ = (std::thread::Builder::new().name("aurora-handover".into())).spawn(close);
+    let _ = spawn_named("aurora-handover", close);
 }

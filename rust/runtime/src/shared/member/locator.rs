@@ -3,17 +3,17 @@
 use std::io::{self, ErrorKind};
 use std::os::unix::net::UnixStream;
 use std::sync::{Arc, OnceLock, Weak};
-use std::thread::Builder;
 use std::time::{Duration, Instant};
 
 use aurora_net::{Claim, Dialer, Etcd, Inlet, MEMBERS_KEY, MemberEntry, WriterEntry};
 use parking_lot::Mutex;
 
-use crate::error::Error;
+use crate::error::{AtPath, Error};
 use crate::options::RemoteOptions;
 use crate::remote::registry::{is_on_this_host, own_process};
 use crate::remote::{Remote, reach};
 use crate::shared::socket::Socket;
+use crate::util::helpers::spawn_named;
 
 /// The bounds of the interval at which the lease is polled, which is otherwise a tenth of the lease period.
 const POLL_INTERVAL_BOUNDS: (Duration, Duration) =
@@ -90,8 +90,7 @@ impl Locator {
                 std::thread::sleep(pause);
             }
         };
-        let started = Builder::new().name("aurora-watch".into()).spawn(watch);
-        started.map_err(|source| Error::io(at.url.as_ref(), source))?;
+        spawn_named("aurora-watch", watch).at_path(at.url.as_ref())?;
         Ok(locator)
     }
 

@@ -64,6 +64,8 @@ use crate::shared::owner::call::Service;
 use crate::shared::presence::Presence;
 use crate::shared::settings::{Settings, for_reopening};
 use crate::sync::Condvar;
+use crate::util::helpers::spawn_named;
+use crate::util::interrupt::check_interrupt;
 use crate::volume::completions::CompletionQueue;
 
 /// A handle on a cluster that another process may own. Dropping the handle closes it.
@@ -263,8 +265,7 @@ impl Member {
         });
         core.link_up(&joined, None)?;
         let follower = core.clone();
-        let thread = std::thread::Builder::new().name("aurora-member".into());
-        let thread = thread.spawn(move || follower.run(joined)).map_err(io)?;
+        let thread = spawn_named("aurora-member", move || follower.run(joined)).map_err(io)?;
         let member = Member {
             core,
             thread: Mutex::new(Some(thread)),
@@ -410,9 +411,7 @@ impl Member {
                 Ok(done) => return Ok(done),
                 Err(stop) => self.settle(stop, interrupt)?,
             }
-            if interrupt() {
-                return Err(Error::Interrupted);
-            }
+            check_interrupt(interrupt)?;
         }
     }
 }

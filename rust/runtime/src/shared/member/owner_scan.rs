@@ -11,7 +11,6 @@ use aurora_scan::{Job, Partial, ScanError};
 use serde::de::DeserializeOwned;
 
 use crate::error::Error;
-use crate::link::pace::micros;
 use crate::query::fold::QueryError;
 use crate::query::head::Head;
 use crate::query::on_servers::{Caller, Gather, Outcome};
@@ -22,7 +21,8 @@ use crate::shared::member::{Core, Member};
 use crate::shared::message::{Bytes, Call};
 use crate::shared::owner::call::check_read_point;
 use crate::shared::scan_message::{FoldedParts, ScanCall, ScanFault, ScanReply};
-use crate::util::interrupt::Interrupt;
+use crate::util::clock::micros;
+use crate::util::interrupt::{Interrupt, check_interrupt};
 
 /// The size limit of an encoded plan, which must fit in one message.
 const JOB_BYTES_MAX: usize = 512 << 20;
@@ -91,9 +91,7 @@ impl Member {
                     let create = || Spill::new(self.temp_location(), job);
                     spill.get_or_insert_with(create).take(&mut total)?;
                 }
-                if interrupt() {
-                    return Err(Error::Interrupted.into());
-                }
+                check_interrupt(interrupt)?;
             }
             report.add(folded.report);
         }

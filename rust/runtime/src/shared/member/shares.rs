@@ -21,7 +21,6 @@ use aurora_scan::Job;
 use serde::{Deserialize, Serialize};
 
 use crate::error::Error;
-use crate::link::pace::micros;
 use crate::query::on_servers::{Gather, Share, encode_job, tasks_of};
 use crate::query::spill::Scanned;
 use crate::query::stats::NodeReport;
@@ -30,6 +29,7 @@ use crate::scan_cache::extent::UsedPages;
 use crate::shared::member::Core;
 use crate::shared::message::{Bytes, Call};
 use crate::shared::socket::{POLL, decode};
+use crate::util::clock::micros;
 use crate::util::interrupt::Interrupt;
 
 /// The minimum number of tasks in a fragment. With fewer, a replica has nothing to merge.

@@ -20,7 +20,6 @@ use rustc_hash::FxHashMap;
 
 use crate::error::Error;
 use crate::io::temp_file::TempLocation;
-use crate::link::pace::micros;
 use crate::query::fold::QueryError;
 use crate::query::head::Head;
 use crate::query::on_servers::{Caller, Gather, Outcome, Servers, Share, groups_of};
@@ -34,6 +33,7 @@ use crate::scan_cache::extent::UsedPages;
 use crate::scan_cache::loose::worth_repacking;
 use crate::shared::member::{Core, Member};
 use crate::shared::message::Call;
+use crate::util::clock::micros;
 use crate::util::interrupt::Interrupt;
 use crate::volume::change_clock::ChangeClock;
 use crate::volume::group_of;

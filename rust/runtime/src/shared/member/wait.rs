@@ -11,6 +11,7 @@ use crate::instance::lock_wait::Waiter;
 use crate::shared::member::{Core, Link, Member};
 use crate::shared::message::{Bytes, ToOwner};
 use crate::shared::socket::{POLL, decode};
+use crate::util::interrupt::check_interrupt;
 use crate::util::waiters::Parker;
 
 /// How long the owner of a distributed cluster trusts a check that its epoch is still current. A check for each of its
@@ -262,9 +263,7 @@ impl Core {
             }
             // Unlock before `interrupt` runs signal handlers, which may use the cluster.
             drop(link);
-            if interrupt() {
-                return Err(Error::Interrupted);
-            }
+            check_interrupt(interrupt)?;
         }
     }
 

@@ -27,7 +27,7 @@ use aurora_redo::History;
 use parking_lot::Mutex;
 
 use crate::cluster::Cluster;
-use crate::error::Error;
+use crate::error::{AtPath, Error};
 use crate::instance::Instance;
 use crate::instance::volume::InstanceVolume;
 use crate::io::members_file::{MembersFile, has_members};
@@ -41,6 +41,7 @@ use crate::shared::presence::Presence;
 use crate::shared::settings::Settings;
 use crate::shared::socket::{Inbox, Listener, Outbox, Socket};
 use crate::startup::open;
+use crate::util::helpers::spawn_named;
 use crate::util::random::random_u64;
 use crate::volume::Failure;
 
@@ -142,7 +143,7 @@ impl Owner {
             let opened = open::open(&options, interrupt)?;
             let (dir, lease) = (&opened.site.dir, options.lease());
             let is_successor = has_members(dir);
-            let members = MembersFile::open(dir, true).map_err(|it| Error::io(dir, it))?;
+            let members = MembersFile::open(dir, true).at_path(dir)?;
             members.set_lease(lease);
             let hub = hub_of(Presence::File(members));
             let prepare = |engine: &_, history: &_| subscribe(&hub, engine, history);
@@ -189,7 +190,7 @@ impl Owner {
         }
         let acceptor = server.spawn("aurora-accept", |server| server.accept_all());
         let dir = &server.cluster.parts().storage.dir;
-        *server.acceptor.lock() = Some(acceptor.map_err(|source| Error::io(dir, source))?);
+        *server.acceptor.lock() = Some(acceptor.at_path(dir)?);
         Ok(Owner { server })
     }
 
@@ -277,7 +278,7 @@ fn listener_of(cluster: &Cluster) -> Result<Listener, Error> {
     let storage = &cluster.parts().storage;
     match &storage.remote {
         Some(remote) => Ok(Listener::Tunnels(remote.inlet.clone())),
-        None => Listener::bind(&storage.dir).map_err(|it| Error::io(&storage.dir, it)),
+        None => Listener::bind(&storage.dir).at_path(&storage.dir),
     }
 }
 
@@ -330,9 +331,7 @@ impl Server {
         body: impl FnOnce(&Arc<Server>) + Send + 'static,
     ) -> io::Result<JoinHandle<()>> {
         let server = self.clone();
-        thread::Builder::new()
-            .name(name.into())
-            .spawn(move || body(&server))
+        spawn_named(name, move || body(&server))
     }
 
     fn accept_all(self: &Arc<Self>) {

@@ -17,6 +17,7 @@ use crate::error::Error;
 use crate::shared::message::{ToMember, sendable};
 use crate::shared::owner::Server;
 use crate::shared::owner::hub::Peer;
+use crate::util::helpers::spawn_named;
 
 /// The replies that wait for durability.
 #[derive(Default)]
@@ -78,10 +79,7 @@ impl Replier {
     pub fn start(answer: impl Fn(Batch) + Send + 'static) -> Option<Replier> {
         let ((wake, woken), waiting) = (sync_channel(1), Arc::<Waiting>::default());
         let backlog = waiting.clone();
-        let thread = thread::Builder::new().name("aurora-reply".into());
-        thread
-            .spawn(move || backlog.answer_all(&woken, answer))
-            .ok()?;
+        spawn_named("aurora-reply", move || backlog.answer_all(&woken, answer)).ok()?;
         Some(Replier { wake, waiting })
     }
 
