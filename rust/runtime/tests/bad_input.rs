@@ -380,7 +380,7 @@ fn too_few_directories_are_named_and_nothing_is_rebuilt() {
         for &node in &gone {
             assert!(
                 !node_dir(&dir, node).exists(),
-                "node {node} was not made anew"
+                "node {node} was not rebuilt"
             );
         }
         for &node in &gone[..gone.len() - 3] {

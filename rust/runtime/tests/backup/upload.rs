@@ -619,8 +619,8 @@ fn a_base_uploads_again_what_the_store_has_lost() {
         }
         cluster.backup_base(WITHIN, &never).unwrap();
         let events = cluster.events();
-        let mended = events.iter().filter(|event| event.what == "backup mended");
-        assert_eq!(mended.count(), lost.len(), "{events:?}");
+        let repaired = events.iter().filter(|event| event.what == "backup mended");
+        assert_eq!(repaired.count(), lost.len(), "{events:?}");
         cluster.close().unwrap();
         let (restored, _) =
             Cluster::restore(OpenOptions::memory(), &backup, &RestoreAt::Latest).unwrap();

@@ -72,7 +72,7 @@ fn a_fault_holds_for_the_node_that_is_rebuilt_in_its_place() {
     let node = "az3/node6".to_owned();
     let cut = cluster.start_fault(Fault::Partition { node }).unwrap();
     common::remove_dir(common::move_aside(node_dir(&dir, 5)));
-    eventually("it is made anew", || {
+    eventually("it is rebuilt", || {
         node_dir(&dir, 5).join("layers").is_dir()
             && happened(&cluster, "node lost", "az3/node6") == 1
     });
@@ -160,7 +160,7 @@ fn a_batch_in_flight_reaches_the_nodes_that_were_rebuilt_meanwhile() {
         eventually("zone 1 has it", || bytes_of(&first) != before);
         assert!(!commit.is_finished(), "three copies are no quorum");
         common::remove_dir(common::move_aside(dir.0.join("az1")));
-        eventually("zone 1 is made anew", || {
+        eventually("zone 1 is rebuilt", || {
             happened(&cluster, "node lost", "az1/node1") == 1
                 && happened(&cluster, "node lost", "az1/node2") == 1
                 && states(&cluster)[..2].iter().all(|s| *s != NodeState::Lost)

@@ -98,9 +98,9 @@ fn all_healthy(cluster: &Cluster, about: &str) {
 }
 
 /// Removes three of the other copies, and checks that the repaired ones work without them.
-fn check_without_sources(dir: &TempDir, mended: &[usize], about: &str) {
+fn check_without_sources(dir: &TempDir, repaired: &[usize], about: &str) {
     let gone: Vec<usize> = (0..6)
-        .filter(|node| !mended.contains(node))
+        .filter(|node| !repaired.contains(node))
         .take(3)
         .collect();
     gone.iter()
@@ -189,10 +189,10 @@ fn a_flipped_byte_in_a_layer_of_every_node_is_repaired_while_running() {
     }
     check(&cluster, &table, "while damaged");
     all_read(&cluster);
-    all_healthy(&cluster, "once mended");
-    check(&cluster, &table, "once mended");
+    all_healthy(&cluster, "once repaired");
+    check(&cluster, &table, "once repaired");
     cluster.close().unwrap();
-    check_without_sources(&dir, &[0, 2, 4], "three of six that were mended");
+    check_without_sources(&dir, &[0, 2, 4], "three of six that were repaired");
 }
 
 #[test]

@@ -152,7 +152,7 @@ fn a_crashed_writer_is_found_and_replaced_by_the_lowest_tier() {
     put(&cluster, &table, &[(1, 2)]).unwrap();
     assert_eq!(writer(&cluster), "first");
     assert_eq!(balance(&cluster, &table, 1).unwrap(), Some(2));
-    eventually("the crashed one is made anew and follows", || {
+    eventually("the crashed one is restarted and follows", || {
         let again = cluster.instance("instance-1");
         again.is_ok_and(|again| again.readable() == cluster.vdl() && !again.is_crashed())
     });
@@ -214,7 +214,7 @@ fn a_crashed_replica_is_restarted() {
     let (cluster, table) = open(2);
     let crashed = cluster.instance("instance-2").unwrap();
     crashed.crash();
-    eventually("the replica is made anew", || {
+    eventually("the replica is restarted", || {
         cluster
             .events()
             .iter()
@@ -305,7 +305,7 @@ fn a_failover_does_not_bring_a_crashed_replica_back() {
     cluster.failover(Some("instance-3"), false, &never).unwrap();
     assert!(crashed.is_crashed());
     let commit = put(&cluster, &table, &[(1, 2)]).unwrap();
-    eventually("it is made anew, and follows", || {
+    eventually("it is restarted, and follows", || {
         let again = cluster.instance("instance-2").unwrap();
         !Arc::ptr_eq(&again, &crashed) && again.readable() >= commit.lsn
     });

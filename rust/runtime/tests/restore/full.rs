@@ -332,7 +332,7 @@ fn the_base_was_first() -> bool {
     cluster.backup_base(WITHIN, &never).unwrap();
     let found = |event: &aurora_runtime::Event| event.what == "backup found damage";
     let was_first = cluster.events().iter().any(found);
-    common::eventually("all of it is mended", || {
+    common::eventually("all of it is repaired", || {
         cluster.repair_now().is_ok() && states(&cluster) == [NodeState::Healthy; 6]
     });
     cluster.close().unwrap();

@@ -379,11 +379,11 @@ fn a_node_that_cannot_be_repaired_is_rebuilt() {
     let why = lost.and_then(|event| event.detail.clone()).unwrap();
     assert!(why.contains("cannot be repaired"), "{why}");
     commit_some(&cluster, 100, 10);
-    eventually("it cannot be made anew either", || {
+    eventually("it cannot be rebuilt either", || {
         happened("node repair failed")
     });
     disk.broken.store(false, Ordering::Release);
-    eventually("it is made anew", || happened("node repaired"));
+    eventually("it is rebuilt", || happened("node repaired"));
     caught_up(&cluster);
     check(&cluster, 110);
 }

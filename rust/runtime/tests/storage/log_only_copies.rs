@@ -267,7 +267,7 @@ fn lost_nodes_are_rebuilt_while_it_is_open() {
     check(
         &Cluster::open(tailed(&dir)).unwrap(),
         rows,
-        "the one that was made anew",
+        "the one that was rebuilt",
     );
 }
 
