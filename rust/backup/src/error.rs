@@ -8,6 +8,8 @@ use aurora_control::clock::DoubtfulTimes;
 use aurora_page::Lsn;
 use aurora_store::{Shortage, StoreError};
 
+pub(crate) type Result<T, E = Error> = std::result::Result<T, E>;
+
 /// An error of a backup, a restore or a snapshot copy.
 #[derive(Debug, thiserror::Error)]
 #[expect(missing_docs, reason = "each message explains its variant and fields")]

@@ -16,6 +16,8 @@ use crate::object_store::address::directory;
 use crate::object_store::{BackupStore, ObjectStoreError, ObjectStoreFault};
 use crate::options::BackupOptions;
 
+pub(crate) type StepResult<T> = Result<T, StepError>;
+
 /// The failure of one step of a backup or restore.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum StepError {
@@ -116,7 +118,7 @@ pub(crate) fn format_object(
 }
 
 /// Reads the object `format`.
-pub(crate) fn read_format(bytes: &[u8]) -> Result<FormatObject, StepError> {
+pub(crate) fn read_format(bytes: &[u8]) -> StepResult<FormatObject> {
     let refused = |detail: String| StepError::Refused(format!("{FORMAT_NAME}: {detail}"));
     let value: serde_json::Value =
         serde_json::from_slice(bytes).map_err(|e| refused(e.to_string()))?;
@@ -129,10 +131,7 @@ pub(crate) fn read_format(bytes: &[u8]) -> Result<FormatObject, StepError> {
 }
 
 /// Claims the location by creating its `format` object. If one already exists, returns that one.
-pub(crate) fn begin(
-    store: &dyn BackupStore,
-    wanted: &FormatObject,
-) -> Result<FormatObject, StepError> {
+pub(crate) fn begin(store: &dyn BackupStore, wanted: &FormatObject) -> StepResult<FormatObject> {
     let json = serde_json::to_vec_pretty(wanted).map_err(std::io::Error::other)?;
     match store.put(FORMAT_NAME, json, true) {
         Ok(()) => Ok(wanted.clone()),
@@ -143,7 +142,7 @@ pub(crate) fn begin(
     }
 }
 
-pub(crate) fn check_format(found: &FormatObject, wanted: &FormatObject) -> Result<(), StepError> {
+pub(crate) fn check_format(found: &FormatObject, wanted: &FormatObject) -> StepResult<()> {
     if found.cluster != wanted.cluster {
         return Err(of_another_cluster(found, wanted));
     }
@@ -179,7 +178,7 @@ pub(crate) fn read_object(
     options: &BackupOptions,
     name: &str,
     entry: Option<&ObjectEntry>,
-) -> Result<Vec<u8>, StepError> {
+) -> StepResult<Vec<u8>> {
     let object = store.get(name).map_err(at(name))?;
     let damaged = |damage| StepError::damaged(name, damage);
     let (raw, got) = unpack(name, options.key(), &object).map_err(damaged)?;
@@ -193,7 +192,7 @@ pub(crate) fn read_object(
     }
 }
 
-pub(crate) fn check_sha256(name: &str, expected: &str, got: &str) -> Result<(), StepError> {
+pub(crate) fn check_sha256(name: &str, expected: &str, got: &str) -> StepResult<()> {
     if expected == got {
         return Ok(());
     }
@@ -207,7 +206,7 @@ pub(crate) fn existing_entry(
     store: &dyn BackupStore,
     name: &str,
     raw_bytes: u64,
-) -> Result<Option<ObjectEntry>, StepError> {
+) -> StepResult<Option<ObjectEntry>> {
     let Some(size) = store.size(name).map_err(at(name))? else {
         return Ok(None);
     };
@@ -224,7 +223,7 @@ pub(crate) fn existing_entry(
 
 /// Fails if the whole backup has disappeared. The mount point of an unmounted directory still accepts files, but no
 /// restore would find them.
-pub(crate) fn check_present(store: &dyn BackupStore) -> Result<(), StepError> {
+pub(crate) fn check_present(store: &dyn BackupStore) -> StepResult<()> {
     if store.size(FORMAT_NAME).map_err(at(FORMAT_NAME))?.is_some() {
         return Ok(());
     }
@@ -254,7 +253,7 @@ pub(crate) fn check_arrived<'a>(
     store: &dyn BackupStore,
     url: &str,
     uploaded: impl Iterator<Item = (&'a String, &'a ObjectEntry)>,
-) -> Result<(), StepError> {
+) -> StepResult<()> {
     let mut uploaded = uploaded.peekable();
     if uploaded.peek().is_none() || directory(url).is_none() {
         return Ok(());
@@ -279,15 +278,15 @@ pub(crate) struct Objects<'a>(pub(crate) &'a dyn BackupStore, pub(crate) &'a Bac
 impl ObjectReader for Objects<'_> {
     type Error = StepError;
 
-    async fn list(&self, prefix: &'static str) -> Result<Vec<String>, StepError> {
+    async fn list(&self, prefix: &'static str) -> StepResult<Vec<String>> {
         self.0.list(prefix).map_err(at(prefix))
     }
 
-    async fn read(&self, name: &str, entry: Option<&ObjectEntry>) -> Result<Vec<u8>, StepError> {
+    async fn read(&self, name: &str, entry: Option<&ObjectEntry>) -> StepResult<Vec<u8>> {
         read_object(self.0, self.1, name, entry)
     }
 
-    async fn read_manifest(&self, number: u64) -> Result<BackupManifest, StepError> {
+    async fn read_manifest(&self, number: u64) -> StepResult<BackupManifest> {
         let name = manifest_name(number);
         let json = self.read(&name, None).await?;
         serde_json::from_slice(&json)
@@ -300,7 +299,7 @@ impl ObjectReader for Objects<'_> {
 pub(crate) fn newest(
     store: &dyn BackupStore,
     options: &BackupOptions,
-) -> Result<Option<(BackupManifest, BackupManifest)>, StepError> {
+) -> StepResult<Option<(BackupManifest, BackupManifest)>> {
     run(driver::newest(Objects(store, options)))
 }
 

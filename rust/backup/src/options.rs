@@ -7,7 +7,7 @@ use std::time::Duration;
 use aurora_control::backup::{RETENTION_DAYS_MAX, RETENTION_DAYS_MIN};
 use serde::{Deserialize, Serialize};
 
-use crate::error::Error;
+use crate::error::{Error, Result};
 use crate::format::pack::{self, Key};
 use crate::object_store::address::{Address, address, directory};
 use crate::object_store::prefixed::below;
@@ -64,7 +64,7 @@ impl BackupKey {
     ///
     /// # Errors
     /// [`Error::InvalidOption`] unless there are exactly 32 bytes.
-    pub fn new(bytes: &[u8]) -> Result<BackupKey, Error> {
+    pub fn new(bytes: &[u8]) -> Result<BackupKey> {
         let key = <[u8; pack::KEY_BYTES]>::try_from(bytes);
         let got = format!("{} bytes", bytes.len());
         let key = key.map_err(|_| Error::invalid("backup_key", "32 bytes", got))?;
@@ -106,7 +106,7 @@ impl BackupOptions {
     }
 
     /// Validates the options.
-    pub fn check(&self) -> Result<(), Error> {
+    pub fn check(&self) -> Result<()> {
         let days = self.retention_days();
         if !(RETENTION_DAYS_MIN..=RETENTION_DAYS_MAX).contains(&days) {
             let expected = format!("{RETENTION_DAYS_MIN} to {RETENTION_DAYS_MAX}");
@@ -126,7 +126,7 @@ impl BackupOptions {
     }
 
     /// Rejects a backup directory that overlaps the cluster's: losing one must not lose the other.
-    pub fn check_overlap(&self, cluster: &Path) -> Result<(), Error> {
+    pub fn check_overlap(&self, cluster: &Path) -> Result<()> {
         let (Some(backup), Ok(cluster)) = (directory(&self.url), std::path::absolute(cluster))
         else {
             return Ok(());
@@ -165,7 +165,7 @@ impl BackupOptions {
     }
 
     /// Fails if [`BackupOptions::probe`] finds that the location can never hold a backup.
-    pub fn check_store(&self) -> Result<(), Error> {
+    pub fn check_store(&self) -> Result<()> {
         match self.probe() {
             Err(error) if error.what == ObjectStoreFault::Unsupported => Err(self.failed(error)),
             _ => Ok(()),
@@ -173,7 +173,7 @@ impl BackupOptions {
     }
 
     /// Opens the object store for a caller that retries by itself. `create` creates a missing directory.
-    pub(crate) fn open_store(&self, create: bool) -> Result<Arc<dyn BackupStore>, Error> {
+    pub(crate) fn open_store(&self, create: bool) -> Result<Arc<dyn BackupStore>> {
         self.connect(create, Retries::Brief)
     }
 
@@ -181,11 +181,11 @@ impl BackupOptions {
     pub(crate) fn open_store_with_long_retries(
         &self,
         create: bool,
-    ) -> Result<Arc<dyn BackupStore>, Error> {
+    ) -> Result<Arc<dyn BackupStore>> {
         self.connect(create, Retries::Patient)
     }
 
-    fn connect(&self, create: bool, retries: Retries) -> Result<Arc<dyn BackupStore>, Error> {
+    fn connect(&self, create: bool, retries: Retries) -> Result<Arc<dyn BackupStore>> {
         let root = match &self.store {
             Some(store) => store.clone(),
             None => connect(&address(&self.url)?, create, self.private, retries)

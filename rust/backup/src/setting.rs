@@ -11,7 +11,7 @@ use aurora_page::Lsn;
 use aurora_proto::Manifest;
 use serde::{Deserialize, Serialize};
 
-use crate::error::Error;
+use crate::error::{Error, Result};
 use crate::format::pack::Key;
 use crate::object_store::address::{Address, address, directory};
 use crate::object_store::s3::{CredentialKind, configured_endpoint};
@@ -84,10 +84,7 @@ pub struct BackupSetup {
 
 impl BackupSetup {
     /// Combines the caller's options with the stored setting. Makes no request.
-    pub fn new(
-        requested: Option<&BackupOptions>,
-        cluster: &Opening<'_>,
-    ) -> Result<BackupSetup, Error> {
+    pub fn new(requested: Option<&BackupOptions>, cluster: &Opening<'_>) -> Result<BackupSetup> {
         let mut options = requested.cloned().unwrap_or_else(|| BackupOptions::new(""));
         let is_explicit = !options.url.is_empty();
         let stored = match Setting::read(cluster.manifest) {
@@ -188,7 +185,7 @@ pub fn record_backup_status(closed: &mut Manifest, status: &BackupStatus) {
 }
 
 impl Setting {
-    fn read(manifest: &Manifest) -> Result<Option<Setting>, Error> {
+    fn read(manifest: &Manifest) -> Result<Option<Setting>> {
         let text = manifest.config.get(SETTING_KEY);
         let read = text.map(|text| serde_json::from_str(text)).transpose();
         let expected = "a location or False, because the stored setting is unreadable";
@@ -314,7 +311,7 @@ impl Setting {
 }
 
 /// Makes a relative directory absolute, so that it survives a change of the working directory.
-fn absolute(url: &str) -> Result<String, Error> {
+fn absolute(url: &str) -> Result<String> {
     let Address::Directory(path) = address(url)? else {
         return Ok(url.into());
     };
@@ -333,7 +330,7 @@ impl BackupOptions {
     }
 
     /// Makes a relative directory absolute, so that it means the same in another process.
-    pub fn make_absolute(&mut self) -> Result<(), Error> {
+    pub fn make_absolute(&mut self) -> Result<()> {
         self.url = absolute(&self.url)?;
         Ok(())
     }

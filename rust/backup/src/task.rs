@@ -9,7 +9,7 @@ use std::thread::Builder;
 
 use parking_lot::Mutex;
 
-use crate::error::Error;
+use crate::error::{Error, Result};
 use crate::object_store::BackupStore;
 use crate::upload::progress::INTERRUPT_POLL_INTERVAL;
 
@@ -38,7 +38,7 @@ pub(crate) struct Task {
 
 impl Task {
     /// Fails if the caller has cancelled the task.
-    pub(crate) fn check(&self) -> Result<(), Error> {
+    pub(crate) fn check(&self) -> Result<()> {
         match self.stopped.load(Ordering::Acquire) {
             true => Err(Error::Interrupted),
             false => Ok(()),
@@ -46,7 +46,7 @@ impl Task {
     }
 
     /// Disables cancellation from here on. Fails if the task was already cancelled.
-    pub(crate) fn disable_cancellation(&self) -> Result<(), Error> {
+    pub(crate) fn disable_cancellation(&self) -> Result<()> {
         let mut is_uncancellable = self.is_uncancellable.lock();
         self.check()?;
         *is_uncancellable = true;
@@ -89,8 +89,8 @@ impl Task {
 pub(crate) fn run_with_progress<T: Send>(
     stores: &[&Arc<dyn BackupStore>],
     watch: &dyn Fn(RestoreProgress) -> bool,
-    work: impl FnOnce(&Task) -> Result<T, Error> + Send,
-) -> Result<T, Error> {
+    work: impl FnOnce(&Task) -> Result<T> + Send,
+) -> Result<T> {
     let task = Task::default();
     let done = std::thread::scope(|scope| {
         let (done, ended) = channel();
@@ -120,8 +120,8 @@ pub(crate) fn for_each_parallel<T: Sync>(
     name: &str,
     threads: usize,
     items: &[T],
-    work: impl Fn(&T) -> Result<(), Error> + Sync,
-) -> Result<(), Error> {
+    work: impl Fn(&T) -> Result<()> + Sync,
+) -> Result<()> {
     let next = AtomicUsize::new(0);
     in_parallel(name, threads.min(items.len()), &|| {
         std::iter::from_fn(|| items.get(next.fetch_add(1, Ordering::Relaxed))).try_for_each(&work)
@@ -132,8 +132,8 @@ pub(crate) fn for_each_parallel<T: Sync>(
 pub(crate) fn in_parallel(
     name: &str,
     threads: usize,
-    work: &(dyn Fn() -> Result<(), Error> + Sync),
-) -> Result<(), Error> {
+    work: &(dyn Fn() -> Result<()> + Sync),
+) -> Result<()> {
     std::thread::scope(|scope| {
         // Ignore a thread that fails to start, because the other threads take over its work.
         let spawn = |_| {

@@ -13,6 +13,8 @@ use aurora_store::{LogError, Shortage, StoreError, is_full};
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
+pub(crate) type Result<T, E = Error> = std::result::Result<T, E>;
+
 /// An error of the embedded cluster. Each message states the fault, then the remedy.
 #[derive(Debug, Error, Serialize, Deserialize)]
 pub enum Error {
@@ -431,11 +433,11 @@ impl Error {
 
 /// Names the file in the error of an I/O operation.
 pub(crate) trait AtPath<T> {
-    fn at_path(self, path: &Path) -> Result<T, Error>;
+    fn at_path(self, path: &Path) -> Result<T>;
 }
 
 impl<T> AtPath<T> for io::Result<T> {
-    fn at_path(self, path: &Path) -> Result<T, Error> {
+    fn at_path(self, path: &Path) -> Result<T> {
         self.map_err(|source| Error::io(path, source))
     }
 }

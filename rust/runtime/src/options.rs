@@ -9,7 +9,7 @@ use aurora_control::TIER_MAX;
 use aurora_control::placement::{COPIES_PER_ZONE, ZONES};
 use serde::{Deserialize, Serialize};
 
-use crate::error::Error;
+use crate::error::{Error, Result};
 use crate::meta::layout::NodePlacement;
 use crate::meta::placement::COPIES_PER_GROUP;
 use crate::meta::wal_layout::WalMode;
@@ -229,7 +229,7 @@ pub struct SharedOptions {
 }
 
 impl SharedOptions {
-    pub(crate) fn check(&self) -> Result<(), Error> {
+    pub(crate) fn check(&self) -> Result<()> {
         if let Some(writers) = self
             .writers
             .filter(|writers| !(1..=WRITERS_MAX).contains(writers))
@@ -345,7 +345,7 @@ impl OpenOptions {
     ///
     /// # Errors
     /// [`Error::InvalidOption`] naming the option, what it accepts and what it got.
-    pub fn check(&self) -> Result<(), Error> {
+    pub fn check(&self) -> Result<()> {
         self.check_location()?;
         self.check_remote()?;
         self.shared.as_ref().map_or(Ok(()), SharedOptions::check)?;
@@ -417,7 +417,7 @@ impl OpenOptions {
 
     /// Rejects more than six nodes for a clone or a restore, whose nodes each start with the whole volume. More can be
     /// added later.
-    pub(crate) fn check_at_most_six_nodes(&self) -> Result<(), Error> {
+    pub(crate) fn check_at_most_six_nodes(&self) -> Result<()> {
         match &self.nodes {
             Some(nodes) if nodes.len() > COPIES_PER_GROUP => Err(Error::invalid(
                 "nodes",
@@ -439,7 +439,7 @@ impl OpenOptions {
     }
 
     /// Rejects the options that a distributed cluster does not support.
-    fn check_remote(&self) -> Result<(), Error> {
+    fn check_remote(&self) -> Result<()> {
         let Some(remote) = &self.remote else {
             return Ok(());
         };
@@ -460,7 +460,7 @@ impl OpenOptions {
     }
 
     /// Validates the paths, the region and the ownership options.
-    fn check_location(&self) -> Result<(), Error> {
+    fn check_location(&self) -> Result<()> {
         let placed = self.nodes.iter().flatten().map(|node| &node.path);
         if let Some(path) = self.path.iter().chain(placed).find(|path| has_nul(path)) {
             let accepts = "a path without a NUL byte";
@@ -478,7 +478,7 @@ impl OpenOptions {
 
     /// Checks that the node placements allow six copies of each protection group: at least two nodes in each of three
     /// zones, each in its own directory [10].
-    fn check_nodes(&self) -> Result<(), Error> {
+    fn check_nodes(&self) -> Result<()> {
         let Some(nodes) = &self.nodes else {
             return Ok(());
         };
@@ -514,7 +514,7 @@ impl OpenOptions {
     }
 }
 
-fn check_lease(lease: Option<Duration>) -> Result<(), Error> {
+fn check_lease(lease: Option<Duration>) -> Result<()> {
     match lease {
         Some(lease) if lease < LEASE_MIN => Err(Error::invalid(
             "lease",
@@ -530,7 +530,7 @@ fn has_nul(path: &Path) -> bool {
 }
 
 /// Fails if a backtrack window is too long.
-pub(crate) fn check_window(window: Duration) -> Result<(), Error> {
+pub(crate) fn check_window(window: Duration) -> Result<()> {
     if window <= WINDOW_MAX {
         return Ok(());
     }
@@ -539,7 +539,7 @@ pub(crate) fn check_window(window: Duration) -> Result<(), Error> {
 }
 
 /// Limits a name's length, because the manifest stores it and messages repeat it.
-fn check_name(option: &'static str, name: &str) -> Result<(), Error> {
+fn check_name(option: &'static str, name: &str) -> Result<()> {
     match name.len() {
         ..=255 => Ok(()),
         bytes => Err(Error::invalid(option, "a name of at most 255 bytes", bytes)),

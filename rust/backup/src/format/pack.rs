@@ -23,7 +23,7 @@ use ring::hkdf::{self, HKDF_SHA256};
 use ring::rand::{SecureRandom, SystemRandom};
 use serde::{Deserialize, Serialize};
 
-use crate::error::Error;
+use crate::error::{Error, Result};
 
 /// The uncompressed size of a chunk.
 pub(crate) const CHUNK_BYTES: usize = 256 << 10;
@@ -114,7 +114,7 @@ impl Key {
     }
 }
 
-fn random<const N: usize>() -> Result<[u8; N], Error> {
+fn random<const N: usize>() -> Result<[u8; N]> {
     let mut bytes = [0; N];
     let failed = |_| {
         Error::io(
@@ -127,7 +127,7 @@ fn random<const N: usize>() -> Result<[u8; N], Error> {
 }
 
 /// A random id for a writer, a manifest or a log range.
-pub(crate) fn random_id() -> Result<u64, Error> {
+pub(crate) fn random_id() -> Result<u64> {
     random().map(u64::from_le_bytes)
 }
 

@@ -31,7 +31,7 @@ use aurora_proto::ClusterId;
 use aurora_store::{Disk, DiskFile, NodeIdentity, NotRestoredYet, OpenMode, Shortage, is_full};
 use parking_lot::{Condvar, Mutex, RwLock};
 
-use crate::error::Error;
+use crate::error::{Error, Result};
 use crate::format::manifest::ObjectEntry;
 use crate::options::BackupOptions;
 use crate::redact::redact;
@@ -146,7 +146,7 @@ impl LazyRestore {
         from: &BackupOptions,
         needed: Vec<RequiredObject>,
         bytes_per_s: Option<u64>,
-    ) -> Result<LazyRestore, Error> {
+    ) -> Result<LazyRestore> {
         let object = |needed: RequiredObject| PlanObject {
             name: needed.name,
             entry: needed.entry,
@@ -174,7 +174,7 @@ impl LazyRestore {
         to: &Destination,
         from: Option<&BackupOptions>,
         bytes_per_s: Option<u64>,
-    ) -> Result<Option<LazyRestore>, Error> {
+    ) -> Result<Option<LazyRestore>> {
         let Some(plan) = Plan::read(&*to.disk, &to.dir)? else {
             return Ok(None);
         };
@@ -450,7 +450,7 @@ impl LazyRestore {
     }
 
     /// Syncs the downloaded bytes, then records them in the plan.
-    pub fn save(&self) -> Result<(), Error> {
+    pub fn save(&self) -> Result<()> {
         let _saving = self.saving.lock();
         let io = |source| Error::io(&self.dir, source);
         if self.is_complete() {
@@ -504,7 +504,7 @@ impl LazyRestore {
 
     /// Syncs the files written since the last save, and returns their directories, which the caller must sync. The
     /// syncs run in parallel, so that the file system can group them into one journal commit.
-    fn sync_written(&self) -> Result<BTreeSet<PathBuf>, Error> {
+    fn sync_written(&self) -> Result<BTreeSet<PathBuf>> {
         let needs_sync =
             |pending: &&Arc<PendingObject>| pending.needs_sync.swap(false, Ordering::AcqRel);
         let needs_sync: Vec<_> = self.objects.iter().filter(needs_sync).collect();
@@ -554,7 +554,7 @@ pub fn remove_restore_plan(disk: &dyn Disk, dir: &Path) -> io::Result<()> {
 
 /// Checks that each device has space for all its copies. Otherwise the cluster would open, but the restore could never
 /// finish.
-fn check_free_space(to: &Destination, dirs: &[PathBuf], bytes: u64) -> Result<(), Error> {
+fn check_free_space(to: &Destination, dirs: &[PathBuf], bytes: u64) -> Result<()> {
     let mut nodes: BTreeMap<u64, (u64, &Path)> = BTreeMap::new();
     for dir in dirs {
         let device = to.disk.device_of(dir);

@@ -15,7 +15,7 @@ use crate::error::Error;
 use crate::format::manifest::ObjectEntry;
 use crate::format::pack::{TAIL_BYTES, Tail};
 use crate::object_store::{BackupStore, ObjectStoreFault};
-use crate::objects::{StepError, at, read_object};
+use crate::objects::{StepError, StepResult, at, read_object};
 use crate::options::BackupOptions;
 use crate::redact::redact;
 
@@ -101,7 +101,7 @@ impl Source {
         }
     }
 
-    fn open_store(&self) -> Result<Arc<dyn BackupStore>, StepError> {
+    fn open_store(&self) -> StepResult<Arc<dyn BackupStore>> {
         let mut store = self.store.lock();
         if self.stopped.load(Ordering::Acquire) {
             return Err(StepError::Other(Error::Closed));
@@ -264,13 +264,13 @@ impl PendingObject {
     }
 
     /// Downloads and verifies a small object in one request.
-    pub(super) fn whole_content(&self, source: &Source) -> Result<Vec<u8>, StepError> {
+    pub(super) fn whole_content(&self, source: &Source) -> StepResult<Vec<u8>> {
         let (store, options) = (source.open_store()?, &source.options);
         retry_if_corrupt(|| read_object(&*store, options, &self.name, Some(&self.entry)))
     }
 
     /// Returns the chunk index, fetching it on first use, and any content that was fetched with it.
-    pub(super) fn index(&self, source: &Source) -> Result<(Arc<Index>, Pieces), StepError> {
+    pub(super) fn index(&self, source: &Source) -> StepResult<(Arc<Index>, Pieces)> {
         let known = self.index.lock().clone();
         if let Some(index) = known {
             return Ok((index, Vec::new()));
@@ -281,7 +281,7 @@ impl PendingObject {
         Ok((index, pieces))
     }
 
-    fn read_index(&self, source: &Source) -> Result<(Index, Pieces), StepError> {
+    fn read_index(&self, source: &Source) -> StepResult<(Index, Pieces)> {
         let damaged = |damage| StepError::damaged(&self.name, damage);
         let size = self.entry.bytes;
         let back_at = size.saturating_sub(END_BYTES);
@@ -305,7 +305,7 @@ impl PendingObject {
     }
 
     /// Checks the trailer's digest and size against the manifest.
-    fn check(&self, tail: &Tail) -> Result<(), StepError> {
+    fn check(&self, tail: &Tail) -> StepResult<()> {
         let expected = (&self.entry.sha256, self.entry.raw);
         match expected == (&tail.sha256, tail.raw) {
             true => Ok(()),
@@ -336,7 +336,7 @@ impl PendingObject {
         source: &Source,
         index: &Index,
         chunks: &Range<usize>,
-    ) -> Result<(Vec<u8>, Vec<u8>), StepError> {
+    ) -> StepResult<(Vec<u8>, Vec<u8>)> {
         retry_if_corrupt(|| {
             let stored = self.range(source, index.stored(chunks))?;
             let raw = index.unpack(chunks, &stored);
@@ -345,14 +345,14 @@ impl PendingObject {
         })
     }
 
-    fn range(&self, source: &Source, range: Range<u64>) -> Result<Vec<u8>, StepError> {
+    fn range(&self, source: &Source, range: Range<u64>) -> StepResult<Vec<u8>> {
         let bytes = source.open_store()?.get_range(&self.name, range);
         bytes.map_err(at(&self.name))
     }
 }
 
 /// Retries a request once if its data is corrupt, because the corruption may have happened in transit.
-fn retry_if_corrupt<T>(request: impl Fn() -> Result<T, StepError>) -> Result<T, StepError> {
+fn retry_if_corrupt<T>(request: impl Fn() -> StepResult<T>) -> StepResult<T> {
     match request() {
         Err(StepError::Damaged { .. }) => request(),
         answered => answered,

@@ -14,7 +14,7 @@ use aurora_store::{Disk, atomic_file};
 use serde::{Deserialize, Serialize};
 
 use super::spans::Spans;
-use crate::error::Error;
+use crate::error::{Error, Result};
 use crate::format::manifest::ObjectEntry;
 
 /// Name of the file.
@@ -75,7 +75,7 @@ impl Plan {
     }
 
     /// Reads the plan in a cluster's directory. `None` if no restore is in progress.
-    pub(super) fn read(disk: &dyn Disk, dir: &Path) -> Result<Option<Plan>, Error> {
+    pub(super) fn read(disk: &dyn Disk, dir: &Path) -> Result<Option<Plan>> {
         let path = dir.join(FILE);
         if !disk.exists(&path) {
             return Ok(None);

@@ -11,7 +11,7 @@ use ring::digest::{self, SHA256};
 use super::LazyRestore;
 use super::index::Index;
 use super::object::{FetchError, PendingObject, WHOLE_BYTES};
-use crate::error::Error;
+use crate::error::{Error, Result};
 use crate::format::pack::hex;
 use crate::objects::{StepError, check_sha256};
 use crate::redact::redact;
@@ -52,7 +52,7 @@ impl LazyRestore {
     pub const THREAD: &str = "aurora-fill";
 
     /// Downloads both ends of each layer, which the nodes read when they open. Reports progress to `task`.
-    pub(crate) fn download_layer_ends(&self, task: &Task) -> Result<(), Error> {
+    pub(crate) fn download_layer_ends(&self, task: &Task) -> Result<()> {
         let url = &self.source.options.url;
         let layers = self.objects.iter();
         let layers: Vec<_> = layers.filter(|o| o.file.starts_with("layers")).collect();
@@ -106,14 +106,14 @@ impl LazyRestore {
 
     /// Downloads every incomplete object. A failure of one object lets the others continue. A failure of the store or
     /// the disks ends the round.
-    fn round(&self) -> Result<(), Error> {
+    fn round(&self) -> Result<()> {
         let url = &self.source.options.url;
         let (next, errors) = (AtomicUsize::new(0), Mutex::new(None));
         let pace = RateLimiter {
             begun: Instant::now(),
             sent: Mutex::new(0),
         };
-        let worker = || -> Result<(), Error> {
+        let worker = || -> Result<()> {
             while let Some(pending) = self.objects.get(next.fetch_add(1, Ordering::Relaxed)) {
                 if self.is_stopped() {
                     return Err(Error::Closed);
@@ -240,7 +240,7 @@ impl LazyRestore {
     /// # Errors
     /// [`Error::Incomplete`] if a new download round fails or `limit` passes; [`Error::Interrupted`];
     /// [`Error::Closed`].
-    pub fn wait(&self, limit: Option<Duration>, interrupt: &dyn Fn() -> bool) -> Result<(), Error> {
+    pub fn wait(&self, limit: Option<Duration>, interrupt: &dyn Fn() -> bool) -> Result<()> {
         let begun = Instant::now();
         let mut rounds = self.rounds.lock();
         // Ignore the running round: it may have failed before the user fixed the cause.

@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use crate::error::Error;
+use crate::error::{Error, Result};
 use crate::redact::redact;
 
 /// The parsed location of a backup.
@@ -23,7 +23,7 @@ pub(crate) struct BucketAddress {
 }
 
 /// Reads `s3://bucket/prefix?endpoint=…&region=…`, `file:///directory` or a directory.
-pub(crate) fn address(url: &str) -> Result<Address, Error> {
+pub(crate) fn address(url: &str) -> Result<Address> {
     let expected = "a directory, file:///directory, or s3://bucket/prefix";
     let invalid = |got: &str| Error::invalid("backup", expected, format!("{:?}", redact(got)));
     if let Some(rest) = url.strip_prefix("s3://") {

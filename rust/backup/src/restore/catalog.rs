@@ -12,13 +12,13 @@ use aurora_redo::History;
 use aurora_store::{CommitPoint, commits_in};
 use serde::{Deserialize, Serialize};
 
-use crate::error::Error;
+use crate::error::{Error, Result};
 use crate::format::manifest::{
     BackupManifest, FORMAT_NAME, FormatObject, ObjectEntry, TableChecksum,
 };
 use crate::format::pack::Key;
 use crate::object_store::{BackupStore, ObjectStoreFault};
-use crate::objects::{StepError, at, check_key, newest, read_format, read_object, run};
+use crate::objects::{StepError, StepResult, at, check_key, newest, read_format, read_object, run};
 use crate::options::BackupOptions;
 
 /// A running backup writes a manifest every minute. After this long without one, the backup is considered stopped.
@@ -150,12 +150,12 @@ impl ResolvedTarget {
 
 impl Catalog {
     /// Reads the backup's `format` object and its newest manifest.
-    pub(crate) fn open(options: &BackupOptions) -> Result<Catalog, Error> {
+    pub(crate) fn open(options: &BackupOptions) -> Result<Catalog> {
         let store = options.open_store_with_long_retries(false)?;
         Catalog::read(options, store).map_err(|failed| failed.of(options))
     }
 
-    fn read(options: &BackupOptions, store: Arc<dyn BackupStore>) -> Result<Catalog, StepError> {
+    fn read(options: &BackupOptions, store: Arc<dyn BackupStore>) -> StepResult<Catalog> {
         let bytes = store.get(FORMAT_NAME).map_err(|error| match error.what {
             ObjectStoreFault::NotFound => StepError::Refused(
                 "no backup found (the object \"format\" does not exist); check the URL".into(),
@@ -212,7 +212,7 @@ impl Catalog {
     }
 
     /// The base and the log ranges needed to restore a target.
-    pub(crate) fn wanted(&self, found: &ResolvedTarget) -> Result<RestoreObjects<'_>, Error> {
+    pub(crate) fn wanted(&self, found: &ResolvedTarget) -> Result<RestoreObjects<'_>> {
         let parts = self.parts(&found.history, found.lsn).map_err(|lacks| {
             self.options.failed(match lacks {
                 MissingPart::Base => {
@@ -230,7 +230,7 @@ impl Catalog {
     }
 
     /// Resolves a restore target to a commit and its timeline.
-    pub(crate) fn find(&self, target: &RestoreAt, now_us: i64) -> Result<ResolvedTarget, Error> {
+    pub(crate) fn find(&self, target: &RestoreAt, now_us: i64) -> Result<ResolvedTarget> {
         let window = &self.manifest.restorable;
         if self.bases.is_empty() {
             return Err(self
@@ -274,7 +274,7 @@ impl Catalog {
     }
 
     /// The newest commit at or before a time, unless a wrong clock has made that time unreliable.
-    fn find_time(&self, time_us: i64, now_us: i64) -> Result<ResolvedTarget, Error> {
+    fn find_time(&self, time_us: i64, now_us: i64) -> Result<ResolvedTarget> {
         let found = self.newest_at_time(time_us, now_us);
         // Accept a time that is exactly a commit's timestamp: it identifies that commit even if the clock was wrong.
         if found.as_ref().is_ok_and(|found| found.time_us == time_us) {
@@ -301,7 +301,7 @@ impl Catalog {
         })
     }
 
-    fn newest_at_time(&self, time_us: i64, now_us: i64) -> Result<ResolvedTarget, Error> {
+    fn newest_at_time(&self, time_us: i64, now_us: i64) -> Result<ResolvedTarget> {
         // Extend the window to the present only if the timeline is still open. In a backup made by copying a snapshot,
         // the timeline ends at the snapshot, although the source cluster may have later commits.
         let is_open = |era: &Era| {
@@ -348,12 +348,12 @@ impl Catalog {
             .max(self.manifest.written_us)
     }
 
-    fn current_timeline(&self) -> Result<History, Error> {
+    fn current_timeline(&self) -> Result<History> {
         let current_timeline = self.eras.last().map(|era| era.history.clone());
         current_timeline.ok_or_else(|| self.options.failed("the manifest has no timeline"))
     }
 
-    fn find_snapshot(&self, name: &str) -> Result<ResolvedTarget, Error> {
+    fn find_snapshot(&self, name: &str) -> Result<ResolvedTarget> {
         let snapshot = self
             .manifest
             .snapshots
@@ -374,7 +374,7 @@ impl Catalog {
         &self,
         history: &History,
         wanted: impl Fn(&CommitPoint) -> bool,
-    ) -> Result<ResolvedTarget, Error> {
+    ) -> Result<ResolvedTarget> {
         let search = CommitSearch {
             manifest: &self.manifest,
             bases: &self.bases,
@@ -394,13 +394,13 @@ impl Catalog {
         ))
     }
 
-    fn commits_of(&self, name: &str) -> Result<Vec<CommitPoint>, Error> {
+    fn commits_of(&self, name: &str) -> Result<Vec<CommitPoint>> {
         commits_in(&self.object(name)?)
             .map_err(|error| self.options.failed(format!("object {name}: {error}")))
     }
 
     /// Lists the objects needed to restore a target.
-    pub(crate) fn plan(&self, found: &ResolvedTarget) -> Result<RestorePlan, Error> {
+    pub(crate) fn plan(&self, found: &ResolvedTarget) -> Result<RestorePlan> {
         let wanted = self.wanted(found)?;
         let log = wanted.log.iter().map(|log| &log.object);
         let names = wanted
@@ -440,10 +440,7 @@ impl Catalog {
 
     /// Reloads the catalog, and returns it if an object of `plan` has been garbage collected. The uploader deletes an
     /// object some time after dropping it from the manifest.
-    pub(crate) fn reload_if_objects_deleted(
-        &self,
-        plan: &RestorePlan,
-    ) -> Result<Option<Catalog>, Error> {
+    pub(crate) fn reload_if_objects_deleted(&self, plan: &RestorePlan) -> Result<Option<Catalog>> {
         let newest = Catalog::open(&self.options)?;
         let known = &newest.manifest.objects;
         let is_deleted = |object: &PlannedObject| {
@@ -460,7 +457,7 @@ impl Catalog {
         same.find_map(|snapshot| snapshot.tables.clone())
     }
 
-    pub(crate) fn entry(&self, name: &str) -> Result<&ObjectEntry, Error> {
+    pub(crate) fn entry(&self, name: &str) -> Result<&ObjectEntry> {
         let entry = self.manifest.objects.get(name);
         entry.ok_or_else(|| {
             let number = self.manifest.number;
@@ -470,7 +467,7 @@ impl Catalog {
     }
 
     /// Downloads, verifies and unpacks an object.
-    pub(crate) fn object(&self, name: &str) -> Result<Vec<u8>, Error> {
+    pub(crate) fn object(&self, name: &str) -> Result<Vec<u8>> {
         let entry = self.entry(name)?;
         read_object(&*self.store, &self.options, name, Some(entry))
             .map_err(|failed| failed.of(&self.options))

@@ -5,13 +5,13 @@ use std::collections::BTreeMap;
 use super::catalog::{Catalog, RestoreAt, RestoreObjects, RestorePlan};
 use super::download::Content;
 use super::histories;
-use crate::error::Error;
+use crate::error::{Error, Result};
 use crate::format::manifest::{
     BackupManifest, EraEntry, FormatObject, ObjectEntry, Restorable, SnapshotEntry, manifest_name,
 };
 use crate::format::pack::{CHUNK_BYTES, Key, Packer, pack, random_id};
 use crate::object_store::{BackupStore, ObjectStoreError, ObjectStoreFault};
-use crate::objects::{StepError, at, begin, check_format, ended_early, newest};
+use crate::objects::{StepError, StepResult, at, begin, check_format, ended_early, newest};
 use crate::options::BackupOptions;
 use crate::task::{RestoreProgress, Task, run_with_progress};
 
@@ -26,7 +26,7 @@ pub fn copy_snapshot(
     name: &str,
     to: &BackupOptions,
     watch: &dyn Fn(RestoreProgress) -> bool,
-) -> Result<RestorePlan, Error> {
+) -> Result<RestorePlan> {
     to.check()?;
     let (source, target) = (
         from.open_store_with_long_retries(false)?,
@@ -59,12 +59,7 @@ struct SnapshotCopy<'a> {
 
 impl SnapshotCopy<'_> {
     /// Writes the `format` object, then the data, and last the manifest, which makes the copy a valid backup.
-    fn all(
-        &self,
-        name: &str,
-        wanted: &RestoreObjects<'_>,
-        plan: &RestorePlan,
-    ) -> Result<(), StepError> {
+    fn all(&self, name: &str, wanted: &RestoreObjects<'_>, plan: &RestorePlan) -> StepResult<()> {
         let format = FormatObject {
             encryption: self.to.key().map(|_| "aes-256-gcm".into()),
             key_check: self.to.key().map(Key::check),
@@ -97,7 +92,7 @@ impl SnapshotCopy<'_> {
         Ok(())
     }
 
-    fn object(&self, name: &str) -> Result<ObjectEntry, StepError> {
+    fn object(&self, name: &str) -> StepResult<ObjectEntry> {
         let (packer, head) = Packer::new(name, self.to.key());
         let mut pieces = Pieces {
             content: Content::open(self.catalog, name, self.task)?,
@@ -122,7 +117,7 @@ impl SnapshotCopy<'_> {
         wanted: &RestoreObjects<'_>,
         plan: &RestorePlan,
         objects: BTreeMap<String, ObjectEntry>,
-    ) -> Result<BackupManifest, StepError> {
+    ) -> StepResult<BackupManifest> {
         let source = &self.catalog.manifest;
         let named = |snapshot: &&SnapshotEntry| snapshot.name == name;
         let snapshot = source.snapshots.iter().find(named);
@@ -179,7 +174,7 @@ impl Pieces<'_> {
         })
     }
 
-    fn piece(&mut self) -> Result<Option<Vec<u8>>, StepError> {
+    fn piece(&mut self) -> StepResult<Option<Vec<u8>>> {
         let Some(packer) = &mut self.packer else {
             return Ok(None);
         };

@@ -10,10 +10,10 @@ use aurora_store::{Disk, DiskFile, OpenMode};
 use ring::digest::{self, SHA256};
 
 use super::catalog::Catalog;
-use crate::error::Error;
+use crate::error::{Error, Result};
 use crate::format::manifest::ObjectEntry;
 use crate::format::pack::{ChunkEntry, HEAD_BYTES, TAIL_BYTES, Table, Tail, Unpacker, hex};
-use crate::objects::{StepError, at, check_sha256, read_object};
+use crate::objects::{StepError, StepResult, at, check_sha256, read_object};
 use crate::task::{THREAD, Task, for_each_parallel};
 
 /// The number of concurrent requests. A remote store is limited by latency, not by bandwidth.
@@ -31,8 +31,8 @@ pub(super) struct DownloadTarget {
 pub(super) fn for_each<T: Sync>(
     all: &[T],
     task: &Task,
-    work: &(dyn Fn(&T) -> Result<(), Error> + Sync),
-) -> Result<(), Error> {
+    work: &(dyn Fn(&T) -> Result<()> + Sync),
+) -> Result<()> {
     let has_failed = AtomicBool::new(false);
     for_each_parallel(THREAD, THREADS, all, |one| {
         if has_failed.load(Ordering::Relaxed) {
@@ -50,7 +50,7 @@ impl DownloadTarget {
         disk: &Arc<dyn Disk>,
         catalog: &Catalog,
         task: &Task,
-    ) -> Result<(), Error> {
+    ) -> Result<()> {
         let failed = |failed: StepError| failed.of(&catalog.options);
         let mut out = MirroredFiles::create(&**disk, &self.files)?;
         let mut content = Content::open(catalog, &self.object, task).map_err(failed)?;
@@ -68,7 +68,7 @@ struct MirroredFiles<'a> {
 }
 
 impl<'a> MirroredFiles<'a> {
-    fn create(disk: &dyn Disk, paths: &'a [PathBuf]) -> Result<MirroredFiles<'a>, Error> {
+    fn create(disk: &dyn Disk, paths: &'a [PathBuf]) -> Result<MirroredFiles<'a>> {
         let create = |path: &'a PathBuf| {
             let file = disk.open(path, OpenMode::Create);
             file.map(|file| (path.as_path(), file))
@@ -80,7 +80,7 @@ impl<'a> MirroredFiles<'a> {
         })
     }
 
-    fn push(&mut self, bytes: &[u8]) -> Result<(), Error> {
+    fn push(&mut self, bytes: &[u8]) -> Result<()> {
         for (path, file) in &self.files {
             file.write_all_at(bytes, self.at)
                 .map_err(|source| Error::io(path, source))?;
@@ -89,7 +89,7 @@ impl<'a> MirroredFiles<'a> {
         Ok(())
     }
 
-    fn finish(self) -> Result<(), Error> {
+    fn finish(self) -> Result<()> {
         for (path, file) in self.files {
             file.sync_data().map_err(|source| Error::io(path, source))?;
         }
@@ -135,7 +135,7 @@ impl<'a> Content<'a> {
         catalog: &'a Catalog,
         name: &'a str,
         task: &'a Task,
-    ) -> Result<Content<'a>, StepError> {
+    ) -> StepResult<Content<'a>> {
         let entry = catalog.entry(name)?;
         let mut content = Content {
             catalog,
@@ -151,7 +151,7 @@ impl<'a> Content<'a> {
     }
 
     /// The next piece, or `None` once the whole object has been read and verified.
-    pub(super) fn next(&mut self) -> Result<Option<Vec<u8>>, StepError> {
+    pub(super) fn next(&mut self) -> StepResult<Option<Vec<u8>>> {
         self.task.check()?;
         match std::mem::replace(&mut self.rest, Remaining::Nothing) {
             Remaining::Nothing => Ok(None),
@@ -175,7 +175,7 @@ impl<'a> Content<'a> {
         }
     }
 
-    fn parts(&self) -> Result<Parts, StepError> {
+    fn parts(&self) -> StepResult<Parts> {
         let damaged = |damage| StepError::damaged(self.name, damage);
         let size = self.entry.bytes;
         let stored_size = self.catalog.store.size(self.name).map_err(at(self.name))?;
@@ -204,7 +204,7 @@ impl<'a> Content<'a> {
         })
     }
 
-    fn fetch(&self, parts: &mut Parts, next: Range<usize>) -> Result<(), StepError> {
+    fn fetch(&self, parts: &mut Parts, next: Range<usize>) -> StepResult<()> {
         let (first, last) = (parts.table.0[next.start], parts.table.0[next.end - 1]);
         parts.begins = first.at;
         parts.part_bytes = self.range(first.at..last.at + u64::from(last.stored))?;
@@ -214,7 +214,7 @@ impl<'a> Content<'a> {
         Ok(())
     }
 
-    fn chunk(&self, parts: &mut Parts) -> Result<Vec<u8>, StepError> {
+    fn chunk(&self, parts: &mut Parts) -> StepResult<Vec<u8>> {
         let number = parts.left.start;
         parts.left.start += 1;
         let chunk = parts.table.0[number];
@@ -224,7 +224,7 @@ impl<'a> Content<'a> {
         raw.map_err(|damage| StepError::damaged(self.name, damage))
     }
 
-    fn check(&self, parts: Parts) -> Result<(), StepError> {
+    fn check(&self, parts: Parts) -> StepResult<()> {
         let mut sha = parts.sha;
         sha.update(&parts.table_bytes);
         let got = hex(sha.finish().as_ref());
@@ -239,7 +239,7 @@ impl<'a> Content<'a> {
         }
     }
 
-    fn range(&self, range: Range<u64>) -> Result<Vec<u8>, StepError> {
+    fn range(&self, range: Range<u64>) -> StepResult<Vec<u8>> {
         let bytes = self.catalog.store.get_range(self.name, range);
         bytes.map_err(at(self.name))
     }

@@ -8,13 +8,13 @@ use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
 use super::catalog::{BackupList, Catalog, ResolvedTarget, RestoreAt};
-use crate::error::Error;
+use crate::error::{Error, Result};
 use crate::format::manifest::{CLUSTERS, FORMAT_NAME, history_of_manifest, history_prefix};
 use crate::objects::at;
 use crate::options::BackupOptions;
 
 /// Describes the history that a restore of the latest commit would take.
-pub(super) fn list(from: &BackupOptions) -> Result<BackupList, Error> {
+pub(super) fn list(from: &BackupOptions) -> Result<BackupList> {
     let catalogs = open(from)?;
     let ids = catalogs.iter().map(|it| it.manifest.cluster.clone());
     Ok(BackupList {
@@ -28,7 +28,7 @@ pub(super) fn find(
     from: &BackupOptions,
     to: &RestoreAt,
     now_us: i64,
-) -> Result<(Catalog, ResolvedTarget), Error> {
+) -> Result<(Catalog, ResolvedTarget)> {
     let mut catalogs = open(from)?;
     if let RestoreAt::Time(time_us) = to
         && catalogs.iter().any(|it| begun_us(it) <= *time_us)
@@ -62,7 +62,7 @@ fn first_containing(
     mut catalogs: Vec<Catalog>,
     to: &RestoreAt,
     now_us: i64,
-) -> Result<(Catalog, ResolvedTarget, Vec<Catalog>), Error> {
+) -> Result<(Catalog, ResolvedTarget, Vec<Catalog>)> {
     let mut first_error = None;
     loop {
         let catalog = catalogs.remove(0);
@@ -81,7 +81,7 @@ fn first_containing(
 }
 
 /// Opens the catalog of the chosen cluster, or else all catalogs, most recently changed first. Never empty.
-fn open(from: &BackupOptions) -> Result<Vec<Catalog>, Error> {
+fn open(from: &BackupOptions) -> Result<Vec<Catalog>> {
     let root = from.open_store(false)?;
     let names = root.list(CLUSTERS);
     let names = names.map_err(|error| at(CLUSTERS)(error).of(from))?;

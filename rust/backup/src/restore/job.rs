@@ -13,16 +13,13 @@ use aurora_store::{CommitPoint, NodeFile};
 use super::catalog::{BackupList, Catalog, RestoreAt, RestoreObjects, RestorePlan};
 use super::download::{Content, DownloadTarget, for_each};
 use super::histories;
-use crate::error::Error;
+use crate::error::{Error, Result};
 use crate::lazy_restore::{Destination, LazyRestore, RequiredObject};
 use crate::options::BackupOptions;
 use crate::task::{RestoreProgress, Task, run_with_progress};
 
 /// Lists the window and the snapshots that a backup can restore.
-pub fn list_backup(
-    from: &BackupOptions,
-    interrupt: &dyn Fn() -> bool,
-) -> Result<BackupList, Error> {
+pub fn list_backup(from: &BackupOptions, interrupt: &dyn Fn() -> bool) -> Result<BackupList> {
     as_task(from, &|_| interrupt(), |from, _| histories::list(from))
 }
 
@@ -32,7 +29,7 @@ pub fn explain_restore(
     to: &RestoreAt,
     now_us: i64,
     interrupt: &dyn Fn() -> bool,
-) -> Result<RestorePlan, Error> {
+) -> Result<RestorePlan> {
     as_task(from, &|_| interrupt(), |from, _| {
         let (catalog, found) = histories::find(from, to, now_us)?;
         catalog.plan(&found)
@@ -49,8 +46,8 @@ pub fn restore<T: Send>(
     to: &RestoreAt,
     now_us: i64,
     watch: &dyn Fn(RestoreProgress) -> bool,
-    create: impl Fn(&Restore<'_>) -> Result<T, Error> + Send,
-) -> Result<(T, RestorePlan), Error> {
+    create: impl Fn(&Restore<'_>) -> Result<T> + Send,
+) -> Result<(T, RestorePlan)> {
     as_task(from, watch, move |from, task| {
         let (mut catalog, found) = histories::find(from, to, now_us)?;
         loop {
@@ -79,15 +76,15 @@ pub fn restore<T: Send>(
 fn as_task<T: Send>(
     from: &BackupOptions,
     watch: &dyn Fn(RestoreProgress) -> bool,
-    work: impl FnOnce(&BackupOptions, &Task) -> Result<T, Error> + Send,
-) -> Result<T, Error> {
+    work: impl FnOnce(&BackupOptions, &Task) -> Result<T> + Send,
+) -> Result<T> {
     let store = from.open_store_with_long_retries(false)?;
     let from = from.bound_to(&store);
     run_with_progress(&[&store], watch, |task| work(&from, task))
 }
 
 /// A callback that receives downloaded data: the target file, the offset in it and the bytes.
-pub type PutPiece<'p> = &'p (dyn Fn(NodeFile, u64, &[u8]) -> Result<(), Error> + Sync);
+pub type PutPiece<'p> = &'p (dyn Fn(NodeFile, u64, &[u8]) -> Result<()> + Sync);
 
 /// One attempt to restore a point in a backup.
 pub struct Restore<'a> {
@@ -102,12 +99,12 @@ pub struct Restore<'a> {
 
 impl Restore<'_> {
     /// Fails if the caller has cancelled the restore.
-    pub fn check(&self) -> Result<(), Error> {
+    pub fn check(&self) -> Result<()> {
         self.task.check()
     }
 
     /// Disables cancellation for the rest of the restore. Fails if the caller has already cancelled it.
-    pub fn commit(&self) -> Result<(), Error> {
+    pub fn commit(&self) -> Result<()> {
         self.task.disable_cancellation()
     }
 
@@ -117,13 +114,13 @@ impl Restore<'_> {
     }
 
     /// Maps the file number of each layer to restore to the name of its backup object.
-    pub fn layers(&self) -> Result<BTreeMap<u64, String>, Error> {
+    pub fn layers(&self) -> Result<BTreeMap<u64, String>> {
         let layers = self.wanted.layers();
         layers.map_err(|detail| self.catalog.options.failed(detail))
     }
 
     /// The manifest of the cluster that was backed up, with the fields that a clone inherits.
-    pub fn parent_manifest(&self) -> Result<Manifest, Error> {
+    pub fn parent_manifest(&self) -> Result<Manifest> {
         let (catalog, wanted) = (self.catalog, &self.wanted);
         let volume = &catalog.manifest.volume;
         let cluster = u128::from_str_radix(&catalog.manifest.cluster, 16).map_err(|error| {
@@ -151,7 +148,7 @@ impl Restore<'_> {
 
     /// Downloads everything. Each node gets its own files, so that one bad sector affects one copy.
     /// With `hard_links`, for a disk in memory, the nodes share them.
-    pub fn download(&self, to: &Destination, hard_links: bool) -> Result<(), Error> {
+    pub fn download(&self, to: &Destination, hard_links: bool) -> Result<()> {
         let (parts, dirs) = (self.prepare(to)?, to.page_dirs());
         let own = if hard_links { 1 } else { dirs.len() };
         let copies = |(part, name): &(NodeFile, String)| DownloadTarget {
@@ -174,7 +171,7 @@ impl Restore<'_> {
 
     /// Downloads everything, and passes it to `put` in pieces, each with its offset. Several files are under way at a
     /// time.
-    pub fn stream(&self, put: PutPiece<'_>) -> Result<(), Error> {
+    pub fn stream(&self, put: PutPiece<'_>) -> Result<()> {
         let (parts, options) = (self.files()?, &self.catalog.options);
         self.expect(&parts)?;
         for_each(&parts, self.task, &|(file, object)| {
@@ -189,11 +186,11 @@ impl Restore<'_> {
     }
 
     /// Sets the total bytes for progress reports.
-    fn expect(&self, parts: &[(NodeFile, String)]) -> Result<(), Error> {
+    fn expect(&self, parts: &[(NodeFile, String)]) -> Result<()> {
         let bytes = parts
             .iter()
             .map(|(_, object)| Ok(self.catalog.entry(object)?.bytes));
-        self.task.expect(bytes.sum::<Result<u64, Error>>()?);
+        self.task.expect(bytes.sum::<Result<u64>>()?);
         Ok(())
     }
 
@@ -203,7 +200,7 @@ impl Restore<'_> {
         &self,
         to: &Destination,
         bytes_per_s: Option<u64>,
-    ) -> Result<Arc<LazyRestore>, Error> {
+    ) -> Result<Arc<LazyRestore>> {
         let needed = self.prepare(to)?.into_iter().map(|(part, name)| {
             Ok(RequiredObject {
                 entry: self.catalog.entry(&name)?.clone(),
@@ -211,7 +208,7 @@ impl Restore<'_> {
                 file: part.path(Path::new("")),
             })
         });
-        let needed = needed.collect::<Result<_, Error>>()?;
+        let needed = needed.collect::<Result<_>>()?;
         let restore = LazyRestore::begin(to, &self.catalog.options, needed, bytes_per_s)?;
         restore.download_layer_ends(self.task)?;
         restore.save()?;
@@ -219,7 +216,7 @@ impl Restore<'_> {
     }
 
     /// The files to restore, each with the name of its object, in download order.
-    fn files(&self) -> Result<Vec<(NodeFile, String)>, Error> {
+    fn files(&self) -> Result<Vec<(NodeFile, String)>> {
         let (catalog, wanted) = (self.catalog, &self.wanted);
         let layers = self.layers()?.into_iter();
         let layers = layers.map(|(number, name)| Ok((NodeFile::Layer(number), name)));
@@ -231,7 +228,7 @@ impl Restore<'_> {
             let id = id.ok_or_else(|| catalog.options.failed(wrong()))?;
             Ok((NodeFile::Blob(BlobId(id)), name))
         });
-        let mut parts: Vec<_> = layers.chain(blobs).collect::<Result<_, Error>>()?;
+        let mut parts: Vec<_> = layers.chain(blobs).collect::<Result<_>>()?;
         // Download the newest log first: the source soon merges and deletes those ranges, while older ranges and bases
         // last longer.
         let range = |(_, name): &(NodeFile, String)| name.starts_with("log/").then(|| name.clone());
@@ -240,7 +237,7 @@ impl Restore<'_> {
     }
 
     /// Creates the directories for layers and blobs. Returns each file with its object.
-    fn prepare(&self, to: &Destination) -> Result<Vec<(NodeFile, String)>, Error> {
+    fn prepare(&self, to: &Destination) -> Result<Vec<(NodeFile, String)>> {
         let parts = self.files()?;
         let kinds = [NodeFile::Layer(0), NodeFile::Blob(BlobId(0))];
         let dirs = to.page_dirs();

@@ -10,11 +10,11 @@ use aurora_control::backup::uploader::{BaseFile, upload_base};
 use aurora_store::{BlockCheck, ImmutableFile, StoreError};
 
 use super::driver::{ClusterDriver, Node};
-use crate::error::Error;
+use crate::error::{Error, Result};
 use crate::format::manifest::ObjectEntry;
 use crate::format::pack::{CHUNK_BYTES, Packer};
 use crate::object_store::ObjectStoreError;
-use crate::objects::{StepError, at, ended_early, run};
+use crate::objects::{StepError, StepResult, at, ended_early, run};
 
 const THREAD: &str = "aurora-base";
 /// The thread's nice value. A low priority is safe, because the thread holds no lock that a commit needs.
@@ -24,7 +24,7 @@ const CANCEL_POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// The upload of a base. Dropping it stops the upload, and the next base reuses the objects already uploaded.
 pub(super) struct BaseJob {
-    thread: Option<JoinHandle<Result<Uploaded, StepError>>>,
+    thread: Option<JoinHandle<StepResult<Uploaded>>>,
     stop: Arc<AtomicBool>,
     /// Set just before the thread wakes the uploader. `JoinHandle::is_finished` is not enough, because the uploader may
     /// check before the thread has exited.
@@ -35,7 +35,7 @@ impl BaseJob {
     pub(super) fn start(
         of: &ClusterDriver,
         files: Vec<BaseFile<Node, ImmutableFile>>,
-    ) -> Result<BaseJob, Error> {
+    ) -> Result<BaseJob> {
         let (stop, is_done) = (Arc::default(), Arc::<AtomicBool>::default());
         let mut driver = ClusterDriver::new(&of.source, &of.options, &of.store);
         driver.stop = Some(Arc::clone(&stop));
@@ -58,7 +58,7 @@ impl BaseJob {
     }
 
     /// Takes the result, once the upload has ended.
-    pub(super) fn finished(&mut self) -> Option<Result<Uploaded, StepError>> {
+    pub(super) fn finished(&mut self) -> Option<StepResult<Uploaded>> {
         let is_done = self.is_done.load(Ordering::Acquire);
         let thread = self.thread.take_if(|it| is_done || it.is_finished())?;
         let died = |_| Err(Error::panicked(THREAD).into());
@@ -125,7 +125,7 @@ impl<'a> FilePieces<'a> {
         name: &str,
         node: &Node,
         upload_result: Result<(), ObjectStoreError>,
-    ) -> Result<ObjectEntry, StepError> {
+    ) -> StepResult<ObjectEntry> {
         self.driver.count(self.sent);
         if let Some(error) = self.damage {
             node.report(&error);

@@ -15,7 +15,7 @@ use crate::object_store::BackupStore;
 use crate::object_store::prefixed::below;
 use crate::object_store::transfer::if_found;
 use crate::objects::{
-    StepError, at, begin, check_format, check_key, disappeared, format_object, newest,
+    StepError, StepResult, at, begin, check_format, check_key, disappeared, format_object, newest,
     of_another_cluster, read_format,
 };
 use crate::options::BackupOptions;
@@ -41,7 +41,7 @@ pub(super) fn claim(
     manifest: &Manifest,
     options: &BackupOptions,
     now_us: i64,
-) -> Result<Arc<dyn BackupStore>, StepError> {
+) -> StepResult<Arc<dyn BackupStore>> {
     let wanted = format_object(manifest, options, now_us);
     let own = below(root.clone(), &history_prefix(&wanted.cluster));
     // Only a restored cluster may add its history to another cluster's location. A clone may not, because a later
@@ -84,7 +84,7 @@ pub(super) fn claim(
 type StoredHistory = (FormatObject, Arc<dyn BackupStore>);
 
 /// The histories below `clusters/`, including those that have no manifest yet.
-fn restored_histories(root: &Arc<dyn BackupStore>) -> Result<Vec<StoredHistory>, StepError> {
+fn restored_histories(root: &Arc<dyn BackupStore>) -> StepResult<Vec<StoredHistory>> {
     let names = root.list(CLUSTERS).map_err(at(CLUSTERS))?;
     let mut histories = Vec::new();
     for prefix in names.iter().filter_map(|it| it.strip_suffix(FORMAT_NAME)) {
@@ -100,7 +100,7 @@ fn descends_from(
     histories: &[StoredHistory],
     options: &BackupOptions,
     wanted: &FormatObject,
-) -> Result<bool, StepError> {
+) -> StepResult<bool> {
     // Require the same key for all histories in the location, so that data restored from an encrypted backup is never
     // backed up there in plaintext.
     for (format, _) in histories {
@@ -116,7 +116,7 @@ fn descends_from(
     Ok(false)
 }
 
-fn format_in(store: &dyn BackupStore) -> Result<Option<FormatObject>, StepError> {
+fn format_in(store: &dyn BackupStore) -> StepResult<Option<FormatObject>> {
     let bytes = if_found(store.get(FORMAT_NAME)).map_err(at(FORMAT_NAME))?;
     bytes.as_deref().map(read_format).transpose()
 }

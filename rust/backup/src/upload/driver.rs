@@ -24,11 +24,12 @@ use crate::error::Error;
 use crate::format::manifest::{BackupManifest, ObjectEntry, TableChecksum};
 use crate::format::pack::{CHUNK_BYTES, Packer, pack, random_id};
 use crate::object_store::BackupStore;
-use crate::objects::{Objects, StepError, at, check_arrived, check_present, existing_entry};
+use crate::objects::{
+    Objects, StepError, StepResult, at, check_arrived, check_present, existing_entry,
+};
 use crate::options::BackupOptions;
 
 pub(super) type Node = Arc<dyn SourceNode>;
-type Step<T> = Result<T, StepError>;
 
 /// Performs the uploader's I/O. The backup thread has one driver, and each base upload thread has its own.
 pub(super) struct ClusterDriver {
@@ -94,7 +95,7 @@ impl Driver for ClusterDriver {
         micros(self.begun.elapsed())
     }
 
-    fn random_id(&self) -> Step<u64> {
+    fn random_id(&self) -> StepResult<u64> {
         Ok(random_id()?)
     }
 
@@ -148,27 +149,27 @@ impl Driver for ClusterDriver {
         });
     }
 
-    async fn check_writable(&self) -> Step<()> {
+    async fn check_writable(&self) -> StepResult<()> {
         Ok(self.source.check_writable()?)
     }
 
-    async fn cluster(&self) -> Step<ClusterState> {
+    async fn cluster(&self) -> StepResult<ClusterState> {
         Ok(cluster_state(&*self.source))
     }
 
-    async fn assigned_lsn(&self) -> Step<Lsn> {
+    async fn assigned_lsn(&self) -> StepResult<Lsn> {
         Ok(self.source.assigned_lsn())
     }
 
-    async fn gc_horizon(&self) -> Step<Lsn> {
+    async fn gc_horizon(&self) -> StepResult<Lsn> {
         Ok(self.source.gc_horizon())
     }
 
-    async fn commit_at(&self, lsn: Lsn, history: &History) -> Step<Option<CommitPoint>> {
+    async fn commit_at(&self, lsn: Lsn, history: &History) -> StepResult<Option<CommitPoint>> {
         Ok(self.source.commit_at(lsn, history)?)
     }
 
-    async fn snapshot_time_us(&self, snapshot: &Snapshot) -> Step<i64> {
+    async fn snapshot_time_us(&self, snapshot: &Snapshot) -> StepResult<i64> {
         Ok(self.source.snapshot_time_us(snapshot)?)
     }
 
@@ -177,17 +178,17 @@ impl Driver for ClusterDriver {
         proofs.get(&(snapshot.name.clone(), snapshot.lsn)).cloned()
     }
 
-    fn check_lineage(&self, manifest: &Manifest, backup: &BackupManifest) -> Step<()> {
+    fn check_lineage(&self, manifest: &Manifest, backup: &BackupManifest) -> StepResult<()> {
         lineage::check(manifest, backup)
     }
 
-    fn register(&self, backup: &BackupManifest) -> Step<()> {
+    fn register(&self, backup: &BackupManifest) -> StepResult<()> {
         let id = random_id()?;
         let edit = |manifest: &Manifest| lineage::with_writer(manifest, backup, id);
         Ok(self.source.edit_manifest(&edit)?)
     }
 
-    async fn covering_nodes(&self, of: &ClusterState, from: Lsn) -> Step<Vec<Node>> {
+    async fn covering_nodes(&self, of: &ClusterState, from: Lsn) -> StepResult<Vec<Node>> {
         Ok(self.source.covering_nodes(&of.manifest, of.vdl, from)?)
     }
 
@@ -201,7 +202,7 @@ impl Driver for ClusterDriver {
         stretch: (Lsn, Lsn),
         histories: &[History],
         max_bytes: u64,
-    ) -> Step<(Vec<Record>, Lsn)> {
+    ) -> StepResult<(Vec<Record>, Lsn)> {
         Ok(node.records_in(stretch, histories, max_bytes)?)
     }
 
@@ -209,7 +210,7 @@ impl Driver for ClusterDriver {
         node.may_have_blob(blob)
     }
 
-    async fn blob(&self, node: &Node, blob: BlobId) -> Step<ImmutableFile> {
+    async fn blob(&self, node: &Node, blob: BlobId) -> StepResult<ImmutableFile> {
         Ok(node.verified_blob(blob)?)
     }
 
@@ -217,11 +218,11 @@ impl Driver for ClusterDriver {
         file.bytes
     }
 
-    fn encode_range(records: Vec<Record>) -> Step<LogRange> {
+    fn encode_range(records: Vec<Record>) -> StepResult<LogRange> {
         Ok(aurora_store::encode_range(records)?)
     }
 
-    fn merge_ranges(files: &[Vec<u8>]) -> Step<LogRange> {
+    fn merge_ranges(files: &[Vec<u8>]) -> StepResult<LogRange> {
         Ok(aurora_store::merge_ranges(files)?)
     }
 
@@ -233,7 +234,7 @@ impl Driver for ClusterDriver {
         self.source.state().progress.begin_base()
     }
 
-    async fn capture_base(&self) -> Step<BaseCapture<Node, ImmutableFile>> {
+    async fn capture_base(&self) -> StepResult<BaseCapture<Node, ImmutableFile>> {
         let base = self.source.seal()?;
         let mut nodes = Vec::new();
         for (sealed, node) in base.files {
@@ -244,7 +245,11 @@ impl Driver for ClusterDriver {
                 Ok((layer.name.clone(), mark, layer))
             };
             nodes.push(CapturedNode {
-                layers: sealed.layers.into_iter().map(marked).collect::<Step<_>>()?,
+                layers: sealed
+                    .layers
+                    .into_iter()
+                    .map(marked)
+                    .collect::<StepResult<_>>()?,
                 node,
                 blobs: sealed.blobs,
                 floor: sealed.floor,
@@ -259,12 +264,12 @@ impl Driver for ClusterDriver {
         })
     }
 
-    fn start_base(&mut self, files: Vec<BaseFile<Node, ImmutableFile>>) -> Step<()> {
+    fn start_base(&mut self, files: Vec<BaseFile<Node, ImmutableFile>>) -> StepResult<()> {
         self.base = Some(BaseJob::start(self, files)?);
         Ok(())
     }
 
-    fn finished_base(&mut self) -> Option<Step<Uploaded>> {
+    fn finished_base(&mut self) -> Option<StepResult<Uploaded>> {
         self.base.as_mut()?.finished()
     }
 
@@ -272,15 +277,15 @@ impl Driver for ClusterDriver {
         Objects(&*self.store, &self.options)
     }
 
-    async fn exists(&self, name: &str) -> Step<bool> {
+    async fn exists(&self, name: &str) -> StepResult<bool> {
         Ok(self.store.size(name).map_err(at(name))?.is_some())
     }
 
-    async fn stored_entry(&self, name: &str, raw_bytes: u64) -> Step<Option<ObjectEntry>> {
+    async fn stored_entry(&self, name: &str, raw_bytes: u64) -> StepResult<Option<ObjectEntry>> {
         existing_entry(&*self.store, name, raw_bytes)
     }
 
-    fn pack_range(&self, name: &str, raw: &[u8]) -> Step<(Vec<u8>, ObjectEntry)> {
+    fn pack_range(&self, name: &str, raw: &[u8]) -> StepResult<(Vec<u8>, ObjectEntry)> {
         let (object, packed) = pack(name, self.options.key(), raw)?;
         self.count(object.len() as u64);
         Ok((object, packed))
@@ -292,7 +297,7 @@ impl Driver for ClusterDriver {
         name: &str,
         node: &Node,
         file: &ImmutableFile,
-    ) -> Step<(Vec<u8>, ObjectEntry)> {
+    ) -> StepResult<(Vec<u8>, ObjectEntry)> {
         if self.stop.is_some() {
             let (mut pieces, mut object) = (FilePieces::new(self, name, file), Vec::new());
             let gathered = pieces.gather(&mut object);
@@ -313,12 +318,12 @@ impl Driver for ClusterDriver {
         Ok((object, packed))
     }
 
-    fn pack_manifest(&self, name: &str, manifest: BackupManifest) -> Step<Vec<u8>> {
+    fn pack_manifest(&self, name: &str, manifest: BackupManifest) -> StepResult<Vec<u8>> {
         let json = serde_json::to_vec(&manifest).map_err(std::io::Error::other)?;
         Ok(self.pack_range(name, &json)?.0)
     }
 
-    async fn put(&self, name: &str, object: Vec<u8>, mode: PutMode) -> Step<()> {
+    async fn put(&self, name: &str, object: Vec<u8>, mode: PutMode) -> StepResult<()> {
         let put = match mode {
             PutMode::Large => {
                 let mut object = Some(object);
@@ -329,28 +334,33 @@ impl Driver for ClusterDriver {
         put.map_err(at(name))
     }
 
-    async fn put_layer(&self, name: &str, node: &Node, file: &ImmutableFile) -> Step<ObjectEntry> {
+    async fn put_layer(
+        &self,
+        name: &str,
+        node: &Node,
+        file: &ImmutableFile,
+    ) -> StepResult<ObjectEntry> {
         let mut pieces = FilePieces::new(self, name, file);
         let put = self.store.put_pieces(name, &mut || pieces.next());
         pieces.finish(name, node, put)
     }
 
-    async fn delete(&self, name: &str) -> Step<()> {
+    async fn delete(&self, name: &str) -> StepResult<()> {
         self.store.delete(name).map_err(at(name))
     }
 
-    fn check_present(&self) -> Step<()> {
+    fn check_present(&self) -> StepResult<()> {
         check_present(&*self.store)
     }
 
     fn check_arrived<'a>(
         &self,
         uploaded: impl Iterator<Item = (&'a String, &'a ObjectEntry)>,
-    ) -> Step<()> {
+    ) -> StepResult<()> {
         check_arrived(&*self.store, &self.options.url, uploaded)
     }
 
-    fn clear_unfinished(&self) -> Step<()> {
+    fn clear_unfinished(&self) -> StepResult<()> {
         let cleared = self.store.clear_unfinished("");
         cleared.map_err(at("unfinished uploads"))
     }

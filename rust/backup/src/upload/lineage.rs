@@ -22,7 +22,7 @@ use aurora_page::Lsn;
 use aurora_proto::Manifest;
 
 use crate::format::manifest::BackupManifest;
-use crate::objects::StepError;
+use crate::objects::{StepError, StepResult};
 
 const WRITERS_KEY: &str = "backup_writers";
 /// The number of writers remembered, so that a cluster can return to an earlier backup location.
@@ -113,7 +113,7 @@ pub fn record_salvage(manifest: &mut Manifest) {
 
 /// Rejects a backup that has diverged: its last writer is unknown to this cluster, or uploaded more than the cluster
 /// has.
-pub(super) fn check(manifest: &Manifest, backup: &BackupManifest) -> Result<(), StepError> {
+pub(super) fn check(manifest: &Manifest, backup: &BackupManifest) -> StepResult<()> {
     let Some(id) = last_writer(backup) else {
         return Ok(());
     };

@@ -10,7 +10,7 @@ use aurora_redo::{BlobId, History, Record};
 use aurora_store::{CommitPoint, ImmutableFile, Sealed, StoreError};
 
 use super::state::BackupState;
-use crate::error::Error;
+use crate::error::Result;
 
 /// A cluster that is being backed up.
 pub trait BackupSource: Send + Sync {
@@ -19,11 +19,11 @@ pub trait BackupSource: Send + Sync {
     /// Whether the cluster has been closed.
     fn is_closed(&self) -> bool;
     /// Fails if this process may no longer write: the volume is fenced, failed or closed.
-    fn check_writable(&self) -> Result<(), Error>;
+    fn check_writable(&self) -> Result<()>;
     /// The manifest and the VDL, read under one lock so that no backtrack comes between them.
     fn manifest_and_vdl(&self) -> (Manifest, Lsn);
     /// Durably replaces the manifest.
-    fn edit_manifest(&self, edit: &dyn Fn(&Manifest) -> Manifest) -> Result<(), Error>;
+    fn edit_manifest(&self, edit: &dyn Fn(&Manifest) -> Manifest) -> Result<()>;
     /// The current timeline.
     fn history(&self) -> Arc<History>;
     /// The highest LSN that has been assigned, durable or not.
@@ -31,9 +31,9 @@ pub trait BackupSource: Send + Sync {
     /// The recorded GC horizon. Records at or below it may be gone.
     fn gc_horizon(&self) -> Lsn;
     /// The newest commit of a timeline at or below an LSN.
-    fn commit_at(&self, lsn: Lsn, history: &History) -> Result<Option<CommitPoint>, Error>;
+    fn commit_at(&self, lsn: Lsn, history: &History) -> Result<Option<CommitPoint>>;
     /// The time of a snapshot's last commit.
-    fn snapshot_time_us(&self, snapshot: &Snapshot) -> Result<i64, Error>;
+    fn snapshot_time_us(&self, snapshot: &Snapshot) -> Result<i64>;
     /// Nodes that together hold every record up to `vdl`. Prefers nodes that also hold the
     /// abandoned timelines above `from`. Fails if too many nodes are missing.
     fn covering_nodes(
@@ -41,10 +41,10 @@ pub trait BackupSource: Send + Sync {
         manifest: &Manifest,
         vdl: Lsn,
         from: Lsn,
-    ) -> Result<Vec<Arc<dyn SourceNode>>, Error>;
+    ) -> Result<Vec<Arc<dyn SourceNode>>>;
     /// Flushes a set of nodes that together hold the whole volume, and pins their layer files for a base backup.
     /// Maintenance is paused meanwhile.
-    fn seal(&self) -> Result<PinnedBase, Error>;
+    fn seal(&self) -> Result<PinnedBase>;
     /// Starts the repair of corruption that was reported to a node's store.
     fn wake_repair(&self);
     /// Records an event.
@@ -68,16 +68,16 @@ pub trait SourceNode: Send + Sync {
         range: (Lsn, Lsn),
         histories: &[History],
         max_bytes: u64,
-    ) -> Result<(Vec<Record>, Lsn), Error>;
+    ) -> Result<(Vec<Record>, Lsn)>;
     /// Pins and returns the node's current layer files. They hold everything that the node has acknowledged and
     /// flushed.
-    fn sealed(&self) -> Result<Sealed, Error>;
+    fn sealed(&self) -> Result<Sealed>;
     /// False if the node is known to lack a blob.
     fn may_have_blob(&self, blob: BlobId) -> bool;
     /// Tells the node of corruption that was found in one of its files.
     fn report(&self, error: &StoreError);
     /// A verified copy of a blob, from another node if this node's copy is corrupt.
-    fn verified_blob(&self, blob: BlobId) -> Result<ImmutableFile, Error>;
+    fn verified_blob(&self, blob: BlobId) -> Result<ImmutableFile>;
 }
 
 /// The input of a base backup.

@@ -12,7 +12,7 @@ use super::driver::{ClusterDriver, cluster_state, micros};
 use super::progress::State;
 use super::source::BackupSource;
 use crate::object_store::address::directory;
-use crate::objects::{StepError, disappeared, run};
+use crate::objects::{StepError, StepResult, disappeared, run};
 use crate::options::BackupOptions;
 use crate::redact::redact;
 
@@ -63,7 +63,7 @@ impl<'a> UploadLoop<'a> {
         pause
     }
 
-    fn step(&mut self) -> Result<(), StepError> {
+    fn step(&mut self) -> StepResult<()> {
         let uploader = match &mut self.uploader {
             Some(uploader) => uploader,
             none => none.insert(connect(self.source, self.options)?),
@@ -98,7 +98,7 @@ impl<'a> UploadLoop<'a> {
 fn connect(
     source: &Arc<dyn BackupSource>,
     options: &BackupOptions,
-) -> Result<Uploader<ClusterDriver>, StepError> {
+) -> StepResult<Uploader<ClusterDriver>> {
     let is_gone = |path: PathBuf| matches!(path.try_exists(), Ok(false));
     if options.must_exist && directory(&options.url).is_some_and(is_gone) {
         return Err(disappeared());

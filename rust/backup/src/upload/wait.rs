@@ -7,7 +7,7 @@ use aurora_page::Lsn;
 use super::driver::{cluster_state, metadata_of};
 use super::progress::{MetadataVersion, State, UploadState, WaitError};
 use super::source::BackupSource;
-use crate::error::Error;
+use crate::error::{Error, Result};
 use crate::options::BackupOptions;
 
 /// A caller that waits for the uploader.
@@ -28,7 +28,7 @@ pub struct BackupWait<'a> {
 impl BackupWait<'_> {
     /// Waits until every commit up to `lsn` can be restored. Without `lsn`, waits for all current
     /// commits, snapshots and table proofs. Returns the LSN waited for.
-    pub fn commits(&self, lsn: Option<Lsn>) -> Result<Lsn, Error> {
+    pub fn commits(&self, lsn: Option<Lsn>) -> Result<Lsn> {
         let wanted = lsn.map_or_else(
             || self.current_position(),
             |lsn| (lsn, MetadataVersion::default()),
@@ -38,14 +38,14 @@ impl BackupWait<'_> {
     }
 
     /// Requests a base, and waits for it and for all current commits.
-    pub fn base(&self) -> Result<Lsn, Error> {
+    pub fn base(&self) -> Result<Lsn> {
         self.source.state().progress.want_base();
         self.until(UploadState::has_bases)?;
         self.commits(None)
     }
 
     /// Waits until a snapshot can be restored.
-    pub fn snapshot(&self, name: &str) -> Result<(), Error> {
+    pub fn snapshot(&self, name: &str) -> Result<()> {
         // Wait for the current metadata version as well as the name. Otherwise the backup might hold an older snapshot
         // of that name, or lack the snapshot's table digests.
         let (_, metadata) = self.current_position();
@@ -55,7 +55,7 @@ impl BackupWait<'_> {
     }
 
     /// Waits for all current commits before a close, but only until an upload round fails.
-    pub fn last_commits(&self) -> Result<(), Error> {
+    pub fn last_commits(&self) -> Result<()> {
         let wanted = self.current_position();
         let first = self
             .source
@@ -70,12 +70,12 @@ impl BackupWait<'_> {
     }
 
     /// Waits until the uploader has read the backup, or has failed to.
-    pub fn contact(&self) -> Result<(), Error> {
+    pub fn contact(&self) -> Result<()> {
         self.until(|upload_state| upload_state.caught_up.is_some() || upload_state.rounds > 0)
     }
 
     /// Waits for the end of the first upload round, whatever its outcome.
-    pub fn first_round(&self) -> Result<(), Error> {
+    pub fn first_round(&self) -> Result<()> {
         self.until(|upload_state| upload_state.rounds > 0)
     }
 
@@ -84,7 +84,7 @@ impl BackupWait<'_> {
         (now.vdl, metadata_of(&now))
     }
 
-    fn until(&self, done: impl Fn(&UploadState) -> bool) -> Result<(), Error> {
+    fn until(&self, done: impl Fn(&UploadState) -> bool) -> Result<()> {
         let (progress, limit) = (&self.source.state().progress, self.limit);
         let waited = progress.wait(limit, &|| self.source.is_closed(), self.interrupt, done);
         waited.map_err(|ended| match ended {

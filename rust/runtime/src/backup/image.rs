@@ -11,7 +11,7 @@ use aurora_redo::{BlobId, History};
 use aurora_store::{ImmutableFile, NodeFile};
 
 use crate::backup::Backups;
-use crate::error::{AtPath, Error};
+use crate::error::{AtPath, Result};
 use crate::timeline::lookup::{Target, TimelineRef, history_of};
 use crate::util::clock::wall_us;
 use crate::util::interrupt::check_interrupt;
@@ -21,25 +21,25 @@ const PIECE_BYTES: u64 = 4 << 20;
 /// A volume's files and metadata at one point in time.
 pub(crate) trait Image {
     /// Returns the source cluster's manifest, with the fields that the new cluster inherits.
-    fn parent(&self) -> Result<Manifest, Error>;
+    fn parent(&self) -> Result<Manifest>;
     /// Returns the timeline that contains the image's LSN.
     fn history(&self) -> &History;
     /// Returns the initial state of the new storage nodes: the image's LSN, its layer file ids and its GC horizon.
-    fn seed(&self) -> Result<Seed, Error>;
+    fn seed(&self) -> Result<Seed>;
     /// Notes in the new manifest where the cluster came from.
     fn record(&self, manifest: &mut Manifest);
     /// Passes the contents of every layer file and blob to `put`, in chunks.
-    fn stream(&self, put: PutPiece<'_>) -> Result<(), Error>;
+    fn stream(&self, put: PutPiece<'_>) -> Result<()>;
     /// Fails if the caller has cancelled the work.
-    fn check(&self) -> Result<(), Error>;
+    fn check(&self) -> Result<()>;
     /// Checks for cancellation one last time, just before the new cluster's creation is committed.
-    fn commit(&self) -> Result<(), Error> {
+    fn commit(&self) -> Result<()> {
         self.check()
     }
 }
 
 impl Image for Restore<'_> {
-    fn parent(&self) -> Result<Manifest, Error> {
+    fn parent(&self) -> Result<Manifest> {
         Ok(self.parent_manifest()?)
     }
 
@@ -47,7 +47,7 @@ impl Image for Restore<'_> {
         self.history
     }
 
-    fn seed(&self) -> Result<Seed, Error> {
+    fn seed(&self) -> Result<Seed> {
         let (floor, floor_commit) = self.gc_horizon();
         Ok(Seed {
             at: self.lsn,
@@ -61,15 +61,15 @@ impl Image for Restore<'_> {
         aurora_backup::record_restore(manifest, wall_us());
     }
 
-    fn stream(&self, put: PutPiece<'_>) -> Result<(), Error> {
+    fn stream(&self, put: PutPiece<'_>) -> Result<()> {
         Ok(Restore::stream(self, put)?)
     }
 
-    fn check(&self) -> Result<(), Error> {
+    fn check(&self) -> Result<()> {
         Ok(Restore::check(self)?)
     }
 
-    fn commit(&self) -> Result<(), Error> {
+    fn commit(&self) -> Result<()> {
         Ok(Restore::commit(self)?)
     }
 }
@@ -91,7 +91,7 @@ impl Backups {
         &self,
         at: Option<&Target>,
         interrupt: &'i dyn Fn() -> bool,
-    ) -> Result<PinnedImage<'i>, Error> {
+    ) -> Result<PinnedImage<'i>> {
         // Reject a read-only cluster, because taking an image flushes the nodes' records to new layer files.
         self.storage.check_not_read_only()?;
         self.timeline.check_clock();
@@ -152,7 +152,7 @@ impl PinnedImage<'_> {
         (to, from): (NodeFile, &ImmutableFile),
         node: &dyn SourceNode,
         put: PutPiece<'_>,
-    ) -> Result<(), Error> {
+    ) -> Result<()> {
         let mut check = from.check();
         for offset in (0..from.bytes).step_by(PIECE_BYTES as usize) {
             self.check()?;
@@ -168,7 +168,7 @@ impl PinnedImage<'_> {
 }
 
 impl Image for PinnedImage<'_> {
-    fn parent(&self) -> Result<Manifest, Error> {
+    fn parent(&self) -> Result<Manifest> {
         Ok(self.parent.clone())
     }
 
@@ -176,7 +176,7 @@ impl Image for PinnedImage<'_> {
         &self.history
     }
 
-    fn seed(&self) -> Result<Seed, Error> {
+    fn seed(&self) -> Result<Seed> {
         Ok(self.seed.clone())
     }
 
@@ -184,7 +184,7 @@ impl Image for PinnedImage<'_> {
         aurora_backup::record_clone(manifest);
     }
 
-    fn stream(&self, put: PutPiece<'_>) -> Result<(), Error> {
+    fn stream(&self, put: PutPiece<'_>) -> Result<()> {
         // Copy the blobs first. Unlike the layer files they are not pinned, so garbage collection may delete them.
         for (blob, node) in &self.blobs {
             self.copy(
@@ -199,7 +199,7 @@ impl Image for PinnedImage<'_> {
         })
     }
 
-    fn check(&self) -> Result<(), Error> {
+    fn check(&self) -> Result<()> {
         check_interrupt(self.interrupt)
     }
 }

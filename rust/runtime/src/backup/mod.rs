@@ -18,7 +18,7 @@ use aurora_backup::{
 use aurora_page::Lsn;
 use aurora_proto::{Manifest, Volume};
 
-use crate::error::Error;
+use crate::error::{Error, Result};
 use crate::meta::manifest_store::DirMetaStore;
 use crate::options::OpenOptions;
 use crate::repair::Repair;
@@ -57,7 +57,7 @@ pub(crate) fn setup_of(
     site: &Site,
     manifest: &Manifest,
     read_only: bool,
-) -> Result<BackupSetup, Error> {
+) -> Result<BackupSetup> {
     if options.backup_off {
         return Ok(BackupSetup::default());
     }
@@ -86,7 +86,7 @@ pub fn copy_snapshot(
     name: &str,
     to: &BackupOptions,
     watch: &dyn Fn(RestoreProgress) -> bool,
-) -> Result<RestorePlan, Error> {
+) -> Result<RestorePlan> {
     Ok(aurora_backup::copy_snapshot(from, name, to, watch)?)
 }
 
@@ -113,7 +113,7 @@ impl Backups {
     }
 
     /// Stores the backup setting in the manifest, if the options that the cluster was opened with have changed it.
-    pub(crate) fn store_setting(&self) -> Result<(), Error> {
+    pub(crate) fn store_setting(&self) -> Result<()> {
         let mut meta = self.storage.meta.lock();
         match self.setup.stored_in(&meta.manifest) {
             Some(next) if self.storage.read_only.is_none() => Ok(meta.advance(next)?),
@@ -156,7 +156,7 @@ impl Backups {
 
     /// Waits briefly for the first upload round, so that the status shows its outcome. Returns false if the object
     /// store has not answered.
-    pub(crate) fn await_start(&self, interrupt: &dyn Fn() -> bool) -> Result<bool, Error> {
+    pub(crate) fn await_start(&self, interrupt: &dyn Fn() -> bool) -> Result<bool> {
         let Some(options) = self.active().filter(|_| !self.storage.is_restoring()) else {
             return Ok(true);
         };
@@ -212,7 +212,7 @@ impl Backups {
         limit: Duration,
         interrupt: &dyn Fn() -> bool,
         until: impl FnOnce(&BackupWait<'_>) -> Result<T, aurora_backup::Error>,
-    ) -> Result<T, Error> {
+    ) -> Result<T> {
         Ok(until(&BackupWait {
             source: self,
             options,

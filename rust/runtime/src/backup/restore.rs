@@ -11,7 +11,7 @@ use aurora_proto::{Manifest, MetaStore};
 use aurora_store::{Disk, NodeStore};
 
 use crate::backup::image::Image;
-use crate::error::{AtPath, Error};
+use crate::error::{AtPath, Error, Result};
 use crate::io::dir_lock::LOCK_FILE;
 use crate::meta::create_cleanup;
 use crate::meta::etcd_store::EtcdMetaStore;
@@ -35,7 +35,7 @@ pub(crate) enum Mode {
 }
 
 /// Puts the files of an image into the directories of a manifest's nodes.
-type Fill<'f> = &'f dyn Fn(&mut Site, &Manifest) -> Result<(), Error>;
+type Fill<'f> = &'f dyn Fn(&mut Site, &Manifest) -> Result<()>;
 
 /// Restores a backup into a directory, or into memory.
 pub(crate) fn download(
@@ -43,7 +43,7 @@ pub(crate) fn download(
     disk: Option<Arc<dyn Disk>>,
     restore: &Restore<'_>,
     mode: Mode,
-) -> Result<Opened, Error> {
+) -> Result<Opened> {
     create(options, disk, restore, &|site, manifest| {
         let to = site.restore_destination(manifest);
         match mode {
@@ -59,7 +59,7 @@ pub(crate) fn download(
 }
 
 /// Creates a cluster from an image, in a directory or in memory. In memory, the nodes share one copy of each file.
-pub(crate) fn copy(options: &OpenOptions, image: &dyn Image) -> Result<Opened, Error> {
+pub(crate) fn copy(options: &OpenOptions, image: &dyn Image) -> Result<Opened> {
     create(options, None, image, &|site, manifest| {
         let (nodes, disk) = (site.restore_destination(manifest).nodes, &*site.disk);
         let dirs: Vec<_> = nodes.iter().filter(|it| !it.log_only).collect();
@@ -80,11 +80,7 @@ pub(crate) fn copy(options: &OpenOptions, image: &dyn Image) -> Result<Opened, E
 }
 
 /// Copies an image to six empty storage servers. After a failure the same URL can be used again.
-pub(crate) fn upload(
-    remote: &Remote,
-    options: &OpenOptions,
-    image: &dyn Image,
-) -> Result<Opened, Error> {
+pub(crate) fn upload(remote: &Remote, options: &OpenOptions, image: &dyn Image) -> Result<Opened> {
     let store = remote.manifest_store();
     let found = unfinished_manifest(&store, remote.url())?;
     let (parent, seed) = parent_of(image)?;
@@ -103,7 +99,7 @@ pub(crate) fn upload(
 
 /// Fails if the URL names a cluster that exists or is being created. This check does not take the writer's lease,
 /// because that cluster's writer may hold it.
-pub(crate) fn check_url_is_new(at: &RemoteOptions) -> Result<(), Error> {
+pub(crate) fn check_url_is_new(at: &RemoteOptions) -> Result<()> {
     let (etcd, _) = reach(at)?;
     let (url, writer) = (etcd.url().to_string(), etcd.writer()?);
     unfinished_manifest(&EtcdMetaStore::new(etcd, 0), url.clone())?;
@@ -117,7 +113,7 @@ pub(crate) fn check_url_is_new(at: &RemoteOptions) -> Result<(), Error> {
 }
 
 /// Returns the manifest left by a failed attempt to create the cluster, if any. Fails if the cluster exists.
-fn unfinished_manifest(store: &EtcdMetaStore, url: String) -> Result<Option<Manifest>, Error> {
+fn unfinished_manifest(store: &EtcdMetaStore, url: String) -> Result<Option<Manifest>> {
     match store.read_latest()? {
         Some(found) if is_finished(&found) => Err(Error::NotACluster {
             path: url.into(),
@@ -128,7 +124,7 @@ fn unfinished_manifest(store: &EtcdMetaStore, url: String) -> Result<Option<Mani
     }
 }
 
-fn parent_of(image: &dyn Image) -> Result<(Manifest, Seed), Error> {
+fn parent_of(image: &dyn Image) -> Result<(Manifest, Seed)> {
     let (parent, at) = (image.parent()?, image.seed()?.at);
     let seed = Seed {
         history: image.history().clone(),
@@ -145,7 +141,7 @@ fn create(
     disk: Option<Arc<dyn Disk>>,
     image: &dyn Image,
     fill: Fill<'_>,
-) -> Result<Opened, Error> {
+) -> Result<Opened> {
     let exists_on_disk = |path: &Path| match &disk {
         Some(disk) => disk.exists(path),
         None => path.exists(),
@@ -183,7 +179,7 @@ fn create_nodes(
     options: &OpenOptions,
     image: &dyn Image,
     fill: Fill<'_>,
-) -> Result<(Manifest, Vec<Arc<Node>>, Seed), Error> {
+) -> Result<(Manifest, Vec<Arc<Node>>, Seed)> {
     write_creation_marker(site, options)?;
     let (parent, seed) = parent_of(image)?;
     let mut manifest = clone_manifest(site, options, &parent, &seed)?;

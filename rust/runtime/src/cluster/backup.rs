@@ -13,7 +13,7 @@ use aurora_store::Disk;
 use crate::backup::copy_snapshot;
 use crate::backup::restore::{Mode, check_url_is_new, download, upload};
 use crate::cluster::Cluster;
-use crate::error::Error;
+use crate::error::{Error, Result};
 use crate::options::OpenOptions;
 use crate::remote::Remote;
 use crate::util::clock::wall_us;
@@ -29,7 +29,7 @@ impl Cluster {
     ///
     /// # Errors
     /// [`Error::Interrupted`], [`Error::Closed`].
-    pub fn backup_await_start(&self, interrupt: &dyn Fn() -> bool) -> Result<bool, Error> {
+    pub fn backup_await_start(&self, interrupt: &dyn Fn() -> bool) -> Result<bool> {
         self.parts().backups.await_start(interrupt)
     }
 
@@ -43,7 +43,7 @@ impl Cluster {
         lsn: Option<Lsn>,
         limit: Duration,
         interrupt: &dyn Fn() -> bool,
-    ) -> Result<Lsn, Error> {
+    ) -> Result<Lsn> {
         let (backups, options) = (&self.parts().backups, self.active_backup()?);
         backups.await_backup(options, limit, interrupt, |wait| wait.commits(lsn))
     }
@@ -52,7 +52,7 @@ impl Cluster {
     ///
     /// # Errors
     /// As [`Cluster::backup_wait`].
-    pub fn backup_base(&self, limit: Duration, interrupt: &dyn Fn() -> bool) -> Result<Lsn, Error> {
+    pub fn backup_base(&self, limit: Duration, interrupt: &dyn Fn() -> bool) -> Result<Lsn> {
         let (backups, options) = (&self.parts().backups, self.active_backup()?);
         backups.await_backup(options, limit, interrupt, |wait| wait.base())
     }
@@ -61,7 +61,7 @@ impl Cluster {
     ///
     /// # Errors
     /// [`Error::UnknownSnapshot`]; [`Error::Unavailable`] without a backup.
-    pub fn record_tables(&self, snapshot: &str, tables: Vec<TableChecksum>) -> Result<(), Error> {
+    pub fn record_tables(&self, snapshot: &str, tables: Vec<TableChecksum>) -> Result<()> {
         self.backup_options()?;
         let lsn = self.snapshot_lsn(snapshot)?;
         self.parts()
@@ -75,12 +75,7 @@ impl Cluster {
     ///
     /// # Errors
     /// [`Error::Closed`]; [`Error::Unavailable`] without a backup.
-    pub fn record_restore_drill(
-        &self,
-        held: bool,
-        detail: String,
-        took: Duration,
-    ) -> Result<(), Error> {
+    pub fn record_restore_drill(&self, held: bool, detail: String, took: Duration) -> Result<()> {
         let options = self.backup_options()?;
         let what = match held {
             true => "restore drill",
@@ -106,7 +101,7 @@ impl Cluster {
         to: &BackupOptions,
         limit: Duration,
         watch: &dyn Fn(RestoreProgress) -> bool,
-    ) -> Result<RestorePlan, Error> {
+    ) -> Result<RestorePlan> {
         let (parts, from) = (self.parts(), self.active_backup()?);
         self.snapshot_lsn(name)?;
         let interrupt = || watch(RestoreProgress::default());
@@ -121,7 +116,7 @@ impl Cluster {
     }
 
     /// Returns the backup's options. Fails if the cluster is closed or read-only, or its backup is absent or paused.
-    fn active_backup(&self) -> Result<&BackupOptions, Error> {
+    fn active_backup(&self) -> Result<&BackupOptions> {
         let (backups, options) = (&self.parts().backups, self.backup_options()?);
         backups.active().ok_or_else(|| {
             let paused = backups.status().filter(|status| status.state == "paused");
@@ -135,7 +130,7 @@ impl Cluster {
     }
 
     /// Fails if the cluster is closed or has no backup.
-    fn backup_options(&self) -> Result<&BackupOptions, Error> {
+    fn backup_options(&self) -> Result<&BackupOptions> {
         self.check_open()?;
         let options = self.parts().backups.options();
         options.ok_or_else(|| {
@@ -148,7 +143,7 @@ impl Cluster {
         })
     }
 
-    fn snapshot_lsn(&self, name: &str) -> Result<Lsn, Error> {
+    fn snapshot_lsn(&self, name: &str) -> Result<Lsn> {
         let lsn = self
             .parts()
             .storage
@@ -167,7 +162,7 @@ impl Cluster {
         options: OpenOptions,
         from: &BackupOptions,
         to: &RestoreAt,
-    ) -> Result<(Cluster, RestorePlan), Error> {
+    ) -> Result<(Cluster, RestorePlan)> {
         Cluster::restore_watched(options, from, to, &|_| false)
     }
 
@@ -181,7 +176,7 @@ impl Cluster {
         from: &BackupOptions,
         to: &RestoreAt,
         watch: &dyn Fn(RestoreProgress) -> bool,
-    ) -> Result<(Cluster, RestorePlan), Error> {
+    ) -> Result<(Cluster, RestorePlan)> {
         restore(options, from, to, watch, Mode::Full, None)
     }
 
@@ -195,7 +190,7 @@ impl Cluster {
         from: &BackupOptions,
         to: &RestoreAt,
         watch: &dyn Fn(RestoreProgress) -> bool,
-    ) -> Result<(Cluster, RestorePlan), Error> {
+    ) -> Result<(Cluster, RestorePlan)> {
         let mode = match options.path {
             Some(_) => Mode::Lazy,
             None => Mode::Full,
@@ -212,7 +207,7 @@ impl Cluster {
         disk: Arc<dyn Disk>,
         from: &BackupOptions,
         to: &RestoreAt,
-    ) -> Result<(Cluster, RestorePlan), Error> {
+    ) -> Result<(Cluster, RestorePlan)> {
         restore(options, from, to, &|_| false, Mode::Lazy, Some(disk))
     }
 
@@ -231,7 +226,7 @@ impl Cluster {
         &self,
         limit: Option<Duration>,
         interrupt: &dyn Fn() -> bool,
-    ) -> Result<(), Error> {
+    ) -> Result<()> {
         self.check_open()?;
         let lazy_restore = self.parts().storage.lazy_restore.as_ref();
         lazy_restore.map_or(Ok(()), |lazy_restore| {
@@ -247,7 +242,7 @@ impl Cluster {
         from: &BackupOptions,
         to: &RestoreAt,
         interrupt: &dyn Fn() -> bool,
-    ) -> Result<RestorePlan, Error> {
+    ) -> Result<RestorePlan> {
         Ok(aurora_backup::explain_restore(
             from,
             to,
@@ -260,10 +255,7 @@ impl Cluster {
     ///
     /// # Errors
     /// [`Error::Backup`] if there is no backup or it cannot be read; [`Error::Interrupted`].
-    pub fn backups(
-        from: &BackupOptions,
-        interrupt: &dyn Fn() -> bool,
-    ) -> Result<BackupList, Error> {
+    pub fn backups(from: &BackupOptions, interrupt: &dyn Fn() -> bool) -> Result<BackupList> {
         Ok(aurora_backup::list_backup(from, interrupt)?)
     }
 }
@@ -275,7 +267,7 @@ fn restore(
     watch: &dyn Fn(RestoreProgress) -> bool,
     mode: Mode,
     disk: Option<Arc<dyn Disk>>,
-) -> Result<(Cluster, RestorePlan), Error> {
+) -> Result<(Cluster, RestorePlan)> {
     options.check()?;
     if let Some(at) = options.remote.clone() {
         check_url_is_new(&at)?;

@@ -5,7 +5,7 @@ use std::time::Duration;
 use aurora_engine::{Attempt, Commit, Engine};
 
 use crate::cluster::Cluster;
-use crate::error::Error;
+use crate::error::{Error, Result};
 use crate::failover::crash::CommitCrash;
 use crate::faults::corrupt::Corruption;
 use crate::faults::{Fault, FaultInfo};
@@ -24,7 +24,7 @@ impl Cluster {
     /// # Errors
     /// [`Error::InvalidOption`] for an unknown node, an invalid percentage, or the writer in place of a replica;
     /// [`Error::UnknownInstance`].
-    pub fn start_fault(&self, fault: Fault) -> Result<FaultInfo, Error> {
+    pub fn start_fault(&self, fault: Fault) -> Result<FaultInfo> {
         self.check_open()?;
         self.parts().faults.start_fault(fault, None)
     }
@@ -33,7 +33,7 @@ impl Cluster {
     ///
     /// # Errors
     /// As [`Cluster::start_fault`].
-    pub fn start_fault_for(&self, fault: Fault, interval: Duration) -> Result<FaultInfo, Error> {
+    pub fn start_fault_for(&self, fault: Fault, interval: Duration) -> Result<FaultInfo> {
         self.check_open()?;
         self.parts().faults.start_fault_for(fault, interval)
     }
@@ -42,7 +42,7 @@ impl Cluster {
     ///
     /// # Errors
     /// As [`Cluster::start_fault`].
-    pub fn check_fault(&self, fault: &Fault) -> Result<(), Error> {
+    pub fn check_fault(&self, fault: &Fault) -> Result<()> {
         self.check_open()?;
         self.parts().faults.targets_of(fault).map(drop)
     }
@@ -73,7 +73,7 @@ impl Cluster {
     ///
     /// # Errors
     /// [`Error::InvalidOption`] for a node that is unknown or has no layers, or an I/O error.
-    pub fn corrupt_page(&self, node: &str) -> Result<Corruption, Error> {
+    pub fn corrupt_page(&self, node: &str) -> Result<Corruption> {
         self.check_open()?;
         self.parts().faults.corrupt_page(node)
     }
@@ -83,7 +83,7 @@ impl Cluster {
     ///
     /// # Errors
     /// Any failure that prevents the recovery, such as a full disk. Commits then continue.
-    pub fn crash_writer(&self) -> Result<(), Error> {
+    pub fn crash_writer(&self) -> Result<()> {
         self.check_open()?;
         self.check_writable()?;
         self.parts().supervisor.crash_writer("on request")
@@ -94,7 +94,7 @@ impl Cluster {
     ///
     /// # Errors
     /// [`Error::Closed`], [`Error::ReadOnly`].
-    pub fn crash_writer_at_commit(&self, crash: CommitCrash) -> Result<Option<u64>, Error> {
+    pub fn crash_writer_at_commit(&self, crash: CommitCrash) -> Result<Option<u64>> {
         self.check_open()?;
         self.check_writable()?;
         self.parts().supervisor.crash_writer_at_commit(crash)
@@ -114,7 +114,7 @@ impl Cluster {
     ///
     /// # Errors
     /// [`Error::UnknownInstance`]; [`Error::InvalidOption`] for the writer.
-    pub fn crash_replica(&self, name: &str) -> Result<(), Error> {
+    pub fn crash_replica(&self, name: &str) -> Result<()> {
         self.check_open()?;
         let instance = self.instance(name)?;
         if instance.id == self.writer().id {

@@ -8,7 +8,7 @@ use aurora_page::Lsn;
 use aurora_proto::Volume;
 
 use crate::cluster::Cluster;
-use crate::error::Error;
+use crate::error::{Error, Result};
 use crate::failover::Failover;
 use crate::instance::registry::EndpointRule;
 use crate::instance::set::{ReplicaSpec, WriterChooser, unknown_instance};
@@ -30,7 +30,7 @@ impl Cluster {
     ///
     /// # Errors
     /// [`Error::UnknownInstance`].
-    pub fn instance(&self, name: &str) -> Result<Arc<Instance>, Error> {
+    pub fn instance(&self, name: &str) -> Result<Arc<Instance>> {
         self.parts().instances.find(name)
     }
 
@@ -39,7 +39,7 @@ impl Cluster {
     ///
     /// # Errors
     /// [`Error::InvalidOption`] for a sixteenth replica, another region, or a name in use.
-    pub fn add_replica(&self, spec: ReplicaSpec) -> Result<Arc<Instance>, Error> {
+    pub fn add_replica(&self, spec: ReplicaSpec) -> Result<Arc<Instance>> {
         self.check_open()?;
         self.parts().instances.add_replica(spec, true)
     }
@@ -48,7 +48,7 @@ impl Cluster {
     ///
     /// # Errors
     /// [`Error::UnknownInstance`]; [`Error::Unavailable`] for the writer.
-    pub fn remove_replica(&self, name: &str) -> Result<(), Error> {
+    pub fn remove_replica(&self, name: &str) -> Result<()> {
         self.check_open()?;
         self.parts().instances.remove_replica(name)
     }
@@ -64,7 +64,7 @@ impl Cluster {
     ///
     /// # Errors
     /// [`Error::UnknownInstance`] when none of them is left.
-    pub fn reader_among(&self, names: &[String]) -> Result<Arc<Instance>, Error> {
+    pub fn reader_among(&self, names: &[String]) -> Result<Arc<Instance>> {
         let parts = self.parts();
         let mut among = parts.instances.all();
         among.retain(|instance| names.iter().any(|name| name == instance.name()));
@@ -92,7 +92,7 @@ impl Cluster {
         lsn: Lsn,
         limit: Option<Duration>,
         interrupt: &dyn Fn() -> bool,
-    ) -> Result<(), Error> {
+    ) -> Result<()> {
         self.check_open()?;
         self.parts().volume.wait(lsn, interrupt)?;
         let vdl = self.vdl();
@@ -117,7 +117,7 @@ impl Cluster {
     ///
     /// # Errors
     /// [`Error::Closed`].
-    pub fn set_endpoints(&self, endpoints: Vec<EndpointRule>) -> Result<(), Error> {
+    pub fn set_endpoints(&self, endpoints: Vec<EndpointRule>) -> Result<()> {
         self.check_open()?;
         self.parts().instances.registry.set_endpoints(endpoints);
         self.parts().instances.persist_registry();
@@ -134,7 +134,7 @@ impl Cluster {
         wait: &LockWait,
         limit: Option<Duration>,
         interrupt: &dyn Fn() -> bool,
-    ) -> Result<(), Error> {
+    ) -> Result<()> {
         self.check_open()?;
         self.parts().instances.wait_lock(wait, limit, interrupt)
     }
@@ -149,7 +149,7 @@ impl Cluster {
     ///
     /// # Errors
     /// `EngineError::LockTimeout`: the transaction has left the queue, and gets no completion.
-    pub fn cancel_lock_wait(&self, wait: &LockWait, waited: Duration) -> Result<(), Error> {
+    pub fn cancel_lock_wait(&self, wait: &LockWait, waited: Duration) -> Result<()> {
         self.parts().instances.cancel_lock_wait(wait, waited)
     }
 
@@ -175,7 +175,7 @@ impl Cluster {
         to: Option<&str>,
         forced: bool,
         interrupt: &dyn Fn() -> bool,
-    ) -> Result<Failover, Error> {
+    ) -> Result<Failover> {
         self.check_open()?;
         self.parts()
             .supervisor

@@ -13,7 +13,7 @@ use parking_lot::Mutex;
 
 use crate::backup::{Backups, setup_of};
 use crate::cluster::{Cluster, Handle, Parts, threads};
-use crate::error::Error;
+use crate::error::{Error, Result};
 use crate::failover::Supervisor;
 use crate::faults::Faults;
 use crate::instance::Instance;
@@ -44,16 +44,16 @@ use crate::volume::members::first_acks;
 use crate::volume::{EmbeddedVolume, Failure};
 
 impl Cluster {
-    pub(crate) fn start(options: OpenOptions, opened: open::Opened) -> Result<Cluster, Error> {
+    pub(crate) fn start(options: OpenOptions, opened: open::Opened) -> Result<Cluster> {
         Cluster::start_with(options, opened, None, |_, _| ())
     }
 
     /// Takes the lease of a distributed cluster, and starts the volume that `open` returns.
     pub(crate) fn start_remote(
         (at, mut options): (RemoteOptions, OpenOptions),
-        open: impl FnOnce(&Remote, &OpenOptions) -> Result<open::Opened, Error>,
+        open: impl FnOnce(&Remote, &OpenOptions) -> Result<open::Opened>,
         prepare: impl FnOnce(&Engine<InstanceVolume>, &History),
-    ) -> Result<Cluster, Error> {
+    ) -> Result<Cluster> {
         options.check()?;
         if options.read_only {
             let fault = "a reader of a distributed cluster attaches to its writer";
@@ -72,7 +72,7 @@ impl Cluster {
         options: OpenOptions,
         interrupt: &dyn Fn() -> bool,
         prepare: impl FnOnce(&Engine<InstanceVolume>, &History),
-    ) -> Result<Cluster, Error> {
+    ) -> Result<Cluster> {
         match options.remote.clone() {
             Some(at) => Cluster::start_remote(
                 (at, options),
@@ -92,7 +92,7 @@ impl Cluster {
         opened: open::Opened,
         remote: Option<Arc<Remote>>,
         prepare: impl FnOnce(&Engine<InstanceVolume>, &History),
-    ) -> Result<Cluster, Error> {
+    ) -> Result<Cluster> {
         let manifest = opened.manifest;
         let read_only = opened.read_only.is_some();
         let backup = setup_of(&options, &opened.site, &manifest, read_only)?;
@@ -235,7 +235,7 @@ impl Cluster {
 }
 
 impl Handle {
-    pub(super) fn close(&self, interrupt: &dyn Fn() -> bool) -> Result<(), Error> {
+    pub(super) fn close(&self, interrupt: &dyn Fn() -> bool) -> Result<()> {
         let parts = &self.parts;
         let Parts {
             volume,
@@ -390,7 +390,7 @@ impl Parts {
     }
 
     /// Records a clean shutdown. The next open recovers in any case, so a failure here loses nothing.
-    fn mark_closed(&self) -> Result<(), Error> {
+    fn mark_closed(&self) -> Result<()> {
         let remote = self.storage.remote.as_ref();
         let is_etcd_down = remote.is_some_and(|remote| !remote.is_etcd_reachable());
         if self.storage.read_only.is_some() || self.storage.in_memory || is_etcd_down {
@@ -450,7 +450,7 @@ fn last_commit_us(
     volume: &EmbeddedVolume,
     remote: Option<&Remote>,
     history: &History,
-) -> Result<i64, Error> {
+) -> Result<i64> {
     if let Some(remote) = remote {
         let last = remote.find_commit(volume, CommitQuery::AtTime(i64::MAX), history)?;
         return Ok(last.map_or(i64::MIN, |commit| commit.time_us));

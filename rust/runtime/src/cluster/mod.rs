@@ -22,7 +22,7 @@ use aurora_store::Disk;
 use parking_lot::Mutex;
 
 use crate::backup::Backups;
-use crate::error::Error;
+use crate::error::{Error, Result};
 use crate::failover::Supervisor;
 use crate::faults::Faults;
 use crate::instance::Instance;
@@ -79,7 +79,7 @@ impl Cluster {
     /// [`Error::NotACluster`], [`Error::AlreadyOpen`], [`Error::NewerFormat`], [`Error::QuorumLost`],
     /// [`Error::DiskFull`], [`Error::InvalidOption`], [`Error::Corrupt`]: each says what was expected and what was
     /// found, and has changed nothing that a later open needs.
-    pub fn open(options: OpenOptions) -> Result<Cluster, Error> {
+    pub fn open(options: OpenOptions) -> Result<Cluster> {
         Cluster::open_unless(options, &|| false)
     }
 
@@ -87,10 +87,7 @@ impl Cluster {
     ///
     /// # Errors
     /// As [`Cluster::open`], and [`Error::Interrupted`].
-    pub fn open_unless(
-        options: OpenOptions,
-        interrupt: &dyn Fn() -> bool,
-    ) -> Result<Cluster, Error> {
+    pub fn open_unless(options: OpenOptions, interrupt: &dyn Fn() -> bool) -> Result<Cluster> {
         Cluster::open_with(options, interrupt, |_, _| ())
     }
 
@@ -99,14 +96,14 @@ impl Cluster {
     ///
     /// # Errors
     /// As [`Cluster::open`].
-    pub fn open_on(options: OpenOptions, disk: Arc<dyn Disk>) -> Result<Cluster, Error> {
+    pub fn open_on(options: OpenOptions, disk: Arc<dyn Disk>) -> Result<Cluster> {
         let opened = open::open_on(&options, disk)?;
         Cluster::start(options, opened)
     }
 
     /// Closes the cluster. Commits are already durable, so this only stops threads and releases the directory. Later
     /// calls on any clone of this handle return [`Error::Closed`]. Closing twice is harmless.
-    pub fn close(&self) -> Result<(), Error> {
+    pub fn close(&self) -> Result<()> {
         self.handle.close(&|| false)
     }
 
@@ -115,7 +112,7 @@ impl Cluster {
     ///
     /// # Errors
     /// [`Error::Interrupted`] if the wait was ended. The cluster is still closed.
-    pub fn close_unless(&self, interrupt: &dyn Fn() -> bool) -> Result<(), Error> {
+    pub fn close_unless(&self, interrupt: &dyn Fn() -> bool) -> Result<()> {
         self.handle.close(interrupt)
     }
 
@@ -165,28 +162,28 @@ impl Cluster {
     }
 
     /// Raises the volume's feature level before its first SQL declaration is stored.
-    pub fn allow_sql_declarations(&self) -> Result<(), Error> {
+    pub fn allow_sql_declarations(&self) -> Result<()> {
         self.allow_feature(Manifest::SQL_DECLARATIONS_KEY)
     }
 
     /// Raises the volume's feature level to 8, before a change log or another feature of that on-disk format is first
     /// stored.
-    pub fn allow_format_8(&self) -> Result<(), Error> {
+    pub fn allow_format_8(&self) -> Result<()> {
         self.allow_feature(Manifest::CHANGE_LOG_KEY)
     }
 
     /// Raises the volume's feature level to 10, before a feature of that on-disk format is first stored.
-    pub fn allow_format_10(&self) -> Result<(), Error> {
+    pub fn allow_format_10(&self) -> Result<()> {
         self.allow_feature(Manifest::SQL_CALLS_KEY)
     }
 
-    fn allow_feature(&self, key: &str) -> Result<(), Error> {
+    fn allow_feature(&self, key: &str) -> Result<()> {
         self.check_writable()?;
         self.parts().storage.record_feature(key)
     }
 
     /// Raises the volume's feature level before the writers of a table's rows are first recorded.
-    pub fn allow_row_writers(&self) -> Result<(), Error> {
+    pub fn allow_row_writers(&self) -> Result<()> {
         self.check_writable()?;
         let key = aurora_proto::Manifest::ROW_WRITERS_KEY;
         self.parts().storage.record_feature(key)
@@ -202,7 +199,7 @@ impl Cluster {
     }
 
     /// Fails if the cluster is read-only or has failed, so that a write is rejected before it buffers anything.
-    pub fn check_writable(&self) -> Result<(), Error> {
+    pub fn check_writable(&self) -> Result<()> {
         self.parts().storage.check_not_read_only()?;
         self.parts().volume.check_or_retry()
     }
@@ -218,7 +215,7 @@ impl Cluster {
         instance: &Instance,
         stop: Stop,
         interrupt: &dyn Fn() -> bool,
-    ) -> Result<(), Error> {
+    ) -> Result<()> {
         self.check_open()?;
         let seen = self.parts().volume.segments();
         self.parts()
@@ -235,7 +232,7 @@ impl Cluster {
         writer: &Instance,
         stop: Stop,
         interrupt: &dyn Fn() -> bool,
-    ) -> Result<(), Error> {
+    ) -> Result<()> {
         self.settle_on(writer, at_writer(stop), interrupt)
     }
 
@@ -248,7 +245,7 @@ impl Cluster {
         instance: &Instance,
         interrupt: &dyn Fn() -> bool,
         mut step: impl FnMut(&Engine<InstanceVolume>) -> Attempt<T>,
-    ) -> Result<T, Error> {
+    ) -> Result<T> {
         loop {
             match step(instance) {
                 Ok(done) => return Ok(done),
@@ -266,7 +263,7 @@ impl Cluster {
         &self,
         interrupt: &dyn Fn() -> bool,
         step: impl FnMut(&Engine<InstanceVolume>) -> Attempt<T>,
-    ) -> Result<T, Error> {
+    ) -> Result<T> {
         self.check_open()?;
         self.parts().instances.run(interrupt, step)
     }
@@ -275,7 +272,7 @@ impl Cluster {
     ///
     /// # Errors
     /// The volume's failure or [`Error::Interrupted`]. The commit's outcome is then unknown.
-    pub fn wait_durable(&self, lsn: Lsn, interrupt: &dyn Fn() -> bool) -> Result<(), Error> {
+    pub fn wait_durable(&self, lsn: Lsn, interrupt: &dyn Fn() -> bool) -> Result<()> {
         self.parts().volume.wait(lsn, interrupt)
     }
 
@@ -284,7 +281,7 @@ impl Cluster {
     /// # Errors
     /// As [`Cluster::wait_durable`], and [`Error::WriterCrashed`] where the writer crashed before it could confirm the
     /// commit.
-    pub fn wait_to_acknowledge(&self, lsn: Lsn, interrupt: &dyn Fn() -> bool) -> Result<(), Error> {
+    pub fn wait_to_acknowledge(&self, lsn: Lsn, interrupt: &dyn Fn() -> bool) -> Result<()> {
         self.parts().volume.wait_to_acknowledge(lsn, interrupt)
     }
 
@@ -293,7 +290,7 @@ impl Cluster {
     /// # Errors
     /// [`Error::Interrupted`], or [`Error::CommitUnknown`] for any other failure, so that it is not mistaken for a
     /// rollback.
-    pub fn confirm(&self, commit: &Commit, interrupt: &dyn Fn() -> bool) -> Result<(), Error> {
+    pub fn confirm(&self, commit: &Commit, interrupt: &dyn Fn() -> bool) -> Result<()> {
         let acknowledged = self.wait_to_acknowledge(commit.lsn.max(commit.after), interrupt);
         acknowledged.map_err(|error| match error {
             Error::Interrupted => Error::Interrupted,
@@ -330,7 +327,7 @@ impl Cluster {
     ///
     /// # Errors
     /// [`Error::OutsideWindow`] for a time in the future, or before the oldest that can still be read.
-    pub fn lsn_at(&self, time_us: i64) -> Result<Lsn, Error> {
+    pub fn lsn_at(&self, time_us: i64) -> Result<Lsn> {
         self.parts().timeline.lsn_at(time_us)
     }
 
@@ -338,7 +335,7 @@ impl Cluster {
     ///
     /// # Errors
     /// The error of the first repair that failed.
-    pub fn repair_now(&self) -> Result<(), Error> {
+    pub fn repair_now(&self) -> Result<()> {
         let fault = "the nodes of a distributed cluster repair themselves; follow their progress in status()";
         self.parts().storage.check_embedded(fault)?;
         self.parts().repair.repair_all()
@@ -348,7 +345,7 @@ impl Cluster {
     ///
     /// # Errors
     /// [`Error::DiskFull`]. The records then stay in the WAL and remain readable.
-    pub fn flush_now(&self) -> Result<(), Error> {
+    pub fn flush_now(&self) -> Result<()> {
         self.parts().storage.flush_all()
     }
 
@@ -357,7 +354,7 @@ impl Cluster {
     /// # Errors
     /// [`Error::OutsideWindow`] if a backtrack has abandoned the LSN, or the volume's failure while waiting for it to
     /// be durable.
-    pub fn whole(&self, at: Lsn, interrupt: &dyn Fn() -> bool) -> Result<Lsn, Error> {
+    pub fn whole(&self, at: Lsn, interrupt: &dyn Fn() -> bool) -> Result<Lsn> {
         let parts = self.parts();
         parts.timeline.check_not_abandoned(at)?;
         if at > self.vdl() {
@@ -372,7 +369,7 @@ impl Cluster {
     ///
     /// # Errors
     /// [`Error::OutsideWindow`] if `at` is below the GC horizon or has not been assigned yet.
-    pub fn begin_at(&self, at: Lsn, interrupt: &dyn Fn() -> bool) -> Result<Txn, Error> {
+    pub fn begin_at(&self, at: Lsn, interrupt: &dyn Fn() -> bool) -> Result<Txn> {
         self.begin_on(&self.writer(), at, interrupt)
     }
 
@@ -385,7 +382,7 @@ impl Cluster {
         instance: &Instance,
         at: Lsn,
         interrupt: &dyn Fn() -> bool,
-    ) -> Result<Txn, Error> {
+    ) -> Result<Txn> {
         let (vdl, numbered) = (self.vdl(), self.parts().volume.last_assigned_lsn());
         self.parts().timeline.check_not_abandoned(at)?;
         if at > numbered {
@@ -400,7 +397,7 @@ impl Cluster {
 
     /// Rejects a read point below the GC horizon. Call it after opening the read point, when the horizon can no longer
     /// pass it.
-    pub fn check_window(&self, at: Lsn) -> Result<(), Error> {
+    pub fn check_window(&self, at: Lsn) -> Result<()> {
         let floor = self.floor();
         if at >= floor {
             return Ok(());
@@ -415,7 +412,7 @@ impl Cluster {
 
     /// Fails with [`Error::Closed`] on a closed cluster.
     #[inline]
-    pub fn check_open(&self) -> Result<(), Error> {
+    pub fn check_open(&self) -> Result<()> {
         self.parts().storage.check_open()
     }
 }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use aurora_proto::NodeId;
 
 use crate::cluster::{Cluster, threads};
-use crate::error::Error;
+use crate::error::Result;
 use crate::meta::layout::NodePlacement;
 use crate::options::RemoteOptions;
 use crate::volume::log_device::Device;
@@ -16,9 +16,9 @@ impl Cluster {
     /// those than full nodes.
     ///
     /// # Errors
-    /// [`Error::InvalidOption`] for an unknown zone or a directory in use, or a failure to write the directory or the
-    /// manifest.
-    pub fn add_node(&self, node_placement: &NodePlacement) -> Result<NodeId, Error> {
+    /// [`Error::InvalidOption`](crate::Error::InvalidOption) for an unknown zone or a directory in use, or a failure to
+    /// write the directory or the manifest.
+    pub fn add_node(&self, node_placement: &NodePlacement) -> Result<NodeId> {
         self.check_writable()?;
         let parts = self.parts();
         if let Some(remote) = &parts.storage.remote {
@@ -39,9 +39,9 @@ impl Cluster {
     /// no new copies. `undo` cancels the drain.
     ///
     /// # Errors
-    /// [`Error::InvalidOption`] for an unknown node, or if its zone lacks two other nodes or, with log-only nodes,
-    /// another of the same kind.
-    pub fn drain_node(&self, node: &str, undo: bool) -> Result<(), Error> {
+    /// [`Error::InvalidOption`](crate::Error::InvalidOption) for an unknown node, or if its zone lacks two other nodes
+    /// or, with log-only nodes, another of the same kind.
+    pub fn drain_node(&self, node: &str, undo: bool) -> Result<()> {
         self.check_writable()?;
         self.parts().repair.drain_node(node, undo)
     }
@@ -49,9 +49,9 @@ impl Cluster {
     /// Removes a drained node, and empties its directory.
     ///
     /// # Errors
-    /// [`Error::InvalidOption`] for an unknown node. [`Error::Unavailable`] if it still has copies: call
-    /// [`Cluster::drain_node`] first.
-    pub fn remove_node(&self, node: &str) -> Result<(), Error> {
+    /// [`Error::InvalidOption`](crate::Error::InvalidOption) for an unknown node.
+    /// [`Error::Unavailable`](crate::Error::Unavailable) if it still has copies: call [`Cluster::drain_node`] first.
+    pub fn remove_node(&self, node: &str) -> Result<()> {
         self.check_writable()?;
         self.parts().repair.remove_node(node)
     }
@@ -62,7 +62,7 @@ impl Cluster {
     }
 
     /// Starts a WAL device's thread, unless it has one.
-    fn run_device(&self, device: &Arc<Device>) -> Result<(), Error> {
+    fn run_device(&self, device: &Arc<Device>) -> Result<()> {
         if device.claim_thread_start() {
             let thread = threads::start_device(self.parts(), device)?;
             self.keep_thread(thread);

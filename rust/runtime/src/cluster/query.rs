@@ -8,7 +8,7 @@ use aurora_page::{KeyBuf, Lsn, OverflowRef};
 use aurora_scan::{Job, ScanError};
 
 use crate::cluster::Cluster;
-use crate::error::Error;
+use crate::error::Result;
 use crate::instance::Instance;
 use crate::query::on_servers::Gather;
 use crate::query::ordered::{OrderedScan, Walk};
@@ -25,15 +25,15 @@ impl Cluster {
     /// mode is [`Gather::All`].
     ///
     /// # Errors
-    /// The outer `Result` has cluster errors, including [`Error::Interrupted`]. The inner one has errors from
-    /// evaluating rows.
+    /// The outer `Result` has cluster errors, including [`Error::Interrupted`](crate::Error::Interrupted). The inner
+    /// one has errors from evaluating rows.
     pub fn scan(
         &self,
         source: (&Arc<Table>, Option<&BTreeSet<u64>>),
         job: (&Arc<Job>, Gather),
         at: Lsn,
         caller: (&dyn Fn() -> bool, &(dyn Fn(u64, u64) + Sync)),
-    ) -> Result<Result<Option<(Scanned, ScanReport)>, ScanError>, Error> {
+    ) -> Result<Result<Option<(Scanned, ScanReport)>, ScanError>> {
         self.check_open()?;
         self.parts().query.scan(source, job, at, caller)
     }
@@ -47,7 +47,7 @@ impl Cluster {
         reference: OverflowRef,
         at: Lsn,
         interrupt: &dyn Fn() -> bool,
-    ) -> Result<Vec<u8>, Error> {
+    ) -> Result<Vec<u8>> {
         let mut reader = OverflowReader::new(reference, at);
         self.run(interrupt, |engine| engine.resume_overflow_read(&mut reader))
     }
@@ -68,7 +68,7 @@ impl Cluster {
         walk: (LeafWalk, Walk<'_>),
         returns: ResultKind,
         interrupt: &dyn Fn() -> bool,
-    ) -> Result<Estimate, Error> {
+    ) -> Result<Estimate> {
         Estimate::of(&*self.parts().query, instance, walk, returns, interrupt)
     }
 
@@ -83,7 +83,7 @@ impl Cluster {
         at: Lsn,
         parts: usize,
         interrupt: &dyn Fn() -> bool,
-    ) -> Result<Vec<KeyBuf>, Error> {
+    ) -> Result<Vec<KeyBuf>> {
         self.check_open()?;
         self.parts().query.split_keys(table, at, parts, interrupt)
     }
@@ -97,7 +97,7 @@ impl Cluster {
         walk: LeafWalk,
         job: Option<Arc<Job>>,
         interrupt: &dyn Fn() -> bool,
-    ) -> Result<OrderedScan, Error> {
+    ) -> Result<OrderedScan> {
         self.check_open()?;
         self.parts().query.ordered_scan(walk, job, interrupt)
     }

@@ -6,7 +6,7 @@ use aurora_engine::UnusedAutoValues;
 use aurora_page::Lsn;
 
 use crate::cluster::{Cluster, Parts};
-use crate::error::Error;
+use crate::error::Result;
 use crate::util::clock::wall_us;
 
 /// The timeout for returning or looking up reserved auto-increment values. Both operations are best-effort.
@@ -24,7 +24,7 @@ impl Cluster {
     ///
     /// # Errors
     /// Any error that prevents a write. The values are then never used, which leaves a gap.
-    pub fn reclaim_unused_auto_values(&self, unused: &UnusedAutoValues) -> Result<Lsn, Error> {
+    pub fn reclaim_unused_auto_values(&self, unused: &UnusedAutoValues) -> Result<Lsn> {
         self.check_writable()?;
         self.parts()
             .reclaim_unused_auto_values(unused, &sequence_call_deadline())
@@ -36,7 +36,7 @@ impl Parts {
         &self,
         unused: &UnusedAutoValues,
         is_late: &dyn Fn() -> bool,
-    ) -> Result<Lsn, Error> {
+    ) -> Result<Lsn> {
         let commit = self.instances.run(is_late, |engine| {
             engine.reclaim_unused_auto_values(unused, wall_us())
         })?;

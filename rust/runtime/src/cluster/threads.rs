@@ -9,7 +9,7 @@ use std::thread::JoinHandle;
 use aurora_backup::LazyRestore;
 
 use crate::cluster::Parts;
-use crate::error::{AtPath, Error};
+use crate::error::{AtPath, Error, Result};
 use crate::io::watchdog_disk::Caller;
 use crate::util::helpers::spawn_named;
 use crate::volume::log_device::Device;
@@ -18,7 +18,7 @@ type Body = Box<dyn FnOnce() + Send>;
 
 /// Starts a cluster's threads. On a failure, stops and joins those already started, so that none writes to an unlocked
 /// directory.
-pub(crate) fn start(parts: &Parts) -> Result<Vec<JoinHandle<()>>, Error> {
+pub(crate) fn start(parts: &Parts) -> Result<Vec<JoinHandle<()>>> {
     start_all(bodies(parts), spawn_named, || stop(parts))
 }
 
@@ -31,7 +31,7 @@ fn of_device(parts: &Parts, device: &Arc<Device>) -> Body {
 }
 
 /// Starts a WAL device's thread while the cluster is open.
-pub(crate) fn start_device(parts: &Parts, device: &Arc<Device>) -> Result<JoinHandle<()>, Error> {
+pub(crate) fn start_device(parts: &Parts, device: &Arc<Device>) -> Result<JoinHandle<()>> {
     spawn_named(DEVICE, of_device(parts, device)).at_path(Path::new(DEVICE))
 }
 
@@ -90,7 +90,7 @@ fn start_all(
     bodies: Vec<(&'static str, Body)>,
     spawn: impl Fn(&str, Body) -> io::Result<JoinHandle<()>>,
     stop: impl Fn(),
-) -> Result<Vec<JoinHandle<()>>, Error> {
+) -> Result<Vec<JoinHandle<()>>> {
     let mut threads = Vec::with_capacity(bodies.len());
     for (name, body) in bodies {
         match spawn(name, body) {

@@ -9,7 +9,7 @@ use aurora_store::Disk;
 
 use crate::backup::restore::{check_url_is_new, copy, upload};
 use crate::cluster::Cluster;
-use crate::error::Error;
+use crate::error::{Error, Result};
 use crate::io::memory::available_bytes;
 use crate::options::OpenOptions;
 use crate::remote::Remote;
@@ -31,7 +31,7 @@ impl Cluster {
         to: &Target,
         use_earliest: bool,
         interrupt: &dyn Fn() -> bool,
-    ) -> Result<Backtracked, Error> {
+    ) -> Result<Backtracked> {
         self.check_open()?;
         self.check_writable()?;
         self.parts().storage.check_restored("a backtrack")?;
@@ -42,13 +42,13 @@ impl Cluster {
     ///
     /// # Errors
     /// As [`Cluster::backtrack`].
-    pub fn find(&self, target: &Target) -> Result<(Lsn, i64), Error> {
+    pub fn find(&self, target: &Target) -> Result<(Lsn, i64)> {
         self.check_open()?;
         self.parts().timeline.find(target)
     }
 
     /// Returns the range of times and LSNs to which the cluster can backtrack.
-    pub fn backtrack_window(&self) -> Result<Window, Error> {
+    pub fn backtrack_window(&self) -> Result<Window> {
         self.parts().timeline.backtrack_window()
     }
 
@@ -56,7 +56,7 @@ impl Cluster {
     ///
     /// # Errors
     /// [`Error::InvalidOption`] above 72 hours, or a failure to write the manifest.
-    pub fn set_backtrack_window(&self, window: Duration) -> Result<(), Error> {
+    pub fn set_backtrack_window(&self, window: Duration) -> Result<()> {
         self.check_writable()?;
         self.parts().timeline.set_backtrack_window(window)
     }
@@ -65,14 +65,14 @@ impl Cluster {
     ///
     /// # Errors
     /// [`Error::SnapshotExists`], or a failure to write the manifest.
-    pub fn snapshot(&self, name: &str) -> Result<SnapshotInfo, Error> {
+    pub fn snapshot(&self, name: &str) -> Result<SnapshotInfo> {
         self.check_open()?;
         self.check_writable()?;
         self.parts().timeline.snapshot(name)
     }
 
     /// The snapshots, oldest first.
-    pub fn snapshots(&self) -> Result<Vec<SnapshotInfo>, Error> {
+    pub fn snapshots(&self) -> Result<Vec<SnapshotInfo>> {
         self.check_open()?;
         self.parts().timeline.snapshots()
     }
@@ -81,7 +81,7 @@ impl Cluster {
     ///
     /// # Errors
     /// [`Error::UnknownSnapshot`], or a failure to write the manifest.
-    pub fn delete_snapshot(&self, name: &str) -> Result<(), Error> {
+    pub fn delete_snapshot(&self, name: &str) -> Result<()> {
         self.check_open()?;
         self.check_writable()?;
         self.parts()
@@ -94,7 +94,7 @@ impl Cluster {
     ///
     /// # Errors
     /// As [`Cluster::open`] for the destination, and as [`Cluster::backtrack`] for `at`.
-    pub fn clone_to(&self, options: OpenOptions, at: Option<&Target>) -> Result<Cluster, Error> {
+    pub fn clone_to(&self, options: OpenOptions, at: Option<&Target>) -> Result<Cluster> {
         self.clone_unless(options, at, &|| false)
     }
 
@@ -107,7 +107,7 @@ impl Cluster {
         options: OpenOptions,
         at: Option<&Target>,
         disk: Arc<dyn Disk>,
-    ) -> Result<Cluster, Error> {
+    ) -> Result<Cluster> {
         self.clone_with(options, at, |options| site_on(options, disk))
     }
 
@@ -121,7 +121,7 @@ impl Cluster {
         options: OpenOptions,
         at: Option<&Target>,
         interrupt: &dyn Fn() -> bool,
-    ) -> Result<Cluster, Error> {
+    ) -> Result<Cluster> {
         let parts = self.parts();
         if options.remote.is_none() && parts.storage.remote.is_none() {
             return self.clone_with(options, at, prepare_site);
@@ -145,7 +145,7 @@ impl Cluster {
     }
 
     /// Refuses to copy a distributed cluster into memory if it would take more than half of what is available.
-    fn check_fits(&self, options: &OpenOptions) -> Result<(), Error> {
+    fn check_fits(&self, options: &OpenOptions) -> Result<()> {
         let bytes = self.status().nodes.iter().map(|it| it.bytes).sum::<u64>() / 6;
         match available_bytes(Path::new("/")) {
             Some(available) if options.path.is_none() && bytes > available / 2 => {
@@ -163,8 +163,8 @@ impl Cluster {
         &self,
         options: OpenOptions,
         at: Option<&Target>,
-        site: impl FnOnce(&OpenOptions) -> Result<Site, Error>,
-    ) -> Result<Cluster, Error> {
+        site: impl FnOnce(&OpenOptions) -> Result<Site>,
+    ) -> Result<Cluster> {
         self.make_clone(options, at, |options| {
             let opened = self.parts().timeline.fork(&options, at, site)?;
             Cluster::start(options, opened)
@@ -175,8 +175,8 @@ impl Cluster {
         &self,
         options: OpenOptions,
         at: Option<&Target>,
-        make: impl FnOnce(OpenOptions) -> Result<Cluster, Error>,
-    ) -> Result<Cluster, Error> {
+        make: impl FnOnce(OpenOptions) -> Result<Cluster>,
+    ) -> Result<Cluster> {
         self.check_open()?;
         options.check()?;
         self.parts().storage.check_restored("a clone")?;

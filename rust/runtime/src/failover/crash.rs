@@ -15,7 +15,7 @@ use aurora_engine::{Attempt, Commit, Engine};
 use aurora_proto::Volume;
 use serde::{Deserialize, Serialize};
 
-use crate::error::Error;
+use crate::error::{Error, Result};
 use crate::failover::Supervisor;
 use crate::instance::Instance;
 use crate::instance::volume::InstanceVolume;
@@ -42,7 +42,7 @@ const CLAIMED: u8 = 8;
 
 impl Supervisor {
     /// Crashes the writer, discarding its in-memory state. The failure detector starts the failover later.
-    pub(crate) fn crash_writer(&self, how: &'static str) -> Result<(), Error> {
+    pub(crate) fn crash_writer(&self, how: &'static str) -> Result<()> {
         let begun = Instant::now();
         let stopped = self.timeline.pause_lsn_assignment();
         // Look the writer up only now, because `pause_lsn_assignment` may have waited for a failover.
@@ -74,7 +74,7 @@ impl Supervisor {
         crashed
     }
 
-    fn crash_now(&self, writer: &Instance, branching: &mut Branching<'_>) -> Result<(), Error> {
+    fn crash_now(&self, writer: &Instance, branching: &mut Branching<'_>) -> Result<()> {
         writer.crash();
         // The VDL is frozen from here on.
         let at = self.volume.halt();
@@ -85,7 +85,7 @@ impl Supervisor {
 
     /// Waits until a crash triggered by a commit has happened or failed. Runs a pending crash itself, because the
     /// caller may be the control thread, which normally does that.
-    pub(crate) fn wait_crash(&self, interrupt: &dyn Fn() -> bool) -> Result<(), Error> {
+    pub(crate) fn wait_crash(&self, interrupt: &dyn Fn() -> bool) -> Result<()> {
         let is_due = || self.commit_crash.load(Ordering::Acquire) & DUE != 0;
         while self.volume.is_halted() {
             let over = || is_due() || !self.volume.is_halted();
@@ -120,7 +120,7 @@ impl Supervisor {
         let _ = self.crash_writer("during a commit");
     }
 
-    pub(crate) fn crash_writer_at_commit(&self, crash: CommitCrash) -> Result<Option<u64>, Error> {
+    pub(crate) fn crash_writer_at_commit(&self, crash: CommitCrash) -> Result<Option<u64>> {
         let armed = match crash {
             CommitCrash::Lost => LOST,
             CommitCrash::Kept => KEPT,

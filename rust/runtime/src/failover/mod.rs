@@ -27,7 +27,7 @@ use aurora_page::Lsn;
 use aurora_proto::Volume;
 use parking_lot::{Mutex, MutexGuard};
 
-use crate::error::Error;
+use crate::error::{Error, Result};
 use crate::instance::Instance;
 use crate::instance::set::{Instances, WriterChooser};
 use crate::instance::volume::InstanceVolume;
@@ -139,7 +139,7 @@ impl Supervisor {
         to: Option<&str>,
         cause: Cause<'_>,
         interrupt: &dyn Fn() -> bool,
-    ) -> Result<Failover, Error> {
+    ) -> Result<Failover> {
         let old = self.instances.writer();
         loop {
             let changing = self.changing(interrupt)?;
@@ -179,7 +179,7 @@ impl Supervisor {
     }
 
     /// Takes the lock on instance changes, interruptibly.
-    fn changing(&self, interrupt: &dyn Fn() -> bool) -> Result<MutexGuard<'_, ()>, Error> {
+    fn changing(&self, interrupt: &dyn Fn() -> bool) -> Result<MutexGuard<'_, ()>> {
         loop {
             if let Some(changing) = self
                 .instances
@@ -197,7 +197,7 @@ impl Supervisor {
         to: Option<&str>,
         cause: Cause<'_>,
         interrupt: &dyn Fn() -> bool,
-    ) -> Result<Failover, Error> {
+    ) -> Result<Failover> {
         self.storage.check_open()?;
         self.volume.check()?;
         let old = self.instances.writer();
@@ -233,7 +233,7 @@ impl Supervisor {
         old: &Instance,
         target: &Instance,
         interrupt: &dyn Fn() -> bool,
-    ) -> Result<(), Error> {
+    ) -> Result<()> {
         let died = || !old.is_responsive() || !target.is_responsive();
         let ends = || interrupt() || self.storage.is_closed() || died();
         match target.wait_until_visible(self.volume.vdl(), Some(CATCH_UP_MAX), &ends) {
@@ -300,7 +300,7 @@ impl Supervisor {
         to: Option<&str>,
         forced: bool,
         interrupt: &dyn Fn() -> bool,
-    ) -> Result<Failover, Error> {
+    ) -> Result<Failover> {
         let cause = Cause {
             text: if forced { "forced" } else { "planned" },
             forced,
@@ -326,12 +326,12 @@ impl InstanceSet for Supervisor {
         self.instances.replicas()
     }
 
-    fn restart(&self, old: &Arc<Instance>) -> Result<Arc<Instance>, Error> {
+    fn restart(&self, old: &Arc<Instance>) -> Result<Arc<Instance>> {
         let fresh = self.instances.follower(old.spec().clone())?;
         self.instances.start_following(&fresh).map(|()| fresh)
     }
 
-    fn follow(&self, replica: &Arc<Instance>) -> Result<bool, Error> {
+    fn follow(&self, replica: &Arc<Instance>) -> Result<bool> {
         self.storage.check_open()?;
         Ok(self.instances.follow(replica, usize::MAX))
     }
@@ -348,7 +348,7 @@ impl InstanceSet for Supervisor {
 }
 
 /// Rejects the writer itself and a crashed instance, which becomes eligible after its restart.
-fn check_target(old: &Instance, target: &Instance) -> Result<(), Error> {
+fn check_target(old: &Instance, target: &Instance) -> Result<()> {
     let what = match () {
         () if target.id == old.id => "is the writer",
         () if !target.is_responsive() => "has crashed",

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use aurora_control::Detector;
 
-use crate::error::Error;
+use crate::error::Result;
 use crate::failover::{Cause, Supervisor};
 use crate::instance::Instance;
 use crate::util::clock::signed_micros;
@@ -81,7 +81,7 @@ impl Supervisor {
     }
 
     /// Restarts a crashed replica.
-    fn restart_replica(&self, replica: &Arc<Instance>) -> Result<(), Error> {
+    fn restart_replica(&self, replica: &Arc<Instance>) -> Result<()> {
         let _changing = self.instances.changing.lock();
         if self.storage.is_closed() || replica.is_removed() {
             return Ok(());

@@ -6,7 +6,7 @@ use aurora_proto::NodeSet;
 use aurora_store::{Disk, NodeStore, OpenMode, layer_path};
 use serde::{Deserialize, Serialize};
 
-use crate::error::Error;
+use crate::error::{Error, Result};
 use crate::faults::Faults;
 use crate::remote::Remote;
 use crate::remote::work::Work;
@@ -27,7 +27,7 @@ pub struct Corruption {
 }
 
 impl Faults {
-    pub(crate) fn corrupt_page(&self, node: &str) -> Result<Corruption, Error> {
+    pub(crate) fn corrupt_page(&self, node: &str) -> Result<Corruption> {
         let targets = self.nodes_of(Some(node))?;
         let done = match &self.storage.remote {
             Some(remote) => corrupt_server(remote, targets)?,
@@ -40,7 +40,7 @@ impl Faults {
         Ok(done)
     }
 
-    fn corrupt_directory(&self, targets: NodeSet) -> Result<Option<Corruption>, Error> {
+    fn corrupt_directory(&self, targets: NodeSet) -> Result<Option<Corruption>> {
         let mut nodes = self.storage.live_nodes();
         nodes.retain(|node| targets.contains(node.id()));
         self.storage.flush_all()?;
@@ -55,7 +55,7 @@ impl Faults {
     }
 }
 
-fn corrupt_server(remote: &Remote, targets: NodeSet) -> Result<Option<Corruption>, Error> {
+fn corrupt_server(remote: &Remote, targets: NodeSet) -> Result<Option<Corruption>> {
     let (members, targets) = (
         remote.client.members(),
         targets.intersection(remote.responsive()),
@@ -75,7 +75,7 @@ pub(crate) fn corrupt_one(
     disk: &dyn Disk,
     mut files: Vec<PathBuf>,
     rng: &Rng,
-) -> Result<Option<Corruption>, Error> {
+) -> Result<Option<Corruption>> {
     if files.is_empty() {
         return Ok(None);
     }

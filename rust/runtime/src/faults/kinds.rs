@@ -5,7 +5,7 @@ use std::time::Duration;
 use aurora_net::LinkFault;
 use serde::{Deserialize, Serialize};
 
-use crate::error::Error;
+use crate::error::{Error, Result};
 use crate::node::condition::Condition;
 use crate::util::rng::Delay;
 
@@ -136,7 +136,7 @@ impl Fault {
         })
     }
 
-    pub(super) fn check(&self) -> Result<(), Error> {
+    pub(super) fn check(&self) -> Result<()> {
         match self {
             Fault::DiskFailure { percent, .. }
             | Fault::DiskCongestion { percent, .. }

@@ -26,7 +26,7 @@ use serde::{Deserialize, Serialize};
 
 pub use kinds::Fault;
 
-use crate::error::Error;
+use crate::error::{Error, Result};
 use crate::instance::set::Instances;
 use crate::node::Node;
 use crate::node::condition::Condition;
@@ -150,7 +150,7 @@ impl Faults {
     }
 
     /// Resolves a node name, zone name or path to a set of nodes. `None` means all nodes.
-    pub(crate) fn nodes_of(&self, target: Option<&str>) -> Result<NodeSet, Error> {
+    pub(crate) fn nodes_of(&self, target: Option<&str>) -> Result<NodeSet> {
         let names = self.storage.names();
         let Some(target) = target else {
             return Ok(names.iter().map(|(id, _)| *id).collect());
@@ -174,7 +174,7 @@ impl Faults {
         self.remote.get()?.upgrade()
     }
 
-    fn replicas_of(&self, target: Option<&str>) -> Result<Vec<String>, Error> {
+    fn replicas_of(&self, target: Option<&str>) -> Result<Vec<String>> {
         if let Some(remote) = self.remote() {
             return remote_replicas_of(remote.names(), target);
         }
@@ -199,7 +199,7 @@ impl Faults {
     }
 
     /// Validates a fault, and returns the nodes and replicas that it affects.
-    pub(crate) fn targets_of(&self, fault: &Fault) -> Result<(NodeSet, Vec<String>), Error> {
+    pub(crate) fn targets_of(&self, fault: &Fault) -> Result<(NodeSet, Vec<String>)> {
         fault.check()?;
         Ok(match fault {
             Fault::ReplicaFailure { to } => (NodeSet::EMPTY, self.replicas_of(to.as_deref())?),
@@ -220,7 +220,7 @@ impl Faults {
         self: &Arc<Self>,
         fault: Fault,
         interval: Duration,
-    ) -> Result<FaultInfo, Error> {
+    ) -> Result<FaultInfo> {
         let (timer, ended) = channel();
         let info = self.start_fault(fault, Some(timer))?;
         let (faults, id) = (Arc::downgrade(self), info.id);
@@ -238,11 +238,7 @@ impl Faults {
         Ok(info)
     }
 
-    pub(crate) fn start_fault(
-        &self,
-        fault: Fault,
-        timer: Option<Sender<()>>,
-    ) -> Result<FaultInfo, Error> {
+    pub(crate) fn start_fault(&self, fault: Fault, timer: Option<Sender<()>>) -> Result<FaultInfo> {
         let (nodes, replicas) = self.targets_of(&fault)?;
         let text = fault.text();
         if matches!(fault, Fault::DiskCongestion { .. }) && self.storage.remote.is_none() {
@@ -406,7 +402,7 @@ fn link_faults(faults: &[Active]) -> BTreeMap<NodeId, LinkFault> {
     links
 }
 
-fn remote_replicas_of(names: Vec<String>, target: Option<&str>) -> Result<Vec<String>, Error> {
+fn remote_replicas_of(names: Vec<String>, target: Option<&str>) -> Result<Vec<String>> {
     match target {
         _ if names.is_empty() => Err(Error::unavailable(
             "to",

@@ -9,7 +9,7 @@ use std::time::Duration;
 use aurora_engine::{LockWait, LockWaker, TxnId};
 use rustc_hash::FxHashMap;
 
-use crate::error::Error;
+use crate::error::{Error, Result};
 use crate::instance::set::Instances;
 use crate::sync::{Instant, Mutex, planted};
 use crate::util::waiters::Parker;
@@ -67,7 +67,7 @@ impl LockWaiters {
         self.notify(all.into_values().collect(), || Err(Error::Closed));
     }
 
-    fn notify(&self, waiters: Vec<Waiter>, outcome: impl Fn() -> Result<(), Error>) {
+    fn notify(&self, waiters: Vec<Waiter>, outcome: impl Fn() -> Result<()>) {
         let mut events = Vec::new();
         for waiter in waiters {
             match waiter {
@@ -96,7 +96,7 @@ impl Instances {
         wait: &LockWait,
         limit: Option<Duration>,
         interrupt: &dyn Fn() -> bool,
-    ) -> Result<(), Error> {
+    ) -> Result<()> {
         let begun = Instant::now();
         let parker = Parker::current();
         loop {
@@ -130,7 +130,7 @@ impl Instances {
         }
     }
 
-    fn time_out(&self, wait: &LockWait, waited: Duration) -> Result<(), Error> {
+    fn time_out(&self, wait: &LockWait, waited: Duration) -> Result<()> {
         let waited_ms = u64::try_from(waited.as_millis()).unwrap_or(u64::MAX);
         match self.writer().cancel_lock_wait(wait, waited_ms) {
             Some(error) => Err(error.into()),
@@ -154,7 +154,7 @@ impl Instances {
         }
     }
 
-    pub(crate) fn cancel_lock_wait(&self, wait: &LockWait, waited: Duration) -> Result<(), Error> {
+    pub(crate) fn cancel_lock_wait(&self, wait: &LockWait, waited: Duration) -> Result<()> {
         self.time_out(wait, waited).inspect_err(|_| {
             self.locks.unregister(wait.txn);
         })

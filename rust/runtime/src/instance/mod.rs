@@ -19,7 +19,7 @@ use aurora_page::Lsn;
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 
-use crate::error::Error;
+use crate::error::{Error, Result};
 use crate::instance::volume::InstanceVolume;
 use crate::util::waiters::{Parker, Waiters};
 
@@ -246,7 +246,7 @@ impl Instance {
         lsn: Lsn,
         limit: Option<Duration>,
         interrupt: &dyn Fn() -> bool,
-    ) -> Result<(), Error> {
+    ) -> Result<()> {
         let begun = Instant::now();
         let parker = Parker::current();
         loop {

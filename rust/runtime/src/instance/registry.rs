@@ -19,7 +19,7 @@ use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
-use crate::error::Error;
+use crate::error::{Error, Result};
 use crate::instance::InstanceSpec;
 use crate::instance::set::{CLASS_DEFAULT, Instances, ReplicaSpec, TIER_DEFAULT};
 use crate::util::helpers::spawn_named;
@@ -181,7 +181,7 @@ impl Instances {
         }
     }
 
-    fn write_registry(&self) -> Result<(), Error> {
+    fn write_registry(&self) -> Result<()> {
         if !self.persists_registry() || self.registry.is_in(&self.storage.meta.lock().manifest) {
             return Ok(());
         }

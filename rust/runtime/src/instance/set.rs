@@ -20,7 +20,7 @@ use aurora_page::Lsn;
 use aurora_proto::Volume;
 use parking_lot::{Mutex, RwLock};
 
-use crate::error::Error;
+use crate::error::{Error, Result};
 use crate::instance::lock_wait::LockWaiters;
 use crate::instance::prefetch::Prefetcher;
 use crate::instance::registry::Registry;
@@ -141,7 +141,7 @@ impl Instances {
         all
     }
 
-    pub(crate) fn find(&self, name: &str) -> Result<Arc<Instance>, Error> {
+    pub(crate) fn find(&self, name: &str) -> Result<Arc<Instance>> {
         let all = self.all();
         let found = all.iter().find(|instance| instance.name() == name);
         found.cloned().ok_or_else(|| unknown_instance(name, &all))
@@ -196,7 +196,7 @@ impl Instances {
         &self,
         holds: &dyn Fn() -> bool,
         interrupt: &dyn Fn() -> bool,
-    ) -> Result<(), Error> {
+    ) -> Result<()> {
         let parker = Parker::current();
         while !holds() {
             self.waiters.register(Lsn::MAX, &parker);
@@ -263,7 +263,7 @@ pub(crate) fn unknown_instance(name: &str, all: &[Arc<Instance>]) -> Error {
 }
 
 impl Instances {
-    fn check_region(&self, region: Option<&str>) -> Result<(), Error> {
+    fn check_region(&self, region: Option<&str>) -> Result<()> {
         let Some(got) = region else {
             return Ok(());
         };
@@ -277,7 +277,7 @@ impl Instances {
         Err(Error::invalid("region", expected, got))
     }
 
-    fn check_spec(&self, spec: ReplicaSpec) -> Result<InstanceSpec, Error> {
+    fn check_spec(&self, spec: ReplicaSpec) -> Result<InstanceSpec> {
         let tier = spec.tier.unwrap_or(TIER_DEFAULT);
         if tier > TIER_MAX {
             return Err(Error::invalid("tier", format!("0 to {TIER_MAX}"), tier));
@@ -314,7 +314,7 @@ impl Instances {
 
     /// Creates a replica with an empty cache, subscribed at the current end of the redo stream. The caller must start
     /// its thread.
-    pub(crate) fn follower(&self, spec: InstanceSpec) -> Result<Arc<Instance>, Error> {
+    pub(crate) fn follower(&self, spec: InstanceSpec) -> Result<Arc<Instance>> {
         let id = self.next_id();
         let writer = self.writer();
         let joined = self.volume.join_stream(id);
@@ -333,7 +333,7 @@ impl Instances {
     }
 
     /// Starts the thread that applies redo to a replica.
-    pub(crate) fn start_following(self: &Arc<Self>, instance: &Arc<Instance>) -> Result<(), Error> {
+    pub(crate) fn start_following(self: &Arc<Self>, instance: &Arc<Instance>) -> Result<()> {
         let (instances, followed) = (self.clone(), instance.clone());
         let body = move || {
             let run = catch_unwind(AssertUnwindSafe(|| instances.run_instance(&followed)));
@@ -355,10 +355,7 @@ impl Instances {
     }
 
     /// Starts a replica. The caller holds `changing`.
-    pub(crate) fn start_replica(
-        self: &Arc<Self>,
-        spec: ReplicaSpec,
-    ) -> Result<Arc<Instance>, Error> {
+    pub(crate) fn start_replica(self: &Arc<Self>, spec: ReplicaSpec) -> Result<Arc<Instance>> {
         let spec = self.check_spec(spec)?;
         let instance = self.follower(spec)?;
         self.start_following(&instance)?;
@@ -371,7 +368,7 @@ impl Instances {
         self: &Arc<Self>,
         spec: ReplicaSpec,
         kept: bool,
-    ) -> Result<Arc<Instance>, Error> {
+    ) -> Result<Arc<Instance>> {
         // Check before locking `changing`. This may wait for a manifest write, which must not block a failover.
         self.check_region(spec.region.as_deref())?;
         let changing = self.changing.lock();
@@ -389,7 +386,7 @@ impl Instances {
         Ok(instance)
     }
 
-    pub(crate) fn remove_replica(&self, name: &str) -> Result<(), Error> {
+    pub(crate) fn remove_replica(&self, name: &str) -> Result<()> {
         let changing = self.changing.lock();
         let instance = self.find(name)?;
         if instance.id == self.writer().id {
@@ -486,7 +483,7 @@ impl Instances {
         &self,
         error: EngineError,
         interrupt: &dyn Fn() -> bool,
-    ) -> Result<(), Error> {
+    ) -> Result<()> {
         let begun = Instant::now();
         let late = || begun.elapsed() > WRITER_WAIT;
         let has_writer = || self.writer().is_writer();

@@ -9,7 +9,7 @@ use aurora_page::{Lsn, OverflowRef, Page, PageId};
 use aurora_proto::{Refused, Volume};
 use parking_lot::MutexGuard;
 
-use crate::error::{AtPath, Error};
+use crate::error::{AtPath, Error, Result};
 use crate::instance::Instance;
 use crate::instance::lock_wait::LOCK_TIMEOUT_DEFAULT;
 use crate::instance::set::Instances;
@@ -26,7 +26,7 @@ const PRESSURE_WAIT: Duration = Duration::from_millis(2);
 /// A large commit that logs nothing for this long is restarted, so that a waiting commit can proceed.
 const STAGE_WAIT_MAX: Duration = Duration::from_secs(3);
 
-fn wait_for_large_commit(instance: &Instance, interrupt: &dyn Fn() -> bool) -> Result<(), Error> {
+fn wait_for_large_commit(instance: &Instance, interrupt: &dyn Fn() -> bool) -> Result<()> {
     let mut progress: Option<(Lsn, Instant)> = None;
     while let Some(staged_to) = instance.wait_for_large_commit() {
         check_interrupt(interrupt)?;
@@ -49,7 +49,7 @@ impl Instances {
         &self,
         interrupt: &dyn Fn() -> bool,
         mut step: impl FnMut(&Engine<InstanceVolume>) -> Attempt<T>,
-    ) -> Result<T, Error> {
+    ) -> Result<T> {
         loop {
             let (seen, writer) = (self.volume.segments(), self.writer());
             match step(&writer) {
@@ -64,7 +64,7 @@ impl Instances {
     pub(crate) fn serve<T>(
         &self,
         step: impl FnMut(&Engine<InstanceVolume>) -> Attempt<T>,
-    ) -> Result<T, Error> {
+    ) -> Result<T> {
         let done = self.run(&|| self.storage.is_closed(), step);
         done.map_err(|error| match error {
             // A close is the only possible interrupt.
@@ -74,7 +74,7 @@ impl Instances {
     }
 
     /// Reads an overflow value as of `at`, for a scan.
-    pub(crate) fn read_long(&self, reference: OverflowRef, at: Lsn) -> Result<Vec<u8>, Error> {
+    pub(crate) fn read_long(&self, reference: OverflowRef, at: Lsn) -> Result<Vec<u8>> {
         let mut reader = OverflowReader::new(reference, at);
         self.serve(|engine| engine.resume_overflow_read(&mut reader))
     }
@@ -86,7 +86,7 @@ impl Instances {
         stop: Stop,
         seen: u64,
         interrupt: &dyn Fn() -> bool,
-    ) -> Result<(), Error> {
+    ) -> Result<()> {
         match stop {
             Stop::NeedPage { page, at }
                 if self.prefetcher.wait_if_prefetching(instance, page, at) =>
@@ -129,7 +129,7 @@ impl Instances {
 
     /// Fetches a page from storage. During a lazy restore, the fetch may hang on the object store, so it runs on
     /// another thread and the caller stays interruptible.
-    fn fetch(&self, page: PageId, at: Lsn, interrupt: &dyn Fn() -> bool) -> Result<Page, Error> {
+    fn fetch(&self, page: PageId, at: Lsn, interrupt: &dyn Fn() -> bool) -> Result<Page> {
         if !self.storage.is_restoring() {
             return self.storage.fetcher.page(&self.volume, page, at);
         }
@@ -156,7 +156,7 @@ impl Instances {
 
     /// Handles an engine error. One that depends on another transaction's row is raised only once that row is durable
     /// [15]. Under back-pressure, waits and lets the step retry.
-    fn failed(&self, error: EngineError, interrupt: &dyn Fn() -> bool) -> Result<(), Error> {
+    fn failed(&self, error: EngineError, interrupt: &dyn Fn() -> bool) -> Result<()> {
         let depends_on_lsn = error.depends_on_lsn();
         match error {
             _ if !self.volume.is_durable_in_timeline(depends_on_lsn) => {
@@ -186,7 +186,7 @@ impl Instances {
     ///
     /// # Errors
     /// [`Error::VolumeFull`] if the volume has its maximum size and no space can be reclaimed.
-    pub(crate) fn grow(&self, seen: u64, interrupt: &dyn Fn() -> bool) -> Result<(), Error> {
+    pub(crate) fn grow(&self, seen: u64, interrupt: &dyn Fn() -> bool) -> Result<()> {
         let released = self
             .storage
             .released()
@@ -211,7 +211,7 @@ impl Instances {
 
     /// Reclaims the extents of dropped objects and failed loads now, instead of waiting for the maintenance thread.
     /// Returns whether any were freed, now or very recently.
-    fn reclaim_extents(&self, interrupt: &dyn Fn() -> bool) -> Result<bool, Error> {
+    fn reclaim_extents(&self, interrupt: &dyn Fn() -> bool) -> Result<bool> {
         let last_reclaim = RefCell::new(self.last_reclaim.lock());
         if is_recent(**last_reclaim.borrow()) {
             return Ok(true);

@@ -23,7 +23,7 @@ use rustix::fs::{FlockOperation, flock};
 use rustix::io::Errno;
 use rustix::process::{Pid, PidfdFlags, Signal, kill_process, pidfd_open};
 
-use crate::error::{AtPath, Error};
+use crate::error::{AtPath, Error, Result};
 use crate::io::permissions::FileMode;
 use aurora_fork::ClosedInFork;
 
@@ -90,7 +90,7 @@ impl DirectoryLock {
     ///
     /// # Errors
     /// [`Error::AlreadyOpen`] if a node is already locked.
-    pub(crate) fn cover(&self, nodes: impl Iterator<Item = PathBuf>) -> Result<(), Error> {
+    pub(crate) fn cover(&self, nodes: impl Iterator<Item = PathBuf>) -> Result<()> {
         let home = self.path.parent().unwrap_or(Path::new("/"));
         let dirs = nodes.filter_map(|dir| dir.canonicalize().ok());
         let outside = dirs.filter(|dir| !dir.starts_with(home) && dir.is_dir());
@@ -129,7 +129,7 @@ impl DirectoryLock {
     /// # Errors
     /// [`Error::AlreadyOpen`] with the owner's process id; [`Error::Io`] when the file cannot be made (a read-only
     /// directory).
-    pub fn take(dir: &Path, takeover: bool, permissions: FileMode) -> Result<DirectoryLock, Error> {
+    pub fn take(dir: &Path, takeover: bool, permissions: FileMode) -> Result<DirectoryLock> {
         let path = dir.join(LOCK_FILE);
         let mut options = OpenOptions::new();
         options.read(true).write(true).create(true).truncate(false);
@@ -161,7 +161,7 @@ impl DirectoryLock {
     ///
     /// # Errors
     /// [`Error::AlreadyOpen`] if an owner holds the lock.
-    pub fn share(dir: &Path) -> Result<Option<DirectoryLock>, Error> {
+    pub fn share(dir: &Path) -> Result<Option<DirectoryLock>> {
         // Without a lock file, a reader can neither detect nor exclude an owner.
         let path = dir.join(LOCK_FILE);
         let file = match ClosedInFork::open(|| File::open(&path)) {
@@ -213,11 +213,11 @@ pub(crate) fn kill_owner(dir: &Path, pid: u32) -> bool {
 }
 
 /// Locks a file; false if another process holds it.
-fn try_lock(file: &File, path: &Path, mode: FlockOperation) -> Result<bool, Error> {
+fn try_lock(file: &File, path: &Path, mode: FlockOperation) -> Result<bool> {
     is_locked(flock(file, mode), path)
 }
 
-fn is_locked(answer: rustix::io::Result<()>, path: &Path) -> Result<bool, Error> {
+fn is_locked(answer: rustix::io::Result<()>, path: &Path) -> Result<bool> {
     match answer {
         Ok(()) => Ok(true),
         Err(Errno::WOULDBLOCK) => Ok(false),
@@ -262,7 +262,7 @@ fn has_open(process: Pid, file: &File) -> bool {
         .any(|entry| metadata(entry.path()).is_ok_and(|data| file_id(&data) == ours))
 }
 
-fn take_over_from_owner(file: &File, dir: &Path, pid: Option<u32>) -> Result<(), Error> {
+fn take_over_from_owner(file: &File, dir: &Path, pid: Option<u32>) -> Result<()> {
     let still_held = || already_open(dir);
     let target = pid
         .and_then(|pid| Pid::from_raw(pid as i32))
@@ -277,12 +277,7 @@ fn take_over_from_owner(file: &File, dir: &Path, pid: Option<u32>) -> Result<(),
 
 /// Kills the owner and takes its lock. `process` is `None` if the owner has exited, or if an old kernel or a seccomp
 /// filter denies `pidfd_open`.
-fn kill_and_lock(
-    file: &File,
-    dir: &Path,
-    target: Pid,
-    process: Option<OwnedFd>,
-) -> Result<bool, Error> {
+fn kill_and_lock(file: &File, dir: &Path, target: Pid, process: Option<OwnedFd>) -> Result<bool> {
     let lock = || {
         try_lock(
             file,

@@ -13,7 +13,7 @@ use std::sync::Arc;
 
 use aurora_page::KeyBuf;
 
-use crate::error::Error;
+use crate::error::{Error, Result};
 use crate::io::run_merge::{MERGED_RUNS_MAX, RunMerge, SortedRun};
 use crate::io::temp_file::{TempBlock, TempFile, TempLocation};
 
@@ -102,7 +102,7 @@ impl Sorter {
         self.in_order && self.is_in_memory()
     }
 
-    pub(crate) fn push(&mut self, key: &[u8], row: &[u8]) -> Result<(), Error> {
+    pub(crate) fn push(&mut self, key: &[u8], row: &[u8]) -> Result<()> {
         let needed = self.arena.len() + key.len() + row.len();
         if !self.entries.is_empty()
             && needed + (self.entries.len() + 1) * size_of::<Entry>() > self.memory_bytes
@@ -142,7 +142,7 @@ impl Sorter {
     }
 
     /// Moves the rows of the arena to a new run.
-    fn spill(&mut self) -> Result<(), Error> {
+    fn spill(&mut self) -> Result<()> {
         if self.runs.len() == MERGED_RUNS_MAX {
             self.merge_runs()?;
         }
@@ -158,7 +158,7 @@ impl Sorter {
     }
 
     /// Replaces all runs with one.
-    fn merge_runs(&mut self) -> Result<(), Error> {
+    fn merge_runs(&mut self) -> Result<()> {
         let mut merged = RunWriter::create(self)?;
         let mut rows = Merge::new(self.run_cursors())?;
         while let Some(cursor) = rows.peek() {
@@ -175,7 +175,7 @@ impl Sorter {
     }
 
     /// Reads all rows in order.
-    pub(crate) fn sorted(&mut self) -> Result<Merge<'_>, Error> {
+    pub(crate) fn sorted(&mut self) -> Result<Merge<'_>> {
         self.sort();
         let mut cursors = self.run_cursors();
         cursors.push(Cursor::new(Source::Arena(self)));
@@ -183,7 +183,7 @@ impl Sorter {
     }
 
     /// Reads all rows in order, after spilling the arena to free its memory.
-    pub(crate) fn into_sorted(mut self) -> Result<Merge<'static>, Error> {
+    pub(crate) fn into_sorted(mut self) -> Result<Merge<'static>> {
         if !self.entries.is_empty() {
             self.spill()?;
         }
@@ -210,7 +210,7 @@ struct RunWriter {
 }
 
 impl RunWriter {
-    fn create(sorter: &Sorter) -> Result<RunWriter, Error> {
+    fn create(sorter: &Sorter) -> Result<RunWriter> {
         let (file, blocks) = (TempFile::new(&sorter.location)?, Vec::new());
         Ok(RunWriter {
             run: Run { file, blocks },
@@ -221,7 +221,7 @@ impl RunWriter {
         })
     }
 
-    fn push(&mut self, entry: &Entry, bytes: &[u8]) -> Result<(), Error> {
+    fn push(&mut self, entry: &Entry, bytes: &[u8]) -> Result<()> {
         let block = &mut self.block;
         block.extend_from_slice(&entry.key_len.to_le_bytes());
         block.extend_from_slice(&entry.row_len.to_le_bytes());
@@ -233,13 +233,13 @@ impl RunWriter {
         Ok(())
     }
 
-    fn write(&mut self) -> Result<(), Error> {
+    fn write(&mut self) -> Result<()> {
         self.run.blocks.push(self.run.file.append(&self.block)?);
         self.block.clear();
         Ok(())
     }
 
-    fn finish(mut self) -> Result<Run, Error> {
+    fn finish(mut self) -> Result<Run> {
         if !self.block.is_empty() {
             self.write()?;
         }
@@ -299,7 +299,7 @@ impl SortedRun for Cursor<'_> {
     type Error = Error;
 
     #[inline]
-    fn advance(&mut self) -> Result<bool, Error> {
+    fn advance(&mut self) -> Result<bool> {
         match &mut self.source {
             Source::Arena(sorter) => {
                 let Some(entry) = sorter.entries.get(self.next) else {
@@ -335,7 +335,7 @@ impl SortedRun for Cursor<'_> {
 pub(crate) type Merge<'s> = RunMerge<Cursor<'s>>;
 
 impl Merge<'_> {
-    pub(crate) fn next(&mut self) -> Result<Option<SortedRow>, Error> {
+    pub(crate) fn next(&mut self) -> Result<Option<SortedRow>> {
         let row = self.peek().map(|cursor| SortedRow {
             key: KeyBuf::from_slice(cursor.entry.key(cursor.bytes())),
             row: cursor.entry.row(cursor.bytes()).to_vec(),

@@ -14,7 +14,7 @@ use aurora_store::{Disk, is_full};
 use parking_lot::Mutex;
 use rustix::fs::{Mode, OFlags};
 
-use crate::error::{AtPath, Error};
+use crate::error::{AtPath, Error, Result};
 use crate::io::permissions::{FileMode, ModeDisk};
 use crate::util::random::random_u64;
 
@@ -39,7 +39,7 @@ pub(crate) fn configured_dir() -> Option<PathBuf> {
 }
 
 /// Removes the files of a process that was killed between creating and unlinking them.
-pub(crate) fn clear(disk: &dyn Disk, cluster_dir: &Path) -> Result<(), Error> {
+pub(crate) fn clear(disk: &dyn Disk, cluster_dir: &Path) -> Result<()> {
     let dir = cluster_dir.join(NAMED_DIR);
     if !disk.exists(&dir) {
         return Ok(());

@@ -8,7 +8,7 @@ use aurora_redo::{BlobId, PgId};
 use aurora_store::{BlobLayout, BlobPart, BlobWriter, StoreError};
 use bytes::Bytes;
 
-use crate::error::Error;
+use crate::error::{Error, Result};
 use crate::io::parallel::parallel_outcomes;
 use crate::link::{NodeLink, Nodes};
 use crate::node::Node;
@@ -133,7 +133,7 @@ impl NodeLink {
         storing: &mut BlobUpload,
         sealed: Vec<Bytes>,
         last: Option<LastPart>,
-    ) -> Result<Option<BlobId>, Error> {
+    ) -> Result<Option<BlobId>> {
         let (id, pg) = (storing.blob, storing.pg);
         if storing.is_aborted {
             return Ok(None);

@@ -13,7 +13,7 @@ use aurora_redo::{History, PgId};
 use aurora_store::{CaughtUp, CommitPoint, NodeStore, Roots, StoreError};
 use parking_lot::Mutex;
 
-use crate::error::Error;
+use crate::error::{Error, Result};
 use crate::link::Fetched;
 use crate::link::read_pool::ReadPool;
 use crate::node::{Node, is_fatal};
@@ -63,7 +63,7 @@ impl LocalNodes {
         &self,
         (pg, copies): (PgId, NodeSet),
         roots: &Roots,
-        on_answer: &mut dyn FnMut(Result<bool, Error>) -> ControlFlow<()>,
+        on_answer: &mut dyn FnMut(Result<bool>) -> ControlFlow<()>,
     ) -> ControlFlow<()> {
         let mut nodes = copies.iter().filter_map(|id| self.volume.node(id));
         nodes.try_for_each(|node| match node.store.reclaim_if_unused(pg, roots) {
@@ -78,7 +78,7 @@ impl LocalNodes {
         page: PageId,
         (at, history): (Lsn, &History),
         mut older: Option<(Page, Lsn)>,
-    ) -> Result<Fetched, Error> {
+    ) -> Result<Fetched> {
         let volume = &self.volume;
         let pg = group_of(volume.geometry(), page);
         let mut candidates = volume.readable(pg, at).difference(volume.lost());
@@ -160,7 +160,7 @@ impl LocalNodes {
         &self,
         query: CommitQuery,
         history: &History,
-    ) -> Result<Option<CommitPoint>, Error> {
+    ) -> Result<Option<CommitPoint>> {
         let (mut best, mut answered, mut failed) = (None, false, None);
         let full = |node: &Arc<Node>| !self.volume.is_tail(node.id());
         for node in self.volume.live_nodes().into_iter().filter(full) {

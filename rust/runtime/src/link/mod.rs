@@ -26,7 +26,7 @@ use aurora_proto::{Manifest, NodeId, NodeSet};
 use aurora_redo::{History, PgId};
 use aurora_store::{CommitPoint, Roots};
 
-use crate::error::Error;
+use crate::error::Result;
 use crate::link::local::LocalNodes;
 use crate::remote::Remote;
 use crate::volume::EmbeddedVolume;
@@ -68,14 +68,15 @@ impl NodeLink {
     /// up to which it is current. A node may apply later records to it.
     ///
     /// # Errors
-    /// [`Error::Corrupt`] if every reachable copy is corrupt, [`Error::OutsideWindow`] if `at` is below the GC horizon,
-    /// [`Error::QuorumLost`] if no copy is left.
+    /// [`Error::Corrupt`](crate::Error::Corrupt) if every reachable copy is corrupt,
+    /// [`Error::OutsideWindow`](crate::Error::OutsideWindow) if `at` is below the GC horizon,
+    /// [`Error::QuorumLost`](crate::Error::QuorumLost) if no copy is left.
     pub(crate) fn page(
         &self,
         page: PageId,
         (at, history): (Lsn, &Arc<History>),
         older: Option<(Page, Lsn)>,
-    ) -> Result<Fetched, Error> {
+    ) -> Result<Fetched> {
         match &self.nodes {
             Nodes::Local(local) => local.page(page, (at, history), older),
             Nodes::Remote(remote) => Ok(Fetched {
@@ -92,7 +93,7 @@ impl NodeLink {
         &self,
         query: CommitQuery,
         history: &History,
-    ) -> Result<Option<CommitPoint>, Error> {
+    ) -> Result<Option<CommitPoint>> {
         match &self.nodes {
             Nodes::Local(local) => local.find_commit(query, history),
             Nodes::Remote(remote) => remote.find_commit(&self.volume, query, history),
@@ -108,7 +109,7 @@ impl NodeLink {
     }
 
     /// Succeeds only if no other writer had acknowledged a commit when the call began [18].
-    pub(crate) fn confirm_epoch(&self) -> Result<(), Error> {
+    pub(crate) fn confirm_epoch(&self) -> Result<()> {
         match &self.nodes {
             // No check is needed, because the directory lock excludes any other writer.
             Nodes::Local(_) => Ok(()),
@@ -160,7 +161,7 @@ impl NodeLink {
         &self,
         copies: (PgId, NodeSet),
         roots: &Roots,
-        on_answer: &mut dyn FnMut(Result<bool, Error>) -> ControlFlow<()>,
+        on_answer: &mut dyn FnMut(Result<bool>) -> ControlFlow<()>,
     ) -> ControlFlow<()> {
         match &self.nodes {
             Nodes::Local(local) => local.vacate(copies, roots, on_answer),

@@ -17,7 +17,7 @@ use aurora_redo::History;
 use aurora_store::{ColumnChoice, Scanned};
 use parking_lot::{Condvar, Mutex};
 
-use crate::error::Error;
+use crate::error::Result;
 use crate::node::Node;
 use crate::util::cpu_yield::yield_cpu;
 use crate::util::helpers::spawn_named;
@@ -99,8 +99,8 @@ impl Reading {
     /// so far, and whether the read has ended.
     fn wait(
         &self,
-        should_abandon: impl Fn(Duration) -> Result<bool, Error>,
-    ) -> Result<(Vec<PageRead>, bool), Error> {
+        should_abandon: impl Fn(Duration) -> Result<bool>,
+    ) -> Result<(Vec<PageRead>, bool)> {
         let (mut known, mut since) = (0, Instant::now());
         let mut progress = self.progress.lock();
         while !progress.is_finished {
@@ -148,8 +148,8 @@ impl ReadPool {
     pub(crate) fn read(
         &self,
         batch: Batch,
-        should_abandon: impl Fn(Duration) -> Result<bool, Error>,
-    ) -> Result<(Vec<PageRead>, bool), Error> {
+        should_abandon: impl Fn(Duration) -> Result<bool>,
+    ) -> Result<(Vec<PageRead>, bool)> {
         let reading = Arc::new(Reading {
             batch,
             progress: Mutex::default(),

@@ -9,7 +9,7 @@ use aurora_proto::Volume;
 use aurora_redo::{History, PgId};
 use aurora_store::{ColumnChoice, ScanPage, Scanned};
 
-use crate::error::Error;
+use crate::error::Result;
 use crate::link::pace::{NodeLatencies, RoundRobin};
 use crate::link::read_pool::{Batch, PageRead};
 use crate::link::{NodeLink, Nodes};
@@ -72,8 +72,8 @@ impl ScanReads {
         pages: &[PageId],
         choice: Option<Arc<dyn ColumnChoice>>,
         turn: RoundRobin<'_>,
-        check_cancelled: &dyn Fn() -> Result<(), Error>,
-    ) -> Result<Vec<NodePage>, Error> {
+        check_cancelled: &dyn Fn() -> Result<()>,
+    ) -> Result<Vec<NodePage>> {
         let helpers = match &self.link.nodes {
             Nodes::Local(local) => &local.read_pool,
             Nodes::Remote(remote) => return self.remote_pages(remote, pages),
@@ -112,7 +112,7 @@ impl ScanReads {
         Ok(read)
     }
 
-    fn remote_pages(&self, remote: &Remote, pages: &[PageId]) -> Result<Vec<NodePage>, Error> {
+    fn remote_pages(&self, remote: &Remote, pages: &[PageId]) -> Result<Vec<NodePage>> {
         let found = remote.scan(&self.volume, pages, self.at)?;
         // Servers read on their current timeline. Fail if a backtrack has made it diverge from the scan's timeline
         // below the read point.
@@ -148,7 +148,7 @@ impl ScanReads {
     }
 
     /// Reads a page from any copy, through the ordinary read path.
-    fn read_from_any_copy(&self, page: PageId) -> Result<NodePage, Error> {
+    fn read_from_any_copy(&self, page: PageId) -> Result<NodePage> {
         let plain = self.link.page(page, (self.at, &self.history), None)?.page;
         self.fallback_pages.fetch_add(1, Ordering::Relaxed);
         Ok(NodePage {

@@ -13,7 +13,7 @@ use aurora_redo::BlobId;
 use parking_lot::Mutex;
 
 use crate::cluster::Cluster;
-use crate::error::{AtPath, Error};
+use crate::error::{AtPath, Error, Result};
 use crate::instance::volume::InstanceVolume;
 use crate::io::external_sort::SortedRow;
 use crate::load::error_row::FirstBadRow;
@@ -36,7 +36,7 @@ pub struct BulkLoad {
     parts: Option<SyncSender<PendingPart>>,
     open: OpenBlobs,
     /// One result per part: the blob's id if that part completed it.
-    stored: Receiver<Result<Option<BlobId>, Error>>,
+    stored: Receiver<Result<Option<BlobId>>>,
     /// The number of submitted parts whose results have not been received.
     waiting: usize,
     /// The number of blobs whose parts are all submitted, but whose pages the redo log does not refer to yet.
@@ -60,7 +60,7 @@ impl Cluster {
         table: &Arc<Table>,
         memory_bytes: usize,
         interrupt: &dyn Fn() -> bool,
-    ) -> Result<BulkLoad, Error> {
+    ) -> Result<BulkLoad> {
         self.check_writable()?;
         let load = self.run(interrupt, |engine| engine.begin_load(table, wall_us()))?;
         self.drive_load(load, memory_bytes, interrupt)
@@ -72,7 +72,7 @@ impl Cluster {
         table: &Arc<Table>,
         memory_bytes: usize,
         interrupt: &dyn Fn() -> bool,
-    ) -> Result<BulkLoad, Error> {
+    ) -> Result<BulkLoad> {
         self.check_writable()?;
         let load = self.run(interrupt, |engine| {
             engine.begin_merging_load(table, wall_us())
@@ -85,7 +85,7 @@ impl Cluster {
         mut load: Load,
         memory_bytes: usize,
         interrupt: &dyn Fn() -> bool,
-    ) -> Result<BulkLoad, Error> {
+    ) -> Result<BulkLoad> {
         let index_builder = match IndexBuilder::new(self, &load, memory_bytes, interrupt) {
             Ok(index_builder) => index_builder,
             Err(error) => {
@@ -140,7 +140,7 @@ impl BulkLoad {
     ///
     /// # Errors
     /// `LoadOrder`, `LoadDuplicate`, an invalid value or an I/O error. The load cannot continue after an error.
-    pub fn push(&mut self, row: &[Value], interrupt: &dyn Fn() -> bool) -> Result<(), Error> {
+    pub fn push(&mut self, row: &[Value], interrupt: &dyn Fn() -> bool) -> Result<()> {
         let input_index = self.pushed;
         self.pushed += 1;
         self.push_row(row, Some(input_index), interrupt)?;
@@ -154,7 +154,7 @@ impl BulkLoad {
         row: &[Value],
         input_index: Option<u64>,
         interrupt: &dyn Fn() -> bool,
-    ) -> Result<(), Error> {
+    ) -> Result<()> {
         self.step_of_row(input_index, interrupt, |engine, load| {
             engine.load_push(load, row, wall_us())
         })?;
@@ -172,7 +172,7 @@ impl BulkLoad {
         row: &[u8],
         input_index: Option<u64>,
         interrupt: &dyn Fn() -> bool,
-    ) -> Result<(), Error> {
+    ) -> Result<()> {
         let load = self.load.as_mut().filter(|_| self.first_bad.is_empty());
         if !load.is_some_and(|load| load.push_within_leaf(key, row)) {
             self.step_of_row(input_index, interrupt, |engine, load| {
@@ -200,7 +200,7 @@ impl BulkLoad {
         &mut self,
         row: &SortedRow,
         interrupt: &dyn Fn() -> bool,
-    ) -> Result<(), Error> {
+    ) -> Result<()> {
         self.push_encoded_row(&row.key, &row.row, Some(row.input_index), interrupt)
     }
 
@@ -211,7 +211,7 @@ impl BulkLoad {
         key: &KeyBuf,
         entry: &[u8],
         interrupt: &dyn Fn() -> bool,
-    ) -> Result<(), Error> {
+    ) -> Result<()> {
         if !self.first_bad.is_empty() {
             return Ok(());
         }
@@ -226,7 +226,7 @@ impl BulkLoad {
         &mut self,
         input_index: Option<u64>,
         error: impl FnOnce(&Load) -> EngineError,
-    ) -> Result<(), Error> {
+    ) -> Result<()> {
         let load = self.load.as_ref().ok_or(Error::Closed)?;
         let Some(input_index) = input_index else {
             return Err(error(load).into());
@@ -237,7 +237,7 @@ impl BulkLoad {
 
     /// Fails the load if any row so far was invalid. Use it only when rows are pushed in input order, so that no later
     /// row can be the first invalid one.
-    pub(crate) fn fail_if_invalid(&mut self, interrupt: &dyn Fn() -> bool) -> Result<(), Error> {
+    pub(crate) fn fail_if_invalid(&mut self, interrupt: &dyn Fn() -> bool) -> Result<()> {
         if let Some(mut index_builder) = self.index_builder.take_if(|_| !self.first_bad.is_empty())
         {
             index_builder.skip_self_references();
@@ -247,14 +247,14 @@ impl BulkLoad {
     }
 
     /// Records that a loaded row refers to the parent row `key`, through the foreign key at position `reference`.
-    pub(crate) fn note_parent(&mut self, reference: usize, key: &KeyBuf) -> Result<(), Error> {
+    pub(crate) fn note_parent(&mut self, reference: usize, key: &KeyBuf) -> Result<()> {
         let load = self.load.as_mut().ok_or(Error::Closed)?;
         load.note_parent(reference, key);
         Ok(())
     }
 
     /// Returns the engine's state of the load.
-    pub(crate) fn load_ref(&self) -> Result<&Load, Error> {
+    pub(crate) fn load_ref(&self) -> Result<&Load> {
         self.load.as_ref().ok_or(Error::Closed)
     }
 
@@ -292,7 +292,7 @@ impl BulkLoad {
     /// # Errors
     /// `LoadConflict` if rows were inserted meanwhile; otherwise as [`BulkLoad::push`]. No row becomes visible, except
     /// possibly after [`Error::CommitUnknown`], or after [`Error::Interrupted`] during the final wait for durability.
-    pub fn finish(mut self, interrupt: &dyn Fn() -> bool) -> Result<Commit, Error> {
+    pub fn finish(mut self, interrupt: &dyn Fn() -> bool) -> Result<Commit> {
         if let Some(index_builder) = self.index_builder.take() {
             index_builder.finish(&mut self, interrupt)?;
         }
@@ -317,7 +317,7 @@ impl BulkLoad {
         input_index: Option<u64>,
         interrupt: &dyn Fn() -> bool,
         step: impl FnMut(&Engine<InstanceVolume>, &mut Load) -> Result<(), Stop>,
-    ) -> Result<(), Error> {
+    ) -> Result<()> {
         if let Some(load) = self.load.as_mut().filter(|_| !self.first_bad.is_empty()) {
             load.validate_only();
         }
@@ -346,7 +346,7 @@ impl BulkLoad {
         &mut self,
         interrupt: &dyn Fn() -> bool,
         mut step: impl FnMut(&Engine<InstanceVolume>, &mut Load) -> Result<T, Stop>,
-    ) -> Result<T, Error> {
+    ) -> Result<T> {
         let load = self.load.as_mut().ok_or(Error::Closed)?;
         loop {
             let writer = self.cluster.engine();
@@ -359,7 +359,7 @@ impl BulkLoad {
 
     /// Sends the finished parts to the storing threads, and logs the page references for each blob that is fully
     /// stored.
-    fn submit_parts(&mut self, interrupt: &dyn Fn() -> bool) -> Result<(), Error> {
+    fn submit_parts(&mut self, interrupt: &dyn Fn() -> bool) -> Result<()> {
         while let Some(part) = self.load.as_mut().and_then(Load::take_part) {
             while self.waiting >= PARTS_AHEAD {
                 self.take_stored(true, interrupt)?;
@@ -381,7 +381,7 @@ impl BulkLoad {
 
     /// Receives the result of storing one part. If that part completed a blob, logs the blob's page references. Returns
     /// false if no result was ready.
-    fn take_stored(&mut self, wait: bool, interrupt: &dyn Fn() -> bool) -> Result<bool, Error> {
+    fn take_stored(&mut self, wait: bool, interrupt: &dyn Fn() -> bool) -> Result<bool> {
         let stored = match wait {
             true => self.stored.recv().map_err(|_| Error::Closed)?,
             false => match self.stored.try_recv() {

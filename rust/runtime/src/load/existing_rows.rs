@@ -10,7 +10,7 @@ use aurora_engine::{Cursor, EngineError, RangeSpec, RowView, Table, Txn};
 use aurora_page::{KeyBuf, LeafRef, Lsn, Page, Value, ValueRef};
 
 use crate::cluster::Cluster;
-use crate::error::Error;
+use crate::error::Result;
 use crate::load::bulk::BulkLoad;
 
 /// A cursor over the table's rows at the load's base LSN.
@@ -39,7 +39,7 @@ impl<'c> ExistingRows<'c> {
         txn: &Txn,
         table: &'c Arc<Table>,
         interrupt: &dyn Fn() -> bool,
-    ) -> Result<ExistingRows<'c>, Error> {
+    ) -> Result<ExistingRows<'c>> {
         let cursor = cluster.run(interrupt, |engine| {
             engine.range(txn, table, RangeSpec::default())
         })?;
@@ -62,7 +62,7 @@ impl<'c> ExistingRows<'c> {
     }
 
     /// Skips the next row.
-    pub fn next(&mut self, interrupt: &dyn Fn() -> bool) -> Result<(), Error> {
+    pub fn next(&mut self, interrupt: &dyn Fn() -> bool) -> Result<()> {
         self.passed += 1;
         match &mut self.rows {
             Rows::Leaf(_, ranks) => ranks.start += 1,
@@ -71,7 +71,7 @@ impl<'c> ExistingRows<'c> {
         self.find_key(interrupt)
     }
 
-    fn find_key(&mut self, interrupt: &dyn Fn() -> bool) -> Result<(), Error> {
+    fn find_key(&mut self, interrupt: &dyn Fn() -> bool) -> Result<()> {
         loop {
             self.key = match &self.rows {
                 Rows::Leaf(page, ranks) if !ranks.is_empty() => {
@@ -91,7 +91,7 @@ impl<'c> ExistingRows<'c> {
     }
 
     /// Buffers the next block of rows. Returns false at the end of the table.
-    fn read(&mut self, interrupt: &dyn Fn() -> bool) -> Result<bool, Error> {
+    fn read(&mut self, interrupt: &dyn Fn() -> bool) -> Result<bool> {
         let (cluster, cursor) = (self.cluster, &mut self.cursor);
         let block = cluster.run(interrupt, |engine| cursor.next_block(engine))?;
         let Some(block) = block else {
@@ -115,7 +115,7 @@ impl<'c> ExistingRows<'c> {
         key: Option<&KeyBuf>,
         load: &mut BulkLoad,
         interrupt: &dyn Fn() -> bool,
-    ) -> Result<(), Error> {
+    ) -> Result<()> {
         while let Some(own) = &self.key
             && key.is_none_or(|key| own < key)
         {
@@ -150,7 +150,7 @@ impl<'c> ExistingRows<'c> {
         &self,
         mut values: Vec<Value>,
         interrupt: &dyn Fn() -> bool,
-    ) -> Result<Vec<Value>, Error> {
+    ) -> Result<Vec<Value>> {
         for (value, column) in values.iter_mut().zip(self.table.schema.columns()) {
             let Value::Overflow(reference) = value else {
                 continue;

@@ -11,7 +11,7 @@ use aurora_engine::{Load, LoadEntry, Mode, Txn};
 use aurora_page::{KeyBuf, ValueRef};
 
 use crate::cluster::Cluster;
-use crate::error::Error;
+use crate::error::{Error, Result};
 use crate::io::external_sort::{Merge, SortedRow, Sorter};
 use crate::load::bulk::BulkLoad;
 use crate::load::error_row::FirstBadRow;
@@ -49,7 +49,7 @@ impl IndexBuilder {
         load: &Load,
         memory_bytes: usize,
         interrupt: &dyn Fn() -> bool,
-    ) -> Result<Option<IndexBuilder>, Error> {
+    ) -> Result<Option<IndexBuilder>> {
         let (indexes, references) = (load.indexes().len(), load.references().len());
         if indexes == 0 {
             // Every foreign key has an index, so there are no foreign keys to check either.
@@ -82,7 +82,7 @@ impl IndexBuilder {
         row: &[ValueRef<'_>],
         input_index: Option<u64>,
         first_bad: &mut FirstBadRow,
-    ) -> Result<(), Error> {
+    ) -> Result<()> {
         for (position, sorter) in self.entries.iter_mut().enumerate() {
             let entry = match load.entry(position, row) {
                 Ok(Some(entry)) => entry,
@@ -134,7 +134,7 @@ impl IndexBuilder {
         mut self,
         bulk: &mut BulkLoad,
         interrupt: &dyn Fn() -> bool,
-    ) -> Result<(), Error> {
+    ) -> Result<()> {
         for (position, sorter) in self.parents.iter_mut().enumerate() {
             let load = bulk.load_ref()?;
             let is_self_referencing = load
@@ -183,7 +183,7 @@ fn build(
     position: usize,
     mut entries: Merge<'_>,
     interrupt: &dyn Fn() -> bool,
-) -> Result<(), Error> {
+) -> Result<()> {
     let damaged = || Error::corrupt("a sort run ends in the middle of an index entry");
     // The current value of the unique columns (a key prefix), and the input position of the first row that has it. An
     // existing row has the position `None`, which sorts first.
@@ -222,7 +222,7 @@ impl<'s> ParentKeys<'s> {
         ParentKeys { rows, open: None }
     }
 
-    fn next(&mut self) -> Result<Option<(KeyBuf, u64)>, Error> {
+    fn next(&mut self) -> Result<Option<(KeyBuf, u64)>> {
         while let Some(SortedRow { key, row, .. }) = self.rows.next()? {
             let input_index = row
                 .first_chunk()
@@ -244,7 +244,7 @@ fn check_self_reference(
     position: usize,
     wanted: &mut ParentKeys<'_>,
     mut keys: Merge<'_>,
-) -> Result<(), Error> {
+) -> Result<()> {
     let mut candidate = keys.next()?;
     while let Some((key, input_index)) = wanted.next()? {
         while candidate.as_ref().is_some_and(|row| row.key < key) {
@@ -267,7 +267,7 @@ fn check_parent_table(
     wanted: &mut ParentKeys<'_>,
     txn: &Txn,
     interrupt: &dyn Fn() -> bool,
-) -> Result<(), Error> {
+) -> Result<()> {
     let parent = bulk.load_ref()?.references().nth(position);
     let Some(parent) = parent.map(|(_, parent)| parent.clone()) else {
         return Ok(());

@@ -27,7 +27,7 @@ use aurora_memory::Allowance;
 use aurora_page::{KeyBuf, Value};
 
 use crate::cluster::Cluster;
-use crate::error::Error;
+use crate::error::{Error, Result};
 use crate::instance::volume::InstanceVolume;
 use crate::io::external_sort::{SortedRow, Sorter};
 use crate::load::bulk::BulkLoad;
@@ -162,7 +162,7 @@ impl Cluster {
         table: &Arc<Table>,
         options: LoadOptions,
         interrupt: &dyn Fn() -> bool,
-    ) -> Result<Ingest, Error> {
+    ) -> Result<Ingest> {
         self.check_writable()?;
         let storage = &self.parts().storage;
         let empty = self.run(interrupt, |engine| engine.is_empty(table))?;
@@ -220,7 +220,7 @@ impl Ingest {
         &self,
         row: &mut [Value],
         interrupt: &dyn Fn() -> bool,
-    ) -> Result<(), Error> {
+    ) -> Result<()> {
         let fill = |engine: &Engine<InstanceVolume>| {
             engine.assign_auto_increment(&self.table, row, wall_us())
         };
@@ -232,12 +232,7 @@ impl Ingest {
     ///
     /// # Errors
     /// `LoadOrder`, `LoadDuplicate` or an I/O error. The load cannot continue after an error.
-    pub fn push(
-        &mut self,
-        key: &KeyBuf,
-        row: &[u8],
-        interrupt: &dyn Fn() -> bool,
-    ) -> Result<(), Error> {
+    pub fn push(&mut self, key: &KeyBuf, row: &[u8], interrupt: &dyn Fn() -> bool) -> Result<()> {
         let input_index = self.rows;
         self.rows += 1;
         self.bytes += (key.len() + row.len()) as u64;
@@ -258,7 +253,7 @@ impl Ingest {
     }
 
     /// Chooses between sorting and building directly, based on whether the sampled rows are in order.
-    fn decide(&mut self, interrupt: &dyn Fn() -> bool) -> Result<(), Error> {
+    fn decide(&mut self, interrupt: &dyn Fn() -> bool) -> Result<()> {
         let State::Sampling(mut sorter) = std::mem::replace(&mut self.state, State::Ended) else {
             return Ok(());
         };
@@ -290,7 +285,7 @@ impl Ingest {
         mut self,
         on_progress: ProgressCallback<'_>,
         interrupt: &dyn Fn() -> bool,
-    ) -> Result<Loaded, Error> {
+    ) -> Result<Loaded> {
         let commit = match std::mem::replace(&mut self.state, State::Ended) {
             State::Ended => return Err(Error::Closed),
             State::Building(building) => building.finish(interrupt)?,
@@ -311,7 +306,7 @@ impl Ingest {
         mut sorter: Sorter,
         on_progress: ProgressCallback<'_>,
         interrupt: &dyn Fn() -> bool,
-    ) -> Result<Commit, Error> {
+    ) -> Result<Commit> {
         let mut few =
             sorter.is_in_memory() && sorter.rows() <= FEW_ROWS && sorter.bytes() <= FEW_BYTES;
         let mut tries = TRIES;
@@ -353,7 +348,7 @@ impl Ingest {
         mut rows: Unique<'_>,
         on_progress: ProgressCallback<'_>,
         interrupt: &dyn Fn() -> bool,
-    ) -> Result<Commit, Error> {
+    ) -> Result<Commit> {
         let mut load = self
             .cluster
             .bulk_load(&self.table, self.index_sort_bytes, interrupt)?
@@ -374,7 +369,7 @@ impl Ingest {
         mut rows: Unique<'_>,
         on_progress: ProgressCallback<'_>,
         interrupt: &dyn Fn() -> bool,
-    ) -> Result<Commit, Error> {
+    ) -> Result<Commit> {
         let (cluster, table) = (self.cluster.clone(), self.table.clone());
         let mut load = cluster
             .bulk_load_over(&table, self.index_sort_bytes, interrupt)?
@@ -433,7 +428,7 @@ impl Building {
         row: &[u8],
         input_index: u64,
         interrupt: &dyn Fn() -> bool,
-    ) -> Result<(), Error> {
+    ) -> Result<()> {
         let on_conflict = self.on_conflict;
         if on_conflict == OnConflict::Error {
             counts.rows += 1;
@@ -464,7 +459,7 @@ impl Building {
         self.load.fail_if_invalid(interrupt)
     }
 
-    fn finish(mut self, interrupt: &dyn Fn() -> bool) -> Result<Commit, Error> {
+    fn finish(mut self, interrupt: &dyn Fn() -> bool) -> Result<Commit> {
         if let Some(last) = self.last.take() {
             self.load.push_sorted(&last, interrupt)?;
         }
@@ -488,7 +483,7 @@ impl<'t> ProgressReporter<'t> {
         }
     }
 
-    fn row(&mut self, row: &SortedRow) -> Result<(), Error> {
+    fn row(&mut self, row: &SortedRow) -> Result<()> {
         self.rows += 1;
         self.bytes += (row.key.len() + row.row.len()) as u64;
         if self.rows.is_multiple_of(REPORT_EVERY_ROWS)

@@ -3,7 +3,7 @@
 use aurora_engine::{EngineError, Table};
 
 use super::{Counts, OnConflict};
-use crate::error::Error;
+use crate::error::Result;
 use crate::io::external_sort::{Merge, SortedRow, Sorter};
 use crate::load::error_row::FirstBadRow;
 
@@ -22,7 +22,7 @@ impl<'s> Unique<'s> {
         sorter: &'s mut Sorter,
         on_conflict: OnConflict,
         table: &'s Table,
-    ) -> Result<Unique<'s>, Error> {
+    ) -> Result<Unique<'s>> {
         let mut rows = sorter.sorted()?;
         Ok(Unique {
             next: rows.next()?,
@@ -33,7 +33,7 @@ impl<'s> Unique<'s> {
         })
     }
 
-    pub(super) fn next(&mut self, counts: &mut Counts) -> Result<Option<SortedRow>, Error> {
+    pub(super) fn next(&mut self, counts: &mut Counts) -> Result<Option<SortedRow>> {
         let Some(mut row) = self.next.take() else {
             return Ok(None);
         };

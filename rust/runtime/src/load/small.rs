@@ -9,7 +9,7 @@ use aurora_page::KeyBuf;
 use rustc_hash::FxHashSet;
 
 use super::{Ingest, Unique};
-use crate::error::Error;
+use crate::error::{Error, Result};
 use crate::io::external_sort::{SortedRow, Sorter};
 use crate::load::error_row::FirstBadRow;
 use crate::util::clock::wall_us;
@@ -22,7 +22,7 @@ impl Ingest {
         &mut self,
         sorter: &mut Sorter,
         interrupt: &dyn Fn() -> bool,
-    ) -> Result<Commit, Error> {
+    ) -> Result<Commit> {
         let cluster = self.cluster.clone();
         let mut txn = cluster.run(interrupt, |engine| engine.begin(Mode::ReadWrite))?;
         let (rows, first_bad) = self.rows_to_write(sorter, &txn, interrupt)?;
@@ -46,7 +46,7 @@ impl Ingest {
         sorter: &mut Sorter,
         txn: &Txn,
         interrupt: &dyn Fn() -> bool,
-    ) -> Result<(Vec<SortedRow>, FirstBadRow), Error> {
+    ) -> Result<(Vec<SortedRow>, FirstBadRow)> {
         let (cluster, table) = (&self.cluster, &self.table);
         let mut rows = Unique::new(sorter, self.options.on_conflict, table)?;
         let mut kept = Vec::new();
@@ -80,7 +80,7 @@ impl Ingest {
         rows: Vec<SortedRow>,
         txn: &mut Txn,
         interrupt: &dyn Fn() -> bool,
-    ) -> Result<Option<(usize, EngineError)>, Error> {
+    ) -> Result<Option<(usize, EngineError)>> {
         let cluster = &self.cluster;
         let mut new = cluster.engine().new_rows(&self.table);
         for (index, row) in rows.into_iter().enumerate() {
@@ -107,7 +107,7 @@ impl Ingest {
         sorter: &mut Sorter,
         txn: &mut Txn,
         interrupt: &dyn Fn() -> bool,
-    ) -> Result<FirstBadRow, Error> {
+    ) -> Result<FirstBadRow> {
         let (rows, mut first_bad) = self.rows_to_write(sorter, txn, interrupt)?;
         let shown = |row: &SortedRow| self.table.show_key(&row.key);
         let keys: FxHashSet<String> = rows.iter().map(shown).collect();

@@ -11,7 +11,7 @@ use aurora_page::Lsn;
 use aurora_proto::{Manifest, Volume};
 use aurora_redo::History;
 
-use crate::error::Error;
+use crate::error::Result;
 use crate::maintenance::Maintenance;
 use crate::timeline::space_budget::{CONFIGURED_WINDOW_DIVISOR, SpaceBudget};
 use crate::util::clock::{retention_clock_us, signed_micros};
@@ -57,7 +57,7 @@ impl Maintenance {
 
     /// Advances the horizon in the manifest. Nodes follow later, because they may collect only below a recorded
     /// horizon.
-    pub(crate) fn advance_gc_horizon(&self, shortage: &mut SpaceShortage) -> Result<(), Error> {
+    pub(crate) fn advance_gc_horizon(&self, shortage: &mut SpaceShortage) -> Result<()> {
         // These steps query disks and nodes, so they run before the manifest is locked.
         let manifest = self.storage.manifest();
         let mut space = self.timeline.space(manifest.collection_floor);
@@ -113,7 +113,7 @@ impl Maintenance {
     }
 
     /// The start of the backtrack window. It is later than configured if disk space is low.
-    fn window_start_us(&self, manifest: &Manifest, space: &SpaceBudget) -> Result<i64, Error> {
+    fn window_start_us(&self, manifest: &Manifest, space: &SpaceBudget) -> Result<i64> {
         let window_us = signed_micros(self.timeline.window());
         let start_us = retention_clock_us().saturating_sub(window_us);
         let lowest = space.lowest(self.timeline.window_space_divisor());
@@ -140,7 +140,7 @@ impl Maintenance {
         manifest: &Manifest,
         space: &SpaceBudget,
         shortage: &mut SpaceShortage,
-    ) -> Result<(), Error> {
+    ) -> Result<()> {
         let target = self.timeline.window();
         let allowed = match space.is_tight(self.timeline.window_space_divisor()) {
             true => self

@@ -6,7 +6,7 @@ use aurora_node::HistoryMeter;
 use aurora_node::policy::flush_frees_space;
 use aurora_proto::Volume;
 
-use crate::error::Error;
+use crate::error::Result;
 use crate::maintenance::gc_horizon::SpaceShortage;
 use crate::maintenance::{GC_EVERY, Maintenance};
 use crate::util::clock::{retention_clock_us, wall_us};
@@ -60,7 +60,7 @@ impl Maintenance {
         &self,
         deadline: Instant,
         interrupt: &dyn Fn() -> bool,
-    ) -> Result<bool, Error> {
+    ) -> Result<bool> {
         let ends = || self.must_postpone_upkeep() || interrupt();
         repeat_until(deadline, || {
             self.instances.run(&ends, |engine| engine.sweep(wall_us()))
@@ -71,7 +71,7 @@ impl Maintenance {
     ///
     /// After a change of owner, this first runs once the member processes have had time to reacquire their locks, which
     /// show that their sessions are alive.
-    pub(super) fn sweep_temporary_until(&self, deadline: Instant) -> Result<bool, Error> {
+    pub(super) fn sweep_temporary_until(&self, deadline: Instant) -> Result<bool> {
         let ends = || self.must_postpone_upkeep();
         repeat_until(deadline, || {
             self.instances
@@ -80,7 +80,7 @@ impl Maintenance {
     }
 
     /// Deletes entries of the change log that are older than its retention. Returns whether more may be left.
-    pub(super) fn purge_changes_until(&self, deadline: Instant) -> Result<bool, Error> {
+    pub(super) fn purge_changes_until(&self, deadline: Instant) -> Result<bool> {
         let before = aurora_engine::PurgeBefore::RetentionAt(retention_clock_us());
         let ends = || self.must_not_commit();
         repeat_until(deadline, || {
@@ -109,7 +109,7 @@ impl Maintenance {
         }
     }
 
-    fn reclaim(&self, deadline: Instant) -> Result<(), Error> {
+    fn reclaim(&self, deadline: Instant) -> Result<()> {
         let is_late = || Instant::now() >= deadline;
         self.sweep_until(deadline, &is_late)?;
         self.volume.wait_for_assigned(&is_late)?;
@@ -126,7 +126,7 @@ impl Maintenance {
 }
 
 /// Repeats `step` while it finds work, until the deadline. Returns whether more may be left.
-fn repeat_until(deadline: Instant, step: impl Fn() -> Result<bool, Error>) -> Result<bool, Error> {
+fn repeat_until(deadline: Instant, step: impl Fn() -> Result<bool>) -> Result<bool> {
     while step()? {
         if Instant::now() >= deadline {
             return Ok(true);

@@ -7,7 +7,7 @@ use std::time::Instant;
 use aurora_coordinator::{Rebuilder, rebuild};
 use aurora_proto::{NodeInfo, NodeSet};
 
-use crate::error::Error;
+use crate::error::{Error, Result};
 use crate::maintenance::{Maintenance, RoundState, UPKEEP_EVERY};
 use crate::remote::Remote;
 use crate::remote::placement::Spare;
@@ -115,7 +115,7 @@ impl Maintenance {
         }
     }
 
-    fn change_nodes(&self, remote: &Remote, state: &RoundState) -> Result<(), Error> {
+    fn change_nodes(&self, remote: &Remote, state: &RoundState) -> Result<()> {
         let (manifest, options) = (self.storage.manifest(), &self.storage.options);
         let volume = (&*self.volume, &manifest);
         if remote.needs_recovery(volume, &state.absences, options) {
@@ -152,7 +152,7 @@ impl Maintenance {
         Ok(())
     }
 
-    fn record_nodes(&self, remote: &Remote, nodes: &[NodeInfo]) -> Result<(), Error> {
+    fn record_nodes(&self, remote: &Remote, nodes: &[NodeInfo]) -> Result<()> {
         let next = self.storage.edit(|it| Ok(it.with_rebuilt_nodes(nodes)))?;
         *self.volume.members.write() = next.nodes.clone().into();
         remote.adopt(&next);
@@ -179,7 +179,7 @@ impl Rebuilder for SpareRebuild<'_> {
         self.remote.retire(&self.maintenance.volume, nodes)
     }
 
-    fn create(&mut self, info: &NodeInfo) -> Result<String, Error> {
+    fn create(&mut self, info: &NodeInfo) -> Result<String> {
         let manifest = self
             .maintenance
             .storage
@@ -189,7 +189,7 @@ impl Rebuilder for SpareRebuild<'_> {
         Ok(info.path.clone())
     }
 
-    fn record(&mut self, nodes: &[NodeInfo]) -> Result<(), Error> {
+    fn record(&mut self, nodes: &[NodeInfo]) -> Result<()> {
         self.maintenance.record_nodes(self.remote, nodes)
     }
 

@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 use aurora_page::{LeafRef, PageId};
 use aurora_proto::Volume;
 
-use crate::error::Error;
+use crate::error::{Error, Result};
 use crate::maintenance::Maintenance;
 use crate::storage::blob_upload::OpenBlobs;
 use crate::util::clock::wall_us;
@@ -47,7 +47,7 @@ impl Maintenance {
         }
     }
 
-    fn repack(&self, pages: &[PageId]) -> Result<(), Error> {
+    fn repack(&self, pages: &[PageId]) -> Result<()> {
         let (storage, writer) = (&self.storage, self.instances.writer());
         let (branch, at) = (writer.branch(), self.volume.vdl());
         let mut leaves = Vec::with_capacity(pages.len());

@@ -19,7 +19,7 @@ use aurora_proto::{NodeSet, Volume};
 use aurora_redo::{History, PgId};
 use aurora_store::Roots;
 
-use crate::error::Error;
+use crate::error::Result;
 use crate::maintenance::Maintenance;
 use crate::storage::TICK;
 
@@ -49,7 +49,7 @@ pub(crate) struct CheckedGroups {
 
 impl Maintenance {
     /// Marks unused protection groups as released, and clears that mark on groups that are in use again.
-    pub(crate) fn release_groups(&self, checked_groups: &mut CheckedGroups) -> Result<(), Error> {
+    pub(crate) fn release_groups(&self, checked_groups: &mut CheckedGroups) -> Result<()> {
         let roots = self.storage.roots();
         if checked_groups.histories != roots.histories {
             checked_groups.histories.clone_from(&roots.histories);

@@ -7,7 +7,7 @@ use aurora_page::{LeafRef, ObjectId, Page};
 use aurora_scan::{Job, OverflowFetcher, Partial, ScanError, prefetch_value};
 use aurora_store::ScanPage;
 
-use crate::error::Error;
+use crate::error::{Error, Result};
 use crate::scan_cache::ScanCache;
 use crate::scan_cache::extent::CachedExtent;
 use crate::scan_cache::runs::CachedRun;
@@ -25,7 +25,7 @@ pub(crate) enum QueryError {
 
 impl QueryError {
     /// Splits a result: cluster errors go in the outer `Result`, and row evaluation errors in the inner one.
-    pub(crate) fn split<T>(result: Result<T, QueryError>) -> Result<Result<T, ScanError>, Error> {
+    pub(crate) fn split<T>(result: Result<T, QueryError>) -> Result<Result<T, ScanError>> {
         match result {
             Ok(done) => Ok(Ok(done)),
             Err(QueryError::Scan(error)) => Ok(Err(error)),
@@ -42,7 +42,7 @@ pub(crate) struct ExtentEvaluator<'f> {
     pub(crate) interrupt: Interrupt<'f>,
 }
 
-fn plain_leaf(page: &Page) -> Result<LeafRef<'_>, Error> {
+fn plain_leaf(page: &Page) -> Result<LeafRef<'_>> {
     LeafRef::new(page).map_err(Error::corrupt)
 }
 
@@ -87,7 +87,7 @@ impl ExtentEvaluator<'_> {
         Ok(bytes)
     }
 
-    fn pause(&self) -> Result<(), Error> {
+    fn pause(&self) -> Result<()> {
         yield_cpu();
         check_interrupt(self.interrupt)
     }

@@ -8,7 +8,7 @@ use aurora_engine::{Run, Table};
 use aurora_page::{ExtentRef, ExtentState, Geometry, Lsn, ObjectId, Page, PageId};
 use aurora_proto::Volume;
 
-use crate::error::Error;
+use crate::error::{Error, Result};
 use crate::query::Query;
 use crate::scan_cache::extent::UsedPages;
 use crate::util::interrupt::Interrupt;
@@ -18,14 +18,14 @@ pub(crate) trait Head {
     fn geometry(&self) -> Geometry;
 
     /// Reads an extent map through the buffer pool, because the next scan needs it again.
-    fn map_at(&self, page: PageId, at: Lsn, interrupt: Interrupt<'_>) -> Result<Arc<Page>, Error>;
+    fn map_at(&self, page: PageId, at: Lsn, interrupt: Interrupt<'_>) -> Result<Arc<Page>>;
 
     fn extent_runs(
         &self,
         table: &Arc<Table>,
         at: Lsn,
         interrupt: Interrupt<'_>,
-    ) -> Result<Vec<Run>, Error>;
+    ) -> Result<Vec<Run>>;
 
     /// Returns the used pages of each extent of a table. If `wanted` is given, only those extents are included.
     fn used_pages(
@@ -33,7 +33,7 @@ pub(crate) trait Head {
         (table, wanted): (&Arc<Table>, Option<&BTreeSet<u64>>),
         at: Lsn,
         interrupt: Interrupt<'_>,
-    ) -> Result<Vec<UsedPages>, Error> {
+    ) -> Result<Vec<UsedPages>> {
         let (geometry, runs) = (self.geometry(), self.extent_runs(table, at, interrupt)?);
         let all = runs.iter().flat_map(|run| run.first..run.first + run.count);
         let (mut maps, mut found) = (BTreeMap::new(), Vec::new());
@@ -56,7 +56,7 @@ pub(crate) trait Head {
 
 /// Returns the bitmap of used pages of the extent at `index` in a map page. `None` if the table does not own the
 /// extent.
-pub(crate) fn used_of(map: &Page, index: usize, table: ObjectId) -> Result<Option<u64>, Error> {
+pub(crate) fn used_of(map: &Page, index: usize, table: ObjectId) -> Result<Option<u64>> {
     let entry = ExtentRef::new(map).and_then(|map| map.get(index));
     let entry = entry.map_err(Error::corrupt)?;
     let is_own = entry.owner == table && entry.state == ExtentState::Linked;
@@ -68,7 +68,7 @@ impl Head for Query {
         self.volume.geometry()
     }
 
-    fn map_at(&self, page: PageId, at: Lsn, _: Interrupt<'_>) -> Result<Arc<Page>, Error> {
+    fn map_at(&self, page: PageId, at: Lsn, _: Interrupt<'_>) -> Result<Arc<Page>> {
         self.instances.serve(|engine| engine.page_at(page, at))
     }
 
@@ -77,7 +77,7 @@ impl Head for Query {
         table: &Arc<Table>,
         at: Lsn,
         interrupt: Interrupt<'_>,
-    ) -> Result<Vec<Run>, Error> {
+    ) -> Result<Vec<Run>> {
         self.storage.check_open()?;
         self.instances
             .run(interrupt, |engine| engine.extents_of(table, at))

@@ -14,7 +14,7 @@ use aurora_scan::{
 use aurora_store::ScanPage;
 use parking_lot::Mutex;
 
-use crate::error::Error;
+use crate::error::{Error, Result};
 use crate::query::batch_size::BatchSize;
 use crate::query::ordered_pages::LastExtent;
 use crate::scan_cache::runs::leaf_bytes;
@@ -62,7 +62,7 @@ pub(crate) enum LoadedLeaf {
 impl LoadedLeaf {
     /// Wraps a page so that its rows can be read in key order. A compressed leaf with later changes (a patched leaf)
     /// stores those separately, so it is first rebuilt as a plain leaf.
-    pub(crate) fn of(page: Arc<ScanPage>) -> Result<LoadedLeaf, Error> {
+    pub(crate) fn of(page: Arc<ScanPage>) -> Result<LoadedLeaf> {
         match &*page {
             ScanPage::Patched(leaf) => {
                 let plain = leaf.unseal().map_err(Error::corrupt)?;
@@ -90,10 +90,10 @@ pub(crate) trait Leaves: Send + Sync {
         next: &VecDeque<LeafInRange>,
         last: &mut Option<LastExtent>,
         is_cancelled: Interrupt<'_>,
-    ) -> Result<LoadedLeaf, Error>;
+    ) -> Result<LoadedLeaf>;
 
     /// Reads a value from overflow pages.
-    fn long(&self, reference: OverflowRef, is_cancelled: Interrupt<'_>) -> Result<Vec<u8>, Error>;
+    fn long(&self, reference: OverflowRef, is_cancelled: Interrupt<'_>) -> Result<Vec<u8>>;
 }
 
 /// A unit of work: consecutive leaves that should fill about one batch, and the progress through them.
@@ -258,7 +258,7 @@ impl BatchMaker {
         &self,
         page: &PageView<'_>,
         leaf_ref: LeafInRange,
-        mut long: &dyn Fn(OverflowRef) -> Result<Vec<u8>, Error>,
+        mut long: &dyn Fn(OverflowRef) -> Result<Vec<u8>>,
     ) -> Result<PageRows, ScanError> {
         let ranks = match page {
             PageView::Leaf(leaf) if leaf_ref.is_cut => {

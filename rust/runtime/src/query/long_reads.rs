@@ -8,7 +8,7 @@ use aurora_memory::{Claim, held};
 use aurora_page::OverflowRef;
 use aurora_scan::{ScanError, set_memory_check};
 
-use crate::error::Error;
+use crate::error::{Error, Result};
 use crate::query::fold::QueryError;
 
 /// Accounts for the overflow values that this thread reads for some pages.
@@ -38,7 +38,7 @@ impl<'a> LongReads<'a> {
     pub fn read(
         &self,
         reference: OverflowRef,
-        fetch: impl FnOnce() -> Result<Vec<u8>, Error>,
+        fetch: impl FnOnce() -> Result<Vec<u8>>,
     ) -> Result<Vec<u8>, String> {
         if let Err(failed) = self.admit(reference.len as usize) {
             let text = failed.to_string();
@@ -66,7 +66,7 @@ impl<'a> LongReads<'a> {
     ///
     /// # Errors
     /// [`Error::Interrupted`] in the outer `Result`, and a lack of memory in the inner one.
-    pub fn finish(&self) -> Result<Result<(), ScanError>, Error> {
+    pub fn finish(&self) -> Result<Result<(), ScanError>> {
         QueryError::split(self.failed.take().map_or(Ok(()), Err))
     }
 }

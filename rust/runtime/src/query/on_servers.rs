@@ -18,7 +18,7 @@ use aurora_proto::{NodeId, NodeSet, Volume};
 use aurora_redo::{History, PgId};
 use aurora_scan::{Job, Partial};
 
-use crate::error::Error;
+use crate::error::{Error, Result};
 use crate::query::Query;
 use crate::query::fold::QueryError;
 use crate::query::head::Head;
@@ -292,7 +292,7 @@ impl Servers<'_> {
 impl Run<'_> {
     /// Sends the unassigned tasks, and resends those whose node is late. Returns false if a task has no copy left to
     /// try.
-    fn send_due(&mut self) -> Result<bool, Error> {
+    fn send_due(&mut self) -> Result<bool> {
         let up = self.routes.iter().filter(|(_, it)| it.is_up(Lane::Bulk));
         let up: NodeSet = up.map(|(node, _)| *node).collect();
         let late = late_after(self.slowest);
@@ -344,7 +344,7 @@ impl Run<'_> {
         4 * IN_FLIGHT_MAX * self.routes.len().max(1)
     }
 
-    fn send(&mut self, task_id: usize, node: NodeId) -> Result<(), Error> {
+    fn send(&mut self, task_id: usize, node: NodeId) -> Result<()> {
         let (task, servers) = (&self.tasks[&task_id], self.servers);
         let earlier = self
             .groups

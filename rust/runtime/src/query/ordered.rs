@@ -15,7 +15,7 @@ use aurora_engine::{LeafInRange, LeafWalk};
 use aurora_page::{Lsn, ObjectId};
 use aurora_scan::Job;
 
-use crate::error::Error;
+use crate::error::Result;
 use crate::query::Query;
 use crate::query::leaf_batches::{BatchMaker, Leaves, OrderedError, Part, PartOutput};
 use crate::query::ordered_pages::LeafPages;
@@ -35,7 +35,7 @@ const THREADS_FOR_SERVERS: usize = 7;
 
 /// A callback that returns the next leaves of a B-tree traversal. The caller supplies it, because the traversal may
 /// need pages fetched.
-pub type Walk<'w> = &'w mut dyn FnMut(&mut LeafWalk) -> Result<Option<Vec<LeafInRange>>, Error>;
+pub type Walk<'w> = &'w mut dyn FnMut(&mut LeafWalk) -> Result<Option<Vec<LeafInRange>>>;
 
 /// The instance at which an ordered scan runs.
 pub(crate) trait ScanHead: Leaves + ReachesServers {
@@ -128,7 +128,7 @@ impl OrderedScan {
     /// Returns the next batch, or `None` at the end. `on_progress` receives the number of rows scanned so far.
     ///
     /// # Errors
-    /// A cluster error, including [`Error::Interrupted`], or an error in a row.
+    /// A cluster error, including [`Error::Interrupted`](crate::Error::Interrupted), or an error in a row.
     pub fn next_batch(
         &mut self,
         step: Walk<'_>,
@@ -184,7 +184,7 @@ impl OrderedScan {
     }
 
     /// Continues the B-tree traversal until `ahead` parts are queued, or there are no more leaves.
-    fn plan(&mut self, step: Walk<'_>, ahead: usize) -> Result<(), Error> {
+    fn plan(&mut self, step: Walk<'_>, ahead: usize) -> Result<()> {
         while self.parts.len() < ahead {
             while self.leaves.len() < self.part_leaves && !self.walked {
                 match step(&mut self.walk)? {
@@ -239,7 +239,7 @@ impl Query {
         walk: LeafWalk,
         job: Option<Arc<Job>>,
         interrupt: &dyn Fn() -> bool,
-    ) -> Result<OrderedScan, Error> {
+    ) -> Result<OrderedScan> {
         let (pages, request) = self.open_leaves((walk.table().id, walk.at()), true, interrupt)?;
         Ok(OrderedScan::new(Box::new(pages), (walk, job), request))
     }
@@ -251,7 +251,7 @@ impl Query {
         (table, at): (ObjectId, Lsn),
         is_first: bool,
         interrupt: Interrupt<'_>,
-    ) -> Result<(LeafPages, Option<PqRequest>), Error> {
+    ) -> Result<(LeafPages, Option<PqRequest>)> {
         let request = is_first.then(|| PqRequest::begin(self));
         self.volume.wait(at, interrupt)?;
         let scan_id = match is_first {

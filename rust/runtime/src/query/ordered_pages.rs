@@ -15,7 +15,7 @@ use aurora_store::{ScanPage, Scanned};
 use parking_lot::Mutex;
 use rustc_hash::FxHashMap;
 
-use crate::error::Error;
+use crate::error::Result;
 use crate::link::pace::RoundRobin;
 use crate::link::scan::ScanReads;
 use crate::query::Query;
@@ -80,7 +80,7 @@ impl LeafPages {
     }
 
     /// Returns an uncompressed page from the buffer pool, or reads it from storage.
-    fn resident_or_read(&self, id: PageId) -> Result<Arc<Page>, Error> {
+    fn resident_or_read(&self, id: PageId) -> Result<Arc<Page>> {
         if let Some(page) = self.query.instances.writer().resident(id, self.reads.at) {
             return Ok(page);
         }
@@ -108,7 +108,7 @@ impl LeafPages {
         &self,
         number: u64,
         kept: Option<&Arc<CachedExtent>>,
-    ) -> Result<Option<Arc<CachedExtent>>, Error> {
+    ) -> Result<Option<Arc<CachedExtent>>> {
         let query = &self.query;
         let Some(bits) = self.used(number)? else {
             return Ok(None);
@@ -126,7 +126,7 @@ impl LeafPages {
     }
 
     /// Returns the bitmap of an extent's used pages, or `None` if the table does not own the extent.
-    fn used(&self, extent: u64) -> Result<Option<u64>, Error> {
+    fn used(&self, extent: u64) -> Result<Option<u64>> {
         let (map, index) = self.query.volume.geometry().map_position(extent);
         let known = self.maps.lock().get(&map).cloned();
         let page = match known {
@@ -144,7 +144,7 @@ impl LeafPages {
     }
 
     /// Reads the given pages of an extent. Extents are assigned to nodes round-robin, skipping slow ones.
-    fn read(&self, extent: u64, pages: &[PageId]) -> Result<Vec<Scanned>, Error> {
+    fn read(&self, extent: u64, pages: &[PageId]) -> Result<Vec<Scanned>> {
         let geometry = self.query.volume.geometry();
         let segment = geometry.segment_of(PageId(geometry.page_range(extent).start));
         let turn = RoundRobin {
@@ -164,7 +164,7 @@ impl Leaves for LeafPages {
         next: &VecDeque<LeafInRange>,
         last: &mut Option<LastExtent>,
         _: Interrupt<'_>,
-    ) -> Result<LoadedLeaf, Error> {
+    ) -> Result<LoadedLeaf> {
         self.query.storage.check_open()?;
         let id = leaf_ref.page;
         let geometry = self.query.volume.geometry();
@@ -203,7 +203,7 @@ impl Leaves for LeafPages {
         }
     }
 
-    fn long(&self, reference: OverflowRef, _: Interrupt<'_>) -> Result<Vec<u8>, Error> {
+    fn long(&self, reference: OverflowRef, _: Interrupt<'_>) -> Result<Vec<u8>> {
         self.query.instances.read_long(reference, self.reads.at)
     }
 }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use aurora_engine::Table;
 use aurora_page::{KeyBuf, LeafRef, Lsn, PageId, PageKind};
 
-use crate::error::Error;
+use crate::error::{Error, Result};
 use crate::query::Query;
 use crate::query::head::Head;
 use crate::util::interrupt::check_interrupt;
@@ -20,7 +20,7 @@ impl Query {
         at: Lsn,
         parts: usize,
         interrupt: &dyn Fn() -> bool,
-    ) -> Result<Vec<KeyBuf>, Error> {
+    ) -> Result<Vec<KeyBuf>> {
         self.volume.wait(at, interrupt)?;
         let used = self.used_pages((table, None), at, interrupt)?.into_iter();
         let pages: Vec<PageId> = used.flat_map(|used| used.among(u64::MAX)).collect();

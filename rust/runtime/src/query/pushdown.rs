@@ -9,7 +9,7 @@ use std::fmt;
 use aurora_engine::LeafWalk;
 use aurora_scan::Job;
 
-use crate::error::Error;
+use crate::error::Result;
 use crate::instance::Instance;
 use crate::query::head::Head;
 use crate::query::ordered::Walk;
@@ -170,7 +170,7 @@ impl Estimate {
         (mut walk, step): (LeafWalk, Walk<'_>),
         returns: ResultKind,
         interrupt: &dyn Fn() -> bool,
-    ) -> Result<Estimate, Error> {
+    ) -> Result<Estimate> {
         let geometry = head.geometry();
         let first = step(&mut walk)?.unwrap_or_default();
         let sample = first.iter().step_by(first.len().div_ceil(SAMPLES).max(1));

@@ -14,7 +14,7 @@ use aurora_redo::PgId;
 use aurora_scan::Job;
 use parking_lot::Mutex;
 
-use crate::error::Error;
+use crate::error::{Error, Result};
 use crate::query::hedge::{NextCopy, late_after, next_copy};
 use crate::query::leaf_batches::{BatchMaker, OrderedError, Part, PartOutput};
 use crate::query::on_servers::{OTHER_GROUPS_MAX, POLL_INTERVAL, Servers, encode_job};
@@ -26,7 +26,7 @@ use crate::util::interrupt::Interrupt;
 use crate::volume::group_of;
 
 /// The rows of a part, and the address of the node that returned them. `None` if no copy returned them.
-pub(crate) type Answer = Result<Option<(RowsResult, String)>, Error>;
+pub(crate) type Answer = Result<Option<(RowsResult, String)>>;
 
 /// An instance that may send plans to storage servers.
 pub(crate) trait ReachesServers {

@@ -19,7 +19,7 @@ use aurora_redo::History;
 use aurora_scan::{Job, Partial, ScanError};
 use parking_lot::Mutex;
 
-use crate::error::Error;
+use crate::error::{Error, Result};
 use crate::link::pace::RoundRobin;
 use crate::link::scan::ScanReads;
 use crate::query::Query;
@@ -208,7 +208,7 @@ impl Scan<'_> {
     }
 
     /// Spills a partial result that exceeds its memory budget, or stops the scan early, as `when_full` specifies.
-    fn spill_or_stop(&self, worker: &mut Worker) -> Result<(), Error> {
+    fn spill_or_stop(&self, worker: &mut Worker) -> Result<()> {
         if let WhenFull::Stop(_) = self.when_full {
             self.is_full.store(true, Ordering::Release);
             return Ok(());
@@ -227,7 +227,7 @@ impl Scan<'_> {
         turn: RoundRobin<'_>,
         worker: &mut Worker,
         interrupt: &dyn Fn() -> bool,
-    ) -> Result<Arc<CachedExtent>, Error> {
+    ) -> Result<Arc<CachedExtent>> {
         let cache = &self.query.instances.scans;
         let point = ScanPoint {
             volume: &*self.query.volume,
@@ -275,7 +275,7 @@ impl Query {
         (job, gather): (&Arc<Job>, Gather),
         at: Lsn,
         caller: Caller<'_>,
-    ) -> Result<Result<Option<(Scanned, ScanReport)>, ScanError>, Error> {
+    ) -> Result<Result<Option<(Scanned, ScanReport)>, ScanError>> {
         // Count the request up front only for `Gather::All`. The other modes may fall back on an ordered scan, which
         // would count it a second time.
         let request = (gather == Gather::All).then(|| PqRequest::begin(self));

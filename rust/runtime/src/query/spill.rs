@@ -14,7 +14,7 @@ use std::sync::Arc;
 use aurora_page::KeyBuf;
 use aurora_scan::{Job, Partial, ScanError};
 
-use crate::error::Error;
+use crate::error::Result;
 use crate::io::external_sort::{Merge, SortedRow, Sorter};
 use crate::io::temp_file::TempLocation;
 use crate::util::interrupt::check_interrupt;
@@ -61,7 +61,7 @@ pub fn spill_share(job: &Job, partials: usize) -> usize {
 
 impl Scanned {
     /// Joins the part of a result that is still in memory with what has been spilled.
-    pub(crate) fn of(mut rest: Partial, spill: Option<Spill>) -> Result<Scanned, Error> {
+    pub(crate) fn of(mut rest: Partial, spill: Option<Spill>) -> Result<Scanned> {
         match spill {
             Some(mut spill) => spill.take(&mut rest).and_then(|()| spill.finish()),
             None => Ok(Scanned::Whole(Box::new(rest))),
@@ -82,7 +82,7 @@ impl Spill {
     ///
     /// # Errors
     /// A temporary file failed.
-    pub fn take(&mut self, partial: &mut Partial) -> Result<(), Error> {
+    pub fn take(&mut self, partial: &mut Partial) -> Result<()> {
         partial.drain_encoded(|key, part| self.sorter.push(key, part))
     }
 
@@ -90,7 +90,7 @@ impl Spill {
     ///
     /// # Errors
     /// A temporary file failed.
-    pub fn finish(self) -> Result<Scanned, Error> {
+    pub fn finish(self) -> Result<Scanned> {
         let merge = self.sorter.into_sorted()?;
         if !self.job.plan().is_grouped() {
             return Ok(Scanned::Rows(RowsInOrder(merge)));
@@ -112,7 +112,7 @@ impl SpilledGroups {
     pub fn next_groups(
         &mut self,
         interrupt: &dyn Fn() -> bool,
-    ) -> Result<Result<Option<Partial>, ScanError>, Error> {
+    ) -> Result<Result<Option<Partial>, ScanError>> {
         let limit = self.job.memory_max();
         let mut partial = Partial::new(self.job.clone());
         let mut last: Option<KeyBuf> = None;
@@ -156,7 +156,7 @@ impl RowSort {
     ///
     /// # Errors
     /// A temporary file failed.
-    pub fn push(&mut self, key: &[u8], row: &[u8]) -> Result<(), Error> {
+    pub fn push(&mut self, key: &[u8], row: &[u8]) -> Result<()> {
         self.0.push(key, row)
     }
 
@@ -164,7 +164,7 @@ impl RowSort {
     ///
     /// # Errors
     /// A temporary file failed.
-    pub fn finish(self) -> Result<RowsInOrder, Error> {
+    pub fn finish(self) -> Result<RowsInOrder> {
         Ok(RowsInOrder(self.0.into_sorted()?))
     }
 }
@@ -174,7 +174,7 @@ impl RowsInOrder {
     ///
     /// # Errors
     /// A temporary file failed.
-    pub fn next_row(&mut self) -> Result<Option<Vec<u8>>, Error> {
+    pub fn next_row(&mut self) -> Result<Option<Vec<u8>>> {
         Ok(self.0.next()?.map(|row| row.row))
     }
 }

@@ -11,7 +11,7 @@ use aurora_proto::{NodeSet, Volume};
 use aurora_redo::History;
 use aurora_store::{CommitPoint, ScanPage};
 
-use crate::error::Error;
+use crate::error::{Error, Result};
 use crate::remote::client::{Call, Key};
 use crate::remote::courier::Parcel;
 use crate::remote::endpoint::Lane;
@@ -35,7 +35,7 @@ impl Call<'_> {
         volume: &EmbeddedVolume,
         can_succeed: bool,
         late: impl FnOnce() -> Error,
-    ) -> Result<(), Error> {
+    ) -> Result<()> {
         volume.check()?;
         match self.begun.elapsed()
             < if can_succeed {
@@ -51,12 +51,7 @@ impl Call<'_> {
 
 impl Remote {
     /// Reads a page as of `at` from a storage server.
-    pub(crate) fn page(
-        &self,
-        volume: &EmbeddedVolume,
-        page: PageId,
-        at: Lsn,
-    ) -> Result<Page, Error> {
+    pub(crate) fn page(&self, volume: &EmbeddedVolume, page: PageId, at: Lsn) -> Result<Page> {
         let request = |read, point| ToNode::Read { read, page, point };
         let take = |answer| match answer {
             ToInstance::Page { page, .. } => page.map(Arc::unwrap_or_clone),
@@ -71,7 +66,7 @@ impl Remote {
         volume: &EmbeddedVolume,
         pages: &[PageId],
         at: Lsn,
-    ) -> Result<Vec<(PageId, ScanPage)>, Error> {
+    ) -> Result<Vec<(PageId, ScanPage)>> {
         let Some(first) = pages.first() else {
             return Ok(Vec::new());
         };
@@ -103,7 +98,7 @@ impl Remote {
         lane: Lane,
         request: impl Fn(u64, ReadPoint) -> ToNode,
         take: impl Fn(ToInstance) -> Result<T, NoPage>,
-    ) -> Result<T, Error> {
+    ) -> Result<T> {
         let pg = group_of(volume.geometry(), page);
         let ((read_id, call), mut read) = (self.client.calls.begin_read(), Read::default());
         let router = &self.client.router;
@@ -152,7 +147,7 @@ impl Remote {
         volume: &EmbeddedVolume,
         query: CommitQuery,
         history: &History,
-    ) -> Result<Option<CommitPoint>, Error> {
+    ) -> Result<Option<CommitPoint>> {
         let ((read, call), informed) = (
             self.client.calls.begin_read(),
             self.nodes_with_timeline(history),
@@ -181,7 +176,7 @@ impl Remote {
 
     /// Confirms that no newer writer has fenced this one, by asking the nodes which epoch they have promised
     /// ([`EpochCheck`]).
-    pub(crate) fn confirm_epoch(&self, volume: &EmbeddedVolume) -> Result<(), Error> {
+    pub(crate) fn confirm_epoch(&self, volume: &EmbeddedVolume) -> Result<()> {
         let ((read, call), mut check) = (self.client.calls.begin_read(), EpochCheck::default());
         let body = Body::new(&ToNode::Confirm { read }).map_err(Error::corrupt)?;
         loop {
@@ -205,7 +200,7 @@ impl Remote {
         volume: &EmbeddedVolume,
         blob: Blob,
         courier: Option<u64>,
-    ) -> Result<(), Error> {
+    ) -> Result<()> {
         let (call, pg) = (self.client.calls.begin(Key::Blob(blob.id)), blob.pg);
         // Send the blob only if a write quorum reports enough free space. Otherwise it would only waste space on the
         // remaining nodes.

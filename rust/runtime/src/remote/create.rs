@@ -12,7 +12,7 @@ use aurora_control::placement::{COPIES_PER_ZONE, ZONES};
 use aurora_node::Seed;
 use aurora_proto::{Manifest, MetaStore, NodeId, NodeInfo};
 
-use crate::error::Error;
+use crate::error::{Error, Result};
 use crate::meta::etcd_store::EtcdMetaStore;
 use crate::remote::Remote;
 use crate::remote::placement::Spare;
@@ -33,7 +33,7 @@ const READ_QUORUM: usize = 3;
 pub(crate) struct Files<'f> {
     pub(crate) seed: Seed,
     /// Streams the contents of every file, in pieces, to the given callback.
-    pub(crate) stream: &'f dyn Fn(PutPiece<'_>) -> Result<(), Error>,
+    pub(crate) stream: &'f dyn Fn(PutPiece<'_>) -> Result<()>,
 }
 
 /// Whether all nodes of a manifest were created.
@@ -62,9 +62,9 @@ impl Remote {
     pub(crate) fn create(
         &self,
         (store, unfinished): (&EtcdMetaStore, Option<Manifest>),
-        new: impl FnOnce(Vec<NodeInfo>) -> Result<Manifest, Error>,
+        new: impl FnOnce(Vec<NodeInfo>) -> Result<Manifest>,
         files: Option<Files<'_>>,
-    ) -> Result<Manifest, Error> {
+    ) -> Result<Manifest> {
         // Do not create over an unfinished drop. The new volume would reuse the dropped one's id, whose backups may
         // still exist.
         if unfinished.as_ref().is_some_and(is_dropped) {
@@ -105,7 +105,7 @@ impl Remote {
     }
 
     /// Waits for two spare servers in each of three zones, and returns them.
-    fn six_spares(&self, unfinished: Option<&Manifest>) -> Result<Vec<Spare>, Error> {
+    fn six_spares(&self, unfinished: Option<&Manifest>) -> Result<Vec<Spare>> {
         let begun = Instant::now();
         loop {
             self.list_servers()?;

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use aurora_net::MEMBERS_KEY;
 use aurora_proto::MetaStore;
 
-use crate::error::Error;
+use crate::error::{Error, Result};
 use crate::options::{OpenOptions, RemoteOptions};
 use crate::remote::Remote;
 use crate::remote::client::Route;
@@ -19,7 +19,7 @@ use crate::remote::work::Work;
 ///
 /// # Errors
 /// [`Error::WriterExists`], [`Error::NotACluster`], or [`Error::Unreachable`] for etcd.
-pub fn drop_cluster(at: &RemoteOptions) -> Result<Vec<String>, Error> {
+pub fn drop_cluster(at: &RemoteOptions) -> Result<Vec<String>> {
     let remote = Remote::connect(at, &OpenOptions::at(&at.url))?;
     let dropped = remote.drop_volume();
     remote.close();
@@ -27,7 +27,7 @@ pub fn drop_cluster(at: &RemoteOptions) -> Result<Vec<String>, Error> {
 }
 
 impl Remote {
-    fn drop_volume(&self) -> Result<Vec<String>, Error> {
+    fn drop_volume(&self) -> Result<Vec<String>> {
         let store = self.manifest_store();
         let Some(manifest) = store.read_latest()? else {
             return Err(self.does_not_exist());

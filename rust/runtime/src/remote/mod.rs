@@ -61,7 +61,7 @@ use aurora_page::Lsn;
 use aurora_store::Disk;
 use parking_lot::{Condvar, Mutex, RwLock};
 
-use crate::error::{AtPath, Error};
+use crate::error::{AtPath, Error, Result};
 use crate::io::permissions::{FileMode, ModeDisk};
 use crate::io::temp_file::configured_dir;
 use crate::meta::etcd_store::{EtcdMetaStore, recovery_hint};
@@ -125,7 +125,7 @@ enum Phase {
 }
 
 /// Creates the etcd client of a cluster, and the dialer for its servers and instances. No connection is opened yet.
-pub(crate) fn reach(at: &RemoteOptions) -> Result<(Arc<Etcd>, Dialer), Error> {
+pub(crate) fn reach(at: &RemoteOptions) -> Result<(Arc<Etcd>, Dialer)> {
     let (url, tls) = (ClusterUrl::parse("path", &at.url)?, Tls::load(&at.tls)?);
     let cluster = url.name.clone();
     Ok((Etcd::new(url, tls.clone())?.into(), Dialer { tls, cluster }))
@@ -133,7 +133,7 @@ pub(crate) fn reach(at: &RemoteOptions) -> Result<(Arc<Etcd>, Dialer), Error> {
 
 impl Remote {
     /// Takes the writer's lease, and starts the threads that renew it and that send heartbeats to the nodes.
-    pub(crate) fn connect(at: &RemoteOptions, options: &OpenOptions) -> Result<Arc<Remote>, Error> {
+    pub(crate) fn connect(at: &RemoteOptions, options: &OpenOptions) -> Result<Arc<Remote>> {
         let (etcd, dialer) = reach(at)?;
         let (instance, lease) = (random_u64()?.max(1), options.lease());
         let inlet = Inlet::open(&dialer, etcd.url(), at.listen.as_deref())?;
@@ -172,7 +172,7 @@ impl Remote {
         Ok(remote)
     }
 
-    fn start(&self) -> Result<(), Error> {
+    fn start(&self) -> Result<()> {
         ModeDisk::new(FileMode::PRIVATE)
             .create_dir_all(&self.temp_dir)
             .at_path(&self.temp_dir)?;
@@ -191,7 +191,7 @@ impl Remote {
         name: &str,
         pause: Duration,
         mut work: impl FnMut(&Remote) + Send + 'static,
-    ) -> Result<(), Error> {
+    ) -> Result<()> {
         let this = self.this.clone();
         let run = move || {
             while let Some(remote) = this.upgrade().filter(|it| !it.is_closed()) {

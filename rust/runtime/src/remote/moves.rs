@@ -5,12 +5,12 @@ use aurora_page::Lsn;
 use aurora_proto::{Manifest, NodeId, NodeSet};
 use aurora_redo::PgId;
 
-use crate::error::Error;
+use crate::error::{Error, Result};
 use crate::remote::{Phase, Remote};
 
 impl Remote {
     /// Waits for the report of a server that may have just started. The caller holds no lock that statements need.
-    pub(crate) fn find_server(&self, address: &str) -> Result<(), Error> {
+    pub(crate) fn find_server(&self, address: &str) -> Result<()> {
         self.list_servers()?;
         self.probe(|remote| {
             let mut all = remote.all_endpoints().into_iter();
@@ -26,7 +26,7 @@ impl Remote {
         manifest: &Manifest,
         id: NodeId,
         (zone, address): (&str, &str),
-    ) -> Result<Manifest, Error> {
+    ) -> Result<Manifest> {
         let mut spares = self.spares_of(manifest);
         // Exclude spares at the address of an existing node, because they are reserved for rebuilding that node.
         let is_free = |address: &String| manifest.nodes.iter().all(|it| it.path != *address);

@@ -10,7 +10,7 @@ use aurora_node::ToNode;
 use aurora_node::wire::{Identity, Report, Request};
 use aurora_proto::{Manifest, NodeId, NodeInfo, NodeSet};
 
-use crate::error::Error;
+use crate::error::Result;
 use crate::remote::client::Route;
 use crate::remote::endpoint::{Endpoint, Lane};
 use crate::remote::{Phase, Remote, TICK};
@@ -95,7 +95,7 @@ impl Remote {
     }
 
     /// Creates on each spare the node that `manifest` lists at its address, and waits for that to finish.
-    pub(crate) fn assign(&self, manifest: &Manifest, spares: &[Spare]) -> Result<(), Error> {
+    pub(crate) fn assign(&self, manifest: &Manifest, spares: &[Spare]) -> Result<()> {
         let (shared, mut routes) = (Arc::new(manifest.clone()), Vec::new());
         for Spare { endpoint, report } in spares {
             let info = manifest

@@ -12,7 +12,7 @@ use aurora_proto::{
     WriterStart,
 };
 
-use crate::error::Error;
+use crate::error::{Error, Result};
 use crate::meta::clean_shutdown;
 use crate::meta::etcd_store::recovery_hint;
 use crate::meta::manifest_store::Meta;
@@ -76,7 +76,7 @@ impl Remote {
         meta: &mut Meta,
         in_flight_max: u64,
         mut salvage: Option<&mut dyn FnMut(Error)>,
-    ) -> Result<WriterStart, Error> {
+    ) -> Result<WriterStart> {
         *self.phase.lock() = Phase::Idle;
         let mut fruitless = 0;
         let mut wait =
@@ -217,7 +217,7 @@ impl Remote {
     }
 
     /// Refuses a manifest that is older than one which a node has seen. It would hide commits, and reuse their LSNs.
-    fn check_is_newest(&self, manifest: &Manifest) -> Result<(), Error> {
+    fn check_is_newest(&self, manifest: &Manifest) -> Result<()> {
         let endpoints = self.all_endpoints();
         let reports: Vec<_> = (endpoints.iter())
             .filter_map(|it| it.report(self.silent_after))
@@ -238,7 +238,7 @@ impl Remote {
     }
 
     /// Waits for the reports of the nodes, and checks the manifest against them.
-    fn find_nodes(&self, manifest: &Manifest) -> Result<(), Error> {
+    fn find_nodes(&self, manifest: &Manifest) -> Result<()> {
         let serving =
             |remote: &Remote| Remote::serving(&remote.routes_of(manifest), self.silent_after);
         serving(self);
@@ -250,7 +250,7 @@ impl Remote {
     /// fails if there are too few nodes or spares.
     ///
     /// With `may_salvage`, a missing read quorum is tolerated, and its error is returned as part of the result.
-    fn plan_rebuilds(&self, manifest: &Manifest, may_salvage: bool) -> Result<RebuildPlan, Error> {
+    fn plan_rebuilds(&self, manifest: &Manifest, may_salvage: bool) -> Result<RebuildPlan> {
         // Check the manifest again, because more nodes may have reported during the wait.
         self.check_is_newest(manifest)?;
         let alive = Remote::serving(&self.routes_of(manifest), self.silent_after);
@@ -336,7 +336,7 @@ impl Remote {
     }
 
     /// Drives one recovery attempt until the volume can be opened. Returns `None` if the attempt stalls.
-    fn drive(&self, opener: Opener, manifest: &Manifest) -> Result<Option<Box<Opener>>, Error> {
+    fn drive(&self, opener: Opener, manifest: &Manifest) -> Result<Option<Box<Opener>>> {
         *self.phase.lock() = Phase::Recovering(Box::new(opener), None);
         let (begun, limit) = (
             Instant::now(),
@@ -414,7 +414,7 @@ fn is_write_quorum(manifest: &Manifest, nodes: NodeSet) -> bool {
 }
 
 /// Builds the manifest that ends a recovery and opens the volume.
-fn opened_by(plan: &Plan) -> Result<Manifest, Error> {
+fn opened_by(plan: &Plan) -> Result<Manifest> {
     let mut opened = plan.opened().map_err(Error::corrupt)?;
     clean_shutdown::forget(&mut opened);
     if let Some(cut) = plan.cut() {

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use aurora_net::{Claim, Etcd, NODES_KEY, WRITER_KEY, WriterEntry};
 
-use crate::error::Error;
+use crate::error::{Error, Result};
 use crate::remote::Remote;
 
 /// Returns the name that identifies this process in etcd and in error messages.
@@ -34,7 +34,7 @@ pub(super) fn take_lease(
     (instance, address): (u64, &str),
     lease: Duration,
     may_replace: impl Fn(u64) -> bool,
-) -> Result<Claim, Error> {
+) -> Result<Claim> {
     let own = WriterEntry {
         process: own_process(),
         instance,
@@ -54,7 +54,7 @@ pub(super) fn take_lease(
 impl Remote {
     /// Connects to the servers that are registered in etcd. Disconnects from those that are neither registered nor in
     /// use.
-    pub(super) fn list_servers(&self) -> Result<(), Error> {
+    pub(super) fn list_servers(&self) -> Result<()> {
         let listed = self.etcd.list(NODES_KEY);
         self.is_etcd_reachable
             .store(listed.is_ok(), Ordering::Relaxed);

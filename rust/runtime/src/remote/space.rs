@@ -9,7 +9,7 @@ use aurora_proto::NodeSet;
 use aurora_redo::{BlobId, History, PgId};
 use aurora_store::{Roots, Shortage};
 
-use crate::error::Error;
+use crate::error::{Error, Result};
 use crate::remote::Remote;
 use crate::remote::client::Route;
 use crate::remote::work::{RequiredState, Work, result_of};
@@ -49,7 +49,7 @@ impl Remote {
         volume: &EmbeddedVolume,
         blob: &Blob,
         lacking: NodeSet,
-    ) -> Result<(), Error> {
+    ) -> Result<()> {
         let is_full = |route: &&Route| {
             let report = route.endpoint.report(self.silent_after);
             let free = report.and_then(|it| it.size.disk?.free);
@@ -127,7 +127,7 @@ impl Remote {
         volume: &EmbeddedVolume,
         (pg, copies): (PgId, NodeSet),
         roots: &Roots,
-        on_answer: &mut dyn FnMut(Result<bool, Error>) -> ControlFlow<()>,
+        on_answer: &mut dyn FnMut(Result<bool>) -> ControlFlow<()>,
     ) -> ControlFlow<()> {
         let work = Work::Vacate {
             state: RequiredState {

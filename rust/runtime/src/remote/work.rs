@@ -12,7 +12,7 @@ use aurora_store::{CommitPoint, NodeFile};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
-use crate::error::Error;
+use crate::error::{Error, Result};
 use crate::node::condition::DiskFault;
 use crate::remote::client::Route;
 pub(crate) use crate::remote::endpoint::Lane;
@@ -167,14 +167,14 @@ pub(crate) struct PinnedLayerList {
 pub(crate) struct Bytes(#[serde(with = "aurora_page::wire::bytes")] pub(crate) Vec<u8>);
 
 impl Bytes {
-    pub(crate) fn of(value: &impl Serialize) -> Result<Bytes, Error> {
+    pub(crate) fn of(value: &impl Serialize) -> Result<Bytes> {
         let encoded = postcard::to_stdvec(value);
         encoded.map(Bytes).map_err(Error::corrupt)
     }
 }
 
 impl Work {
-    pub(crate) fn encode(&self) -> Result<Vec<u8>, Error> {
+    pub(crate) fn encode(&self) -> Result<Vec<u8>> {
         wire::encode(self, Vec::new()).map_err(Error::corrupt)
     }
 }
@@ -190,7 +190,7 @@ pub(crate) fn result_of<T: DeserializeOwned>(called: &Called) -> Option<Result<T
 
 impl Remote {
     /// Runs a request on one node, and waits for the result.
-    pub(crate) fn work<T: DeserializeOwned>(&self, node: &Route, work: &Work) -> Result<T, Error> {
+    pub(crate) fn work<T: DeserializeOwned>(&self, node: &Route, work: &Work) -> Result<T> {
         let done = self.work_on_nodes(std::slice::from_ref(node), work)?.pop();
         done.ok_or_else(|| self.unavailable("no node was asked"))
     }
@@ -200,7 +200,7 @@ impl Remote {
         &self,
         nodes: &[Route],
         work: &Work,
-    ) -> Result<Vec<T>, Error> {
+    ) -> Result<Vec<T>> {
         let (call, mut exchange, begun) = (work.encode()?, self.client.exchange(), Instant::now());
         let mut results: Vec<Option<T>> = nodes.iter().map(|_| None).collect();
         let failed = |at: usize, fault: &str| {

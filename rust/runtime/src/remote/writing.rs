@@ -10,7 +10,7 @@ use aurora_page::Lsn;
 use aurora_proto::{Ack, Manifest, NodeId, NodeSet, Volume};
 use aurora_redo::{History, PgBatch, PgId};
 
-use crate::error::Error;
+use crate::error::Result;
 use crate::meta::placement::groups_of;
 use crate::remote::client::Routes;
 use crate::remote::courier::Parcel;
@@ -88,11 +88,7 @@ impl RemoteNodes for Remote {
 impl Remote {
     /// Enters the writing phase, with the manifest that a recovery has just written. Returns when every group can be
     /// read and written.
-    pub(crate) fn attach(
-        &self,
-        volume: &Arc<EmbeddedVolume>,
-        manifest: Manifest,
-    ) -> Result<(), Error> {
+    pub(crate) fn attach(&self, volume: &Arc<EmbeddedVolume>, manifest: Manifest) -> Result<()> {
         self.volume.get_or_init(|| Arc::downgrade(volume));
         let (mut roster, mut sends) = (Roster::new(manifest), Vec::new());
         // Send the epoch to every node. One that holds no copies now needs it too, or it would never delete the data of

@@ -12,7 +12,7 @@ use aurora_proto::NodeSet;
 use aurora_redo::BlobId;
 use aurora_store::{ImmutableFile, NodeStore, StoreError};
 
-use crate::error::Error;
+use crate::error::{Error, Result};
 use crate::node::Node;
 use crate::repair::Repair;
 use crate::repair::exchange::Exchange;
@@ -46,12 +46,7 @@ impl Repair {
         }
     }
 
-    fn run_pass(
-        &self,
-        node: &Node,
-        repair: &mut CorruptionRepair,
-        limit: Duration,
-    ) -> Result<(), Error> {
+    fn run_pass(&self, node: &Node, repair: &mut CorruptionRepair, limit: Duration) -> Result<()> {
         let (begun, mut checked, mut fetched) = (Instant::now(), BTreeSet::new(), None);
         while let Some(part) = repair.next_part(&node.store) {
             let previous = fetched.take();
@@ -101,7 +96,7 @@ impl Repair {
         repair: &mut CorruptionRepair,
         part: CorruptPart,
         (obstacle, error): Failure,
-    ) -> Result<(), Error> {
+    ) -> Result<()> {
         let is_busy = !node.reach.is_fault_free() || node.may_retry(&error);
         self.storage.background.note(&error);
         if matches!(error, Error::DiskFull { .. }) || obstacle == Obstacle::Disk && is_busy {
@@ -166,7 +161,7 @@ impl Repair {
     }
 
     /// Opens a verified blob for a backup. If the node's file is corrupt, returns a peer's and repairs the node's.
-    pub(crate) fn verified_blob(&self, node: &Node, blob: BlobId) -> Result<ImmutableFile, Error> {
+    pub(crate) fn verified_blob(&self, node: &Node, blob: BlobId) -> Result<ImmutableFile> {
         let first = match checked_blob(&node.store, blob) {
             Ok(file) => return Ok(file),
             Err(error) => error,

@@ -5,14 +5,14 @@ use aurora_control::{QuorumChange, next_quorum_change};
 use aurora_coordinator::Change;
 use aurora_proto::{Manifest, NodeSet, VolumeState};
 
-use crate::error::Error;
+use crate::error::Result;
 use crate::repair::Repair;
 
 impl Repair {
     /// Runs the next step of excluding a zone from the quorum, or of readmitting it. `long_unavailable` holds the nodes
     /// that have been unavailable for a long time. The caller holds the maintenance lock, so the timeline cannot
     /// change.
-    pub(crate) fn adjust_quorum(&self, long_unavailable: NodeSet) -> Result<(), Error> {
+    pub(crate) fn adjust_quorum(&self, long_unavailable: NodeSet) -> Result<()> {
         if self.volume.failure().is_some() {
             return Ok(());
         }

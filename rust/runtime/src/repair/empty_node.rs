@@ -8,7 +8,7 @@ use aurora_control::ProbeResult;
 use aurora_proto::{Manifest, NodeInfo, VolumeState};
 use aurora_store::{NodeIdentity, NodeStore};
 
-use crate::error::Error;
+use crate::error::{Error, Result};
 use crate::meta::mounts::Mount;
 use crate::meta::{layout, wal_layout};
 use crate::node::Node;
@@ -48,11 +48,7 @@ pub(crate) fn probe_node(
 
 /// Creates an empty node in place of a lost one. During a recovery, the node only promises the epoch and awaits its
 /// fence.
-pub(crate) fn create_empty_node(
-    site: &Site,
-    manifest: &Manifest,
-    info: &NodeInfo,
-) -> Result<Node, Error> {
+pub(crate) fn create_empty_node(site: &Site, manifest: &Manifest, info: &NodeInfo) -> Result<Node> {
     let dir = layout::node_dir(&site.dir, info);
     let io = |source| Error::io(&dir, source);
     if site.disk.exists(&dir) {
@@ -85,7 +81,7 @@ fn save_missed_records(
     manifest: &Manifest,
     info: &NodeInfo,
     dir: &Path,
-) -> Result<bool, Error> {
+) -> Result<bool> {
     if !manifest
         .cuts()
         .iter()

@@ -9,7 +9,7 @@ use aurora_proto::{Job, Manifest, NodeId, NodeSet};
 use aurora_redo::BlobId;
 use aurora_store::StoreError;
 
-use crate::error::Error;
+use crate::error::{Error, Result};
 use crate::io::parallel::parallel_map;
 use crate::node::Node;
 use crate::storage::blob_transfer::{BlobCopyError, copy_blob};
@@ -44,7 +44,7 @@ impl Exchange {
     }
 
     /// Returns a node and its device, or an error if the node is lost or unreachable.
-    pub(crate) fn reach(&self, id: NodeId) -> Result<(&Node, &Device), Error> {
+    pub(crate) fn reach(&self, id: NodeId) -> Result<(&Node, &Device)> {
         let node = self
             .nodes
             .iter()
@@ -68,8 +68,8 @@ impl Exchange {
         &self,
         to: NodeId,
         message: ToNode,
-        on_stored: &dyn Fn(&ToNode) -> Result<(), Error>,
-    ) -> Result<Vec<Out>, Error> {
+        on_stored: &dyn Fn(&ToNode) -> Result<()>,
+    ) -> Result<Vec<Out>> {
         let (node, device) = self.reach(to)?;
         let outs = device.request(node, message, on_stored)?;
         node.write_owed_states()?;
@@ -81,7 +81,7 @@ impl Exchange {
     }
 
     /// Returns a node's answer to a request for data, or `None` if the node lacks some of that data.
-    pub(crate) fn fetch(&self, from: NodeId, request: ToNode) -> Result<Option<ToNode>, Error> {
+    pub(crate) fn fetch(&self, from: NodeId, request: ToNode) -> Result<Option<ToNode>> {
         let (node, device) = self.reach(from)?;
         let mut outs = device.request(node, request, &|_| Ok(()))?;
         Ok(Out::take_for_peer(&mut outs))
@@ -89,18 +89,14 @@ impl Exchange {
 
     /// The blobs that a message refers to and a node lacks. A copy must have a blob before its SCL passes the
     /// reference.
-    pub(crate) fn missing_blobs(&self, to: NodeId, message: &ToNode) -> Result<Vec<BlobId>, Error> {
+    pub(crate) fn missing_blobs(&self, to: NodeId, message: &ToNode) -> Result<Vec<BlobId>> {
         let store = &self.reach(to)?.0.store;
         let blobs = message.blobs().into_iter();
         Ok(blobs.filter(|blob| !store.has_blob(*blob)).collect())
     }
 
     /// Copies blobs between two nodes, skipping those that the receiver already has intact. Returns the bytes copied.
-    pub(crate) fn copy_blobs(
-        &self,
-        (from, to): (NodeId, NodeId),
-        blobs: &[BlobId],
-    ) -> Result<u64, Error> {
+    pub(crate) fn copy_blobs(&self, (from, to): (NodeId, NodeId), blobs: &[BlobId]) -> Result<u64> {
         let (from, to) = (self.reach(from)?.0, self.reach(to)?.0);
         let copy = |blob: &BlobId| copy_blob(&from.store, &to.store, *blob, self.epoch);
         let copied: Result<u64, BlobCopyError> = blobs.iter().map(copy).sum();
@@ -108,7 +104,7 @@ impl Exchange {
     }
 
     /// Copies blobs in parallel, each from a different peer. Skips a blob that its peer cannot read.
-    pub(crate) fn gather_blobs(&self, to: NodeId, blobs: &[BlobId]) -> Result<u64, Error> {
+    pub(crate) fn gather_blobs(&self, to: NodeId, blobs: &[BlobId]) -> Result<u64> {
         let from = |(turn, blob): (usize, &BlobId)| {
             let mut peers = self.peers_with(to, *blob).into_iter().cycle();
             Some((peers.nth(turn)?, *blob))

@@ -7,7 +7,7 @@ use aurora_page::Lsn;
 use aurora_proto::{Job, NodeId, Volume, gossip};
 use aurora_redo::PgId;
 
-use crate::error::Error;
+use crate::error::Result;
 use crate::node::Node;
 use crate::repair::Repair;
 use crate::repair::corruption::sort_sources;
@@ -79,7 +79,7 @@ impl Repair {
     }
 
     /// Fetches the missing records of a copy that is complete up to the GC horizon.
-    fn gossip_to(&self, node: &Arc<Node>, pg: PgId, floor: Lsn) -> Result<(), Error> {
+    fn gossip_to(&self, node: &Arc<Node>, pg: PgId, floor: Lsn) -> Result<()> {
         let mut failed = None;
         for peer in self.storage.peers(node) {
             let floor = self.storage.records_from(&peer, pg, floor);

@@ -10,7 +10,7 @@ use aurora_page::Lsn;
 use aurora_proto::{Copy, Job, Volume};
 use aurora_redo::BlobId;
 
-use crate::error::Error;
+use crate::error::{Error, Result};
 use crate::repair::Repair;
 use crate::repair::exchange::Exchange;
 
@@ -52,7 +52,7 @@ impl Repair {
     ///
     /// # Errors
     /// The error of either node. Another source may succeed, and repeating a job is harmless.
-    pub(crate) fn copy_now(&self, job: &Job) -> Result<(), Error> {
+    pub(crate) fn copy_now(&self, job: &Job) -> Result<()> {
         let mut progress = None;
         loop {
             self.copy_part(job, &mut progress)?;
@@ -67,11 +67,7 @@ impl Repair {
     ///
     /// # Errors
     /// As [`Repair::copy_now`].
-    pub(crate) fn copy_part(
-        &self,
-        job: &Job,
-        progress: &mut Option<Progress>,
-    ) -> Result<u64, Error> {
+    pub(crate) fn copy_part(&self, job: &Job, progress: &mut Option<Progress>) -> Result<u64> {
         let exchange = self.exchange();
         let to = exchange.reach(job.to)?.0;
         let (next, bytes) = if to.has_upto(job.pg, job.upto) {
@@ -98,7 +94,7 @@ impl Repair {
         exchange: &Exchange,
         job: &Job,
         Progress { request, blobs }: Progress,
-    ) -> Result<(Option<Progress>, u64), Error> {
+    ) -> Result<(Option<Progress>, u64)> {
         if let Some(due) = blobs.as_ref().filter(|due| !due.is_empty()) {
             let (now, later) = due.split_at(due.len().min(PEERS_MAX));
             let blobs = Some(later.to_vec());
@@ -141,7 +137,7 @@ impl Repair {
     }
 
     /// Lets a log-only copy skip a range that the full copies have. The job's creator has chosen the end of the range.
-    fn skip(&self, exchange: &Exchange, job: &Job) -> Result<(), Error> {
+    fn skip(&self, exchange: &Exchange, job: &Job) -> Result<()> {
         let Job { pg, to, upto, .. } = *job;
         let (epoch, vdl) = (exchange.epoch, self.volume.vdl());
         self.storage.persist_vdl_on_full_copies()?;
@@ -168,7 +164,7 @@ impl Repair {
     /// Finds the LSN of the group's last record in a job's range. The writer knows it until the next record reaches a
     /// write quorum. After that, the next record's back link has it. If no node has such a link, returns the end of the
     /// range, which is safe because no copy's SCL can then fall below it.
-    fn last_record(&self, job: &Job) -> Result<Lsn, Error> {
+    fn last_record(&self, job: &Job) -> Result<Lsn> {
         if let Some(last) = self.volume.last_upto(job.pg, job.upto) {
             return Ok(last);
         }

@@ -6,7 +6,7 @@ use aurora_page::Lsn;
 use aurora_proto::{Manifest, Membership, NodeId};
 use aurora_redo::PgId;
 
-use crate::error::Error;
+use crate::error::{Error, Result};
 use crate::meta::manifest_store::Meta;
 use crate::repair::Repair;
 use crate::volume::excluded_nodes_of;
@@ -25,7 +25,7 @@ impl Repair {
         meta: &mut Meta,
         is_own: fn(&Change) -> bool,
         plan: impl FnOnce(&Manifest) -> Option<Change>,
-    ) -> Result<(), Error> {
+    ) -> Result<()> {
         let (mut cluster, mut slot) = (
             LockedCluster { repair: self, meta },
             self.member_change.lock(),
@@ -83,7 +83,7 @@ impl Members for LockedCluster<'_> {
         &self.meta.manifest
     }
 
-    fn advance(&mut self, next: Manifest) -> Result<(), Error> {
+    fn advance(&mut self, next: Manifest) -> Result<()> {
         Ok(self.meta.advance(next)?)
     }
 
@@ -106,7 +106,7 @@ impl Members for LockedCluster<'_> {
         volume.update_lost();
     }
 
-    fn create_copy(&mut self, pg: PgId, node: NodeId) -> Result<(), Error> {
+    fn create_copy(&mut self, pg: PgId, node: NodeId) -> Result<()> {
         let volume = &self.repair.volume;
         // A missing target node is not an error. The move is reverted later, as for a node that is lost during it.
         let Some(node) = volume.node(node) else {

@@ -29,7 +29,7 @@ use aurora_proto::{Job, NodeId};
 use aurora_redo::PgId;
 use parking_lot::Mutex;
 
-use crate::error::Error;
+use crate::error::Result;
 use crate::faults::Faults;
 use crate::repair::hung_nodes::HungNodes;
 use crate::repair::hydrate::Progress;
@@ -116,7 +116,7 @@ impl Repair {
     }
 
     /// Does every repair that is pending, now and in the calling thread.
-    pub(crate) fn repair_all(&self) -> Result<(), Error> {
+    pub(crate) fn repair_all(&self) -> Result<()> {
         self.storage.check_restored("a repair")?;
         let _work = self.storage.lock_maintenance()?;
         self.storage.find_lost();

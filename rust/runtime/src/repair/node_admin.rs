@@ -17,7 +17,7 @@ use aurora_proto::{Manifest, NodeId, NodeInfo, NodeSet, VolumeState};
 use aurora_store::{LogEntry, NodeIdentity};
 use parking_lot::MutexGuard;
 
-use crate::error::{AtPath, Error};
+use crate::error::{AtPath, Error, Result};
 use crate::meta::layout::{self, NodePlacement};
 use crate::meta::manifest_store::Meta;
 use crate::meta::mounts;
@@ -31,7 +31,7 @@ use crate::util::text::plural;
 use crate::volume::log_device::Device;
 
 /// Checks that the node's zone keeps enough nodes for its copies of a group: two, or one full and one log-only node.
-fn check_zone_keeps_enough(manifest: &Manifest, id: NodeId, leaving: NodeSet) -> Result<(), Error> {
+fn check_zone_keeps_enough(manifest: &Manifest, id: NodeId, leaving: NodeSet) -> Result<()> {
     let expected = match manifest.tails().is_empty() {
         true => "a node whose zone keeps two other nodes",
         false => "a node whose zone keeps another node of the same kind",
@@ -44,7 +44,7 @@ fn check_zone_keeps_enough(manifest: &Manifest, id: NodeId, leaving: NodeSet) ->
 }
 
 /// Validates the zone and the node count, and chooses the id of a new node.
-fn new_id(manifest: &Manifest, node_placement: &NodePlacement) -> Result<NodeId, Error> {
+fn new_id(manifest: &Manifest, node_placement: &NodePlacement) -> Result<NodeId> {
     let mut zones: Vec<&str> = manifest.nodes.iter().map(|info| info.az.as_str()).collect();
     zones.sort_unstable();
     zones.dedup();
@@ -62,7 +62,7 @@ fn new_id(manifest: &Manifest, node_placement: &NodePlacement) -> Result<NodeId,
 
 impl Repair {
     /// Locks the manifest of an open cluster for a change. `call` names the operation in errors.
-    pub(crate) fn open_meta(&self, call: &'static str) -> Result<MutexGuard<'_, Meta>, Error> {
+    pub(crate) fn open_meta(&self, call: &'static str) -> Result<MutexGuard<'_, Meta>> {
         self.storage.check_restored(call)?;
         let meta = self.storage.meta.lock();
         if self.storage.is_closed() || meta.manifest.state != VolumeState::Open {
@@ -72,7 +72,7 @@ impl Repair {
     }
 
     /// Looks a node up by its name or its directory.
-    fn find_node(&self, name: &str) -> Result<NodeId, Error> {
+    fn find_node(&self, name: &str) -> Result<NodeId> {
         let names = self.storage.names();
         let mut candidates = names.iter();
         let found = candidates.find(|(_, node)| node.name == name || node.path == name);
@@ -87,8 +87,8 @@ impl Repair {
         &self,
         meta: &mut Meta,
         node_placement: &NodePlacement,
-        run: &dyn Fn(&Arc<Device>) -> Result<(), Error>,
-    ) -> Result<NodeId, Error> {
+        run: &dyn Fn(&Arc<Device>) -> Result<()>,
+    ) -> Result<NodeId> {
         if let Some(remote) = &self.storage.remote {
             let (id, address) = (
                 new_id(&meta.manifest, node_placement)?,
@@ -154,7 +154,7 @@ impl Repair {
     }
 
     /// Returns the existing WAL that a new node should share, or `None` if it needs its own.
-    fn wal_to_join(&self, manifest: &Manifest, info: &NodeInfo) -> Result<Option<PathBuf>, Error> {
+    fn wal_to_join(&self, manifest: &Manifest, info: &NodeInfo) -> Result<Option<PathBuf>> {
         let home = &self.storage.dir;
         let device = self.storage.disk.device_of(home);
         let is_at_home = device.at_path(home)? == info.device;
@@ -168,7 +168,7 @@ impl Repair {
         site: &Site,
         manifest: &Manifest,
         node_placement: &NodePlacement,
-    ) -> Result<NodeInfo, Error> {
+    ) -> Result<NodeInfo> {
         let id = new_id(manifest, node_placement)?;
         let path = node_placement
             .path
@@ -216,7 +216,7 @@ impl Repair {
         })
     }
 
-    fn erase_node(&self, meta: &mut Meta, id: NodeId) -> Result<(), Error> {
+    fn erase_node(&self, meta: &mut Meta, id: NodeId) -> Result<()> {
         let site = self.storage.site();
         let manifest = &meta.manifest;
         let Some(info) = manifest.node(id).cloned() else {
@@ -246,7 +246,7 @@ impl Repair {
         Ok(())
     }
 
-    pub(crate) fn drain_node(&self, node: &str, undo: bool) -> Result<(), Error> {
+    pub(crate) fn drain_node(&self, node: &str, undo: bool) -> Result<()> {
         let id = self.find_node(node)?;
         let _work = self.storage.lock_maintenance()?;
         let mut meta = self.open_meta("drain_node")?;
@@ -276,7 +276,7 @@ impl Repair {
         Ok(())
     }
 
-    pub(crate) fn remove_node(&self, node: &str) -> Result<(), Error> {
+    pub(crate) fn remove_node(&self, node: &str) -> Result<()> {
         let id = self.find_node(node)?;
         let _work = self.storage.lock_maintenance()?;
         let mut meta = self.open_meta("remove_node")?;

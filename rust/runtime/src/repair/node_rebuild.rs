@@ -14,7 +14,7 @@ use aurora_redo::PgId;
 use aurora_store::{LogEntry, NodeIdentity, WalSet};
 use parking_lot::Mutex;
 
-use crate::error::Error;
+use crate::error::{Error, Result};
 use crate::meta::layout;
 use crate::meta::manifest_store::Meta;
 use crate::node::Node;
@@ -190,7 +190,7 @@ impl Repair {
     }
 
     /// Recreates the lost nodes whose disks are mounted, once a write quorum of other nodes has every durable record.
-    fn renew(&self, lost: NodeSet, now: bool) -> Result<(), Error> {
+    fn renew(&self, lost: NodeSet, now: bool) -> Result<()> {
         let ready: NodeSet = {
             let (known, at) = (self.rebuilds.0.lock(), Instant::now());
             let lost_for = self.storage.options.rebuild_after;
@@ -272,12 +272,7 @@ impl Repair {
     }
 
     /// Creates an empty node in place of a lost one, and starts its incarnation in the WAL.
-    fn create_node(
-        &self,
-        site: &Site,
-        manifest: &Manifest,
-        info: &NodeInfo,
-    ) -> Result<Arc<Node>, Error> {
+    fn create_node(&self, site: &Site, manifest: &Manifest, info: &NodeInfo) -> Result<Arc<Node>> {
         let dir = layout::node_dir(&site.dir, info);
         let devices = self.volume.devices();
         let Some(device) = device_of(&devices, info.id) else {
@@ -308,7 +303,7 @@ impl Repair {
         Ok(Arc::new(node))
     }
 
-    fn begin_log(&self, info: &NodeInfo, dir: &Path, device: &Device) -> Result<(), Error> {
+    fn begin_log(&self, info: &NodeInfo, dir: &Path, device: &Device) -> Result<()> {
         let path = device.log().dir().to_path_buf();
         if path.starts_with(dir) {
             // Recreate the WAL, because it was in the lost directory.
@@ -366,12 +361,12 @@ impl Rebuilder for InPlaceRebuild<'_> {
         self.repair.volume.forget(nodes)
     }
 
-    fn create(&mut self, info: &NodeInfo) -> Result<Arc<Node>, Error> {
+    fn create(&mut self, info: &NodeInfo) -> Result<Arc<Node>> {
         self.repair
             .create_node(&self.site, &self.meta.manifest, info)
     }
 
-    fn record(&mut self, nodes: &[NodeInfo]) -> Result<(), Error> {
+    fn record(&mut self, nodes: &[NodeInfo]) -> Result<()> {
         Ok(self
             .meta
             .advance(self.meta.manifest.with_rebuilt_nodes(nodes))?)
@@ -436,7 +431,7 @@ impl Repair {
 }
 
 /// Checks that the WAL can record a new incarnation. The old files are set aside only if it can.
-fn check_log(dir: &Path, device: &Device) -> Result<(), Error> {
+fn check_log(dir: &Path, device: &Device) -> Result<()> {
     let log = device.log();
     if log.dir().starts_with(dir) {
         // A node's own WAL is recreated with the node.

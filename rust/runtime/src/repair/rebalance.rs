@@ -10,7 +10,7 @@ use aurora_coordinator::Change;
 use aurora_proto::{Manifest, Membership, NodeId, NodeSet, VolumeState};
 use parking_lot::Mutex;
 
-use crate::error::Error;
+use crate::error::Result;
 use crate::repair::Repair;
 
 type Absent<'a> = &'a dyn Fn() -> (NodeSet, NodeSet);
@@ -21,7 +21,7 @@ pub(crate) struct Rebalancer(Mutex<Mover>);
 
 impl Repair {
     /// Begins and ends moves. The caller holds the maintenance lock, so the timeline cannot change.
-    pub(crate) fn rebalance(&self) -> Result<(), Error> {
+    pub(crate) fn rebalance(&self) -> Result<()> {
         self.rebalance_around(&|| {
             (
                 self.volume.permanently_lost(),
@@ -31,7 +31,7 @@ impl Repair {
     }
 
     /// Like [`Repair::rebalance`]. `absent` returns the lost nodes, and the nodes whose copies should move away.
-    pub(crate) fn rebalance_around(&self, absent: Absent<'_>) -> Result<(), Error> {
+    pub(crate) fn rebalance_around(&self, absent: Absent<'_>) -> Result<()> {
         if self.volume.failure().is_some() {
             return Ok(());
         }

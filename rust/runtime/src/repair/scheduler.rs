@@ -9,7 +9,7 @@ use aurora_page::Lsn;
 use aurora_proto::{Job, Volume};
 use aurora_redo::PgId;
 
-use crate::error::Error;
+use crate::error::{Error, Result};
 use crate::io::parallel::parallel_map;
 use crate::node::Node;
 use crate::repair::Repair;
@@ -88,7 +88,7 @@ impl Repair {
     }
 
     /// Runs all queued repairs without back-off. Fails once a repair has failed as many times as there are nodes.
-    pub(crate) fn repair_pending(&self) -> Result<(), Error> {
+    pub(crate) fn repair_pending(&self) -> Result<()> {
         self.jobs.lock().forget_failures();
         let attempts = self.volume.nodes().len() as u32;
         let first = || self.jobs.lock().tasks().next().cloned();
@@ -122,7 +122,7 @@ impl Repair {
         (moved, failed)
     }
 
-    fn repair_step(&self, mut task: Task) -> (Stepped<Progress>, Result<u64, Error>) {
+    fn repair_step(&self, mut task: Task) -> (Stepped<Progress>, Result<u64>) {
         let (pg, floor) = (task.job.pg, self.storage.floor());
         let Some(to) = self.volume.node(task.job.to) else {
             return (Stepped::Over, Ok(0));

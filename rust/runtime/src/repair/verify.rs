@@ -8,7 +8,7 @@ use aurora_proto::Job;
 use aurora_redo::{BlobId, History};
 use aurora_store::Export;
 
-use crate::error::Error;
+use crate::error::{Error, Result};
 use crate::io::parallel::parallel_map;
 use crate::node::Node;
 use crate::repair::exchange::Exchange;
@@ -22,7 +22,7 @@ const PAGES_PER_THREAD_MIN: usize = 128;
 impl Exchange {
     /// Reads an imported chunk back, and compares its pages at LSN `at` with those of a peer other than the source. If
     /// no other full copy is complete, compares with the source.
-    pub(crate) fn compare(&self, job: &Job, export: &Export, at: Lsn) -> Result<(), Error> {
+    pub(crate) fn compare(&self, job: &Job, export: &Export, at: Lsn) -> Result<()> {
         let (from, to) = (self.reach(job.from)?.0, self.reach(job.to)?.0);
         let is_third = |node: &&Arc<Node>| {
             let is_other =
@@ -47,7 +47,7 @@ impl Exchange {
     }
 
     /// Compares a blob's digest with that on every peer that has it, because any of them may have supplied it.
-    fn compare_blob(&self, to: &Node, blob: BlobId) -> Result<(), Error> {
+    fn compare_blob(&self, to: &Node, blob: BlobId) -> Result<()> {
         let (ours, _) = to.store.blob_digest(blob)?;
         for peer in self.peers_with(to.id(), blob) {
             if let Some(mismatch) = blob_mismatch(&peer.store, blob, ours) {
@@ -66,7 +66,7 @@ fn compare_page(
     page: PageId,
     at: Lsn,
     history: &History,
-) -> Result<(), Error> {
+) -> Result<()> {
     yield_cpu();
     let ours = to.store.materialise(page, at, history);
     let is_same =
@@ -95,10 +95,7 @@ mod tests {
     use crate::{Cluster, OpenOptions};
 
     /// Compares node 1's pages as if they came from node 0, after `change` has tampered with the nodes.
-    fn compared(
-        tables: usize,
-        change: impl Fn(&[Arc<Node>], Lsn, &mut Export),
-    ) -> Result<(), Error> {
+    fn compared(tables: usize, change: impl Fn(&[Arc<Node>], Lsn, &mut Export)) -> Result<()> {
         let cluster = Cluster::open(OpenOptions::memory()).unwrap();
         for number in 0..tables {
             make_table(&cluster, &format!("t{number}"));

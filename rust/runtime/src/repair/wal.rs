@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 
-use crate::error::Error;
+use crate::error::Result;
 use crate::repair::Repair;
 use crate::storage::site::name_in;
 use crate::volume::log_device::Device;
@@ -63,7 +63,7 @@ impl Repair {
         }
     }
 
-    fn repair_wal(&self, device: &Device, index: usize) -> Result<(), Error> {
+    fn repair_wal(&self, device: &Device, index: usize) -> Result<()> {
         let faulty = device.nodes_without_wal();
         let io = device.io_unless_stalled()?;
         device.log().repair(index)?;

@@ -8,7 +8,7 @@ use aurora_redo::{History, Record, RedoError};
 use aurora_scan::{Job, ZoneMap};
 use aurora_store::{ColumnChoice, ScanPage, Scanned};
 
-use crate::error::Error;
+use crate::error::{Error, Result};
 use crate::scan_cache::columns::{ColumnRun, MissingColumns};
 use crate::scan_cache::runs::{CachedRun, leaf_bytes, runs_of, table_of};
 use crate::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
@@ -152,8 +152,8 @@ impl CachedExtent {
         kept: Option<&CachedExtent>,
         redo: Option<&[Record]>,
         point: &ScanPoint<'_>,
-        read: impl FnOnce(&[PageId], Option<Arc<dyn ColumnChoice>>) -> Result<Vec<Scanned>, Error>,
-    ) -> Result<CachedExtent, Error> {
+        read: impl FnOnce(&[PageId], Option<Arc<dyn ColumnChoice>>) -> Result<Vec<Scanned>>,
+    ) -> Result<CachedExtent> {
         let kept = kept.filter(|kept| Arc::ptr_eq(&kept.history, point.history));
         let (mut pages, mut runs) = kept.map_or_else(Default::default, |kept| {
             kept.reusable_parts(used, redo, point)

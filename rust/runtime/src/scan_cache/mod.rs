@@ -25,7 +25,7 @@ use aurora_scan::Job;
 use aurora_store::{ColumnChoice, Scanned};
 use rustc_hash::FxHashMap;
 
-use crate::error::Error;
+use crate::error::Result;
 use crate::scan_cache::extent::{CachedExtent, ScanPoint, UsedPages};
 use crate::scan_cache::loose::LooseLeaves;
 use crate::scan_cache::redo::RecentRedo;
@@ -173,8 +173,8 @@ impl ScanCache {
         used: UsedPages,
         kept: Option<&Arc<CachedExtent>>,
         point: &ScanPoint<'_>,
-        read: impl FnOnce(&[PageId], Option<Arc<dyn ColumnChoice>>) -> Result<Vec<Scanned>, Error>,
-    ) -> Result<Arc<CachedExtent>, Error> {
+        read: impl FnOnce(&[PageId], Option<Arc<dyn ColumnChoice>>) -> Result<Vec<Scanned>>,
+    ) -> Result<Arc<CachedExtent>> {
         let known = kept.map_or(Lsn::NONE, |kept| kept.valid_upto());
         let redo = self
             .redo

@@ -9,7 +9,7 @@ use aurora_page::{Geometry, Lsn, ObjectId, PageId, VolumeId};
 use serde::{Deserialize, Serialize};
 
 use crate::cluster::status::CacheStatus;
-use crate::error::Error;
+use crate::error::{Error, Result};
 use crate::options::SharedOptions;
 pub(super) use crate::remote::work::Bytes;
 use crate::scan_cache::extent::UsedPages;
@@ -110,7 +110,7 @@ pub(super) enum ToMember {
     /// The outcome of a commit. `Ok(None)` answers a [`CommitRequest::Resolve`], and means that it did not commit.
     Committed {
         slot: u32,
-        outcome: Result<Option<Commit>, Error>,
+        outcome: Result<Option<Commit>>,
     },
     /// The member's failover rank: the number of distinct (role, tier) pairs that take over before it.
     Rank(u32),
@@ -179,7 +179,7 @@ pub(super) enum Reply {
     Accepted,
     Progress(u64, u64),
     /// The encoded result.
-    Done(Result<Bytes, Error>),
+    Done(Result<Bytes>),
 }
 
 /// Makes an error serializable. Errors about corrupt pages cannot be serialized, and keep only their text.

@@ -7,7 +7,7 @@ use aurora_backup::{BackupOptions, redact};
 use serde::{Deserialize, Serialize};
 
 use crate::cluster::Cluster;
-use crate::error::Error;
+use crate::error::{Error, Result};
 use crate::meta::wal_layout::{WalMode, chosen_mode};
 use crate::options::{LEASE_DEFAULT, OpenOptions};
 use crate::startup::open::check_against;
@@ -44,7 +44,7 @@ fn check_matches<T: PartialEq + Debug>(
     option: &'static str,
     cluster: T,
     given: Option<T>,
-) -> Result<(), Error> {
+) -> Result<()> {
     match given {
         Some(given) if given != cluster => Err(conflict(
             option,
@@ -102,7 +102,7 @@ impl Settings {
 
     /// Refuses the settings of a new member if they contradict the running cluster. A reader changes nothing, so it is
     /// checked only against the options that were fixed when the cluster was created.
-    pub fn check(&self, cluster: &Cluster, is_reader: bool) -> Result<(), Error> {
+    pub fn check(&self, cluster: &Cluster, is_reader: bool) -> Result<()> {
         let parts = cluster.parts();
         let (own, manifest) = (&parts.storage.options, parts.storage.manifest());
         let fixed = OpenOptions {
@@ -152,7 +152,7 @@ impl Settings {
         self.check_backup(parts.backups.options())
     }
 
-    fn check_backup(&self, running: Option<&BackupOptions>) -> Result<(), Error> {
+    fn check_backup(&self, running: Option<&BackupOptions>) -> Result<()> {
         let shown = running.map_or("no backup".into(), |running| redact(&running.url));
         if self.backup_off && running.is_some() {
             return Err(conflict("backup", shown, "False".into()));

@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 use aurora_proto::{Manifest, NodeInfo, NodeSet};
 
-use crate::error::Error;
+use crate::error::Result;
 use crate::io::members_file::has_members;
 use crate::meta::{clean_shutdown, layout, mounts, wal_layout};
 use crate::options::OpenOptions;
@@ -39,7 +39,7 @@ pub(crate) fn await_disks(
     manifest: &Manifest,
     options: &OpenOptions,
     interrupt: &dyn Fn() -> bool,
-) -> Result<(), Error> {
+) -> Result<()> {
     if options.read_only || options.salvage || site.lock.is_none() {
         return Ok(());
     }

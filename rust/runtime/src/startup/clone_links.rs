@@ -14,7 +14,7 @@ use std::sync::Arc;
 
 use aurora_store::Disk;
 
-use crate::error::{AtPath, Error};
+use crate::error::{AtPath, Result};
 use crate::io::dir_lock::{self, DirectoryLock};
 use crate::io::permissions::FileMode;
 use crate::node::Node;
@@ -33,7 +33,7 @@ struct LinkDir {
 
 impl LinkDir {
     /// Chooses a link directory inside `home`, on the disk of an in-memory cluster.
-    fn within(disk: &Arc<dyn Disk>, home: &Path) -> Result<LinkDir, Error> {
+    fn within(disk: &Arc<dyn Disk>, home: &Path) -> Result<LinkDir> {
         Ok(LinkDir {
             disk: disk.clone(),
             dir: home.join(random_name(LINK_DIR_PREFIX)?),
@@ -42,7 +42,7 @@ impl LinkDir {
     }
 
     /// Creates a link directory next to `home`, so that it survives if `home` is deleted.
-    fn beside(disk: &Arc<dyn Disk>, home: &Path) -> Result<LinkDir, Error> {
+    fn beside(disk: &Arc<dyn Disk>, home: &Path) -> Result<LinkDir> {
         let name = random_name(LINK_DIR_PREFIX)?;
         let dir = home.join(&name);
         disk.create_dir_all(&dir).at_path(&dir)?;
@@ -84,21 +84,21 @@ pub(crate) struct CloneLinks {
 
 impl CloneLinks {
     /// Allocates a directory for the hard links of a clone whose parent is in memory.
-    pub(crate) fn within(disk: &Arc<dyn Disk>, home: &Path) -> Result<CloneLinks, Error> {
+    pub(crate) fn within(disk: &Arc<dyn Disk>, home: &Path) -> Result<CloneLinks> {
         CloneLinks::on(Arc::new(LinkDir::within(disk, home)?))
     }
 
     /// Allocates a directory for the hard links of a clone whose parent is on disk.
-    pub(crate) fn beside(disk: &Arc<dyn Disk>, home: &Path) -> Result<CloneLinks, Error> {
+    pub(crate) fn beside(disk: &Arc<dyn Disk>, home: &Path) -> Result<CloneLinks> {
         CloneLinks::on(Arc::new(LinkDir::beside(disk, home)?))
     }
 
     /// Allocates a directory for the hard links of a clone of this clone, in the same link directory.
-    pub(crate) fn next(&self) -> Result<CloneLinks, Error> {
+    pub(crate) fn next(&self) -> Result<CloneLinks> {
         CloneLinks::on(self.link_dir.clone())
     }
 
-    fn on(link_dir: Arc<LinkDir>) -> Result<CloneLinks, Error> {
+    fn on(link_dir: Arc<LinkDir>) -> Result<CloneLinks> {
         let dir = link_dir.dir.join(random_name("")?);
         Ok(CloneLinks { link_dir, dir })
     }
@@ -110,7 +110,7 @@ impl Drop for CloneLinks {
     }
 }
 
-fn random_name(before: &str) -> Result<String, Error> {
+fn random_name(before: &str) -> Result<String> {
     Ok(format!("{before}{:016x}", random_u64()?))
 }
 
@@ -119,7 +119,7 @@ pub(crate) fn homes(
     disk: &dyn Disk,
     cluster: &Path,
     nodes: &[Arc<Node>],
-) -> Result<Vec<(u64, PathBuf)>, Error> {
+) -> Result<Vec<(u64, PathBuf)>> {
     let device = disk.device_of(cluster).at_path(cluster)?;
     let mut homes = vec![(device, cluster.to_path_buf())];
     for node in nodes {

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use aurora_page::VolumeId;
 use aurora_proto::{ClusterId, Manifest, MetaStore, NewCluster, NodeId, NodeInfo, WriterStart};
 
-use crate::error::{AtPath, Error};
+use crate::error::{AtPath, Error, Result};
 use crate::meta::manifest_store::{DirMetaStore, ManifestStore, WINDOW_KEY};
 use crate::meta::path_overlap::check_no_overlap;
 use crate::meta::wal_layout::{self, WalMode};
@@ -28,7 +28,7 @@ const REGION_DEFAULT: &str = "local";
 const PAGE_BYTES_DEFAULT: usize = 32 << 10;
 
 /// Makes a cluster in an empty directory. Its manifest is written last: a directory without one was never a cluster.
-pub(crate) fn create(mut site: Site, options: &OpenOptions) -> Result<Opened, Error> {
+pub(crate) fn create(mut site: Site, options: &OpenOptions) -> Result<Opened> {
     write_creation_marker(&site, options)?;
     site.defer_syncs(options);
     let manifest = first_manifest(&site, options)?;
@@ -45,7 +45,7 @@ pub(crate) fn create(mut site: Site, options: &OpenOptions) -> Result<Opened, Er
 }
 
 /// Creates the empty WALs of all nodes.
-pub(crate) fn make_logs(site: &Site, manifest: &Manifest) -> Result<Vec<Arc<Device>>, Error> {
+pub(crate) fn make_logs(site: &Site, manifest: &Manifest) -> Result<Vec<Arc<Device>>> {
     let create = |wals| Ok(site.create_device(manifest, wals)?);
     let devices = wal_layout::devices(&site.dir, manifest);
     devices.into_iter().map(create).collect()
@@ -57,7 +57,7 @@ pub(crate) fn assign_wals(
     options: &OpenOptions,
     manifest: &mut Manifest,
     chosen: Option<WalMode>,
-) -> Result<(), Error> {
+) -> Result<()> {
     let home = site.disk.device_of(&site.dir).at_path(&site.dir)?;
     // An in-memory cluster defaults to one shared WAL, because per-zone WALs only protect against the loss of a file.
     let default = match options.path {
@@ -71,7 +71,7 @@ pub(crate) fn assign_wals(
 }
 
 /// Writes the first manifest, which is the commit point of the creation.
-pub(crate) fn begin(site: &Site, manifest: &Manifest) -> Result<ManifestStore, Error> {
+pub(crate) fn begin(site: &Site, manifest: &Manifest) -> Result<ManifestStore> {
     if let Some(deferred_sync) = &site.deferred_sync {
         deferred_sync.finish().at_path(&site.dir)?;
     }
@@ -88,7 +88,7 @@ pub(crate) fn begin(site: &Site, manifest: &Manifest) -> Result<ManifestStore, E
 
 /// Writes the creation marker, so that the leftovers of a crash can be removed. Every listed directory must be empty or
 /// missing.
-pub(crate) fn write_creation_marker(site: &Site, options: &OpenOptions) -> Result<(), Error> {
+pub(crate) fn write_creation_marker(site: &Site, options: &OpenOptions) -> Result<()> {
     let nodes = options.nodes.clone().unwrap_or_else(layout::default_nodes);
     for (at, node_placement) in nodes.iter().enumerate() {
         let before = nodes[..at].iter().map(|other| other.path.as_path());
@@ -126,7 +126,7 @@ fn not_empty(path: PathBuf) -> Error {
 }
 
 /// Builds the first manifest of an empty volume on these nodes.
-pub(crate) fn new_manifest(options: &OpenOptions, nodes: Vec<NodeInfo>) -> Result<Manifest, Error> {
+pub(crate) fn new_manifest(options: &OpenOptions, nodes: Vec<NodeInfo>) -> Result<Manifest> {
     let page_bytes = options.page_bytes.unwrap_or(PAGE_BYTES_DEFAULT);
     let mut config = BTreeMap::new();
     if let Some(window) = options.window {
@@ -152,14 +152,14 @@ pub(crate) fn new_manifest(options: &OpenOptions, nodes: Vec<NodeInfo>) -> Resul
     })
 }
 
-fn first_manifest(site: &Site, options: &OpenOptions) -> Result<Manifest, Error> {
+fn first_manifest(site: &Site, options: &OpenOptions) -> Result<Manifest> {
     let mut manifest = new_manifest(options, make_directories(site, options)?)?;
     assign_wals(site, options, &mut manifest, options.wal)?;
     mounts::note_all(&mut manifest, &*site.disk, &site.dir);
     placement::placed(manifest, 1)
 }
 
-pub(crate) fn make_directories(site: &Site, options: &OpenOptions) -> Result<Vec<NodeInfo>, Error> {
+pub(crate) fn make_directories(site: &Site, options: &OpenOptions) -> Result<Vec<NodeInfo>> {
     let dirs = options.nodes.clone().unwrap_or_else(layout::default_nodes);
     let mut nodes = Vec::with_capacity(dirs.len());
     for (index, node_placement) in dirs.into_iter().enumerate() {

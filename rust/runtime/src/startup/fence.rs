@@ -9,7 +9,7 @@ use aurora_page::Lsn;
 use aurora_proto::{Job, Manifest, NodeId, NodeSet, Plan, Refuse};
 use aurora_store::{LogEntry, StoreError};
 
-use crate::error::Error;
+use crate::error::{Error, Result};
 use crate::node::Node;
 use crate::repair::exchange::Exchange;
 use crate::volume::log_device::Device;
@@ -33,7 +33,7 @@ pub(super) struct Recovering<'a> {
 impl Recovering<'_> {
     /// Fences every copy. First logs a new incarnation for each `rebuilt` node, so that the lost node's WAL entries do
     /// not count for its replacement. Answers from nodes with a faulty WAL are ignored.
-    pub(super) fn fence(&mut self, opener: &mut Opener, rebuilt: NodeSet) -> Result<(), Error> {
+    pub(super) fn fence(&mut self, opener: &mut Opener, rebuilt: NodeSet) -> Result<()> {
         let mut sends = Vec::new();
         opener.tick(0, &mut sends).map_err(Error::corrupt)?;
         let begin = |node: &Arc<Node>| LogEntry::NewIncarnation {
@@ -64,7 +64,7 @@ impl Recovering<'_> {
     }
 
     /// Installs and logs the new epoch and timeline on every node, before any record of that epoch is sent.
-    pub(super) fn install(&mut self, opened: &Manifest) -> Result<(), Error> {
+    pub(super) fn install(&mut self, opened: &Manifest) -> Result<()> {
         let history = Arc::new(opened.history.clone());
         let install = |node: &Arc<Node>| {
             let install = ToNode::Install {
@@ -87,7 +87,7 @@ impl Recovering<'_> {
         &mut self,
         entries: &[LogEntry],
         mut sends: Vec<Send>,
-    ) -> Result<Vec<(NodeId, ToInstance)>, Error> {
+    ) -> Result<Vec<(NodeId, ToInstance)>> {
         let mut all = Vec::new();
         for device in self.devices {
             let ids = device.nodes();
@@ -110,7 +110,7 @@ impl Recovering<'_> {
         device: &Device,
         entries: &[LogEntry],
         sends: impl Iterator<Item = Send>,
-    ) -> Result<Vec<(NodeId, ToInstance)>, Error> {
+    ) -> Result<Vec<(NodeId, ToInstance)>> {
         let begun = (!entries.is_empty()).then(|| device.append(entries));
         // Run this even if the append failed, so that the in-memory copies drop the records that the epoch truncates.
         let outs = device.handle(Some(device.io.lock()), sends);
@@ -149,7 +149,7 @@ impl Recovering<'_> {
 }
 
 /// Runs the plan's jobs until the volume may open. The remaining jobs run concurrently with the writer.
-pub(super) fn replicate(opener: &mut Opener, exchange: &Exchange) -> Result<(), Error> {
+pub(super) fn replicate(opener: &mut Opener, exchange: &Exchange) -> Result<()> {
     let is_ready = |opener: &Opener| opener.plan().is_some_and(Plan::ready);
     let (mut fruitless, mut retries, mut failed) = (0, 0_usize, None);
     while !is_ready(opener) {
@@ -192,12 +192,7 @@ pub(super) fn replicate(opener: &mut Opener, exchange: &Exchange) -> Result<(), 
 }
 
 /// Passes the messages of a job between its two nodes, until the target asks for no more.
-fn run_job(
-    opener: &mut Opener,
-    exchange: &Exchange,
-    job: &Job,
-    first: ToNode,
-) -> Result<(), Error> {
+fn run_job(opener: &mut Opener, exchange: &Exchange, job: &Job, first: ToNode) -> Result<()> {
     let mut next = Some(first);
     while let Some(message) = next {
         if let ToNode::Give { .. } = message {

@@ -4,7 +4,7 @@ use aurora_page::Lsn;
 use aurora_proto::{Manifest, Membership, NodeInfo, NodeSet, RecoveryError};
 use aurora_store::NodeIdentity;
 
-use crate::error::Error;
+use crate::error::{Error, Result};
 use crate::meta::{clean_shutdown, layout};
 use crate::startup::wals::{self, OpenWals};
 use crate::storage::site::Site;
@@ -29,7 +29,7 @@ impl AcceptedLosses {
         site: &mut Site,
         manifest: &Manifest,
         vdl: Lsn,
-    ) -> Result<bool, Error> {
+    ) -> Result<bool> {
         match clean_shutdown::check(manifest, vdl) {
             Err(loss) if self.fewer_commits => {
                 note_salvage(site, &loss);

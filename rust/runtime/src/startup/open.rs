@@ -9,7 +9,7 @@ use aurora_proto::{
 };
 use aurora_store::{Disk, MemDisk};
 
-use crate::error::{AtPath, Error};
+use crate::error::{AtPath, Error, Result};
 use crate::io::dir_lock::{DirectoryLock, last_owner};
 use crate::io::members_file::has_members;
 use crate::io::os_disk::OsDisk;
@@ -71,7 +71,7 @@ impl Opened {
 }
 
 /// Opens the cluster that the options name, making it if there is none and they allow it.
-pub(crate) fn open(options: &OpenOptions, interrupt: &dyn Fn() -> bool) -> Result<Opened, Error> {
+pub(crate) fn open(options: &OpenOptions, interrupt: &dyn Fn() -> bool) -> Result<Opened> {
     options.check()?;
     // An unreachable backup must not stop the takeover of a running cluster.
     let is_takeover = options.shared.is_some() && options.path.as_deref().is_some_and(has_members);
@@ -83,7 +83,7 @@ pub(crate) fn open(options: &OpenOptions, interrupt: &dyn Fn() -> bool) -> Resul
 
 /// Checks that the backup location in the options is usable. Skipped if the backup will be off or paused after this
 /// open.
-fn probe_backup(options: &OpenOptions) -> Result<(), Error> {
+fn probe_backup(options: &OpenOptions) -> Result<()> {
     let named = options.backup.as_ref().filter(|it| !it.url.is_empty());
     let Some(backup) = named.filter(|_| !options.read_only && !options.backup_off) else {
         return Ok(());
@@ -106,13 +106,13 @@ fn probe_backup(options: &OpenOptions) -> Result<(), Error> {
 }
 
 /// Opens a cluster on the given disk. The caller must ensure that there is only one owner.
-pub(crate) fn open_on(options: &OpenOptions, disk: Arc<dyn Disk>) -> Result<Opened, Error> {
+pub(crate) fn open_on(options: &OpenOptions, disk: Arc<dyn Disk>) -> Result<Opened> {
     options.check()?;
     open_site(site_on(options, disk)?, options, &|| false)
 }
 
 /// Prepares the cluster's directory on the given disk.
-pub(crate) fn site_on(options: &OpenOptions, disk: Arc<dyn Disk>) -> Result<Site, Error> {
+pub(crate) fn site_on(options: &OpenOptions, disk: Arc<dyn Disk>) -> Result<Site> {
     let dir = options
         .path
         .clone()
@@ -130,7 +130,7 @@ fn open_site(
     mut site: Site,
     options: &OpenOptions,
     interrupt: &dyn Fn() -> bool,
-) -> Result<Opened, Error> {
+) -> Result<Opened> {
     if options.read_only {
         site.disk = Arc::new(ReadOnlyDisk(site.disk));
     }
@@ -146,7 +146,7 @@ fn open_site(
     }
 }
 
-pub(crate) fn prepare_site(options: &OpenOptions) -> Result<Site, Error> {
+pub(crate) fn prepare_site(options: &OpenOptions) -> Result<Site> {
     let Some(path) = &options.path else {
         let disk: Arc<dyn Disk> = Arc::new(MemDisk::new());
         let dir = PathBuf::from(MEMORY_DIR);
@@ -226,11 +226,7 @@ fn manifest_error(dir: &Path, error: Unreadable) -> Error {
 }
 
 /// Rejects a directory with unrelated contents, before even a lock file is created in it.
-fn reject_unrelated_files(
-    disk: &Arc<dyn Disk>,
-    dir: &Path,
-    options: &OpenOptions,
-) -> Result<(), Error> {
+fn reject_unrelated_files(disk: &Arc<dyn Disk>, dir: &Path, options: &OpenOptions) -> Result<()> {
     match DirMetaStore::discover(disk, dir).map_err(|error| manifest_error(dir, error))? {
         Some(_) => Ok(()),
         None => check_empty(disk, dir, options),
@@ -238,11 +234,7 @@ fn reject_unrelated_files(
 }
 
 /// Checks that a cluster may be created in `dir` without hiding or destroying other files.
-pub(crate) fn check_empty(
-    disk: &Arc<dyn Disk>,
-    dir: &Path,
-    options: &OpenOptions,
-) -> Result<(), Error> {
+pub(crate) fn check_empty(disk: &Arc<dyn Disk>, dir: &Path, options: &OpenOptions) -> Result<()> {
     let names = layout::contents(&**disk, dir).at_path(dir)?;
     let unfinished = create_cleanup::marked(&**disk, dir).at_path(dir)?.is_some();
     let ours = |name: &str| [crate::io::dir_lock::LOCK_FILE, create_cleanup::TEMP].contains(&name);
@@ -269,7 +261,7 @@ pub(crate) fn check_empty(
 }
 
 /// Removes the leftovers of an interrupted creation.
-pub(crate) fn clear_unfinished(site: &Site) -> Result<(), Error> {
+pub(crate) fn clear_unfinished(site: &Site) -> Result<()> {
     let io = |source| Error::io(&site.dir, source);
     match create_cleanup::marked(&*site.disk, &site.dir).map_err(io)? {
         Some(dirs) => {
@@ -296,7 +288,7 @@ fn open_existing(
     known: Manifest,
     options: &OpenOptions,
     interrupt: &dyn Fn() -> bool,
-) -> Result<Opened, Error> {
+) -> Result<Opened> {
     check_against(&known, options)?;
     absent::await_disks(&site, &known, options, interrupt)?;
     let (meta, manifest) = match options.salvage {
@@ -315,7 +307,7 @@ fn open_existing(
 }
 
 /// Rejects a stale copy of the cluster's directory that shares nodes with the original. Writes nothing.
-fn reject_stale_copy(site: &Site, known: &Manifest, options: &OpenOptions) -> Result<(), Error> {
+fn reject_stale_copy(site: &Site, known: &Manifest, options: &OpenOptions) -> Result<()> {
     if !stale_copy::is_spread(&site.dir, known) {
         return Ok(());
     }
@@ -334,11 +326,7 @@ fn reject_stale_copy(site: &Site, known: &Manifest, options: &OpenOptions) -> Re
 
 /// Finds the newest manifest. Follows each version's own list of replicas, because nodes may have changed since
 /// `known`.
-fn newest(
-    site: &Site,
-    mut known: Manifest,
-    read_only: bool,
-) -> Result<(DirMetaStore, Manifest), Error> {
+fn newest(site: &Site, mut known: Manifest, read_only: bool) -> Result<(DirMetaStore, Manifest)> {
     loop {
         let dirs = layout::manifest_replica_dirs(&site.dir, &known.nodes);
         let unmounted = mounts::unmounted(&*site.disk, &known, &site.dir);
@@ -365,7 +353,7 @@ fn salvage_manifest(
     site: &Site,
     known: Manifest,
     options: &OpenOptions,
-) -> Result<(DirMetaStore, Manifest), Error> {
+) -> Result<(DirMetaStore, Manifest)> {
     let read_only = options.read_only;
     match reject_stale_copy(site, &known, options)
         .and_then(|()| newest(site, known.clone(), read_only))
@@ -385,11 +373,7 @@ fn salvage_manifest(
 }
 
 /// Resumes an unfinished lazy restore.
-fn resume_restore(
-    site: &mut Site,
-    manifest: &Manifest,
-    options: &OpenOptions,
-) -> Result<(), Error> {
+fn resume_restore(site: &mut Site, manifest: &Manifest, options: &OpenOptions) -> Result<()> {
     let (from, bytes_per_s) = (options.restore.as_ref(), options.restore_bytes_per_s);
     let Some(lazy_restore) =
         LazyRestore::resume(&site.restore_destination(manifest), from, bytes_per_s)?
@@ -428,7 +412,7 @@ fn too_few_replicas(site: &Site, known: &Manifest, error: MetaError) -> Error {
 }
 
 /// Rejects options that contradict settings fixed at the cluster's creation.
-pub(crate) fn check_against(manifest: &Manifest, options: &OpenOptions) -> Result<(), Error> {
+pub(crate) fn check_against(manifest: &Manifest, options: &OpenOptions) -> Result<()> {
     let fixed = |option: &'static str, expected: String, got: Option<String>| match got {
         Some(got) if got != expected => {
             let expected = format!("{expected} (fixed when the cluster was created)");

@@ -21,7 +21,7 @@ use aurora_proto::{
 };
 use aurora_store::{LogEntry, NodeIdentity, NodeStore, StoreError};
 
-use crate::error::{AtPath, Error};
+use crate::error::{AtPath, Error, Result};
 use crate::io::access::check_access;
 use crate::meta::manifest_store::{DirMetaStore, ManifestStore};
 use crate::meta::{clean_shutdown, layout, mounts};
@@ -46,7 +46,7 @@ pub(crate) fn recover(
     meta: DirMetaStore,
     manifest: Manifest,
     options: &OpenOptions,
-) -> Result<Opened, Error> {
+) -> Result<Opened> {
     let mut logs = wals::open_all(&mut site, &manifest)?;
     let mut found = survey(&site, &manifest, &logs)?;
     wals::check_write_errors(&mut logs, &manifest, ids(&found))?;
@@ -186,7 +186,7 @@ pub(crate) fn recover(
 }
 
 /// Opens the nodes that are intact, and restores their copies.
-fn survey(site: &Site, manifest: &Manifest, logs: &[OpenWals]) -> Result<Vec<Arc<Node>>, Error> {
+fn survey(site: &Site, manifest: &Manifest, logs: &[OpenWals]) -> Result<Vec<Arc<Node>>> {
     let mut nodes = Vec::new();
     for info in &manifest.nodes {
         if let Some(entries) = wals::entries_of(logs, info.id) {
@@ -198,11 +198,7 @@ fn survey(site: &Site, manifest: &Manifest, logs: &[OpenWals]) -> Result<Vec<Arc
 
 /// Preserves records that an earlier recovery discarded in a node's absence. Returns the nodes that can take part in
 /// this recovery.
-fn review(
-    site: &Site,
-    manifest: &Manifest,
-    found: Vec<Arc<Node>>,
-) -> Result<Vec<Arc<Node>>, Error> {
+fn review(site: &Site, manifest: &Manifest, found: Vec<Arc<Node>>) -> Result<Vec<Arc<Node>>> {
     let mut usable = Vec::new();
     for node in found {
         let location = (&site.disk, node.dir.as_path());
@@ -221,7 +217,7 @@ fn open_node(
     manifest: &Manifest,
     info: &NodeInfo,
     entries: &[LogEntry],
-) -> Result<Option<Node>, Error> {
+) -> Result<Option<Node>> {
     let dir = layout::node_dir(&site.dir, info);
     check_access(&*site.disk, &dir)?;
     if unless_lost(NodeIdentity::read(&*site.disk, &dir))? != Some(identity(manifest, info)) {
@@ -238,7 +234,7 @@ fn open_node(
 }
 
 /// Returns `None` if the error means that the node's data is lost.
-fn unless_lost<T>(read: Result<T, StoreError>) -> Result<Option<T>, Error> {
+fn unless_lost<T>(read: Result<T, StoreError>) -> Result<Option<T>> {
     match read.map_err(Error::from) {
         Err(error) if error.is_loss() => Ok(None),
         read => read.map(Some),
@@ -307,7 +303,7 @@ fn dry_run(
 ///
 /// The check is skipped after a backtrack to an abandoned timeline, because copies then know their SCLs only once they
 /// are fenced.
-fn check_pages(manifest: &Manifest, found: &[Arc<Node>]) -> Result<(), Error> {
+fn check_pages(manifest: &Manifest, found: &[Arc<Node>]) -> Result<()> {
     let lacks_full = !manifest.tails().is_empty() && !manifest.full().is_subset(ids(found));
     if !lacks_full || !manifest.resumed().is_none() {
         return Ok(());
@@ -326,7 +322,7 @@ fn open_for_reading(
     logs: Vec<OpenWals>,
     reason: String,
     consent: AcceptedLosses,
-) -> Result<Opened, Error> {
+) -> Result<Opened> {
     let plan = dry_run(&manifest.recovering(), &nodes, consent.too_few_copies)
         .map_err(|error| refused(&manifest, ids(&nodes), error))?;
     consent.check_closed(&mut site, &manifest, plan.vdl())?;

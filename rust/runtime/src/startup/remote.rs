@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use aurora_proto::{Manifest, MetaStore};
 
-use crate::error::Error;
+use crate::error::{Error, Result};
 use crate::io::permissions::{FileMode, ModeDisk};
 use crate::meta::etcd_store::EtcdMetaStore;
 use crate::meta::manifest_store::{ManifestStore, Meta};
@@ -29,7 +29,7 @@ pub(crate) fn open(
     remote: &Remote,
     options: &OpenOptions,
     interrupt: &dyn Fn() -> bool,
-) -> Result<Opened, Error> {
+) -> Result<Opened> {
     let is_interrupted = Cell::new(false);
     let close_if_interrupted = || {
         if interrupt() {
@@ -45,7 +45,7 @@ pub(crate) fn open(
     }
 }
 
-fn open_latest(remote: &Remote, options: &OpenOptions) -> Result<Opened, Error> {
+fn open_latest(remote: &Remote, options: &OpenOptions) -> Result<Opened> {
     let mut retries = 0..RETRIES_MAX;
     loop {
         let store = remote.manifest_store();
@@ -63,7 +63,7 @@ fn open_from(
     options: &OpenOptions,
     store: EtcdMetaStore,
     found: Option<Manifest>,
-) -> Result<Opened, Error> {
+) -> Result<Opened> {
     let refused = |expected: &str, got: &str| Error::NotACluster {
         path: remote.url().into(),
         expected: expected.into(),
@@ -94,7 +94,7 @@ pub(crate) fn recover(
     store: EtcdMetaStore,
     manifest: Manifest,
     may_salvage: bool,
-) -> Result<Opened, Error> {
+) -> Result<Opened> {
     let store = ManifestStore::Etcd(store);
     let mut meta = Meta { store, manifest };
     let (mut loss, disk) = (None, Arc::new(ModeDisk::new(FileMode::PRIVATE)));

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use aurora_proto::{Manifest, NodeId, NodeSet};
 use aurora_store::{FoundWals, KnownEnd, LogEntry, LogError, WalSet};
 
-use crate::error::Error;
+use crate::error::{Error, Result};
 use crate::io::access::check_access;
 use crate::meta::mounts;
 use crate::meta::wal_layout::{self, DeviceWals, WalMode};
@@ -26,7 +26,7 @@ pub(crate) struct OpenWals {
 }
 
 /// Opens and replays the WALs of every device.
-pub(crate) fn open_all(site: &mut Site, manifest: &Manifest) -> Result<Vec<OpenWals>, Error> {
+pub(crate) fn open_all(site: &mut Site, manifest: &Manifest) -> Result<Vec<OpenWals>> {
     let mut all = Vec::new();
     for wals in wal_layout::devices(&site.dir, manifest) {
         let known = match wals.is_home {
@@ -65,7 +65,7 @@ pub(crate) fn check_write_errors(
     all: &mut [OpenWals],
     manifest: &Manifest,
     living: NodeSet,
-) -> Result<(), Error> {
+) -> Result<()> {
     let mut groups = manifest.pgs.iter();
     if groups.all(|pg| pg.write_quorum().satisfied(living)) {
         return Ok(());
@@ -105,7 +105,7 @@ pub(crate) fn prepare(
     recovering: &mut Manifest,
     all: &mut [OpenWals],
     chosen: Option<WalMode>,
-) -> Result<(), Error> {
+) -> Result<()> {
     wal_layout::choose_mode(recovering, chosen);
     for open in all {
         let layout = open.found.set.layout();
@@ -169,7 +169,7 @@ pub(crate) fn make_devices(
     manifest: &Manifest,
     all: Vec<OpenWals>,
     rebuilt: &[PathBuf],
-) -> Result<Vec<Arc<Device>>, Error> {
+) -> Result<Vec<Arc<Device>>> {
     let mut devices = Vec::new();
     let has_others = all.len() > 1;
     for open in all {
@@ -213,7 +213,7 @@ impl OpenWals {
         self.found.set.faults().len() == self.wals.places.len()
     }
 
-    fn heal(&mut self, site: &mut Site) -> Result<(), Error> {
+    fn heal(&mut self, site: &mut Site) -> Result<()> {
         self.found.heal()?;
         let healed = self.wals.places.iter().zip(&self.found.repaired_blocks);
         for (location, blocks) in healed.filter(|(_, blocks)| **blocks > 0) {
@@ -225,7 +225,7 @@ impl OpenWals {
 
     /// Repairs the faulty WALs. Those whose contents are unreliable come first, so that a crash during the repair
     /// cannot reduce the number of reliable WALs.
-    fn repair(&self, site: &mut Site) -> Result<(), Error> {
+    fn repair(&self, site: &mut Site) -> Result<()> {
         let set = &self.found.set;
         let mut faulty: Vec<usize> = set.faults().iter().map(|(index, _)| *index).collect();
         faulty.sort_by_key(|index| self.found.is_sound[*index]);

@@ -16,7 +16,7 @@ use aurora_proto::Manifest;
 use aurora_redo::{BlobId, PgId};
 use bytes::Bytes;
 
-use crate::error::Error;
+use crate::error::{Error, Result};
 use crate::link::blob::{BlobUpload, LastPart};
 use crate::storage::Storage;
 
@@ -71,12 +71,12 @@ impl OpenBlobs {
 
 impl Storage {
     /// Raises the volume's feature level before its first column run is stored.
-    pub(crate) fn allow_column_runs(&self) -> Result<(), Error> {
+    pub(crate) fn allow_column_runs(&self) -> Result<()> {
         self.record_feature(Manifest::COLUMN_RUNS_KEY)
     }
 
     /// Stores the setting that raises the volume's feature level, unless the manifest has it.
-    pub(crate) fn record_feature(&self, key: &str) -> Result<(), Error> {
+    pub(crate) fn record_feature(&self, key: &str) -> Result<()> {
         if !self.with_recent_manifest(|manifest| manifest.config.contains_key(key)) {
             let next = self.edit(|manifest| Ok(manifest.with_config(key, "1")))?;
             // Update the cached manifest that `with_recent_manifest` falls back to, so that it has the feature too.
@@ -87,7 +87,7 @@ impl Storage {
 
     /// Compresses a part, waits for the previous part, and writes it to the nodes. After the last part, returns the id
     /// of the now durable blob.
-    pub(crate) fn store_part(&self, pending: PendingPart) -> Result<Option<BlobId>, Error> {
+    pub(crate) fn store_part(&self, pending: PendingPart) -> Result<Option<BlobId>> {
         let PendingPart {
             part,
             before,

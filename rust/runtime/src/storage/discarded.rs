@@ -12,7 +12,7 @@ use aurora_node::{DISCARDING, Node, SuspectedLoss, discarded_in};
 use aurora_proto::{Cut, Manifest, MetaStore, NodeInfo, NodeSet, VolumeState};
 use aurora_store::{Disk, Fork, ForkTarget, NodeIdentity, NodeStore, fork_linked};
 
-use crate::error::Error;
+use crate::error::{Error, Result};
 use crate::meta::manifest_store::{DirMetaStore, INHERITED_KEYS};
 use crate::meta::wal_layout::WalMode;
 use crate::meta::{layout, wal_layout};
@@ -27,7 +27,7 @@ pub(crate) fn review(
     location: (&Arc<dyn Disk>, &Path),
     node: &Node,
     manifest: &Manifest,
-) -> Result<Option<SuspectedLoss>, Error> {
+) -> Result<Option<SuspectedLoss>> {
     let loss = node.suspected_loss(manifest);
     loss.map_or(Ok(()), |loss| keep(location, node, manifest, &loss))?;
     Ok(loss)
@@ -39,7 +39,7 @@ pub(crate) fn keep(
     node: &Node,
     manifest: &Manifest,
     loss: &SuspectedLoss,
-) -> Result<(), Error> {
+) -> Result<()> {
     let (folder, temp) = (loss.folder(dir), dir.join(DISCARDING));
     let Some(store) = node.store.as_deref().filter(|_| !disk.exists(&folder)) else {
         return Ok(());

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use aurora_page::{Lsn, Page, PageId};
 use aurora_proto::Volume;
 
-use crate::error::Error;
+use crate::error::Result;
 use crate::link::NodeLink;
 use crate::storage::disk_cache::DiskCache;
 use crate::volume::EmbeddedVolume;
@@ -18,12 +18,7 @@ pub(crate) struct Fetcher {
 
 impl Fetcher {
     /// Reads a page as of `at`: from the disk cache if that version is current, or else from a storage node.
-    pub(crate) fn page(
-        &self,
-        volume: &EmbeddedVolume,
-        page: PageId,
-        at: Lsn,
-    ) -> Result<Page, Error> {
+    pub(crate) fn page(&self, volume: &EmbeddedVolume, page: PageId, at: Lsn) -> Result<Page> {
         let history = volume.history();
         let mut cached = self.disk_cache.get(page, at, &history);
         let is_current =

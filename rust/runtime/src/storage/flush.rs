@@ -6,13 +6,13 @@ use std::sync::atomic::Ordering;
 use aurora_node::policy;
 use aurora_proto::NodeSet;
 
-use crate::error::Error;
+use crate::error::Result;
 use crate::storage::Storage;
 use crate::volume::log_device::Device;
 
 impl Storage {
     /// Flushes every device on the calling thread.
-    pub(crate) fn flush_all(&self) -> Result<(), Error> {
+    pub(crate) fn flush_all(&self) -> Result<()> {
         let _work = self.lock_maintenance()?;
         self.volume
             .devices()
@@ -66,7 +66,7 @@ impl Storage {
     }
 
     /// Flushes the nodes of a device to layers, then trims its WAL.
-    pub(crate) fn flush(&self, device: &Device) -> Result<(), Error> {
+    pub(crate) fn flush(&self, device: &Device) -> Result<()> {
         let flushed = &self.background.flushed_bytes;
         let on_flushed = |written| match written {
             Ok(bytes) => drop(flushed.fetch_add(bytes, Ordering::Relaxed)),
@@ -84,7 +84,7 @@ impl Storage {
     /// Before the WAL is trimmed, records that the device's lost nodes no longer hold all records of the abandoned
     /// timelines, because the trim drops their unflushed records. If such a node's directory returned at the next open,
     /// a backtrack to an abandoned timeline would otherwise rely on it.
-    fn mark_abandoned_incomplete(&self, device: &Device) -> Result<(), Error> {
+    fn mark_abandoned_incomplete(&self, device: &Device) -> Result<()> {
         let living: NodeSet = self.live_nodes().iter().map(|node| node.id()).collect();
         let lost = device.nodes().difference(living);
         let abandoned = self.manifest().abandoned;

@@ -17,7 +17,7 @@ use aurora_proto::{Manifest, Volume, VolumeState};
 use aurora_redo::PgId;
 use parking_lot::Mutex;
 
-use crate::error::Error;
+use crate::error::{Error, Result};
 use crate::meta::manifest_store::Meta;
 use crate::meta::placement;
 use crate::storage::Storage;
@@ -58,7 +58,7 @@ impl Storage {
     }
 
     /// Adds the next segment as soon as the last one is nearly full, so that no commit waits for it.
-    pub(crate) fn grow_ahead(&self) -> Result<(), Error> {
+    pub(crate) fn grow_ahead(&self) -> Result<()> {
         if !self.volume.is_nearly_full() || !self.volume.can_grow() {
             return Ok(());
         }
@@ -70,7 +70,7 @@ impl Storage {
         Ok(())
     }
 
-    pub(crate) fn add_segment(&self, seen: u64) -> Result<(), Error> {
+    pub(crate) fn add_segment(&self, seen: u64) -> Result<()> {
         let mut meta = self.meta.lock();
         self.check_open()?;
         // If another thread has added the segment, return now: the engine finds it when it retries the operation.
@@ -81,7 +81,7 @@ impl Storage {
     }
 
     /// Adds a segment with one compare-and-swap of the manifest [4]. Returns false if the volume has its maximum size.
-    fn add_one(&self, meta: &mut Meta) -> Result<bool, Error> {
+    fn add_one(&self, meta: &mut Meta) -> Result<bool> {
         // Only a check under the manifest's lock counts: another thread may have added the last segment meanwhile.
         if !self.volume.can_grow() {
             return Ok(false);

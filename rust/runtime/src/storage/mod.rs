@@ -27,7 +27,7 @@ use aurora_redo::{History, PgId};
 use aurora_store::{Disk, Roots};
 use parking_lot::{Mutex, MutexGuard};
 
-use crate::error::Error;
+use crate::error::{Error, Result};
 use crate::io::temp_file::TempLocation;
 use crate::link::NodeLink;
 use crate::meta::manifest_store::Meta;
@@ -132,7 +132,7 @@ impl Storage {
     }
 
     /// Fails during a lazy restore. For operations that read or copy the whole volume.
-    pub(crate) fn check_restored(&self, what: &str) -> Result<(), Error> {
+    pub(crate) fn check_restored(&self, what: &str) -> Result<()> {
         match &self.lazy_restore {
             Some(lazy_restore) if !lazy_restore.is_complete() => {
                 Err(lazy_restore.incomplete(what).into())
@@ -164,7 +164,7 @@ impl Storage {
     pub(crate) fn edit(
         &self,
         edit: impl FnOnce(&Manifest) -> Result<Manifest, EditError>,
-    ) -> Result<Manifest, Error> {
+    ) -> Result<Manifest> {
         let mut meta = self.meta.lock();
         self.check_open()?;
         self.volume.check_owner()?;
@@ -174,7 +174,7 @@ impl Storage {
     }
 
     /// Fails if the cluster is closed.
-    pub(crate) fn check_open(&self) -> Result<(), Error> {
+    pub(crate) fn check_open(&self) -> Result<()> {
         if self.is_closed() {
             Err(Error::Closed)
         } else {
@@ -183,7 +183,7 @@ impl Storage {
     }
 
     /// Fails in a distributed cluster. For operations that need local nodes. `fault` is the whole message.
-    pub(crate) fn check_embedded(&self, fault: &'static str) -> Result<(), Error> {
+    pub(crate) fn check_embedded(&self, fault: &'static str) -> Result<()> {
         match self.remote {
             Some(_) => Err(Error::embedded_only("path", fault)),
             None => Ok(()),
@@ -191,7 +191,7 @@ impl Storage {
     }
 
     /// Fails if the cluster was opened read-only.
-    pub(crate) fn check_not_read_only(&self) -> Result<(), Error> {
+    pub(crate) fn check_not_read_only(&self) -> Result<()> {
         match self.read_only.clone() {
             Some(reason) => Err(Error::ReadOnly { reason }),
             None => Ok(()),
@@ -209,14 +209,14 @@ impl Storage {
     }
 
     /// Takes the maintenance lock. Fails if the cluster is closed or read-only, or has lost its directory lock.
-    pub(crate) fn lock_maintenance(&self) -> Result<MutexGuard<'_, ()>, Error> {
+    pub(crate) fn lock_maintenance(&self) -> Result<MutexGuard<'_, ()>> {
         let work = self.begin_work()?;
         self.check_not_read_only()?;
         self.volume.check_owner().map(|()| work)
     }
 
     /// Takes the maintenance lock, even in a read-only cluster.
-    pub(crate) fn begin_work(&self) -> Result<MutexGuard<'_, ()>, Error> {
+    pub(crate) fn begin_work(&self) -> Result<MutexGuard<'_, ()>> {
         let work = self.background.work.begin(|| self.is_closed());
         work.ok_or(Error::Closed)
     }

@@ -8,7 +8,7 @@ use aurora_proto::NodeId;
 use aurora_redo::PgId;
 use serde::{Deserialize, Serialize};
 
-use crate::error::Error;
+use crate::error::Result;
 use crate::node::Node;
 use crate::storage::Storage;
 use crate::volume::DIRECTORY_MISSING;
@@ -78,7 +78,7 @@ impl Storage {
     }
 
     /// Persists the states of a node's copies. Fails if its disk is stalled.
-    pub(crate) fn write_states(&self, node: &Node) -> Result<(), Error> {
+    pub(crate) fn write_states(&self, node: &Node) -> Result<()> {
         if let Some(device) = device_of(&self.volume.devices(), node.id()) {
             drop(device.io_unless_stalled()?);
         }

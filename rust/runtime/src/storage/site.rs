@@ -7,7 +7,7 @@ use aurora_backup::{Destination, LazyRestore, NodeDir};
 use aurora_proto::{Manifest, NodeInfo};
 use aurora_store::{Disk, LogError, NodeConfig, NodeIdentity, NodeStore, WalLayout, WalSet};
 
-use crate::error::Error;
+use crate::error::Result;
 use crate::io::aio::write_durable_batch;
 use crate::io::dir_lock::DirectoryLock;
 use crate::meta::deferred_sync::DeferredSyncDisk;
@@ -91,7 +91,7 @@ impl Site {
         manifest: &Manifest,
         info: &NodeInfo,
         device: u64,
-    ) -> Result<Node, Error> {
+    ) -> Result<Node> {
         let dir = layout::node_dir(&self.dir, info);
         let (identity, config) = (identity(manifest, info), node_config(manifest));
         let store = NodeStore::create(self.disk.clone(), &dir, identity, config)?;

@@ -21,7 +21,7 @@ use std::sync::Arc;
 use aurora_proto::{Manifest, NodeInfo, NodeSet, VolumeState};
 use aurora_store::{KnownEnd, LogEntry, WalSet};
 
-use crate::error::Error;
+use crate::error::{Error, Result};
 use crate::io::readonly_disk::ReadOnlyDisk;
 use crate::meta::{layout, wal_layout};
 use crate::storage::Storage;
@@ -120,7 +120,7 @@ impl Storage {
 
     /// Records the home WAL's progress in the manifest after a flush. Skipped with several devices: a manifest write
     /// waits for every disk, and a stalled one must not delay the others' flushes.
-    pub(crate) fn record_wal_progress(&self) -> Result<(), Error> {
+    pub(crate) fn record_wal_progress(&self) -> Result<()> {
         if self.in_memory || self.volume.devices().len() > 1 {
             return Ok(());
         }
@@ -176,7 +176,7 @@ fn serves_one_zone(dir: &Path, manifest: &Manifest) -> bool {
 }
 
 /// Fails if the home WAL is known to be stale. Writes nothing. A lost WAL is left to recovery.
-pub(crate) fn check(site: &Site, manifest: &Manifest, salvage: bool) -> Result<(), Error> {
+pub(crate) fn check(site: &Site, manifest: &Manifest, salvage: bool) -> Result<()> {
     let Some((recorded, last)) = read(manifest) else {
         return Ok(());
     };

@@ -7,7 +7,7 @@ use aurora_page::Lsn;
 use aurora_proto::Volume;
 use aurora_redo::PgId;
 
-use crate::error::Error;
+use crate::error::{Error, Result};
 use crate::node::Node;
 use crate::storage::Storage;
 use crate::volume::log_device::device_of;
@@ -52,7 +52,7 @@ impl Storage {
 
     /// Makes the full copies persist the VDL. That must precede any trimming of log-only copies, so that no full copy
     /// can later fall back to before the trimmed records (see `proto::tails`).
-    pub(crate) fn persist_vdl_on_full_copies(&self) -> Result<(), Error> {
+    pub(crate) fn persist_vdl_on_full_copies(&self) -> Result<()> {
         let mut full = self.full();
         full.retain(|node| node.acknowledges());
         let (epoch, vdl) = (self.volume.epoch(), self.volume.vdl());
@@ -71,7 +71,7 @@ impl Storage {
     }
 
     /// Sends a node a trimming message, to persist the VDL or also to drop its layers. Fails if its disk is stalled.
-    pub(crate) fn trim_step(&self, node: &Node, message: ToNode) -> Result<Vec<Out>, Error> {
+    pub(crate) fn trim_step(&self, node: &Node, message: ToNode) -> Result<Vec<Out>> {
         let devices = self.volume.devices();
         let Some(device) = device_of(&devices, node.id()) else {
             return Ok(Vec::new());

@@ -7,7 +7,7 @@ use aurora_node::Directory;
 use aurora_store::{Disk, NodeStore};
 use parking_lot::Mutex;
 
-use crate::error::Error;
+use crate::error::Result;
 use crate::faults::corrupt::{Corruption, corrupt_one, layers_of};
 use crate::node::condition::DiskFault;
 use crate::remote::faults::DISK_FAULT_TTL;
@@ -50,7 +50,7 @@ impl ServerFaults {
         self.faults.set(fault.map(rule).into_iter().collect());
     }
 
-    pub(super) fn corrupt(&self, store: &NodeStore) -> Result<Option<Corruption>, Error> {
+    pub(super) fn corrupt(&self, store: &NodeStore) -> Result<Option<Corruption>> {
         let files = layers_of(store, &self.directory.store_path());
         corrupt_one(&*self.disk, files, &self.faults.rng)
     }

@@ -18,7 +18,7 @@ use aurora_node::wire::{Identity, Report};
 use aurora_proto::{NodeId, NodeSet};
 use aurora_store::{Disk, is_placeholder};
 
-use crate::error::Error;
+use crate::error::{Error, Result};
 use crate::io::dir_lock::{DirectoryLock, LOCK_FILE};
 use crate::io::permissions::{FileMode, ModeDisk};
 use crate::meta::etcd_store::manifest_lost;
@@ -55,7 +55,7 @@ impl StorageNode {
     ///
     /// # Errors
     /// [`Error::InvalidOption`], [`Error::NotACluster`], [`Error::AlreadyOpen`], or an I/O error.
-    pub fn start(dir: &Path, options: &NodeOptions<'_>) -> Result<StorageNode, Error> {
+    pub fn start(dir: &Path, options: &NodeOptions<'_>) -> Result<StorageNode> {
         if !(1..=63).contains(&options.zone.trim().len()) {
             let got = format!("{:?}", options.zone);
             return Err(Error::invalid("zone", "a name of 1 to 63 bytes", got));
@@ -122,7 +122,7 @@ impl Deref for StorageNode {
 ///
 /// # Errors
 /// [`Error::InvalidOption`] for the certificates, [`Error::Corrupt`] for the file, or an I/O error.
-pub fn serve_metadata(dir: &Path, tls: &Path) -> Result<MetadataServer, Error> {
+pub fn serve_metadata(dir: &Path, tls: &Path) -> Result<MetadataServer> {
     let (disk, file) = (
         Arc::new(ModeDisk::new(FileMode::PRIVATE)),
         dir.join(METADATA_FILE),
@@ -142,7 +142,7 @@ pub fn serve_metadata(dir: &Path, tls: &Path) -> Result<MetadataServer, Error> {
 ///
 /// # Errors
 /// [`Error::InvalidOption`] if the directory has certificates already, or cannot be written.
-pub fn make_certificates(dir: &Path, hosts: &[String]) -> Result<(), Error> {
+pub fn make_certificates(dir: &Path, hosts: &[String]) -> Result<()> {
     Ok(aurora_net::make_certificates(dir, hosts)?)
 }
 
@@ -192,7 +192,7 @@ fn server_warning(report: &Report) -> Option<String> {
 ///
 /// # Errors
 /// [`Error::InvalidOption`]; [`Error::Unreachable`] without etcd.
-pub fn survey(url: &str, tls: &Path) -> Result<ClusterState, Error> {
+pub fn survey(url: &str, tls: &Path) -> Result<ClusterState> {
     let Survey {
         manifest,
         writer,

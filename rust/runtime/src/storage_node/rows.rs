@@ -12,7 +12,7 @@ use aurora_store::{ScanPage, Scanned};
 use parking_lot::Mutex;
 use rustc_hash::FxHashMap;
 
-use crate::error::Error;
+use crate::error::{Error, Result};
 use crate::query::leaf_batches::{BatchMaker, Leaves, LoadedLeaf, Part};
 use crate::query::ordered_pages::LastExtent;
 use crate::remote::work::{Rows, RowsResult};
@@ -80,7 +80,7 @@ impl Leaves for StoredLeaves<'_> {
         next: &VecDeque<LeafInRange>,
         _: &mut Option<LastExtent>,
         _: Interrupt<'_>,
-    ) -> Result<LoadedLeaf, Error> {
+    ) -> Result<LoadedLeaf> {
         let NodeView { store, history, .. } = self.view;
         let (mut read, geometry) = (self.read.lock(), store.geometry());
         let extent = geometry.extent_of(leaf_ref.page);
@@ -107,7 +107,7 @@ impl Leaves for StoredLeaves<'_> {
         }
     }
 
-    fn long(&self, reference: OverflowRef, _: Interrupt<'_>) -> Result<Vec<u8>, Error> {
+    fn long(&self, reference: OverflowRef, _: Interrupt<'_>) -> Result<Vec<u8>> {
         read_long(self.view, reference, self.at).map_err(Error::corrupt)
     }
 }

@@ -17,7 +17,7 @@ use aurora_page::Lsn;
 use aurora_proto::{Manifest, Volume};
 use serde::{Deserialize, Serialize};
 
-use crate::error::Error;
+use crate::error::{Error, Result};
 use crate::meta::manifest_store::WINDOW_KEY;
 use crate::options::check_window;
 use crate::storage::edit_error;
@@ -83,7 +83,7 @@ impl Timeline {
         to: &Target,
         use_earliest: bool,
         interrupt: &dyn Fn() -> bool,
-    ) -> Result<Backtracked, Error> {
+    ) -> Result<Backtracked> {
         let (begun, requested_us) = (Instant::now(), wall_us());
         self.check_clock();
         // Validate the target before pausing commits. It is resolved again under the locks.
@@ -131,7 +131,7 @@ impl Timeline {
         Ok(done(epoch))
     }
 
-    fn info(&self, snapshot: &aurora_proto::Snapshot) -> Result<SnapshotInfo, Error> {
+    fn info(&self, snapshot: &aurora_proto::Snapshot) -> Result<SnapshotInfo> {
         Ok(SnapshotInfo {
             name: snapshot.name.clone(),
             lsn: snapshot.lsn,
@@ -170,7 +170,7 @@ impl Timeline {
         self.window().min(reach)
     }
 
-    pub(crate) fn find(&self, target: &Target) -> Result<(Lsn, i64), Error> {
+    pub(crate) fn find(&self, target: &Target) -> Result<(Lsn, i64)> {
         self.check_clock();
         let manifest = self.storage.manifest();
         let (timeline_ref, lsn) = self.resolve(&manifest, target, false)?;
@@ -178,7 +178,7 @@ impl Timeline {
         Ok((lsn, self.time_in(&manifest, lsn, history)?))
     }
 
-    pub(crate) fn backtrack_window(&self) -> Result<Window, Error> {
+    pub(crate) fn backtrack_window(&self) -> Result<Window> {
         let manifest = self.storage.with_recent_manifest(Manifest::clone);
         let earliest_us = self.earliest(&manifest)?.1;
         let space = self.space(manifest.collection_floor);
@@ -190,7 +190,7 @@ impl Timeline {
         })
     }
 
-    pub(crate) fn set_backtrack_window(&self, window: Duration) -> Result<(), Error> {
+    pub(crate) fn set_backtrack_window(&self, window: Duration) -> Result<()> {
         check_window(window)?;
         let micros = window.as_micros().to_string();
         self.storage
@@ -199,7 +199,7 @@ impl Timeline {
         Ok(())
     }
 
-    pub(crate) fn snapshot(&self, name: &str) -> Result<SnapshotInfo, Error> {
+    pub(crate) fn snapshot(&self, name: &str) -> Result<SnapshotInfo> {
         check_name(name)?;
         let now_us = wall_us();
         // Read the VDL under the manifest lock, so that it belongs to the manifest's timeline.
@@ -210,13 +210,13 @@ impl Timeline {
         self.info(made)
     }
 
-    pub(crate) fn snapshots(&self) -> Result<Vec<SnapshotInfo>, Error> {
+    pub(crate) fn snapshots(&self) -> Result<Vec<SnapshotInfo>> {
         let manifest = self.storage.manifest();
         manifest.snapshots.iter().map(|s| self.info(s)).collect()
     }
 }
 
-fn check_name(name: &str) -> Result<(), Error> {
+fn check_name(name: &str) -> Result<()> {
     if (1..=100).contains(&name.len()) {
         return Ok(());
     }

@@ -20,7 +20,7 @@ use aurora_redo::{History, PgId};
 use aurora_store::LogEntry;
 use parking_lot::MutexGuard;
 
-use crate::error::Error;
+use crate::error::{Error, Result};
 use crate::io::parallel::parallel_outcomes;
 use crate::meta::manifest_store::Meta;
 use crate::node::Node;
@@ -52,10 +52,7 @@ impl Timeline {
     ///
     /// # Errors
     /// Any failure that keeps commits from becoming durable. The volume then resumes unchanged.
-    pub(crate) fn begin_branch(
-        &self,
-        interrupt: &dyn Fn() -> bool,
-    ) -> Result<Branching<'_>, Error> {
+    pub(crate) fn begin_branch(&self, interrupt: &dyn Fn() -> bool) -> Result<Branching<'_>> {
         let begun = Instant::now();
         let is_overdue = || begun.elapsed() > DRAIN_MAX;
         self.drain(&is_overdue, interrupt)?;
@@ -79,11 +76,7 @@ impl Timeline {
 
     /// Waits interruptibly for the commits in flight, without blocking new ones. Ignores other errors, which recur
     /// after the pause.
-    fn drain(
-        &self,
-        is_overdue: &dyn Fn() -> bool,
-        interrupt: &dyn Fn() -> bool,
-    ) -> Result<(), Error> {
+    fn drain(&self, is_overdue: &dyn Fn() -> bool, interrupt: &dyn Fn() -> bool) -> Result<()> {
         let interrupted = Cell::new(false);
         let should_abort = || {
             interrupted.set(interrupt());
@@ -100,7 +93,7 @@ impl Timeline {
     ///
     /// # Errors
     /// The volume's failure, if it has one.
-    pub(crate) fn pause_lsn_assignment(&self) -> Result<Branching<'_>, Error> {
+    pub(crate) fn pause_lsn_assignment(&self) -> Result<Branching<'_>> {
         let changing = self.instances.changing.lock();
         let work = self.storage.lock_maintenance()?;
         let meta = self.storage.meta.lock();
@@ -152,7 +145,7 @@ impl Branching<'_> {
         next: Manifest,
         at: Lsn,
         complete_nodes: &[NodeId],
-    ) -> Result<(), Error> {
+    ) -> Result<()> {
         self.commit_switch(next, at, complete_nodes, false)
     }
 
@@ -164,7 +157,7 @@ impl Branching<'_> {
     ///
     /// # Errors
     /// As [`Branching::finish`].
-    pub(crate) fn cut(&mut self, next: Manifest, at: Lsn) -> Result<(), Error> {
+    pub(crate) fn cut(&mut self, next: Manifest, at: Lsn) -> Result<()> {
         self.commit_switch(next, at, &[], true)
     }
 
@@ -174,13 +167,13 @@ impl Branching<'_> {
         at: Lsn,
         complete_nodes: &[NodeId],
         discards_in_flight: bool,
-    ) -> Result<(), Error> {
+    ) -> Result<()> {
         let timeline = self.timeline;
         if let Some(remote) = &timeline.storage.remote {
             return self.switch_by_recovery(remote, next, at);
         }
         let devices = timeline.volume.devices();
-        let devices: Result<Vec<_>, Error> = devices
+        let devices: Result<Vec<_>> = devices
             .iter()
             .map(|device| Ok((device, device.io_unless_stalled()?)))
             .collect();
@@ -216,12 +209,7 @@ impl Branching<'_> {
 
     /// Switches a distributed cluster to the new timeline by running an ordinary recovery, because no lock can cover
     /// all its nodes [19].
-    fn switch_by_recovery(
-        &mut self,
-        remote: &Remote,
-        next: Manifest,
-        at: Lsn,
-    ) -> Result<(), Error> {
+    fn switch_by_recovery(&mut self, remote: &Remote, next: Manifest, at: Lsn) -> Result<()> {
         let volume = &self.timeline.volume;
         self.write(next)?;
         let recovered = remote
@@ -270,7 +258,7 @@ impl Branching<'_> {
 
     /// Writes the manifest by compare-and-swap. If a failed write may still take effect, stops the volume: the next
     /// owner would complete the switch, and discard any commit acknowledged since.
-    fn write(&mut self, next: Manifest) -> Result<(), Error> {
+    fn write(&mut self, next: Manifest) -> Result<()> {
         let Err(error) = self.meta.advance(next) else {
             return Ok(());
         };
@@ -345,7 +333,7 @@ impl Branching<'_> {
 
     /// Persists the copies' new states, which a recovery cannot derive from the WAL unless `is_derivable_from_wal` is
     /// set. A node that fails is marked as lost, and the volume fails if too few remain.
-    fn persist_states(&self, is_derivable_from_wal: bool) -> Result<(), Error> {
+    fn persist_states(&self, is_derivable_from_wal: bool) -> Result<()> {
         let timeline = self.timeline;
         let last = timeline.volume.history().first_new_lsn().prev();
         let nodes = timeline.volume.nodes();

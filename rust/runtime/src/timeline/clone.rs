@@ -15,7 +15,7 @@ use aurora_proto::{
 use aurora_redo::{History, PgId};
 use aurora_store::{Fork, ForkTarget, NodeStore, StoreError, fork_linked};
 
-use crate::error::Error;
+use crate::error::{Error, Result};
 use crate::io::parallel::parallel_outcomes;
 use crate::meta::manifest_store::{DirMetaStore, INHERITED_KEYS};
 use crate::meta::{layout, mounts, wal_layout};
@@ -50,8 +50,8 @@ impl Timeline {
         &self,
         options: &OpenOptions,
         at: Option<&Target>,
-        site: impl FnOnce(&OpenOptions) -> Result<Site, Error>,
-    ) -> Result<Opened, Error> {
+        site: impl FnOnce(&OpenOptions) -> Result<Site>,
+    ) -> Result<Opened> {
         self.check_outside(options)?;
         self.check_clock();
         // Block layer changes, timeline switches and volume growth.
@@ -84,7 +84,7 @@ impl Timeline {
     }
 
     /// Rejects a clone inside its parent's directory, where it would be deleted with the parent.
-    fn check_outside(&self, options: &OpenOptions) -> Result<(), Error> {
+    fn check_outside(&self, options: &OpenOptions) -> Result<()> {
         let path = options.path.as_ref();
         let path = path.and_then(|path| std::path::absolute(path).ok());
         match path.filter(|path| !self.storage.in_memory && path.starts_with(&self.storage.dir)) {
@@ -111,7 +111,7 @@ impl Timeline {
 
     /// Chooses the directory for an in-memory clone's hard links, if the sources have blobs. A clone of such a clone
     /// shares its link directory. All links must be on one device, so sources on other devices are removed.
-    fn prepare_links(&self, sources: &mut Vec<CoveringSet>) -> Result<Option<CloneLinks>, Error> {
+    fn prepare_links(&self, sources: &mut Vec<CoveringSet>) -> Result<Option<CloneLinks>> {
         let mut has_blobs = false;
         for source in sources.iter().flatten() {
             has_blobs |= source.store.has_blobs()?;
@@ -143,7 +143,7 @@ impl Timeline {
         ))
     }
 
-    fn seed(&self, parent: &Manifest, at: Option<&Target>) -> Result<Seed, Error> {
+    fn seed(&self, parent: &Manifest, at: Option<&Target>) -> Result<Seed> {
         let (timeline_ref, lsn) = self.resolve_or_latest(parent, at)?;
         let known = self.complete_nodes_of(parent, &timeline_ref);
         let mut tails = Vec::with_capacity(parent.pgs.len());
@@ -177,7 +177,7 @@ impl Timeline {
 }
 
 /// Checks that a clone can be created in the directory without hiding or destroying other files.
-pub(crate) fn check_new(site: &Site, options: &OpenOptions) -> Result<(), Error> {
+pub(crate) fn check_new(site: &Site, options: &OpenOptions) -> Result<()> {
     options.check_at_most_six_nodes()?;
     let known = DirMetaStore::discover(&site.disk, &site.dir);
     if !matches!(known, Ok(None)) {
@@ -209,7 +209,7 @@ pub(crate) fn clone_manifest(
     options: &OpenOptions,
     parent: &Manifest,
     seed: &Seed,
-) -> Result<Manifest, Error> {
+) -> Result<Manifest> {
     let mut manifest = branch_manifest(options, parent, seed, make_directories(site, options)?)?;
     let wal = options.wal.or(wal_layout::chosen_mode(parent));
     assign_wals(site, options, &mut manifest, wal)?;
@@ -223,7 +223,7 @@ pub(crate) fn branch_manifest(
     parent: &Manifest,
     seed: &Seed,
     nodes: Vec<NodeInfo>,
-) -> Result<Manifest, Error> {
+) -> Result<Manifest> {
     let mut config = parent.config.clone();
     config.retain(|key, _| INHERITED_KEYS.contains(&key.as_str()));
     config.extend(super::doubtful_times::inherited(parent, seed.at));
@@ -267,7 +267,7 @@ fn fork_nodes(
     seed: &Seed,
     in_memory: bool,
     parent_links: Option<&CloneLinks>,
-) -> Result<Vec<Arc<Node>>, Error> {
+) -> Result<Vec<Arc<Node>>> {
     let blobs = |info: &NodeInfo| {
         parent_links.map(|parent_links| parent_links.dir.join(info.id.0.to_string()))
     };
@@ -302,7 +302,7 @@ fn fork_nodes(
 
 /// Hard-links the blobs of all nodes in parallel. A large volume has thousands, and the nodes' directories are
 /// independent.
-fn link_blobs_in_parallel(stores: Vec<NodeStore>) -> Result<Vec<NodeStore>, Error> {
+fn link_blobs_in_parallel(stores: Vec<NodeStore>) -> Result<Vec<NodeStore>> {
     let died = |_| {
         Err(StoreError::Io {
             path: PathBuf::new(),
@@ -363,7 +363,7 @@ pub(crate) fn begin_branch(
     nodes: Vec<Arc<Node>>,
     seed: &Seed,
     parent_links: Option<CloneLinks>,
-) -> Result<Opened, Error> {
+) -> Result<Opened> {
     let devices = make_logs(&site, &manifest)?;
     let meta = begin(&site, &manifest)?;
     let writer = WriterStart::of_branch(&manifest, seed.at, &seed.tails, BYTES_IN_FLIGHT_MAX);

@@ -6,7 +6,7 @@ use aurora_control::clock::{ClockError, ClockWatch, DOUBTFUL_KEY, DoubtfulTimes,
 use aurora_page::Lsn;
 use aurora_proto::Manifest;
 
-use crate::error::Error;
+use crate::error::{Error, Result};
 use crate::timeline::Timeline;
 use crate::util::clock::{utc, wall_us};
 
@@ -66,7 +66,7 @@ impl Timeline {
         }
     }
 
-    fn record_clock_error(&self, error: ClockError) -> Result<(), Error> {
+    fn record_clock_error(&self, error: ClockError) -> Result<()> {
         let manifest = self.storage.manifest();
         let known = DoubtfulTimes::read(&manifest.config);
         if known.iter().any(|known| known.covers(error)) {
@@ -93,7 +93,7 @@ impl Timeline {
     }
 
     /// Rejects a time that falls in a period of unreliable commit timestamps.
-    pub(super) fn check_reliable(&self, manifest: &Manifest, time_us: i64) -> Result<(), Error> {
+    pub(super) fn check_reliable(&self, manifest: &Manifest, time_us: i64) -> Result<()> {
         let mut periods = DoubtfulTimes::read(&manifest.config);
         // Also check for a clock error that the manifest does not record yet. A read-only open can never record it.
         let latest_us = self.last_us(manifest)?.max(manifest.history_since_us);
@@ -115,7 +115,7 @@ impl Timeline {
         &self,
         manifest: &Manifest,
         time_us: i64,
-    ) -> Result<Option<(Lsn, i64)>, Error> {
+    ) -> Result<Option<(Lsn, i64)>> {
         let mut newest = None;
         for history in manifest.histories() {
             let found = self.commit_at_time(time_us, history)?;

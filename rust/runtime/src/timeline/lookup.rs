@@ -7,7 +7,7 @@ use aurora_redo::History;
 use aurora_store::CommitPoint;
 use serde::{Deserialize, Serialize};
 
-use crate::error::Error;
+use crate::error::{Error, Result};
 use crate::timeline::Timeline;
 use crate::util::clock::{utc, wall_us};
 
@@ -41,7 +41,7 @@ impl Timeline {
         manifest: &Manifest,
         target: &Target,
         use_earliest: bool,
-    ) -> Result<Position, Error> {
+    ) -> Result<Position> {
         match target {
             Target::Time(time_us) => self.resolve_time(manifest, *time_us, use_earliest),
             Target::Lsn(lsn) => self.resolve_lsn(manifest, *lsn, use_earliest),
@@ -60,7 +60,7 @@ impl Timeline {
         &self,
         manifest: &Manifest,
         at: Option<&Target>,
-    ) -> Result<Position, Error> {
+    ) -> Result<Position> {
         match at {
             Some(target) => self.resolve(manifest, target, false),
             None => Ok((TimelineRef::Current, self.volume.vdl())),
@@ -72,7 +72,7 @@ impl Timeline {
         manifest: &Manifest,
         time_us: i64,
         use_earliest: bool,
-    ) -> Result<Position, Error> {
+    ) -> Result<Position> {
         let found = self.newest_at_time(manifest, time_us, use_earliest);
         let Err(doubtful) = self.check_reliable(manifest, time_us) else {
             return found;
@@ -93,7 +93,7 @@ impl Timeline {
         manifest: &Manifest,
         time_us: i64,
         use_earliest: bool,
-    ) -> Result<Position, Error> {
+    ) -> Result<Position> {
         let now_us = wall_us();
         let (earliest, earliest_us) = self.earliest(manifest)?;
         let outside = || Error::OutsideWindow {
@@ -131,12 +131,7 @@ impl Timeline {
         }
     }
 
-    fn resolve_lsn(
-        &self,
-        manifest: &Manifest,
-        lsn: Lsn,
-        use_earliest: bool,
-    ) -> Result<Position, Error> {
+    fn resolve_lsn(&self, manifest: &Manifest, lsn: Lsn, use_earliest: bool) -> Result<Position> {
         let (earliest, _) = self.earliest(manifest)?;
         let vdl = self.volume.vdl();
         let outside = || Error::OutsideWindow {
@@ -199,7 +194,7 @@ impl Timeline {
     }
 
     /// The last commit at or before a time, if it can be read now.
-    pub(crate) fn lsn_at(&self, time_us: i64) -> Result<Lsn, Error> {
+    pub(crate) fn lsn_at(&self, time_us: i64) -> Result<Lsn> {
         self.check_clock();
         let manifest = self.storage.manifest();
         match self.resolve_time(&manifest, time_us, false)? {
@@ -209,7 +204,7 @@ impl Timeline {
     }
 
     /// Rejects an LSN that exists only on an abandoned timeline.
-    pub(crate) fn check_not_abandoned(&self, at: Lsn) -> Result<(), Error> {
+    pub(crate) fn check_not_abandoned(&self, at: Lsn) -> Result<()> {
         if self.volume.history().origin_of(at).is_some() {
             return Ok(());
         }
@@ -222,7 +217,7 @@ impl Timeline {
     }
 
     /// Rounds an LSN of the current timeline down to the end of a commit. The search includes unflushed records.
-    pub(crate) fn whole(&self, at: Lsn) -> Result<Lsn, Error> {
+    pub(crate) fn whole(&self, at: Lsn) -> Result<Lsn> {
         let commit = self.commit_at(at, &self.volume.history())?;
         // Do not round to below the GC horizon. If that falls between two commits, it shows the same state as the
         // earlier one.
@@ -230,7 +225,7 @@ impl Timeline {
     }
 
     /// The earliest reachable commit, and its time.
-    pub(crate) fn earliest(&self, manifest: &Manifest) -> Result<(Lsn, i64), Error> {
+    pub(crate) fn earliest(&self, manifest: &Manifest) -> Result<(Lsn, i64)> {
         let floor = manifest.collection_floor;
         let found = if floor.is_none() {
             self.storage
@@ -245,25 +240,20 @@ impl Timeline {
     }
 
     /// The time of the newest commit.
-    pub(super) fn last_us(&self, manifest: &Manifest) -> Result<i64, Error> {
+    pub(super) fn last_us(&self, manifest: &Manifest) -> Result<i64> {
         let last = self.commit_at(self.volume.vdl(), &manifest.history)?;
         Ok(last.map_or(manifest.created_us, |commit| commit.time_us))
     }
 
     /// The time of the commit at an LSN.
-    pub(crate) fn time_of(&self, lsn: Lsn, history: &History) -> Result<i64, Error> {
+    pub(crate) fn time_of(&self, lsn: Lsn, history: &History) -> Result<i64> {
         let found = self.commit_at(lsn, history)?;
         Ok(found.map_or(0, |commit| commit.time_us))
     }
 
     /// Returns the time of the commit at an LSN. Unlike [`Self::time_of`], it also works for a snapshot's commit that
     /// has left the backtrack window.
-    pub(super) fn time_in(
-        &self,
-        manifest: &Manifest,
-        lsn: Lsn,
-        history: &History,
-    ) -> Result<i64, Error> {
+    pub(super) fn time_in(&self, manifest: &Manifest, lsn: Lsn, history: &History) -> Result<i64> {
         let kept = manifest.snapshots.iter().find(|kept| kept.lsn == lsn);
         match kept {
             Some(snapshot) => self.time_of_snapshot(snapshot),
@@ -273,7 +263,7 @@ impl Timeline {
 
     /// The time of a snapshot's last commit. Once that has left the window, returns the snapshot's creation time, at
     /// which the commit was still the newest.
-    pub(crate) fn time_of_snapshot(&self, snapshot: &aurora_proto::Snapshot) -> Result<i64, Error> {
+    pub(crate) fn time_of_snapshot(&self, snapshot: &aurora_proto::Snapshot) -> Result<i64> {
         let commit = self.commit_at(snapshot.lsn, &snapshot.history)?;
         Ok(commit.map_or(snapshot.created_us, |commit| commit.time_us))
     }
@@ -283,17 +273,13 @@ impl Timeline {
         &self,
         time_us: i64,
         history: &History,
-    ) -> Result<Option<CommitPoint>, Error> {
+    ) -> Result<Option<CommitPoint>> {
         let query = CommitQuery::AtTime(time_us);
         self.storage.link.find_commit(query, history)
     }
 
     /// The newest commit of a timeline at or below an LSN.
-    pub(crate) fn commit_at(
-        &self,
-        lsn: Lsn,
-        history: &History,
-    ) -> Result<Option<CommitPoint>, Error> {
+    pub(crate) fn commit_at(&self, lsn: Lsn, history: &History) -> Result<Option<CommitPoint>> {
         self.storage
             .link
             .find_commit(CommitQuery::AtLsn(lsn), history)

@@ -9,7 +9,7 @@ use std::sync::mpsc::{RecvTimeoutError, channel};
 use std::thread::Builder;
 use std::time::Duration;
 
-use crate::error::Error;
+use crate::error::{Error, Result};
 
 /// A callback that returns true to cancel the call.
 pub(crate) type Interrupt<'i> = &'i dyn Fn() -> bool;
@@ -20,7 +20,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(50);
 const NAME: &str = "aurora-change";
 
 /// Fails with [`Error::Interrupted`] if the caller has cancelled the call.
-pub(crate) fn check_interrupt(interrupt: Interrupt<'_>) -> Result<(), Error> {
+pub(crate) fn check_interrupt(interrupt: Interrupt<'_>) -> Result<()> {
     match interrupt() {
         true => Err(Error::Interrupted),
         false => Ok(()),
@@ -34,8 +34,8 @@ pub(crate) fn check_interrupt(interrupt: Interrupt<'_>) -> Result<(), Error> {
 /// Any error of `work`, or [`Error::Io`] if the thread cannot be started.
 pub(crate) fn run_interruptible<T: Send>(
     interrupt: &dyn Fn() -> bool,
-    work: impl FnOnce(&dyn Fn() -> bool) -> Result<T, Error> + Send,
-) -> Result<T, Error> {
+    work: impl FnOnce(&dyn Fn() -> bool) -> Result<T> + Send,
+) -> Result<T> {
     let ends = AtomicBool::new(false);
     std::thread::scope(|scope| {
         let (done, is_done) = channel::<()>();

@@ -13,7 +13,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::error::Error;
+use crate::error::{Error, Result};
 use crate::sync::atomic::{AtomicBool, Ordering};
 use crate::sync::thread::Builder;
 use crate::sync::{Condvar, Mutex, planted};
@@ -114,7 +114,7 @@ impl<P: Send + 'static, M: Send + 'static> Parts<P, M> {
     ///
     /// # Errors
     /// [`Error::Interrupted`]. A part that the reader was processing may be incomplete.
-    pub(crate) fn next(&self, interrupt: &dyn Fn() -> bool) -> Result<Option<M>, Error> {
+    pub(crate) fn next(&self, interrupt: &dyn Fn() -> bool) -> Result<Option<M>> {
         let (shared, is_interrupted) = (&*self.0, Cell::new(false));
         let interrupt = || {
             is_interrupted.set(is_interrupted.get() || interrupt());

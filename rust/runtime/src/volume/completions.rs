@@ -6,12 +6,12 @@ use std::os::fd::{AsRawFd, OwnedFd, RawFd};
 use aurora_page::Lsn;
 use rustix::event::{EventfdFlags, eventfd};
 
-use crate::error::Error;
+use crate::error::{Error, Result};
 use crate::sync::{Mutex, planted};
 use crate::volume::commit_outcomes::{CommitOutcome, CommitOutcomes};
 
 /// Outcome of one awaited commit: its caller's id, and whether it is durable.
-pub type Completion = (u64, Result<(), Error>);
+pub type Completion = (u64, Result<()>);
 
 #[derive(Default)]
 struct Inner {
@@ -102,7 +102,7 @@ impl CompletionQueue {
         self.complete(|_| Some(Err(error())));
     }
 
-    fn complete(&self, outcome: impl Fn(Lsn) -> Option<Result<(), Error>>) {
+    fn complete(&self, outcome: impl Fn(Lsn) -> Option<Result<()>>) {
         let mut guard = self.inner.lock();
         let inner = &mut *guard;
         let had = inner.ready.len();

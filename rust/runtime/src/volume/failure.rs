@@ -4,7 +4,7 @@ use aurora_proto::{NodeSet, Volume};
 use aurora_store::Shortage;
 
 use super::{EmbeddedVolume, IN_DOUBT};
-use crate::error::Error;
+use crate::error::{Error, Result};
 use crate::sync::atomic::Ordering;
 use crate::sync::planted;
 
@@ -43,7 +43,7 @@ impl EmbeddedVolume {
     }
 
     /// Returns the volume's failure as an error, or `Ok` if it has not failed.
-    pub(crate) fn check(&self) -> Result<(), Error> {
+    pub(crate) fn check(&self) -> Result<()> {
         match self.failure() {
             None => Ok(()),
             Some(failure) => Err(self.error_of(&failure)),
@@ -98,7 +98,7 @@ impl EmbeddedVolume {
     }
 
     /// Fails if no commit can become durable. After a full disk, retries the pending write first.
-    pub(crate) fn check_or_retry(&self) -> Result<(), Error> {
+    pub(crate) fn check_or_retry(&self) -> Result<()> {
         if matches!(self.failure(), Some(Failure::DiskFull { .. })) {
             self.flush_pending();
         }

@@ -13,7 +13,7 @@ use aurora_proto::NodeId;
 use aurora_redo::PgBatch;
 use parking_lot::Mutex;
 
-use crate::error::Error;
+use crate::error::{Error, Result};
 use crate::node::Node;
 use crate::node::condition::Condition;
 use crate::util::rng::Rng;
@@ -160,7 +160,7 @@ impl EmbeddedVolume {
     pub(crate) fn start_delayed_delivery(
         self: &Arc<Self>,
         is_closed: impl Fn() -> bool + Send + 'static,
-    ) -> Result<(), Error> {
+    ) -> Result<()> {
         let late = &self.fault_link;
         if late.has_thread.swap(true, Ordering::AcqRel) {
             return Ok(());

@@ -10,7 +10,7 @@ use aurora_node::write_layers;
 use aurora_proto::{NodeSet, Volume};
 use aurora_store::{Position, StoreError};
 
-use crate::error::Error;
+use crate::error::Result;
 use crate::sync::{planted, thread};
 use crate::volume::EmbeddedVolume;
 use crate::volume::log_device::Device;
@@ -22,8 +22,8 @@ impl EmbeddedVolume {
         &self,
         device: &Device,
         on_flushed: &dyn Fn(Result<u64, StoreError>),
-        before_trim: impl FnOnce() -> Result<(), Error>,
-    ) -> Result<(), Error> {
+        before_trim: impl FnOnce() -> Result<()>,
+    ) -> Result<()> {
         let Some(position) = self.flush_nodes(device, on_flushed)? else {
             return Ok(());
         };
@@ -41,7 +41,7 @@ impl EmbeddedVolume {
         &self,
         device: &Device,
         on_flushed: &dyn Fn(Result<u64, StoreError>),
-    ) -> Result<Option<Position>, Error> {
+    ) -> Result<Option<Position>> {
         let mut nodes = self.live_nodes();
         nodes.retain(|node| device.nodes().contains(node.id()));
         let (position, (nodes, frozen)): (_, (Vec<_>, Vec<_>)) = {

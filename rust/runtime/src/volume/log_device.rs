@@ -13,7 +13,7 @@ use aurora_proto::{Manifest, NodeId, NodeSet};
 use aurora_redo::PgBatch;
 use aurora_store::{Appended, LogEntry, LogError, Shortage, WalSet};
 
-use crate::error::Error;
+use crate::error::{Error, Result};
 use crate::node::Node;
 use crate::sync::atomic::{AtomicBool, Ordering};
 use crate::sync::{Mutex, MutexGuard, RwLock, planted};
@@ -127,7 +127,7 @@ impl Device {
     }
 
     /// Removes the surplus WAL files that an idle cluster does not need. Does nothing after the close.
-    pub(crate) fn shrink(&self) -> Result<(), Error> {
+    pub(crate) fn shrink(&self) -> Result<()> {
         let _io = self.io_unless_stalled()?;
         if !self.closed.load(Ordering::Acquire) {
             self.log().shrink()?;
@@ -172,7 +172,7 @@ impl Device {
     }
 
     /// Replaces a WAL that was lost with its node, and discards the entries that were queued for the old one.
-    pub(crate) fn renew(&self, log: WalSet) -> Result<(), Error> {
+    pub(crate) fn renew(&self, log: WalSet) -> Result<()> {
         let _io = self.io_unless_stalled()?;
         self.queue.lock().clear();
         drop(self.begin_sync(&mut self.host.lock()));
@@ -194,7 +194,7 @@ impl Device {
     }
 
     /// Takes `io` with a timeout, so that background work can skip a stalled disk.
-    pub(crate) fn io_unless_stalled(&self) -> Result<MutexGuard<'_, ()>, Error> {
+    pub(crate) fn io_unless_stalled(&self) -> Result<MutexGuard<'_, ()>> {
         self.io.try_lock_for(STALL_TIMEOUT).ok_or_else(|| {
             let source = io::Error::new(
                 io::ErrorKind::TimedOut,

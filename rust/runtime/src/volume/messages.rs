@@ -3,7 +3,7 @@
 use aurora_node::{Caller, Out, ToInstance, ToNode};
 use aurora_proto::NodeId;
 
-use crate::error::Error;
+use crate::error::{Error, Result};
 use crate::node::Node;
 use crate::sync::MutexGuard;
 use crate::volume::log_device::Device;
@@ -18,8 +18,8 @@ impl Device {
         &self,
         node: &Node,
         message: ToNode,
-        on_stored: &dyn Fn(&ToNode) -> Result<(), Error>,
-    ) -> Result<Vec<Out>, Error> {
+        on_stored: &dyn Fn(&ToNode) -> Result<()>,
+    ) -> Result<Vec<Out>> {
         let io = may_log(&message).then(|| self.io_for(node)).transpose()?;
         let mut outs = self.handle(io, [(node.id(), message)])?;
         if let Some(message) = Out::take_again(&mut outs) {
@@ -43,7 +43,7 @@ impl Device {
         &self,
         io: Option<MutexGuard<'_, ()>>,
         messages: impl IntoIterator<Item = (NodeId, ToNode)>,
-    ) -> Result<Vec<Out>, Error> {
+    ) -> Result<Vec<Out>> {
         let (mut outs, mut tasks) = (Vec::new(), Vec::new());
         let mut host = self.host.lock();
         for (id, message) in messages {
@@ -67,7 +67,7 @@ impl Device {
 
     /// Takes the `io` lock to write for one node. Fails while entries are held back by a full disk: they must be
     /// written first, or a copy that waits for them could be marked as complete.
-    fn io_for(&self, node: &Node) -> Result<MutexGuard<'_, ()>, Error> {
+    fn io_for(&self, node: &Node) -> Result<MutexGuard<'_, ()>> {
         let io = self.io_unless_stalled()?;
         // Check for a hung disk after the wait for the lock. A write to it would fail, and mark the whole WAL as
         // failed.

@@ -48,7 +48,7 @@ use aurora_proto::{AssignedLsns, Membership, NodeInfo, NodeSet, Points, Refused,
 use aurora_redo::{History, Mtr, PgId};
 use smallvec::SmallVec;
 
-use crate::error::Error;
+use crate::error::{Error, Result};
 use crate::io::dir_lock::DirectoryLock;
 use crate::io::unlink_watch::UnlinkWatch;
 use crate::node::Node;
@@ -161,7 +161,7 @@ impl EmbeddedVolume {
         nodes: Vec<Arc<Node>>,
         devices: Vec<Arc<Device>>,
         members: &[NodeInfo],
-    ) -> Result<EmbeddedVolume, Error> {
+    ) -> Result<EmbeddedVolume> {
         let completions =
             CompletionQueue::new().map_err(|source| Error::io("eventfd".as_ref(), source))?;
         let since = writer.vdl().max(writer.last_assigned_lsn());

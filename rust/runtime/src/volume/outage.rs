@@ -8,7 +8,7 @@ use std::time::Duration;
 use aurora_proto::Volume;
 
 use super::EmbeddedVolume;
-use crate::error::Error;
+use crate::error::Result;
 use crate::sync::Instant;
 use crate::volume::members::Outage;
 
@@ -41,8 +41,8 @@ impl EmbeddedVolume {
         (since.elapsed() >= OUTAGE_MAX).then_some(outage)
     }
 
-    /// Ends a thread's wait during a long outage, with [`Error::QuorumLost`].
-    pub(super) fn check_outage(&self) -> Result<(), Error> {
+    /// Ends a thread's wait during a long outage, with [`Error::QuorumLost`](crate::Error::QuorumLost).
+    pub(super) fn check_outage(&self) -> Result<()> {
         self.long_outage()
             .map_or(Ok(()), |outage| Err(outage.error()))
     }

@@ -7,7 +7,7 @@ use aurora_page::Lsn;
 use aurora_proto::Volume;
 
 use super::{EmbeddedVolume, INTERRUPT_EVERY};
-use crate::error::Error;
+use crate::error::{Error, Result};
 use crate::sync::atomic::Ordering;
 use crate::sync::planted;
 use crate::util::waiters::Parker;
@@ -20,7 +20,7 @@ impl EmbeddedVolume {
         vdl: Lsn,
         limit: Duration,
         interrupt: &dyn Fn() -> bool,
-    ) -> Result<(), Error> {
+    ) -> Result<()> {
         self.check()?;
         if self.known() > vdl || self.try_lead(false) {
             return Ok(());
@@ -45,22 +45,18 @@ impl EmbeddedVolume {
     /// # Errors
     /// The failure of the volume, a long outage of the write quorum, or [`Error::Interrupted`]; the commit's outcome is
     /// then unknown.
-    pub(crate) fn wait(&self, lsn: Lsn, interrupt: &dyn Fn() -> bool) -> Result<(), Error> {
+    pub(crate) fn wait(&self, lsn: Lsn, interrupt: &dyn Fn() -> bool) -> Result<()> {
         self.wait_for(lsn, interrupt, false)
     }
 
     /// Waits until every LSN that has been assigned so far is durable.
-    pub(crate) fn wait_for_assigned(&self, interrupt: &dyn Fn() -> bool) -> Result<(), Error> {
+    pub(crate) fn wait_for_assigned(&self, interrupt: &dyn Fn() -> bool) -> Result<()> {
         self.wait(self.last_assigned_lsn(), interrupt)
     }
 
     /// Like [`Self::wait`] for the committer. It also fails if the commit is durable but the writer crashed before
     /// acknowledging it.
-    pub(crate) fn wait_to_acknowledge(
-        &self,
-        lsn: Lsn,
-        interrupt: &dyn Fn() -> bool,
-    ) -> Result<(), Error> {
+    pub(crate) fn wait_to_acknowledge(&self, lsn: Lsn, interrupt: &dyn Fn() -> bool) -> Result<()> {
         self.wait_for(lsn, interrupt, true)
     }
 
@@ -77,7 +73,7 @@ impl EmbeddedVolume {
     }
 
     /// The outcome of an LSN as its committer or another thread sees it. `None` while it is undecided.
-    fn outcome(&self, lsn: Lsn, committer: bool) -> Option<Result<(), Error>> {
+    fn outcome(&self, lsn: Lsn, committer: bool) -> Option<Result<()>> {
         if self.known() < lsn {
             return None;
         }
@@ -89,12 +85,7 @@ impl EmbeddedVolume {
         }
     }
 
-    fn wait_for(
-        &self,
-        lsn: Lsn,
-        interrupt: &dyn Fn() -> bool,
-        committer: bool,
-    ) -> Result<(), Error> {
+    fn wait_for(&self, lsn: Lsn, interrupt: &dyn Fn() -> bool, committer: bool) -> Result<()> {
         loop {
             if let Some(outcome) = self.outcome(lsn, committer) {
                 return outcome;

@@ -11,7 +11,7 @@ use aurora_store::{LogError, Shortage};
 use smallvec::SmallVec;
 
 use super::{ACKS_ACCEPTED, DIRECTORY_MISSING, EmbeddedVolume, Failure};
-use crate::error::Error;
+use crate::error::Result;
 use crate::io::dir_lock::LOCK_FILE;
 use crate::node::Node;
 use crate::sync::atomic::Ordering;
@@ -91,7 +91,7 @@ impl EmbeddedVolume {
     }
 
     /// Persists the copy states that a node's acknowledgements are waiting for, then applies those acknowledgements.
-    pub(crate) fn acknowledge_waiting(&self, node: &Node) -> Result<(), Error> {
+    pub(crate) fn acknowledge_waiting(&self, node: &Node) -> Result<()> {
         node.write_owed_states()?;
         let outs = node.with_state(|state| state.take_answers());
         if !outs.is_empty() && node.is_alive() {
@@ -102,7 +102,7 @@ impl EmbeddedVolume {
     }
 
     /// Fails if another process may own the directory now.
-    pub(crate) fn check_owner(&self) -> Result<(), Error> {
+    pub(crate) fn check_owner(&self) -> Result<()> {
         match self.unlinks.none_removed() || self.is_owner() {
             true => Ok(()),
             false => self.check(),

@@ -4,7 +4,7 @@ use aurora_engine::UnusedAutoValues;
 use aurora_page::{Lsn, ObjectId};
 
 use crate::cluster::sequences::sequence_call_deadline;
-use crate::error::Error;
+use crate::error::Result;
 use crate::shared::member::Member;
 use crate::shared::message::Call;
 
@@ -12,8 +12,9 @@ impl Member {
     /// Returns unused auto-increment values to the owner, which runs [`crate::Cluster::reclaim_unused_auto_values`].
     ///
     /// # Errors
-    /// An error from the owner, or [`Error::Interrupted`] if the owner does not answer in time.
-    pub fn reclaim_unused_auto_values(&self, unused: &UnusedAutoValues) -> Result<Lsn, Error> {
+    /// An error from the owner, or [`Error::Interrupted`](crate::Error::Interrupted) if the owner does not answer in
+    /// time.
+    pub fn reclaim_unused_auto_values(&self, unused: &UnusedAutoValues) -> Result<Lsn> {
         let call = Call::ReclaimAutoValues(unused.clone());
         self.core.ask(&call, &sequence_call_deadline())
     }
@@ -33,11 +34,7 @@ impl Member {
     ///
     /// # Errors
     /// As [`Member::run`].
-    pub fn peek_auto_value(
-        &self,
-        table: ObjectId,
-        interrupt: &dyn Fn() -> bool,
-    ) -> Result<i64, Error> {
+    pub fn peek_auto_value(&self, table: ObjectId, interrupt: &dyn Fn() -> bool) -> Result<i64> {
         let (core, is_late) = (&self.core, sequence_call_deadline());
         let is_known_locally =
             core.instance.reserved_range(table).is_some() || core.own_cluster().is_some();

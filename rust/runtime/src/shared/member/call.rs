@@ -14,7 +14,7 @@ use parking_lot::Mutex;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-use crate::error::Error;
+use crate::error::{Error, Result};
 use crate::failover::Failover;
 use crate::shared::member::{Core, Member};
 use crate::shared::message::{Bytes, Call, Opening, Reply};
@@ -105,7 +105,7 @@ impl Member {
         request: &impl Serialize,
         is_repeatable: bool,
         interrupt: &dyn Fn() -> bool,
-    ) -> Result<T, Error> {
+    ) -> Result<T> {
         loop {
             let mut conversation = self.open_call(request, interrupt)?;
             let done = loop {
@@ -139,7 +139,7 @@ impl Member {
         &self,
         request: &impl Serialize,
         interrupt: &dyn Fn() -> bool,
-    ) -> Result<OpenCall, Error> {
+    ) -> Result<OpenCall> {
         let (core, call) = (self.core.clone(), Call::Service(Bytes::of(request)?));
         let (channel, _) = core.call_with_retry(&call, interrupt, |channel| {
             core.receive::<Reply>(channel, interrupt)
@@ -161,9 +161,9 @@ impl Member {
     /// Those of `start`; as [`Member::sync`].
     pub fn failover(
         &self,
-        start: impl FnOnce() -> Result<(), Error>,
+        start: impl FnOnce() -> Result<()>,
         interrupt: &dyn Fn() -> bool,
-    ) -> Result<Failover, Error> {
+    ) -> Result<Failover> {
         if !self.core.owner_finder.can_own() {
             self.check_writable()?;
         }
@@ -184,11 +184,7 @@ impl OpenCall {
     ///
     /// # Errors
     /// The service's error, if it has already failed; otherwise as for [`Member::sync`].
-    pub fn send(
-        &mut self,
-        message: &impl Serialize,
-        interrupt: &dyn Fn() -> bool,
-    ) -> Result<(), Error> {
+    pub fn send(&mut self, message: &impl Serialize, interrupt: &dyn Fn() -> bool) -> Result<()> {
         let frame = frame_of(message).map_err(Error::corrupt)?;
         let channel = self.channel.as_mut().ok_or(Error::Closed)?;
         match self.core.send_frame(channel, &frame, interrupt) {
@@ -209,7 +205,7 @@ impl OpenCall {
     pub fn next<T: DeserializeOwned>(
         &mut self,
         interrupt: &dyn Fn() -> bool,
-    ) -> Result<CallEvent<T>, Error> {
+    ) -> Result<CallEvent<T>> {
         match self
             .read_reply(interrupt)
             .map_err(Failure::with_unknown_outcome)?
@@ -222,7 +218,7 @@ impl OpenCall {
     fn read_reply<T: DeserializeOwned>(
         &mut self,
         interrupt: &dyn Fn() -> bool,
-    ) -> Result<CallEvent<Result<T, Error>>, Failure> {
+    ) -> Result<CallEvent<Result<T>>, Failure> {
         let channel = self.channel.as_mut().ok_or(Failure::Lost)?;
         self.core.reply(channel, interrupt)
     }
@@ -254,12 +250,7 @@ impl Failure {
 
 impl Core {
     /// Fetches a page into the buffer pool, together with the prefetch hints for the same read point.
-    pub(super) fn fetch(
-        &self,
-        page: PageId,
-        at: Lsn,
-        interrupt: &dyn Fn() -> bool,
-    ) -> Result<(), Error> {
+    pub(super) fn fetch(&self, page: PageId, at: Lsn, interrupt: &dyn Fn() -> bool) -> Result<()> {
         let mut pages = vec![page];
         let mut wanted = self.hints.wanted.lock();
         if wanted.0 == at {
@@ -302,7 +293,7 @@ impl Core {
         pages: &[PageId],
         at: Lsn,
         interrupt: &dyn Fn() -> bool,
-    ) -> Result<Option<Fetched>, Error> {
+    ) -> Result<Option<Fetched>> {
         let Some(cluster) = self.own_cluster() else {
             return Ok(None);
         };
@@ -317,7 +308,7 @@ impl Core {
         pages: &[PageId],
         at: Lsn,
         interrupt: &dyn Fn() -> bool,
-    ) -> Result<Fetched, Error> {
+    ) -> Result<Fetched> {
         let found = self.read_directly(pages, at, interrupt)?;
         if !found.is_empty() {
             return Ok(Fetched::Copied(found));
@@ -337,7 +328,7 @@ impl Core {
         table: ObjectId,
         (least, count): (i64, i64),
         interrupt: &dyn Fn() -> bool,
-    ) -> Result<(), Error> {
+    ) -> Result<()> {
         let branch = self.instance.branch();
         let range = self.ask(
             &Call::ReserveAutoValues {
@@ -356,7 +347,7 @@ impl Core {
         &self,
         call: &Call,
         interrupt: &dyn Fn() -> bool,
-    ) -> Result<T, Error> {
+    ) -> Result<T> {
         let (channel, reply) = self.call_with_retry(call, interrupt, |channel| {
             match self.reply(channel, interrupt)? {
                 CallEvent::Done(reply) => Ok(reply),
@@ -373,7 +364,7 @@ impl Core {
         call: &Call,
         interrupt: &dyn Fn() -> bool,
         answer: impl Fn(&mut Channel) -> Result<T, Failure>,
-    ) -> Result<(Channel, T), Error> {
+    ) -> Result<(Channel, T)> {
         let frame = frame_of(call).map_err(Error::corrupt)?;
         loop {
             let generation = self.wait_link(interrupt, |link| {
@@ -395,7 +386,7 @@ impl Core {
     }
 
     /// Reuses an idle connection or opens a new one. Returns `None` if the owner no longer accepts connections.
-    fn channel(&self, generation: u64) -> Result<Option<Channel>, Error> {
+    fn channel(&self, generation: u64) -> Result<Option<Channel>> {
         let idle = self.channels.lock().pop();
         if let Some(idle) = idle.filter(|idle| idle.generation == generation) {
             return Ok(Some(idle));
@@ -496,7 +487,7 @@ impl Core {
         &self,
         channel: &mut Channel,
         interrupt: &dyn Fn() -> bool,
-    ) -> Result<CallEvent<Result<T, Error>>, Failure> {
+    ) -> Result<CallEvent<Result<T>>, Failure> {
         match self.receive(channel, interrupt)? {
             Reply::Done(done) => {
                 Ok(CallEvent::Done(done.and_then(|bytes| {

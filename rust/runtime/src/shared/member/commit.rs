@@ -8,7 +8,7 @@ use aurora_engine::{Commit, CommitChannel, CommitReply, CommitRequest, Engine, T
 use aurora_page::Lsn;
 use parking_lot::Mutex;
 
-use crate::error::Error;
+use crate::error::{Error, Result};
 use crate::instance::lock_wait::Waiter;
 use crate::instance::volume::InstanceVolume;
 use crate::shared::member::join::RETRY;
@@ -36,7 +36,7 @@ pub struct ForwardedCommit {
 
 #[derive(Default)]
 pub(super) struct Progress {
-    outcome: Option<Result<Commit, Error>>,
+    outcome: Option<Result<Commit>>,
     waiter: Option<Waiter>,
     /// Whether the caller was interrupted. If so, the commit is aborted when it would wait for the commit gate (a lock
     /// that holds back commits).
@@ -74,7 +74,7 @@ impl HeldCommit {
 
     /// Completes the commit on the calling thread, bypassing the owner's and the member's threads. This saves four
     /// context switches.
-    fn serve(mut self, interrupt: &dyn Fn() -> bool) -> Result<(), Error> {
+    fn serve(mut self, interrupt: &dyn Fn() -> bool) -> Result<()> {
         let Some(link) = &self.route.own else {
             return Ok(());
         };
@@ -105,7 +105,7 @@ impl std::fmt::Debug for ForwardedCommit {
 
 impl ForwardedCommit {
     /// Takes the outcome, or returns `None` if it is pending or was already taken. A successful commit is durable.
-    pub fn take_outcome(&self) -> Option<Result<Commit, Error>> {
+    pub fn take_outcome(&self) -> Option<Result<Commit>> {
         self.progress.lock().outcome.take()
     }
 
@@ -173,7 +173,7 @@ impl Member {
         &self,
         commit: &ForwardedCommit,
         interrupt: &dyn Fn() -> bool,
-    ) -> Result<(), Error> {
+    ) -> Result<()> {
         let _rows = commit.rows.lock().take();
         let held = commit.held.lock().take();
         held.map_or(Ok(()), |held| held.serve(interrupt))?;
@@ -200,7 +200,7 @@ impl Member {
     ///
     /// # Errors
     /// [`Error::Interrupted`].
-    pub fn wait_token(&self, token: &str, interrupt: &dyn Fn() -> bool) -> Result<(), Error> {
+    pub fn wait_token(&self, token: &str, interrupt: &dyn Fn() -> bool) -> Result<()> {
         while self.core.commits.lock().has_token(token) {
             check_interrupt(interrupt)?;
             std::thread::sleep(RETRY);
@@ -231,7 +231,7 @@ impl CommitChannel for Core {
         self.sender.send(&ToOwner::Commit(request));
     }
 
-    fn finish(&self, caller: Self::Caller, outcome: Result<Commit, Error>) {
+    fn finish(&self, caller: Self::Caller, outcome: Result<Commit>) {
         let mut progress = caller.lock();
         progress.outcome = Some(outcome);
         let (waiter, cause) = (progress.waiter.take(), self.cause_of_failure(&progress));
@@ -265,7 +265,7 @@ impl Core {
     }
 
     /// Handles the owner's reply to a commit request, or to a query about the outcome of an in-doubt commit.
-    pub(super) fn note_outcome(&self, slot: u32, outcome: Result<Option<Commit>, Error>) {
+    pub(super) fn note_outcome(&self, slot: u32, outcome: Result<Option<Commit>>) {
         let reply = match outcome {
             Ok(Some(commit)) => CommitReply::Committed(commit),
             Ok(None) => CommitReply::NotCommitted,

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use crate::error::{AtPath, Error};
+use crate::error::{AtPath, Result};
 use crate::remote::courier::Parcel;
 use crate::shared::member::call::Channel;
 use crate::shared::member::{Core, Member};
@@ -36,7 +36,7 @@ impl Member {
     ///
     /// # Errors
     /// As [`Member::sync`].
-    pub fn courier(&self, interrupt: Interrupt<'_>) -> Result<Option<Courier>, Error> {
+    pub fn courier(&self, interrupt: Interrupt<'_>) -> Result<Option<Courier>> {
         if !self.core.connects_to_nodes() {
             return Ok(None);
         }
@@ -53,7 +53,7 @@ impl Member {
 
 impl Core {
     /// Starts the thread that sends this member's commits to the nodes. The thread registers with each new owner.
-    pub(super) fn start_commit_courier(self: &Arc<Self>) -> Result<(), Error> {
+    pub(super) fn start_commit_courier(self: &Arc<Self>) -> Result<()> {
         let core = self.clone();
         self.spawn("aurora-courier", move || {
             while core.check_open().is_ok() {
@@ -69,11 +69,7 @@ impl Core {
     }
 
     /// Starts a thread that ends by itself soon after the member is closed.
-    pub(super) fn spawn(
-        &self,
-        name: &str,
-        body: impl FnOnce() + Send + 'static,
-    ) -> Result<(), Error> {
+    pub(super) fn spawn(&self, name: &str, body: impl FnOnce() + Send + 'static) -> Result<()> {
         spawn_named(name, body)
             .map(drop)
             .at_path(&self.owner_finder.dir)
@@ -84,7 +80,7 @@ impl Core {
     }
 
     /// Registers with the owner as the courier for `ticket`.
-    fn register_courier(&self, ticket: u64, interrupt: Interrupt<'_>) -> Result<Channel, Error> {
+    fn register_courier(&self, ticket: u64, interrupt: Interrupt<'_>) -> Result<Channel> {
         let registered = |channel: &mut Channel| self.receive::<Vec<Parcel>>(channel, interrupt);
         Ok(self
             .call_with_retry(&Call::RegisterCourier(ticket), interrupt, registered)?

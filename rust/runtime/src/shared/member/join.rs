@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 
 use aurora_engine::EngineError;
 
-use crate::error::{AtPath, Error};
+use crate::error::{AtPath, Error, Result};
 use crate::io::dir_lock::{already_open, is_free, kill_owner};
 use crate::io::members_file::{has_members, lease_of_members};
 use crate::options::{MemberRole, OpenOptions, SharedOptions};
@@ -58,7 +58,7 @@ pub(super) enum NotJoined {
 }
 
 impl OwnerFinder {
-    pub fn new(mut options: OpenOptions, service: Service) -> Result<OwnerFinder, Error> {
+    pub fn new(mut options: OpenOptions, service: Service) -> Result<OwnerFinder> {
         let path = options.path.take();
         let path = path.ok_or_else(|| {
             let fault = "a cluster in memory cannot be shared; pass a directory";
@@ -139,7 +139,7 @@ impl OwnerFinder {
         settings: Option<Settings>,
         timeout: Duration,
         interrupt: &dyn Fn() -> bool,
-    ) -> Result<(Joined, Option<Owner>), Error> {
+    ) -> Result<(Joined, Option<Owner>)> {
         let (begun, mut owner) = (Instant::now(), None);
         let own_lease = Settings::of(&self.options).lease();
         let (mut free_since, mut has_tried) = (None, false);
@@ -198,7 +198,7 @@ impl OwnerFinder {
         &self,
         mut options: OpenOptions,
         interrupt: &dyn Fn() -> bool,
-    ) -> Result<Option<Owner>, Error> {
+    ) -> Result<Option<Owner>> {
         if let Some((remote, locator)) = options.remote.as_mut().zip(self.locator.as_ref()) {
             remote.replaces = locator.dead();
             locator.free_own_port();

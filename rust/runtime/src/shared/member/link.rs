@@ -13,7 +13,7 @@ use aurora_proto::Volume;
 use aurora_redo::History;
 
 use crate::cluster::status::CacheStatus;
-use crate::error::{AtPath, Error};
+use crate::error::{AtPath, Result};
 use crate::instance::Instance;
 use crate::io::dir_lock::{is_free, kill_owner, last_owner};
 use crate::io::members_file::{MembersFile, has_members};
@@ -356,7 +356,7 @@ impl Core {
         self: &Arc<Self>,
         joined: &Joined,
         reported_state: Option<(Lsn, &HeldLocks)>,
-    ) -> Result<(), Error> {
+    ) -> Result<()> {
         let (welcome, dir) = (&joined.welcome, &self.owner_finder.dir);
         let start = &welcome.admission.start;
         // A reader does not register in the members file: it would block an exclusive open, yet never take over.

@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 use aurora_net::{Claim, Dialer, Etcd, Inlet, MEMBERS_KEY, MemberEntry, WriterEntry};
 use parking_lot::Mutex;
 
-use crate::error::{AtPath, Error};
+use crate::error::{AtPath, Error, Result};
 use crate::options::RemoteOptions;
 use crate::remote::registry::{is_on_this_host, own_process};
 use crate::remote::{Remote, reach};
@@ -56,7 +56,7 @@ struct State {
 
 impl Locator {
     /// Starts to watch the lease, until the result is stopped or dropped.
-    pub fn start(at: &RemoteOptions, lease: Duration) -> Result<Arc<Locator>, Error> {
+    pub fn start(at: &RemoteOptions, lease: Duration) -> Result<Arc<Locator>> {
         let (etcd, dialer) = reach(at)?;
         let state = Mutex::new(State {
             holder: (etcd.writer()?, Instant::now()),

@@ -47,7 +47,7 @@ use aurora_redo::History;
 use parking_lot::{Mutex, RwLock};
 
 use crate::cluster::Cluster;
-use crate::error::Error;
+use crate::error::{Error, Result};
 use crate::instance::lock_wait::{LOCK_TIMEOUT_DEFAULT, LockWaiters};
 use crate::instance::set::{CLASS_DEFAULT, TIER_DEFAULT};
 use crate::instance::volume::{FollowedVolume, InstanceVolume};
@@ -149,7 +149,7 @@ impl Member {
         service: Service,
         timeout: Duration,
         interrupt: &dyn Fn() -> bool,
-    ) -> Result<Member, Error> {
+    ) -> Result<Member> {
         options.check()?;
         let owner_finder = OwnerFinder::new(options, service)?;
         let settings = Settings::of(&owner_finder.options);
@@ -161,7 +161,7 @@ impl Member {
     ///
     /// # Errors
     /// As [`Member::open`].
-    pub fn reopen_in_fork(&self, timeout: Duration) -> Result<Member, Error> {
+    pub fn reopen_in_fork(&self, timeout: Duration) -> Result<Member> {
         let parent = &self.core.owner_finder;
         let role = match parent.member().role {
             MemberRole::Writer | MemberRole::Worker => MemberRole::Worker,
@@ -189,7 +189,7 @@ impl Member {
         joined: Joined,
         owner: Option<Owner>,
         branch: u64,
-    ) -> Result<Member, Error> {
+    ) -> Result<Member> {
         let (welcome, dir) = (&joined.welcome, owner_finder.dir.clone());
         let io = |source| Error::io(&dir, source);
         owner_finder.note_joined(&welcome.name);
@@ -282,7 +282,7 @@ impl Member {
     ///
     /// # Errors
     /// As [`Cluster::close_unless`].
-    pub fn close_unless(&self, interrupt: &dyn Fn() -> bool) -> Result<(), Error> {
+    pub fn close_unless(&self, interrupt: &dyn Fn() -> bool) -> Result<()> {
         let core = &self.core;
         let Some(thread) = self.thread.lock().take() else {
             return Ok(());
@@ -346,12 +346,12 @@ impl Member {
 
     /// Fails with [`Error::Closed`] after a close.
     #[inline]
-    pub fn check_open(&self) -> Result<(), Error> {
+    pub fn check_open(&self) -> Result<()> {
         self.core.check_open()
     }
 
     /// Fails if this member is closed, read-only or a replica.
-    pub fn check_writable(&self) -> Result<(), Error> {
+    pub fn check_writable(&self) -> Result<()> {
         self.check_open()?;
         if self.core.instance.is_writer() && self.core.member_id != 0 {
             return Ok(());
@@ -372,7 +372,7 @@ impl Member {
     ///
     /// # Errors
     /// The operation's own error, or an error from the owner.
-    pub fn settle(&self, stop: Stop, interrupt: &dyn Fn() -> bool) -> Result<(), Error> {
+    pub fn settle(&self, stop: Stop, interrupt: &dyn Fn() -> bool) -> Result<()> {
         self.check_open()?;
         match stop {
             Stop::NeedPage { page, at } => self.core.fetch(page, at, interrupt),
@@ -404,7 +404,7 @@ impl Member {
         &self,
         interrupt: &dyn Fn() -> bool,
         mut step: impl FnMut(&Engine<InstanceVolume>) -> Attempt<T>,
-    ) -> Result<T, Error> {
+    ) -> Result<T> {
         self.check_open()?;
         loop {
             match step(&self.core.instance) {
@@ -430,7 +430,7 @@ impl Core {
     }
 
     #[inline]
-    fn check_open(&self) -> Result<(), Error> {
+    fn check_open(&self) -> Result<()> {
         match self.closed.load(Ordering::Acquire) {
             true => Err(Error::Closed),
             false => Ok(()),

@@ -7,7 +7,7 @@ use aurora_engine::{Attempt, LeafInRange, LeafWalk, OverflowReader, Prefetch, St
 use aurora_page::{Lsn, OverflowRef, PageId};
 use aurora_scan::Job;
 
-use crate::error::Error;
+use crate::error::{Error, Result};
 use crate::query::leaf_batches::{BatchMaker, Leaves, LoadedLeaf, OrderedError, Part, PartOutput};
 use crate::query::on_servers::Servers;
 use crate::query::ordered::{OrderedScan, ScanHead};
@@ -41,10 +41,7 @@ enum Nodes {
 
 impl MemberHead {
     /// Reads from the nodes in this process. `None` if this process is not the owner, or has handed over.
-    fn read_own<T>(
-        &self,
-        read: impl FnOnce(&LeafPages) -> Result<T, Error>,
-    ) -> Option<Result<T, Error>> {
+    fn read_own<T>(&self, read: impl FnOnce(&LeafPages) -> Result<T>) -> Option<Result<T>> {
         let Nodes::Own(pages) = &self.nodes else {
             return None;
         };
@@ -56,7 +53,7 @@ impl MemberHead {
         &self,
         is_cancelled: Interrupt<'_>,
         mut step: impl FnMut() -> Attempt<T>,
-    ) -> Result<T, Error> {
+    ) -> Result<T> {
         loop {
             self.core.check_open()?;
             match step() {
@@ -76,7 +73,7 @@ impl Leaves for MemberHead {
         next: &VecDeque<LeafInRange>,
         last: &mut Option<LastExtent>,
         is_cancelled: Interrupt<'_>,
-    ) -> Result<LoadedLeaf, Error> {
+    ) -> Result<LoadedLeaf> {
         if let Some(read) = self.read_own(|pages| pages.get(place, next, last, is_cancelled)) {
             return read;
         }
@@ -92,7 +89,7 @@ impl Leaves for MemberHead {
         page.map(LoadedLeaf::Pooled)
     }
 
-    fn long(&self, reference: OverflowRef, is_cancelled: Interrupt<'_>) -> Result<Vec<u8>, Error> {
+    fn long(&self, reference: OverflowRef, is_cancelled: Interrupt<'_>) -> Result<Vec<u8>> {
         if let Some(read) = self.read_own(|pages| pages.long(reference, is_cancelled)) {
             return read;
         }
@@ -157,7 +154,7 @@ impl Member {
         walk: LeafWalk,
         job: Option<Arc<Job>>,
         interrupt: Interrupt<'_>,
-    ) -> Result<OrderedScan, Error> {
+    ) -> Result<OrderedScan> {
         let (core, at) = (self.core.clone(), walk.at());
         self.wait_durable(at, interrupt)?;
         let (nodes, request) = self.nodes_for(&walk, job.as_deref(), interrupt)?;
@@ -170,7 +167,7 @@ impl Member {
         walk: &LeafWalk,
         job: Option<&Job>,
         interrupt: Interrupt<'_>,
-    ) -> Result<(Nodes, Option<PqRequest>), Error> {
+    ) -> Result<(Nodes, Option<PqRequest>)> {
         if self.is_distributed() {
             return Ok((Nodes::Elsewhere, None));
         }

@@ -11,7 +11,7 @@ use std::time::Duration;
 use aurora_page::Lsn;
 use parking_lot::{Mutex, MutexGuard};
 
-use crate::error::Error;
+use crate::error::Result;
 use crate::shared::member::Core;
 use crate::shared::member::sender::Route;
 use crate::shared::message::ToMember;
@@ -72,7 +72,7 @@ impl Core {
         self: &Arc<Self>,
         durable: Lsn,
         interrupt: Interrupt<'_>,
-    ) -> Result<bool, Error> {
+    ) -> Result<bool> {
         let route = self.sender.0.read().clone();
         let Some(own) = route.as_ref().and_then(|route| route.own.as_ref()) else {
             return Ok(false);

@@ -9,7 +9,7 @@ use aurora_scan::Job;
 use parking_lot::Mutex;
 use serde::de::DeserializeOwned;
 
-use crate::error::Error;
+use crate::error::{Error, Result};
 use crate::query::leaf_batches::{BatchMaker, OrderedError, Part, PartOutput};
 use crate::query::stats::ScanReport;
 use crate::shared::member::Core;
@@ -37,7 +37,7 @@ impl OwnerRows {
         walk: &LeafWalk,
         job: Option<&Job>,
         interrupt: Interrupt<'_>,
-    ) -> Result<Option<OwnerRows>, Error> {
+    ) -> Result<Option<OwnerRows>> {
         let job = match job.map(encode_for_owner) {
             Some(None) => return Ok(None),
             encoded => encoded.flatten(),
@@ -127,7 +127,7 @@ fn connect(
     scan: &RowScan,
     is_first: bool,
     interrupt: Interrupt<'_>,
-) -> Result<Option<Channel>, Error> {
+) -> Result<Option<Channel>> {
     let scan = Box::new(scan.clone());
     let call = Call::Scan(ScanCall::OpenRows { scan, is_first });
     let read_reply =

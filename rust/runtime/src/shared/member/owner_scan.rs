@@ -10,7 +10,7 @@ use aurora_page::Lsn;
 use aurora_scan::{Job, Partial, ScanError};
 use serde::de::DeserializeOwned;
 
-use crate::error::Error;
+use crate::error::{Error, Result};
 use crate::query::fold::QueryError;
 use crate::query::head::Head;
 use crate::query::on_servers::{Caller, Gather, Outcome};
@@ -41,7 +41,7 @@ impl Member {
         job: &Arc<Job>,
         at: Lsn,
         caller: Caller<'_>,
-    ) -> Result<Result<Option<(Scanned, ScanReport)>, ScanError>, Error> {
+    ) -> Result<Result<Option<(Scanned, ScanReport)>, ScanError>> {
         if let Some(cluster) = self.own_cluster() {
             check_read_point(&cluster, at)?;
             let done = cluster.scan(source, (job, Gather::All), at, caller);

@@ -20,7 +20,7 @@ use aurora_redo::PgId;
 use aurora_scan::Job;
 use serde::{Deserialize, Serialize};
 
-use crate::error::Error;
+use crate::error::{Error, Result};
 use crate::query::on_servers::{Gather, Share, encode_job, tasks_of};
 use crate::query::spill::Scanned;
 use crate::query::stats::NodeReport;
@@ -57,7 +57,7 @@ impl Core {
         (table, parts, groups): (ObjectId, Vec<UsedPages>, &[PgId]),
         (job, at): (&Job, Lsn),
         interrupt: Interrupt<'_>,
-    ) -> Result<(Vec<Share>, Vec<UsedPages>), Error> {
+    ) -> Result<(Vec<Share>, Vec<UsedPages>)> {
         let tasks: Vec<&[UsedPages]> = tasks_of(self.volume.geometry, &parts).collect();
         let Some(job) = encode_job(job).filter(|_| tasks.len() >= 2 * TASKS_MIN) else {
             return Ok((Vec::new(), parts));
@@ -91,7 +91,7 @@ impl Core {
         replicas: &[String],
         requests: &[FragmentRequest],
         interrupt: Interrupt<'_>,
-    ) -> Result<Vec<Option<Share>>, Error> {
+    ) -> Result<Vec<Option<Share>>> {
         let (stop, (done, answers)) = (AtomicBool::new(false), channel());
         let mut results: Vec<Option<Share>> = replicas.iter().map(|_| None).collect();
         std::thread::scope(|scope| {
@@ -136,11 +136,7 @@ impl Core {
     }
 
     /// Runs a fragment in a thread of its own, because the link's thread must go on applying the feed.
-    pub(super) fn begin_fragment(
-        self: &Arc<Self>,
-        ticket: u64,
-        request: Bytes,
-    ) -> Result<(), Error> {
+    pub(super) fn begin_fragment(self: &Arc<Self>, ticket: u64, request: Bytes) -> Result<()> {
         let (core, mut running) = (self.clone(), self.shares.lock());
         let has_room = running.len() < RUNNING_MAX;
         running.extend(has_room.then_some(ticket));

@@ -18,7 +18,7 @@ use aurora_scan::{Job, ScanError};
 use parking_lot::Mutex;
 use rustc_hash::FxHashMap;
 
-use crate::error::Error;
+use crate::error::{Error, Result};
 use crate::io::temp_file::TempLocation;
 use crate::query::fold::QueryError;
 use crate::query::head::Head;
@@ -108,7 +108,7 @@ impl Core {
         &self,
         (at, newest): (Lsn, PgId),
         interrupt: Interrupt<'_>,
-    ) -> Result<Option<(&DirectReads, Arc<VolumeMap>)>, Error> {
+    ) -> Result<Option<(&DirectReads, Arc<VolumeMap>)>> {
         if at > self.vdl() {
             return Ok(None);
         }
@@ -123,7 +123,7 @@ impl Core {
         &self,
         newest: PgId,
         interrupt: Interrupt<'_>,
-    ) -> Result<Option<(&DirectReads, Arc<VolumeMap>)>, Error> {
+    ) -> Result<Option<(&DirectReads, Arc<VolumeMap>)>> {
         let (Some(direct), Some(locator)) = (&self.direct, &self.owner_finder.locator) else {
             return Ok(None);
         };
@@ -207,7 +207,7 @@ impl Core {
         pages: &[PageId],
         at: Lsn,
         interrupt: Interrupt<'_>,
-    ) -> Result<Vec<Page>, Error> {
+    ) -> Result<Vec<Page>> {
         let group = |page: &PageId| group_of(self.volume.geometry, *page);
         // In the owner's process, read through the owner's buffer pool instead, which will need the pages for the
         // commit.
@@ -231,7 +231,7 @@ impl Head for Member {
         self.core.volume.geometry
     }
 
-    fn map_at(&self, page: PageId, at: Lsn, interrupt: Interrupt<'_>) -> Result<Arc<Page>, Error> {
+    fn map_at(&self, page: PageId, at: Lsn, interrupt: Interrupt<'_>) -> Result<Arc<Page>> {
         self.run(interrupt, |engine| engine.page_at(page, at))
     }
 
@@ -240,7 +240,7 @@ impl Head for Member {
         table: &Arc<Table>,
         at: Lsn,
         interrupt: Interrupt<'_>,
-    ) -> Result<Vec<Run>, Error> {
+    ) -> Result<Vec<Run>> {
         self.run(interrupt, |engine| engine.extents_of(table, at))
     }
 }
@@ -260,7 +260,7 @@ impl Member {
         walk: (LeafWalk, Walk<'_>),
         returns: ResultKind,
         interrupt: Interrupt<'_>,
-    ) -> Result<Estimate, Error> {
+    ) -> Result<Estimate> {
         Estimate::of(self, &self.core.instance, walk, returns, interrupt)
     }
 
@@ -274,7 +274,7 @@ impl Member {
         (job, gather): (&Arc<Job>, Gather),
         at: Lsn,
         (interrupt, on_progress): (Interrupt<'_>, &(dyn Fn(u64, u64) + Sync)),
-    ) -> Result<Result<Option<(Scanned, ScanReport)>, ScanError>, Error> {
+    ) -> Result<Result<Option<(Scanned, ScanReport)>, ScanError>> {
         self.wait_durable(at, interrupt)?;
         if !self.is_distributed() {
             return self.scan_at_owner(source, job, at, (interrupt, on_progress));

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 use aurora_engine::LockWait;
 use aurora_page::Lsn;
 
-use crate::error::Error;
+use crate::error::{Error, Result};
 use crate::instance::lock_wait::Waiter;
 use crate::shared::member::{Core, Link, Member};
 use crate::shared::message::{Bytes, ToOwner};
@@ -38,7 +38,7 @@ impl Member {
     ///
     /// # Errors
     /// `OwnerUnavailable`, [`Error::Closed`], [`Error::Interrupted`].
-    pub fn sync(&self, interrupt: &dyn Fn() -> bool) -> Result<(), Error> {
+    pub fn sync(&self, interrupt: &dyn Fn() -> bool) -> Result<()> {
         let is_trusted = || self.core.members.read().is_some() && self.is_confirmed();
         let checks_epoch = self.is_distributed() && self.core.instance.is_writer() && !is_trusted();
         self.sync_confirming(checks_epoch, interrupt)
@@ -49,15 +49,11 @@ impl Member {
     ///
     /// # Errors
     /// As [`Member::sync`].
-    pub fn catch_up(&self, interrupt: &dyn Fn() -> bool) -> Result<(), Error> {
+    pub fn catch_up(&self, interrupt: &dyn Fn() -> bool) -> Result<()> {
         self.sync_confirming(false, interrupt)
     }
 
-    fn sync_confirming(
-        &self,
-        checks_epoch: bool,
-        interrupt: &dyn Fn() -> bool,
-    ) -> Result<(), Error> {
+    fn sync_confirming(&self, checks_epoch: bool, interrupt: &dyn Fn() -> bool) -> Result<()> {
         if !checks_epoch && self.core.sync_own_feed(Lsn::NONE, interrupt)? {
             return Ok(());
         }
@@ -84,7 +80,7 @@ impl Member {
     /// # Errors
     /// [`Error::WriterCrashed`] if the LSN was lost; the error that stopped the volume; otherwise as for
     /// [`Member::sync`].
-    pub fn wait_durable(&self, lsn: Lsn, interrupt: &dyn Fn() -> bool) -> Result<(), Error> {
+    pub fn wait_durable(&self, lsn: Lsn, interrupt: &dyn Fn() -> bool) -> Result<()> {
         if !self.is_durable_in_timeline(lsn) {
             self.core.sync_own_feed(lsn, interrupt)?;
         }
@@ -101,7 +97,7 @@ impl Member {
         &self,
         generation: u64,
         interrupt: &dyn Fn() -> bool,
-    ) -> Result<String, Error> {
+    ) -> Result<String> {
         self.core.wait_link(interrupt, |link| {
             (link.is_up && link.generation > generation).then(|| Ok(link.owner_name.clone()))
         })
@@ -117,7 +113,7 @@ impl Member {
         wait: &LockWait,
         limit: Option<Duration>,
         interrupt: &dyn Fn() -> bool,
-    ) -> Result<(), Error> {
+    ) -> Result<()> {
         let (core, begun, parker) = (&self.core, Instant::now(), Parker::current());
         // Apply the queued messages first. In the owner's process, the grant is already queued if the lock was free.
         core.apply_own_feed();
@@ -182,7 +178,7 @@ impl Link {
     }
 
     /// Returns `Ok` if the LSN is durable, an error if it was lost, and `None` while it is still pending.
-    fn outcome(&self, lsn: Lsn, vdl: Lsn) -> Option<Result<(), Error>> {
+    fn outcome(&self, lsn: Lsn, vdl: Lsn) -> Option<Result<()>> {
         match self.has(lsn) {
             true => (lsn <= vdl).then_some(Ok(())),
             false => Some(Err(Error::WriterCrashed)),
@@ -191,7 +187,7 @@ impl Link {
 }
 
 /// The failure that the owner has reported, if it answers `ticket` or a later request.
-fn failure_for(reported: &Option<(u64, Vec<u8>)>, ticket: u64) -> Option<Result<(), Error>> {
+fn failure_for(reported: &Option<(u64, Vec<u8>)>, ticket: u64) -> Option<Result<()>> {
     let (answered, error) = reported.as_ref()?;
     (*answered >= ticket).then(|| Err(error_of(error)))
 }
@@ -209,7 +205,7 @@ impl Core {
         lsn <= self.vdl() && (is_recent() || self.link.lock().has(lsn))
     }
 
-    pub(super) fn wait_durable(&self, lsn: Lsn, interrupt: &dyn Fn() -> bool) -> Result<(), Error> {
+    pub(super) fn wait_durable(&self, lsn: Lsn, interrupt: &dyn Fn() -> bool) -> Result<()> {
         if self.is_durable_in_timeline(lsn) {
             return Ok(());
         }
@@ -237,7 +233,7 @@ impl Core {
         }
     }
 
-    pub(super) fn check_owner(&self, link: &Link) -> Result<(), Error> {
+    pub(super) fn check_owner(&self, link: &Link) -> Result<()> {
         self.check_open()?;
         link.unavailable().map_or(Ok(()), |error| Err(error.into()))
     }
@@ -246,8 +242,8 @@ impl Core {
     pub(super) fn wait_link<T>(
         &self,
         interrupt: &dyn Fn() -> bool,
-        mut check: impl FnMut(&mut Link) -> Option<Result<T, Error>>,
-    ) -> Result<T, Error> {
+        mut check: impl FnMut(&mut Link) -> Option<Result<T>>,
+    ) -> Result<T> {
         loop {
             let mut link = self.link.lock();
             let until = Instant::now() + POLL;
@@ -273,8 +269,8 @@ impl Core {
         &self,
         request: (Lsn, bool),
         interrupt: &dyn Fn() -> bool,
-        check: impl Fn(&Link, u64) -> Option<Result<(), Error>>,
-    ) -> Result<(), Error> {
+        check: impl Fn(&Link, u64) -> Option<Result<()>>,
+    ) -> Result<()> {
         let (mut generation, mut ticket) = (0, u64::MAX);
         self.wait_link(interrupt, |link| {
             if link.is_up && link.generation != generation {

@@ -15,7 +15,7 @@ use serde::de::DeserializeOwned;
 
 use crate::cluster::Cluster;
 use crate::cluster::status::InstanceStatus;
-use crate::error::Error;
+use crate::error::{Error, Result};
 use crate::shared::message::{Bytes, Call, Reply, ToMember, sendable};
 use crate::shared::owner::{Server, Stage};
 use crate::shared::socket::{Inbox, POLL, Socket, decode, frame_of, malformed};
@@ -26,7 +26,7 @@ use crate::util::interrupt::Interrupt;
 pub(in crate::shared) const PAGES_MAX: usize = 32;
 
 /// Runs an encoded request of a member in the owner's process, and returns the encoded reply.
-pub type Service = fn(&ServedCall<'_>, &[u8]) -> Result<Vec<u8>, Error>;
+pub type Service = fn(&ServedCall<'_>, &[u8]) -> Result<Vec<u8>>;
 
 /// A member's call that a [`Service`] is running.
 pub struct ServedCall<'a> {
@@ -65,7 +65,7 @@ impl ServedCall<'_> {
     ///
     /// # Errors
     /// [`Error::Interrupted`] if the connection ends or the owner stops first.
-    pub fn receive<T: DeserializeOwned>(&self) -> Result<T, Error> {
+    pub fn receive<T: DeserializeOwned>(&self) -> Result<T> {
         self.has_received.set(true);
         let received = self
             .inbox
@@ -78,7 +78,7 @@ impl ServedCall<'_> {
     ///
     /// # Errors
     /// [`Error::Corrupt`].
-    pub fn decode<T: DeserializeOwned>(&self, bytes: &[u8]) -> Result<T, Error> {
+    pub fn decode<T: DeserializeOwned>(&self, bytes: &[u8]) -> Result<T> {
         decode(bytes).map_err(Error::corrupt)
     }
 
@@ -86,7 +86,7 @@ impl ServedCall<'_> {
     ///
     /// # Errors
     /// [`Error::Corrupt`].
-    pub fn peek<T: DeserializeOwned>(&self, bytes: &[u8]) -> Result<T, Error> {
+    pub fn peek<T: DeserializeOwned>(&self, bytes: &[u8]) -> Result<T> {
         postcard::from_bytes(bytes).map_err(Error::corrupt)
     }
 
@@ -94,7 +94,7 @@ impl ServedCall<'_> {
     ///
     /// # Errors
     /// [`Error::Corrupt`].
-    pub fn encode(&self, reply: &impl Serialize) -> Result<Vec<u8>, Error> {
+    pub fn encode(&self, reply: &impl Serialize) -> Result<Vec<u8>> {
         Ok(Bytes::of(reply)?.0)
     }
 
@@ -111,7 +111,7 @@ impl ServedCall<'_> {
     ///
     /// # Errors
     /// [`Error::UnknownInstance`]; [`Error::Unavailable`] if no other process can take over.
-    pub fn hand_over(&self, to: Option<&str>) -> Result<(), Error> {
+    pub fn hand_over(&self, to: Option<&str>) -> Result<()> {
         let (candidates, peers) = (self.server.candidates(), self.server.hub.peers());
         let own = peers
             .iter()
@@ -149,7 +149,7 @@ impl ServedCall<'_> {
 }
 
 /// Refuses a member's read point that is not on the cluster's timeline.
-pub(in crate::shared) fn check_read_point(cluster: &Cluster, at: Lsn) -> Result<(), Error> {
+pub(in crate::shared) fn check_read_point(cluster: &Cluster, at: Lsn) -> Result<()> {
     let volume = &cluster.parts().volume;
     let is_known = at.is_none() || volume.history().origin_of(at).is_some();
     match is_known && at <= volume.last_assigned_lsn() {
@@ -163,7 +163,7 @@ pub(in crate::shared) fn read_pages(
     cluster: &Cluster,
     (pages, at): (&[PageId], Lsn),
     interrupt: Interrupt<'_>,
-) -> Result<Vec<Arc<Page>>, Error> {
+) -> Result<Vec<Arc<Page>>> {
     check_read_point(cluster, at)?;
     let (parts, sequencer) = (cluster.parts(), cluster.engine());
     let is_inside =
@@ -281,7 +281,7 @@ impl Server {
         }
     }
 
-    fn peek_auto_value(&self, table: ObjectId) -> Result<i64, Error> {
+    fn peek_auto_value(&self, table: ObjectId) -> Result<i64> {
         let own = self.own_engine.get().and_then(Weak::upgrade);
         self.cluster.run(&|| self.is_overdue(), |engine| {
             engine.peek_auto_value_with_range(
@@ -291,11 +291,7 @@ impl Server {
         })
     }
 
-    fn reserve_auto_values(
-        &self,
-        table: ObjectId,
-        wanted: (i64, i64),
-    ) -> Result<NumberRange, Error> {
+    fn reserve_auto_values(&self, table: ObjectId, wanted: (i64, i64)) -> Result<NumberRange> {
         let (cluster, should_abort) = (&self.cluster, || self.is_overdue());
         cluster.check_writable()?;
         let range = cluster.run(&should_abort, |engine| {
@@ -331,7 +327,7 @@ impl Server {
         socket: &Socket,
         inbox: &mut Inbox,
         request: &[u8],
-    ) -> io::Result<Result<Bytes, Error>> {
+    ) -> io::Result<Result<Bytes>> {
         struct Running<'s>(&'s Server);
         impl Drop for Running<'_> {
             fn drop(&mut self) {

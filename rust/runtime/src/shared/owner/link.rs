@@ -9,7 +9,7 @@ use std::{io, thread};
 use aurora_engine::{Commit, CommitId, CommitRequest, WriteSet};
 use aurora_proto::Volume;
 
-use crate::error::Error;
+use crate::error::{Error, Result};
 use crate::options::MemberRole;
 use crate::shared::message::{ToMember, ToOwner};
 use crate::shared::owner::Server;
@@ -230,7 +230,7 @@ impl Server {
         Ok(true)
     }
 
-    fn resolve(&self, id: CommitId) -> Result<Option<Commit>, Error> {
+    fn resolve(&self, id: CommitId) -> Result<Option<Commit>> {
         let (cluster, should_abort) = (&self.cluster, || self.is_overdue());
         let Some(found) = cluster.run(&should_abort, |engine| engine.commit_of(id))? else {
             return Ok(None);

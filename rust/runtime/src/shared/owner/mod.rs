@@ -27,7 +27,7 @@ use aurora_redo::History;
 use parking_lot::Mutex;
 
 use crate::cluster::Cluster;
-use crate::error::{AtPath, Error};
+use crate::error::{AtPath, Result};
 use crate::instance::Instance;
 use crate::instance::volume::InstanceVolume;
 use crate::io::members_file::{MembersFile, has_members};
@@ -113,13 +113,14 @@ impl Owner {
         Owner::start(cluster.clone(), hub, listener, (service, 0), false).ok()
     }
 
-    /// Opens a cluster for members, or fails with [`Error::AlreadyOpen`] or [`Error::WriterExists`].
+    /// Opens a cluster for members, or fails with [`Error::AlreadyOpen`](crate::Error::AlreadyOpen) or
+    /// [`Error::WriterExists`](crate::Error::WriterExists).
     pub(super) fn shared(
         options: OpenOptions,
         service: Service,
         own_session: u64,
         interrupt: &dyn Fn() -> bool,
-    ) -> Result<Owner, Error> {
+    ) -> Result<Owner> {
         let salt = random_u64()?;
         let subscribe = |hub: &Arc<Hub>, engine: &Engine<InstanceVolume>, history: &History| {
             engine.subscribe(Some(hub.clone()));
@@ -160,7 +161,7 @@ impl Owner {
         listener: Listener,
         (service, own_session): (Service, u64),
         is_successor: bool,
-    ) -> Result<Owner, Error> {
+    ) -> Result<Owner> {
         let holders = hub
             .members
             .as_ref()
@@ -223,7 +224,7 @@ impl Owner {
     ///
     /// # Errors
     /// As [`Cluster::close_unless`].
-    pub fn close_unless(&self, interrupt: &dyn Fn() -> bool) -> Result<(), Error> {
+    pub fn close_unless(&self, interrupt: &dyn Fn() -> bool) -> Result<()> {
         self.hand_over(None, interrupt)
     }
 
@@ -233,7 +234,7 @@ impl Owner {
         &self,
         successor: Option<u64>,
         interrupt: &dyn Fn() -> bool,
-    ) -> Result<(), Error> {
+    ) -> Result<()> {
         let server = &self.server;
         if server.cluster.pid() != std::process::id() || server.draining.set(()).is_err() {
             return Ok(());
@@ -274,7 +275,7 @@ impl Drop for Owner {
     }
 }
 
-fn listener_of(cluster: &Cluster) -> Result<Listener, Error> {
+fn listener_of(cluster: &Cluster) -> Result<Listener> {
     let storage = &cluster.parts().storage;
     match &storage.remote {
         Some(remote) => Ok(Listener::Tunnels(remote.inlet.clone())),

@@ -14,7 +14,7 @@ use aurora_engine::{CommitRequest, DirectRequest, EngineError, LockRequest, Stop
 use aurora_page::Lsn;
 use aurora_proto::Refused;
 
-use crate::error::Error;
+use crate::error::{Error, Result};
 use crate::shared::message::{ToMember, ToOwner};
 use crate::shared::owner::Server;
 use crate::shared::owner::hub::Peer;
@@ -114,11 +114,7 @@ impl OwnLink {
     ///
     /// # Errors
     /// [`Error::Interrupted`].
-    pub fn sync(
-        &self,
-        durable: Lsn,
-        interrupt: Interrupt<'_>,
-    ) -> Result<Option<(u64, Lsn)>, Error> {
+    pub fn sync(&self, durable: Lsn, interrupt: Interrupt<'_>) -> Result<Option<(u64, Lsn)>> {
         let both = self.server.upgrade().zip(self.peer.upgrade());
         let Some((server, peer)) =
             both.filter(|(_, peer)| self.serves_requests && peer.outbox.has_local_queue())
@@ -223,7 +219,7 @@ impl OwnLink {
     ///
     /// # Errors
     /// [`Error::Interrupted`]. The commit is answered all the same.
-    pub fn answer(&self, batch: Batch, interrupt: Interrupt<'_>) -> Result<(), Error> {
+    pub fn answer(&self, batch: Batch, interrupt: Interrupt<'_>) -> Result<()> {
         let Some((server, peer)) = self.server.upgrade().zip(self.peer.upgrade()) else {
             return Ok(());
         };

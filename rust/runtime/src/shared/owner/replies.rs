@@ -13,7 +13,7 @@ use aurora_engine::Commit;
 use aurora_page::Lsn;
 use parking_lot::Mutex;
 
-use crate::error::Error;
+use crate::error::{Error, Result};
 use crate::shared::message::{ToMember, sendable};
 use crate::shared::owner::Server;
 use crate::shared::owner::hub::Peer;
@@ -22,7 +22,7 @@ use crate::util::helpers::spawn_named;
 /// The replies that wait for durability.
 #[derive(Default)]
 pub(in crate::shared) struct Batch {
-    pub commits: Vec<(u32, Result<Option<Commit>, Error>)>,
+    pub commits: Vec<(u32, Result<Option<Commit>>)>,
     /// The member's requests to catch up (syncs), merged into one: the newest sequence number (ticket), and the highest
     /// LSN that must be durable.
     sync: Option<(u64, Lsn)>,
@@ -175,7 +175,7 @@ impl<'scope, 'env> Replies<'scope, 'env> {
 impl Server {
     pub(super) fn reply(&self, peer: &Peer, batch: Batch) {
         let (cluster, should_abort) = (&self.cluster, || self.is_overdue());
-        let confirm = |(slot, outcome): (u32, Result<Option<Commit>, Error>)| {
+        let confirm = |(slot, outcome): (u32, Result<Option<Commit>>)| {
             let confirmed =
                 |commit: Commit| cluster.confirm(&commit, &should_abort).map(|()| commit);
             match outcome.and_then(|commit| commit.map(confirmed).transpose()) {

@@ -9,7 +9,7 @@ use aurora_proto::Volume;
 use parking_lot::{Mutex, RwLock};
 
 use crate::cluster::status::InstanceStatus;
-use crate::error::Error;
+use crate::error::{Error, Result};
 use crate::instance::set::{CLASS_DEFAULT, TIER_DEFAULT};
 use crate::options::{MemberRole, REPLICAS_MAX};
 use crate::remote::registry::own_process;
@@ -32,7 +32,7 @@ impl Server {
         self: &Arc<Self>,
         hello: &Hello,
         outbox: &Arc<Outbox>,
-    ) -> Result<Arc<Peer>, Error> {
+    ) -> Result<Arc<Peer>> {
         if self.hub.members.is_some() && hello.session != self.own_session {
             self.wait_for_own_member();
         }
@@ -116,7 +116,7 @@ impl Server {
         });
     }
 
-    fn new_peer(&self, hello: &Hello, outbox: &Arc<Outbox>) -> Result<Arc<Peer>, Error> {
+    fn new_peer(&self, hello: &Hello, outbox: &Arc<Outbox>) -> Result<Arc<Peer>> {
         let (member, dir) = (&hello.member, &self.cluster.parts().storage.dir);
         let remote = self.cluster.parts().storage.remote.as_ref();
         member.check()?;
@@ -173,7 +173,7 @@ impl Server {
 
     /// Chooses the member's name, and enforces the limits on writers and replicas. A returning member is never
     /// rejected, even if a new one has taken its name or its slot.
-    fn name_for(&self, hello: &Hello, peers: &[Arc<Peer>], pid: u32) -> Result<String, Error> {
+    fn name_for(&self, hello: &Hello, peers: &[Arc<Peer>], pid: u32) -> Result<String> {
         let (member, is_new) = (&hello.member, hello.returning.is_none());
         let kind = member.role.name();
         let (option, limit) = match member.role {

@@ -52,6 +52,7 @@ mod storage {
 }
 mod error {
     pub(crate) use aurora_runtime::Error;
+    pub(crate) type Result<T, E = Error> = std::result::Result<T, E>;
 }
 
 #[path = "../runtime/stand_ins.rs"]
