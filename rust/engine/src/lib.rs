@@ -127,7 +127,7 @@ pub use changes::tables::{
 };
 pub use constraint_build::ConstraintBuild;
 pub use ddl::{EncodedRows, RowScan, SchemaChange};
-pub use engine::counters::{CounterState, Range as NumberRange, UnusedAutoValues};
+pub use engine::counters::{Range as NumberRange, UnusedAutoValues};
 pub use engine::feed::{BranchUpdate, MtrUpdate, Subscriber, Update};
 pub use engine::replica::{HandOver, Role};
 pub use engine::{Engine, EngineConfig, Prefetch};
@@ -156,6 +156,7 @@ pub use remote::publisher::Publisher;
 pub use remote::sequencer::{Guest, Received, Violation};
 pub use remote::write_set::{CommitId, TableRef, WriteSet};
 pub use schema::constraints::{Check, CheckSpec, Reference, ReferenceSpec, can_refer};
+pub use schema::counter::{CounterState, DraftCounter};
 pub use schema::declarations::Declaration;
 pub use schema::definition::{
     Annotations, CheckDef, DefaultDef, Definition, IndexDef, IndexPart, IndexState,

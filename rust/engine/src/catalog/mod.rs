@@ -25,6 +25,7 @@ use crate::naming::{
     LOG_PREFIX, LOG_STATE, can_exist, check_name, check_new_name, hidden_name, is_replicated,
 };
 use crate::schema::cache::DefinitionCache;
+use crate::schema::counter::DraftCounter;
 use crate::schema::definition::{Definition, IndexDef};
 use crate::schema::index::Index;
 use crate::schema::table::{
@@ -511,6 +512,7 @@ fn read_table(
             source,
         })?;
     let stored = StoredTable {
+        draft_counter: None,
         name: name.to_owned(),
         id: entry.id,
         root: entry.root,
@@ -529,6 +531,7 @@ pub(crate) fn table_of(
     let definition = Definition::decode(&stored.name, &stored.definition)?;
     let table = Table {
         since: stored.since,
+        draft_counter: stored.draft_counter.map(DraftCounter::new),
         dropped: names.write().mark(stored.id),
         ..plain(&stored.name, stored.id, stored.root, &stored.schema)
     };

@@ -15,8 +15,9 @@ use aurora_proto::Volume;
 
 use crate::engine::Engine;
 use crate::engine::claims::MtrConcurrency;
-use crate::engine::counters::{CounterState, Range, UnusedAutoValues};
+use crate::engine::counters::{Range, UnusedAutoValues};
 use crate::error::{Attempt, EngineError, Stop};
+use crate::schema::counter::CounterState;
 use crate::schema::table::Table;
 use crate::storage::btree::{Pages, descend};
 use crate::storage::edit::Edit;
@@ -81,10 +82,14 @@ impl<V: Volume> Engine<V> {
                     })?);
                 Ok(())
             }
-            Some(Value::Int(auto_value))
-                if !self.advance_within_reserved_range(table.id, *auto_value) =>
-            {
-                self.reserve(table.id, (auto_value.saturating_add(1), count), now_us)
+            Some(Value::Int(auto_value)) => {
+                let next = auto_value.saturating_add(1);
+                if let Some(counter) = &table.draft_counter {
+                    counter.advance_to(next);
+                } else if !self.advance_within_reserved_range(table.id, *auto_value) {
+                    self.reserve(table.id, (next, count), now_us)?;
+                }
+                Ok(())
             }
             _ => Ok(()),
         }
@@ -109,6 +114,7 @@ impl<V: Volume> Engine<V> {
         };
         let mut end = first + 1;
         if table.earlier_counters.is_empty()
+            && table.draft_counter.is_none()
             && let Some(range) = self.sequences.lock().get_mut(&table.id)
             && range.next == end
             && range.reserved <= self.volume.vdl()
@@ -120,6 +126,9 @@ impl<V: Volume> Engine<V> {
     }
 
     fn take_auto_values(&self, table: &Table, count: i64, now_us: i64) -> Attempt<Option<i64>> {
+        if let Some(counter) = &table.draft_counter {
+            return Ok(counter.take());
+        }
         let id = table.id;
         loop {
             // During an uncommitted table rewrite, also advance the original table's counter, so that a rollback cannot
@@ -168,7 +177,10 @@ impl<V: Volume> Engine<V> {
     /// A value above all that were handed out, without consuming it. This is the next value, unless another instance
     /// has reserved later ones.
     pub fn peek_auto_value(&self, table: &Table) -> Attempt<i64> {
-        self.peek_auto_value_with_range(table.id, None)
+        match &table.draft_counter {
+            Some(counter) => Ok(counter.get().next),
+            None => self.peek_auto_value_with_range(table.id, None),
+        }
     }
 
     /// As [`Engine::peek_auto_value`], also considering a follower's range `other`.
@@ -204,13 +216,7 @@ impl<V: Volume> Engine<V> {
         state: CounterState,
         now_us: i64,
     ) -> Attempt<Option<Commit>> {
-        let next = state.next.max(1);
-        let set = |edit: &mut Edit<'_>, _: &_| {
-            if let Some(is_called) = state.is_called {
-                edit.set_uncalled(id, if is_called { 0 } else { next })?;
-            }
-            edit.set_sequence(id, next)
-        };
+        let set = |edit: &mut Edit<'_>, _: &_| edit.set_counter(id, state);
         let forget = |_: &mut _, lsn: Lsn, (): &()| self.invalidate_reserved_ranges(id, lsn);
         Ok(self
             .mutate_system_with(MtrConcurrency::Concurrent, now_us, set, forget)?
@@ -391,6 +397,14 @@ impl Edit<'_> {
             self.effects.auto_values.push((id, next));
         }
         self.store_counter(id, next)
+    }
+
+    pub fn set_counter(&mut self, id: ObjectId, state: CounterState) -> Attempt<()> {
+        let next = state.next.max(1);
+        if let Some(is_called) = state.is_called {
+            self.set_uncalled(id, if is_called { 0 } else { next })?;
+        }
+        self.set_sequence(id, next)
     }
 
     fn set_uncalled(&mut self, id: ObjectId, at: i64) -> Attempt<()> {

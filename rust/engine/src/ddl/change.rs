@@ -8,6 +8,7 @@ use crate::catalog::alter_table::check_unreferenced;
 use crate::engine::Engine;
 use crate::error::{Attempt, EngineError};
 use crate::schema::constraints::Reference;
+use crate::schema::counter::{CounterState, DraftCounter};
 use crate::schema::definition::{Definition, Subject, Timing};
 use crate::schema::evolve::{Alter, NewConstraint};
 use crate::schema::table::Table;
@@ -138,6 +139,18 @@ impl<V: Volume> Engine<V> {
             }
         };
         self.redraft(txn, Some(&table), Some(after)).map(drop)
+    }
+
+    /// Sets a table's auto-increment counter as part of the transaction. Unlike other changes, it is allowed while
+    /// the table has deferred violations.
+    pub fn restart_counter(&self, txn: &mut Txn, name: &str, state: CounterState) -> Attempt<()> {
+        let before = self.draft(txn, name)?;
+        let before = before.ok_or_else(|| EngineError::unknown_table(name, txn.snapshot()))?;
+        let after = Table {
+            draft_counter: Some(DraftCounter::new(state)),
+            ..Table::clone(&before)
+        };
+        self.redraft(txn, Some(&before), Some(after)).map(drop)
     }
 
     /// Locks the named tables other than `table`, and then changes their definitions.

@@ -9,8 +9,8 @@ use aurora_page::Value;
 use aurora_proto::Volume;
 
 use crate::engine::Engine;
-use crate::engine::counters::CounterState;
 use crate::error::Attempt;
+use crate::schema::counter::CounterState;
 use crate::schema::definition::{Definition, IndexDef};
 use crate::schema::table::Table;
 use crate::txn::{Txn, Write};

@@ -138,7 +138,11 @@ impl<V: Volume> Engine<V> {
         replaced: &Table,
     ) -> Attempt<Arc<Table>> {
         let before = self.draft_existing(txn, name)?;
+        if let Some(counter) = &replaced.draft_counter {
+            counter.advance_to(self.peek_auto_value(&before)?);
+        }
         let after = Table {
+            draft_counter: replaced.draft_counter.clone(),
             earlier_counters: [&replaced.earlier_counters[..], &[replaced.id]].concat(),
             ..Table::clone(&before)
         };

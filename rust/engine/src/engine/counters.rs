@@ -71,12 +71,3 @@ pub struct UnusedAutoValues {
     /// The engine's published LSN when it released the values.
     pub(crate) at: Lsn,
 }
-
-/// The state of an auto-increment counter.
-#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
-pub struct CounterState {
-    /// The next value to hand out.
-    pub next: i64,
-    /// Whether the previous value counts as used, like a sequence's `is_called`. `None` if that was never stored.
-    pub is_called: Option<bool>,
-}

@@ -13,6 +13,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::engine::Engine;
 use crate::pool::Offered;
+use crate::schema::counter::{CounterState, DraftCounter};
 use crate::schema::table::Table;
 use crate::sync::Mutex;
 use crate::sync::atomic::{AtomicBool, Ordering};
@@ -107,6 +108,8 @@ pub(crate) struct StoredTable {
     #[serde(with = "wire::bytes")]
     pub definition: Vec<u8>,
     pub since: Lsn,
+    /// Only a draft has one.
+    pub draft_counter: Option<CounterState>,
 }
 
 impl StoredTable {
@@ -119,6 +122,7 @@ impl StoredTable {
             version: table.version,
             definition: table.definition.encode(),
             since: table.since,
+            draft_counter: table.draft_counter.as_ref().map(DraftCounter::get),
         }
     }
 }

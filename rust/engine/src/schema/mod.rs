@@ -3,6 +3,7 @@
 pub(crate) mod cache;
 pub(crate) mod cells;
 pub(crate) mod constraints;
+pub(crate) mod counter;
 pub(crate) mod declarations;
 pub(crate) mod defaults;
 pub(crate) mod definition;

@@ -10,6 +10,7 @@ use aurora_scan::expr::{EvalError, format_date, format_time, format_timestamp, f
 
 use crate::error::{Attempt, EngineError, Stop};
 use crate::schema::constraints::{Check, Reference};
+use crate::schema::counter::DraftCounter;
 use crate::schema::definition::{Definition, Subject};
 use crate::schema::enforcement::FOREIGN_KEYS_DISABLED;
 use crate::schema::generated::Generated;
@@ -53,6 +54,8 @@ pub struct Table {
     /// For an uncommitted rewrite of a table: the ids of the trees that it replaces. Their auto-increment counters
     /// advance with this table's, so that no value is reused after a rollback.
     pub earlier_counters: Vec<ObjectId>,
+    /// After an uncommitted restart: the counter that takes the place of the stored one.
+    pub draft_counter: Option<DraftCounter>,
     /// If this is an index's tree, the id of the indexed table.
     pub index_of: Option<ObjectId>,
     /// The LSN at which the table was dropped, if that happened after this definition was read.
@@ -140,6 +143,7 @@ impl Table {
             index_of: None,
             dropped: DropMark::default(),
             earlier_counters: Vec::new(),
+            draft_counter: None,
         }
     }
 

@@ -184,6 +184,7 @@ impl<V: Volume> Engine<V> {
             self.feed.note_keys(keys, &txn.writes, forwarded);
             reset_counters
                 .iter()
+                .chain(&published.restarted)
                 .for_each(|id| self.invalidate_reserved_ranges(*id, lsn));
         };
         Ok(self.mutate(turn, now_us, make, note)?.1)

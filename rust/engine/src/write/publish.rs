@@ -30,6 +30,8 @@ pub(crate) struct Published {
     relaxed: Vec<Table>,
     /// The hidden scratch tables that did not become a user table.
     discarded: Vec<ObjectId>,
+    /// The tables whose auto-increment counters were set.
+    pub restarted: Vec<ObjectId>,
 }
 
 impl Published {
@@ -114,6 +116,16 @@ impl<V: Volume> Engine<V> {
             edit.free_object(object)?;
             edit.forget_sequence(object)?;
         }
+        for table in writes
+            .drafts
+            .iter()
+            .filter_map(|draft| draft.table.as_ref())
+        {
+            if let Some(counter) = &table.draft_counter {
+                edit.set_counter(table.id, counter.get())?;
+                published.restarted.push(table.id);
+            }
+        }
         Ok(published)
     }
 
@@ -159,11 +171,12 @@ impl<V: Volume> Engine<V> {
             schema = schema.next_version();
         }
         // If the name, columns and constraints are unchanged, keep `since`, so that open transactions and handles stay
-        // valid.
+        // valid. A restart changes it, because a waiting insert has drawn its values from the old counter.
         let is_alike = |head: &&Table| {
             let rules = |of: &Definition| (of.checks.clone(), of.references.clone());
             (head.id, &head.name, &head.schema) == (table.id, &table.name, &schema)
                 && rules(&head.definition) == rules(&definition)
+                && table.draft_counter.is_none()
         };
         let since = head
             .filter(is_alike)
@@ -179,6 +192,7 @@ impl<V: Volume> Engine<V> {
                 schema,
                 since,
                 earlier_counters: Vec::new(),
+                draft_counter: None,
                 ..table.clone()
             }
             .defined(version, definition)?,

@@ -4,8 +4,8 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use aurora_engine::{
-    Annotations, Attempt, EncodedRows, EngineError, Index, IndexSpec, NewConstraint, RowScan,
-    SchemaChange, Subject, Table, TableSpec, Txn,
+    Annotations, Attempt, CounterState, EncodedRows, EngineError, Index, IndexSpec, NewConstraint,
+    RowScan, SchemaChange, Subject, Table, TableSpec, Txn,
 };
 use aurora_page::{KeyBuf, Value};
 
@@ -197,6 +197,12 @@ impl<'t, W: Waiter> SchemaEditor<'t, W> {
             }
             Ok(())
         })
+    }
+
+    /// Sets a table's auto-increment counter. A rollback restores the old one.
+    pub fn restart_counter(self, name: &str, state: CounterState) -> Result<()> {
+        self.begin_changes()?;
+        self.step(|engine, txn| engine.restart_counter(txn, name, state))
     }
 
     pub(super) fn copy_rows(

@@ -1,6 +1,6 @@
 //! Reads and sets auto-increment counters, and keeps what they have reserved short.
 
-use aurora_engine::CounterState;
+use aurora_engine::{CounterState, Table};
 use aurora_page::ObjectId;
 
 use crate::backend::Backend;
@@ -12,7 +12,11 @@ use crate::step::Waiter;
 impl Database {
     /// The state of a table's counter. A replica asks the writer, because its own pages show the reserved numbers as
     /// given.
-    pub fn counter_state(&self, waiter: impl Waiter, table: ObjectId) -> Result<CounterState> {
+    pub fn counter_state(&self, waiter: impl Waiter, table: &Table) -> Result<CounterState> {
+        if let Some(counter) = &table.draft_counter {
+            return Ok(counter.get());
+        }
+        let table = table.id;
         let next = match self.cluster()?.member() {
             Some(member) => waiter.block(|interrupt| member.peek_auto_value(table, interrupt))?,
             None => self.step(waiter, |engine| {

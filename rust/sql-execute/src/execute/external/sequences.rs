@@ -56,7 +56,7 @@ pub(super) const SETS: &[(&str, Set)] = &[(
 /// `last_value` and `is_called`.
 fn state(env: &Env<'_, '_>, sequence: Sequence, table: &Table) -> Result<(i64, bool)> {
     let db = env.run.transaction()?.database();
-    Ok(sequence.state(env.waiter.finish(db.counter_state(env.waiter, table.id))?))
+    Ok(sequence.state(env.waiter.finish(db.counter_state(env.waiter, table))?))
 }
 
 /// Completes the rows of `pg_sequences`.
@@ -181,6 +181,10 @@ fn restart(env: &Env<'_, '_>, table: &Table, next: i64, is_called: bool) -> Resu
             .lock()
             .cached
             .remove(&table.stable_id().0);
+    }
+    if let Some(counter) = &table.draft_counter {
+        counter.set(state);
+        return Ok(());
     }
     let mut counters = table.earlier_counters.iter().chain([&table.id]);
     counters.try_for_each(|id| env.waiter.finish(db.set_counter(env.waiter, *id, state)))

@@ -198,22 +198,16 @@ impl Ddl<'_> {
             };
             self.change(&table.name, SchemaChange::Alter(change))?;
         }
-        match options.restart {
-            Some(_) => self
-                .db()
-                .set_counter(
-                    self.waiter,
-                    table.id,
-                    counter_after(&new, options, (1, false))?,
-                )
-                .or_sql(),
-            None => Ok(()),
+        if options.restart.is_none() {
+            return Ok(());
         }
+        let state = counter_after(&new, options, (1, false))?;
+        self.edit().restart_counter(&table.name, state).or_sql()
     }
 
     /// Makes a new table continue the numbers of another.
     pub(super) fn copy_counter(&self, from: &Table, to: &Table) -> Result<()> {
-        let state = self.db().counter_state(self.waiter, from.id).or_sql()?;
+        let state = self.db().counter_state(self.waiter, from).or_sql()?;
         self.db().set_counter(self.waiter, to.id, state).or_sql()
     }
 
