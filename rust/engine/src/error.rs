@@ -12,6 +12,7 @@ use aurora_page::{
 };
 use aurora_proto::Refused;
 use aurora_redo::RedoError;
+use aurora_scan::expr::EvalError;
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
@@ -353,6 +354,8 @@ pub enum EngineError {
         expected: Box<str>,
         /// Why the evaluation failed.
         got: Box<str>,
+        /// The kind of that failure.
+        fault: EvalFault,
     },
     /// A SQL call in a check, an index or a generated column has failed for a row.
     #[error("table {table:?}: cannot compute {member:?}: {message}")]
@@ -414,6 +417,8 @@ pub enum EngineError {
         expected: Box<str>,
         /// The values that make the condition false, or the reason why it could not be evaluated.
         got: Box<str>,
+        /// Set if the condition could not be evaluated.
+        fault: Option<EvalFault>,
         /// The whole row.
         row: Box<[DisplayCell]>,
     },
@@ -715,6 +720,24 @@ pub enum EngineError {
     #[error("corrupt page or redo record: {0}")]
     #[serde(skip)]
     Redo(#[from] RedoError),
+}
+
+/// Why the engine could not evaluate the expression of a check or an index.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum EvalFault {
+    /// A value does not fit its type.
+    OutOfRange,
+    /// A divisor is zero.
+    DivisionByZero,
+}
+
+impl EvalFault {
+    pub(crate) fn of(error: &EvalError) -> EvalFault {
+        match error {
+            EvalError::DivisionByZero => EvalFault::DivisionByZero,
+            _ => EvalFault::OutOfRange,
+        }
+    }
 }
 
 impl EngineError {

@@ -131,7 +131,7 @@ pub use engine::counters::{Range as NumberRange, UnusedAutoValues};
 pub use engine::feed::{BranchUpdate, MtrUpdate, Subscriber, Update};
 pub use engine::replica::{HandOver, Role};
 pub use engine::{Engine, EngineConfig, Prefetch};
-pub use error::{Attempt, DisplayCell, EngineError, ErrorClass, Stop};
+pub use error::{Attempt, DisplayCell, EngineError, ErrorClass, EvalFault, Stop};
 pub use failover::{InstanceSet, OldWriter, WriterFailover};
 pub use index::build::{BuildProgress, IndexBuild};
 pub use index::cursor::IndexCursor;

@@ -14,7 +14,7 @@ use aurora_scan::decimal::{format_decimal, parse_decimal};
 use aurora_scan::expr::{BoundExpr, EvalError, Expr};
 use serde::{Deserialize, Serialize};
 
-use crate::error::{Attempt, EngineError};
+use crate::error::{Attempt, EngineError, EvalFault};
 use crate::schema::definition::{CheckDef, Definition, ReferenceAction, ReferenceDef, Timing};
 use crate::schema::enforcement::{DELETE_SETS, MATCH_FULL};
 use crate::schema::index::{Index, IndexOn, IndexSource, IndexSpec};
@@ -224,7 +224,8 @@ impl Check {
         without_outer_pair(self.named(table).to_string())
     }
 
-    fn violation(&self, table: &Table, row: &[Value], got: String) -> EngineError {
+    fn violation(&self, table: &Table, row: &[Value], failure: Option<&EvalError>) -> EngineError {
+        let got = failure.map_or_else(|| shown_columns(table, self, row), ToString::to_string);
         EngineError::CheckViolation {
             table: table.name.clone(),
             constraint: self.name.clone(),
@@ -234,6 +235,7 @@ impl Check {
             expected: self.text(table).into(),
             row: table.cells(0.., row),
             got: got.into(),
+            fault: failure.map(EvalFault::of),
         }
     }
 }
@@ -553,8 +555,7 @@ pub(crate) fn check_values(
             match tested {
                 Ok(Some(true) | None) => break,
                 Ok(Some(false)) => {
-                    let got = shown_columns(table, check, &row);
-                    return Err(check.violation(table, &row, got).into());
+                    return Err(check.violation(table, &row, None).into());
                 }
                 Err(EvalError::LongValue { column, reference }) => {
                     row[column] = fetch(column, reference)?;
@@ -563,7 +564,7 @@ pub(crate) fn check_values(
                     return Err(table.call_error(&check.name, &error).into());
                 }
                 Err(error) => {
-                    return Err(check.violation(table, &row, error.to_string()).into());
+                    return Err(check.violation(table, &row, Some(&error)).into());
                 }
             }
         }

@@ -20,7 +20,7 @@ use aurora_scan::expr::{BoundExpr, EvalError, Expr, Function, Node};
 use serde::{Deserialize, Serialize};
 use smallvec::SmallVec;
 
-use crate::error::{Attempt, DisplayCell, EngineError};
+use crate::error::{Attempt, DisplayCell, EngineError, EvalFault};
 use crate::schema::definition::{IndexDef, IndexPart, IndexState, Timing};
 use crate::schema::table::Table;
 
@@ -411,6 +411,7 @@ impl Index {
                 key: table.show_key(&key),
                 expected: expr_text(table, expr.expr()).into(),
                 got: error.to_string().into(),
+                fault: EvalFault::of(&error),
             }
             .into())
         })

@@ -199,7 +199,7 @@ pub fn raise_engine(py: Python<'_>, error: &EngineError) -> PyErr {
             E::IndexNotUnique { table, index } => InvalidOption {
                 option: "index", table, index, expected: "a unique index", got: "one that is not unique",
             },
-            E::IndexExpr { table, index, key, expected, got } =>
+            E::IndexExpr { table, index, key, expected, got, .. } =>
                 ValueOutOfRange { table, index, key, expected: format!("a value of {expected}"), got: &**got },
             E::SqlCall { table, member, message, .. } =>
                 ValueOutOfRange { table, expected: format!("a row for which {member:?} has a value"), got: message },

@@ -71,7 +71,10 @@ pub fn in_postgres_words(
             if let (
                 E::RowViolation { .. },
                 E::CheckViolation {
-                    table, constraint, ..
+                    table,
+                    constraint,
+                    fault: None,
+                    ..
                 },
             ) = (cause, &**source)
             {

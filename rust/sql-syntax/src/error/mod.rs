@@ -6,7 +6,7 @@ use std::fmt::Display;
 use std::sync::{Mutex, PoisonError};
 
 use aurora_datum::{Error, Result, SqlState};
-use aurora_engine::{EngineError, ErrorClass};
+use aurora_engine::{EngineError, ErrorClass, EvalFault};
 use aurora_page::{EvolveError, KeyError, ValueError};
 use aurora_runtime::Error as ClusterError;
 use aurora_scan::ScanError;
@@ -131,13 +131,19 @@ fn engine_state(error: &EngineError) -> SqlState {
         E::DuplicateKey { .. } | E::LoadDuplicate { .. } | E::LoadRepeat { .. } => {
             SqlState::UNIQUE_VIOLATION
         }
-        E::CheckViolation { .. } => SqlState::CHECK_VIOLATION,
+        E::CheckViolation { fault: None, .. } => SqlState::CHECK_VIOLATION,
         E::ParentMissing { .. } | E::ParentReferenced { .. } => SqlState::FOREIGN_KEY_VIOLATION,
         E::Value { source, .. } => value_state(source),
         E::Key { source, .. } => key_state(source),
         E::IndexKey { source, .. } => key_state(source),
         // An expression of SQL that can fail in any other way is stored as a call.
-        E::IndexExpr { .. } => SqlState::NUMERIC_VALUE_OUT_OF_RANGE,
+        E::IndexExpr { fault, .. }
+        | E::CheckViolation {
+            fault: Some(fault), ..
+        } => match fault {
+            EvalFault::OutOfRange => SqlState::NUMERIC_VALUE_OUT_OF_RANGE,
+            EvalFault::DivisionByZero => SqlState::DIVISION_BY_ZERO,
+        },
         E::SqlCall { state, .. } => interned_state(state),
         E::AutoIncrementEnd { .. } => SqlState::SEQUENCE_GENERATOR_LIMIT_EXCEEDED,
         E::TransactionTooLarge { what, .. } if *what == E::FREE_MEMORY => SqlState::OUT_OF_MEMORY,
