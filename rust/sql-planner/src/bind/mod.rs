@@ -109,6 +109,8 @@ struct Binder<'a> {
     scanned: Vec<(usize, Vec<Slot>)>,
     /// The names and types of the fields of the records that select lists have put into slots.
     records: FxHashMap<Slot, Vec<(String, Type)>>,
+    /// The column names of the scalar subqueries, by the address of their trees.
+    subquery_names: FxHashMap<usize, String>,
     in_domain: user_types::InDomain,
     /// The OIDs of the domains, and the types built from them, to which an expression on a row casts a column.
     entered_types: Vec<u32>,
@@ -322,6 +324,7 @@ impl<'a> Binder<'a> {
             passed: SlotSet::new(),
             scanned: Vec::new(),
             records: FxHashMap::default(),
+            subquery_names: FxHashMap::default(),
             in_domain: user_types::InDomain::default(),
             entered_types: Vec::new(),
             origins: Vec::new(),

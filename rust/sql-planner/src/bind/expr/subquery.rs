@@ -44,6 +44,10 @@ impl Binder<'_> {
         let rows = self.subquery_rows(query)?;
         let (ty, mut shape) = (only_type(&rows)?, rows.columns[0].expr().shape);
         shape.is_computed = self.is_mysql();
+        self.subquery_names.insert(
+            std::ptr::from_ref(query).addr(),
+            rows.columns[0].name.clone(),
+        );
         Ok(subquery(SubqueryKind::Scalar, rows.into_query(), ty).with_shape(shape))
     }
 

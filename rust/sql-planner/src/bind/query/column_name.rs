@@ -3,12 +3,22 @@
 use aurora_datum::Type;
 use sqlparser::ast;
 
+use crate::bind::Binder;
 use crate::syntax::overloads::marked;
 use crate::syntax::{name_of, name_parts, type_of};
 
 /// The name that PostgreSQL gives a column without an alias, and whether a cast around it keeps that name.
 pub fn name_for(tree: &ast::Expr) -> Option<(String, bool)> {
+    name_with(tree, &|_| None)
+}
+
+/// The same, where `bound` knows the column of each subquery. The text does not show it for `SELECT *`.
+fn name_with(
+    tree: &ast::Expr,
+    bound: &dyn Fn(&ast::Query) -> Option<String>,
+) -> Option<(String, bool)> {
     use ast::Expr as Tree;
+    let name_for = |tree: &ast::Expr| name_with(tree, bound);
     let of_type = |data_type| {
         // The name of a type that is not built in is its last part.
         let defined = std::cell::Cell::new(None);
@@ -87,10 +97,22 @@ pub fn name_for(tree: &ast::Expr) -> Option<(String, bool)> {
         Tree::AtTimeZone { .. } => "timezone".into(),
         Tree::Ceil { .. } => "ceil".into(),
         Tree::Floor { .. } => "floor".into(),
-        Tree::Subquery(query) => return first_name(&query.body).map(|name| (name, true)),
+        Tree::Subquery(query) => bound(query).or_else(|| first_name(&query.body))?,
         _ => return None,
     };
     Some((name, true))
+}
+
+impl Binder<'_> {
+    /// The name of a column without an alias, whose expression was just bound.
+    pub(super) fn unaliased_name(&self, tree: &ast::Expr) -> String {
+        let bound = |query: &ast::Query| {
+            let name = self.subquery_names.get(&std::ptr::from_ref(query).addr());
+            // A view of an earlier release may refer to the column by its former name.
+            name.filter(|_| !self.keeps_rows_whole).cloned()
+        };
+        name_with(tree, &bound).map_or_else(|| "?column?".to_owned(), |(name, _)| name)
+    }
 }
 
 fn first_name(body: &ast::SetExpr) -> Option<String> {

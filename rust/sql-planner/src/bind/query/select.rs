@@ -7,7 +7,6 @@ use sqlparser::ast;
 
 use crate::bind::expr::compare::check_comparable;
 use crate::bind::expr::without_parentheses;
-use crate::bind::query::column_name::name_for;
 use crate::bind::query::group::Groups;
 use crate::bind::query::order::{Tail, directed, find_output};
 use crate::bind::scope::{Clause, Column};
@@ -286,10 +285,7 @@ impl Binder<'_> {
                 ast::SelectItem::ExprWithAlias { expr, alias } if self.is_mysql() => {
                     (mysql::named(expr).0, name_of(alias))
                 }
-                ast::SelectItem::UnnamedExpr(tree) => (
-                    tree,
-                    name_for(tree).map_or("?column?".into(), |(name, _)| name),
-                ),
+                ast::SelectItem::UnnamedExpr(tree) => (tree, String::new()),
                 ast::SelectItem::ExprWithAlias { expr, alias } => (expr, name_of(alias)),
                 _ => {
                     let columns = self
@@ -300,11 +296,13 @@ impl Binder<'_> {
                 }
             };
             let value = self.expr(tree)?;
-            let is_unnamed = self.is_mysql() && matches!(item, ast::SelectItem::UnnamedExpr(_));
-            let name = is_unnamed
-                .then(|| self.catalog_name(&value))
-                .flatten()
-                .unwrap_or(name);
+            let name = match item {
+                ast::SelectItem::UnnamedExpr(_) if self.is_mysql() => {
+                    self.catalog_name(&value).unwrap_or(name)
+                }
+                ast::SelectItem::UnnamedExpr(_) => self.unaliased_name(tree),
+                _ => name,
+            };
             let value = match expected.get(outputs.len()) {
                 _ if self.is_mysql() => mysql::rounded(value)?,
                 Some(ty) if value.ty == Type::Unknown => self.cast(value, *ty)?,
