@@ -1,5 +1,6 @@
 //! Measures the work of a statement and of its operators, for EXPLAIN ANALYZE.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, AtomicUsize};
 use std::time::{Duration, Instant};
@@ -10,7 +11,7 @@ use parking_lot::Mutex;
 
 use super::env::{Env, Run, address};
 use super::parallel_query::key_filter::KeyFilter;
-use crate::plan::Scan;
+use crate::plan::{Action, Scan};
 
 /// What some work on one thread has taken.
 #[derive(Clone, Copy, Default)]
@@ -91,9 +92,21 @@ pub(super) struct Usage {
     pub spilled_bytes: AtomicU64,
     /// By the address of the scan.
     reports: Mutex<Vec<(usize, Report)>>,
+    /// What kept each scan from parallel query when it started, by its address. See [`Run::notes_choices`].
+    pub obstacles: Mutex<BTreeMap<usize, Option<&'static str>>>,
+    /// The session layer's account of each scan that had no obstacle.
+    pub choices: Mutex<BTreeMap<usize, String>>,
 }
 
 impl Run {
+    /// Whether scans record how they run. After a change EXPLAIN cannot work that out, because it would see the
+    /// statement's own rows.
+    pub fn notes_choices(&self) -> bool {
+        self.analyze
+            && (matches!(self.statement.action, Action::Change(_))
+                || !self.statement.changes.is_empty())
+    }
+
     /// Where a run of a scan through parallel query keeps its account, if one is wanted.
     pub fn new_report(&self, scan: &Scan) -> Option<Report> {
         let report = self.analyze.then(Report::default)?;

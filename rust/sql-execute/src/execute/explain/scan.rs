@@ -93,7 +93,7 @@ impl<'p> Tree<'_, '_, 'p> {
             (all, remaining) => format!("scan and {} of {all} conditions", all - remaining),
         };
         match project(pushed, scan) {
-            Some((pushed, _)) => self.parallel_query(&what, &pushed),
+            Some((pushed, _)) => self.parallel_query(&what, scan, &pushed),
             None => Ok("not used, because the columns cannot be read in batches".to_owned()),
         }
     }
@@ -115,7 +115,7 @@ impl<'p> Tree<'_, '_, 'p> {
         let groups =
             self.uncounted(|env| Lowering::to_explain(env, scan, &filters).grouped(plan, having))?;
         groups
-            .map(|groups| self.parallel_query(what, &groups.scan))
+            .map(|groups| self.parallel_query(what, scan, &groups.scan))
             .transpose()
     }
 
@@ -128,11 +128,15 @@ impl<'p> Tree<'_, '_, 'p> {
     }
 
     /// What is pushed down, then the session layer's account of where it runs.
-    fn parallel_query(&self, what: &str, scan: &aurora_session::Scan) -> Result<String> {
-        let text = self
-            .env
-            .waiter
-            .finish(scan.explain(self.env.waiter, false))?;
+    fn parallel_query(
+        &self,
+        what: &str,
+        planned: &Scan,
+        scan: &aurora_session::Scan,
+    ) -> Result<String> {
+        let (usage, waiter) = (&self.env.run.usage, self.env.waiter);
+        let noted = usage.choices.lock().get(&address(planned)).cloned();
+        let text = noted.map_or_else(|| waiter.finish(scan.explain(waiter, false)), Ok)?;
         let lines = text.lines().skip(1);
         let mut lines = lines
             .filter(|line| !line.starts_with("  select"))

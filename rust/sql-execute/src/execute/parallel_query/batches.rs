@@ -16,7 +16,7 @@ use aurora_session::{Answer, ForkSafe, Scan};
 use crate::catalog::SqlColumn;
 use crate::client::Event;
 use crate::error::is_data_exception;
-use crate::execute::env::Env;
+use crate::execute::env::{Env, address};
 use crate::execute::work::Report;
 use crate::plan;
 
@@ -60,6 +60,14 @@ impl Batches {
     ) -> Result<Option<Batches>> {
         let (report, table) = (env.run.new_report(planned), planned.table.table());
         let start = || {
+            if env.run.notes_choices() {
+                let choice = env.waiter.finish(scan.explain(env.waiter, false))?;
+                env.run
+                    .usage
+                    .choices
+                    .lock()
+                    .insert(address(planned), choice);
+            }
             let answer = env.waiter.finish(scan.run_in_statement(env.waiter))?;
             let mut batches = Batches::new(Some(ForkSafe::new(answer)), columns.into());
             batches.report = report;

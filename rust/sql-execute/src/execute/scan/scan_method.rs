@@ -5,7 +5,7 @@ use aurora_engine::RangeSpec;
 use aurora_runtime::PqMode;
 
 use crate::catalog::SqlColumn;
-use crate::execute::env::Env;
+use crate::execute::env::{Env, address};
 use crate::execute::scan::intersection::each_block;
 use crate::execute::scan::key_ranges::intervals;
 use crate::plan::Scan;
@@ -20,15 +20,29 @@ const USES_KEY: &str = "the scan uses a key or an index";
 /// Decides whether a scan that is about to start runs as a parallel query. That gives no keys, so a change that locks
 /// what it reads locks the whole table.
 pub(crate) fn starts_pushed<'p>(env: &mut Env<'_, 'p>, scan: &'p Scan) -> Result<bool> {
-    let is_pushed = obstacle(env, scan)?.is_none();
+    let found = present_obstacle(env, scan)?;
+    if env.run.notes_choices() {
+        env.run
+            .usage
+            .obstacles
+            .lock()
+            .entry(address(scan))
+            .or_insert(found);
+    }
+    let is_pushed = found.is_none();
     if is_pushed && let Some(locks) = env.run.read_locks_of(scan) {
         locks.note_table(scan);
     }
     Ok(is_pushed)
 }
 
-/// Why a scan does not run as a parallel query, if it does not.
+/// For EXPLAIN: why a scan does not run as a parallel query, if it does not.
 pub(crate) fn obstacle<'p>(env: &mut Env<'_, 'p>, scan: &'p Scan) -> Result<Option<&'static str>> {
+    let noted = env.run.usage.obstacles.lock().get(&address(scan)).copied();
+    noted.map_or_else(|| present_obstacle(env, scan), Ok)
+}
+
+fn present_obstacle<'p>(env: &mut Env<'_, 'p>, scan: &'p Scan) -> Result<Option<&'static str>> {
     let access = &scan.access;
     let is_restricted = match access.key_range() {
         Some(range) if !access.is_key_lookup(&scan.table) => range.depth() > 0,
