@@ -104,4 +104,5 @@ pub use types::{Modifier, Type, format_type};
 pub use value::array::Array;
 pub use value::custom::{Custom, CustomValue};
 pub use value::modifier::apply_modifier;
+pub use value::vector::Vector;
 pub use value::{Datum, Record};

@@ -24,7 +24,6 @@ REFUSED = [
     "SELECT pg_xact_status('5')",
     "CREATE SCHEMA IF NOT EXISTS s CREATE TABLE u ()",
     "COMMENT ON FUNCTION now IS 'x'",
-    "CREATE TABLE u (r oidvector)",
     "CREATE TABLE u (r regclass CHECK (r::text <> 't'))",
     "CREATE TYPE u AS (r regclass)",
     "COPY t TO STDOUT",

@@ -14,8 +14,7 @@ use crate::time::zone::{UTC, Zone};
 use crate::types::custom::Cast;
 use crate::types::user::UserType;
 use crate::types::{Category, Type};
-use crate::value::array::Array;
-use crate::value::text::vector_items;
+use crate::value::vector::Vector;
 use crate::value::{Datum, Record, letter};
 
 /// Converts a value of type `from` to type `to`. Null stays null.
@@ -54,9 +53,9 @@ pub fn cast(context: &Context, value: Datum, from: Type, to: Type) -> Result<Dat
         {
             Some(Datum::parse(context, &value.cast_to_text(context)?, to)?)
         }
-        (Datum::Text(text), Type::Array(_)) if from.is_vector() => {
-            let array = Array::from_zero(vector_items(text, from)?);
-            Some(cast(context, array.into(), from.vector_as_array(), to)?)
+        (Datum::Custom(_), Type::Array(_)) if from.is_vector() => {
+            let array = value.get::<Vector>().to_array();
+            Some(cast(context, array, from.vector_as_array(), to)?)
         }
         (Datum::Text(text) | Datum::Char(text), _) => Some(Datum::parse(context, text, to)?),
         (Datum::Array(array), Type::Array(to)) => {

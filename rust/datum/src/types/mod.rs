@@ -86,7 +86,7 @@ pub enum Type {
     RegConfig,
     /// `regdictionary`: the same for a dictionary of text search.
     RegDictionary,
-    /// `int2vector`, the catalog's list of column numbers. A value is text, with spaces between the numbers.
+    /// `int2vector`, the catalog's list of column numbers.
     Int2Vector,
     /// `oidvector`: the same for OIDs.
     OidVector,

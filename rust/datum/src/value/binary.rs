@@ -5,6 +5,7 @@ use std::fmt::Write;
 
 use super::Datum;
 use super::array::{Array, check_dimension_count};
+use super::vector::Vector;
 use crate::error::{Error, Result, SqlState};
 use crate::numeric::Numeric;
 use crate::time::Context;
@@ -181,6 +182,10 @@ impl Datum {
             }
             Type::User(of) => super::composite::receive(context, &mut input, of)?,
             Type::Array(element) => input.array(context, *element)?,
+            Type::Int2Vector | Type::OidVector => {
+                let array = input.array(context, Vector::element_type(ty))?;
+                Vector::from_array(&array, ty).ok_or_else(|| invalid(ty))?
+            }
             Type::Bytea => return Ok(Datum::Bytes(bytes.into())),
             Type::Letter if bytes.len() == 1 => return Ok(super::letter::of_byte(bytes[0])),
             Type::Jsonb if input.take()? != [JSONB_VERSION] => return Err(invalid(ty)),
@@ -262,16 +267,6 @@ impl Datum {
             Datum::Uuid(value) => out.extend(value),
             Datum::Custom(value) => value.send(context, out)?,
             Datum::Text(text) if ty == Type::Letter => out.push(super::letter::byte_of(text)),
-            Datum::Text(text) if ty.is_vector() => {
-                let numbers = text
-                    .split_whitespace()
-                    .map(|number| Datum::parse(context, number, Type::Int8));
-                Datum::from(Array::from_zero(numbers.collect::<Result<_>>()?)).write_binary(
-                    ty.vector_as_array(),
-                    context,
-                    out,
-                )?;
-            }
             Datum::Array(array) => {
                 let (bounds, element) = (array.bounds(), ty.element().unwrap_or(Type::Text));
                 let has_nulls = array.items().iter().any(Datum::is_null);

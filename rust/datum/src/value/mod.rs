@@ -12,6 +12,7 @@ mod order;
 mod sort_key;
 pub(crate) mod text;
 pub(crate) mod to_json;
+pub(crate) mod vector;
 
 use std::sync::Arc;
 

@@ -1,5 +1,6 @@
 //! The input and output functions of the types.
 
+use super::vector::Vector;
 use super::{Datum, array_text, bytes, letter};
 use crate::chunked;
 use crate::error::{Error, Result, SMALL_VALUE_TEXT_MAX, SqlState};
@@ -38,11 +39,7 @@ impl Datum {
                     "input of type {ty} in this place"
                 )));
             }
-            Type::Int2Vector | Type::OidVector => {
-                let numbers = vector_items(text, ty)?;
-                let numbers = numbers.iter().filter_map(|number| number.to_text(context));
-                Datum::text(numbers.collect::<Vec<_>>().join(" "))
-            }
+            Type::Int2Vector | Type::OidVector => Datum::vector(ty, vector_items(text, ty)?),
             Type::Char => Datum::Char(chunked::shared(text)?),
             Type::Bool => Datum::Bool(parse_bool(text).ok_or_else(invalid)?),
             Type::Int2 | Type::Int4 | Type::Int8 | Type::Oid => {
@@ -149,11 +146,9 @@ impl Datum {
 }
 
 /// The numbers of an `int2vector` or an `oidvector`.
-pub(crate) fn vector_items(text: &str, ty: Type) -> Result<Vec<Datum>> {
-    let element = ty.vector_as_array().element().unwrap_or(ty);
-    let number = |word| parse_integer(word, element).map(Datum::Int);
+fn vector_items(text: &str, ty: Type) -> Result<Vec<i64>> {
     paced(text.split_ascii_whitespace())
-        .map(|word| number(word?))
+        .map(|word| parse_integer(word?, Vector::element_type(ty)))
         .collect()
 }
 

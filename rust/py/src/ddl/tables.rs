@@ -105,7 +105,12 @@ fn allow_declared_types(py: Python<'_>, scope: &Scope, spec: &TableSpec) -> PyRe
         .declarations
         .iter()
         .filter_map(|(_, declared)| declared_type(&declared.sql_type));
-    if !types.any(|(ty, _)| matches!(ty.scalar(), Type::Custom(_))) {
+    if !types.any(|(ty, _)| {
+        matches!(
+            ty.scalar(),
+            Type::Custom(_) | Type::Int2Vector | Type::OidVector
+        )
+    }) {
         return Ok(());
     }
     match scope.editor(py) {

@@ -10,10 +10,6 @@ use super::user_types::StoredType;
 /// The engine's type for a SQL type. What the engine has no type for is stored in PostgreSQL's text form.
 pub(super) fn stored_type(ty: Type, modifier: Modifier) -> Result<DataType> {
     Ok(match ty {
-        _ if ty.is_vector() => {
-            return Err(Error::unsupported(format!("a column of type {ty}")).with_hint("use text"));
-        }
-
         Type::Bool => DataType::Bool,
         Type::Int2 => DataType::Int16,
         Type::Int4 => DataType::Int32,

@@ -263,14 +263,19 @@ fn classes(d: &Directory) -> Rows {
 
 fn indexes(d: &Directory) -> Rows {
     let entries = d.indexes().map(|(of, index)| {
-        let vector = |item: &dyn Fn(&IndexPart, &Attribute) -> u32| {
+        let vector = |ty: Type, item: &dyn Fn(&IndexPart, &Attribute) -> u32| {
             let items = index
                 .parts
                 .iter()
                 .zip(of.attributes.iter())
-                .map(|(part, attribute)| item(part, attribute).to_string());
-            items.collect::<Vec<_>>().join(" ")
+                .map(|(part, attribute)| i64::from(item(part, attribute)));
+            Datum::vector(ty, items)
         };
+        let columns = index
+            .parts
+            .iter()
+            .map(|part| &part.column)
+            .chain(&index.included);
         let expressions: Vec<String> = index
             .parts
             .iter()
@@ -293,13 +298,14 @@ fn indexes(d: &Directory) -> Rows {
             true,
             true,
             d.tuned(of, tuning::REPLICA_IDENTITY).is_some(),
-            index.included.iter().fold(
-                vector(&|part, _| part.column as u32),
-                |list, number| format!("{list} {number}")
-            ),
-            vector(&|_, of| of.collation_oid()),
-            vector(&|part, of| operator_class(part.class.as_deref(), of.ty)),
-            vector(&|part, _| u32::from(part.descending) | u32::from(part.nulls_first) << 1),
+            Datum::vector(Type::Int2Vector, columns.map(|number| *number as i64)),
+            vector(Type::OidVector, &|_, of| of.collation_oid()),
+            vector(Type::OidVector, &|part, of| operator_class(
+                part.class.as_deref(),
+                of.ty
+            )),
+            vector(Type::Int2Vector, &|part, _| u32::from(part.descending)
+                | u32::from(part.nulls_first) << 1),
             (!expressions.is_empty()).then(|| expressions.join(", ")),
             index
                 .condition

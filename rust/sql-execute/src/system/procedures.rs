@@ -211,12 +211,12 @@ impl Procedure {
         let repeated = parameters.last().filter(|_| *is_variadic).map_or(0, |last| last.0);
         let (is_aggregate, is_strict) = (self.is_aggregate(), self.is_strict());
         let parallel = if function.is_some() && *volatility == "v" { "u" } else { "s" };
-        let types: Vec<String> = parameters.iter().map(|(oid, _)| oid.to_string()).collect();
+        let types = Datum::vector(Type::OidVector, parameters.iter().map(|(oid, _)| i64::from(*oid)));
         let [all_types, modes, names] = self.all_parameters();
         row![
             oid, name, schema, OWNER, INTERNAL_LANGUAGE, 1_f32, if self.returns_set() { 1000_f32 } else { 0_f32 },
             repeated, handler(""), if is_aggregate { "a" } else { "f" }, false, false, is_strict, self.returns_set(), volatility, parallel,
-            types.len(), 0, result.0, types.join(" "), all_types, modes, names, (), (), name, (), (), (), (),
+            parameters.len(), 0, result.0, types, all_types, modes, names, (), (), name, (), (), (), (),
         ]
     }
 }

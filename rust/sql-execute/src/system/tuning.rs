@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use aurora_datum::{Array, Datum, quoted};
+use aurora_datum::{Array, Datum, Type, quoted};
 use aurora_engine::{Subject, Table};
 
 use super::directory::{Directory, FIRST_VIEW, Relation, RelationKind};
@@ -18,7 +18,7 @@ pub(super) const RELATIONS: &[Declaration] = &[
          stxkind:\"char\"[] stxexprs:text",
         |d| d.statistics_objects().map(|of| row![
             of.oid, of.relation.oid, of.name.name, d.schema_oid(&of.name), d.owner(of.relation.oid), of.object.target,
-            Vec::from_iter(of.columns().map(|(number, _)| number.to_string())).join(" "),
+            Datum::vector(Type::Int2Vector, of.columns().map(|(number, _)| number as i64)),
             of.kinds(),
             Some(of.expressions().join(", ")).filter(|text| !text.is_empty()),
         ]).collect()),

@@ -1,6 +1,6 @@
 //! The properties of relations, indexes and types. In the bodies, `a` holds the arguments.
 
-use aurora_datum::{Datum, Modifier, Result, Type};
+use aurora_datum::{Datum, Modifier, Result, Type, Vector};
 
 use super::call::{Scalar, integer, oid, optional, text};
 use super::object_names::convert;
@@ -44,9 +44,9 @@ pub(super) const FUNCTIONS: &[(&str, Scalar)] = &[
     })),
     ("oidvectortypes(oidvector) text stable", |env, a| {
         let (d, mut names) = (env.directory()?, Vec::new());
-        for number in text(&a[0]).split_whitespace() {
+        for number in a[0].downcast::<Vector>().map(Vector::numbers).unwrap_or_default() {
             env.tick()?;
-            names.push(number.parse().ok().and_then(|oid| type_text(&d, oid)).unwrap_or_else(|| "???".to_owned()));
+            names.push(type_text(&d, *number as u32).unwrap_or_else(|| "???".to_owned()));
         }
         Ok(Datum::text(names.join(", ")))
     }),

@@ -161,7 +161,7 @@ impl Binder<'_> {
     ) -> Result<Expr> {
         let ty = self.type_of(data_type)?.0;
         let value = match (tree, ty.vector_as_array().element()) {
-            // Only a constructor becomes a vector, whose value is its text.
+            // Only a constructor becomes a vector, by way of its text.
             (ast::Expr::Array(array), element) if ty.is_vector() => {
                 let items = self.array(&array.elem, element)?;
                 self.call(

@@ -18,7 +18,7 @@ use crate::system::about_table;
 fn needs_level_10(column: &SqlColumn) -> bool {
     matches!(
         column.declared().0.scalar(),
-        Type::Custom(_) | Type::User(_)
+        Type::Custom(_) | Type::User(_) | Type::Int2Vector | Type::OidVector
     ) || matches!(column.modifier, Modifier::Fields(..))
         || column.names_objects()
 }
