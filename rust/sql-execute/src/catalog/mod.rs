@@ -15,6 +15,7 @@ pub mod mysql;
 mod names;
 mod object_reads;
 mod objects;
+mod own_range;
 pub mod predefined;
 mod reach;
 mod rights;
@@ -57,6 +58,7 @@ pub use objects::{
     CheckOption, OBJECTS_TABLE, Object, ObjectBody, Objects, PUBLIC_COMMENT, Use, Used, UsedColumn,
     View, ViewColumn, denied, internal_name, missing, no_relation,
 };
+pub use own_range::OwnRange;
 pub use rights::{EVERYONE, Grant, Rights};
 pub use role::{Membership, Role};
 pub use sequence::Sequence;

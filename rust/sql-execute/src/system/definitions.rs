@@ -6,7 +6,7 @@ use aurora_engine::{ReferenceAction, Timing};
 use super::directory::{
     Attribute, ConstraintKind, Directory, IndexEntry, IndexPart, Relation, RelationKind,
 };
-use crate::catalog::{FullName, ObjectBody, PG_CATALOG};
+use crate::catalog::{FullName, ObjectBody, OwnRange, PG_CATALOG};
 use crate::plan::SortKey;
 use crate::syntax::{
     called_function, marked_types, parenthesized, type_of, with_function_names, with_relations,
@@ -97,7 +97,10 @@ impl Directory {
         }
         Some(match of.lacks_type {
             true => format!("{text}::{}", self.type_text(of.ty, Modifier::None)),
-            false => text.clone(),
+            false => OwnRange::of(of.ty).map_or_else(
+                || text.clone(),
+                |own| own.with_names(text, &|ty| self.type_text(ty, Modifier::None)),
+            ),
         })
     }
 

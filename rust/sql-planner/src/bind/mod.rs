@@ -41,7 +41,7 @@ use sqlparser::ast::{self, Spanned};
 
 use crate::bind::query::with::CommonTable;
 use crate::bind::scope::{Clause, Column, Level, Relation, Scope};
-use crate::catalog::{Needs, Object, SqlColumn, SqlTable, Use, short_name};
+use crate::catalog::{Needs, Object, OwnRange, SqlColumn, SqlTable, Use, short_name};
 use crate::error::syntax_error;
 use crate::plan::{
     Action, Change, ColumnOrigin, Expr, OutputColumn, Plan, Query, Slot, SlotSet, Statement,
@@ -112,6 +112,8 @@ struct Binder<'a> {
     /// The column names of the scalar subqueries, by the address of their trees.
     subquery_names: FxHashMap<usize, String>,
     in_domain: user_types::InDomain,
+    /// That of the column whose default is being bound.
+    own_range: Option<OwnRange>,
     /// The OIDs of the domains, and the types built from them, to which an expression on a row casts a column.
     entered_types: Vec<u32>,
     /// Where the columns of MySQL's FROM clauses come from.
@@ -190,6 +192,7 @@ pub fn bind_new_default(
     binder.in_domain.stored = column
         .domain_default()
         .filter(|default| default.text == text);
+    binder.own_range = OwnRange::of(column.ty);
     binder.level.clause = Clause::Default;
     let value = binder.expr(expr)?;
     Ok((binder.assign(value, column)?, binder.slot_names.len()))
@@ -326,6 +329,7 @@ impl<'a> Binder<'a> {
             records: FxHashMap::default(),
             subquery_names: FxHashMap::default(),
             in_domain: user_types::InDomain::default(),
+            own_range: None,
             entered_types: Vec::new(),
             origins: Vec::new(),
             slot_names: Vec::new(),

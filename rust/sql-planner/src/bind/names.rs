@@ -98,6 +98,9 @@ impl<'a> Binder<'a> {
             if let Some(stored) = self.in_domain.stored {
                 return Ok(stored.type_named(parts));
             }
+            if let Some(ty) = self.own_range.and_then(|own| own.type_named(parts)) {
+                return Ok(Some(ty));
+            }
             asked.replace(parts.to_vec());
             // A stored default names the type of an extension wherever that is installed by now.
             if self.views.is_empty()

@@ -14,7 +14,7 @@ use super::keys::generation_of;
 use super::names::check_new_column;
 use super::recompute::has_expression_on;
 use crate::bind::{bind_assigned, bind_default};
-use crate::catalog::{ColumnDefault, SqlColumn, included_columns, visible_column};
+use crate::catalog::{ColumnDefault, OwnRange, SqlColumn, included_columns, visible_column};
 use crate::error::{cluster_cause, fail};
 use crate::plan::Expr;
 use crate::syntax::tables::Clauses;
@@ -416,7 +416,17 @@ false => this.retype(visible_column(&this.table.columns, &old.name).unwrap_or(po
             ColumnDefault::Value(value) => {
                 return converted(value, old.ty, new, self.ddl.context).map(ColumnDefault::Value);
             }
-            ColumnDefault::Expression(text) => drop(bind_default(text, &parse_expr(text)?, new)?),
+            ColumnDefault::Expression(text) => {
+                if OwnRange::of(old.ty).is_some_and(|own| own.is_lost(text, new.ty)) {
+                    let message = format!(
+                        "default for column \"{}\" cannot be cast automatically to type {}",
+                        new.name, new.ty
+                    );
+                    return Err(Error::new(SqlState::DATATYPE_MISMATCH, message)
+                        .with_hint("drop the default first"));
+                }
+                bind_default(text, &parse_expr(text)?, new)?;
+            }
             ColumnDefault::Auto { .. } | ColumnDefault::None => {}
         }
         Ok(old.default.clone())

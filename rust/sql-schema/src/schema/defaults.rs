@@ -2,7 +2,9 @@
 
 use std::sync::Arc;
 
-use aurora_datum::{Body, Context, Datum, Error, Modifier, Result, SqlState, Styles, Type};
+use aurora_datum::{
+    Body, Context, Datum, Error, Modifier, Result, SqlState, Styles, Type, overloads,
+};
 use aurora_engine::Table;
 use aurora_page::Value;
 use aurora_scan::infinity::is_infinite;
@@ -11,7 +13,9 @@ use sqlparser::ast;
 
 use super::Ddl;
 use crate::bind::{bind_assigned, bind_default, bind_new_default, marked_on_row};
-use crate::catalog::{ColumnDefault, FullName, SqlColumn, column_subject, note, visible_column};
+use crate::catalog::{
+    ColumnDefault, FullName, OwnRange, SqlColumn, column_subject, note, visible_column,
+};
 use crate::error::OrSql;
 use crate::execute::{Host, Via, evaluate_constant, evaluating};
 use crate::plan::{Expr, ExprKind};
@@ -127,14 +131,18 @@ impl Ddl<'_> {
         let text = expr.to_string();
         let reads_back = parse_expr(&text).is_ok_and(|again| again == *expr);
         refuse(&[(!reads_back, "this form of a default expression")])?;
-        // The stored text is bound without a session, so it cannot name a type.
+        // The stored text is bound without a session, so it can name no type but the column's own range.
+        let own = self.with_own_range(text.clone(), column)?;
+        let tree = (own != text).then(|| parse_expr(&own)).transpose()?;
         let (stored, _) =
-            bind_default(self.text, expr, column).map_err(|error| match error.state() {
-                SqlState::UNDEFINED_FUNCTION => Error::unsupported(
-                    "the constructor of a user-defined type in a computed default",
-                )
-                .with_hint("give the column a domain that has this default"),
-                _ => error,
+            bind_default(self.text, tree.as_ref().unwrap_or(expr), column).map_err(|error| {
+                match error.state() {
+                    SqlState::UNDEFINED_FUNCTION => Error::unsupported(
+                        "the constructor of a type other than the column's in a computed default",
+                    )
+                    .with_hint("give the column a domain that has this default"),
+                    _ => error,
+                }
             })?;
         let is_ambiguous = self.path().styles != Styles::default() && stored != bound;
         refuse(&[(
@@ -142,7 +150,8 @@ impl Ddl<'_> {
             "a literal that depends on DateStyle or IntervalStyle in a computed default",
         )])?;
         let marked = self.binding(|names| marked_on_row(names, expr, "", &[]))?;
-        let mut text = marked.map_or(text, |marked| marked.to_string());
+        let mut text =
+            self.with_own_range(marked.map_or(text, |marked| marked.to_string()), column)?;
         if column.ty == Type::RegClass
             && matches!(expr, ast::Expr::Value(_))
             && text.starts_with('\'')
@@ -151,6 +160,17 @@ impl Ddl<'_> {
             text += "::regclass";
         }
         self.with_oids(&text).map(ColumnDefault::Expression)
+    }
+
+    fn with_own_range(&self, text: String, column: &SqlColumn) -> Result<String> {
+        let Some(own) = OwnRange::of(column.ty) else {
+            return Ok(text);
+        };
+        let objects = self.objects()?;
+        Ok(own.with_placeholders(&text, &|parts| match parts {
+            [name] if !overloads(name).is_empty() => None,
+            _ => objects.find_type(self.path(), parts).ok()??.as_type(),
+        }))
     }
 
     /// Raises the feature level for a value that the table's definition will hold, if it is infinite.

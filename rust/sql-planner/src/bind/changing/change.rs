@@ -9,7 +9,7 @@ use crate::bind::expr::without_parentheses;
 use crate::bind::from::plain_table;
 use crate::bind::scope::{Clause, find_column};
 use crate::bind::{Binder, Bound, syntax_error, unsupported};
-use crate::catalog::{ColumnDefault, Serial, SqlColumn, SqlTable, visible_column};
+use crate::catalog::{ColumnDefault, OwnRange, Serial, SqlColumn, SqlTable, visible_column};
 use crate::error::{fail, no_column_in};
 use crate::plan::{Action, Change, ChangeKind, Expr, JoinKind, OutputColumn, Plan, Query, Target};
 use crate::syntax::queries::arguments_of;
@@ -212,7 +212,9 @@ impl Binder<'_> {
             ColumnDefault::Expression(text) => {
                 // A default is stored in PostgreSQL's dialect.
                 let dialect = std::mem::take(&mut self.dialect);
+                self.own_range = OwnRange::of(column.ty);
                 let value = parse_expr(text).and_then(|tree| self.expr_in(Clause::Default, &tree));
+                self.own_range = None;
                 let value = value.and_then(|value| {
                     self.in_clause(Clause::Default, |binder| binder.assign(value, column))
                 });

@@ -15,6 +15,9 @@ impl Binder<'_> {
         if let Some(stored) = self.in_domain.stored {
             return stored.type_named(parts);
         }
+        if let Some(ty) = self.own_range.and_then(|own| own.type_named(parts)) {
+            return Some(ty);
+        }
         let names = self.names?;
         match self.recorded(parts, true).map(|used| used.target) {
             Some(Used::Type(oid)) => names.objects.type_with(oid),
