@@ -38,6 +38,8 @@ FORMAT_7 = FORMAT_2.with_name("7")
 FORMAT_8 = FORMAT_2.with_name("8")
 # A cluster of format version 9 and feature level 11: `create_sample` of tests/compat/test_combined_records.py.
 FORMAT_9 = FORMAT_2.with_name("9")
+# A cluster of format version 10 and feature level 12: `create_sample` of tests/compat/test_row_writers.py.
+FORMAT_10 = FORMAT_2.with_name("10")
 each_api = pytest.mark.parametrize("release", ALL_RELEASES, ids=lambda path: path.name)
 each_release = pytest.mark.parametrize("release", RELEASES, ids=lambda path: path.name)
 
