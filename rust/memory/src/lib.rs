@@ -19,16 +19,19 @@
 //! | `statement` | the work of a thread |
 //! | `claims` | memory for work that other threads do |
 //! | `address_space` | limits on mappings |
+//! | `input_limits` | the switch for the limits on very large inputs |
 
 pub mod address_space;
 mod allocator;
 mod claims;
+mod input_limits;
 mod ledger;
 mod shortage;
 mod statement;
 
 pub use allocator::{Counting, purge_with};
 pub use claims::{Allowance, Claim, Overhead, Share, free_for_commit};
+pub use input_limits::limits_inputs;
 pub use ledger::{PROCESS_BYTES, is_crowded_by, is_short, limit, set_limit, used};
 pub use shortage::{Shortage, check_holder};
 pub use statement::{

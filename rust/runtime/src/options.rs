@@ -541,7 +541,7 @@ pub(crate) fn check_window(window: Duration) -> Result<()> {
 /// Limits a name's length, because the manifest stores it and messages repeat it.
 fn check_name(option: &'static str, name: &str) -> Result<()> {
     match name.len() {
-        ..=255 => Ok(()),
+        bytes if bytes <= 255 || !aurora_memory::limits_inputs() => Ok(()),
         bytes => Err(Error::invalid(option, "a name of at most 255 bytes", bytes)),
     }
 }
