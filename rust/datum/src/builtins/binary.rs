@@ -106,6 +106,9 @@ pub(super) const FUNCTIONS: &[Declaration] = &[
             Encoding::name_of(a[0].int()).unwrap_or_default(),
         ))
     }),
+    scalar("pg_encoding_max_length(int4) int4", |_, a| {
+        Ok(Encoding::char_bytes_max(a[0].int()).map_or(Datum::Null, Datum::Int))
+    }),
     scalar("pg_char_to_encoding(text) int4", |_, a| {
         Ok(Datum::Int(
             Encoding::number_of(a[0].str()).map_or(-1, i64::from),

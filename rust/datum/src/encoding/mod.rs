@@ -128,6 +128,16 @@ impl Encoding {
         Some(ALL.get(usize::try_from(number).ok()?)?.0)
     }
 
+    /// The most bytes that a character takes in the encoding with this number.
+    pub(crate) fn char_bytes_max(number: i64) -> Option<i64> {
+        Some(match Encoding::name_of(number)? {
+            "UTF8" | "EUC_TW" | "MULE_INTERNAL" | "GB18030" => 4,
+            "EUC_JP" | "EUC_CN" | "EUC_KR" | "EUC_JIS_2004" | "JOHAB" => 3,
+            "SJIS" | "BIG5" | "GBK" | "UHC" | "SHIFT_JIS_2004" => 2,
+            _ => 1,
+        })
+    }
+
     /// Its name.
     pub fn name(self) -> &'static str {
         ALL[usize::from(self.0)].0

@@ -10,7 +10,7 @@ use crate::catalog::{Catalog, FullName, missing};
 use crate::error::{fail, undefined_object};
 use crate::execute::env::Env;
 use crate::syntax::{ObjectKind, RESERVED};
-use crate::system::{Directory, Relation, RelationKind, select};
+use crate::system::{DEFAULT_TABLESPACE, Directory, Relation, RelationKind, select};
 
 #[rustfmt::skip]
 pub(super) const FUNCTIONS: &[(&str, Scalar)] = &[
@@ -54,6 +54,11 @@ pub(super) const SETS: &[(&str, Set)] = &[
     ("_pg_expandarray(T[]) x:T n:int4 stable for int2 int4 int8 oid text", numbered_items),
     ("pg_get_keywords() word:text catcode:text catdesc:text stable", |_, _| {
         Ok(RESERVED.iter().map(|word| [*word, "R", "reserved"].map(Datum::text).into()).collect())
+    }),
+    ("pg_tablespace_databases(oid) oid stable", |env, a| {
+        let objects = env.objects()?;
+        let within = objects.databases().filter(|_| oid(&a[0]) == DEFAULT_TABLESPACE);
+        Ok(within.map(|of| vec![Datum::Int(of.oid.into())]).collect())
     }),
     // A table that is no partition has none.
     ("pg_partition_ancestors(regclass) relid:regclass stable", |_, _| Ok(Vec::new())),

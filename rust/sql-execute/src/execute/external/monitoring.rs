@@ -10,7 +10,7 @@ use aurora_runtime::Target;
 use aurora_session::admin;
 use rustc_hash::FxHashSet;
 
-use super::call::{Scalar, integer, oid};
+use super::call::{Scalar, integer, oid, text};
 use super::cluster::ask;
 use crate::catalog::Catalog;
 use crate::client::{Activity, Counted, Event, is_standby, lock_key};
@@ -47,9 +47,12 @@ pub(super) const FUNCTIONS: &[(&str, Scalar)] = &[
         false => newest_lsn(env),
     }),
     ("pg_last_xact_replay_timestamp() timestamptz volatile", |env, _| if is_replica(env)? { newest_commit_time(env) } else { Ok(Datum::Null) }),
-    ("pg_is_wal_replay_paused() bool volatile", |env, _| match is_replica(env)? {
-        true => Ok(Datum::Bool(false)),
-        false => Err(Error::new(SqlState("55000"), "recovery is not in progress").with_hint("call it on a replica")),
+    ("pg_is_wal_replay_paused() bool volatile", |env, _| check_replica(env).map(|()| Datum::Bool(false))),
+    ("pg_get_wal_replay_pause_state() text volatile", |env, _| check_replica(env).map(|()| Datum::text("not paused"))),
+    // As in PostgreSQL without its logging collector.
+    ("pg_current_logfile(text?) text volatile", |_, a| match a.first().map(text) {
+        None | Some("stderr" | "csvlog" | "jsonlog") => Ok(Datum::Null),
+        Some(other) => Err(Error::new(SqlState::INVALID_PARAMETER_VALUE, format!("log format \"{other}\" is not supported")).with_hint("use stderr, csvlog or jsonlog")),
     }),
     ("pg_last_wal_replay_lsn pg_last_wal_receive_lsn() pg_lsn volatile", |env, _| if is_replica(env)? { newest_lsn(env) } else { Ok(Datum::Null) }),
 ];
@@ -69,6 +72,14 @@ fn is_replica(env: &Env<'_, '_>) -> Result<bool> {
     Ok(is_standby(
         env.run.transaction()?.database().cluster().or_sql()?,
     ))
+}
+
+fn check_replica(env: &Env<'_, '_>) -> Result<()> {
+    match is_replica(env)? {
+        true => Ok(()),
+        false => Err(Error::new(SqlState("55000"), "recovery is not in progress")
+            .with_hint("call it on a replica")),
+    }
 }
 
 fn newest_lsn(env: &Env<'_, '_>) -> Result<Datum> {

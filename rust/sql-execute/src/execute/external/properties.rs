@@ -6,7 +6,9 @@ use super::call::{Scalar, integer, oid, optional, text};
 use super::object_names::convert;
 use super::reflection::type_text;
 use crate::execute::env::Env;
-use crate::system::{BTREE, Relation, RelationKind, digits, interval_type, lengths};
+use crate::system::{
+    BTREE, DEFAULT_TABLESPACE, Relation, RelationKind, digits, interval_type, lengths,
+};
 
 /// The bits for UPDATE, INSERT and DELETE.
 const ALL_CHANGES: i64 = 0b11100;
@@ -19,6 +21,13 @@ pub(super) const FUNCTIONS: &[(&str, Scalar)] = &[
         "r" | "i" | "S" => Datum::Int(of.oid.into()),
         _ => Datum::Null,
     })),
+    ("pg_filenode_relation(oid, oid) regclass stable", |env, a| {
+        let is_stored = env.directory()?.relation(oid(&a[1])).is_some_and(|of| matches!(of.letter(), "r" | "i" | "S"));
+        match is_stored && matches!(oid(&a[0]), 0 | DEFAULT_TABLESPACE) {
+            true => convert(env, &a[1], Type::RegClass),
+            false => Ok(Datum::Null),
+        }
+    }),
     ("pg_get_replica_identity_index(regclass) regclass stable", |env, a| {
         let family = env.directory()?.about(oid(&a[0]));
         let is_key = |of: &&Relation| matches!(&of.kind, RelationKind::Index(index) if index.is_primary && index.table == oid(&a[0]));
