@@ -19,6 +19,11 @@ SCHEMA = """
 """
 NAMES = ["sqlstate", "message_primary", "schema_name", "table_name", "column_name", "constraint_name"]
 WITH_DETAIL = [
+    "SELECT 'a' LIKE 'a' ESCAPE 'ab'",
+    "SELECT int4range(1, 2, 'x')",
+    "SELECT format('%z', 1)",
+    "SELECT jsonb_set_lax('{}', '{a}', NULL, true, 'raise_exception')",
+    "INSERT INTO tag VALUES ('a') ON CONFLICT DO UPDATE SET price = 1",
     "INSERT INTO parent (id, n) VALUES (1, 1)",
     "INSERT INTO parent VALUES (3, 'ANN', NULL, NULL, 1)",
     "INSERT INTO parent VALUES (3, 'Bo', '2024-01-02', true, 1)",

@@ -219,6 +219,12 @@ impl Error {
         self
     }
 
+    /// Sets the message and the hint that PostgreSQL's clients get. The displayed text stays.
+    #[must_use]
+    pub fn worded(self, message: impl Into<String>, hint: &str) -> Error {
+        self.with(Field::Message, message).with(Field::Hint, hint)
+    }
+
     /// Sets the detail.
     #[must_use]
     pub fn with_detail(self, text: impl Into<String>) -> Error {

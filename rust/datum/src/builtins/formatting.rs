@@ -181,11 +181,16 @@ impl Formatter<'_> {
                 digits => Self::number(digits)?,
             }
         };
-        let kind = self.scanner.take().filter(|c| "sIL".contains(*c));
-        let kind = kind.ok_or_else(|| {
+        let written = self.scanner.take();
+        let kind = written.filter(|c| "sIL".contains(*c)).ok_or_else(|| {
+            let message = match written {
+                Some(c) => format!("unrecognized format() type specifier \"{c}\""),
+                None => "unterminated format() type specifier".to_owned(),
+            };
             Error::invalid_parameter(
                 "unrecognized format() type specifier; for a single \"%\" use \"%%\"",
             )
+            .worded(message, "For a single \"%\" use \"%%\".")
         })?;
         let text = match (kind, self.argument(position)?) {
             ('I', None) => {

@@ -2,7 +2,7 @@
 
 use super::json_access::keys;
 use crate::chunked;
-use crate::error::{Error, Result, SqlState};
+use crate::error::{Error, Field, Result, SqlState};
 use crate::function::{Declaration, scalar};
 use crate::json::edit::Edit;
 use crate::json::jsonb::{Jsonb, Member, Node};
@@ -122,9 +122,12 @@ fn to_json(context: &Context, a: &[Datum]) -> Result<Datum> {
 
 fn pairs(a: &[Datum]) -> Result<std::slice::Chunks<'_, Datum>> {
     if a.len() % 2 == 1 {
-        return Err(Error::invalid_parameter(
-            "argument list must have even number of elements",
-        ));
+        return Err(
+            Error::invalid_parameter("argument list must have even number of elements").with(
+                Field::Hint,
+                "The arguments must alternate between keys and values.",
+            ),
+        );
     }
     Ok(a.chunks(2))
 }
@@ -198,9 +201,16 @@ fn set_lax(_: &Context, a: &[Datum]) -> Result<Datum> {
         Some("use_json_null") => set(a, &Jsonb::scalar(Node::Null)),
         Some("delete_key") => edit(a, Edit::Delete),
         Some("return_target") => Ok(a[0].clone()),
-        Some("raise_exception") => {
-            Err(SqlState::NULL_VALUE_NOT_ALLOWED.error("JSON value must not be null"))
-        }
+        Some("raise_exception") => Err(SqlState::NULL_VALUE_NOT_ALLOWED
+            .error("JSON value must not be null")
+            .with_detail(
+                "Exception was raised because null_value_treatment is \"raise_exception\".",
+            )
+            .with(
+                Field::Hint,
+                "To avoid, either change the null_value_treatment argument \
+                    or ensure that an SQL NULL is not passed.",
+            )),
         _ => Err(Error::invalid_parameter(
             "null_value_treatment must be delete_key, return_target, use_json_null or raise_exception",
         )),

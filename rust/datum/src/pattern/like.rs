@@ -64,7 +64,11 @@ pub(crate) fn matches(text: &[u8], pattern: &[u8], is_utf8: bool) -> Result<bool
 fn escape_character(escape: &str) -> Result<Option<char>> {
     if escape.chars().count() > 1 {
         return Err(SqlState::INVALID_ESCAPE_SEQUENCE
-            .error("invalid escape string: it must be empty or one character"));
+            .error("invalid escape string: it must be empty or one character")
+            .worded(
+                "invalid escape string",
+                "Escape string must be empty or one character.",
+            ));
     }
     Ok(escape.chars().next())
 }

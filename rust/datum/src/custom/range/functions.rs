@@ -98,7 +98,11 @@ fn new_range(ty: Type, a: &[Datum]) -> Result<Datum> {
         Some(_) => {
             return Err(SqlState::SYNTAX_ERROR
                 .error("invalid range bound flags")
-                .with_hint("use [], [), (] or ()"));
+                .with_hint("use [], [), (] or ()")
+                .worded(
+                    "invalid range bound flags",
+                    r#"Valid values are "[]", "[)", "(]", and "()"."#,
+                ));
         }
         None => {
             return Err(

@@ -337,7 +337,13 @@ impl Binder<'_> {
         if conflict_target.is_none() {
             return syntax_error(
                 "ON CONFLICT DO UPDATE needs a list of columns or a constraint's name",
-            );
+            )
+            .map_err(|error| {
+                error.worded(
+                    "ON CONFLICT DO UPDATE requires inference specification or constraint name",
+                    "For example, ON CONFLICT (column_name).",
+                )
+            });
         }
         let (visible, excluded) = self.excluded_columns(table)?;
         let mut scope = self.level.scope.clone();

@@ -155,6 +155,9 @@ impl Ddl<'_> {
                 SqlState::RESERVED_NAME,
                 format!("the prefix pg_ of \"{shown}\" is reserved; choose another name"),
             )
+            .map_err(|error| {
+                error.with_detail("The prefix \"pg_\" is reserved for system schemas.")
+            })
         } else if objects.named(name).is_none() && !is_system_schema(&name.schema) {
             Ok(())
         } else if name.schema.is_empty() {
