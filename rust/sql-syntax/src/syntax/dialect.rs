@@ -94,12 +94,10 @@ impl Dialect for Postgres {
             | Token::DoubleTilde
             | Token::DoubleTildeAsterisk
             | Token::ExclamationMarkDoubleTilde
-            | Token::ExclamationMarkDoubleTildeAsterisk => {
-                Some(Ok(BASE.prec_value(Precedence::PgOther)))
-            }
+            | Token::ExclamationMarkDoubleTildeAsterisk => Some(Ok(other_precedence())),
             Token::Word(word) if word.keyword == Keyword::OPERATOR => {
                 Some(Ok(match parser.peek_nth_token_ref(1).token {
-                    Token::LParen => BASE.prec_value(Precedence::PgOther),
+                    Token::LParen => other_precedence(),
                     _ => self.prec_unknown(),
                 }))
             }
@@ -123,27 +121,17 @@ impl Dialect for Postgres {
     }
 
     fn parse_prefix(&self, parser: &mut Parser<'_>) -> Option<Result<Expr, ParserError>> {
-        if let Some(prefixed) = super::calls::prefixed(parser, BASE.prec_value(Precedence::PgOther))
-        {
+        if let Some(prefixed) = super::calls::prefixed(parser, other_precedence()) {
             return Some(prefixed);
         }
         let next = parser.peek_token_ref();
         let (op, precedence) = match &next.token {
             Token::Minus => (UnaryOperator::Minus, SIGN_PRECEDENCE),
             Token::Plus => (UnaryOperator::Plus, SIGN_PRECEDENCE),
-            Token::Tilde => (
-                UnaryOperator::BitwiseNot,
-                BASE.prec_value(Precedence::PgOther),
-            ),
-            Token::AtSign => (UnaryOperator::PGAbs, BASE.prec_value(Precedence::PgOther)),
-            Token::PGSquareRoot => (
-                UnaryOperator::PGSquareRoot,
-                BASE.prec_value(Precedence::PgOther),
-            ),
-            Token::PGCubeRoot => (
-                UnaryOperator::PGCubeRoot,
-                BASE.prec_value(Precedence::PgOther),
-            ),
+            Token::Tilde => (UnaryOperator::BitwiseNot, other_precedence()),
+            Token::AtSign => (UnaryOperator::PGAbs, other_precedence()),
+            Token::PGSquareRoot => (UnaryOperator::PGSquareRoot, other_precedence()),
+            Token::PGCubeRoot => (UnaryOperator::PGCubeRoot, other_precedence()),
             Token::Word(word) if never_starts_operand(word.keyword) => {
                 return Some(parser.expected_ref("an expression", next));
             }
@@ -242,4 +230,9 @@ fn never_starts_operand(keyword: Keyword) -> bool {
             | K::WHEN
             | K::WHERE
     )
+}
+
+/// The precedence of the operators that have none of their own.
+fn other_precedence() -> u8 {
+    BASE.prec_value(Precedence::PgOther)
 }

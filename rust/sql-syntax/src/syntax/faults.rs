@@ -56,10 +56,7 @@ pub(super) fn parse(text: &str, tokens: &[TokenWithSpan]) -> Result<Option<Fault
     } else {
         return Ok(None);
     };
-    match reader.rest.is_empty() {
-        true => Ok(Some(statement)),
-        false => Err(reader.unexpected()),
-    }
+    reader.check_finished().map(|()| Some(statement))
 }
 
 impl Reader<'_> {

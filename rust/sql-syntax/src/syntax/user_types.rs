@@ -206,10 +206,8 @@ impl Reader<'_> {
     }
 
     /// Nothing depends on a domain's check, and there are no typed tables for a change of a field to cascade to.
-    pub(super) fn skip_behavior(&mut self) {
-        if !self.take("restrict") {
-            self.take("cascade");
-        }
+    fn skip_behavior(&mut self) {
+        self.take_any(&["restrict", "cascade"]);
     }
 
     fn name_after_to(&mut self) -> Result<String> {

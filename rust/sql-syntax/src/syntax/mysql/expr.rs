@@ -10,6 +10,7 @@ use sqlparser::tokenizer::Token;
 
 use super::operand::{call, cast, is_subquery, name, operand, take, text_literal};
 use super::words::{is_reserved, is_word};
+use crate::syntax::queries::operands::{quantified_test, subquery};
 
 pub(super) type Parse<T> = Result<T, ParserError>;
 
@@ -191,30 +192,11 @@ fn binary(parser: &mut Parser<'_>, left: Box<Expr>, op: Binary, level: Level) ->
         level == Level::Comparison && parser.peek_nth_token_ref(1).token == Token::LParen;
     let is_all = is_quantified && take(parser, "all");
     if is_all || is_quantified && (take(parser, "any") || take(parser, "some")) {
-        let (compare_op, right) = (op, Box::new(Expr::Subquery(subquery(parser)?)));
-        return Ok(match is_all {
-            true => Expr::AllOp {
-                left,
-                compare_op,
-                right,
-            },
-            false => Expr::AnyOp {
-                left,
-                compare_op,
-                right,
-                is_some: false,
-            },
-        });
+        let right = Box::new(Expr::Subquery(subquery(parser)?));
+        return Ok(quantified_test(left, op, is_all, right));
     }
     let right = Box::new(expression(parser, level)?);
     Ok(Expr::BinaryOp { left, op, right })
-}
-
-pub(super) fn subquery(parser: &mut Parser<'_>) -> Parse<Box<ast::Query>> {
-    parser.expect_token(&Token::LParen)?;
-    let query = parser.parse_query()?;
-    parser.expect_token(&Token::RParen)?;
-    Ok(query)
 }
 
 fn truth_test(parser: &mut Parser<'_>, value: Box<Expr>) -> Parse<Expr> {

@@ -6,8 +6,9 @@ use sqlparser::keywords::Keyword;
 use sqlparser::parser::Parser;
 use sqlparser::tokenizer::{Span, Token, TokenWithSpan};
 
-use super::expr::{Level, Parse, expression, interval, subquery, unit_argument};
+use super::expr::{Level, Parse, expression, interval, unit_argument};
 use super::words::{is_reserved, is_word};
+use crate::syntax::queries::operands::subquery;
 
 /// The reserved words that are functions without parentheses.
 const NILADIC: &str = "current_date current_time current_timestamp current_user localtime localtimestamp utc_date \

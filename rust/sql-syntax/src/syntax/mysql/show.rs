@@ -113,8 +113,7 @@ impl Words<'_> {
             Form::Database => show.database = Some(self.identifier()?),
             Form::Account if self.take("for") => show.name = self.account()?,
             Form::OfTable => {
-                let is_named = self.take_any(&["from", "in"]).is_some();
-                self.require(is_named)?;
+                self.expect_any(&["from", "in"])?;
                 self.shown_table(&mut show)?;
             }
             _ => {}

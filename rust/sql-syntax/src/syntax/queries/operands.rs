@@ -1,6 +1,6 @@
 //! The expressions that hooks of the dialect read.
 
-use sqlparser::ast::{BinaryOperator, Expr, Ident};
+use sqlparser::ast::{BinaryOperator, Expr, Ident, Query};
 use sqlparser::keywords::Keyword as K;
 use sqlparser::parser::{Parser, ParserError};
 use sqlparser::tokenizer::Token;
@@ -53,11 +53,11 @@ fn begins_query(parser: &Parser<'_>, start: isize) -> bool {
     )
 }
 
-fn subquery(parser: &mut Parser<'_>) -> Parsed {
+pub(in crate::syntax) fn subquery(parser: &mut Parser<'_>) -> Result<Box<Query>, ParserError> {
     parser.expect_token(&Token::LParen)?;
     let query = parser.parse_query()?;
     parser.expect_token(&Token::RParen)?;
-    Ok(Expr::Subquery(query))
+    Ok(query)
 }
 
 fn prefixed(parser: &mut Parser<'_>, precedence: u8) -> Parsed {
@@ -73,7 +73,7 @@ pub(in crate::syntax) fn operand(parser: &mut Parser<'_>, between: u8) -> Option
         _ if is_open(-1) && is_quantifier(keyword(parser, -2)) && begins_query(parser, 0) => {
             parser.parse_query().map(Expr::Subquery)
         }
-        _ if is_open(0) && begins_query(parser, 1) => subquery(parser),
+        _ if is_open(0) && begins_query(parser, 1) => subquery(parser).map(Expr::Subquery),
         // The empty grouping set.
         _ if is_open(0) && *token(parser, 1) == Token::RParen => {
             parser.advance_token();
@@ -126,20 +126,30 @@ pub(in crate::syntax) fn quantified(parser: &mut Parser<'_>, left: &Expr) -> Opt
             other => Box::new(other),
         };
         let (left, compare_op) = (Box::new(left.clone()), BinaryOperator::Custom(symbol));
-        match quantifier {
-            K::ALL => Expr::AllOp {
-                left,
-                compare_op,
-                right,
-            },
-            _ => Expr::AnyOp {
-                left,
-                compare_op,
-                right,
-                is_some: false,
-            },
-        }
+        quantified_test(left, compare_op, quantifier == K::ALL, right)
     }))
+}
+
+/// A comparison with ALL, or else with ANY.
+pub(in crate::syntax) fn quantified_test(
+    left: Box<Expr>,
+    compare_op: BinaryOperator,
+    is_all: bool,
+    right: Box<Expr>,
+) -> Expr {
+    match is_all {
+        true => Expr::AllOp {
+            left,
+            compare_op,
+            right,
+        },
+        false => Expr::AnyOp {
+            left,
+            compare_op,
+            right,
+            is_some: false,
+        },
+    }
 }
 
 /// Whether a word that the parser reserves for other dialects can be an alias without AS.

@@ -53,7 +53,7 @@ impl Reader<'_> {
             while self.take_token(&Token::Comma) {
                 names.push(self.path()?);
             }
-            self.skip_behavior();
+            self.take_any(&["restrict", "cascade"]);
             StatisticsAction::Drop
         } else if self.take("rename to") {
             StatisticsAction::Rename(self.identifier()?)

@@ -132,10 +132,7 @@ impl Words<'_> {
         let (may_exist, mut definer) = (must_exist || self.take("or replace"), None);
         if self.take("algorithm") {
             self.expect(&Token::Eq)?;
-            let is_known = self
-                .take_any(&["undefined", "merge", "temptable"])
-                .is_some();
-            self.require(is_known)?;
+            self.expect_any(&["undefined", "merge", "temptable"])?;
         }
         if self.take("definer") {
             self.expect(&Token::Eq)?;

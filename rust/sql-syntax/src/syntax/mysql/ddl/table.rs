@@ -172,13 +172,12 @@ impl Words<'_> {
         self.take("match simple");
         while let Some(event) = self.take_any(&["on delete", "on update"]) {
             self.refuse(&["set default"])?;
-            let action = match self.take_any(&["restrict", "cascade", "set null", "no action"]) {
-                Some("restrict") => ReferenceAction::Restrict,
-                Some("cascade") => ReferenceAction::Cascade,
-                Some("set null") => ReferenceAction::SetNull,
-                Some(_) => ReferenceAction::NoAction,
-                None => return Err(self.unexpected()),
-            };
+            let action = self.expect_choice([
+                ("restrict", ReferenceAction::Restrict),
+                ("cascade", ReferenceAction::Cascade),
+                ("set null", ReferenceAction::SetNull),
+                ("no action", ReferenceAction::NoAction),
+            ])?;
             match event {
                 "on delete" => key.on_delete = action,
                 _ => key.on_update = action,
@@ -225,7 +224,7 @@ impl Words<'_> {
             "comment" => actions.push(Action::SetComment(self.string()?)),
             "row_format" => {
                 let formats = ["default", "dynamic", "compact", "redundant", "compressed"];
-                let format = self.take_any(&formats).ok_or_else(|| self.unexpected())?;
+                let format = self.expect_any(&formats)?;
                 let format = (format != "default").then(|| format.to_ascii_uppercase());
                 actions.push(Action::SetRowFormat(format));
             }
