@@ -48,7 +48,7 @@ pub trait Accumulator: Send {
 #[derive(Clone, Copy)]
 pub enum Body {
     /// Gives one value.
-    Scalar(fn(&Context, &[Datum]) -> Result<Datum>),
+    Scalar(ScalarBody),
     /// Gives any number of rows.
     Set(fn(&Context, &[Datum]) -> Result<RowIter>),
     /// Starts a group.
@@ -58,6 +58,8 @@ pub enum Body {
     /// The same for any number of rows.
     ExternalSet(usize),
 }
+
+type ScalarBody = fn(&Context, &[Datum]) -> Result<Datum>;
 
 /// The declared type of a parameter or a result.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -132,6 +134,15 @@ impl Function {
         Declaration { signature, body }.expand(functions);
     }
 
+    /// The functions of these signatures, in order. It leaks too.
+    pub fn scalars(declarations: &[(&'static str, ScalarBody)]) -> Vec<Function> {
+        let mut functions = Vec::new();
+        for &(signature, body) in declarations {
+            scalar(signature, body).expand(&mut functions);
+        }
+        functions
+    }
+
     /// The OID and the name of each parameter's type, for each number of parameters that a call may have.
     pub fn parameter_lists(&self) -> impl Iterator<Item = Vec<(u32, String)>> {
         (self.required..=self.parameters.len()).map(|count| {
@@ -197,10 +208,7 @@ pub(crate) struct Declaration {
     body: Body,
 }
 
-pub(crate) const fn scalar(
-    signature: &'static str,
-    body: fn(&Context, &[Datum]) -> Result<Datum>,
-) -> Declaration {
+pub(crate) const fn scalar(signature: &'static str, body: ScalarBody) -> Declaration {
     Declaration {
         signature,
         body: Body::Scalar(body),

@@ -2,7 +2,7 @@
 
 use std::sync::LazyLock;
 
-use aurora_datum::{Body, Context, Datum, Error, Function, Result, interrupt};
+use aurora_datum::{Context, Datum, Error, Function, Result, interrupt};
 use aurora_scan::collation;
 use icu_collator::CollationKeySink;
 use rustc_hash::FxHashMap;
@@ -11,23 +11,11 @@ use rustc_hash::FxHashMap;
 const LONG_BYTES: usize = 256 << 10;
 
 static FUNCTIONS: LazyLock<Vec<Function>> = LazyLock::new(|| {
-    let mut functions = Vec::new();
-    Function::declare(
-        "collation_key(any) bytea",
-        Body::Scalar(key),
-        &mut functions,
-    );
-    Function::declare(
-        "spelled_as(text, text) text",
-        Body::Scalar(spelled_as),
-        &mut functions,
-    );
-    Function::declare(
-        "extreme_ignoring_case(bool, text...) text",
-        Body::Scalar(extreme),
-        &mut functions,
-    );
-    functions
+    Function::scalars(&[
+        ("collation_key(any) bytea", key),
+        ("spelled_as(text, text) text", spelled_as),
+        ("extreme_ignoring_case(bool, text...) text", extreme),
+    ])
 });
 
 /// Gives the bytes by which a text compares. Indexes on such columns hold them.

@@ -27,14 +27,7 @@ pub(super) const FUNCTIONS: &[Declaration] = &[
         }
         json(out + "]")
     }),
-    scalar("jsonb_build_array(any...?) jsonb stable nulls", |c, a| {
-        Jsonb::array(
-            a.iter()
-                .map(|value| to_jsonb(c, value))
-                .collect::<Result<_>>()?,
-        )
-        .map(Datum::Jsonb)
-    }),
+    scalar("jsonb_build_array(any...?) jsonb stable nulls", jsonb_array),
     scalar("json_build_object(any...?) json stable nulls", json_object),
     scalar(
         "jsonb_build_object(any...?) jsonb stable nulls",
@@ -155,13 +148,18 @@ fn json_object(context: &Context, a: &[Datum]) -> Result<Datum> {
     json(out + "}")
 }
 
-fn jsonb_object(context: &Context, a: &[Datum]) -> Result<Datum> {
+pub(super) fn jsonb_object(context: &Context, a: &[Datum]) -> Result<Datum> {
     Jsonb::object(
         pairs(a)?
             .map(|pair| member(context, pair))
             .collect::<Result<_>>()?,
     )
     .map(Datum::Jsonb)
+}
+
+pub(super) fn jsonb_array(context: &Context, a: &[Datum]) -> Result<Datum> {
+    let items = a.iter().map(|value| to_jsonb(context, value));
+    Jsonb::array(items.collect::<Result<_>>()?).map(Datum::Jsonb)
 }
 
 /// Keys and values in turn, from one array that has both or from one array of each.

@@ -2,7 +2,7 @@
 
 use std::sync::LazyLock;
 
-use aurora_datum::{Body, Datum, Function, Result, Type, interrupt};
+use aurora_datum::{Datum, Function, Result, Type, interrupt};
 
 use super::Expr;
 use crate::catalog::TextCollation;
@@ -115,23 +115,11 @@ impl Expr {
 /// `lower`, `upper` and `initcap` in a collation. The second argument is its language, or is empty if only the letters
 /// of ASCII have a case. Stored indexes name these functions.
 pub static CASE_FUNCTIONS: LazyLock<Vec<Function>> = LazyLock::new(|| {
-    let mut functions = Vec::new();
-    Function::declare(
-        "lower_in(text, text) text",
-        Body::Scalar(|_, a| convert(a, lower)),
-        &mut functions,
-    );
-    Function::declare(
-        "upper_in(text, text) text",
-        Body::Scalar(|_, a| convert(a, upper)),
-        &mut functions,
-    );
-    Function::declare(
-        "initcap_in(text, text) text",
-        Body::Scalar(|_, a| convert(a, initcap)),
-        &mut functions,
-    );
-    functions
+    Function::scalars(&[
+        ("lower_in(text, text) text", |_, a| convert(a, lower)),
+        ("upper_in(text, text) text", |_, a| convert(a, upper)),
+        ("initcap_in(text, text) text", |_, a| convert(a, initcap)),
+    ])
 });
 
 fn convert(a: &[Datum], by: fn(&str, &str) -> String) -> Result<Datum> {

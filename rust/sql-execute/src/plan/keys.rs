@@ -2,7 +2,7 @@
 
 use std::sync::{Arc, LazyLock};
 
-use aurora_datum::{Array, Body, Context, Datum, Function, Record, Result, Type, interrupt};
+use aurora_datum::{Array, Context, Datum, Function, Record, Result, Type, interrupt};
 
 use super::{Expr, ExprKind};
 use crate::catalog::{TextCollation, collator};
@@ -19,23 +19,11 @@ const COLLATION_COST: usize = 16;
 
 /// Stored indexes name these functions and their rules.
 pub static KEY_FUNCTIONS: LazyLock<Vec<Function>> = LazyLock::new(|| {
-    let mut functions = Vec::new();
-    Function::declare(
-        "sort_key(any, text) bytea",
-        Body::Scalar(sort_key),
-        &mut functions,
-    );
-    Function::declare(
-        "sort_keys(anyarray, text) bytea[]",
-        Body::Scalar(sort_keys),
-        &mut functions,
-    );
-    Function::declare(
-        "with_sort_key(any, text) record",
-        Body::Scalar(with_sort_key),
-        &mut functions,
-    );
-    functions
+    Function::scalars(&[
+        ("sort_key(any, text) bytea", sort_key),
+        ("sort_keys(anyarray, text) bytea[]", sort_keys),
+        ("with_sort_key(any, text) record", with_sort_key),
+    ])
 });
 
 /// How a key is made from a value. By default, keys have the order of the value's type.

@@ -2,7 +2,7 @@
 
 use std::sync::LazyLock;
 
-use aurora_datum::{Array, Body, Context, Datum, Function, Result, Type, cast, resolve_function};
+use aurora_datum::{Array, Context, Datum, Function, Result, Type, cast, resolve_function};
 use aurora_page::TIME_US_END;
 use aurora_scan::collation;
 
@@ -12,45 +12,30 @@ use crate::plan::{Expr, ExprKind};
 const FLOAT_ERROR: f64 = 1e-13;
 
 static FUNCTIONS: LazyLock<Vec<Function>> = LazyLock::new(|| {
-    let mut functions = Vec::new();
-    for (signature, body) in [
-        (
-            "like_start(text) text",
-            Body::Scalar(|_, a| Ok(of_text(&a[0], like_start))),
-        ),
-        (
-            "regex_start(text) text",
-            Body::Scalar(|_, a| Ok(of_text(&a[0], regex_start))),
-        ),
+    Function::scalars(&[
+        ("like_start(text) text", |_, a| {
+            Ok(of_text(&a[0], like_start))
+        }),
+        ("regex_start(text) text", |_, a| {
+            Ok(of_text(&a[0], regex_start))
+        }),
         (
             "local_time_bound(timestamptz, bool) timestamp stable",
-            Body::Scalar(local_time_bound),
+            local_time_bound,
         ),
-        (
-            "extreme_item(any, bool) text",
-            Body::Scalar(|_, a| Ok(extreme_item(a))),
-        ),
-        ("decimal_bound(float8, bool) numeric", Body::Scalar(widened)),
-        (
-            "utf8_start(any) text",
-            Body::Scalar(|_, a| Ok(utf8_start(&a[0]))),
-        ),
-        (
-            "label_of_key(any, any, any) text",
-            Body::Scalar(|_, a| Ok(label_of_key(&a[0], &a[1..]))),
-        ),
-        (
-            "has_fixed_offset() bool stable",
-            Body::Scalar(|context, _| Ok(Datum::Bool(is_offset(context.zone.name())))),
-        ),
-        (
-            "labels_of_keys(any, any, any) text[]",
-            Body::Scalar(|_, a| Ok(labels_of_keys(&a[0], &a[1..]))),
-        ),
-    ] {
-        Function::declare(signature, body, &mut functions);
-    }
-    functions
+        ("extreme_item(any, bool) text", |_, a| Ok(extreme_item(a))),
+        ("decimal_bound(float8, bool) numeric", widened),
+        ("utf8_start(any) text", |_, a| Ok(utf8_start(&a[0]))),
+        ("label_of_key(any, any, any) text", |_, a| {
+            Ok(label_of_key(&a[0], &a[1..]))
+        }),
+        ("has_fixed_offset() bool stable", |context, _| {
+            Ok(Datum::Bool(is_offset(context.zone.name())))
+        }),
+        ("labels_of_keys(any, any, any) text[]", |_, a| {
+            Ok(labels_of_keys(&a[0], &a[1..]))
+        }),
+    ])
 });
 
 fn call(name: &str, arguments: Vec<Expr>, ty: Type) -> Expr {

@@ -1,15 +1,14 @@
 //! Aggregates that gather their input into a string, an array or JSON.
 
-use crate::builtins::json_build::{member, write_member};
+use crate::builtins::json_build::{jsonb_array, jsonb_object, write_member};
 use crate::chunked;
 use crate::error::{Result, SqlState, check_size};
 use crate::function::{Accumulator, Declaration, aggregate};
 use crate::interrupt::spend;
-use crate::json::jsonb::Jsonb;
 use crate::time::Context;
 use crate::value::Datum;
 use crate::value::array::{Array, subscript_error};
-use crate::value::to_json::{self, to_jsonb};
+use crate::value::to_json;
 
 pub(in crate::builtins) const FUNCTIONS: &[Declaration] = &[
     aggregate("string_agg(text, text) text nulls", || {
@@ -26,29 +25,13 @@ pub(in crate::builtins) const FUNCTIONS: &[Declaration] = &[
         gather(json_array)
     }),
     aggregate("jsonb_agg(anyelement) jsonb stable nulls", || {
-        gather(|c, values| {
-            Jsonb::array(
-                values
-                    .iter()
-                    .map(|value| to_jsonb(c, value))
-                    .collect::<Result<_>>()?,
-            )
-            .map(Datum::Jsonb)
-        })
+        gather(jsonb_array)
     }),
     aggregate("json_object_agg(any, any) json stable nulls", || {
         gather(json_object)
     }),
     aggregate("jsonb_object_agg(any, any) jsonb stable nulls", || {
-        gather(|c, values| {
-            Jsonb::object(
-                values
-                    .chunks(2)
-                    .map(|pair| member(c, pair))
-                    .collect::<Result<_>>()?,
-            )
-            .map(Datum::Jsonb)
-        })
+        gather(jsonb_object)
     }),
 ];
 
