@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use aurora_engine::{Index, Subject, Table};
+use aurora_page::Column;
 
 use super::collation::TextCollation;
 use super::names::{FullName, generated_name, short_name};
@@ -119,14 +120,8 @@ pub fn included_columns(table: &Table, index: &Index) -> Vec<usize> {
     let ids = index_note(table, index, note::INCLUDED)
         .unwrap_or_default()
         .split_whitespace();
-    ids.filter_map(|id| {
-        table
-            .schema
-            .columns()
-            .iter()
-            .position(|of| id.parse() == Ok(of.id))
-    })
-    .collect()
+    ids.filter_map(|id| position_of_id(table, id.parse().ok()?))
+        .collect()
 }
 
 /// The collation that a part of an index or its column declares, unless that is the database's.
@@ -154,16 +149,10 @@ pub fn has_key(table: &Table) -> bool {
 
 /// A table's indexes, without those that the engine keeps for its foreign keys.
 pub fn visible_indexes(table: &Table) -> impl Iterator<Item = &Arc<Index>> {
-    let is_foreign_key = |index: &Index| {
-        table
-            .references
-            .iter()
-            .any(|key| key.def.name == index.name())
-    };
     table
         .indexes
         .iter()
-        .filter(move |index| !is_foreign_key(index))
+        .filter(move |index| !has_foreign_key(table, index.name()))
 }
 
 /// Whether an index was declared as a unique constraint.
@@ -177,6 +166,19 @@ pub fn is_unique_constraint(table: &Table, index: &str) -> bool {
 /// The column at a position, as the subject of an annotation.
 pub fn column_subject(table: &Table, position: usize) -> Subject {
     Subject::Column(table.schema.columns()[position].id)
+}
+
+/// Where the column with this id is now.
+pub fn position_of_id(table: &Table, id: u16) -> Option<usize> {
+    table.schema.columns().iter().position(|of| of.id == id)
+}
+
+pub fn column_with_id(table: &Table, id: u16) -> Option<&Column> {
+    table.schema.columns().iter().find(|of| of.id == id)
+}
+
+pub fn has_foreign_key(table: &Table, name: &str) -> bool {
+    table.references.iter().any(|key| key.def.name == name)
 }
 
 /// The counter of a serial or identity column, which SQL shows as a sequence.

@@ -42,10 +42,10 @@ pub use config::{Config, DefaultPrivileges, StoredSetting};
 pub use guarded::{Guarded, Need, Needs};
 pub use identity::Identity;
 pub use members::{
-    NAMESAKE_SUFFIX, Serial, TextPart, collated_column, column_subject, constraint_member,
-    constraint_name, has_key, hashed_oid, included_columns, is_unique_constraint, key_name,
-    member_relations, note, part_collation, primary_index, primary_key, signature_oid,
-    visible_indexes,
+    NAMESAKE_SUFFIX, Serial, TextPart, collated_column, column_subject, column_with_id,
+    constraint_member, constraint_name, has_foreign_key, has_key, hashed_oid, included_columns,
+    is_unique_constraint, key_name, member_relations, note, part_collation, position_of_id,
+    primary_index, primary_key, signature_oid, visible_indexes,
 };
 pub use multimap::{Multimap, hash_of};
 pub use names::{

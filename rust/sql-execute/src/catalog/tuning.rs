@@ -3,6 +3,8 @@
 use aurora_engine::{Subject, Table, temporary_owner};
 use serde::{Deserialize, Serialize};
 
+use super::members::column_with_id;
+
 /// The storage parameters of a table, an index or a column, as in `fillfactor=70,autovacuum_enabled=off`.
 pub const OPTIONS: &str = "options";
 pub const UNLOGGED: &str = "unlogged";
@@ -90,7 +92,7 @@ impl StatisticsObject {
         all.filter(move |of| {
             of.reads
                 .iter()
-                .all(|id| table.schema.columns().iter().any(|column| column.id == *id))
+                .all(|id| column_with_id(table, *id).is_some())
         })
     }
 

@@ -8,7 +8,7 @@ use aurora_engine::{Subject, Table};
 use super::directory::{Directory, FIRST_VIEW, Relation, RelationKind};
 use super::rows::{Declaration, relation, row};
 use crate::catalog::tuning::{self, StatisticsObject};
-use crate::catalog::{FullName, column_subject, hashed_oid};
+use crate::catalog::{FullName, column_subject, column_with_id, hashed_oid};
 use crate::syntax::{parenthesized, with_column_names};
 
 #[rustfmt::skip]
@@ -206,15 +206,7 @@ impl StatisticsEntry<'_> {
     }
 
     fn column_name(&self, id: u16) -> Option<&str> {
-        Some(
-            &self
-                .table
-                .schema
-                .columns()
-                .iter()
-                .find(|column| column.id == id)?
-                .name,
-        )
+        Some(&column_with_id(self.table, id)?.name)
     }
 
     /// The numbers and the names of its columns.

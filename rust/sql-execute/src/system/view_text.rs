@@ -7,7 +7,7 @@ use aurora_datum::quoted;
 use sqlparser::ast::{self, SelectItem};
 
 use super::directory::{Directory, Relation, RelationKind};
-use crate::catalog::{Use, Used, View};
+use crate::catalog::{Use, Used, View, column_with_id};
 use crate::syntax::overloads::marked;
 use crate::syntax::{
     Mentions, name_of, name_parts, parse_query, query_text, with_from_items, with_large_stack,
@@ -132,12 +132,9 @@ pub(super) fn present_name<'r>(
     name: &str,
 ) -> Option<&'r String> {
     match &relation.kind {
-        RelationKind::Table(table) if used.target == Used::Table(table.stable_id().0) => table
-            .schema
-            .columns()
-            .iter()
-            .find(|of| of.id == id)
-            .map(|of| &of.name),
+        RelationKind::Table(table) if used.target == Used::Table(table.stable_id().0) => {
+            column_with_id(table, id).map(|of| &of.name)
+        }
         RelationKind::View(_) => relation.attributes.get(usize::from(id)).map(|of| &of.name),
         _ => relation
             .attributes

@@ -680,11 +680,8 @@ fn access_of(scan: &Scan, facts: &Facts, searches: Vec<(&Path, Vec<Found<'_>>)>)
             ranges: ranges.into_iter().map(|found| found.range).collect(),
         });
     }
-    if let [
-        Search {
-            index: Some(index), ..
-        },
-    ] = &access.searches[..]
+    if let [only] = &access.searches[..]
+        && let Some(index) = &only.index
     {
         access.conditions.extend(implied_by(scan, index));
     }
@@ -694,11 +691,8 @@ fn access_of(scan: &Scan, facts: &Facts, searches: Vec<(&Path, Vec<Found<'_>>)>)
 }
 
 fn set_access(scan: &mut Scan, mut access: Access, order: Order) {
-    if let [
-        Search {
-            index: Some(index), ..
-        },
-    ] = &access.searches[..]
+    if let [only] = &access.searches[..]
+        && let Some(index) = &only.index
     {
         // Without these conditions, the scan may need no column that the index lacks.
         for implied in implied_by(scan, index).into_iter().rev() {

@@ -30,7 +30,7 @@ mod tables;
 use std::sync::Arc;
 
 use aurora_datum::{Context, Error, Result, SqlState, Styles};
-use aurora_engine::{Attempt, SchemaChange, Subject, Table, Txn};
+use aurora_engine::{Alter, Attempt, SchemaChange, Subject, Table, Txn};
 use aurora_session::{Database, Engine, SchemaEditor, Transaction};
 use sqlparser::ast::{self, Statement};
 
@@ -45,7 +45,7 @@ pub use row_api::{
 
 use crate::bind::{Namespace, bind_on_row};
 use crate::catalog::{
-    Catalog, EngineCatalog, FullName, SearchPath, SqlColumn, SqlTable, no_relation,
+    Catalog, EngineCatalog, FullName, SearchPath, SqlColumn, SqlTable, column_subject, no_relation,
 };
 use crate::client::Client;
 use crate::error::OrSql;
@@ -231,6 +231,20 @@ impl<'a> Ddl<'a> {
             table,
             SchemaChange::Annotate(subject, label.to_owned(), text),
         )
+    }
+
+    fn annotate_column(
+        &self,
+        table: &Table,
+        position: usize,
+        label: &str,
+        text: Option<String>,
+    ) -> Result<()> {
+        self.annotate(&table.name, column_subject(table, position), label, text)
+    }
+
+    fn apply_alter(&self, table: &str, alter: Alter) -> Result<()> {
+        self.change(table, SchemaChange::Alter(alter))
     }
 
     /// Raises the volume's feature level. Call it before you store something that earlier releases would misread.

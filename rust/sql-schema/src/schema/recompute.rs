@@ -9,7 +9,8 @@ use super::Ddl;
 use super::alter::Alteration;
 use super::keys::needs_key;
 use crate::catalog::{
-    FullName, SqlColumn, has_key, is_unique_constraint, key_name, note, visible_indexes,
+    FullName, SqlColumn, has_foreign_key, has_key, is_unique_constraint, key_name, note,
+    visible_indexes,
 };
 use crate::system::{Directory, constraint_definition, index_definition};
 
@@ -61,10 +62,7 @@ impl Member {
     }
 
     pub fn is_foreign_key(&self) -> bool {
-        self.table
-            .references
-            .iter()
-            .any(|key| key.def.name == self.name)
+        has_foreign_key(&self.table, &self.name)
     }
 
     /// The statement that declares it.

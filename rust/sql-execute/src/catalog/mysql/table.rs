@@ -10,7 +10,7 @@ use super::collation::Collation;
 use super::column::{MySqlColumn, share_of};
 use super::notes::{self, CheckNote, ReferenceNote, TableNote};
 use super::text::RowText;
-use crate::catalog::{FullName, has_key, note};
+use crate::catalog::{FullName, has_foreign_key, has_key, note};
 
 /// The name of every primary key.
 pub const PRIMARY: &str = "PRIMARY";
@@ -169,7 +169,7 @@ impl MySqlKey {
 
 /// The MySQL name of the index, foreign key or check that the engine calls `member`.
 pub fn member_name(table: &Table, member: &str) -> String {
-    let name = if table.references.iter().any(|key| key.def.name == member) {
+    let name = if has_foreign_key(table, member) {
         notes::of_member(table, member, notes::REFERENCE).and_then(|of: ReferenceNote| of.name)
     } else if table.index(member).is_some() {
         let key = notes::of_member(table, member, notes::KEY).map(|key: MySqlKey| key.name);
@@ -282,7 +282,7 @@ fn keys(table: &Table, columns: &[MySqlColumn]) -> Vec<MySqlKey> {
                 keys.push(key);
             }
             None if notes::has(table, name, notes::TARGET) => {}
-            None if table.references.iter().any(|key| key.def.name == name) => foreign.push(index),
+            None if has_foreign_key(table, name) => foreign.push(index),
             None => keys.push(adopted_key(table, index, columns)),
         }
     }

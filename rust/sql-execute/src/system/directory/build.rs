@@ -14,7 +14,7 @@ use super::family::{ARRAY_TYPE_OFFSET, Claim, Family, Moves, Origin};
 use super::members::named_text;
 use crate::catalog::{
     ColumnDefault, FullName, Object, ObjectBody, Sequence, Serial, SqlColumn, column_subject,
-    declared_type, hashed_oid, note,
+    declared_type, hashed_oid, note, position_of_id,
 };
 use crate::syntax::{relation_oids, type_of, with_types, with_usual_case};
 
@@ -142,11 +142,7 @@ impl Family {
             let owner = owner.and_then(|(id, column)| {
                 let owner = table_of(id)?;
                 let table = owner.table()?;
-                let position = table
-                    .schema
-                    .columns()
-                    .iter()
-                    .position(|of| of.id == column)?;
+                let position = position_of_id(table, column)?;
                 Some((owner.head(), number_of(table, position)))
             });
             if let Some((table, number)) = owner {

@@ -5,6 +5,7 @@
 use aurora_datum::{Datum, Result};
 use aurora_engine::Table;
 
+use crate::catalog::column_with_id;
 use crate::client::{Counted, Event, Totals};
 use crate::syntax::Privileges;
 use crate::system::directory::{Directory, FIRST_VIEW, Relation, RelationKind};
@@ -233,11 +234,7 @@ fn column_statistics(d: &Directory, identify: &dyn Fn(&Relation, usize) -> Vec<D
             continue;
         }
         rows.extend(all.columns.iter().filter_map(|column| {
-            let stored = table
-                .schema
-                .columns()
-                .iter()
-                .find(|of| of.id == column.column)?;
+            let stored = column_with_id(table, column.column)?;
             let at = of.attributes.iter().position(|of| of.name == stored.name)?;
             let share = |count: u64| (count as f32 / all.rows as f32).min(1.0);
             // A number of values that probably grows with the table is shown as a negative share.

@@ -1,7 +1,7 @@
 //! Makes the engine's table match a design. A change rewrites the rows only if it must.
 
 use aurora_datum::{Error, Result, SqlState};
-use aurora_engine::{Alter, NewConstraint, SchemaChange, Table, TableSpec};
+use aurora_engine::{Alter, NewConstraint, SchemaChange, TableSpec};
 use aurora_page::{KeyPart, Schema};
 
 use super::columns::Column;
@@ -10,7 +10,7 @@ use super::logged::unrepeatable;
 use super::members::Members;
 use crate::bind::bind_converted;
 use crate::catalog::mysql::member_name;
-use crate::catalog::{ColumnDefault, SqlColumn, SqlTable, has_key};
+use crate::catalog::{ColumnDefault, SqlColumn, SqlTable, has_key, position_of_id};
 use crate::error::OrSql;
 use crate::schema::Ddl;
 use crate::schema::alter::Alteration;
@@ -19,14 +19,6 @@ use crate::schema::create::spec_of_columns;
 use crate::schema::objects::{Item, has_dependents};
 use crate::schema::rewrite::{Source, copy_rows};
 use crate::syntax::refuse;
-
-fn position(table: &Table, id: u16) -> Option<usize> {
-    table
-        .schema
-        .columns()
-        .iter()
-        .position(|column| column.id == id)
-}
 
 impl Design {
     /// The ids of the primary key's columns, and whether each descends.
@@ -79,13 +71,13 @@ impl Design {
         let places = self
             .columns
             .iter()
-            .map(|of| position(table, of.id).unwrap_or(usize::MAX));
+            .map(|of| position_of_id(table, of.id).unwrap_or(usize::MAX));
         let new_ids = self
             .columns
             .iter()
-            .filter(|of| position(table, of.id).is_none());
+            .filter(|of| position_of_id(table, of.id).is_none());
         let keeps = |column: &Column| {
-            let at = position(table, column.id);
+            let at = position_of_id(table, column.id);
             let mut others = old
                 .columns
                 .iter()
@@ -243,7 +235,7 @@ impl Ddl<'_> {
         let keeps_counter =
             old_auto.is_some_and(|at| design.column(old.table().schema.columns()[at].id).is_some());
         let start = start.or((!keeps_counter).then_some(1));
-        let source = |column: &Column| match position(old.table(), column.id) {
+        let source = |column: &Column| match position_of_id(old.table(), column.id) {
             at if column.is_auto() && (at.is_none() || at != old_auto) => {
                 let first = match start {
                     Some(first) => first.max(1),
@@ -293,7 +285,7 @@ impl Alteration<'_> {
         }
         let before = self.table.clone();
         for column in &design.columns {
-            let is_done = match position(before.table(), column.id) {
+            let is_done = match position_of_id(before.table(), column.id) {
                 Some(at) => self.redefine(at, &column.sql).map(|()| true)?,
                 None => self.append(column)?,
             };
@@ -350,7 +342,7 @@ impl Alteration<'_> {
 
     fn add_members(&mut self, wanted: Members) -> Result<()> {
         let table = self.table.table().clone();
-        let wanted = wanted.renumbered(|id| position(&table, id).unwrap_or_default() as u16);
+        let wanted = wanted.renumbered(|id| position_of_id(&table, id).unwrap_or_default() as u16);
         let is_new = |name: &str| !table.definition.has_member(name);
         for index in wanted.indexes.iter().filter(|of| is_new(&of.name)) {
             self.ddl.edit().create_index(&table.name, index).or_sql()?;

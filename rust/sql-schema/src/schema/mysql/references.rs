@@ -15,7 +15,7 @@ use super::design::Design;
 use super::{error, fault, ignoring_foreign_keys};
 use crate::catalog::mysql::notes::{self, ReferenceNote};
 use crate::catalog::mysql::{KeyKind, MySqlForeignKey, MySqlKey, MySqlType};
-use crate::catalog::{Catalog, ColumnDefault, FullName, Guarded, SqlColumn};
+use crate::catalog::{Catalog, ColumnDefault, FullName, Guarded, SqlColumn, position_of_id};
 use crate::error::OrSql;
 use crate::schema::Ddl;
 use crate::schema::create::spec_of_columns;
@@ -208,7 +208,7 @@ impl Ddl<'_> {
         if let Some(index) = indexes.find(|index| index.referable_columns().is_some_and(is_it)) {
             return Ok(index.name().to_owned());
         }
-        let position = |id: &u16| parent.schema.columns().iter().position(|of| of.id == *id);
+        let position = |id: &u16| position_of_id(parent, *id);
         let parts = Vec::from_iter(ids.iter().filter_map(position).map(|at| (at as u16, false)));
         let mut names = self.member_names(&parent.name, Some(parent))?;
         names.keep_all(parent);

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use aurora_datum::{Error, Result};
-use aurora_engine::{Alter, SchemaChange, Table};
+use aurora_engine::{Alter, Table};
 
 use super::design::Design;
 use super::rules::INFIXES;
@@ -154,10 +154,7 @@ impl Ddl<'_> {
                 "moving a table away from its PostgreSQL views, sequences or types",
             )])?;
         }
-        self.change(
-            table.name(),
-            SchemaChange::Alter(Alter::Rename { to: new.stored() }),
-        )?;
+        self.apply_alter(table.name(), Alter::Rename { to: new.stored() })?;
         let mut design = self.design_of(self.table(&new.stored())?.table())?;
         let keys = design
             .foreign_keys

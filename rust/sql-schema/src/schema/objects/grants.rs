@@ -10,8 +10,8 @@ use super::find::{Found, Wanted};
 use super::roles::INVALID_GRANT;
 use super::sequences::is_owned_by;
 use crate::catalog::{
-    EVERYONE, FullName, Grant, Guarded, Object, ObjectBody, PUBLIC, Rights, Serial, User,
-    column_subject, denied, is_system_schema, note,
+    EVERYONE, FullName, Grant, Guarded, Object, ObjectBody, PUBLIC, Rights, Serial, User, denied,
+    is_system_schema, note,
 };
 use crate::error::fail;
 use crate::schema::Ddl;
@@ -195,12 +195,7 @@ impl Ddl<'_> {
                 self.annotate(&table.name, Subject::Table, note::RIGHTS, rights.note())
             }
             Guarded::Serial(table) => Serial::of(table).map_or(Ok(()), |serial| {
-                self.annotate(
-                    &table.name,
-                    column_subject(table, serial.position),
-                    note::SEQUENCE_RIGHTS,
-                    rights.note(),
-                )
+                self.annotate_column(table, serial.position, note::SEQUENCE_RIGHTS, rights.note())
             }),
         }
     }

@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use aurora_datum::{Result, SqlState, Type};
-use aurora_engine::{Alter, SchemaChange, Table};
+use aurora_engine::{Alter, Table};
 use sqlparser::ast::{self, ColumnOption, GeneratedAs};
 
 use super::dependents::{Item, naming};
@@ -198,12 +198,12 @@ impl Ddl<'_> {
             sequence,
             Some(always),
         )?;
-        self.change(
+        self.apply_alter(
             table,
-            SchemaChange::Alter(Alter::SetDefaultExpression {
+            Alter::SetDefaultExpression {
                 name: own.column.clone(),
                 to: own.default(),
-            }),
+            },
         )?;
         self.attach(table, &own)
     }
@@ -232,12 +232,7 @@ impl Ddl<'_> {
                 ..object.clone()
             })?;
         }
-        self.annotate(
-            &table.name,
-            column_subject(table, position),
-            note::GENERATED,
-            generated,
-        )
+        self.annotate_column(table, position, note::GENERATED, generated)
     }
 
     /// Moves a table's counter into a sequence of its own, which can take any option and can outlive the default.
@@ -268,12 +263,12 @@ impl Ddl<'_> {
             always: column.is_always_numbered().filter(|_| serial.is_identity),
         };
         self.copy_counter(table.table(), self.table(&internal_name(own.oid))?.table())?;
-        self.change(
+        self.apply_alter(
             name,
-            SchemaChange::Alter(Alter::SetDefaultExpression {
+            Alter::SetDefaultExpression {
                 name: column.name.clone(),
                 to: own.default(),
-            }),
+            },
         )?;
         self.attach(name, &own)?;
         if let Some(new) = self.objects()?.get(own.oid) {
@@ -365,14 +360,14 @@ impl Ddl<'_> {
             .declaration(position)
             .and_then(|of| of.default.clone());
         self.annotate(&table.name, subject, note::IDENTITY, Some(String::new()))?;
-        self.change(
+        self.apply_alter(
             &table.name,
-            SchemaChange::Alter(Alter::SetAuto {
+            Alter::SetAuto {
                 name: name.to_owned(),
                 is_auto: true,
                 always,
                 start,
-            }),
+            },
         )
     }
 
@@ -384,12 +379,7 @@ impl Ddl<'_> {
         match self.identity(table, name)? {
             (position, Some(Found::Object(sequence))) => {
                 items.push(Item::Object(sequence.oid));
-                self.annotate(
-                    &table.name,
-                    column_subject(table, position),
-                    note::GENERATED,
-                    None,
-                )?;
+                self.annotate_column(table, position, note::GENERATED, None)?;
             }
             (_, Some(_)) => {}
             (_, None) if is_optional => return Ok(()),

@@ -1,13 +1,13 @@
 //! RENAME TO and SET SCHEMA.
 
 use aurora_datum::{Result, SqlState, Type};
-use aurora_engine::{Alter, SchemaChange, Table};
+use aurora_engine::{Alter, Table};
 
 use super::find::Found;
 use super::sequences::is_owned_by;
 use super::store::check_length;
 use crate::catalog::{
-    FullName, Object, ObjectBody, Serial, column_subject, has_key, key_name, member_relations, note,
+    FullName, Object, ObjectBody, Serial, has_key, key_name, member_relations, note,
 };
 use crate::error::{OrSql, fail};
 use crate::schema::Ddl;
@@ -109,28 +109,25 @@ impl Ddl<'_> {
             }
         }
         if has_key(table) {
-            self.change(
+            self.apply_alter(
                 &table.name,
-                SchemaChange::Alter(Alter::RenameKey {
+                Alter::RenameKey {
                     to: key_name(table),
-                }),
+                },
             )?;
         }
         let before = self.table(&table.name)?;
         self.name_serial(table, None)?;
-        self.change(
-            &table.name,
-            SchemaChange::Alter(Alter::Rename { to: to.stored() }),
-        )?;
+        self.apply_alter(&table.name, Alter::Rename { to: to.stored() })?;
         self.follow_row_type(&before, &to.stored())
     }
 
     /// Records a new name for the sequence of a table's serial column, or else the one that it has.
     fn name_serial(&self, table: &Table, name: Option<String>) -> Result<()> {
         Serial::of(table).map_or(Ok(()), |serial| {
-            self.annotate(
-                &table.name,
-                column_subject(table, serial.position),
+            self.annotate_column(
+                table,
+                serial.position,
                 note::SEQUENCE,
                 name.or(Some(serial.name)),
             )
@@ -159,10 +156,7 @@ impl Ddl<'_> {
         }
         for table in self.lock_all(|table| renamed(&FullName::of_stored(&table.name)).is_some())? {
             if let Some(to) = renamed(&FullName::of_stored(&table.name)) {
-                self.change(
-                    &table.name,
-                    SchemaChange::Alter(Alter::Rename { to: to.stored() }),
-                )?;
+                self.apply_alter(&table.name, Alter::Rename { to: to.stored() })?;
             }
         }
         Ok(())

@@ -1,7 +1,7 @@
 //! Gives stored definitions other OIDs and ids for what they refer to.
 
 use aurora_datum::{Definition, Domain, EnumType, Result, Type, UserType};
-use aurora_engine::{Alter, SchemaChange, Table, TableSpec};
+use aurora_engine::{Alter, Table, TableSpec};
 use rustc_hash::FxHashMap;
 
 use crate::catalog::{
@@ -153,12 +153,12 @@ impl Ddl<'_> {
             };
             let to = numbers.text(old);
             if to != *old {
-                self.change(
+                self.apply_alter(
                     &table.name,
-                    SchemaChange::Alter(Alter::SetDefaultExpression {
+                    Alter::SetDefaultExpression {
                         name: column.name.clone(),
                         to,
-                    }),
+                    },
                 )?;
             }
         }

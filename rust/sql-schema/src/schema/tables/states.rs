@@ -8,7 +8,7 @@ use aurora_engine::{
 use sqlparser::ast::{self, ConstraintReferenceMatchKind};
 
 use super::tuning::index_of;
-use crate::catalog::{is_unique_constraint, note, tuning, visible_column};
+use crate::catalog::{has_foreign_key, is_unique_constraint, note, tuning, visible_column};
 use crate::error::{OrSql, fail};
 use crate::schema::Ddl;
 use crate::schema::alter::{Alteration, no_constraint};
@@ -172,13 +172,7 @@ impl Alteration<'_> {
 
     pub fn alter_constraint(&mut self, name: &str, timing: Timing) -> Result<()> {
         let name = &*self.member(name);
-        match self
-            .table
-            .table()
-            .references
-            .iter()
-            .any(|key| key.def.name == name)
-        {
+        match has_foreign_key(self.table.table(), name) {
             true => self.apply(SchemaChange::SetTiming(name.to_owned(), timing)),
             false => self.wrong_constraint(name, "a foreign key constraint"),
         }

@@ -128,9 +128,7 @@ impl Ddl<'_> {
             )),
             FieldAction::Drop { name, is_optional } => match field(fields, name).map(drop) {
                 Ok(()) => fields.retain(|field| field.name != *name),
-                Err(missing) if *is_optional => {
-                    self.settings.notify_skipped(format_args!("{missing}"))
-                }
+                Err(missing) if *is_optional => self.settings.notify_skipped(missing),
                 missing => return missing,
             },
             FieldAction::Retype(name, ty) => {

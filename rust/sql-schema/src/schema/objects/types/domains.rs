@@ -148,9 +148,7 @@ impl Ddl<'_> {
             }
             DomainAction::DropCheck { name, is_optional } => match draft.check(name).map(drop) {
                 Ok(()) => draft.0.checks.retain(|check| check.name != *name),
-                Err(missing) if *is_optional => {
-                    self.settings.notify_skipped(format_args!("{missing}"))
-                }
+                Err(missing) if *is_optional => self.settings.notify_skipped(missing),
                 missing => return missing,
             },
             DomainAction::RenameCheck(name, to) => {
