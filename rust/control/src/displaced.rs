@@ -1,6 +1,6 @@
 //! Displaced copies: when a zone has too few nodes, a copy moves to another zone until its own has enough again.
 //!
-//! | Copies per zone | Writes survive the loss of | Commits survive the loss of |
+//! | Copies per zone | Writes remain available after the loss of | Committed data survives the loss of |
 //! |---|---|---|
 //! | 2, 2, 1, and one unreachable | any one node | a zone and one more node |
 //! | 3, 2, 1 | any two nodes | a zone, or any three nodes (two with log-only copies) |

@@ -13,9 +13,10 @@ use crate::lock_wait::{LockName, TxnId, WaitsFor};
 /// Identifies a lock: the hash of a row's key or of a table's name. A collision only causes a needless wait.
 pub(crate) type LockId = u64;
 
-/// The lock id of [`super::WRITERS_GATE`].
+/// The lock id of [`super::WRITERS_GATE`]. While it is held, transactions that hold no locks wait before they write.
 pub(super) const WRITERS_GATE_ID: LockId = LockId::MAX;
-/// The lock id of [`super::COMMIT_GATE`].
+/// The lock id of [`super::COMMIT_GATE`]. While it is held in share mode, the gate is *closed*: new write locks and
+/// commits to replicated tables wait.
 pub(super) const COMMIT_GATE_ID: LockId = LockId::MAX - 1;
 
 /// How a row or a table is locked. No mode blocks a plain read.

@@ -64,8 +64,8 @@ pub enum Isolation {
 /// A committed transaction.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Commit {
-    /// The LSN of its last record. It is durable once the VDL has reached this. For a transaction that changed
-    /// nothing, the newest change that it read.
+    /// The LSN of the commit's last record. The commit is durable once the VDL reaches it. If the transaction changed
+    /// nothing, this is the LSN of the newest change that it read.
     pub lsn: Lsn,
     /// Its time in microseconds, later than that of every commit before it.
     pub time_us: i64,
@@ -122,11 +122,13 @@ pub struct Txn {
     /// The number of times that the commit has started to log new pages in advance (`storage::staging`).
     pub(crate) stagings: u8,
     pub(crate) deferred: Deferred,
-    /// The number under which the commit records its rows in tracked tables (`write::row_writers`).
+    /// The transaction number, which SQL shows as `xmin`. The commit stores it for each row that it writes in a table
+    /// that tracks the last writer of its rows (`write::row_writers`).
     pub(crate) number: Option<i64>,
-    /// Whether the last commit attempt stopped because it needs that number.
+    /// Whether the last commit attempt stopped because no transaction number had been assigned yet.
     pub(crate) lacks_number: AtomicBool,
-    /// Whether the tables that the transaction redefines must be annotated as needing feature level 10.
+    /// Whether to mark each table definition that the transaction changes as needing version 10 of the stored format
+    /// (`ddl::level_10`). The mark tells a replica in another region to raise its own feature level.
     pub(crate) needs_level_10: bool,
     /// The tables read without locks. A schema change may advance the snapshot only if none of them has changed.
     pub(crate) tables_read: Mutex<SmallVec<[ObjectId; 4]>>,
@@ -184,7 +186,8 @@ impl Txn {
         self.locks.txn()
     }
 
-    /// Sets the number that identifies it as the writer of rows. Otherwise the commit draws one if it needs one.
+    /// Sets the transaction number, which SQL shows as the `xmin` of the rows that it writes. If none is set, the
+    /// commit allocates one when needed.
     pub fn set_number(&mut self, number: i64) {
         self.number = Some(number);
     }
@@ -290,8 +293,8 @@ impl Txn {
                 && !self.writes.drafts.iter().any(Draft::is_changed))
     }
 
-    /// Lets a sequencer in this process commit the write buffer as it is, without a copy and a second check of each
-    /// row.
+    /// Makes the write buffer shareable, so that a sequencer in this process can commit it without copying it or
+    /// validating each row again.
     pub fn share_writes(&mut self) {
         self.writes.share();
     }
@@ -375,7 +378,8 @@ pub(crate) struct Forwarded {
     /// The sorted hashes of the keys that the transaction wrote and, at SERIALIZABLE, read.
     pub keys: Vec<u64>,
     pub ranges: Vec<(ObjectId, Option<KeyBuf>, Option<KeyBuf>)>,
-    /// The token under which the commit's time is stored [17].
+    /// The commit's unique id. It is stored with the commit time, so that after a failover the next sequencer can tell
+    /// whether the commit happened [17].
     pub identity: String,
     pub writer: String,
     /// The auto-increment values of its rows, by table.

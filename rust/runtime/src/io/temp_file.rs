@@ -175,7 +175,7 @@ fn create_and_unlink(dir: &Path, folder: Option<&str>) -> io::Result<File> {
     let mut path = dir.to_owned();
     if let Some(folder) = folder {
         path.push(folder);
-        // Whoever may open the cluster must be able to clear the folder.
+        // Use the cluster's permissions, so that every user who can open the cluster can remove leftover files.
         let mode = FileMode::of(dir).unwrap_or(FileMode::PRIVATE);
         ModeDisk::new(mode).create_dir_all(&path)?;
     }

@@ -1,9 +1,9 @@
 //! Distinguishes a replaced disk from one that is not mounted.
 //!
-//! Both leave a node without its files. The node is rebuilt on the first. On the second it must not be, because its
-//! path then leads to the file system below the mount point. Device numbers cannot decide this: they change with a new
-//! disk, and with reboots. So the manifest records where each node's file system is mounted, and every writable open
-//! renews the record.
+//! In both cases the node's files are missing. If the disk was replaced, the node is rebuilt. If it is only unmounted,
+//! the node must not be rebuilt, because the files would go to the parent file system. Device numbers cannot tell the
+//! cases apart: they change with a new disk, and with reboots. So the manifest records where each node's file system is
+//! mounted, and the record is updated whenever the cluster is opened for writing.
 //!
 //! ```text
 //!   mount:<node path> = /mnt/disk1     a mount point outside the cluster's directory

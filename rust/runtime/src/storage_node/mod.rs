@@ -71,7 +71,7 @@ impl StorageNode {
             tls: Tls::load(options.tls)?,
         };
         let (disk, io) = (ModeDisk::new(FileMode::PRIVATE), |it| Error::io(dir, it));
-        // Reject a directory with unrelated files, because the writer may have it erased.
+        // Reject a directory with unrelated files, because the writer may later tell this server to erase it.
         let names = disk
             .exists(dir)
             .then(|| disk.list(dir))

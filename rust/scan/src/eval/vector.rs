@@ -129,8 +129,8 @@ impl<'a, 'p> Rows<'a, 'p> {
                 let both = self.operands(left, right)?;
                 Ok(both.and_then(|(a, b)| divided(*operator, a, &b.values)))
             }
-            // Vectorize a CASE if every row takes the ELSE branch. SQL's division is such a CASE, with a branch for
-            // negative numbers that most columns never take.
+            // Vectorize a CASE if every row takes the ELSE branch. This matters for SQL's integer division, which is
+            // compiled to a CASE with a branch for negative numbers. Most columns have no negative values.
             Node::Case(branches, Some(otherwise)) if otherwise.kind == typed.kind => {
                 for (condition, _) in branches {
                     let Node::Compare(comparison, left, right) = &condition.node else {

@@ -22,7 +22,7 @@ use crate::types::{CommitPoint, LayerKind};
 const BLOCK_BYTES: usize = 16 << 10;
 const IMAGES_PER_BLOCK: usize = 128;
 const COMMITS_PER_BLOCK: usize = 4096;
-/// The write buffer is small because the runtime yields the CPU to commits between writes.
+/// The write buffer is small so that commits do not wait long for the CPU: the runtime yields it between writes.
 const BUFFER_BYTES: usize = 32 << 10;
 const TEMP: &str = "new-";
 const NAME: &str = "layer-";

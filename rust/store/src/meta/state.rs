@@ -2,8 +2,10 @@
 //!
 //! ```text
 //!   state    magic "AUst" | crc u32 of what follows | format u16 | then varints:
-//!            GC horizon, 0 or 1 x (lsn, origin, time) of the newest commit at or below it,
-//!            timelines, each: length, bytes;  copies, each: pg, node, epoch, installed, timeline, scl, vdl hint;
+//!            GC horizon, count (0 or 1), count x (lsn, origin, time) of the newest commit at or below the horizon;
+//!            count, count x (length, encoded timeline);
+//!            count, count x copy: (pg, node, promised epoch, epoch whose timeline the copy has installed,
+//!                                  index into the timelines above, SCL, VDL hint);
 //!            LSN up to which startup can skip layers (optional in format 1);
 //!            format 2 only: count, count x (pg, LSN up to which its log-only copy is truncated)
 //! ```

@@ -1,7 +1,8 @@
 //! Checks the B-trees and extent maps of a quiesced database. Uses the model's pages and none of the engine's code.
 //!
-//! A page is marked as used exactly if one object reaches it, and that object must own its extent. An object must own
-//! every extent that it lists.
+//! A page must be marked as used if and only if it is reachable from a table or an index. Only one such object may
+//! reach it, and that object must own the page's extent. An object must also own every extent that the catalogue lists
+//! for it.
 
 use std::collections::{BTreeMap, BTreeSet};
 
