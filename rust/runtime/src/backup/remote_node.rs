@@ -52,11 +52,11 @@ pub(super) fn covers(
         .collect();
     drop(writer);
     let mut routes = remote.client.members().to_vec();
-    routes.retain(|it| responsive.difference(manifest.tails()).contains(it.node()));
+    routes.retain(|it| responsive.difference(manifest.tails()).contains(it.id()));
     routes.sort_by_key(|route| route.endpoint.is_corrupt());
-    let holds = |route: &Route, pg: PgId| manifest.pgs[pg.0 as usize].holds(route.node());
+    let holds = |route: &Route, pg: PgId| manifest.pgs[pg.0 as usize].holds(route.id());
     let is_complete = |route: &Route, (pg, need): (PgId, Lsn)| {
-        holds(route, pg) && remote.has_upto(pg, route.node(), need)
+        holds(route, pg) && remote.has_upto(pg, route.id(), need)
     };
     let lags = |route: &Route| {
         needs
@@ -70,7 +70,7 @@ pub(super) fn covers(
     let held: Vec<Vec<bool>> = routes.iter().map(held_by).collect();
     let node = |at: usize| {
         let (route, groups) = (routes[at].clone(), needs.iter().zip(&held[at]));
-        let info = manifest.node(route.node());
+        let info = manifest.node(route.id());
         Some(Arc::new(RemoteNode {
             remote: remote.clone(),
             info: info
@@ -164,7 +164,7 @@ impl SourceNode for RemoteNode {
         let Bytes(bytes) = fetch(&self.route).or_else(|first: Error| {
             let (members, responsive) = (self.remote.client.members(), self.remote.responsive());
             let others = responsive.without(self.info.id);
-            let mut others = members.iter().filter(|it| others.contains(it.node()));
+            let mut others = members.iter().filter(|it| others.contains(it.id()));
             others.find_map(|route| fetch(route).ok()).ok_or(first)
         })?;
         let (path, length) = (self.dir().join(blob.to_string()), bytes.len() as u64);

@@ -60,7 +60,7 @@ fn corrupt_server(remote: &Remote, targets: NodeSet) -> Result<Option<Corruption
         remote.client.members(),
         targets.intersection(remote.responsive()),
     );
-    let route = members.iter().find(|it| targets.contains(it.node()));
+    let route = members.iter().find(|it| targets.contains(it.id()));
     route.map_or(Ok(None), |route| remote.work(route, &Work::Corrupt))
 }
 

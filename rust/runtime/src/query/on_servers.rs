@@ -277,7 +277,7 @@ impl Servers<'_> {
         let routes = self.client.members();
         Run {
             servers: self,
-            routes: routes.iter().map(|it| (it.node(), it.clone())).collect(),
+            routes: routes.iter().map(|it| (it.id(), it.clone())).collect(),
             tasks: tasks.enumerate().collect(),
             groups,
             table,

@@ -156,7 +156,7 @@ impl ServerRows {
         });
         let (work, members) = (work.encode()?, servers.client.members());
         let has_all = |node| holders.iter().all(|copies| copies.contains(node));
-        let able = (members.iter()).filter(|it| has_all(it.node()) && it.is_up(Lane::Bulk));
+        let able = (members.iter()).filter(|it| has_all(it.id()) && it.is_up(Lane::Bulk));
         let mut routes: Vec<_> = able.collect();
         let turn = self.turn.fetch_add(1, Ordering::Relaxed) % routes.len().max(1);
         routes.rotate_left(turn);
@@ -167,9 +167,9 @@ impl ServerRows {
             let mut seen = self.seen.lock();
             let expected = seen.slowest.map(|it| it * leaves);
             if awaited.is_empty() || sent.elapsed() >= late_after(expected) {
-                let late = awaited.iter().map(|it| it.node()).collect();
+                let late = awaited.iter().map(|it| it.id()).collect();
                 seen.slow = seen.slow.union(servers.slow).union(late);
-                let nodes = routes.iter().map(|it| it.node());
+                let nodes = routes.iter().map(|it| it.id());
                 let waited = (!awaited.is_empty()).then(|| sent.elapsed());
                 match next_copy(nodes, seen.slow, waited, expected) {
                     NextCopy::At(at) => {
@@ -190,7 +190,7 @@ impl ServerRows {
             match result_of::<RowsResult>(&called) {
                 Some(Ok(rows)) => {
                     let mut seen = self.seen.lock();
-                    seen.slow.remove(from.node());
+                    seen.slow.remove(from.id());
                     seen.slowest = seen.slowest.max(Some(since.elapsed() / leaves));
                     return Ok(Some((rows, from.endpoint.address.clone())));
                 }

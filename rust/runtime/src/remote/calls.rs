@@ -181,7 +181,7 @@ impl Remote {
         let body = Body::new(&ToNode::Confirm { read }).map_err(Error::corrupt)?;
         loop {
             call.check(volume, false, || volume.quorum_lost())?;
-            let nodes = self.client.members_where(|it| check.awaits(it.node()));
+            let nodes = self.client.members_where(|it| check.awaits(it.id()));
             self.client.ask(nodes, (Lane::Read, true), &body);
             while let Ok(Reply { node, message, .. }) = call.answers.recv_timeout(TICK) {
                 if let ToInstance::Promised { epoch, .. } = message

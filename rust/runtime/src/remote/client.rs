@@ -24,7 +24,7 @@ pub(crate) struct Route {
 }
 
 impl Route {
-    pub(crate) fn node(&self) -> NodeId {
+    pub(crate) fn id(&self) -> NodeId {
         self.identity.node
     }
 
@@ -82,7 +82,7 @@ impl NodeClient {
     pub(super) fn members_where(&self, holds: impl Fn(&Route) -> bool) -> NodeSet {
         let members = self.members();
         let matching = members.iter().filter(|it| holds(it));
-        matching.map(Route::node).collect()
+        matching.map(Route::id).collect()
     }
 
     pub(crate) fn caller_and_members(&self) -> (Caller, Arc<[Route]>) {
@@ -93,7 +93,7 @@ impl NodeClient {
     /// Sends a message to some nodes. With `only_idle`, skips the links that are still sending earlier messages.
     pub(super) fn ask(&self, nodes: NodeSet, (lane, only_idle): (Lane, bool), body: &Body) {
         let (caller, members) = self.caller_and_members();
-        for route in members.iter().filter(|it| nodes.contains(it.node())) {
+        for route in members.iter().filter(|it| nodes.contains(it.id())) {
             let link = route.endpoint.link(lane);
             if !only_idle || link.is_idle() {
                 link.send(&route.frame(caller, body));

@@ -187,7 +187,7 @@ impl NodeClient {
         let lane = parcels.first().map_or(Lane::Bulk, Parcel::lane);
         let mut bytes = 0;
         for route in self.members().iter().filter(|it| it.is_up(lane)) {
-            let node = route.node();
+            let node = route.id();
             let own = bodies.iter().filter(|(it, _)| it.to.contains(node));
             bytes += own.clone().map(|(_, it)| it.bytes() as u64).sum::<u64>();
             let frames = own.filter_map(|(parcel, body)| route.frame(parcel.from, body));

@@ -86,7 +86,7 @@ impl Remote {
         if let Some(Files { seed, stream }) = files {
             let nodes = self.routes_of(&manifest);
             let mut full = nodes.clone();
-            full.retain(|it| !manifest.tails().contains(it.node()));
+            full.retain(|it| !manifest.tails().contains(it.id()));
             stream(&|file, offset, bytes| {
                 let bytes = Bytes(bytes.to_vec());
                 let put = Work::Put {

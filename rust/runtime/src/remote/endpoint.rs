@@ -94,7 +94,7 @@ impl Endpoint {
     }
 
     /// Adds `time` to the age of the last report, and discards the report if the connection is down.
-    pub(super) fn listen(&self, time: Duration) {
+    pub(super) fn age_report(&self, time: Duration) {
         let is_up = self.link(Lane::Log).state() == LinkState::Up;
         let mut last_report = self.last_report.lock();
         last_report.age += time;

@@ -60,15 +60,15 @@ impl Remote {
     fn send_disk_faults(&self, nodes: NodeSet, timeout: Duration) -> NodeSet {
         let (mut exchange, begun) = (self.client.exchange(), Instant::now());
         let members = self.client.members();
-        for route in members.iter().filter(|it| nodes.contains(it.node())) {
+        for route in members.iter().filter(|it| nodes.contains(it.id())) {
             let faults = self.faults.lock();
             let work = Work::DiskFault {
                 version: (self.instance, faults.changes),
-                fault: faults.disks.get(&route.node()).copied(),
+                fault: faults.disks.get(&route.id()).copied(),
             };
             drop(faults);
             if let Ok(work) = work.encode() {
-                exchange.send(route, work, route.node());
+                exchange.send(route, work, route.id());
             }
         }
         let mut confirmed = NodeSet::EMPTY;

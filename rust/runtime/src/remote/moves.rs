@@ -51,7 +51,7 @@ impl Remote {
     pub(crate) fn admit(&self, copies: &[(PgId, NodeId)], version: u64) -> bool {
         let members = self.client.members();
         let reported = |node| {
-            let route = members.iter().find(|it| it.node() == node)?;
+            let route = members.iter().find(|it| it.id() == node)?;
             Some(route.report(self.silent_after)?.manifest_version)
         };
         let Phase::Writing(roster) = &mut *self.phase.lock() else {

@@ -72,7 +72,7 @@ impl Remote {
         let serving = routes
             .iter()
             .filter(|it| it.endpoint.serves(it.identity, limit));
-        serving.map(|route| route.node()).collect()
+        serving.map(|route| route.id()).collect()
     }
 
     /// The healthy servers that are empty or hold a node that `is_stale` accepts. `is_stale` must reject the nodes of
@@ -149,7 +149,7 @@ impl Remote {
         let is_idle = |route: &&Route| route.endpoint.link(Lane::Log).is_idle();
         let idle: Vec<&Route> = members.iter().filter(is_idle).collect();
         for route in idle {
-            let own = sends.iter().filter(|(node, _)| *node == route.node());
+            let own = sends.iter().filter(|(node, _)| *node == route.id());
             let frames = own.filter_map(|(_, it)| route.frame(caller, &Body::new(it).ok()?));
             route.endpoint.link(Lane::Log).send(&Vec::from_iter(frames));
         }

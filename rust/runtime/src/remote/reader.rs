@@ -41,7 +41,7 @@ impl Remote {
             return None;
         };
         let (members, responsive) = (self.client.members(), self.responsive());
-        let answering = members.iter().filter(|it| responsive.contains(it.node()));
+        let answering = members.iter().filter(|it| responsive.contains(it.id()));
         let writer = volume.writer.lock();
         let tails = roster.manifest.tails();
         let group = |pg| {

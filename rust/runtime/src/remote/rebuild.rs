@@ -60,7 +60,7 @@ impl Remote {
         options: &OpenOptions,
     ) -> Vec<NodeChange> {
         let change = |route: &Route| {
-            let (info, path) = (manifest.node(route.node())?, route.endpoint.address.clone());
+            let (info, path) = (manifest.node(route.id())?, route.endpoint.address.clone());
             if path != info.path && route.identity.incarnation == info.incarnation {
                 return Some(NodeChange::Moved(NodeInfo {
                     path,
@@ -90,7 +90,7 @@ impl Remote {
         absent: Duration,
         options: &OpenOptions,
     ) -> Option<(Spare, &'static str)> {
-        let info = manifest.node(route.node())?;
+        let info = manifest.node(route.id())?;
         let mut spares = self.spares_of(manifest);
         // A node may come back after a failed attempt to replace it. It is already excluded from quorums (retired), so
         // treat its server as a spare.
@@ -116,7 +116,7 @@ impl Remote {
     pub(crate) fn repaired_parts(&self) -> Vec<(NodeId, u64)> {
         let repaired = |route: &Route| {
             let report = route.endpoint.report(self.silent_after)?;
-            Some((route.node(), report.repaired))
+            Some((route.id(), report.repaired))
         };
         self.client.members().iter().filter_map(repaired).collect()
     }
@@ -138,9 +138,7 @@ impl Remote {
         let is_unsound = |other: &Route| {
             let report = other.report(self.silent_after);
             report.is_none_or(|it| it.is_corrupt)
-                || !roster
-                    .behind(&volume.writer.lock(), other.node())
-                    .is_empty()
+                || !roster.behind(&volume.writer.lock(), other.id()).is_empty()
         };
         let unsound = self.client.members_where(is_unsound);
         let endpoint = route.endpoint.clone();
@@ -170,7 +168,7 @@ impl Remote {
         options: &OpenOptions,
     ) -> bool {
         let is_due = |route: &Route| {
-            let absent = absences.of(route.node());
+            let absent = absences.of(route.id());
             absent
                 .is_some_and(|absent| self.successor((manifest, route), absent, options).is_some())
         };

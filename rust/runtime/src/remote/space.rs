@@ -25,7 +25,7 @@ impl Remote {
             // Skip failed nodes. They collect no garbage, so shortening the backtrack window would not free their
             // space.
             let report = route.report(self.silent_after)?;
-            (report.failure.is_none() && !volume.is_tail(route.node()))
+            (report.failure.is_none() && !volume.is_tail(route.id()))
                 .then(|| (route.clone(), report))
         };
         let members = self.client.members();
@@ -53,7 +53,7 @@ impl Remote {
         let is_full = |route: &&Route| {
             let report = route.endpoint.report(self.silent_after);
             let free = report.and_then(|it| it.size.disk?.free);
-            lacking.contains(route.node()) && free.is_some_and(|free| !blob.fits_in(free))
+            lacking.contains(route.id()) && free.is_some_and(|free| !blob.fits_in(free))
         };
         let members = self.client.members();
         let mut able = volume
@@ -62,13 +62,13 @@ impl Remote {
         let full: Vec<&Route> = members.iter().filter(is_full).collect();
         // Check whether a quorum would exist if the full nodes had space. Include unavailable ones, since the full disk
         // may be the cause.
-        let with_free_space = able.union(full.iter().map(|it| it.node()).collect());
+        let with_free_space = able.union(full.iter().map(|it| it.id()).collect());
         if !volume.is_write_quorum(blob.pg, with_free_space) {
             // The quorum is missing for another reason, so do not report a full disk.
             return Ok(());
         }
         for route in full {
-            able.remove(route.node());
+            able.remove(route.id());
             if !volume.is_write_quorum(blob.pg, able) {
                 return Err(Error::DiskFull {
                     path: route.endpoint.address.clone().into(),
@@ -102,7 +102,7 @@ impl Remote {
         call: Vec<u8>,
     ) -> impl Iterator<Item = (&'a String, Called)> {
         let (mut exchange, begun) = (self.client.exchange(), Instant::now());
-        for route in members.iter().filter(|it| asked.contains(it.node())) {
+        for route in members.iter().filter(|it| asked.contains(it.id())) {
             exchange.send(route, call.clone(), &route.endpoint.address);
         }
         let next = move || exchange.next(ANSWER_LIMIT.saturating_sub(begun.elapsed()));

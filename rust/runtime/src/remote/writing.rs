@@ -144,7 +144,7 @@ impl Remote {
         let unavailable = unavailable.collect();
         let faults = self.faults.lock().links.clone();
         for route in &members {
-            let fault = faults.get(&route.node()).copied();
+            let fault = faults.get(&route.id()).copied();
             route.endpoint.set_fault(fault.unwrap_or_default());
         }
         let routes = Routes {
@@ -209,7 +209,7 @@ impl Remote {
         writer.inspect(|it| self.send_refill_limit(it.epoch));
         self.renew_disk_faults();
         for endpoint in self.all_endpoints() {
-            endpoint.listen(TICK);
+            endpoint.age_report(TICK);
             // Skip an unresponsive server with a backlog, where heartbeats would pile up.
             if endpoint.link(Lane::Log).is_idle() || endpoint.report(TICK * 5).is_some() {
                 endpoint.request(&Request::Heartbeat { writer });
@@ -257,7 +257,7 @@ impl Remote {
                 volume.fenced(report.promised);
             }
             if let Some(crashed) = report.crashed {
-                let ends = ends_of(&volume.writer.lock(), route.node());
+                let ends = ends_of(&volume.writer.lock(), route.id());
                 let epoch = manifest.epoch;
                 vouchers.push((
                     route.endpoint.clone(),
@@ -268,7 +268,7 @@ impl Remote {
                     },
                 ));
             }
-            roster.ask_if_behind(&volume.writer.lock(), route.node(), &mut sends);
+            roster.ask_if_behind(&volume.writer.lock(), route.id(), &mut sends);
         }
         roster.remind_of_epoch(&volume.writer.lock(), &mut sends);
         let bytes_in_flight = volume.writer.lock().bytes_in_flight();
@@ -386,7 +386,7 @@ impl Remote {
         // Refresh the routes first, so that the status and the next commit agree on which nodes are unreachable.
         self.with_roster(|roster| self.route(roster));
         let members = self.client.members();
-        let route = members.iter().find(|route| route.node() == id)?;
+        let route = members.iter().find(|route| route.id() == id)?;
         let report = route.endpoint.report(self.silent_after);
         let scls = self.with_roster(|roster| {
             groups_of(&roster.manifest, id)

@@ -30,7 +30,7 @@ const TEMP: &str = "state.new";
 const MAGIC: &[u8; 4] = b"AUst";
 const FORMAT: u16 = 2;
 /// The format written as long as no group has been truncated, so that older releases can read the file.
-const FORMAT_UNRELEASED: u16 = 1;
+const FORMAT_UNTRUNCATED: u16 = 1;
 
 /// The content of the state file.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -65,7 +65,7 @@ impl State {
 
     fn encode(&self) -> Vec<u8> {
         let format = match self.released.is_empty() {
-            true => FORMAT_UNRELEASED,
+            true => FORMAT_UNTRUNCATED,
             false => FORMAT,
         };
         let mut body = format.to_le_bytes().to_vec();
