@@ -1,6 +1,7 @@
 //! The options for opening a cluster, and the validation that needs no disk.
 
 use std::collections::BTreeSet;
+use std::fmt::Debug;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -349,13 +350,7 @@ impl OpenOptions {
         self.check_location()?;
         self.check_remote()?;
         self.shared.as_ref().map_or(Ok(()), SharedOptions::check)?;
-        if self.cache_bytes < CACHE_BYTES_MIN {
-            return Err(Error::invalid(
-                "cache_bytes",
-                format!("at least {CACHE_BYTES_MIN}"),
-                self.cache_bytes,
-            ));
-        }
+        check_at_least("cache_bytes", self.cache_bytes, CACHE_BYTES_MIN)?;
         if let Some(page_bytes) = self.page_bytes
             && !PAGE_BYTES_ALLOWED.contains(&page_bytes)
         {
@@ -385,27 +380,16 @@ impl OpenOptions {
             ));
         }
         self.window.map_or(Ok(()), check_window)?;
-        if self.repair_bytes_per_s == 0 {
-            return Err(Error::invalid("repair_bytes_per_s", "at least 1", 0));
-        }
-        if self.background_bytes_per_s == 0 {
-            return Err(Error::invalid("background_bytes_per_s", "at least 1", 0));
-        }
-        if self.restore_bytes_per_s == Some(0) {
-            return Err(Error::invalid("restore_bytes_per_s", "at least 1", 0));
+        check_at_least("repair_bytes_per_s", self.repair_bytes_per_s, 1)?;
+        check_at_least("background_bytes_per_s", self.background_bytes_per_s, 1)?;
+        if let Some(rate) = self.restore_bytes_per_s {
+            check_at_least("restore_bytes_per_s", rate, 1)?;
         }
         if self.replicas > REPLICAS_MAX {
             let accepts = format!("at most {REPLICAS_MAX}");
             return Err(Error::invalid("replicas", accepts, self.replicas));
         }
-        if self.detection < DETECTION_MIN {
-            let accepts = format!("at least {DETECTION_MIN:?}");
-            return Err(Error::invalid(
-                "detection",
-                accepts,
-                format!("{:?}", self.detection),
-            ));
-        }
+        check_at_least("detection", self.detection, DETECTION_MIN)?;
         if let Some(backup) = &self.backup {
             backup.check()?;
             self.path
@@ -515,14 +499,15 @@ impl OpenOptions {
 }
 
 fn check_lease(lease: Option<Duration>) -> Result<()> {
-    match lease {
-        Some(lease) if lease < LEASE_MIN => Err(Error::invalid(
-            "lease",
-            format!("at least {LEASE_MIN:?}"),
-            format!("{lease:?}"),
-        )),
-        _ => Ok(()),
+    lease.map_or(Ok(()), |lease| check_at_least("lease", lease, LEASE_MIN))
+}
+
+fn check_at_least<T: Ord + Debug>(option: &'static str, value: T, least: T) -> Result<()> {
+    if value >= least {
+        return Ok(());
     }
+    let accepts = format!("at least {least:?}");
+    Err(Error::invalid(option, accepts, format!("{value:?}")))
 }
 
 fn has_nul(path: &Path) -> bool {

@@ -4,7 +4,7 @@ use std::sync::{Arc, OnceLock};
 
 use aurora_page::{Lsn, ObjectId, PageId, PageKind};
 use aurora_proto::Volume;
-use aurora_redo::{History, Record, RedoError};
+use aurora_redo::{History, Record};
 use aurora_scan::{Job, ZoneMap};
 use aurora_store::{ColumnChoice, ScanPage, Scanned};
 
@@ -116,11 +116,9 @@ impl CachedExtent {
         for cached in &mut pages {
             // Flag the pages that a column run also covers, so that no row is scanned twice.
             cached.is_of_run |= in_runs & used.bit(cached.id) != 0;
-            covered |= if cached.is_of_run {
-                0
-            } else {
-                used.bit(cached.id)
-            };
+            if !cached.is_of_run {
+                covered |= used.bit(cached.id);
+            }
         }
         let lsns = column_runs
             .iter()
@@ -174,15 +172,13 @@ impl CachedExtent {
             let (job, known) = (job.clone(), known.to_vec());
             Arc::new(MissingColumns { job, known }) as Arc<dyn ColumnChoice>
         });
-        let corrupt = |error: RedoError| Error::Corrupt {
-            detail: error.to_string(),
-        };
         for found in read(&missing, choice)? {
             let (id, page, is_of_run) = match found {
                 Scanned::Page(id, page) => (id, Arc::new(page), false),
                 Scanned::LeafOfRun(id, page) => (id, Arc::new(page), true),
                 Scanned::Run(found) => {
-                    runs.push(Arc::new(ColumnRun::new(&found, known).map_err(corrupt)?));
+                    let run = ColumnRun::new(&found, known).map_err(Error::corrupt)?;
+                    runs.push(Arc::new(run));
                     continue;
                 }
             };

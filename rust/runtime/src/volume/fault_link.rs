@@ -100,21 +100,14 @@ impl FaultLink {
         let due = &mut self.due.lock().1;
         let now = Instant::now();
         let mut ready = Vec::new();
-        while let Some(first) = due.first_entry() {
-            let at = first.key().0;
-            if at > now && ready.is_empty() {
-                return Err(at - now);
-            }
-            if at > now {
-                break;
-            }
+        while let Some(first) = due.first_entry().filter(|first| first.key().0 <= now) {
             ready.push(first.remove());
         }
-        if ready.is_empty() {
-            Err(STOP_POLL_INTERVAL)
-        } else {
-            Ok(ready)
+        if !ready.is_empty() {
+            return Ok(ready);
         }
+        let next = due.keys().next();
+        Err(next.map_or(STOP_POLL_INTERVAL, |(at, _)| *at - now))
     }
 
     /// Joins the delivery thread after the cluster was marked as closed.

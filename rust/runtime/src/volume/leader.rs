@@ -38,7 +38,7 @@ impl EmbeddedVolume {
     }
 
     /// Wakes the log thread, so that it checks its stop flag.
-    fn wake_log_thread(&self) {
+    pub(super) fn wake_log_thread(&self) {
         if let Some(thread) = self.log_thread.lock().as_ref() {
             thread.wake();
         }

@@ -134,16 +134,11 @@ impl EmbeddedVolume {
 
     /// The error for a read when no reachable copy is complete up to `at`. It names the unreachable nodes.
     pub(crate) fn unreadable(&self, at: Lsn) -> Error {
-        Error::QuorumLost {
-            have: 0,
-            of: self.copies_with_pages(),
-            need: 1,
-            missing: self.paths_of(self.lost()),
-            hint: format!(
-                "a read needs one reachable full copy that is complete up to LSN {at}; {}",
-                self.rejoin_hint()
-            ),
-        }
+        let hint = format!(
+            "a read needs one reachable full copy that is complete up to LSN {at}; {}",
+            self.rejoin_hint()
+        );
+        self.no_full_copy(self.lost(), hint)
     }
 
     /// The error for a return to an abandoned timeline, when some group has no reachable copy that is known to hold all
@@ -170,19 +165,21 @@ impl EmbeddedVolume {
             }
             false => "retry when these nodes and their directories are back",
         };
-        Error::QuorumLost {
-            have: 0,
-            of: self.copies_with_pages(),
-            need: 1,
-            missing: self.paths_of(unreachable),
-            hint: format!(
-                "an abandoned timeline needs, in each protection group, a full copy that existed at the time of the backtrack; {remedy}"
-            ),
-        }
+        let hint = format!(
+            "an abandoned timeline needs, in each protection group, a full copy that existed at the time of the backtrack; {remedy}"
+        );
+        self.no_full_copy(unreachable, hint)
     }
 
-    fn copies_with_pages(&self) -> usize {
-        COPIES / if self.tails().is_empty() { 1 } else { 2 }
+    fn no_full_copy(&self, missing: NodeSet, hint: String) -> Error {
+        let full_copies = COPIES / if self.tails().is_empty() { 1 } else { 2 };
+        Error::QuorumLost {
+            have: 0,
+            of: full_copies,
+            need: 1,
+            missing: self.paths_of(missing),
+            hint,
+        }
     }
 
     fn paths_of(&self, nodes: NodeSet) -> Vec<String> {

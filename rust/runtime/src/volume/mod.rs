@@ -317,8 +317,7 @@ impl EmbeddedVolume {
                 .store(writer.last_assigned_lsn().0, Ordering::Release);
             self.epoch.store(writer.epoch(), Ordering::Release);
         }
-        self.completions.advance(self.known(), &self.outcomes);
-        self.waiters.wake_all();
+        self.wake_committers();
     }
 
     /// Returns the log positions: the VDL, the VCL, the highest assigned LSN and the LSN allocation limit.

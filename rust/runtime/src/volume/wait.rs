@@ -127,8 +127,8 @@ impl EmbeddedVolume {
         {
             self.completions
                 .fail(self.vdl(), &self.outcomes, || self.error_of(&failure));
-        } else if let Some(thread) = self.log_thread.lock().as_ref() {
-            thread.wake();
+        } else {
+            self.wake_log_thread();
         }
     }
 }
