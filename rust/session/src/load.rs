@@ -200,10 +200,7 @@ impl Load<'_> {
                 CallEvent::Progress(..) => {}
                 CallEvent::Done(loaded) => {
                     catch_up_after_write(load.member, interrupt)?;
-                    let detail = |refusal| crate::Error::from(refusal).to_string();
-                    return loaded.map_err(|refusal| Error::Corrupt {
-                        detail: detail(refusal),
-                    });
+                    return loaded.map_err(|refusal| Error::corrupt(crate::Error::from(refusal)));
                 }
             }
         }

@@ -120,39 +120,23 @@ impl Database {
         if member.is_distributed() || options.remote.is_some() {
             return self.clone_to_url(waiter, options, at);
         }
-        let (private, target) = (options.private, at);
+        let clone_at_owner = |path, region| {
+            let call = CloneTo {
+                path,
+                private: options.private,
+                target: at,
+                region,
+            };
+            self.call(waiter, call)
+        };
         if let Some(path) = &options.path {
             let path = std::path::absolute(path).map_err(|source| Error::io(path, source))?;
-            self.call(
-                waiter,
-                CloneTo {
-                    path,
-                    private,
-                    target,
-                    region: options.region.clone(),
-                },
-            )?;
-            return Database::open(
-                waiter,
-                OpenOptions {
-                    create: false,
-                    ..options
-                },
-                None,
-            );
+            clone_at_owner(path, options.region.clone())?;
+            return open_existing(waiter, options);
         }
         // Only a cluster that is open here can be cloned into this process's memory.
         let scratch = Scratch::beside(&member.dir())?;
-        let path = scratch.0.clone();
-        self.call(
-            waiter,
-            CloneTo {
-                path,
-                private,
-                target,
-                region: None,
-            },
-        )?;
+        clone_at_owner(scratch.0.clone(), None)?;
         let on_disk = waiter.block(|_| Cluster::open(OpenOptions::at(&scratch.0)))?;
         clone_here(waiter, &on_disk, options, None)
     }
@@ -183,9 +167,13 @@ impl Database {
                 region,
             },
         )?;
-        let create = false;
-        Database::open(waiter, OpenOptions { create, ..options }, None)
+        open_existing(waiter, options)
     }
+}
+
+fn open_existing(waiter: impl Waiter, mut options: OpenOptions) -> Result<Database> {
+    options.create = false;
+    Database::open(waiter, options, None)
 }
 
 fn clone_here(
@@ -213,9 +201,7 @@ fn is_denied(error: &Error) -> bool {
 fn serve(served: &ServedCall<'_>, request: &[u8]) -> Result<Vec<u8>, Error> {
     let name = served.peek::<String>(request)?;
     let service = admin::service(&name).or_else(|| ddl::calls::service(&name));
-    let unknown = || Error::Corrupt {
-        detail: format!("a member made the unknown call {name:?}"),
-    };
+    let unknown = || Error::corrupt(format!("a member made the unknown call {name:?}"));
     service
         .or_else(|| load::service(&name))
         .or_else(|| crate::transaction::number::service(&name))

@@ -6,7 +6,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use aurora_engine::{EngineError, NewConstraint, Table, TableSpec};
+use aurora_engine::{CheckSpec, EngineError, NewConstraint, Table, TableSpec};
 use aurora_page::Value;
 
 use crate::ddl::editor::SchemaEditor;
@@ -27,6 +27,12 @@ pub(super) fn with_proven_checks(mut spec: TableSpec, old: &Table) -> TableSpec 
     spec.checks
         .retain(|check| old.definition.always_holds(&check.name));
     spec
+}
+
+/// The checks that [`with_proven_checks`] leaves out.
+fn unproven_checks<'s>(spec: &'s TableSpec, old: &Table) -> impl Iterator<Item = &'s CheckSpec> {
+    let checks = spec.checks.iter();
+    checks.filter(|check| !old.definition.always_holds(&check.name))
 }
 
 impl<'t, W: Waiter> SchemaEditor<'t, W> {
@@ -104,11 +110,7 @@ impl<'t, W: Waiter> SchemaEditor<'t, W> {
         let choose = |checks| self.step(|_, txn| Ok(txn.replace_checks_foreign_keys(checks)));
         let (before, adopted) = (choose(false)?, builder.adopt());
         adopted.and(choose(before))?;
-        let mut left_out = spec
-            .checks
-            .iter()
-            .filter(|check| !old.definition.always_holds(&check.name));
-        left_out.try_for_each(|check| {
+        unproven_checks(spec, old).try_for_each(|check| {
             self.add_unchecked(
                 &old.name,
                 &NewConstraint::Check(check.clone()),
@@ -127,11 +129,7 @@ impl<'t, W: Waiter> SchemaEditor<'t, W> {
             true => self.check_rows(&of.name, &rule),
             false => Ok(()),
         };
-        for check in spec
-            .checks
-            .iter()
-            .filter(|check| !old.definition.always_holds(&check.name))
-        {
+        for check in unproven_checks(spec, old) {
             let bound = table.checks.iter().filter(|of| of.name == check.name);
             if bound
                 .flat_map(|of| of.condition.columns())

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use arrow_array::RecordBatch;
 use aurora_engine::{RowView, Table};
 use aurora_page::{KeyBuf, LeafRef, OverflowRef, Value};
-use aurora_runtime::Error::{Corrupt, Interrupted};
+use aurora_runtime::Error::Interrupted;
 use aurora_runtime::{
     Gather, LongReads, RowSort, RowsInOrder, ScanReport, Scanned, Spill, SpilledGroups, spill_share,
 };
@@ -112,9 +112,7 @@ pub(super) fn collect_here(
         };
         // The ranks of a leaf always ascend, so a reverse range is folded row by row.
         let folded = if let Some((page, ranks)) = block.leaf().filter(|_| !block.is_reverse()) {
-            let leaf = LeafRef::new(page).map_err(|error| Corrupt {
-                detail: error.to_string(),
-            })?;
+            let leaf = LeafRef::new(page).map_err(aurora_runtime::Error::corrupt)?;
             partial.fold_leaf(&leaf, Some(ranks), &mut long)
         } else {
             let rows: Vec<_> = cluster.run(interrupt, |_| {

@@ -181,12 +181,11 @@ impl Query {
             );
         }
         if !self.sort.is_empty() {
-            let by: Vec<String> = self
+            let by = self
                 .sort
                 .iter()
-                .map(|(name, down)| format!("{name}{}", if *down { " descending" } else { "" }))
-                .collect();
-            let _ = writeln!(out, "  sort: {}", by.join(", "));
+                .map(|(name, down)| format!("{name}{}", if *down { " descending" } else { "" }));
+            let _ = writeln!(out, "  sort: {}", comma_separated(by));
         }
         if let Some(limit) = self.limit {
             let _ = writeln!(out, "  limit: {limit}");
@@ -203,18 +202,12 @@ impl Query {
 
     /// Per-row expressions other than plain columns.
     fn expressions(&self) -> usize {
-        let computed = |expr: &Expr| !matches!(expr, Expr::Column(_));
-        let columns = self
-            .columns
-            .iter()
-            .flatten()
-            .filter(|(_, expr)| computed(expr));
+        let columns = self.columns.iter().flatten();
         let keys = self.groups.iter().flat_map(|groups| &groups.keys);
-        let keys = keys.filter(|(_, expr)| computed(expr));
         let aggregates = self.aggregates();
-        let aggregates = aggregates.iter();
-        let aggregates = aggregates.filter(|one| one.of.as_ref().is_some_and(computed));
-        columns.count() + keys.count() + aggregates.count()
+        let inputs = aggregates.iter().filter_map(|one| one.of.as_ref());
+        let all = columns.chain(keys).map(|(_, expr)| expr).chain(inputs);
+        all.filter(|expr| !matches!(expr, Expr::Column(_))).count()
     }
 }
 

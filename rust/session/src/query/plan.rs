@@ -199,7 +199,7 @@ impl Query {
     }
 
     /// The columns that earlier steps have defined, if any has.
-    fn projection(&self) -> Option<&[Named]> {
+    pub fn projection(&self) -> Option<&[Named]> {
         match &self.groups {
             Some(groups) => Some(groups.columns.as_slice()),
             None => self.columns.as_deref(),
@@ -301,6 +301,6 @@ fn check_size(expr: &Expr) -> Result<()> {
     Err(Error::misused("expression", fault, expected, "more"))
 }
 
-fn names(columns: &[Named]) -> String {
+pub(super) fn names(columns: &[Named]) -> String {
     comma_separated(columns.iter().map(|(name, _)| name))
 }

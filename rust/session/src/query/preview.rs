@@ -5,7 +5,7 @@ use aurora_runtime::PqMode;
 use aurora_scan::expr::Expr;
 
 use crate::error::{Result, comma_separated};
-use crate::query::plan::{Named, Query};
+use crate::query::plan::{Query, names};
 use crate::query::scan::Scan;
 use crate::step::Waiter;
 
@@ -18,10 +18,7 @@ impl Scan {
     /// Its steps on one short line. Reads nothing.
     pub fn summary(&self) -> String {
         let query = &self.query;
-        let names = |columns: &[Named]| comma_separated(columns.iter().map(|(name, _)| name));
-        let conditions = |all: &[Expr]| comma_separated(all.iter().map(Expr::to_string));
         let groups = query.groups.as_ref();
-        let columns = groups.map(|it| &it.columns).or(query.columns.as_ref());
         let joins = (!self.joins.is_empty()).then(|| self.joins.len().to_string());
         let sort = query
             .sort
@@ -31,11 +28,11 @@ impl Scan {
                 false => name.clone(),
             });
         let steps = [
-            ("filter", Some(conditions(&query.filter))),
+            ("filter", Some(comma_separated(&query.filter))),
             ("joins", joins),
             ("group by", groups.map(|groups| names(&groups.keys))),
-            ("having", Some(conditions(&query.having))),
-            ("columns", columns.map(|columns| names(columns))),
+            ("having", Some(comma_separated(&query.having))),
+            ("columns", query.projection().map(names)),
             ("sort", Some(comma_separated(sort))),
             ("limit", query.limit.map(|limit| limit.to_string())),
         ];

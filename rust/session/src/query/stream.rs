@@ -222,8 +222,7 @@ impl BatchReader {
                 part.taken += 1;
                 self.left -= 1;
             }
-            let all = part.taken == passing.len();
-            return Ok(if all { None } else { Some(part) });
+            return Ok((part.taken < passing.len()).then_some(part));
         }
         let rows = part.block.rows().map_err(unreadable)?;
         for row in &rows[part.taken..] {
@@ -240,8 +239,7 @@ impl BatchReader {
             }
             part.taken += 1;
         }
-        let all = part.taken == rows.len();
-        Ok(if all { None } else { Some(part) })
+        Ok((part.taken < rows.len()).then_some(part))
     }
 
     /// Appends as many rows of a block as fit. Returns the rest.
@@ -273,11 +271,7 @@ impl BatchReader {
             taken
         };
         part.taken += taken;
-        Ok(if part.taken < part.block.len() {
-            Some(part)
-        } else {
-            None
-        })
+        Ok((part.taken < part.block.len()).then_some(part))
     }
 }
 
