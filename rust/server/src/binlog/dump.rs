@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use aurora_datum::{Result, SqlState};
 use aurora_engine::LogBounds;
-use aurora_session::{ChangeReader, Interruptible, LogFault, Waiter};
+use aurora_session::{Interruptible, LogFault, Waiter};
 use aurora_sql::OrSql;
 use bytes::BufMut;
 
@@ -284,7 +284,7 @@ impl Binlog {
             }
             Some(after) if after != bounds.earliest || after == bounds.first => {
                 // Its error says why the position is not there.
-                ChangeReader::open(Box::new(self.source()), Some(after), interrupt).or_sql()?;
+                self.reader_after(after, interrupt)?;
                 self.open_after(self.file_up_to(after, interrupt)?, interrupt)?
             }
             _ => self.open(self.head_of("", bounds, interrupt)?, interrupt)?,

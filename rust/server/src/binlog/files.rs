@@ -95,8 +95,12 @@ impl Binlog {
         self.db.change_log(interrupt).or_sql()
     }
 
-    pub(super) fn source(&self) -> LocalSource {
+    fn source(&self) -> LocalSource {
         LocalSource(self.db.clone(), None)
+    }
+
+    pub(super) fn reader_after(&self, at: u64, interrupt: Interrupt<'_>) -> Result<ChangeReader> {
+        ChangeReader::open(Box::new(self.source()), Some(at), interrupt).or_sql()
     }
 
     /// The files of the entries within a range of positions. The first may begin earlier, and the last end later.
@@ -184,8 +188,7 @@ impl Binlog {
         } else {
             first.previous
         };
-        let reader =
-            ChangeReader::open(Box::new(self.source()), Some(after), interrupt).or_sql()?;
+        let reader = self.reader_after(after, interrupt)?;
         Ok(Cursor {
             waiting: is_origin.then(|| LogEntry {
                 position: first.position,
@@ -210,18 +213,14 @@ impl Binlog {
         let known = self.ends.lock().get(&file.first.position).copied();
         let mut cursor = match known.filter(|(head, _)| head.position <= file.last.position) {
             None => self.open(file.first, interrupt)?,
-            Some((head, offset)) => {
-                let reader =
-                    ChangeReader::open(Box::new(self.source()), Some(head.position), interrupt);
-                Cursor {
-                    encoder: Encoder::new(reader.or_sql()?, interrupt),
-                    waiting: None,
-                    first: file.first,
-                    last: Some(head),
-                    offset,
-                    passes_before: 0,
-                }
-            }
+            Some((head, offset)) => Cursor {
+                encoder: Encoder::new(self.reader_after(head.position, interrupt)?, interrupt),
+                waiting: None,
+                first: file.first,
+                last: Some(head),
+                offset,
+                passes_before: 0,
+            },
         };
         cursor.passes_before = u64::MAX;
         while cursor

@@ -47,6 +47,12 @@ impl<'b> Input<'b> {
         self.bytes(count)
     }
 
+    /// Bytes that follow their packed length.
+    pub fn packed_bytes(&mut self) -> Result<&'b [u8]> {
+        let count = self.packed()?;
+        self.bytes(count)
+    }
+
     pub fn text(&self, bytes: &'b [u8]) -> Result<&'b str> {
         str::from_utf8(bytes).map_err(|_| self.malformed())
     }

@@ -284,11 +284,7 @@ impl<'b> TableMap<'b> {
             input.text(name)
         };
         let (database, name) = (name()?, name()?);
-        let mut list = || {
-            let count = input.packed()?;
-            input.bytes(count)
-        };
-        let types = (list()?, list()?);
+        let types = (input.packed_bytes()?, input.packed_bytes()?);
         Ok(TableMap {
             id,
             database,
@@ -306,8 +302,7 @@ impl<'b> TableMap<'b> {
             .filter(|of| of.ty.length().is_some() && !matches!(of.ty, MySqlType::Enum(_)));
         rest.bytes(columns.len().div_ceil(8) as u64)?;
         while let Ok(code) = rest.number(1) {
-            let length = rest.packed()?;
-            let mut input = Input(rest.bytes(length)?, rest.1);
+            let mut input = Input(rest.packed_bytes()?, rest.1);
             let mut agrees = true;
             match code as u8 {
                 // Not all versions count a year as a number.
@@ -333,9 +328,8 @@ impl<'b> TableMap<'b> {
                 }
                 field::NAMES => {
                     for column in columns.clone() {
-                        let length = input.packed()?;
-                        agrees &= rest.text(input.bytes(length)?)?.to_lowercase()
-                            == column.name.to_lowercase();
+                        let name = rest.text(input.packed_bytes()?)?;
+                        agrees &= name.to_lowercase() == column.name.to_lowercase();
                     }
                 }
                 _ => {}

@@ -84,7 +84,7 @@ impl Connection<'_> {
     fn run(mut self) -> Result<()> {
         let peer = self.peer;
         self.ok();
-        if self.login.capabilities.contains(Can::CLIENT_COMPRESS) {
+        if self.client_can(Can::CLIENT_COMPRESS) {
             peer.flush()?;
             peer.socket.borrow_mut().start_compression();
         }
@@ -220,8 +220,12 @@ impl Connection<'_> {
         self.peer.out().ok(Summary::default(), self.status());
     }
 
+    fn client_can(&self, capability: Can) -> bool {
+        self.login.capabilities.contains(capability)
+    }
+
     fn end(&self, warnings: u64, status: StatusFlags) {
-        let is_as_ok = self.login.capabilities.contains(Can::CLIENT_DEPRECATE_EOF);
+        let is_as_ok = self.client_can(Can::CLIENT_DEPRECATE_EOF);
         self.peer.out().end(warnings, status, is_as_ok);
     }
 
@@ -230,11 +234,7 @@ impl Connection<'_> {
         if text.trim_ascii().is_empty() {
             return Err(Error::new(SqlState::SYNTAX_ERROR, "Query was empty").mysql(1065));
         }
-        let is_script = self
-            .login
-            .capabilities
-            .contains(Can::CLIENT_MULTI_STATEMENTS)
-            && text.contains(';');
+        let is_script = self.client_can(Can::CLIENT_MULTI_STATEMENTS) && text.contains(';');
         let mut statements = mysql_statements(if is_script { text } else { "" });
         let (place, peer, mut next) = (self.place, self.peer, statements.next().or(Some(text)));
         while let Some(statement) = next {
@@ -296,8 +296,7 @@ impl Connection<'_> {
         columns: impl ExactSizeIterator<Item = Described<'c>>,
         status: Option<StatusFlags>,
     ) {
-        let needs_end =
-            columns.len() > 0 && !self.login.capabilities.contains(Can::CLIENT_DEPRECATE_EOF);
+        let needs_end = columns.len() > 0 && !self.client_can(Can::CLIENT_DEPRECATE_EOF);
         let is_latin1 = self.session.uses_latin1().1;
         for column in columns {
             self.peer

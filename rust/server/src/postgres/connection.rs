@@ -136,13 +136,12 @@ impl Connection<'_> {
             return Err(Error::unsupported("the protocol's function call"));
         }
         aurora_memory::reserve(MESSAGE_COPIES * frame.len())?;
-        let name = |name: &Option<String>| name.clone().unwrap_or_default();
         match decode(transcoded(frame, self.session.encoding())?)? {
             Request::Query(query) => self.query(&query.query)?,
             Request::Parse(parse) => {
                 self.peer.begin_statement(&parse.query);
                 self.session.prepare(
-                    &name(&parse.name),
+                    name_of(&parse.name),
                     parse.query,
                     &parse.type_oids,
                     self.peer,
@@ -151,12 +150,12 @@ impl Connection<'_> {
             }
             Request::Bind(bind) => self.bind(&bind)?,
             Request::Describe(describe) if is_statement(describe.target_type)? => {
-                let statement = self.session.statement(&name(&describe.name))?;
+                let statement = self.session.statement(name_of(&describe.name))?;
                 self.peer.out().parameters(&statement.parameters);
                 self.peer.out().columns(statement.columns.as_deref(), &[]);
             }
             Request::Describe(describe) => {
-                let portal = self.session.portal(&name(&describe.name))?;
+                let portal = self.session.portal(name_of(&describe.name))?;
                 self.peer
                     .out()
                     .columns(portal.statement.columns.as_deref(), &portal.binary);
@@ -164,8 +163,8 @@ impl Connection<'_> {
             Request::Execute(execute) => self.execute(&execute)?,
             Request::Close(close) => {
                 match is_statement(close.target_type)? {
-                    true => self.session.close_statement(&name(&close.name)),
-                    false => self.session.close_portal(&name(&close.name)),
+                    true => self.session.close_statement(name_of(&close.name)),
+                    false => self.session.close_portal(name_of(&close.name)),
                 };
                 self.peer.out().bare(Bare::CloseComplete);
             }
@@ -214,7 +213,7 @@ impl Connection<'_> {
     fn bind(&mut self, bind: &Bind) -> Result<()> {
         let statement = self
             .session
-            .statement(bind.statement_name.as_deref().unwrap_or_default())?
+            .statement(name_of(&bind.statement_name))?
             .clone();
         let binary_in = formats(&bind.parameter_format_codes, bind.parameters.len())?;
         let binary_out = match &statement.columns {
@@ -224,18 +223,14 @@ impl Connection<'_> {
         let values = bind.parameters.iter().enumerate();
         let values =
             values.map(|(index, value)| (value.as_deref(), binary_in.get(index) == Some(&true)));
-        self.session.bind(
-            bind.portal_name.as_deref().unwrap_or_default(),
-            statement,
-            values,
-            binary_out,
-        )?;
+        self.session
+            .bind(name_of(&bind.portal_name), statement, values, binary_out)?;
         self.peer.out().bare(Bare::BindComplete);
         Ok(())
     }
 
     fn execute(&mut self, execute: &Execute) -> Result<()> {
-        let name = execute.name.as_deref().unwrap_or_default();
+        let name = name_of(&execute.name);
         let statement = self.session.portal(name)?.statement.clone();
         // A client expects no answer before its next message, except to a COPY.
         if self.session.status() == TransactionStatus::Idle
@@ -304,6 +299,11 @@ fn offset_of(part: &str, text: &str) -> usize {
     text[..part.as_ptr().addr() - text.as_ptr().addr()]
         .chars()
         .count()
+}
+
+/// The name of a statement or portal. The unnamed one has the empty name.
+fn name_of(name: &Option<String>) -> &str {
+    name.as_deref().unwrap_or_default()
 }
 
 fn is_statement(target: u8) -> Result<bool> {

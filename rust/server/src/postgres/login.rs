@@ -92,13 +92,12 @@ fn start(server: &Shared, peer: &Peer) -> Result<Option<BTreeMap<String, String>
                 if !incoming.is_empty() {
                     return Err(violation("unencrypted data follows the request for TLS"));
                 }
-                socket.write(if server.config.tls.is_some() {
-                    b"S"
-                } else {
-                    b"N"
-                })?;
-                if let Some(tls) = &server.config.tls {
-                    socket.start_tls(tls.config.clone())?;
+                match &server.config.tls {
+                    Some(tls) => {
+                        socket.write(b"S")?;
+                        socket.start_tls(tls.config.clone())?;
+                    }
+                    None => socket.write(b"N")?,
                 }
             }
             _ if GssEncRequest::is_gss_enc_request_packet(&frame)
