@@ -6,6 +6,7 @@ import statistics
 import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import contextmanager
 from dataclasses import dataclass
 from itertools import pairwise
 from typing import TYPE_CHECKING, TypeVar
@@ -13,7 +14,7 @@ from typing import TYPE_CHECKING, TypeVar
 from benches.report import Budget, Row
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Mapping, Sequence
+    from collections.abc import Callable, Iterator, Mapping, Sequence
 
 
 T = TypeVar("T")
@@ -110,6 +111,21 @@ def run_each(steps: Sequence[Callable[[int], object]], keys: Sequence[int]) -> S
     return Sample.of(latencies, (max(times[-1] for times in by_thread) - begun[0]) / 1e9)
 
 
+@contextmanager
+def in_background(work: Callable[[int, threading.Event], None], count: int) -> Iterator[None]:
+    """Run `work(index, stop)` in so many threads. The end of the block sets `stop` and waits for them."""
+    stop = threading.Event()
+    threads = [threading.Thread(target=work, args=(index, stop)) for index in range(count)]
+    for thread in threads:
+        thread.start()
+    try:
+        yield
+    finally:
+        stop.set()
+        for thread in threads:
+            thread.join()
+
+
 def interleave(slots: Mapping[str, Callable[[], T]], rounds: int, *, warm_up: bool = True) -> dict[str, list[T]]:
     """Run every slot once a round, each round beginning with another one, after a round that warms up."""
     results: dict[str, list[T]] = {name: [] for name in slots}
@@ -123,6 +139,11 @@ def interleave(slots: Mapping[str, Callable[[], T]], rounds: int, *, warm_up: bo
     return results
 
 
+def rates_of(results: Mapping[str, Sequence[Sample]]) -> dict[str, list[float]]:
+    """Return the rate of each slot in each round."""
+    return {name: [sample.rate for sample in samples] for name, samples in results.items()}
+
+
 def median(values: Sequence[float]) -> float:
     """Return the median; of nothing, NaN."""
     return statistics.median(values) if values else float("nan")
@@ -134,11 +155,16 @@ def paired_ratio(ours: Sequence[float], peer: Sequence[float]) -> float:
 
 
 def paired_row(
-    group: str, what: str, unit: str, ours: Sequence[float], peer: tuple[str, Sequence[float], Budget]
+    group: str,
+    what: str,
+    unit: str,
+    ours: Sequence[float],
+    peer: tuple[str, Sequence[float], Budget | None],
+    note: str = "",
 ) -> Row:
     """Return the row for one figure of each side in each round."""
     name, theirs, budget = peer
-    return Row(group, what, median(ours), unit, name, median(theirs), paired_ratio(ours, theirs), budget)
+    return Row(group, what, median(ours), unit, name, median(theirs), paired_ratio(ours, theirs), budget, note)
 
 
 def in_turns(

@@ -1,28 +1,11 @@
-"""Other engines, each behind the same few methods, so that one driver measures all of them alike."""
+"""Other engines, each behind the same few methods, so that one driver measures all of them alike.
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING, Protocol
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
+A peer of the commit groups has a `name`, `close()` and `committer(thread, threads)`. The last returns what one thread
+calls: it changes row `n` of those that belong to the thread, durably.
+"""
 
 ROWS = 10_000
 PAYLOAD_BYTES = 100
-
-
-class CommitPeer(Protocol):
-    """An engine that commits one small row durably."""
-
-    name: str
-
-    def committer(self, thread: int, threads: int) -> Callable[[int], None]:
-        """Return what one thread calls: it changes row `n` of those that belong to the thread, durably."""
-        ...
-
-    def close(self) -> None:
-        """Release files and threads."""
-        ...
 
 
 def own_row(thread: int, threads: int, n: int) -> int:

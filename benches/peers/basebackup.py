@@ -69,9 +69,8 @@ class Notes(Postgres):
         socket = self._folder / "socket"
         socket.mkdir(exist_ok=True)
         self._hand_over(socket)
-        options = {"listen_addresses": "", "unix_socket_directories": socket, "shared_buffers": "256MB"}
-        pairs = [part for name, value in options.items() for part in ("-c", f"{name}={value}")]
-        server = self.launch(self._postgres, "-D", target, *pairs)
+        settings = ("listen_addresses=", f"unix_socket_directories={socket}", "shared_buffers=256MB")
+        server = self._launch_on(target, settings)
         try:
             connection = self._until_it_answers(server, socket)
             first = time.perf_counter() - begin

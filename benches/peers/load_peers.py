@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
-import sqlite3
 import time
 from contextlib import suppress
 from typing import TYPE_CHECKING, Any
 
 import duckdb
+
+from benches.peers.sqlite_peer import connect_durably
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -41,9 +42,7 @@ def sqlite_load(folder: Path, data: pl.DataFrame) -> float:
     texts = data.with_columns(data[name].cast(str) for name, kind in data.schema.items() if not kind.is_integer())
     rows = texts.rows()
     key = ", ".join(f"c{data.columns.index(name)}" for name in ("l_orderkey", "l_linenumber"))
-    db = sqlite3.connect(path, isolation_level=None)
-    db.execute("PRAGMA journal_mode=WAL")
-    db.execute("PRAGMA synchronous=FULL")
+    db = connect_durably(path)
     db.execute(f"CREATE TABLE lineitem ({', '.join(columns)}, PRIMARY KEY ({key})) WITHOUT ROWID")
     begin = time.perf_counter()
     db.execute("BEGIN")
@@ -58,9 +57,7 @@ class SqliteInserts:
     """A table that takes rows by executemany, one durable transaction each."""
 
     def __init__(self, folder: Path) -> None:
-        self._db = sqlite3.connect(_fresh(folder / "many.sqlite"), isolation_level=None)
-        self._db.execute("PRAGMA journal_mode=WAL")
-        self._db.execute("PRAGMA synchronous=FULL")
+        self._db = connect_durably(_fresh(folder / "many.sqlite"))
         self._db.execute("CREATE TABLE plain (id INTEGER PRIMARY KEY, owner TEXT, balance INTEGER, rate REAL)")
 
     def insert(self, rows: list[tuple[Any, ...]]) -> None:

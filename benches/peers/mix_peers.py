@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import random
 import sqlite3
-import threading
-from contextlib import suppress
 from typing import TYPE_CHECKING, Any, Protocol
+
+from benches.peers.sqlite_peer import SqliteFile
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable
@@ -59,16 +59,14 @@ class Keys:
         return self._dice.randrange(self._rows // self._threads) * self._threads + self._thread
 
 
-class SqliteMix:
+class SqliteMix(SqliteFile):
     """One connection for each thread; writers take turns by a lock, which is faster than the busy handler."""
 
     name = "SQLite"
 
     def __init__(self, folder: Path, rows: int, cache_bytes: int) -> None:
-        folder.mkdir(parents=True, exist_ok=True)
-        self._path, self._rows, self._cache_bytes = folder / "mix.sqlite", rows, cache_bytes
-        self._turn = threading.Lock()
-        self._connections: list[sqlite3.Connection] = []
+        super().__init__(folder / "mix.sqlite")
+        self._rows, self._cache_bytes = rows, cache_bytes
         connection = self._connect()
         connection.execute("CREATE TABLE mix (id INTEGER PRIMARY KEY, tag INTEGER, payload TEXT)")
         connection.execute("BEGIN")
@@ -78,11 +76,8 @@ class SqliteMix:
         connection.execute("COMMIT")
 
     def _connect(self) -> sqlite3.Connection:
-        connection = sqlite3.connect(self._path, isolation_level=None, check_same_thread=False, timeout=60)
-        connection.execute("PRAGMA journal_mode=WAL")
-        connection.execute("PRAGMA synchronous=FULL")
+        connection = super()._connect()
         connection.execute(f"PRAGMA cache_size=-{self._cache_bytes >> 10}")
-        self._connections.append(connection)
         return connection
 
     def steps(self, thread: int, threads: int) -> Steps:
@@ -104,11 +99,6 @@ class SqliteMix:
                 "SELECT id, tag, payload FROM mix WHERE tag = ?", (tag_of(keys.any()),)
             ).fetchone(),
         }
-
-    def close(self) -> None:
-        for connection in self._connections:
-            with suppress(sqlite3.Error):
-                connection.close()
 
 
 def packed(key: int, payload: str) -> bytes:

@@ -16,14 +16,13 @@ import contextlib
 import tempfile
 import threading
 import time
-from itertools import pairwise
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 import aurora_engine as au
-from benches.groups.replication.failover import DETECTION, Cell, _crash_gap_ms
+from benches.groups.replication.failover import DETECTION, Cell, _crash_gap_ms, _gap_ms
 from benches.groups.replication.replica_lag import ROWS
-from benches.measure import median
+from benches.measure import in_background, median
 from benches.peers.sysbench import Missing, Postgres, program
 
 if TYPE_CHECKING:
@@ -47,18 +46,15 @@ def lag_of(
 
     `put(client, row, value)` commits; `shown()` reads row 0 at the replica. Other clients commit at `rate` meanwhile.
     """
-    stop, counts, begin = threading.Event(), [0] * THREADS, time.perf_counter()
+    counts, begin = [0] * THREADS, time.perf_counter()
 
-    def pace(client: int) -> None:
+    def pace(client: int, stop: threading.Event) -> None:
         while not stop.wait(max(0.0, begin + counts[client] * THREADS / rate - time.perf_counter())):
             counts[client] += 1
             put(client, 1 + (counts[client] * THREADS + client) % (ROWS - 1), counts[client])
 
-    threads = [threading.Thread(target=pace, args=(client,)) for client in range(THREADS)]
-    for thread in threads:
-        thread.start()
     lags = list[float]()
-    try:
+    with in_background(pace, THREADS):
         while (before := time.perf_counter()) - begin < seconds:
             put(THREADS, 0, len(lags) + 1)
             while shown() <= len(lags):
@@ -66,10 +62,6 @@ def lag_of(
             lags.append((time.perf_counter() - before) * MS)
             time.sleep(SAMPLE_S)
         reached = sum(counts) / (time.perf_counter() - begin)
-    finally:
-        stop.set()
-        for thread in threads:
-            thread.join()
     lags.sort()
     return median(lags), lags[len(lags) * 99 // 100], reached
 
@@ -100,8 +92,7 @@ class Replicated(Postgres):
             "shared_buffers": self.primary_buffers if name == "primary" else "32MB",
             "max_wal_senders": 12, "wal_level": "replica", "hot_standby": "on",
         }  # fmt: skip
-        pairs = [part for option, value in options.items() for part in ("-c", f"{option}={value}")]
-        return self.launch(self._postgres, "-D", data, *pairs)
+        return self._launch_on(data, (f"{option}={value}" for option, value in options.items()))
 
     def start(self) -> subprocess.Popen[bytes]:
         """Start the primary."""
@@ -181,20 +172,12 @@ class Replicated(Postgres):
 
     def gap(self) -> float:
         """Kill the primary under load and promote a standby; return the longest gap between two commits in ms."""
-        stop, times = threading.Event(), [list[float]() for _ in range(THREADS)]
-        threads = [threading.Thread(target=self._commit, args=(n, stop, times[n])) for n in range(THREADS)]
-        for thread in threads:
-            thread.start()
-        time.sleep(SETTLE_S)
-        try:
+        times = [list[float]() for _ in range(THREADS)]
+        with in_background(lambda thread, stop: self._commit(thread, stop, times[thread]), THREADS):
+            time.sleep(SETTLE_S)
             self.fail_over()
             time.sleep(SETTLE_S)
-        finally:
-            stop.set()
-            for thread in threads:
-                thread.join()
-        every = sorted(at for each in times for at in each)
-        return max(b - a for a, b in pairwise(every)) * MS
+        return _gap_ms(sorted(at for each in times for at in each))
 
     def _commit(self, thread: int, stop: threading.Event, times: list[float]) -> None:
         connection, n = None, 0

@@ -5,7 +5,7 @@ from __future__ import annotations
 import sqlite3
 import threading
 from contextlib import suppress
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 from benches.peers import ROWS, own_row
 
@@ -14,28 +14,46 @@ if TYPE_CHECKING:
     from pathlib import Path
 
 
-class SqlitePeer:
+def connect_durably(path: Path, **options: Any) -> sqlite3.Connection:
+    """Open a connection in autocommit mode that syncs its write-ahead log at every commit."""
+    connection = sqlite3.connect(path, isolation_level=None, **options)
+    connection.execute("PRAGMA journal_mode=WAL")
+    connection.execute("PRAGMA synchronous=FULL")
+    return connection
+
+
+class SqliteFile:
+    """A database with the connections of several threads, and a lock at which they can take turns."""
+
+    def __init__(self, path: Path) -> None:
+        path.parent.mkdir(parents=True, exist_ok=True)
+        self._path = path
+        self._turn = threading.Lock()
+        self._connections: list[sqlite3.Connection] = []
+
+    def _connect(self) -> sqlite3.Connection:
+        connection = connect_durably(self._path, check_same_thread=False, timeout=60)
+        self._connections.append(connection)
+        return connection
+
+    def close(self) -> None:
+        for connection in self._connections:
+            with suppress(sqlite3.Error):
+                connection.close()
+
+
+class SqlitePeer(SqliteFile):
     """One connection for each thread; who finds the file locked waits by SQLite's busy handler."""
 
     name = "SQLite"
 
     def __init__(self, folder: Path) -> None:
-        folder.mkdir(parents=True, exist_ok=True)
-        self._path = folder / "bank.sqlite"
-        self._turn = threading.Lock()
-        self._connections: list[sqlite3.Connection] = []
+        super().__init__(folder / "bank.sqlite")
         connection = self._connect()
         connection.execute("CREATE TABLE accounts (id INTEGER PRIMARY KEY, owner TEXT, balance INTEGER)")
         connection.execute("BEGIN")
         connection.executemany("INSERT INTO accounts VALUES (?, ?, 0)", ((i, f"owner {i}") for i in range(ROWS)))
         connection.execute("COMMIT")
-
-    def _connect(self) -> sqlite3.Connection:
-        connection = sqlite3.connect(self._path, isolation_level=None, check_same_thread=False, timeout=60)
-        connection.execute("PRAGMA journal_mode=WAL")
-        connection.execute("PRAGMA synchronous=FULL")
-        self._connections.append(connection)
-        return connection
 
     def committer(self, thread: int, threads: int) -> Callable[[int], None]:
         execute = self._connect().cursor().execute
@@ -53,11 +71,6 @@ class SqlitePeer:
             execute("UPDATE accounts SET balance = balance + 1 WHERE id = ?", (row,))
 
         return add
-
-    def close(self) -> None:
-        for connection in self._connections:
-            with suppress(sqlite3.Error):
-                connection.close()
 
 
 class SqliteTurnsPeer(SqlitePeer):

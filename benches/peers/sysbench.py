@@ -31,7 +31,7 @@ from benches.measure import Sample, run_threads
 from benches.mode import open_cluster
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator
+    from collections.abc import Callable, Iterable, Iterator
     from types import TracebackType
 
 POINTS, RANGE = 10, 100
@@ -299,8 +299,10 @@ class Postgres(Server):
 
     def start(self) -> subprocess.Popen[bytes]:
         settings = ("listen_addresses=", f"unix_socket_directories={self._folder}", *self.settings)
-        pairs = [part for setting in settings for part in ("-c", setting)]
-        return self.launch(self._postgres, "-D", self._folder / "data", *pairs)
+        return self._launch_on(self._folder / "data", settings)
+
+    def _launch_on(self, data: Path, settings: Iterable[str]) -> subprocess.Popen[bytes]:
+        return self.launch(self._postgres, "-D", data, *(part for setting in settings for part in ("-c", setting)))
 
     def connect(self) -> Any:
         connection = self._driver.connect(host=str(self._folder), user="bench", dbname="postgres")

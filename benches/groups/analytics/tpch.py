@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from benches.lineitem import Lineitem
-from benches.measure import median, paired_ratio
+from benches.measure import median, paired_row
 from benches.queries import both, change_rows, evict, timed, timed_pairs
 from benches.report import Budget, Row
 from benches.tpch import KEYS, Q1, Q6
@@ -25,8 +25,8 @@ def _load(data: Lineitem, rounds: int) -> Iterator[Row]:
     with data.opened() as (db, _):
         rows, size = db.scan(db.table("lineitem")).count(), median([node.bytes for node in db.status().nodes])
     ours, theirs = ([rows / seconds for seconds in column] for column in zip(*times, strict=True))
-    what, ratio = "load of lineitem from Parquet, six copies against one", paired_ratio(ours, theirs)
-    yield Row(GROUP, what, median(ours), "rows/s", "DuckDB", median(theirs), ratio, Budget(">=", 0.8))
+    what = "load of lineitem from Parquet, six copies against one"
+    yield paired_row(GROUP, what, "rows/s", ours, ("DuckDB", theirs, Budget(">=", 0.8)))
     what, peer = "size of lineitem per row and copy", data.duck_file.stat().st_size
     yield Row(GROUP, what, size / rows, "B", "DuckDB", peer / rows, size / peer, Budget("<=", 1.2))
 
@@ -40,8 +40,8 @@ def _first(data: Lineitem, query: Query, rounds: int) -> Row:
             return tuple(timed(ask) * 1e3 for ask in both(query, db, duck))
 
     ours, theirs = zip(*(once() for _ in range(rounds)), strict=True)
-    what, ratio = f"{query.name}, first query after opening", paired_ratio(ours, theirs)
-    return Row(GROUP, what, median(ours), "ms", "DuckDB", median(theirs), ratio, Budget("<=", 2))
+    what = f"{query.name}, first query after opening"
+    return paired_row(GROUP, what, "ms", ours, ("DuckDB", theirs, Budget("<=", 2)))
 
 
 def _after_updates(data: Lineitem, rounds: int) -> Row:

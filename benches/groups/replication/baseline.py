@@ -9,7 +9,7 @@ import sys
 from functools import partial
 from typing import TYPE_CHECKING
 
-from benches.measure import interleave, median, paired_ratio
+from benches.measure import interleave, paired_row
 from benches.report import ROOT, Budget, Row
 
 if TYPE_CHECKING:
@@ -43,5 +43,4 @@ def run(context: Context) -> Iterator[Row]:
             key: partial(_rate, root / "python", folders, threads, context.seconds) for key, root in builds.items()
         }
         ours, before = interleave(slots, context.rounds).values()
-        compared = name, median(before), paired_ratio(ours, before), Budget(">=", 0.95)
-        yield Row("baseline", f"embedded commits, {what}", median(ours), "/s", *compared)
+        yield paired_row("baseline", f"embedded commits, {what}", "/s", ours, (name, before, Budget(">=", 0.95)))

@@ -10,7 +10,7 @@ from functools import partial
 from typing import TYPE_CHECKING
 
 import aurora_engine as au
-from benches.measure import Sample, fresh, interleave, median, paired_ratio, run_threads
+from benches.measure import Sample, fresh, interleave, paired_row, rates_of, run_threads
 from benches.ours import Ours
 from benches.report import Budget, Row
 
@@ -39,10 +39,9 @@ def _cost(context: Context) -> Iterator[Row]:
                 name: partial(run_threads, [one.committer(i, threads) for i in range(threads)], context.seconds)
                 for name, one in steps.items()
             }
-            ours, peer = ([sample.rate for sample in samples] for samples in interleave(slots, context.rounds).values())
+            ours, peer = rates_of(interleave(slots, context.rounds)).values()
             what = f"commits with the change log on, {threads} thread{'s' if threads > 1 else ''}"
-            compared = "log off", median(peer), paired_ratio(ours, peer), Budget(">=", 0.75)
-            yield Row("change_log", what, median(ours), "/s", *compared)
+            yield paired_row("change_log", what, "/s", ours, ("log off", peer, Budget(">=", 0.75)))
 
 
 async def _commit(source: Ours, tasks: int, seconds: float, rate: float | None = None) -> int:
@@ -124,8 +123,8 @@ def run(context: Context) -> Iterator[Row]:
         source.db.create_region_replica(place, region="elsewhere").close()
         rounds = [_backlog_round(source, place, context.seconds) for _ in range(context.rounds)]
         ours, peer = zip(*rounds, strict=True)
-        compared = "the source's best rate", median(peer), paired_ratio(ours, peer), Budget(">=", 1.0)
-        yield Row("change_log", "a region replica on a backlog, with its open", median(ours), "/s", *compared)
+        compared = "the source's best rate", peer, Budget(">=", 1.0)
+        yield paired_row("change_log", "a region replica on a backlog, with its open", "/s", ours, compared)
         lag = _lag(source, place, max(2.0, context.seconds) * context.rounds)
         what = f"its lag p99, {LAG_RATE:,} commits/s"
         note = f"p50 {lag.p50_us / 1e3:.1f} ms; {lag.rate:,.0f} /s reached"

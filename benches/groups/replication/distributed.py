@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, Any
 import aurora_engine as au
 from benches.clients import Clients, Member
 from benches.lineitem import Lineitem
-from benches.measure import Sample, interleave, median, paired_ratio, run_one
+from benches.measure import Sample, interleave, median, paired_row, run_one
 from benches.ours import Ours
 from benches.peers.servers import Quorum, our_command, pgbench, transaction_rate
 from benches.queries import check_same, timed_pairs
@@ -53,8 +53,8 @@ def _against_postgres(context: Context) -> Row:
             pgbench(url, "--initialize")
             slots[name] = partial(transaction_rate, url, TURN_S, CLIENTS, f"--file={script}")
         rates = interleave(slots, context.rounds)
-    what, ratio = f"commits of one row from {CLIENTS} pgbench clients", paired_ratio(rates["ours"], rates[peer])
-    return Row(GROUP, what, median(rates["ours"]), "/s", peer, median(rates[peer]), ratio, Budget(">=", 1.5))
+    what = f"commits of one row from {CLIENTS} pgbench clients"
+    return paired_row(GROUP, what, "/s", rates["ours"], (peer, rates[peer], Budget(">=", 1.5)))
 
 
 def _sync_ms(folder: Path, seconds: float) -> float:
@@ -99,8 +99,9 @@ def _latencies(context: Context, up: dict[str, Any]) -> Iterator[Row]:
     what = f"commit p50 with {ROUND_TRIP_MS:g} ms between zones, beyond that round trip and one sync"
     yield Row(GROUP, what, beyond, "ms", budget=Budget("<=", 1, "ours"))
     stopped, whole = ([sample.p99_us / 1e3 for sample in samples[name]] for name in ("stopped", "healthy"))
-    compared = "all healthy", median(whole), paired_ratio(stopped, whole), Budget("<=", 1.5)
-    yield Row(GROUP, "commit p99 with one node stopped", median(stopped), "ms", *compared)
+    yield paired_row(
+        GROUP, "commit p99 with one node stopped", "ms", stopped, ("all healthy", whole, Budget("<=", 1.5))
+    )
 
 
 def _commit_paths(context: Context, up: dict[str, Any]) -> Row:
@@ -115,7 +116,7 @@ def _commit_paths(context: Context, up: dict[str, Any]) -> Row:
         for name in paths:
             clients.disconnect(name)
     what = f"commits from {WRITERS} other writers with `direct_commits`"
-    return Row(GROUP, what, median(direct), "/s", "the default", median(relayed), paired_ratio(direct, relayed))
+    return paired_row(GROUP, what, "/s", direct, ("the default", relayed, None))
 
 
 def _shared_query(context: Context, up: dict[str, Any]) -> Row:

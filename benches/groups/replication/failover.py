@@ -5,13 +5,14 @@ from __future__ import annotations
 import datetime as dt
 import threading
 import time
+from contextlib import closing
 from functools import partial
 from itertools import pairwise
 from typing import TYPE_CHECKING
 
 import aurora_engine as au
 from aurora_engine.exceptions import CommitUnknown
-from benches.measure import median
+from benches.measure import in_background, median
 from benches.report import Budget, Row
 
 if TYPE_CHECKING:
@@ -37,10 +38,10 @@ class Cell(au.Row, key="id"):
 
 def _load(db: au.Cluster, table: au.Table[Cell], during: Callable[[], None]) -> tuple[list[float], int]:
     """When commits of all threads succeeded, while `during` runs; and how many were tried again."""
-    stop, times, retried = threading.Event(), [[] for _ in range(THREADS)], [0] * THREADS  # type: ignore[var-annotated]
+    times, retried = [[] for _ in range(THREADS)], [0] * THREADS  # type: ignore[var-annotated]
     errors: list[BaseException] = []
 
-    def work(thread: int) -> None:
+    def work(thread: int, stop: threading.Event) -> None:
         n = thread
         while not stop.is_set():
             n += THREADS
@@ -55,15 +56,10 @@ def _load(db: au.Cluster, table: au.Table[Cell], during: Callable[[], None]) -> 
                 return
             times[thread].append(time.perf_counter())
 
-    threads = [threading.Thread(target=work, args=(thread,)) for thread in range(THREADS)]
-    for thread in threads:
-        thread.start()
-    time.sleep(SETTLE_S)
-    during()
-    time.sleep(SETTLE_S)
-    stop.set()
-    for thread in threads:
-        thread.join()
+    with in_background(work, THREADS):
+        time.sleep(SETTLE_S)
+        during()
+        time.sleep(SETTLE_S)
     if errors:
         raise errors[0]
     return sorted(at for each in times for at in each), sum(retried)
@@ -144,7 +140,7 @@ def run(context: Context) -> Iterator[Row]:
     """Planned, forced, after a crash, and none at all for comparison, at 1 and at 100 protection groups."""
     for groups, limit in ((1, 20.0), (100, 100.0)):
         db, table = _volume(context.folder / str(groups), groups)
-        try:
+        with closing(db):
             quiet = median([_gap_ms(_load(db, table, lambda: time.sleep(0.1))[0]) for _ in range(context.rounds)])
             for kind, force in (("planned", False), ("forced", True)):
                 gaps, retried, inside = [], 0, list[float]()
@@ -171,5 +167,3 @@ def run(context: Context) -> Iterator[Row]:
             note = f"{warm:.1f} ms at a promoted replica, {cold:.1f} ms at a restarted writer"
             what = f"first read of {ROWS:,} rows after a failover, {_size(groups)}"
             yield Row("failover", what, warm, "ms", "cold cache", cold, warm / cold, note=note)
-        finally:
-            db.close()

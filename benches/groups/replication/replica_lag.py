@@ -7,6 +7,7 @@ import time
 from typing import TYPE_CHECKING
 
 import aurora_engine as au
+from benches.groups.replication.failover import Cell
 from benches.report import Budget, Row
 
 if TYPE_CHECKING:
@@ -18,13 +19,6 @@ if TYPE_CHECKING:
 ROWS = 10_000
 TICK_S = 0.005
 LAG_MS_MAX = 20.0
-
-
-class Cell(au.Row, key="id"):
-    """A row that is updated over and over."""
-
-    id: int
-    value: int
 
 
 async def _commits(db: au.Cluster, table: au.Table[Cell], rate: int, seconds: float) -> float:

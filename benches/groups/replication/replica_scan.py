@@ -10,7 +10,7 @@ import os
 from typing import TYPE_CHECKING
 
 import aurora_engine as au
-from benches.measure import interleave, median, paired_ratio, run_threads
+from benches.measure import interleave, paired_row, run_threads
 from benches.report import Row
 from benches.tpch import KEYS, generate, pricing
 
@@ -52,5 +52,4 @@ def run(context: Context) -> Iterator[Row]:
     for count in REPLICAS[1:]:
         what = f"rows scanned by Q1 on {count} replicas in parallel"
         note = f"{len(os.sched_getaffinity(0))} cores; {data.height:,} rows in the cache of each replica"
-        ratio = paired_ratio(rates[count], rates[1])
-        yield Row("replica_scan", what, median(rates[count]), "/s", "one replica", median(rates[1]), ratio, note=note)
+        yield paired_row("replica_scan", what, "/s", rates[count], ("one replica", rates[1], None), note)

@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, Any
 
 import aurora_engine as au
 from benches.clients import Clients, Member, PostgresClient, python_work
-from benches.measure import interleave, median, paired_ratio, run_one
+from benches.measure import interleave, median, paired_row, run_one
 from benches.ours import Account, Ours
 from benches.peers import ROWS
 from benches.peers.postgres_replication import SETTLE_S, STANDBYS, Replicated
@@ -85,7 +85,7 @@ def _row(
 ) -> Row:
     if not peer:
         return Row(GROUP, what, median(ours), unit)
-    return Row(GROUP, what, median(ours), unit, peer_name, median(peer), paired_ratio(ours, peer), budget, note)
+    return paired_row(GROUP, what, unit, ours, (peer_name, peer, budget), note)
 
 
 def _transactions(context: Context, clients: Clients) -> Iterator[Row]:

@@ -6,7 +6,7 @@ from functools import partial
 from typing import TYPE_CHECKING
 
 import aurora_engine as au
-from benches.measure import interleave, median, paired_ratio
+from benches.measure import interleave, paired_row
 from benches.peers.mysql_servers import DurableMariadb, sysbench, transaction_rate
 from benches.peers.servers import our_server
 from benches.report import Budget, Row
@@ -43,5 +43,4 @@ def run(context: Context, rows: int = ROWS, turn_s: int = TURN_S) -> Iterator[Ro
                 turns = {name: partial(transaction_rate, one, *options) for name, one in urls.items()}
                 ours, theirs = interleave(turns, context.rounds).values()
                 what = f"sysbench {test}, {THREADS} threads{', binary log on' * has_binlog}"
-                ratio = paired_ratio(ours, theirs)
-                yield Row(GROUP, what, median(ours), "/s", "MariaDB", median(theirs), ratio, Budget(">=", floor))
+                yield paired_row(GROUP, what, "/s", ours, ("MariaDB", theirs, Budget(">=", floor)))

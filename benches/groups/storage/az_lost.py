@@ -5,7 +5,7 @@ from __future__ import annotations
 from functools import partial
 from typing import TYPE_CHECKING
 
-from benches.measure import interleave, median, paired_ratio, run_threads
+from benches.measure import interleave, paired_row, rates_of, run_threads
 from benches.ours import Ours
 from benches.report import Budget, Row
 
@@ -33,6 +33,6 @@ def run(context: Context) -> Iterator[Row]:
     finally:
         healthy.close()
         wounded.close()
-    a, b = ([sample.rate for sample in results[name]] for name in ("wounded", "healthy"))
+    rates = rates_of(results)
     what = f"commits, {THREADS} threads, one zone down"
-    yield Row("az_lost", what, median(a), "/s", "all zones up", median(b), paired_ratio(a, b), Budget(">=", 0.9))
+    yield paired_row("az_lost", what, "/s", rates["wounded"], ("all zones up", rates["healthy"], Budget(">=", 0.9)))

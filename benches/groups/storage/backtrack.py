@@ -7,7 +7,7 @@ import time
 from typing import TYPE_CHECKING
 
 import aurora_engine as au
-from benches.measure import median, paired_ratio
+from benches.measure import median, paired_row
 from benches.ours import Ours
 from benches.report import Budget, Row
 
@@ -51,8 +51,7 @@ def _beside_restore(context: Context) -> Row:
                     raise RuntimeError("expected the row as it was first, got another")
                 restored.append((time.perf_counter() - begin) * 1e3)
     what = f"backtrack of {count:,} commits, with a backup"
-    ratio = paired_ratio(back, restored)
-    return Row("backtrack", what, median(back), "ms", "restore to the first read", median(restored), ratio)
+    return paired_row("backtrack", what, "ms", back, ("restore to the first read", restored, None))
 
 
 def run(context: Context) -> Iterator[Row]:

@@ -4,11 +4,12 @@ from __future__ import annotations
 
 import threading
 import time
+from contextlib import closing
 from functools import partial
 from typing import TYPE_CHECKING
 
 import aurora_engine as au
-from benches.measure import Sample, interleave, median, paired_ratio, run_threads
+from benches.measure import Sample, in_background, interleave, median, paired_row, rates_of, run_threads
 from benches.ours import Ours
 from benches.report import Budget, Row
 from benches.volumes import NOTE_BYTES, Note, batches
@@ -46,12 +47,11 @@ def _rates(context: Context) -> Iterator[Row]:
                 "on": partial(_measured, on, threads, context.seconds),
             }
             results = interleave(slots, context.rounds)
-            rates = {name: [sample.rate for sample in samples] for name, samples in results.items()}
+            rates = rates_of(results)
             p99 = median([sample.p99_us for sample in results["on"]])
-            ratio = paired_ratio(rates["on"], rates["off"])
             what = f"commits, {threads} thread{'s' if threads > 1 else ''}, with a backup"
             budget, note = Budget(">=", 0.95), f"p99 {p99:,.0f} us"
-            yield Row("backup", what, median(rates["on"]), "/s", "no backup", median(rates["off"]), ratio, budget, note)
+            yield paired_row("backup", what, "/s", rates["on"], ("no backup", rates["off"], budget), note)
     finally:
         off.close()
         on.close()
@@ -80,9 +80,9 @@ def _bytes(context: Context) -> Iterator[Row]:
 
 def _paced(ours: Ours, seconds: float, lags: list[float]) -> float:
     """Commit at the rate for so long, and ask for the lag meanwhile; return the rate that was reached."""
-    begin, done, ended = time.monotonic(), [0] * THREADS, threading.Event()
+    begin, done = time.monotonic(), [0] * THREADS
 
-    def work(index: int) -> None:
+    def work(index: int, ended: threading.Event) -> None:
         commit, n = ours.committer(index, THREADS), 0
         while not ended.is_set():
             due = begin + n * THREADS / RATE
@@ -92,27 +92,19 @@ def _paced(ours: Ours, seconds: float, lags: list[float]) -> float:
             n += 1
             done[index] = n
 
-    workers = [threading.Thread(target=work, args=(index,)) for index in range(THREADS)]
-    for worker in workers:
-        worker.start()
-    while time.monotonic() - begin < seconds:
-        time.sleep(0.05)
-        lags.append(ours.db.backup.status().lag_s)
-    ended.set()
-    for worker in workers:
-        worker.join()
+    with in_background(work, THREADS):
+        while time.monotonic() - begin < seconds:
+            time.sleep(0.05)
+            lags.append(ours.db.backup.status().lag_s)
     return sum(done) / (time.monotonic() - begin)
 
 
 def _lag(context: Context) -> Iterator[Row]:
     """Ask for the lag under a load that goes on for longer than a round of the uploader."""
-    ours = Ours(context.folder / "lag", backup=context.folder / "lag-objects")
-    try:
+    with closing(Ours(context.folder / "lag", backup=context.folder / "lag-objects")) as ours:
         ours.db.backup.base(timeout=300)
         lags: list[float] = []
         rate = _paced(ours, max(5.0, 25 * context.seconds), lags)
-    finally:
-        ours.close()
     what = f"longest backup lag at {RATE:,} commits/s"
     note = f"median {median(lags):.2f} s; {rate:,.0f} commits/s were reached"
     yield Row("backup", what, max(lags), "s", budget=Budget("<=", LAG_BUDGET_S, "ours"), note=note)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import time
+from contextlib import closing
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -78,8 +79,7 @@ def _in_flight(ours: Ours, number: int) -> None:
 def _stored(folder: Path, updates: int, *, tails: bool) -> int:
     """Return the bytes of all layers and blobs once a load and updates have settled."""
     fill(folder, STORED_BYTES, tails=tails)
-    ours = Ours(folder, rows=ROWS)
-    try:
+    with closing(Ours(folder, rows=ROWS)) as ours:
         asyncio.run(_update(ours, updates, 0))
         stored, end = -1, time.monotonic() + SETTLE_S
         while time.monotonic() < end:
@@ -89,8 +89,6 @@ def _stored(folder: Path, updates: int, *, tails: bool) -> int:
             stored = now
             time.sleep(2)
         return stored
-    finally:
-        ours.close()
 
 
 def _stored_rows(context: Context) -> Iterator[Row]:
@@ -104,15 +102,12 @@ def _stored_rows(context: Context) -> Iterator[Row]:
 
 def run(context: Context) -> Iterator[Row]:
     """Count two short runs that stay in the log, then a long one that is flushed and compacted meanwhile."""
-    ours = Ours(context.folder, rows=ROWS)
-    try:
+    with closing(Ours(context.folder, rows=ROWS)) as ours:
         lone = _log_bytes(ours, LONE_UPDATES, _one_at_a_time)
         grouped = _log_bytes(ours, LOG_UPDATES, _in_flight)
         layers, written = ours.db.status(), _written_bytes()
         asyncio.run(_update(ours, context.updates, SLICES * LOG_UPDATES // IN_FLIGHT))
         end, written = ours.db.status(), _written_bytes() - written
-    finally:
-        ours.close()
     budget = Budget("<=", 120, "ours")
     yield Row("bytes", "WAL per small update and copy, one commit at a time", lone, "B", budget=budget)
     yield Row("bytes", f"WAL per small update and copy, {IN_FLIGHT:,} in flight", grouped, "B", budget=budget)

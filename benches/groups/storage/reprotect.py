@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING
 
 import aurora_engine as au
 from benches.groups.transactions.busy import p99_us, paced_ns
-from benches.measure import median, paired_ratio
+from benches.measure import median, paired_row
 from benches.ours import Ours
 from benches.report import Budget, Row
 from benches.volumes import fill
@@ -124,8 +124,8 @@ def run(context: Context) -> Iterator[Row]:
     for limit, options, budget in SETTINGS:
         rounds = [_round(cluster, options) for _ in range(context.rounds)]
         speeds, copies, busy, quiet, whole = zip(*rounds, strict=True)
-        what, ratio = f"rebuild of a {size:g} GB node, {limit}", paired_ratio(speeds, copies)
+        what = f"rebuild of a {size:g} GB node, {limit}"
         note = f"{median(whole):.1f} s from the loss to full redundancy, including the 1 s grace period"
-        yield Row("reprotect", what, median(speeds), "MB/s", "cp and sync", median(copies), ratio, budget, note)
-        what, ratio = f"commit p99 at {COMMITS_PER_S:,}/s during a rebuild, {limit}", paired_ratio(busy, quiet)
-        yield Row("reprotect", what, median(busy), "us", "idle", median(quiet), ratio, Budget("<=", 2))
+        yield paired_row("reprotect", what, "MB/s", speeds, ("cp and sync", copies, budget), note)
+        what = f"commit p99 at {COMMITS_PER_S:,}/s during a rebuild, {limit}"
+        yield paired_row("reprotect", what, "us", busy, ("idle", quiet, Budget("<=", 2)))

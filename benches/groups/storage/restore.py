@@ -14,7 +14,7 @@ from contextlib import nullcontext
 from typing import TYPE_CHECKING
 
 import aurora_engine as au
-from benches.measure import median, paired_ratio
+from benches.measure import median, paired_ratio, paired_row
 from benches.peers.basebackup import Notes
 from benches.peers.sysbench import Missing
 from benches.report import Budget, Row
@@ -107,8 +107,8 @@ def _rows(context: Context, name: str, data_bytes: int, *, beside_cp: bool) -> I
         peers = ("pg_basebackup and recovery", median(base), paired_ratio(mine, base)) if base else ("", None, None)
         yield Row("restore", f"restore of {name}, {what}", median(mine), "s", *peers, note=note)
     if beside_cp:
-        what, ratio = f"restore of {name}, to completion", paired_ratio(complete, copies)
-        yield Row("restore", what, median(complete), "s", "cp and sync", median(copies), ratio, Budget("<=", 1.5))
+        what = f"restore of {name}, to completion"
+        yield paired_row("restore", what, "s", complete, ("cp and sync", copies, Budget("<=", 1.5)))
 
 
 def run(context: Context) -> Iterator[Row]:

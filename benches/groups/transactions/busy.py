@@ -13,7 +13,7 @@ from contextlib import closing, contextmanager, nullcontext
 from typing import TYPE_CHECKING
 
 import aurora_engine as au
-from benches.measure import Sample, fresh, median, paired_ratio
+from benches.measure import Sample, fresh, in_background, paired_row
 from benches.mode import open_cluster
 from benches.ours import Ours
 from benches.report import Budget, Row
@@ -72,22 +72,17 @@ def p99_us(latencies_ns: list[int]) -> float:
 @contextmanager
 def looping(step: Callable[[], object]) -> Iterator[None]:
     """Run `step` again and again in a thread; what it raises is raised at the end."""
-    stop, errors = threading.Event(), []
+    errors = []
 
-    def work() -> None:
+    def work(_index: int, stop: threading.Event) -> None:
         try:
             while not stop.is_set():
                 step()
         except BaseException as error:  # noqa: BLE001 - raised again by the caller's thread
             errors.append(error)
 
-    thread = threading.Thread(target=work)
-    thread.start()
-    try:
+    with in_background(work, 1):
         yield
-    finally:
-        stop.set()
-        thread.join()
     if errors:
         raise errors[0]
 
@@ -154,7 +149,5 @@ def run(context: Context) -> Iterator[Row]:
     rounds = [_round(path, max(context.seconds, SLOT_S)) for _ in range(context.rounds)]
     for what in ("compaction", "Q1", "compaction and Q1", CHURN):
         busy, quiet = zip(*(found[what] for found in rounds), strict=True)
-        yield Row(
-            "busy", f"commit p99 at {COMMITS_PER_S:,}/s during {what}", median(busy), "us", "idle",
-            median(quiet), paired_ratio(busy, quiet), None if what == CHURN else Budget("<=", 3),
-        )  # fmt: skip
+        idle = "idle", quiet, None if what == CHURN else Budget("<=", 3)
+        yield paired_row("busy", f"commit p99 at {COMMITS_PER_S:,}/s during {what}", "us", busy, idle)

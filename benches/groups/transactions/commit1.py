@@ -5,7 +5,7 @@ from __future__ import annotations
 from functools import partial
 from typing import TYPE_CHECKING
 
-from benches.measure import interleave, median, paired_ratio, run_one
+from benches.measure import interleave, paired_row, rates_of, run_one
 from benches.ours import Ours, SharedWal
 from benches.peers.probe_peer import ProbePeer
 from benches.peers.sqlite_peer import SqlitePeer
@@ -32,16 +32,13 @@ def run(context: Context) -> Iterator[Row]:
     finally:
         for engine in engines:
             engine.close()
-    ours, probe, sqlite, shared = (results[engine.name] for engine in engines)
+    ours, probe = results[Ours.name], results[ProbePeer.name]
     for what, field, budget in (
         ("median", "p50_us", Budget("<=", 1.25)),
         ("p99", "p99_us", Budget("<=", 2.0)),
     ):
         a, b = ([getattr(sample, field) for sample in samples] for samples in (ours, probe))
-        name = f"commit latency, 1 thread, {what}"
-        yield Row("commit1", name, median(a), "us", ProbePeer.name, median(b), paired_ratio(a, b), budget)
-    a, b = ([sample.rate for sample in samples] for samples in (ours, sqlite))
-    what, ratio, budget = "durable commits, 1 thread", paired_ratio(a, b), Budget(">=", 0.9)
-    yield Row("commit1", what, median(a), "/s", SqlitePeer.name, median(b), ratio, budget)
-    b = [sample.rate for sample in shared]
-    yield Row("commit1", what, median(a), "/s", SharedWal.name, median(b), paired_ratio(a, b), Budget(">=", 0.67))
+        yield paired_row("commit1", f"commit latency, 1 thread, {what}", "us", a, (ProbePeer.name, b, budget))
+    what, rates = "durable commits, 1 thread", rates_of(results)
+    for name, floor in ((SqlitePeer.name, 0.9), (SharedWal.name, 0.67)):
+        yield paired_row("commit1", what, "/s", rates[Ours.name], (name, rates[name], Budget(">=", floor)))

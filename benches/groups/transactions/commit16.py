@@ -5,7 +5,7 @@ from __future__ import annotations
 from functools import partial
 from typing import TYPE_CHECKING
 
-from benches.measure import interleave, median, paired_ratio, run_threads
+from benches.measure import interleave, median, paired_row, rates_of, run_threads
 from benches.ours import Ours, SharedWal
 from benches.peers.lmdb_peer import LmdbPeer
 from benches.peers.probe_peer import ProbePeer
@@ -32,7 +32,7 @@ def run(context: Context) -> Iterator[Row]:
     finally:
         for engine in engines:
             engine.close()
-    rates = {name: [sample.rate for sample in samples] for name, samples in results.items()}
+    rates = rates_of(results)
     ours = rates.pop(Ours.name)
     best = max(
         (name for name in rates if name not in (ProbePeer.name, SharedWal.name)), key=lambda name: median(rates[name])
@@ -40,6 +40,5 @@ def run(context: Context) -> Iterator[Row]:
     budgets = {ProbePeer.name: Budget(">=", 0.8), SharedWal.name: Budget(">=", 0.8), best: Budget(">=", 3.0)}
     what, p99 = f"durable commits, {THREADS} threads", median([sample.p99_us for sample in results[Ours.name]])
     for name, peer in rates.items():
-        compared = name, median(peer), paired_ratio(ours, peer), budgets.get(name)
         note = f"p99 {p99:,.0f} us; {name} is the fastest of the other engines" if name == best else ""
-        yield Row("commit16", what, median(ours), "/s", *compared, note)
+        yield paired_row("commit16", what, "/s", ours, (name, peer, budgets.get(name)), note)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import time
+from contextlib import closing
 from typing import TYPE_CHECKING
 
 from benches.measure import Sample, fresh, median
@@ -39,12 +40,9 @@ async def in_flight(steps: list[Callable[[int], Awaitable[None]]], seconds: floa
 
 def run(context: Context) -> Iterator[Row]:
     """Report the rate and its latency; the first round warms up."""
-    ours = Ours(context.folder)
-    try:
+    with closing(Ours(context.folder)) as ours:
         steps = [ours.async_committer(i, IN_FLIGHT) for i in range(IN_FLIGHT)]
         samples = [asyncio.run(in_flight(steps, 2 * context.seconds)) for _ in range(context.rounds + 1)][1:]
-    finally:
-        ours.close()
     what = f"asyncio, {IN_FLIGHT:,} in flight"
     rate, p50, p99 = (median([getattr(s, field) for s in samples]) for field in ("rate", "p50_us", "p99_us"))
     yield Row("commit_async", f"durable commits, {what}", rate, "/s", budget=Budget(">=", 40_000, "ours"))

@@ -6,7 +6,7 @@ from functools import partial
 from typing import TYPE_CHECKING
 
 from aurora_engine import col
-from benches.measure import interleave, median, paired_ratio, run_threads
+from benches.measure import interleave, paired_row, rates_of, run_threads
 from benches.ours import Ours
 from benches.peers.probe_peer import ProbePeer
 from benches.peers.sqlite_peer import SqlitePeer, SqliteTurnsPeer
@@ -52,9 +52,9 @@ def run(context: Context) -> Iterator[Row]:
     counted = sum(sample.count for sample in results[ours.name])
     if row is None or row.balance < counted:
         raise AssertionError(f"expected at least {counted} updates in the row, got {row} (from LSN {before})")
-    rates = {name: [sample.rate for sample in samples] for name, samples in results.items()}
+    rates = rates_of(results)
     mine = rates.pop(ours.name)
     what = f"updates of a single row, {THREADS} threads"
     for name, peer in rates.items():
         note = "a bare group commit is the limit that this disk and the GIL set" if name == ProbePeer.name else ""
-        yield Row("hot_row", what, median(mine), "/s", name, median(peer), paired_ratio(mine, peer), note=note)
+        yield paired_row("hot_row", what, "/s", mine, (name, peer, None), note)

@@ -5,8 +5,8 @@ from __future__ import annotations
 import time
 from typing import TYPE_CHECKING
 
-import aurora_engine as au
-from benches.measure import interleave, median, paired_ratio
+from benches.groups.transactions.reads import Plain
+from benches.measure import interleave, paired_row
 from benches.mode import open_cluster
 from benches.peers.load_peers import DuckdbInserts, SqliteInserts
 from benches.report import Budget, Row
@@ -17,15 +17,6 @@ if TYPE_CHECKING:
     from benches.groups import Context
 
 MANY = 1_000
-
-
-class Plain(au.Row, key="id"):
-    """The row that is inserted, of the same columns as the peers'."""
-
-    id: int
-    owner: str
-    balance: int
-    rate: float
 
 
 def rows_per_s(insert: Callable[[list[tuple[int, str, int, float]]], object], seconds: float) -> float:
@@ -62,5 +53,4 @@ def run(context: Context) -> Iterator[Row]:
         (f"insert_many of {MANY:,} tuples", "tuples", "duckdb", "DuckDB", None),
         (f"insert_many of {MANY:,} typed rows, including their construction", "typed", "sqlite", "SQLite", None),
     ):
-        a, b = results[name], results[peer]
-        yield Row("insert_many", what, median(a), "rows/s", peer_name, median(b), paired_ratio(a, b), budget)
+        yield paired_row("insert_many", what, "rows/s", results[name], (peer_name, results[peer], budget))

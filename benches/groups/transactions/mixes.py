@@ -6,7 +6,7 @@ import random
 from typing import TYPE_CHECKING
 
 import aurora_engine as au
-from benches.measure import Sample, fresh, interleave, median, paired_ratio, run_each, run_one, run_threads
+from benches.measure import Sample, fresh, interleave, paired_row, rates_of, run_each, run_one, run_threads
 from benches.mode import open_cluster
 from benches.peers.mix_peers import PAYLOAD, PEERS, RANGE, Keys, MixPeer, Steps, tag_of
 from benches.report import Row
@@ -125,15 +125,12 @@ def run(context: Context, rows: int | None = None) -> Iterator[Row]:
                     slots = {
                         engine.name: slot(engine, count, operation, threads, context.seconds) for engine in engines
                     }
-                    results = interleave(slots, context.rounds)
-                    rates = {name: [sample.rate for sample in samples] for name, samples in results.items()}
+                    rates = rates_of(interleave(slots, context.rounds))
                     ours = rates[OurMix.name]
                     many = "1 thread" if threads == 1 else f"{threads} threads"
                     for peer in PEERS:
-                        yield Row(
-                            "mixes", f"{plural}, {many}, data {what}", median(ours), "/s", peer.name,
-                            median(rates[peer.name]), paired_ratio(ours, rates[peer.name]), None,
-                        )  # fmt: skip
+                        compared = peer.name, rates[peer.name], None
+                        yield paired_row("mixes", f"{plural}, {many}, data {what}", "/s", ours, compared)
         finally:
             for engine in engines:
                 engine.close()

@@ -9,7 +9,7 @@ from functools import partial
 from typing import TYPE_CHECKING
 
 import aurora_engine as au
-from benches.measure import interleave, median, paired_ratio, run_one
+from benches.measure import interleave, paired_row, run_one
 from benches.mode import open_cluster
 from benches.queries import timed
 from benches.report import Budget, Row
@@ -89,8 +89,7 @@ class _Sqlite:
 
 def _row(what: str, unit: str, ours: list[float], peer: list[float], floor: float | None) -> Row:
     what = f"{what}, random keys, both with {CACHE_BYTES >> 20} MiB of cache"
-    budget, ratio = None if floor is None else Budget(">=", floor), paired_ratio(ours, peer)
-    return Row(GROUP, what, median(ours), unit, "SQLite", median(peer), ratio, budget)
+    return paired_row(GROUP, what, unit, ours, ("SQLite", peer, None if floor is None else Budget(">=", floor)))
 
 
 def _read_rate(read: Callable[[Values], object], rows: list[Values], seconds: float) -> float:

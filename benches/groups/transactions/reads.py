@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Annotated, Any
 from uuid import UUID
 
 import aurora_engine as au
-from benches.measure import interleave, median, paired_ratio
+from benches.measure import interleave, paired_row
 from benches.mode import open_cluster
 from benches.peers.sqlite_reads import SqliteReads
 from benches.report import Budget, Row
@@ -93,5 +93,4 @@ def run(context: Context) -> Iterator[Row]:
         (f"rows read by get_many, {MANY} keys", "many", "many, sqlite3", "SQLite, IN list", None),
         ("point reads without a view (db.get)", "db.get", "plain, sqlite3", "SQLite", None),
     ):
-        a, b = results[ours], results[other]
-        yield Row("reads", what, median(a), "/s", name, median(b), paired_ratio(a, b), budget)
+        yield paired_row("reads", what, "/s", results[ours], (name, results[other], budget))

@@ -8,7 +8,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Any
 
 from aurora_engine import dbapi
-from benches.measure import interleave, median, paired_ratio, run_one
+from benches.measure import in_turns, run_one
 from benches.mode import SHARED
 from benches.report import Budget, Row
 
@@ -55,19 +55,6 @@ def run(context: Context) -> Iterator[Row]:
         # Our first query begins a transaction. Without one, SQLite would lock its file for every query.
         peer.execute("begin")
         for name, query in QUERIES.items():
-            slots = {
-                "ours": partial(_rate, ours, query.replace("?", "%s"), context.seconds),
-                "peer": partial(_rate, peer, query, context.seconds),
-            }
-            rates = interleave(slots, context.rounds)
-            ratio, what = paired_ratio(rates["ours"], rates["peer"]), f"{name} through DB-API"
-            yield Row(
-                "sql_lookups",
-                what,
-                median(rates["ours"]),
-                "/s",
-                "SQLite",
-                median(rates["peer"]),
-                ratio,
-                Budget(">=", 0.6),
-            )
+            mine = partial(_rate, ours, query.replace("?", "%s"), context.seconds)
+            theirs = "SQLite", partial(_rate, peer, query, context.seconds), Budget(">=", 0.6)
+            yield in_turns("sql_lookups", f"{name} through DB-API", "/s", mine, theirs, context.rounds)
