@@ -19,7 +19,7 @@ use super::expression::subquery::SubqueryState;
 use super::host::Timed;
 use super::large_values::reserve_copies;
 use super::operator::Spool;
-use super::rows::{KeySet, Memory, Rows};
+use super::rows::{KeySet, Memory, Reservation, Rows};
 use super::work::{Counts, Usage};
 use super::xmin::RowVersions;
 use crate::catalog::{Objects, Sequence, SqlColumn, SqlTable};
@@ -116,6 +116,8 @@ pub(super) struct Caches<'p> {
     pub removed: u64,
     pub catalog: CatalogCaches,
     pub compound: Compound<'p>,
+    /// The memory of [`Run::versions`].
+    pub versions: Option<Reservation<'p>>,
     ticks: u32,
 }
 
@@ -145,6 +147,7 @@ impl Caches<'_> {
         self.shared.clear();
         self.with_queries.clear();
         self.work_tables.clear();
+        self.versions = None;
     }
 }
 

@@ -14,6 +14,7 @@ use rustc_hash::FxHashMap;
 
 use super::env::Env;
 use super::lock::key_in_slots;
+use super::rows::Reservation;
 use crate::catalog::SqlTable;
 use crate::error::OrSql;
 use crate::plan::Slot;
@@ -71,21 +72,27 @@ impl Env<'_, '_> {
         let writer = self.at_newest(|env| {
             env.step(|engine, txn| engine.row_writer(txn, &txn.hold_snapshot(), table.table(), key))
         })?;
-        let row = (slots[0], KeyBuf::from_slice(key));
-        self.run.versions.lock().newer.insert(row, writer);
-        Ok(())
+        self.note_version((slots[0], KeyBuf::from_slice(key)), writer)
     }
 
     /// Notes that `slots` hold a row as the statement will write it.
-    pub fn note_written_version(&self, table: &SqlTable, slots: &[Slot]) -> Result<()> {
-        if let Some(key) = key_in_slots(self, table, slots)? {
-            self.run
-                .versions
-                .lock()
-                .newer
-                .insert((slots[0], key), RowWriter::Own);
+    pub fn note_written_version(&mut self, table: &SqlTable, slots: &[Slot]) -> Result<()> {
+        match key_in_slots(self, table, slots)? {
+            Some(key) => self.note_version((slots[0], key), RowWriter::Own),
+            None => Ok(()),
         }
-        Ok(())
+    }
+
+    fn note_version(&mut self, row: (Slot, KeyBuf), writer: RowWriter) -> Result<()> {
+        let run = self.run;
+        let bytes = size_of_val(&row) + row.1.len() + size_of::<RowWriter>();
+        if run.versions.lock().newer.insert(row, writer).is_some() {
+            return Ok(());
+        }
+        let reserved = &mut self.caches.versions;
+        reserved
+            .get_or_insert_with(|| Reservation::new(&run.memory))
+            .grow(bytes)
     }
 
     /// The value of [`crate::plan::XMIN_FUNCTION`].
