@@ -27,6 +27,9 @@ REFUSED = [
     "CREATE TABLE u (r regclass CHECK (r::text <> 't'))",
     "CREATE TYPE u AS (r regclass)",
     "COPY t TO STDOUT",
+    "SELECT pg_switch_wal()",
+    "SELECT * FROM pg_ls_waldir()",
+    "SELECT xpath('/a', '<a/>')",
 ]
 
 

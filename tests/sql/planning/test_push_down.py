@@ -138,3 +138,19 @@ def test_explain_names_an_instance_class_without_parallel_query():
         db.sql("CREATE TABLE t AS SELECT n FROM generate_series(1, 2500) n")
         plan = explained(session, "SELECT sum(n) FROM t")
     assert "Parallel query: not used, because instance class db.t3.medium does not allow it" in plan
+
+
+@pytest.mark.parametrize(
+    "change",
+    [
+        "MERGE INTO t USING few ON few.id = t.small WHEN MATCHED THEN UPDATE SET ratio = 0",
+        "UPDATE t SET ratio = 0 WHERE small = 1",
+        "WITH gone AS (DELETE FROM t WHERE small = 1 RETURNING id) SELECT count(*) FROM gone",
+    ],
+)
+def test_explain_does_not_blame_the_changes_of_its_own_statement(db: au.Cluster, change: str) -> None:
+    with db.sql_session() as session:
+        session.sql("BEGIN")
+        assert "uncommitted changes" not in explained(session, change)
+        assert "uncommitted changes" in explained(session, change)
+        session.sql("ROLLBACK")

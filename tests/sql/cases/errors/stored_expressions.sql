@@ -1,0 +1,31 @@
+-- An error within a check, an index or a generated column keeps its SQLSTATE.
+
+CREATE TABLE t (a bigint CHECK (a + 1 > 0), b int CHECK (b * 2 > 0), c int CHECK (10 / c > 0), d bigint, e int, f bigint,
+    g bigint GENERATED ALWAYS AS (f + 1) STORED);
+= CREATE TABLE
+CREATE INDEX ON t ((d + 1));
+= CREATE INDEX
+CREATE INDEX ON t ((10 / e));
+= CREATE INDEX
+INSERT INTO t (a) VALUES (9223372036854775807);
+! 22003
+INSERT INTO t (a) VALUES (-1);
+! 23514
+INSERT INTO t (b) VALUES (2147483647);
+! 22003
+INSERT INTO t (c) VALUES (0);
+! 22012
+INSERT INTO t (d) VALUES (9223372036854775807);
+! 22003
+INSERT INTO t (e) VALUES (0);
+! 22012
+INSERT INTO t (f) VALUES (9223372036854775807);
+! 22003
+INSERT INTO t (d) VALUES (9223372036854775806);
+= INSERT 0 1
+UPDATE t SET a = d + 1;
+! 22003
+ALTER TABLE t ADD CHECK (d + 2 > 0);
+! 22003
+CREATE INDEX ON t (a) WHERE d + 2 > 0;
+! 22003
