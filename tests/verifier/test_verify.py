@@ -12,6 +12,7 @@ import sys
 import tempfile
 import time
 import uuid
+from dataclasses import replace
 from decimal import Decimal
 from pathlib import Path
 from typing import Annotated, Any
@@ -24,6 +25,7 @@ from hypothesis import strategies as st
 import aurora_engine as au
 from aurora_engine import exceptions as ex
 from aurora_engine.__main__ import main
+from aurora_engine.verifier.cluster.contents import Contents
 from tests.support import PATIENCE_S, count, size
 
 EPOCH = dt.datetime(1970, 1, 1, tzinfo=dt.UTC)
@@ -419,6 +421,24 @@ def test_an_open_cluster_is_left_alone(tmp_path: Path) -> None:
     with au.open(tmp_path / "c"), pytest.raises(ex.AlreadyOpen, match="close the cluster before verifying it"):
         au.verify(tmp_path / "c")
     assert au.verify(tmp_path / "c").tables == {}
+
+
+def test_a_commit_below_the_gc_horizon_is_refused(cluster_dir: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    with au.open(cluster_dir) as db:
+        table = db.create_table("t", Everything)
+        lsns = []
+        for number in range(3):
+            with db.transaction() as tx:
+                tx.insert(table, everything(number))
+                lsns.append(tx.commit().lsn)
+    old, kept, new = lsns
+    resolve = Contents.resolve
+    # The horizon moves before anything is deleted, so the commits below it can still be found.
+    for floor in (kept, new - 1):
+        monkeypatch.setattr(Contents, "resolve", lambda self, at, to=floor: resolve(replace(self, floor=to), at))
+        assert au.verify(cluster_dir, at=kept).ok
+        with pytest.raises(ex.OutsideWindow, match="below the garbage collection horizon"):
+            au.verify(cluster_dir, at=old)
 
 
 def test_clear_errors(grown: dict[str, Any], tmp_path: Path) -> None:

@@ -14,7 +14,7 @@ from typing import Any
 from aurora_engine.exceptions import Damaged, OutsideWindow
 from aurora_engine.verifier.backup.manifest import Tables
 from aurora_engine.verifier.cluster.manifest import Manifest
-from aurora_engine.verifier.commits import Moment, commits_of, newest_commit, resolve_commit
+from aurora_engine.verifier.commits import Moment, commits_of, newest_commit, next_commit, resolve_commit
 from aurora_engine.verifier.encoding.cursor import U64_MAX
 from aurora_engine.verifier.storage.blob import Blob
 from aurora_engine.verifier.storage.layer import DELTA, Layer
@@ -62,8 +62,11 @@ class Contents:
 
         found = resolve_commit(at, self.manifest, newest, self._complete_upto())
         floor = max([self.floor, *(layer.footer.floor for layer in self.layers)])
-        following = found.history.next_after(found.lsn) if found.lsn < floor else None
-        if following is not None and following <= floor:
+        # The commit's own timeline ends with it, so only those that continue it show whether a newer commit has
+        # replaced its pages.
+        timelines = [era.history for era in self.manifest.eras] + [of.history for of in self.manifest.snapshots]
+        later = (next_commit(self.layers, recent, of, found.lsn) for of in timelines if of.includes(found.history))
+        if at is not None and found.lsn < floor and all(commit and commit.lsn <= floor for commit in later):
             expected = f"LSN {floor} or above"
             raise OutsideWindow(
                 f"{at} is below the garbage collection horizon; use {expected}",
