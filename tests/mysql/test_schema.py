@@ -296,3 +296,18 @@ def test_a_result_says_which_columns_have_no_null(admin):
         "WITH u AS (SELECT v.a FROM t LEFT JOIN t v ON false) SELECT u.a FROM u, u w",
     ]:
         assert nullable(query) == [True], query
+
+
+def test_a_deferred_check_of_a_child_ignores_an_orphan_in_another_spelling(served, admin):
+    run(
+        admin,
+        "CREATE TABLE land (code char(2) PRIMARY KEY)",
+        "CREATE TABLE city (id int PRIMARY KEY, land char(2), CONSTRAINT fk FOREIGN KEY (land) REFERENCES land (code))",
+        "SET foreign_key_checks = 0",
+        "INSERT INTO city VALUES (1, 'de')",
+    )
+    with served.db.sql_session() as session:
+        session.sql("ALTER TABLE city ALTER CONSTRAINT fk DEFERRABLE INITIALLY DEFERRED")
+        for statement in ("BEGIN", "INSERT INTO city VALUES (2, 'DE')", "DELETE FROM city WHERE id = 2", "COMMIT"):
+            session.sql(statement)
+    assert ask(admin, "SELECT * FROM city") == [(1, "de")]

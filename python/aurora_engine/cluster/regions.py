@@ -212,7 +212,7 @@ class Regions(ChangeLogging):
         Args:
             at: Promote it only if this is that position.
             allow_inexact_keys: Promote a replica of MySQL even if a row spells its foreign key differently from its
-                parent, such as ``'a'`` for ``'A'``. Cascades miss a row that differs in trailing spaces.
+                parent, such as ``'a'`` for ``'A'``. A rewrite of its table fails until you correct it.
 
         Raises:
             ReplicationStopped: It is at another position than ``at``, or has such a row.

@@ -64,3 +64,127 @@ SELECT * FROM city ORDER BY id;
 | 4 | F
 | 6 | F
 | 7 | Es
+-- Trailing spaces are another spelling, except in the collations of MySQL 8.
+SET foreign_key_checks = 0;
+= 0
+CREATE TABLE p_ci (a varchar(5), b varchar(5), n int, PRIMARY KEY (a, b)) COLLATE utf8mb4_general_ci;
+= 0
+CREATE TABLE c_ci (id int PRIMARY KEY, a varchar(5), b varchar(5), FOREIGN KEY (a, b) REFERENCES p_ci (a, b) ON DELETE CASCADE) COLLATE utf8mb4_general_ci;
+= 0
+INSERT INTO p_ci VALUES ('a', 'x', 1), ('b ', 'x', 2), ('c', 'x', 3);
+= 3
+INSERT INTO c_ci VALUES (1, 'a ', 'x'), (2, 'a', 'x   '), (3, 'A  ', 'X '), (4, 'a  b', 'x'), (5, 'a ', 'y'), (6, 'b', 'x'), (7, 'b ', 'x'), (8, 'b  ', 'x'), (9, 'c ', 'x');
+= 9
+SET foreign_key_checks = 1;
+= 0
+DELETE FROM p_ci WHERE n < 3;
+= 2
+UPDATE p_ci SET b = 'z';
+! 1451
+SELECT id FROM c_ci ORDER BY id;
+: id integer
+| 4
+| 5
+| 9
+SET foreign_key_checks = 0;
+= 0
+CREATE TABLE p_bin (a varchar(5), b varchar(5), n int, PRIMARY KEY (a, b)) COLLATE utf8mb4_bin;
+= 0
+CREATE TABLE c_bin (id int PRIMARY KEY, a varchar(5), b varchar(5), FOREIGN KEY (a, b) REFERENCES p_bin (a, b) ON DELETE CASCADE) COLLATE utf8mb4_bin;
+= 0
+INSERT INTO p_bin VALUES ('a', 'x', 1), ('b ', 'x', 2), ('c', 'x', 3);
+= 3
+INSERT INTO c_bin VALUES (1, 'a ', 'x'), (2, 'a', 'x   '), (3, 'A  ', 'X '), (4, 'a  b', 'x'), (5, 'a ', 'y'), (6, 'b', 'x'), (7, 'b ', 'x'), (8, 'b  ', 'x'), (9, 'c ', 'x');
+= 9
+SET foreign_key_checks = 1;
+= 0
+DELETE FROM p_bin WHERE n < 3;
+= 2
+UPDATE p_bin SET b = 'z';
+! 1451
+SELECT id FROM c_bin ORDER BY id;
+: id integer
+| 3
+| 4
+| 5
+| 9
+SET foreign_key_checks = 0;
+= 0
+CREATE TABLE p_down (a varchar(5), b varchar(5), n int, PRIMARY KEY (a, b)) COLLATE utf8mb4_unicode_ci;
+= 0
+CREATE TABLE c_down (id int PRIMARY KEY, a varchar(5), b varchar(5), KEY (a DESC, b DESC), FOREIGN KEY (a, b) REFERENCES p_down (a, b) ON DELETE CASCADE) COLLATE utf8mb4_unicode_ci;
+= 0
+INSERT INTO p_down VALUES ('a', 'x', 1), ('b ', 'x', 2), ('c', 'x', 3);
+= 3
+INSERT INTO c_down VALUES (1, 'a ', 'x'), (2, 'a', 'x   '), (3, 'A  ', 'X '), (4, 'a  b', 'x'), (5, 'a ', 'y'), (6, 'b', 'x'), (7, 'b ', 'x'), (8, 'b  ', 'x'), (9, 'c ', 'x');
+= 9
+SET foreign_key_checks = 1;
+= 0
+DELETE FROM p_down WHERE n < 3;
+= 2
+UPDATE p_down SET b = 'z';
+! 1451
+SELECT id FROM c_down ORDER BY id;
+: id integer
+| 4
+| 5
+| 9
+SET foreign_key_checks = 0;
+= 0
+CREATE TABLE p_new (a varchar(5), b varchar(5), n int, PRIMARY KEY (a, b)) COLLATE utf8mb4_0900_ai_ci;
+= 0
+CREATE TABLE c_new (id int PRIMARY KEY, a varchar(5), b varchar(5), FOREIGN KEY (a, b) REFERENCES p_new (a, b) ON DELETE CASCADE) COLLATE utf8mb4_0900_ai_ci;
+= 0
+INSERT INTO p_new VALUES ('a', 'x', 1), ('b ', 'x', 2), ('c', 'x', 3);
+= 3
+INSERT INTO c_new VALUES (1, 'a ', 'x'), (2, 'a', 'x   '), (3, 'A  ', 'X '), (4, 'a  b', 'x'), (5, 'a ', 'y'), (6, 'b', 'x'), (7, 'b ', 'x'), (8, 'b  ', 'x'), (9, 'c ', 'x');
+= 9
+SET foreign_key_checks = 1;
+= 0
+DELETE FROM p_new WHERE n < 3;
+= 2
+UPDATE p_new SET b = 'z';
+= 1
+SELECT id FROM c_new ORDER BY id;
+: id integer
+| 1
+| 2
+| 3
+| 4
+| 5
+| 6
+| 8
+| 9
+-- A parent that takes its child's spelling has changed all the same.
+SET foreign_key_checks = 0;
+= 0
+CREATE TABLE word (k varchar(5) PRIMARY KEY) COLLATE utf8mb4_general_ci;
+= 0
+INSERT INTO word VALUES ('A'), ('B'), ('C'), ('D'), ('E'), ('F'), ('G');
+= 7
+CREATE TABLE uses (id int PRIMARY KEY, nulled varchar(5), restricted varchar(5), plain varchar(5), cascaded varchar(5), FOREIGN KEY (nulled) REFERENCES word (k) ON UPDATE SET NULL, FOREIGN KEY (restricted) REFERENCES word (k) ON UPDATE RESTRICT, FOREIGN KEY (plain) REFERENCES word (k), FOREIGN KEY (cascaded) REFERENCES word (k) ON UPDATE CASCADE ON DELETE CASCADE) COLLATE utf8mb4_general_ci;
+= 0
+INSERT INTO uses VALUES (1, 'a', 'b', 'c', 'd'), (2, 'E ', NULL, NULL, 'D '), (3, NULL, NULL, NULL, 'g');
+= 3
+SET foreign_key_checks = 1;
+= 0
+UPDATE word SET k = 'a' WHERE k = 'A';
+= 1
+UPDATE word SET k = 'b' WHERE k = 'B';
+! 1451
+UPDATE word SET k = 'c' WHERE k = 'C';
+! 1451
+UPDATE word SET k = 'd' WHERE k = 'D';
+= 1
+UPDATE word SET k = 'E ' WHERE k = 'E';
+= 1
+UPDATE word SET k = 'f' WHERE k = 'F';
+= 1
+REPLACE INTO word VALUES ('g');
+= 2
+REPLACE INTO word VALUES ('c');
+! 1451
+SELECT * FROM uses ORDER BY id;
+: id integer | nulled text | restricted text | plain text | cascaded text
+| 1 | NULL | b | c | d
+| 2 | NULL | NULL | NULL | d
