@@ -311,3 +311,17 @@ def test_a_deferred_check_of_a_child_ignores_an_orphan_in_another_spelling(serve
         for statement in ("BEGIN", "INSERT INTO city VALUES (2, 'DE')", "DELETE FROM city WHERE id = 2", "COMMIT"):
             session.sql(statement)
     assert ask(admin, "SELECT * FROM city") == [(1, "de")]
+
+
+@pytest.mark.parametrize("action", ["SET NULL", "NO ACTION"])
+def test_one_statement_may_respell_a_parent_and_its_child(served, admin, action):
+    run(
+        admin,
+        "CREATE TABLE p (k varchar(5) PRIMARY KEY)",
+        f"CREATE TABLE c (id int PRIMARY KEY, k varchar(5), FOREIGN KEY (k) REFERENCES p (k) ON UPDATE {action})",
+        "INSERT INTO p VALUES ('A')",
+        "INSERT INTO c VALUES (1, 'A')",
+    )
+    for first, second, key in ("pca", "cpA"):
+        served.db.sql(f"WITH w AS (UPDATE {first} SET k = '{key}') UPDATE {second} SET k = '{key}'")
+        assert ask(admin, "SELECT k FROM c") == [(key,)]

@@ -57,6 +57,8 @@ pub(crate) struct ParentChange {
     pub old: Vec<Value>,
     /// The parent's new values; `None` if it was deleted.
     pub new: Option<Vec<Value>>,
+    /// The child rows that spelled `old` as `new` before the change.
+    pub respelled: Vec<KeyBuf>,
 }
 
 /// The progress of one foreign key action.

@@ -279,10 +279,10 @@ impl<V: Volume> Engine<V> {
         let only_checks = parent_change.only_checks();
         let most = if only_checks { 1 } else { usize::MAX };
         let mut keys = self.child_keys(txn, (link, spellings), old, most)?;
-        let respelled = self.children_in_new_spelling(txn, parent_change, spellings, most)?;
+        let respelled = &parent_change.respelled;
         // A later check would find that these rows have a parent.
         let is_final = action == NoAction && !respelled.is_empty();
-        keys.extend(respelled);
+        keys.extend_from_slice(respelled);
         match action {
             _ if keys.is_empty() => {}
             // The default may itself be the removed parent key, so `SET DEFAULT` is checked too.
@@ -413,11 +413,16 @@ impl<V: Volume> Engine<V> {
                 Some(new) => *new != values_of(before)?,
             };
             if is_lost {
+                let respelled = match &new {
+                    Some(new) => self.children_in_new_spelling(txn, &link, &old, new)?,
+                    None => Vec::new(),
+                };
                 let parent_change = ParentChange {
                     parent: parent.clone(),
                     link,
                     old,
                     new,
+                    respelled,
                 };
                 let queue = match txn.deferred.actions_wait {
                     true => &mut txn.deferred.waiting,

@@ -19,7 +19,7 @@ use crate::schema::definition::{ReferenceAction, Timing};
 use crate::schema::index::{Index, IndexSource};
 use crate::schema::spelling::{Spellings, TextEquality, pads};
 use crate::txn::Txn;
-use crate::txn::deferred::{Link, ParentChange};
+use crate::txn::deferred::{Cause, Link, Pending, Violation};
 
 /// For an index of all rows that begins with `columns`, says for each of them whether the index ignores its case.
 fn case_flags(index: &Index, columns: &[u16]) -> Option<Vec<bool>> {
@@ -36,6 +36,10 @@ fn case_flags(index: &Index, columns: &[u16]) -> Option<Vec<bool>> {
     columns.iter().map(flag).collect()
 }
 
+fn has_text(values: &[Value]) -> bool {
+    values.iter().any(|value| matches!(value, Value::Text(_)))
+}
+
 impl<V: Volume> Engine<V> {
     /// How to find other spellings of a foreign key's `values`, if they can have any.
     #[inline(never)]
@@ -45,7 +49,7 @@ impl<V: Volume> Engine<V> {
         link: &Link,
         values: &[Value],
     ) -> Attempt<Option<Spellings>> {
-        if !values.iter().any(|value| matches!(value, Value::Text(_))) {
+        if !has_text(values) {
             return Ok(None);
         }
         let (child, reference) = (&link.child, link.reference());
@@ -153,23 +157,31 @@ impl<V: Volume> Engine<V> {
         Ok(found)
     }
 
-    /// If a parent has changed only the spelling of its key, returns up to `most` children that had the new spelling
-    /// already. They have an exact parent now, but InnoDB runs their action all the same.
+    /// If a parent is about to change only the spelling of its key, returns the children that have the new spelling
+    /// already. They will have an exact parent, but InnoDB runs their action all the same.
     pub(super) fn children_in_new_spelling(
         &self,
         txn: &Txn,
-        change: &ParentChange,
-        spellings: Option<&Spellings>,
-        most: usize,
+        link: &Link,
+        old: &[Value],
+        new: &[Value],
     ) -> Attempt<Vec<KeyBuf>> {
-        let def = &change.link.reference().def;
-        // A cascade would not change them. Under a deferrable key, they may have been written ahead of their parent.
-        if let Some((new, spellings)) = change.new.as_ref().zip(spellings)
-            && def.on_update != ReferenceAction::Cascade
+        let def = &link.reference().def;
+        // A checked write may go ahead of its parent's. That row never referred to the old key.
+        let is_ahead = |pending: &Pending| {
+            pending.table.id == link.child.id
+                && matches!(&pending.violation, Violation::Orphans(values, Cause::Child) if values[..] == *new)
+        };
+        // A cascade would not change them, and MySQL has no deferrable keys.
+        if def.on_update != ReferenceAction::Cascade
             && def.timing == Timing::Immediate
-            && spellings.are_equal(new, &change.old)
+            && has_text(new)
+            && !self.exact_child_keys(txn, link, new, 1)?.is_empty()
+            && let Some(spellings) = self.spellings(txn, link, old)?
+            && spellings.are_equal(new, old)
+            && !txn.deferred.pending.lock().iter().any(is_ahead)
         {
-            return self.exact_child_keys(txn, &change.link, new, most);
+            return self.exact_child_keys(txn, link, new, usize::MAX);
         }
         Ok(Vec::new())
     }
