@@ -8,6 +8,7 @@
 
 use std::cell::Cell;
 use std::ptr::NonNull;
+use std::sync::{Arc, LazyLock};
 
 use crate::error::{Result, SqlState};
 
@@ -114,10 +115,17 @@ pub(crate) fn check() -> Result<()> {
 /// not wait. A statement that goes on frees its own values, because its memory is counted by thread.
 #[cold]
 pub(crate) fn free_large(value: impl Send + 'static) {
-    if LEFT.get() == 0 {
+    const THREADS_MAX: usize = 16;
+    /// Each thread holds a clone, which counts it.
+    static THREADS: LazyLock<Arc<()>> = LazyLock::new(Arc::default);
+    if LEFT.get() > 0 {
+        return;
+    }
+    let counted = Arc::clone(&*THREADS);
+    if Arc::strong_count(&counted) - 1 <= THREADS_MAX {
         // If no thread can start, this one drops the closure and the value.
         let thread = std::thread::Builder::new().name("aurora-free".into());
-        let _ = thread.spawn(move || drop(value));
+        let _ = thread.spawn(move || drop((value, counted)));
     }
 }
 
