@@ -15,6 +15,7 @@ the timeline at some LSN, and continue above every LSN that may have been assign
 
 from __future__ import annotations
 
+from bisect import bisect_right
 from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Any
@@ -69,7 +70,11 @@ class History:
 
     def contains(self, origin: int, lsn: int) -> bool:
         """Whether a record is on this timeline."""
-        return any(i.first <= lsn <= i.last and i.origin == origin for i in self.intervals)
+        return self._covers(origin, lsn, lsn)
+
+    def _covers(self, origin: int, first: int, last: int) -> bool:
+        at = bisect_right(self.intervals, first, key=lambda i: i.first) - 1
+        return at >= 0 and self.intervals[at].origin == origin and last <= self.intervals[at].last
 
     def clip(self, upto: int) -> History:
         """The timeline up to and including ``upto``."""
@@ -96,10 +101,7 @@ class History:
 
     def includes(self, other: History) -> bool:
         """Whether every record of ``other`` is on this timeline too."""
-        return all(
-            any(i.origin == o.origin and i.first <= o.first and o.last <= i.last for i in self.intervals)
-            for o in other.intervals
-        )
+        return all(self._covers(o.origin, o.first, o.last) for o in other.intervals)
 
     def __str__(self) -> str:
         ends = (f"{i.last}]" if i.last != U64_MAX else ")" for i in self.intervals)
