@@ -4,6 +4,7 @@
 //! transaction, or a read of the past, would outlast a REVOKE. [`Reach`] keeps a new GRANT from opening the past.
 
 use std::borrow::Cow;
+use std::fmt;
 use std::sync::Arc;
 
 use aurora_datum::{Error, Result, SqlState};
@@ -105,34 +106,25 @@ impl<'a, W: Waiter> Authority<'a, W> {
     }
 
     pub fn require_superuser(&self, what: &str) -> Result<()> {
-        match self.is_superuser {
-            true => Ok(()),
-            false => fail(
-                SqlState::INSUFFICIENT_PRIVILEGE,
-                format!("permission denied for {what}; it needs a superuser"),
-            ),
-        }
+        permit_if(
+            self.is_superuser,
+            format_args!("permission denied for {what}; it needs a superuser"),
+        )
     }
 
     /// Refuses a role that lacks the attribute with this keyword.
     pub fn require_attribute(&self, keyword: &str, has: impl Fn(&Role) -> bool) -> Result<()> {
-        match self.is_superuser || self.objects.role(self.role).is_some_and(has) {
-            true => Ok(()),
-            false => fail(
-                SqlState::INSUFFICIENT_PRIVILEGE,
-                format!("permission denied; this statement needs a role with {keyword}"),
-            ),
-        }
+        permit_if(
+            self.is_superuser || self.objects.role(self.role).is_some_and(has),
+            format_args!("permission denied; this statement needs a role with {keyword}"),
+        )
     }
 
     pub fn require_member(&self, role: &User, database: &str) -> Result<()> {
-        match self.is_superuser || self.objects.can_become(self.role, role.oid, database) {
-            true => Ok(()),
-            false => fail(
-                SqlState::INSUFFICIENT_PRIVILEGE,
-                format!("must be member of role \"{}\"", role.name),
-            ),
-        }
+        permit_if(
+            self.is_superuser || self.objects.can_become(self.role, role.oid, database),
+            format_args!("must be member of role \"{}\"", role.name),
+        )
     }
 
     pub fn has_privileges_of(&self, role: u32) -> bool {
@@ -144,13 +136,10 @@ impl<'a, W: Waiter> Authority<'a, W> {
         if self.objects.is_superuser(user) {
             return self.require_superuser("a superuser's connection");
         }
-        match self.has_privileges_of(user) || self.has_privileges_of(SIGNAL_BACKEND) {
-            true => Ok(()),
-            false => fail(
-                SqlState::INSUFFICIENT_PRIVILEGE,
-                "permission denied for another user's connection; it needs a member of that role or of pg_signal_backend",
-            ),
-        }
+        permit_if(
+            self.has_privileges_of(user) || self.has_privileges_of(SIGNAL_BACKEND),
+            "permission denied for another user's connection; it needs a member of that role or of pg_signal_backend",
+        )
     }
 
     pub fn has_admin_option(&self, role: u32) -> bool {
@@ -171,13 +160,7 @@ impl<'a, W: Waiter> Authority<'a, W> {
     }
 
     pub fn require_owner(&self, on: &Guarded) -> Result<()> {
-        match self.owns(on)? {
-            true => Ok(()),
-            false => fail(
-                SqlState::INSUFFICIENT_PRIVILEGE,
-                format!("must be owner of {on}"),
-            ),
-        }
+        permit_if(self.owns(on)?, format_args!("must be owner of {on}"))
     }
 
     pub fn require(&self, on: Guarded, any_of: Privileges) -> Result<()> {
@@ -328,6 +311,13 @@ impl<'a, W: Waiter> Authority<'a, W> {
                 .cloned()
                 .map(Guarded::Object),
         })
+    }
+}
+
+fn permit_if(is_allowed: bool, refusal: impl fmt::Display) -> Result<()> {
+    match is_allowed {
+        true => Ok(()),
+        false => fail(SqlState::INSUFFICIENT_PRIVILEGE, refusal.to_string()),
     }
 }
 

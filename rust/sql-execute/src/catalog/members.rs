@@ -91,15 +91,16 @@ pub fn primary_index(table: &Table) -> Option<&Arc<Index>> {
     indexes.find(|index| index_note(table, index, note::CONSTRAINT) == Some(note::PRIMARY))
 }
 
+/// The positions of the columns that order the rows.
+pub(super) fn key_positions(table: &Table) -> Vec<usize> {
+    let parts = table.schema.key().iter();
+    parts.map(|part| part.column.into()).collect()
+}
+
 /// The positions of the columns of the declared primary key; none without one.
 pub fn primary_key(table: &Table) -> Vec<usize> {
     if has_key(table) {
-        return table
-            .schema
-            .key()
-            .iter()
-            .map(|part| part.column.into())
-            .collect();
+        return key_positions(table);
     }
     let parts = primary_index(table)
         .into_iter()
@@ -110,9 +111,7 @@ pub fn primary_key(table: &Table) -> Vec<usize> {
 }
 
 fn index_note<'t>(table: &'t Table, index: &Index, label: &str) -> Option<&'t str> {
-    table
-        .definition
-        .annotation(Subject::Member(index.name().to_owned()), label)
+    table.definition.member_annotation(index.name(), label)
 }
 
 /// The positions of the columns of an index's INCLUDE.
@@ -159,7 +158,7 @@ pub fn visible_indexes(table: &Table) -> impl Iterator<Item = &Arc<Index>> {
 pub fn is_unique_constraint(table: &Table, index: &str) -> bool {
     table
         .definition
-        .annotation(Subject::Member(index.to_owned()), note::CONSTRAINT)
+        .member_annotation(index, note::CONSTRAINT)
         .is_some()
 }
 

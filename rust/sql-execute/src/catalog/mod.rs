@@ -105,12 +105,7 @@ impl SqlTable {
 
     /// The positions of the key's columns.
     pub fn key(&self) -> Vec<usize> {
-        self.table()
-            .schema
-            .key()
-            .iter()
-            .map(|part| part.column.into())
-            .collect()
+        members::key_positions(self.table())
     }
 }
 

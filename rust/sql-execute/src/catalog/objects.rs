@@ -239,20 +239,13 @@ impl Object {
     }
 
     pub fn as_type(&self) -> Option<Type> {
-        if let ObjectBody::Type(definition) = &self.body {
-            return Some(UserType::intern(self.oid, &self.name.name, definition));
+        let (oid, name) = (self.oid, &self.name.name);
+        match &self.body {
+            ObjectBody::Type(definition) => Some(UserType::intern(oid, name, definition)),
+            ObjectBody::Extension => Extension::type_of(name),
+            ObjectBody::Enum(labels) => Some(Type::Enum(EnumType::intern(oid, name, labels))),
+            _ => None,
         }
-        if let ObjectBody::Extension = self.body {
-            return Extension::type_of(&self.name.name);
-        }
-        let ObjectBody::Enum(labels) = &self.body else {
-            return None;
-        };
-        Some(Type::Enum(EnumType::intern(
-            self.oid,
-            &self.name.name,
-            labels,
-        )))
     }
 
     fn name_parts(&self) -> [&str; 3] {

@@ -14,6 +14,7 @@
 use aurora_engine::Table;
 
 use super::guarded::{Guarded, Need};
+use super::members::column_with_id;
 use super::membership::Roles;
 use super::names::PUBLIC;
 use super::objects::Objects;
@@ -120,12 +121,6 @@ pub(super) fn dropped_column<'n>(need: &'n Need, present: &Table) -> Option<&'n 
         .columns
         .iter()
         .map(|position| &table.schema.columns()[*position]);
-    let dropped = read.find(|old| {
-        present
-            .schema
-            .columns()
-            .iter()
-            .all(|column| column.id != old.id)
-    });
+    let dropped = read.find(|old| column_with_id(present, old.id).is_none());
     dropped.map(|column| column.name.as_str())
 }

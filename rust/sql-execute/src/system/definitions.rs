@@ -3,9 +3,7 @@
 use aurora_datum::{EnumType, Modifier, Type, format_type, quoted};
 use aurora_engine::{ReferenceAction, Timing};
 
-use super::directory::{
-    Attribute, ConstraintKind, Directory, IndexEntry, IndexPart, Relation, RelationKind,
-};
+use super::directory::{Attribute, ConstraintKind, Directory, IndexEntry, IndexPart, Relation};
 use crate::catalog::{FullName, ObjectBody, OwnRange, PG_CATALOG};
 use crate::plan::SortKey;
 use crate::syntax::{
@@ -15,7 +13,15 @@ use crate::syntax::{
 
 type FindType<'a> = dyn Fn(&[String], Option<&str>) -> Option<Type> + 'a;
 
-fn qualified(name: &FullName) -> String {
+/// A condition has parentheses of its own unless the text is to be pretty.
+pub(super) fn condition_text(text: String, is_pretty: bool) -> String {
+    match is_pretty {
+        true => text,
+        false => parenthesized(&text),
+    }
+}
+
+pub(super) fn qualified(name: &FullName) -> String {
     format!("{}.{}", quoted(&name.schema), quoted(&name.name))
 }
 
@@ -127,24 +133,19 @@ impl Directory {
                 .attributes
                 .iter()
                 .filter_map(|of| of.ty.base().as_enum());
-            let is_named = |of: &&'static EnumType| {
-                let name = self.type_name(Type::Enum(of));
+            let is_named = |name: &FullName| {
                 let mut pairs = parts.iter().rev().zip([&name.name, &name.schema]);
                 pairs.all(|(written, own)| written == own)
             };
             let has_label =
                 |of: &&'static EnumType| of.texts().any(|of| Some(of.as_str()) == literal);
-            let found = enums.clone().find(is_named);
+            let found = enums
+                .clone()
+                .find(|&of| is_named(&self.type_name(Type::Enum(of))));
             let other = || {
                 self.own_objects()
                     .filter(|of| matches!(of.body, ObjectBody::Type(_)))
-                    .find(|of| {
-                        parts
-                            .iter()
-                            .rev()
-                            .zip([&of.name.name, &of.name.schema])
-                            .all(|(written, own)| written == own)
-                    })?
+                    .find(|of| is_named(&of.name))?
                     .as_type()
             };
             found
@@ -206,20 +207,17 @@ pub fn constraint_definition(directory: &Directory, oid: u32, is_pretty: bool) -
         return directory.domain_check_definition(oid, is_pretty);
     };
     let columns = directory.column_list(of.table, &of.columns);
-    let [included, nulls] = match directory.relation(of.index).map(|index| &index.kind) {
-        Some(RelationKind::Index(index)) => index_clauses(directory, index),
-        _ => Default::default(),
+    let [included, nulls] = match directory.index(of.index) {
+        Some(index) => index_clauses(directory, index),
+        None => Default::default(),
     };
     let text = match &of.kind {
         ConstraintKind::PrimaryKey => format!("PRIMARY KEY ({columns}){included}"),
         ConstraintKind::Unique => format!("UNIQUE{nulls} ({columns}){included}"),
-        ConstraintKind::Check(text) if is_pretty => {
-            format!("CHECK ({})", directory.member_text(of.table, text))
+        ConstraintKind::Check(text) => {
+            let text = directory.member_text(of.table, text);
+            format!("CHECK ({})", condition_text(text, is_pretty))
         }
-        ConstraintKind::Check(text) => format!(
-            "CHECK ({})",
-            parenthesized(&directory.member_text(of.table, text))
-        ),
         ConstraintKind::ForeignKey(key) => {
             let parent = directory.referred(of)?;
             let action = |event: &str, action| match action {
@@ -315,12 +313,8 @@ pub fn index_definition(
         qualified(&directory.relation(index.table)?.name)
     };
     let condition = index.condition.as_ref().map(|text| {
-        let text = &directory.member_text(index.table, text);
-        if is_pretty {
-            format!(" WHERE {text}")
-        } else {
-            format!(" WHERE {}", parenthesized(text))
-        }
+        let text = directory.member_text(index.table, text);
+        format!(" WHERE {}", condition_text(text, is_pretty))
     });
     let (method, clauses) = (
         &index.method,

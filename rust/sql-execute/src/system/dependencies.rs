@@ -11,7 +11,7 @@ use super::extensions::{
 use super::oids::{PG_ATTRDEF, PG_CLASS, PG_CONSTRAINT, PG_NAMESPACE, PG_REWRITE, PG_TYPE};
 use super::rows::{Rows, row};
 use super::view_text::present_name;
-use crate::catalog::{Used, View};
+use crate::catalog::{FullName, Used, View};
 use crate::syntax::{Mentions, marked_types, relation_oids};
 
 /// The relation of the catalog that lists an object, the object's OID, and the number of its column or 0.
@@ -40,11 +40,8 @@ pub(super) fn dependencies(directory: &Directory) -> Rows {
         .own_objects()
         .filter_map(|object| object.as_type())
     {
-        let (own, schema) = (
-            (PG_TYPE, ty.oid(), 0),
-            directory.schema_oid(&directory.type_name(ty)),
-        );
-        all.add(own, (PG_NAMESPACE, schema, 0), NORMAL);
+        let own = (PG_TYPE, ty.oid(), 0);
+        all.add_schema(own, &directory.type_name(ty));
         all.add((PG_TYPE, ty.array().map_or(0, Type::oid), 0), own, INTERNAL);
         all.add_type(own, ty);
     }
@@ -63,6 +60,11 @@ pub(super) fn dependencies(directory: &Directory) -> Rows {
 impl Dependencies<'_> {
     fn add(&mut self, own: Address, other: Address, kind: &'static str) {
         self.found.push((own, other, kind));
+    }
+
+    fn add_schema(&mut self, own: Address, name: &FullName) {
+        let schema = self.directory.schema_oid(name);
+        self.add(own, (PG_NAMESPACE, schema, 0), NORMAL);
     }
 
     fn add_columns(&mut self, own: Address, table: u32, columns: &[usize], kind: &'static str) {
@@ -94,11 +96,7 @@ impl Dependencies<'_> {
         );
         for of in directory.objects.extensions(directory.database()) {
             let own = (PG_EXTENSION, of.oid, 0);
-            self.add(
-                own,
-                (PG_NAMESPACE, directory.schema_oid(&of.name), 0),
-                NORMAL,
-            );
+            self.add_schema(own, &of.name);
             if let Some(ty) = of.as_type() {
                 self.add((PG_TYPE, ty.oid(), 0), own, MEMBER);
             }
@@ -142,12 +140,7 @@ impl Dependencies<'_> {
                 match keys.find(|of| of.index == relation.oid) {
                     Some(key) => self.add(own, (PG_CONSTRAINT, key.oid, 0), INTERNAL),
                     None => {
-                        let columns: Vec<_> = index
-                            .parts
-                            .iter()
-                            .map(|part| part.column)
-                            .chain(index.included.iter().copied())
-                            .collect();
+                        let columns = Vec::from_iter(index.columns());
                         self.add_columns(own, index.table, &columns, AUTOMATIC);
                         for text in index
                             .parts
@@ -177,11 +170,7 @@ impl Dependencies<'_> {
             RelationKind::Composite => self.add(own, (PG_TYPE, relation.oid, 0), INTERNAL),
             RelationKind::Table(_) | RelationKind::View(_) => {}
         }
-        self.add(
-            own,
-            (PG_NAMESPACE, directory.schema_oid(&relation.name), 0),
-            NORMAL,
-        );
+        self.add_schema(own, &relation.name);
         if let Some((_, array)) = directory.row_type(relation.oid) {
             self.add((PG_TYPE, relation.oid, 0), own, INTERNAL);
             self.add((PG_TYPE, array, 0), (PG_TYPE, relation.oid, 0), INTERNAL);

@@ -211,7 +211,7 @@ pub(super) fn conversions(ty: Type) -> [Datum; 4] {
 
 /// The functions that read and show the modifier of a type, or of its elements.
 pub(super) fn modifier_handlers(ty: Type) -> [Datum; 2] {
-    let scalar = ty.element().unwrap_or(ty);
+    let scalar = ty.scalar();
     // An enum may have the name of a built-in type.
     let stem = if scalar.is_defined() {
         ""

@@ -94,9 +94,13 @@ pub(super) const RELATIONS: &[Declaration] = &[
 
 type Row = Vec<aurora_datum::Datum>;
 
+pub(super) fn parts(name: &FullName) -> Row {
+    row![name.database, name.schema, name.name]
+}
+
 /// A row that begins with the three parts of a name.
 fn named(name: &FullName, rest: Row) -> Row {
-    [row![name.database, name.schema, name.name], rest].concat()
+    [parts(name), rest].concat()
 }
 
 /// The same for a relation, which may be one of those that all databases share.
@@ -104,6 +108,12 @@ pub(super) fn of_relation(d: &Directory, of: &Relation, rest: Row) -> Row {
     let mut row = row![d.database(), of.name.schema, of.name.name];
     row.extend(rest);
     row
+}
+
+/// A row that begins with the full name of a table and the name of its column.
+fn of_column(table: &Relation, number: usize, rest: Row) -> Row {
+    let name = table.attribute(number).map(|column| &column.name);
+    [parts(&table.name), row![name], rest].concat()
 }
 
 pub(super) fn yes(holds: bool) -> &'static str {
@@ -288,8 +298,7 @@ pub(super) fn table_of_not_null(name: &str) -> Option<u32> {
 }
 
 fn has_equal_nulls(d: &Directory, of: &Constraint) -> bool {
-    d.relation(of.index)
-        .is_some_and(|of| matches!(&of.kind, RelationKind::Index(index) if index.nulls_equal))
+    d.index(of.index).is_some_and(|index| index.nulls_equal)
 }
 
 fn kind_words(kind: &ConstraintKind) -> &'static str {
@@ -309,17 +318,8 @@ fn key_columns(d: &Directory) -> Rows {
         // A foreign key has its columns in the order of the parent's key.
         let is_foreign = matches!(of.kind, ConstraintKind::ForeignKey(..));
         for (place, number) in (1_usize..).zip(&of.columns) {
-            rows.push(named(
-                &name,
-                named(
-                    &table.name,
-                    row![
-                        d.attribute(table.oid, *number).map(|column| &column.name),
-                        place,
-                        is_foreign.then_some(place)
-                    ],
-                ),
-            ));
+            let places = row![place, is_foreign.then_some(place)];
+            rows.push(named(&name, of_column(table, *number, places)));
         }
     }
     rows
@@ -335,17 +335,9 @@ fn used_columns(d: &Directory) -> Rows {
             ),
             None => (table, of.columns.clone()),
         };
-        rows.extend(columns.iter().map(|number| {
-            named(
-                &table.name,
-                row![
-                    d.attribute(table.oid, *number).map(|column| &column.name),
-                    name.database,
-                    name.schema,
-                    name.name
-                ],
-            )
-        }));
+        for number in columns {
+            rows.push(of_column(table, number, parts(&name)));
+        }
     }
     rows
 }

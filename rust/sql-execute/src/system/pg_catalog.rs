@@ -211,10 +211,7 @@ fn classes(d: &Directory) -> Rows {
         let (method, identity) = match of.letter() {
             "r" if matches!(of.kind, RelationKind::BuiltIn) => (HEAP, "n"),
             "r" => (HEAP, d.tuned(of, tuning::REPLICA_IDENTITY).unwrap_or("d")),
-            _ => match &of.kind {
-                RelationKind::Index(index) => (index_method(&index.method), "n"),
-                _ => (0, "n"),
-            },
+            _ => (of.as_index().map_or(0, |of| index_method(&of.method)), "n"),
         };
         row![
             of.oid,
@@ -271,11 +268,6 @@ fn indexes(d: &Directory) -> Rows {
                 .map(|(part, attribute)| i64::from(item(part, attribute)));
             Datum::vector(ty, items)
         };
-        let columns = index
-            .parts
-            .iter()
-            .map(|part| &part.column)
-            .chain(&index.included);
         let expressions: Vec<String> = index
             .parts
             .iter()
@@ -298,7 +290,7 @@ fn indexes(d: &Directory) -> Rows {
             true,
             true,
             d.tuned(of, tuning::REPLICA_IDENTITY).is_some(),
-            Datum::vector(Type::Int2Vector, columns.map(|number| *number as i64)),
+            Datum::vector(Type::Int2Vector, index.columns().map(|of| of as i64)),
             vector(Type::OidVector, &|_, of| of.collation_oid()),
             vector(Type::OidVector, &|part, of| operator_class(
                 part.class.as_deref(),

@@ -121,10 +121,10 @@ impl Directory {
         }
         match &self.relation(oid)?.kind {
             RelationKind::Table(table) => Some(Guarded::Table(table.clone())),
-            RelationKind::Sequence(counter) => match &self.relation(counter.owner?.0)?.kind {
-                RelationKind::Table(table) => Some(Guarded::Serial(table.clone())),
-                _ => None,
-            },
+            RelationKind::Sequence(counter) => {
+                let table = self.relation(counter.owner?.0)?.as_table()?;
+                Some(Guarded::Serial(table.clone()))
+            }
             _ => None,
         }
     }
@@ -144,10 +144,7 @@ impl Directory {
 
     /// The owner of any object. An index has that of its table.
     pub fn owner(&self, oid: u32) -> u32 {
-        let oid = match self.relation(oid).map(|of| &of.kind) {
-            Some(RelationKind::Index(index)) => index.table,
-            _ => oid,
-        };
+        let oid = self.index(oid).map_or(oid, |index| index.table);
         self.guarded(oid).map_or(ADMIN, |of| of.rights().owner)
     }
 

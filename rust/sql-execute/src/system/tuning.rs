@@ -5,6 +5,7 @@ use std::sync::Arc;
 use aurora_datum::{Array, Datum, Type, quoted};
 use aurora_engine::{Subject, Table};
 
+use super::definitions::qualified;
 use super::directory::{Directory, FIRST_VIEW, Relation, RelationKind};
 use super::rows::{Declaration, relation, row};
 use crate::catalog::tuning::{self, StatisticsObject};
@@ -256,9 +257,8 @@ impl StatisticsEntry<'_> {
             _ => String::new(),
         };
         format!(
-            "CREATE STATISTICS {}.{}{kinds} ON {} FROM {}",
-            quoted(&self.name.schema),
-            quoted(&self.name.name),
+            "CREATE STATISTICS {}{kinds} ON {} FROM {}",
+            qualified(&self.name),
             self.parts(),
             directory.relation_text(self.relation.oid)
         )

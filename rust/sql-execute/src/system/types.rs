@@ -22,7 +22,7 @@ pub(super) fn is_by_value(ty: Type) -> bool {
 
 pub(super) fn alignment(ty: Type) -> &'static str {
     let ty = ty.base();
-    match (ty, ty.element().unwrap_or(ty).length()) {
+    match (ty, ty.scalar().length()) {
         (Type::Custom(of), _) => of.alignment,
         _ if ty
             .scalar()
@@ -54,7 +54,7 @@ pub(super) fn storage(ty: Type) -> &'static str {
 
 pub(super) fn collation(ty: Type) -> u32 {
     let ty = ty.base();
-    match ty.element().unwrap_or(ty) {
+    match ty.scalar() {
         Type::Text | Type::Varchar | Type::Char => DEFAULT_COLLATION,
         Type::Name => C_COLLATION,
         ty @ Type::Custom(_) if ty.category_letter() == "S" => DEFAULT_COLLATION,
@@ -129,7 +129,7 @@ pub(super) fn types(d: &Directory) -> Rows {
         let domain = ty.as_domain();
         let default = domain.and_then(|of| Some(d.domain_text(of.default.as_ref()?)));
         row![
-            ty.oid(), ty.name(), d.schema_oid(&d.type_name(ty)), d.owner(ty.element().unwrap_or(ty).oid()), ty.length(), is_by_value(ty), kind, ty.category_letter(),
+            ty.oid(), ty.name(), d.schema_oid(&d.type_name(ty)), d.owner(ty.scalar().oid()), ty.length(), is_by_value(ty), kind, ty.category_letter(),
             ty.is_preferred() || ty == Type::Oid, true, ",", ty.fields().map_or(0, |_| ty.oid()), subscript_handler(ty), element.map_or(0, Type::oid), array.map_or(0, Type::oid),
             input, output, receive, send, modifier_in, modifier_out, analyze, alignment(ty), storage(ty), domain.is_some_and(|of| of.not_null),
             domain.map_or(0, |of| of.base.oid()), domain.map_or(-1, |of| of.modifier.code()), i32::from(domain.is_some_and(|of| of.base.element().is_some())),

@@ -3,12 +3,13 @@
 use aurora_datum::custom::RANGES;
 use aurora_datum::{Datum, Domain, DomainCheck, DomainExpr, Modifier, Type};
 
+use super::definitions::condition_text;
 use super::directory::{Directory, FIRST_VIEW, RelationKind};
 use super::handlers::handler;
-use super::information_schema::{digits, lengths, standard_type_name};
+use super::information_schema::{digits, has_rows, lengths, parts, standard_type_name};
 use super::rows::{Declaration, Rows, relation, row};
 use super::types::{collation, operator_class};
-use crate::catalog::{FullName, Object};
+use crate::catalog::Object;
 use crate::syntax::parenthesized;
 
 const FIRST: u32 = FIRST_VIEW + 1200;
@@ -52,7 +53,7 @@ pub(super) const VIEWS: &[Declaration] = &[
     relation(FIRST + 3, "column_domain_usage",
         "domain_catalog:name domain_schema:name domain_name:name table_catalog:name table_schema:name table_name:name \
          column_name:name",
-        |d| d.all_attributes().filter(|(of, _, column)| matches!(of.letter(), "r" | "v") && column.ty.as_domain().is_some())
+        |d| d.all_attributes().filter(|(of, _, column)| has_rows(of) && column.ty.as_domain().is_some())
             .map(|(of, _, column)| [parts(&d.type_name(column.ty)), parts(&of.name), row![column.name]].concat()).collect()),
     relation(FIRST + 4, "attributes",
         "udt_catalog:name udt_schema:name udt_name:name attribute_name:name ordinal_position:int4 \
@@ -82,10 +83,6 @@ pub(super) const VIEWS: &[Declaration] = &[
         |d| d.relations().filter(|of| matches!(of.kind, RelationKind::Composite)).map(|of| [parts(&of.name), row!["STRUCTURED", "YES"]].concat()).collect())
         .filling("user_defined_type_catalog user_defined_type_schema user_defined_type_name user_defined_type_category is_instantiable"),
 ];
-
-fn parts(name: &FullName) -> Vec<Datum> {
-    row![name.database, name.schema, name.name]
-}
 
 fn type_parts(d: &Directory, ty: Type) -> Vec<Datum> {
     parts(&d.type_name(ty).sibling(ty.name()))
@@ -137,17 +134,8 @@ impl Directory {
     /// What follows the name of a domain's check in its declaration.
     pub(super) fn domain_check_definition(&self, oid: u32, is_pretty: bool) -> Option<String> {
         let (_, check) = self.domain_checks().find(|(_, check)| check.oid == oid)?;
-        let (text, state) = (
-            self.domain_text(&check.condition),
-            if check.is_valid { "" } else { " NOT VALID" },
-        );
-        Some(format!(
-            "CHECK ({}){state}",
-            if is_pretty {
-                text
-            } else {
-                parenthesized(&text)
-            }
-        ))
+        let text = condition_text(self.domain_text(&check.condition), is_pretty);
+        let state = if check.is_valid { "" } else { " NOT VALID" };
+        Some(format!("CHECK ({text}){state}"))
     }
 }

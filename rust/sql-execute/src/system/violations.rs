@@ -6,7 +6,7 @@ use aurora_datum::{
 use aurora_engine::{DisplayCell, EngineError};
 use aurora_page::ValueError;
 
-use super::directory::{Attribute, Directory, RelationKind};
+use super::directory::{Attribute, Directory};
 use crate::catalog::{FullName, constraint_name, generated_name, has_key, key_name, short_name};
 use crate::syntax::overloads::without_marks;
 
@@ -271,15 +271,15 @@ impl Directory {
                 "already exists",
             ),
         };
-        let index = found.and_then(|table| self.relation(self.index_oid(table, &name)?));
-        let names = match index.map(|of| &of.kind) {
-            Some(RelationKind::Index(index)) => index
+        let index = found.and_then(|table| self.index(self.index_oid(table, &name)?));
+        let names = match index {
+            Some(index) => index
                 .parts
                 .iter()
                 .take(parts.len())
                 .map(|part| self.with_marked_types(&without_marks(&part.text)))
                 .collect(),
-            _ => parts
+            None => parts
                 .iter()
                 .map(|part| match self.column_of(table, part) {
                     Some(column) => quoted(&column.name),

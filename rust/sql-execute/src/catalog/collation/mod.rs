@@ -234,14 +234,14 @@ impl TextCollation {
     /// Whether the values of a type have a collation.
     pub fn applies_to(ty: Type) -> bool {
         matches!(
-            ty.element().unwrap_or(ty),
+            ty.scalar(),
             Type::Text | Type::Varchar | Type::Char | Type::Name | Type::Unknown
         )
     }
 
     /// Refuses COLLATE on a type that has no collations.
     pub fn check_type(&self, ty: Type) -> Result<()> {
-        let is_text = ty.element().unwrap_or(ty).category_letter() == Type::Text.category_letter();
+        let is_text = ty.scalar().category_letter() == Type::Text.category_letter();
         match is_text {
             _ if TextCollation::applies_to(ty) => Ok(()),
             true if self.is_default() => Ok(()),

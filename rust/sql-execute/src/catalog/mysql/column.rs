@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use aurora_datum::{Modifier, Result, Type};
-use aurora_engine::{IndexSource, Table};
+use aurora_engine::{Index, IndexSource, Table};
 use aurora_page::DataType;
 
 use super::collation::Collation;
@@ -79,6 +79,15 @@ impl MySqlColumn {
     }
 }
 
+/// The positions of the columns among an index's parts.
+pub(super) fn plain_columns(index: &Index) -> Vec<u16> {
+    let columns = index.parts().filter_map(|(source, _)| match source {
+        IndexSource::Column(position) => Some(*position),
+        IndexSource::Expr(_) => None,
+    });
+    columns.collect()
+}
+
 /// The bytes that each long column gets of a key with these columns.
 pub(super) fn share_of(table: &Table, positions: &[u16]) -> u32 {
     let (mut left, mut long) = (KEY_BYTES_MAX, 0);
@@ -97,13 +106,7 @@ pub(super) fn share_of(table: &Table, positions: &[u16]) -> u32 {
 fn key_share(table: &Table, position: usize) -> Option<u32> {
     let key = table.referred_columns(None).filter(|_| has_key(table));
     let unique = table.indexes.iter().filter(|index| index.def.unique);
-    let unique = unique.map(|index| {
-        let columns = index.parts().filter_map(|(source, _)| match source {
-            IndexSource::Column(position) => Some(*position),
-            IndexSource::Expr(_) => None,
-        });
-        columns.collect()
-    });
+    let unique = unique.map(|index| plain_columns(index));
     let foreign = table.references.iter().map(|key| key.columns.clone());
     let keys = key.into_iter().chain(unique).chain(foreign);
     keys.filter(|key| key.contains(&(position as u16)))

@@ -72,8 +72,7 @@ pub fn of_member<T: DeserializeOwned>(table: &Table, member: &str, label: &str) 
 }
 
 pub fn has(table: &Table, member: &str, label: &str) -> bool {
-    let subject = Subject::Member(member.to_owned());
-    table.definition.annotation(subject, label).is_some()
+    table.definition.member_annotation(member, label).is_some()
 }
 
 /// Whether the column at a position was declared with a collation in which MySQL ignores trailing spaces.

@@ -7,7 +7,7 @@ use aurora_engine::{Index, IndexSource, Reference, ReferenceAction, Subject, Tab
 use serde::{Deserialize, Serialize};
 
 use super::collation::Collation;
-use super::column::{MySqlColumn, share_of};
+use super::column::{MySqlColumn, plain_columns, share_of};
 use super::notes::{self, CheckNote, ReferenceNote, TableNote};
 use super::text::RowText;
 use crate::catalog::{FullName, has_foreign_key, has_key, note};
@@ -302,11 +302,7 @@ fn keys(table: &Table, columns: &[MySqlColumn]) -> Vec<MySqlKey> {
 
 /// The key for an index that another interface has declared.
 fn adopted_key(table: &Table, index: &Index, columns: &[MySqlColumn]) -> MySqlKey {
-    let positions = index.parts().filter_map(|(source, _)| match source {
-        IndexSource::Column(position) => Some(*position),
-        IndexSource::Expr(_) => None,
-    });
-    let share = share_of(table, &positions.collect::<Vec<_>>());
+    let share = share_of(table, &plain_columns(index));
     let part = |(source, descending): (&IndexSource, bool)| {
         let (source, prefix) = match source {
             IndexSource::Column(position) => {

@@ -30,6 +30,10 @@ pub(super) fn number_of(table: &Table, position: impl Into<usize>) -> usize {
     }
 }
 
+pub(super) fn numbers_of(table: &Table, positions: &[impl Into<usize> + Copy]) -> Vec<usize> {
+    positions.iter().map(|at| number_of(table, *at)).collect()
+}
+
 pub(super) fn noted(table: &Table, subject: Subject, label: &str) -> Option<String> {
     table
         .definition

@@ -81,6 +81,14 @@ pub struct IndexEntry {
     pub method: String,
 }
 
+impl IndexEntry {
+    /// The numbers of the columns of its parts, then those of INCLUDE.
+    pub fn columns(&self) -> impl Iterator<Item = usize> {
+        let parts = self.parts.iter().map(|part| part.column);
+        parts.chain(self.included.iter().copied())
+    }
+}
+
 pub struct IndexPart {
     /// The number of the column; 0 for an expression.
     pub column: usize,

@@ -3,15 +3,15 @@
 use aurora_datum::{Modifier, Type, quoted};
 use aurora_engine::{Index, IndexSource, Subject, Table, Timing};
 
-use super::build::{Builder, noted, number_of, with_usual_types};
+use super::build::{Builder, noted, number_of, numbers_of, with_usual_types};
 use super::entries::{
     Attribute, Constraint, ConstraintKind, ConstraintState, IndexEntry, IndexPart, Relation,
     RelationKind,
 };
 use super::row_expressions::sql_text;
 use crate::catalog::{
-    FullName, SqlColumn, TextCollation, constraint_name, declared_type, has_key, included_columns,
-    is_unique_constraint, key_name, note, primary_index, visible_indexes,
+    FullName, SqlColumn, TextCollation, column_with_id, constraint_name, declared_type, has_key,
+    included_columns, is_unique_constraint, key_name, note, primary_index, visible_indexes,
 };
 use crate::syntax::overloads::without_marks;
 use crate::syntax::{called_function, with_column_names};
@@ -69,7 +69,6 @@ impl Builder<'_> {
                 self.oid("index", index.name()),
                 index_entry(self.family.head(), table, index),
             );
-            let noted = |label| noted(table, Subject::Member(index.name().to_owned()), label);
             if is_unique_constraint(table, index.name()) {
                 let columns = entry.parts.iter().map(|part| part.column).collect();
                 self.add_constraint(
@@ -88,7 +87,7 @@ impl Builder<'_> {
                 oid,
                 name.sibling(index.name()),
                 (entry, &index.tree),
-                noted(note::INDEX_COMMENT),
+                member_note(table, index.name(), note::INDEX_COMMENT),
             );
         }
     }
@@ -147,21 +146,12 @@ impl Builder<'_> {
                 member_text(self.family.head(), table, &check.name, note::CONDITION)
                     .unwrap_or_else(|| sql_text(&check.condition, &table.schema)),
             );
-            let columns = check
-                .condition
-                .columns()
-                .iter()
-                .map(|position| number_of(table, *position))
-                .collect();
+            let columns = numbers_of(table, check.condition.columns());
             self.add_constraint(&check.name, kind, columns, 0, Timing::Immediate);
         }
         for key in &table.references {
             let kind = ConstraintKind::ForeignKey(key.def.clone());
-            let columns = key
-                .columns
-                .iter()
-                .map(|position| number_of(table, *position))
-                .collect();
+            let columns = numbers_of(table, &key.columns);
             self.add_constraint(&key.def.name, kind, columns, 0, key.def.timing);
         }
     }
@@ -174,29 +164,15 @@ impl Builder<'_> {
         index: u32,
         timing: Timing,
     ) {
-        let (oid, owner) = (
-            self.oid("constraint", constraint_name(name)),
-            self.family.head().oid,
-        );
-        let comment = noted(self.table, Subject::Member(name.to_owned()), note::COMMENT);
-        let key = self
-            .table
-            .references
-            .iter()
-            .find(|key| key.def.name == name);
+        let (table, owner) = (self.table, self.family.head().oid);
+        let oid = self.oid("constraint", constraint_name(name));
+        let comment = member_note(table, name, note::COMMENT);
+        let key = table.references.iter().find(|key| key.def.name == name);
         let state = ConstraintState {
-            is_not_valid: !self.table.definition.is_validated(name),
-            is_no_inherit: self
-                .table
-                .definition
-                .member_annotation(name, note::NO_INHERIT)
-                .is_some(),
+            is_not_valid: !table.definition.is_validated(name),
+            is_no_inherit: member_note(table, name, note::NO_INHERIT).is_some(),
             is_full: key.is_some_and(|key| key.is_full),
-            delete_sets: key
-                .iter()
-                .flat_map(|key| &key.delete_sets)
-                .map(|position| number_of(self.table, *position))
-                .collect(),
+            delete_sets: key.map_or_else(Vec::new, |key| numbers_of(table, &key.delete_sets)),
         };
         self.family.constraints.push(Constraint {
             oid,
@@ -212,17 +188,18 @@ impl Builder<'_> {
     }
 }
 
+fn member_note(table: &Table, member: &str, label: &str) -> Option<String> {
+    noted(table, Subject::Member(member.to_owned()), label)
+}
+
 /// A stored text with the present names of the table's columns.
 pub(super) fn named_text(table: &Table, text: &str) -> String {
-    let columns = table.schema.columns();
-    with_column_names(text, &|id| {
-        Some(quoted(&columns.iter().find(|of| of.id == id)?.name))
-    })
+    with_column_names(text, &|id| Some(quoted(&column_with_id(table, id)?.name)))
 }
 
 /// The text of a member's expression, if SQL has declared it.
 fn member_text(owner: &Relation, table: &Table, member: &str, label: &str) -> Option<String> {
-    let text = noted(table, Subject::Member(member.to_owned()), label)?;
+    let text = member_note(table, member, label)?;
     let text = named_text(table, &text);
     // The names of enums depend on the search path, so `Directory::member_text` writes the types of such a table.
     Some(if owner.has_enums() {
@@ -247,7 +224,7 @@ fn column_part(table: &Table, position: u16, descending: bool) -> IndexPart {
 
 fn index_entry(owner: &Relation, table: &Table, index: &Index) -> IndexEntry {
     let part = |(at, (source, descending)): (usize, (&IndexSource, bool))| {
-        let noted = |label: String| noted(table, Subject::Member(index.name().to_owned()), &label);
+        let noted = |label: String| member_note(table, index.name(), &label);
         let (nulls_first, class) = (
             descending != noted(note::nulls_moved(at)).is_some(),
             noted(note::operator_class(at)),
@@ -273,17 +250,12 @@ fn index_entry(owner: &Relation, table: &Table, index: &Index) -> IndexEntry {
             ty: noted(note::part_type(at)).and_then(|text| Some(declared_type(&text)?.0)),
         }
     };
-    let method = noted(
-        table,
-        Subject::Member(index.name().to_owned()),
-        note::METHOD,
-    );
-    let included = included_columns(table, index).into_iter();
+    let method = member_note(table, index.name(), note::METHOD);
     IndexEntry {
         table: owner.oid,
         is_unique: index.def.unique,
         is_primary: primary_index(table).is_some_and(|own| own.name() == index.name()),
-        included: included.map(|at| number_of(table, at)).collect(),
+        included: numbers_of(table, &included_columns(table, index)),
         nulls_equal: index.def.nulls_equal,
         method: method.unwrap_or_else(|| "btree".to_owned()),
         is_immediate: index.def.timing == Timing::Immediate,

@@ -157,6 +157,10 @@ impl Directory {
         relations.find(|relation| relation.oid == oid)
     }
 
+    pub(super) fn index(&self, oid: u32) -> Option<&IndexEntry> {
+        self.relation(oid)?.as_index()
+    }
+
     /// The constraints of the family that has a part with this OID.
     pub(super) fn constraints_near(&self, oid: u32) -> impl Iterator<Item = &Constraint> {
         self.found(Key::Oid(oid)).flat_map(|of| &of.constraints)
@@ -234,15 +238,9 @@ impl Directory {
 
     /// The Python API names indexes within each table, so another relation may have the same name.
     pub fn index_oid(&self, table: &Table, name: &str) -> Option<u32> {
-        let is_it =
-            |of: &&Relation| of.name.name == name && matches!(of.kind, RelationKind::Index(_));
-        Some(
-            self.table_family(&table.name)?
-                .relations
-                .iter()
-                .find(is_it)?
-                .oid,
-        )
+        let mut relations = self.table_family(&table.name)?.relations.iter();
+        let index = relations.find(|of| of.name.name == name && of.as_index().is_some())?;
+        Some(index.oid)
     }
 
     /// The relation that a name stands for.
@@ -325,11 +323,7 @@ impl Directory {
         }
         let stored = ty.defined_oid().and_then(|oid| self.objects.get(oid));
         stored.or_else(|| self.extension_of(ty)).map_or_else(
-            || {
-                self.settings
-                    .path
-                    .name(PG_CATALOG, ty.element().unwrap_or(ty).name())
-            },
+            || self.settings.path.name(PG_CATALOG, ty.scalar().name()),
             |object| object.name.clone(),
         )
     }

@@ -3,8 +3,9 @@
 use aurora_datum::Result;
 
 use super::listing::{Listed, Listing};
-use super::tables::{CATALOG, named, yes};
+use super::tables::{CATALOG, named};
 use crate::catalog::mysql::{KeyKind, MySqlKey, action_words};
+use crate::system::information_schema::yes;
 use crate::system::rows::{Rows, row};
 
 fn unique_keys(of: &Listed) -> impl Iterator<Item = &MySqlKey> {

@@ -8,13 +8,10 @@ use crate::catalog::mysql::{
     MySqlTable, MySqlType, mysql_name, mysql_string,
 };
 use crate::syntax::Privileges;
+use crate::system::information_schema::yes;
 use crate::system::rows::{Rows, row};
 
 pub(super) const CATALOG: &str = "def";
-
-pub(super) fn yes(holds: bool) -> &'static str {
-    if holds { "YES" } else { "NO" }
-}
 
 /// A row that begins with the catalog, the database and the name of a relation.
 pub(super) fn named(of: &Listed, rest: Vec<Datum>) -> Vec<Datum> {
