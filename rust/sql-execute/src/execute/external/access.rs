@@ -6,7 +6,7 @@ use super::call::{Scalar, Set, flag, integer, oid, text};
 use super::object_names::{convert, name_of};
 use super::privileges::{asked, has_privilege, role_oid, unrecognized};
 use crate::catalog::EVERYONE;
-use crate::error::{fail, undefined_object};
+use crate::error::{no_column_in, undefined_object};
 use crate::execute::env::Env;
 use crate::syntax::{Privileges, Securable};
 use crate::system::{Directory, Rows, select};
@@ -69,12 +69,7 @@ fn on_column(env: &mut Env<'_, '_>, a: &[Datum]) -> Result<Datum> {
     };
     match column {
         Datum::Text(_) if table.attributes.iter().all(|of| of.name != text(&column)) => {
-            let message = format!(
-                "column \"{}\" of relation \"{}\" does not exist",
-                text(&column),
-                table.name.name
-            );
-            fail(SqlState::UNDEFINED_COLUMN, message)
+            Err(no_column_in(&table.name.name, text(&column)))
         }
         Datum::Int(_) if table.attribute(integer(&column) as usize).is_none() => Ok(Datum::Null),
         _ => on_any_column(env, &others),

@@ -64,22 +64,23 @@ pub(super) const SETS: &[(&str, Set)] = &[
     ("pg_partition_ancestors(regclass) relid:regclass stable", |_, _| Ok(Vec::new())),
     ("pg_partition_tree(regclass) relid:regclass parentrelid:regclass isleaf:bool level:int4 stable", |_, _| Ok(Vec::new())),
     ("pg_options_to_table(text[]) option_name:text option_value:text stable", |_, a| {
-        let options = if let Datum::Array(options) = &a[0] { options.items() } else { &[] };
-        Ok(options.iter().map(|option| match text(option).split_once('=') {
+        Ok(items(&a[0]).iter().map(|option| match text(option).split_once('=') {
             Some((name, value)) => vec![Datum::text(name), Datum::text(value)],
             None => vec![option.clone(), Datum::Null],
         }).collect())
     }),
 ];
 
+fn items(array: &Datum) -> &[Datum] {
+    match array {
+        Datum::Array(array) => array.items(),
+        _ => &[],
+    }
+}
+
 /// Each item of an array with its number, counted from 1.
 fn numbered_items(_: &mut Env<'_, '_>, a: &[Datum]) -> Result<Vec<Vec<Datum>>> {
-    let items = if let Datum::Array(array) = &a[0] {
-        array.items()
-    } else {
-        &[]
-    };
-    let numbered = items.iter().zip(1..);
+    let numbered = items(&a[0]).iter().zip(1..);
     Ok(numbered
         .map(|(item, n)| vec![item.clone(), Datum::Int(n)])
         .collect())

@@ -211,17 +211,12 @@ fn rights_on(
         }
         _ => (ObjectKind::Schema, env.run.settings.path.name(name, "")),
     };
+    let objects = &directory.objects;
     let found = match (kind, is_name) {
-        (Securable::Database, true) => directory
-            .objects
-            .databases()
-            .find(|of| of.name == full_name),
-        (Securable::Database, false) => directory
-            .objects
-            .databases()
-            .find(|of| of.oid == oid(object)),
-        (_, true) => directory.objects.named(&full_name),
-        (_, false) => directory.objects.get(oid(object)),
+        (Securable::Database, true) => objects.databases().find(|of| of.name == full_name),
+        (Securable::Database, false) => objects.databases().find(|of| of.oid == oid(object)),
+        (_, true) => objects.named(&full_name),
+        (_, false) => objects.get(oid(object)),
     };
     match found.filter(|found| found.kind() == wanted) {
         None if is_name => Err(missing(wanted, name)),

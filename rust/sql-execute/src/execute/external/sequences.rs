@@ -29,12 +29,7 @@ pub(super) const FUNCTIONS: &[(&str, Scalar)] = &[
         "pg_sequence_last_value(regclass) int8 volatile",
         |env, a| {
             let (sequence, table) = find(env, &a[0], Privileges::USAGE | Privileges::SELECT)?;
-            let (last, is_called) = state(env, sequence, &table)?;
-            Ok(if is_called {
-                Datum::Int(last)
-            } else {
-                Datum::Null
-            })
+            last_taken(env, sequence, &table)
         },
     ),
 ];
@@ -59,6 +54,14 @@ fn state(env: &Env<'_, '_>, sequence: Sequence, table: &Table) -> Result<(i64, b
     Ok(sequence.state(env.waiter.finish(db.counter_state(env.waiter, table))?))
 }
 
+/// `last_value`, or null if no call has taken it.
+fn last_taken(env: &Env<'_, '_>, sequence: Sequence, table: &Table) -> Result<Datum> {
+    Ok(match state(env, sequence, table)? {
+        (last, true) => Datum::Int(last),
+        (_, false) => Datum::Null,
+    })
+}
+
 /// Completes the rows of `pg_sequences`.
 pub(super) fn add_last_values(
     env: &mut Env<'_, '_>,
@@ -74,12 +77,7 @@ pub(super) fn add_last_values(
             checked => checked?,
         }
         let (sequence, table) = with_table(&env.catalog()?, counter)?;
-        let (last, is_called) = state(env, sequence, &table)?;
-        row.push(if is_called {
-            Datum::Int(last)
-        } else {
-            Datum::Null
-        });
+        row.push(last_taken(env, sequence, &table)?);
     }
     Ok(())
 }

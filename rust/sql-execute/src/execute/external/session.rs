@@ -17,8 +17,6 @@ use crate::execute::env::Env;
 use crate::settings::{IDENTITY, Settings};
 use crate::system::setting_rows;
 
-const WARNING: SqlState = SqlState("01000");
-
 // There is no type `void`, so the functions that have it in PostgreSQL give an empty text.
 #[rustfmt::skip]
 pub(super) const FUNCTIONS: &[(&str, Scalar)] = &[
@@ -89,6 +87,11 @@ pub(super) fn session<'p>(env: &Env<'_, 'p>, what: &str) -> Result<&'p Arc<Sessi
             format!("{what} needs a session; run the statement on db.sql_session()"),
         ),
     }
+}
+
+fn warn(env: &Env<'_, '_>, message: impl Into<String>) {
+    let settings = &env.run.settings;
+    settings.notify("WARNING", SqlState("01000"), message);
 }
 
 fn notify(env: &mut Env<'_, '_>, a: &[Datum]) -> Result<Datum> {
@@ -166,9 +169,8 @@ fn signal(env: &Env<'_, '_>, id: &Datum, signal: Signal) -> Result<Datum> {
     let (settings, id) = (&env.run.settings, integer(id));
     let all = settings.connections();
     let Some(target) = all.iter().find(|activity| i64::from(activity.id) == id) else {
-        settings.notify(
-            "WARNING",
-            WARNING,
+        warn(
+            env,
             format!("no connection to this instance has the process id {id}"),
         );
         return Ok(Datum::Bool(false));
@@ -198,11 +200,7 @@ fn terminate_and_wait(env: &mut Env<'_, '_>, a: &[Datum]) -> Result<Datum> {
             .any(|of| i64::from(of.id) == id)
     {
         if start.elapsed() > limit {
-            settings.notify(
-                "WARNING",
-                WARNING,
-                format!("connection {id} did not end within {limit:?}"),
-            );
+            warn(env, format!("connection {id} did not end within {limit:?}"));
             return Ok(Datum::Bool(false));
         }
         sleep(env, &[Datum::Float8(0.01)])?;
@@ -299,11 +297,7 @@ fn unlock(env: &Env<'_, '_>, key: &[Datum], mode: LockMode) -> Result<Datum> {
         .lock()
         .unlock(&name_of(env, key), mode);
     if !was_held {
-        env.run.settings.notify(
-            "WARNING",
-            WARNING,
-            "the session does not hold this advisory lock",
-        );
+        warn(env, "the session does not hold this advisory lock");
     }
     Ok(Datum::Bool(was_held))
 }
