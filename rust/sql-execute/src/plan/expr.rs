@@ -196,6 +196,19 @@ impl Expr {
         Expr::new(ExprKind::Case(parts), ty)
     }
 
+    /// `CASE WHEN condition THEN NULL ELSE self END`
+    pub fn null_when(self, condition: Expr) -> Expr {
+        let ty = self.ty;
+        Expr::case(vec![condition, Expr::null(ty), self], ty)
+    }
+
+    /// `self = ANY(array)`
+    pub fn equal_to_any(self, array: Expr) -> Expr {
+        let (value, array) = (Box::new(self), Box::new(array));
+        let kind = ExprKind::CompareArray(Comparison::Eq, Quantifier::Any, value, array);
+        Expr::new(kind, Type::Bool)
+    }
+
     pub fn coalesce(values: Vec<Expr>, ty: Type) -> Expr {
         Expr::new(ExprKind::Coalesce(values), ty)
     }

@@ -55,6 +55,10 @@ struct Rows {
 }
 
 impl Rows {
+    fn new(plan: Plan, columns: Vec<Column>) -> Rows {
+        Rows { plan, columns }
+    }
+
     fn slots(&self) -> Vec<Slot> {
         self.columns.iter().map(|column| column.slot).collect()
     }
@@ -65,6 +69,7 @@ impl Rows {
     }
 }
 
+#[derive(Default)]
 struct Binder<'a> {
     text: &'a str,
     /// That of the text that is being bound, which may be a view's or a default's.
@@ -312,38 +317,7 @@ impl<'a> Binder<'a> {
             text,
             dialect: names.map_or(Dialect::Postgres, |names| names.path.dialect),
             names,
-            is_statement: false,
-            parameters: Vec::new(),
-            assumed: Vec::new(),
-            views: Vec::new(),
-            view_count: 0,
-            passed_locks: Vec::new(),
-            keeps_text: false,
-            overloads: None,
-            calls: None,
-            keeps_rows_whole: false,
-            copied_parts: 0,
-            uses: Vec::new(),
-            passed: SlotSet::new(),
-            scanned: Vec::new(),
-            records: FxHashMap::default(),
-            subquery_names: FxHashMap::default(),
-            in_domain: user_types::InDomain::default(),
-            own_range: None,
-            entered_types: Vec::new(),
-            origins: Vec::new(),
-            slot_names: Vec::new(),
-            shared: Vec::new(),
-            changes: BTreeMap::new(),
-            changed_view: None,
-            tables: Vec::new(),
-            writes: false,
-            uses_insert_id: false,
-            needs: Needs::default(),
-            xmin_of: RefCell::default(),
-            level: Level::default(),
-            outer: Vec::new(),
-            common_tables: Vec::new(),
+            ..Binder::default()
         }
     }
 
@@ -450,4 +424,12 @@ fn wrong_width<T>(message: &str) -> Result<T> {
 
 fn unsupported<T>(what: impl std::fmt::Display) -> Result<T> {
     Err(Error::unsupported(what))
+}
+
+fn slots_read<'e>(values: impl IntoIterator<Item = &'e Expr>) -> SlotSet {
+    let mut read = SlotSet::new();
+    for value in values {
+        value.add_slots(&mut read);
+    }
+    read
 }

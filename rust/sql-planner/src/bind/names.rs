@@ -76,9 +76,14 @@ impl<'a> Binder<'a> {
             .ok_or_else(|| Error::unsupported("a name of a table or a type in this expression"))
     }
 
+    /// The view whose query is being bound.
+    pub(super) fn current_view(&self) -> Option<&View> {
+        self.views.last()?.as_view()
+    }
+
     /// What a name meant when the view that is being expanded was created.
     pub(super) fn recorded(&self, parts: &[String], is_type: bool) -> Option<Use> {
-        let uses = &self.views.last()?.as_view()?.uses;
+        let uses = &self.current_view()?.uses;
         uses.iter()
             .filter(|used| !matches!(used.target, Used::Collation(_)))
             .find(|used| used.written == parts && matches!(used.target, Used::Type(_)) == is_type)
@@ -150,12 +155,7 @@ impl<'a> Binder<'a> {
         names: &Namespace<'_>,
         parts: &[String],
     ) -> Result<&'static TextCollation> {
-        let mut uses = self
-            .views
-            .last()
-            .and_then(|of| of.as_view())
-            .into_iter()
-            .flat_map(|view| &view.uses);
+        let mut uses = self.current_view().into_iter().flat_map(|view| &view.uses);
         let recorded = uses.find_map(|used| match used.target {
             Used::Collation(oid) if used.written == parts => names.objects.get(oid)?.as_collation(),
             _ => None,
@@ -211,8 +211,7 @@ impl<'a> Binder<'a> {
 
     /// Whether the view that is being expanded looks its names up again.
     fn is_in_mysql_view(&self) -> bool {
-        let view = self.views.last().and_then(|view| view.as_view());
-        view.is_some_and(|view| view.is_mysql)
+        self.current_view().is_some_and(|view| view.is_mysql)
     }
 
     fn find(&mut self, parts: &[String]) -> Result<(FullName, Found)> {
@@ -327,18 +326,17 @@ impl<'a> Binder<'a> {
             Found::Table(found) => {
                 let (rows, slots) = self.table_rows(found.clone(), alias);
                 self.need_to_scan(&found, slots.clone());
-                (
-                    rows,
-                    Used::Table(table.insert((found, slots)).0.table().stable_id().0),
-                )
+                let target = Used::Table(found.table().stable_id().0);
+                table = Some((found, slots));
+                (rows, target)
             }
-            Found::Object(object) => match object.as_view() {
-                Some(view) => (self.view_rows(&object, view)?, Used::Relation(object.oid)),
-                None => (
-                    self.sequence_rows(object.oid, alias)?,
-                    Used::Relation(object.oid),
-                ),
-            },
+            Found::Object(object) => {
+                let rows = match object.as_view() {
+                    Some(view) => self.view_rows(&object, view)?,
+                    None => self.sequence_rows(object.oid, alias)?,
+                };
+                (rows, Used::Relation(object.oid))
+            }
             Found::Serial(oid) => (self.sequence_rows(oid, alias)?, Used::Relation(oid)),
             Found::System(function) => {
                 self.needs.call_finder = Some(super::function::calls::find_calls);
@@ -457,13 +455,7 @@ impl<'a> Binder<'a> {
             reads_first: None,
             rows: 0.0,
         };
-        (
-            Rows {
-                plan: Plan::Scan(Box::new(scan)),
-                columns,
-            },
-            slots,
-        )
+        (Rows::new(Plan::Scan(Box::new(scan)), columns), slots)
     }
 
     fn sequence_rows(&mut self, oid: u32, alias: &str) -> Result<Rows> {
@@ -488,10 +480,7 @@ impl<'a> Binder<'a> {
         let columns: Vec<Column> = function.columns.iter().map(column).collect();
         let slots = columns.iter().map(|column| column.slot).collect();
         let call = SetCall::new(function, arguments, slots);
-        Rows {
-            plan: Plan::functions(vec![call]),
-            columns,
-        }
+        Rows::new(Plan::functions(vec![call]), columns)
     }
 
     /// Binds a view's query. One that an earlier release stored may make sense only with `t.*` as one value.

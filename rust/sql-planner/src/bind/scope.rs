@@ -134,11 +134,7 @@ impl Relation {
                         "a row without columns on the nullable side of an outer join",
                     );
                 };
-                let ty = record.ty;
-                Ok(Expr::case(
-                    vec![presence.is_absent(), Expr::null(ty), record],
-                    ty,
-                ))
+                Ok(record.null_when(presence.is_absent()))
             }
         }
     }
@@ -306,6 +302,10 @@ impl Binder<'_> {
             .map(|level| &level.scope)
     }
 
+    fn visible_relations(&self) -> impl Iterator<Item = &Relation> {
+        self.scopes().flat_map(|scope| &scope.relations)
+    }
+
     /// Gives each column of a table a slot. Returns the visible columns and all slots.
     pub(super) fn table_columns(
         &mut self,
@@ -386,15 +386,10 @@ impl Binder<'_> {
                 && (schema.is_empty() || relation.origin.as_ref().is_some_and(qualifies))
         };
         for scope in self.scopes() {
-            match scope
-                .relations
-                .iter()
-                .filter(is_named)
-                .take(2)
-                .collect::<Vec<_>>()[..]
-            {
-                [] => {}
-                [relation] => return Ok(relation),
+            let mut found = scope.relations.iter().filter(is_named);
+            match (found.next(), found.next()) {
+                (None, _) => {}
+                (Some(relation), None) => return Ok(relation),
                 _ => {
                     return fail(
                         SqlState::AMBIGUOUS_ALIAS,
@@ -403,10 +398,7 @@ impl Binder<'_> {
                 }
             }
         }
-        Err(missing_relation(
-            name,
-            self.scopes().flat_map(|scope| &scope.relations),
-        ))
+        Err(missing_relation(name, self.visible_relations()))
     }
 
     pub(super) fn column_reference(&self, path: &[ast::Ident]) -> Result<Expr> {
@@ -424,7 +416,7 @@ impl Binder<'_> {
             let error = with_similar_columns(
                 Error::new(SqlState::UNDEFINED_COLUMN, message),
                 &path,
-                self.scopes().flat_map(|scope| &scope.relations),
+                self.visible_relations(),
             );
             match path.len() {
                 1 => error,
@@ -453,10 +445,7 @@ impl Binder<'_> {
                 (relation.table.is_some() || !matches!(name.as_str(), "ctid" | "tableoid"))
                     && relation.columns.iter().any(|column| column.name == *name)
             };
-            if !self
-                .scopes()
-                .flat_map(|scope| &scope.relations)
-                .any(is_stored)
+            if !self.visible_relations().any(is_stored)
                 && let Some(value) = self.system_column(&scope.relations, name)?
             {
                 return Ok(value);
@@ -475,10 +464,7 @@ impl Binder<'_> {
             let row = relation.own_row.as_ref().map(|row| &row.kind);
             matches!(row, Some(ExprKind::Record(own, _)) if Arc::ptr_eq(own, names))
         };
-        let relation = self
-            .scopes()
-            .flat_map(|scope| &scope.relations)
-            .find(has_it)?;
+        let relation = self.visible_relations().find(has_it)?;
         let name = |field: &Expr| {
             let column =
                 (relation.columns.iter()).find(|column| Some(column.slot) == field.as_slot());
@@ -500,11 +486,8 @@ impl Binder<'_> {
 
     /// The column of a FROM clause that an expression only repeats.
     pub(super) fn column_of(&self, expr: &Expr) -> Option<&Column> {
-        let ExprKind::Slot(slot) = expr.kind else {
-            return None;
-        };
-        self.scopes()
-            .flat_map(|scope| &scope.relations)
+        let slot = expr.as_slot()?;
+        self.visible_relations()
             .flat_map(|relation| &relation.columns)
             .find(|column| column.slot == slot)
     }

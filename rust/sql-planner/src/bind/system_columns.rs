@@ -13,7 +13,7 @@ use crate::bind::{Binder, unsupported};
 use crate::catalog::{SqlTable, hashed_oid};
 use crate::error::fail;
 use crate::execute::resolve_external;
-use crate::plan::{Comparison, Expr, ExprKind, Quantifier, Slot, Target, XMIN_FUNCTION};
+use crate::plan::{Comparison, Expr, ExprKind, Slot, Target, XMIN_FUNCTION};
 use crate::syntax::queries::{CURRENT_OF, arguments_of};
 use crate::syntax::{name_of, refuse};
 
@@ -167,13 +167,7 @@ impl Binder<'_> {
         };
         let texts = implied(Implied::Keys, vec![array.clone()], array_of(Type::Text)?);
         let keys = self.cast(texts, array_of(searched_type(column))?)?;
-        let test = ExprKind::CompareArray(
-            Comparison::Eq,
-            Quantifier::Any,
-            Box::new(column.clone()),
-            Box::new(keys),
-        );
-        Ok(Some(Expr::new(test, Type::Bool)))
+        Ok(Some(column.clone().equal_to_any(keys)))
     }
 
     /// The WHERE clause of an update or a delete, which may name a cursor.

@@ -87,6 +87,14 @@ pub(super) fn entry_columns(
     columns.map(place).collect()
 }
 
+/// The index, if the access is one search of one.
+pub(super) fn only_index(access: &Access) -> Option<&Index> {
+    match &access.searches[..] {
+        [only] => only.index.as_deref(),
+        _ => None,
+    }
+}
+
 /// The scan in a plan that reads the column of a slot, if its primary key or an index begins with that column.
 /// Each input of a union must have such a scan.
 pub(super) fn indexed_by(plan: &Plan, slot: Slot) -> Option<&Scan> {
@@ -325,12 +333,8 @@ impl Optimizer<'_> {
             if runs_once {
                 path.add_filters(&mut found, &certain);
             }
-            let is_partial = path
-                .index
-                .as_ref()
-                .is_some_and(|index| index.filter().is_some());
             let is_useful = path.index.is_none()
-                || is_partial
+                || path.is_partial()
                 || found.range.depth() > 0
                 || order.reverse.is_some();
             let choices = facts.choices.iter();
@@ -420,11 +424,7 @@ impl Optimizer<'_> {
     ) -> Result<Candidate> {
         let mut guesses = Vec::new();
         for (path, ranges) in &searches {
-            let is_partial = path
-                .index
-                .as_ref()
-                .is_some_and(|index| index.filter().is_some());
-            let tree_rows = match is_partial {
+            let tree_rows = match path.is_partial() {
                 true => self.tree_rows(scan, table_rows, path)?,
                 false => table_rows,
             };
@@ -569,11 +569,7 @@ impl Optimizer<'_> {
         }
         let row_cost = match &access.searches[..] {
             [Search { index: None, .. }] => 1.0,
-            [
-                Search {
-                    index: Some(index), ..
-                },
-            ] if self.has_read_columns(scan, index) => 1.0,
+            _ if only_index(access).is_some_and(|index| self.has_read_columns(scan, index)) => 1.0,
             _ if table_rows <= SMALL_TABLE_ROWS => SMALL_INDEX_ROW_COST,
             _ => INDEX_ROW_COST,
         } + tests * TEST_COST;
@@ -627,16 +623,11 @@ impl Optimizer<'_> {
 
 /// Whether it searches a complete index up to a value that the statement computes, as that of a subquery.
 fn has_late_bound(access: &Access) -> bool {
-    let [
-        Search {
-            index: Some(index),
-            ranges,
-        },
-    ] = &access.searches[..]
-    else {
+    let Some(index) = only_index(access) else {
         return false;
     };
     let is_late = |bound: &Restriction| matches!(bound, Restriction::Compare(_, value) if !value.slots().is_empty());
+    let ranges = &access.searches[0].ranges;
     index.filter().is_none() && ranges.iter().flat_map(|range| &range.bounds).any(is_late)
 }
 
@@ -680,10 +671,9 @@ fn access_of(scan: &Scan, facts: &Facts, searches: Vec<(&Path, Vec<Found<'_>>)>)
             ranges: ranges.into_iter().map(|found| found.range).collect(),
         });
     }
-    if let [only] = &access.searches[..]
-        && let Some(index) = &only.index
-    {
-        access.conditions.extend(implied_by(scan, index));
+    if let Some(index) = only_index(&access) {
+        let implied = implied_by(scan, index);
+        access.conditions.extend(implied);
     }
     access.conditions.sort_unstable();
     access.conditions.dedup();
@@ -691,9 +681,7 @@ fn access_of(scan: &Scan, facts: &Facts, searches: Vec<(&Path, Vec<Found<'_>>)>)
 }
 
 fn set_access(scan: &mut Scan, mut access: Access, order: Order) {
-    if let [only] = &access.searches[..]
-        && let Some(index) = &only.index
-    {
+    if let Some(index) = only_index(&access) {
         // Without these conditions, the scan may need no column that the index lacks.
         for implied in implied_by(scan, index).into_iter().rev() {
             scan.conditions.remove(implied);

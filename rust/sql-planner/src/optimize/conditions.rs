@@ -4,7 +4,7 @@ use aurora_datum::{Datum, Type, Volatility};
 use aurora_page::TIME_US_END;
 
 use crate::optimize::facts::is_indexed;
-use crate::plan::{Comparison, Expr, ExprKind, Plan, Quantifier, Slot, SlotSet};
+use crate::plan::{Comparison, Expr, ExprKind, Plan, Slot, SlotSet};
 use crate::recurse;
 
 /// An OR of more equalities is tested through a hash table.
@@ -71,10 +71,7 @@ fn as_lists(branches: &[Vec<Expr>]) -> Option<Vec<Expr>> {
     }
     let row_of = |branch: &Vec<Expr>| {
         let value = |field: &Expr| {
-            let (_, value) = branch
-                .iter()
-                .filter_map(equal_to_value)
-                .find(|(own, _)| *own == field)?;
+            let value = value_in(branch, field)?;
             field.ty.element().is_none().then(|| value.clone())
         };
         let row = fields.iter().map(value).collect::<Option<Vec<_>>>();
@@ -107,13 +104,7 @@ fn as_lists(branches: &[Vec<Expr>]) -> Option<Vec<Expr>> {
 
 fn among(value: Expr, items: Vec<Expr>) -> Option<Expr> {
     let list = Expr::new(ExprKind::Array(items), value.ty.array()?);
-    let test = ExprKind::CompareArray(
-        Comparison::Eq,
-        Quantifier::Any,
-        Box::new(value),
-        Box::new(list),
-    );
-    Some(Expr::new(test, Type::Bool))
+    Some(value.equal_to_any(list))
 }
 
 /// The lists that an OR implies for the columns that each branch fixes. `a = 1 AND b > 2 OR a = 3` implies `a IN (1, 3)`.
@@ -128,10 +119,7 @@ pub(super) fn implied_lists(condition: &Expr) -> Vec<Expr> {
     );
     let list_for = |(field, _): (&Expr, &Expr)| {
         let values = branches.iter().map(|branch| {
-            let (_, value) = branch
-                .iter()
-                .filter_map(equal_to_value)
-                .find(|(own, _)| *own == field)?;
+            let value = value_in(branch, field)?;
             Some(value.clone()).filter(|value| is_plain(value) && value.ty == field.ty)
         });
         among(field.clone(), values.collect::<Option<_>>()?)
@@ -167,6 +155,12 @@ fn equal_to_value(condition: &Expr) -> Option<(&Expr, &Expr)> {
     };
     let is_plain = !field.is_standalone() && !field.is_volatile() && !field.has_subquery();
     (is_plain && value.is_standalone()).then_some((field, value))
+}
+
+/// The value that a branch of an OR requires of a field.
+fn value_in<'e>(branch: &'e [Expr], field: &Expr) -> Option<&'e Expr> {
+    let mut equalities = branch.iter().filter_map(equal_to_value);
+    equalities.find_map(|(own, value)| (own == field).then_some(value))
 }
 
 /// Compares a date column with a constant midnight as dates, so that an index on it applies.

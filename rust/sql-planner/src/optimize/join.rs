@@ -7,7 +7,7 @@
 use aurora_datum::{Error, Result, SqlState};
 
 use crate::optimize::Optimizer;
-use crate::optimize::conditions::{implied_for, split, split_all, take_independent, varies_by_row};
+use crate::optimize::conditions::{implied_for, split_all, take_independent, varies_by_row};
 use crate::optimize::cost::{Estimate, Goal, Planned, SEEK_COST};
 use crate::optimize::equivalence::{Equivalences, spread_values};
 use crate::optimize::join_method::Side;
@@ -31,24 +31,17 @@ struct Joins {
 fn flatten(plan: Plan, inputs: &mut Vec<Plan>, conditions: &mut Vec<Expr>) {
     match plan {
         Plan::Join(join) if join.kind == JoinKind::Inner && !join.is_fixed => {
-            let Join {
-                left,
-                right,
-                conditions: own,
-                ..
-            } = *join;
-            recurse(|| flatten(left, inputs, conditions));
-            recurse(|| flatten(right, inputs, conditions));
-            own.into_iter()
-                .for_each(|condition| split(condition, conditions));
+            let join = *join;
+            recurse(|| flatten(join.left, inputs, conditions));
+            recurse(|| flatten(join.right, inputs, conditions));
+            conditions.extend(split_all(join.conditions));
         }
         Plan::Filter {
             input,
             conditions: own,
         } if !own.iter().any(varies_by_row) => {
             recurse(|| flatten(*input, inputs, conditions));
-            own.into_iter()
-                .for_each(|condition| split(condition, conditions));
+            conditions.extend(split_all(own));
         }
         input => inputs.push(input),
     }
@@ -288,12 +281,6 @@ impl Optimizer<'_> {
                 .iter()
                 .any(|condition| rejects_nulls(condition, slots))
         };
-        let as_side = |planned, slots| Side {
-            planned,
-            slots,
-            needs: SlotSet::new(),
-            source: None,
-        };
         let joined = match kind {
             JoinKind::Left if is_required(&right_slots) => {
                 return self.plan(left.joined(JoinKind::Inner, right, conditions), above, goal);
@@ -305,8 +292,8 @@ impl Optimizer<'_> {
                 return self.plan(right.joined(JoinKind::Left, left, conditions), above, goal);
             }
             JoinKind::Full => {
-                let left = as_side(self.plan(left, Vec::new(), &Goal::ALL)?, left_slots);
-                let right = as_side(self.plan(right, Vec::new(), &Goal::ALL)?, right_slots);
+                let left = Side::of(self.plan(left, Vec::new(), &Goal::ALL)?, left_slots);
+                let right = Side::of(self.plan(right, Vec::new(), &Goal::ALL)?, right_slots);
                 self.join(kind, (left, right), split_all(conditions), 1.0)?
             }
             _ => {
@@ -318,7 +305,7 @@ impl Optimizer<'_> {
                 let left = self.plan(left, moved, &own.for_input(1.0, lookup))?;
                 let share = self.share_read(&goal, &left.estimate);
                 let (right, conditions) = self.right_side(right, conditions, &left_slots)?;
-                self.join(kind, (as_side(left, left_slots), right), conditions, share)?
+                self.join(kind, (Side::of(left, left_slots), right), conditions, share)?
             }
         };
         Ok(self.filter(joined.planned, above))

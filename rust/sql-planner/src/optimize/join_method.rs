@@ -28,6 +28,18 @@ pub(super) struct Side {
     pub source: Option<Rc<Source>>,
 }
 
+impl Side {
+    /// A side that reads no other input and is not planned again.
+    pub fn of(planned: Planned, slots: SlotSet) -> Side {
+        Side {
+            planned,
+            slots,
+            needs: SlotSet::new(),
+            source: None,
+        }
+    }
+}
+
 enum Method {
     /// The right side with the join's conditions in it, which runs for each left row.
     Lookup(Box<Plan>),

@@ -245,6 +245,10 @@ impl Path {
         Found { range, facts: used }
     }
 
+    pub fn is_partial(&self) -> bool {
+        self.index.as_ref().is_some_and(|of| of.filter().is_some())
+    }
+
     /// Adds the other facts about the points of a range. `a IN (1, 2) AND a > 1` then reads only the entries of 2.
     pub fn add_filters(&self, found: &mut Found<'_>, facts: &[&Fact]) {
         for (place, part) in self.parts[..found.range.points.len()].iter().enumerate() {

@@ -4,13 +4,13 @@ use aurora_datum::Result;
 use aurora_engine::Timing;
 
 use crate::catalog::AccessPaths;
-use crate::optimize::access::entry_columns;
+use crate::optimize::access::{entry_columns, only_index};
 use crate::optimize::conditions::can_fail;
 use crate::optimize::paths::key_columns;
 use crate::optimize::{Optimizer, take};
 use crate::plan::{
-    Action, Aggregate, Comparison, Expr, ExprKind, Join, JoinKind, Plan, Quantifier, Scan, Search,
-    SetKind, Slot, SlotSet, Statement,
+    Action, Aggregate, Comparison, Expr, ExprKind, Join, JoinKind, Plan, Quantifier, Scan, SetKind,
+    Slot, SlotSet, Statement,
 };
 use crate::recurse;
 
@@ -263,12 +263,7 @@ impl Optimizer<'_> {
         match plan {
             Plan::Scan(scan) => {
                 scan.columns.retain(|(_, slot)| needed.contains(slot));
-                if let [
-                    Search {
-                        index: Some(index), ..
-                    },
-                ] = &scan.access.searches[..]
-                {
+                if let Some(index) = only_index(&scan.access) {
                     let columns = scan.columns.iter().map(|(position, _)| *position);
                     scan.access.entry_columns = entry_columns(&scan.table, index, columns);
                 }

@@ -447,16 +447,11 @@ impl Optimizer<'_> {
         let (slots, needs) = (plan.slots(), &plan.outer_slots() & joined);
         let right = self.plan(plan, own, &Goal::ALL)?;
         if !is_looked_up {
-            let side = |planned, slots, needs| Side {
-                planned,
-                slots,
+            let right = Side {
                 needs,
-                source: None,
+                ..Side::of(right, slots)
             };
-            let sides = (
-                side(left, joined.clone(), SlotSet::new()),
-                side(right, slots, needs),
-            );
+            let sides = (Side::of(left, joined.clone()), right);
             return Ok(self.join(kind, sides, on, 1.0)?.planned);
         }
         let (outer, each) = (left.estimate, right.estimate);

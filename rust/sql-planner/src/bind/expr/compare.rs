@@ -180,18 +180,9 @@ impl Binder<'_> {
         let mut conditions = vec![Expr::case(cases, Type::Bool)];
         // The implied bound on the first field lets keyset pagination use an index.
         if let Some((left, right)) = first {
-            conditions.insert(
-                0,
-                self.compare(
-                    if matches!(comparison, Lt | Le) {
-                        Le
-                    } else {
-                        Ge
-                    },
-                    left,
-                    right,
-                )?,
-            );
+            let is_less = matches!(comparison, Lt | Le);
+            let implied = if is_less { Le } else { Ge };
+            conditions.insert(0, self.compare(implied, left, right)?);
         }
         Ok(Expr::all(conditions))
     }
@@ -230,16 +221,13 @@ impl Binder<'_> {
     /// A row is null if all its fields are, and not null if none is.
     pub(crate) fn null_test(&mut self, tree: &ast::Expr, is_null: bool) -> Result<Expr> {
         let value = self.expr(tree)?;
+        let test = |field: Expr| negated_if(!is_null, field.tested_for_null());
         if value.ty.fields().is_some()
             || value.as_slot().is_some() && self.fields_of(&value).is_some()
         {
             return self.sharing(value, |binder, row| {
                 let fields = binder.named_fields(row).unwrap_or_default().into_iter();
-                Ok(Expr::all(
-                    fields
-                        .map(|(_, field)| negated_if(!is_null, field.tested_for_null()))
-                        .collect(),
-                ))
+                Ok(Expr::all(fields.map(|(_, field)| test(field)).collect()))
             });
         }
         let fields = match value.kind {
@@ -256,12 +244,7 @@ impl Binder<'_> {
             _ if value.ty == Type::Record => return unsupported("IS NULL on a computed row"),
             _ => vec![value],
         };
-        Ok(Expr::all(
-            fields
-                .into_iter()
-                .map(|field| negated_if(!is_null, field.tested_for_null()))
-                .collect(),
-        ))
+        Ok(Expr::all(fields.into_iter().map(test).collect()))
     }
 
     pub(crate) fn truth_test(&mut self, tree: &ast::Expr, truth: Expr) -> Result<Expr> {

@@ -209,18 +209,12 @@ impl Binder<'_> {
                 compare_op,
                 right,
                 is_some: _,
-            } => (
-                false,
-                self.quantified(left, &symbol_of(compare_op), Quantifier::Any, right)?,
-            ),
+            } => return self.quantified(left, &symbol_of(compare_op), Quantifier::Any, right),
             Tree::AllOp {
                 left,
                 compare_op,
                 right,
-            } => (
-                false,
-                self.quantified(left, &symbol_of(compare_op), Quantifier::All, right)?,
-            ),
+            } => return self.quantified(left, &symbol_of(compare_op), Quantifier::All, right),
             Tree::Like {
                 negated,
                 any,
@@ -236,25 +230,13 @@ impl Binder<'_> {
                 escape_char,
             } => {
                 let not = if *negated { "!" } else { "" };
-                let symbol = format!(
-                    "{not}{}",
-                    if matches!(tree, Tree::Like { .. }) {
-                        "~~"
-                    } else {
-                        "~~*"
-                    }
-                );
+                let ignores_case = matches!(tree, Tree::ILike { .. });
+                let symbol = format!("{not}{}", if ignores_case { "~~*" } else { "~~" });
                 refuse(&[(*any && escape_char.is_some(), "LIKE ANY with ESCAPE")])?;
-                match any {
-                    true => (
-                        false,
-                        self.quantified(expr, &symbol, Quantifier::Any, pattern)?,
-                    ),
-                    false => (
-                        false,
-                        self.like(expr, &symbol, pattern, escape_char.as_deref())?,
-                    ),
-                }
+                return match any {
+                    true => self.quantified(expr, &symbol, Quantifier::Any, pattern),
+                    false => self.like(expr, &symbol, pattern, escape_char.as_deref()),
+                };
             }
             Tree::SimilarTo {
                 negated,
@@ -309,11 +291,8 @@ impl Binder<'_> {
 
     /// Binds a chain of AND or of OR as one list, without recursion.
     fn logic(&mut self, operator: &Binary, tree: &ast::Expr) -> Result<Expr> {
-        let construct = if *operator == Binary::And {
-            "AND"
-        } else {
-            "OR"
-        };
+        let is_and = *operator == Binary::And;
+        let construct = if is_and { "AND" } else { "OR" };
         let (mut pending, mut operands) = (vec![tree], Vec::new());
         while let Some(tree) = pending.pop() {
             match without_parentheses(tree) {
@@ -323,7 +302,7 @@ impl Binder<'_> {
                 _ => operands.push(self.boolean(tree, construct)?),
             }
         }
-        Ok(if *operator == Binary::And {
+        Ok(if is_and {
             Expr::all(operands)
         } else {
             Expr::any(operands)

@@ -380,14 +380,10 @@ impl Binder<'_> {
             } => {
                 let source = self.joins(table_with_joins)?;
                 match alias {
-                    Some(_) => aliased(
-                        Rows {
-                            plan: source.plan,
-                            columns: source.scope.columns,
-                        },
-                        String::new(),
-                        alias.as_ref(),
-                    ),
+                    Some(_) => {
+                        let rows = Rows::new(source.plan, source.scope.columns);
+                        aliased(rows, String::new(), alias.as_ref())
+                    }
                     None => Ok(source),
                 }
             }
@@ -432,10 +428,7 @@ impl Binder<'_> {
         let Source { plan, scope } = self.named_source(&path.into(), None)?;
         self.passed
             .extend(scope.columns.iter().map(|column| column.slot));
-        Ok(Rows {
-            plan,
-            columns: scope.columns,
-        })
+        Ok(Rows::new(plan, scope.columns))
     }
 
     pub(super) fn scan(
@@ -522,14 +515,8 @@ impl Binder<'_> {
             column.shape.collation = Derivation::of_all(call.flat_map(|call| &call.arguments));
         }
         let is_scalar = columns.len() == 1 && columns[0].ty.fields().is_none();
-        let mut source = aliased(
-            self.with_fields_as_columns(Rows {
-                plan: Plan::Functions { calls, ordinality },
-                columns,
-            }),
-            name,
-            alias,
-        )?;
+        let rows = Rows::new(Plan::Functions { calls, ordinality }, columns);
+        let mut source = aliased(self.with_fields_as_columns(rows), name, alias)?;
         source.scope.relations[0].is_scalar = is_scalar;
         Ok(source)
     }

@@ -159,10 +159,7 @@ impl Binder<'_> {
                     .set_call_in_output(&resolved, arguments)?
                     .derived(derivation))
             }
-            Body::Scalar(_) | Body::External(_) => {
-                let arguments = self.arguments(&resolved, arguments)?;
-                self.collated_call(resolved.function, arguments, resolved.result)
-            }
+            Body::Scalar(_) | Body::External(_) => self.resolved_call(&resolved, arguments),
         }
     }
 
@@ -221,8 +218,11 @@ impl Binder<'_> {
 
     /// Calls a scalar function.
     pub(super) fn call(&mut self, name: &str, arguments: Vec<Expr>) -> Result<Expr> {
-        let resolved = resolve(name, &arguments)?;
-        let arguments = self.arguments(&resolved, arguments)?;
+        self.resolved_call(&resolve(name, &arguments)?, arguments)
+    }
+
+    fn resolved_call(&mut self, resolved: &Resolved, arguments: Vec<Expr>) -> Result<Expr> {
+        let arguments = self.arguments(resolved, arguments)?;
         self.collated_call(resolved.function, arguments, resolved.result)
     }
 
@@ -264,8 +264,7 @@ impl Binder<'_> {
                 let ty = aurora_datum::comparison_type(value.ty, other.ty)
                     .filter(|ty| !(ty.is_integer() && value.ty.is_integer()));
                 let value = binder.cast(value.clone(), ty.unwrap_or(value.ty))?;
-                let ty = value.ty;
-                Ok(Expr::case(vec![is_equal, Expr::null(ty), value], ty))
+                Ok(value.null_when(is_equal))
             })?,
             ("timestamp" | "timestamptz", [date, time]) if date.ty == Type::Date => {
                 let sum = self.operator("+", vec![date.clone(), time.clone()])?;
@@ -282,12 +281,7 @@ impl Binder<'_> {
             ("pg_collation_for", [value]) => collation_name(value)?,
             ("pg_column_size", [value]) if value.ty.length() > 0 => {
                 let bytes = integer_constant(value.ty.length().into());
-                let cases = vec![
-                    value.clone().tested_for_null(),
-                    Expr::null(Type::Int4),
-                    bytes,
-                ];
-                Expr::case(cases, Type::Int4)
+                bytes.null_when(value.clone().tested_for_null())
             }
             ("unaccent", [dictionary, text]) if dictionary.ty == Type::RegDictionary => {
                 let dictionary = self.cast(dictionary.clone(), Type::Text)?;

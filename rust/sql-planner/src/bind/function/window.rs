@@ -68,12 +68,7 @@ impl Binder<'_> {
     ) -> Result<()> {
         for ast::NamedWindowDefinition(name, definition) in definitions {
             let name = name_of(name);
-            if self
-                .level
-                .named_windows
-                .iter()
-                .any(|(known, _)| *known == name)
-            {
+            if self.find_window(&name).is_some() {
                 return invalid(format!("window \"{name}\" is already defined"));
             }
             let spec = match definition {
@@ -87,15 +82,15 @@ impl Binder<'_> {
 
     fn named_window(&self, name: &ast::Ident) -> Result<ast::WindowSpec> {
         let name = name_of(name);
-        match self
-            .level
-            .named_windows
-            .iter()
-            .find(|(known, _)| *known == name)
-        {
-            Some((_, spec)) => Ok(spec.clone()),
+        match self.find_window(&name) {
+            Some(spec) => Ok(spec.clone()),
             None => undefined_object("window", name),
         }
+    }
+
+    fn find_window(&self, name: &str) -> Option<&ast::WindowSpec> {
+        let mut windows = self.level.named_windows.iter();
+        windows.find_map(|(known, spec)| (known == name).then_some(spec))
     }
 
     /// Adds the clauses of the window that a definition extends.

@@ -6,15 +6,15 @@ use sqlparser::ast;
 use super::arithmetic::{bits, float_quotient, quotient};
 use super::common::collation_of;
 use super::compare::{equality_key, ignores_case, order_key};
-use super::convert::{call, converted, number, plain, rounded, shared_call, signature};
+use super::convert::{call, converted, number, plain, rounded, shared_call, signature, widened_if};
 use super::fault;
-use super::types::{Class, as_computed, fixed, integer, is_binary, wide};
+use super::types::{Class, as_computed, decimal_shape, fixed, integer, is_binary, wide};
 use crate::bind::expr::record;
 use crate::bind::function::window::window_function;
 use crate::bind::function::{Call, resolve};
 use crate::bind::scope::Clause;
-use crate::bind::{Binder, syntax_error};
-use crate::plan::{AggregateCall, Expr, Shape, SlotSet, SortKey, WindowFunction};
+use crate::bind::{Binder, slots_read, syntax_error};
+use crate::plan::{AggregateCall, Expr, Shape, SortKey, WindowFunction};
 
 const AGGREGATES: &str = "count sum avg min max group_concat json_arrayagg json_objectagg bit_and bit_or bit_xor std \
     stddev stddev_pop stddev_samp variance var_pop var_samp";
@@ -94,11 +94,7 @@ impl Binder<'_> {
             .iter()
             .try_for_each(|argument| self.count_copy(argument))?;
         if over.is_none() {
-            let mut read = SlotSet::new();
-            arguments
-                .iter()
-                .for_each(|argument| argument.add_slots(&mut read));
-            self.check_aggregate_input(&read)
+            self.check_aggregate_input(&slots_read(&arguments))
                 .map_err(|error| match error.state() {
                     SqlState::GROUPING_ERROR => error.mysql(1111),
                     _ => error,
@@ -153,32 +149,25 @@ impl Binder<'_> {
                 Ok((WindowFunction::Aggregate(function), arguments, ty))
             });
         }
-        let (distinct, filter, order) = (
-            written.is_distinct,
-            written.filter.clone(),
-            written.order.clone(),
-        );
-        Ok(self.add_aggregate(
-            AggregateCall {
-                slot: 0,
-                function,
-                arguments,
-                distinct,
-                filter,
-                order,
-            },
-            ty,
-        ))
+        let call = AggregateCall {
+            slot: 0,
+            function,
+            arguments,
+            distinct: written.is_distinct,
+            filter: written.filter.clone(),
+            order: written.order.clone(),
+        };
+        Ok(self.add_aggregate(call, ty))
     }
 
     fn aggregate_of(&mut self, mut written: Written<'_>, mut arguments: Vec<Expr>) -> Result<Expr> {
         let name = written.call.name.as_str();
-        let (signature, shape) = match (name, arguments.len()) {
-            ("count", 0) if written.call.is_star() => (shared(name, arguments)?, Shape::default()),
-            ("count", 1) if !written.is_distinct => (
-                shared(name, vec![rounded(arguments.remove(0))?])?,
-                Shape::default(),
-            ),
+        let mut shape = Shape::default();
+        let signature = match (name, arguments.len()) {
+            ("count", 0) if written.call.is_star() => shared(name, arguments)?,
+            ("count", 1) if !written.is_distinct => {
+                shared(name, vec![rounded(arguments.remove(0))?])?
+            }
             ("count", 1..) if written.is_distinct => {
                 let mut keys = arguments
                     .into_iter()
@@ -192,24 +181,24 @@ impl Binder<'_> {
                     ));
                     keys = vec![record(keys)];
                 }
-                (shared(name, keys)?, Shape::default())
+                shared(name, keys)?
             }
             ("sum" | "avg", 1) => {
                 return self.sum_or_average(&written, number(arguments.remove(0))?);
             }
             ("min" | "max", 1) => {
                 let value = as_computed(plain(arguments.remove(0))?);
-                let shape = Shape {
+                shape = Shape {
                     labels: None,
                     ..value.shape
                 };
                 written.is_distinct = false;
-                (extreme(name, value)?, shape)
+                extreme(name, value)?
             }
             ("group_concat", 2..) => return self.concatenation(written, arguments),
             _ if written.is_distinct => return syntax_error(format!("{name} takes no DISTINCT")),
-            ("json_arrayagg", 1) => (signature("_json_array_agg", arguments)?, Shape::default()),
-            ("json_objectagg", 2) => (signature("_json_object_agg", arguments)?, Shape::default()),
+            ("json_arrayagg", 1) => signature("_json_array_agg", arguments)?,
+            ("json_objectagg", 2) => signature("_json_object_agg", arguments)?,
             ("bit_and" | "bit_or" | "bit_xor", 1) => {
                 let signature = signature(&format!("_{name}"), vec![bits(arguments.remove(0))?])?;
                 return self.add_call(&written, signature).map(wide);
@@ -224,10 +213,7 @@ impl Binder<'_> {
                     "variance" => "var_pop",
                     name => name,
                 };
-                (
-                    shared(name, vec![converted(arguments.remove(0), Class::Double)?])?,
-                    Shape::default(),
-                )
+                shared(name, vec![converted(arguments.remove(0), Class::Double)?])?
             }
             _ => {
                 return syntax_error(format!(
@@ -245,11 +231,7 @@ impl Binder<'_> {
         } else {
             own.scale
         };
-        let shape = Shape {
-            scale,
-            is_unrounded: own.is_unrounded,
-            ..Shape::default()
-        };
+        let shape = decimal_shape(scale, own.is_unrounded);
         let counted = (written.call.name == "avg").then(|| value.clone());
         let mut sum = self
             .add_call(written, shared("sum", vec![value])?)?
@@ -284,13 +266,7 @@ impl Binder<'_> {
             let ascending = |key: &Expr| SortKey::ascending_from_null(key.clone());
             written.order.extend(keys.iter().map(ascending));
         }
-        let text = |value| {
-            if is_binary {
-                call("_widen", [value])
-            } else {
-                Ok(value)
-            }
-        };
+        let text = |value| widened_if(is_binary, value);
         let arguments = vec![text(self.scalar_call("concat", values)?)?, text(separator)?];
         let key = (!keys.is_empty()).then(|| record(keys));
         let (function, converted, ty) = signature("_concat_agg", arguments)?;

@@ -6,7 +6,9 @@ use sqlparser::ast::BinaryOperator as Binary;
 use super::convert::{
     call, cast, converted, is_read_as_number, number, shared_call, whole_number, wrong_count,
 };
-use super::types::{Class, SCALE_MAX, fixed, fixed_digits, integer, scale_of, scaled, wide};
+use super::types::{
+    Class, SCALE_MAX, decimal_shape, fixed, fixed_digits, integer, scale_of, scaled, wide,
+};
 use crate::bind::unsupported;
 use crate::plan::{Expr, ExprKind, Shape};
 
@@ -119,11 +121,7 @@ pub(super) fn quotient(dividend: Expr, divisor: Expr) -> Result<Expr> {
         "_divide",
         [dividend, divisor, Expr::boolean(scale.is_some())],
     )?;
-    Ok(value.with_shape(Shape {
-        scale,
-        is_unrounded: true,
-        ..Shape::default()
-    }))
+    Ok(value.with_shape(decimal_shape(scale, true)))
 }
 
 pub(super) fn negated(value: Expr) -> Result<Expr> {

@@ -4,14 +4,16 @@ use aurora_datum::{Context, Datum, Result, SqlState, Type};
 use sqlparser::ast;
 
 use super::common::collation_of;
-use super::convert::{apply, call, cast, converted, is_read_as_number, plain, shared_call};
+use super::convert::{
+    apply, call, cast, converted, is_read_as_number, plain, shared_call, widened_if,
+};
 use super::fault;
 use super::types::{Class, integer, is_binary, is_column, scale_of};
 use crate::bind::Binder;
 use crate::bind::expr::coerce::folded;
 use crate::bind::expr::literal::{array_of, text_constant};
 use crate::collation::spelling_function;
-use crate::plan::{Comparison, Expr, ExprKind, FieldType, Plan, Quantifier, Shape, SubqueryKind};
+use crate::plan::{Comparison, Expr, ExprKind, FieldType, Plan, Shape, SubqueryKind};
 
 pub fn ignores_case(value: &Expr) -> bool {
     Class::of(value) == Class::Text && !value.shape.is_exact && value.ty != Type::Record
@@ -379,11 +381,7 @@ pub(super) fn keys_of(values: &[Expr]) -> Result<Vec<Expr>> {
 
 fn is_among(value: Expr, items: Vec<Expr>) -> Result<Expr> {
     let ty = array_of(items[0].ty)?;
-    let items = Box::new(folded(ExprKind::Array(items), ty));
-    Ok(Expr::new(
-        ExprKind::CompareArray(Comparison::Eq, Quantifier::Any, Box::new(value), items),
-        Type::Bool,
-    ))
+    Ok(value.equal_to_any(folded(ExprKind::Array(items), ty)))
 }
 
 /// Texts in a form in which a search by code points follows their collation. The first is what is searched for.
@@ -479,11 +477,7 @@ impl Binder<'_> {
         let (text, mut pattern) = (self.expr(text)?, self.expr(pattern)?);
         if let Some(escape) = escape {
             let (shape, is_binary) = (pattern.shape, Class::of(&pattern) == Class::Bytes);
-            let written = if is_binary {
-                call("_widen", [pattern])?
-            } else {
-                pattern
-            };
+            let written = widened_if(is_binary, pattern)?;
             pattern = call("_like_escape", [written, self.expr(escape)?])?.with_shape(shape);
             if is_binary {
                 pattern = call("_narrow", [pattern])?;

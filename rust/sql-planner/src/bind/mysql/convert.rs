@@ -5,7 +5,9 @@ use aurora_datum::{
 };
 
 use super::fault;
-use super::types::{Class, FRACTION_MAX, integer, is_bit, is_column, null, scale_of, scaled, wide};
+use super::types::{
+    Class, FRACTION_MAX, decimal_shape, integer, is_bit, is_column, null, scale_of, scaled, wide,
+};
 use crate::bind::expr::coerce::folded;
 use crate::bind::expr::literal::text_constant;
 use crate::bind::function::resolve;
@@ -76,6 +78,14 @@ pub(super) fn call(name: &str, arguments: impl Into<Vec<Expr>>) -> Result<Expr> 
     Ok(apply(function, arguments, ty))
 }
 
+/// Lets a function on text work on a binary string.
+pub(super) fn widened_if(is_binary: bool, value: Expr) -> Result<Expr> {
+    match is_binary {
+        true => call("_widen", [value]),
+        false => Ok(value),
+    }
+}
+
 /// Calls a function or an operator that means the same in PostgreSQL, so that the storage nodes can evaluate it.
 pub(super) fn shared_call(name: &str, arguments: impl Into<Vec<Expr>>) -> Result<Expr> {
     let arguments = arguments.into();
@@ -144,11 +154,9 @@ pub(super) fn number(value: Expr) -> Result<Expr> {
         Class::Date | Class::DateTime | Class::Time if scale == Some(0) => {
             call("_integer", [value])?
         }
-        Class::DateTime | Class::Time => call("_decimal", [value])?.with_shape(Shape {
-            scale,
-            is_unrounded: true,
-            ..Shape::default()
-        }),
+        Class::DateTime | Class::Time => {
+            call("_decimal", [value])?.with_shape(decimal_shape(scale, true))
+        }
         Class::Text if value.shape.is_moment => call("_moment_digits", [value])?,
         _ => call("_double", [value])?,
     })
@@ -216,11 +224,7 @@ pub(super) fn converted(value: Expr, to: Class) -> Result<Expr> {
                 _ => call("_decimal", [value])?,
             };
             let scale = scale.filter(|_| to == Class::Decimal);
-            value.with_shape(Shape {
-                scale,
-                is_unrounded: is_unrounded && scale.is_some(),
-                ..Shape::default()
-            })
+            value.with_shape(decimal_shape(scale, is_unrounded && scale.is_some()))
         }
         (_, Class::Json) if is_bit(&value) => converted(bit_for_json(value)?, to)?,
         _ if is_bit(&value) => converted(bit_string(value)?, to)?,
@@ -231,17 +235,11 @@ pub(super) fn converted(value: Expr, to: Class) -> Result<Expr> {
         (_, Class::Date) => call("_date", [value])?,
         (_, Class::DateTime | Class::Time) => {
             let digits = fraction_digits(&value);
-            scaled(
-                call(
-                    if to == Class::Time {
-                        "_time"
-                    } else {
-                        "_datetime"
-                    },
-                    [value],
-                )?,
-                Some(digits),
-            )
+            let name = match to {
+                Class::Time => "_time",
+                _ => "_datetime",
+            };
+            scaled(call(name, [value])?, Some(digits))
         }
         (_, Class::Json) => call("_json_scalar", [rounded(value)?])?,
         (_, Class::Text | Class::Bytes) if is_year => converted(

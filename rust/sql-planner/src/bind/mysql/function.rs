@@ -6,7 +6,8 @@ use sqlparser::ast::{self, FunctionArgumentClause};
 use super::common::{collation_of, column_type, conformed, unified};
 use super::compare::{collated_as, comparands, keys_of};
 use super::convert::{
-    apply, bit_string, call, converted, converted_to, plain, rounded, shared_call, wrong_count,
+    apply, bit_string, call, converted, converted_to, plain, rounded, shared_call, widened_if,
+    wrong_count,
 };
 use super::extreme::extreme;
 use super::types::{Class, as_computed, bit_number, fixed, integer, is_binary};
@@ -66,13 +67,7 @@ fn declared(name: &str, mut arguments: Vec<Expr>) -> Result<Expr> {
         };
     }
     if on_bytes {
-        let widen = |(index, value)| {
-            if is_string(index) {
-                call("_widen", [value])
-            } else {
-                Ok(value)
-            }
-        };
+        let widen = |(index, value)| widened_if(is_string(index), value);
         arguments = arguments
             .into_iter()
             .enumerate()
@@ -222,8 +217,7 @@ impl Binder<'_> {
         match (name, &second.kind) {
             ("nullif", _) => self.sharing(plain(first)?, |binder, value| {
                 let is_equal = binder.compare(Comparison::Eq, value.clone(), second)?;
-                let parts = vec![is_equal, Expr::null(value.ty), value.clone()];
-                Ok(Expr::case(parts, value.ty).with_shape(value.shape))
+                Ok(value.clone().null_when(is_equal).with_shape(value.shape))
             }),
             ("convert", ExprKind::Constant(Datum::Text(set))) => cast::to_charset(first, set),
             ("locate", _) => self.searching([collated_as(first, &second)?, second], |pair| {

@@ -147,7 +147,7 @@ impl Binder<'_> {
 
     /// Whether `*` lists the columns of a join with USING in MySQL's order. A view keeps the order that it was made with.
     pub(in crate::bind) fn orders_joins_as_mysql(&self) -> bool {
-        let view = self.views.last().and_then(|view| view.as_view());
+        let view = self.current_view();
         view.map_or(self.is_mysql(), |view| view.has_mysql_join_order)
     }
 

@@ -90,10 +90,7 @@ impl Binder<'_> {
             column.ty = value.ty;
             column.slot = self.slot_for(value, &column.name, &mut computed);
         }
-        Ok(Rows {
-            plan: plan.computing(computed),
-            columns,
-        })
+        Ok(Rows::new(plan.computing(computed), columns))
     }
 
     /// Keeps the first of the rows that are equal in these values.

@@ -5,7 +5,7 @@ use sqlparser::ast;
 
 use super::convert::{call, cast, converted, fraction_digits, rounded, wrong_count};
 use super::fault;
-use super::types::{Class, FRACTION_MAX, as_computed, integer, scaled};
+use super::types::{Class, FRACTION_MAX, as_computed, decimal_shape, integer, scaled};
 use crate::bind::expr::literal::text_constant;
 use crate::bind::{Binder, syntax_error, unsupported};
 use crate::plan::{Expr, ExprKind, Shape};
@@ -123,17 +123,9 @@ fn clock(name: &str, arguments: &[Expr]) -> Result<Expr> {
         ] => precision(*digits)?,
         _ => return syntax_error(format!("{name} takes a number of digits, or nothing")),
     };
-    let now = scaled(
-        call(
-            if name.starts_with("utc") {
-                "_utc_now"
-            } else {
-                "_now"
-            },
-            [integer(digits)],
-        )?,
-        Some(digits),
-    );
+    let is_utc = name.starts_with("utc");
+    let function = if is_utc { "_utc_now" } else { "_now" };
+    let now = scaled(call(function, [integer(digits)])?, Some(digits));
     match name {
         "curdate" | "current_date" | "utc_date" => converted(now, Class::Date),
         "curtime" | "current_time" | "utc_time" => converted(now, Class::Time),
@@ -235,15 +227,10 @@ pub(super) fn function(name: &str, arguments: &[Expr]) -> Result<Option<Expr>> {
                 .cloned()
                 .map_or_else(|| call("_statement_time", []), Ok)?;
             let seconds = call("_unix_time", [moment])?;
-            let shape = Shape {
-                scale: Some(digits),
-                is_unrounded: true,
-                ..Shape::default()
-            };
             Ok(if digits == 0 {
                 cast(seconds, Type::Int8)
             } else {
-                seconds.with_shape(shape)
+                seconds.with_shape(decimal_shape(Some(digits), true))
             })
         }
         ("from_unixtime", [seconds, template]) => call(

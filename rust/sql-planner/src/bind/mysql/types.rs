@@ -134,10 +134,7 @@ pub(super) fn integer(value: impl Into<i64>) -> Expr {
 }
 
 pub(super) fn scaled(value: Expr, scale: Option<u8>) -> Expr {
-    value.with_shape(Shape {
-        scale,
-        ..Shape::default()
-    })
+    value.with_shape(decimal_shape(scale, false))
 }
 
 /// Marks a `numeric` as a `BIGINT UNSIGNED`.
@@ -206,4 +203,12 @@ pub(super) fn bit_number(mut value: Expr) -> Expr {
 /// Whether a value is binary where a string is wanted.
 pub(super) fn is_binary(value: &Expr) -> bool {
     Class::of(value) == Class::Bytes || is_bit(value)
+}
+
+pub(super) fn decimal_shape(scale: Option<u8>, is_unrounded: bool) -> Shape {
+    Shape {
+        scale,
+        is_unrounded,
+        ..Shape::default()
+    }
 }

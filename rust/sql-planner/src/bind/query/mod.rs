@@ -162,19 +162,12 @@ impl Binder<'_> {
                 false => format!("column{}", position + 1),
             };
             columns.push(Column {
-                slot: self.new_slot(&name),
-                name,
-                ty,
-                modifier: Modifier::None,
-                base: None,
                 shape,
+                ..Column::new(&name, self.new_slot(&name), ty)
             });
         }
         let slots = columns.iter().map(|column| column.slot).collect();
-        Ok(Rows {
-            plan: Plan::Values { rows, slots },
-            columns,
-        })
+        Ok(Rows::new(Plan::Values { rows, slots }, columns))
     }
 
     pub(super) fn set_input(&mut self, body: &SetExpr) -> Result<Rows> {

@@ -10,7 +10,7 @@ use crate::bind::expr::without_parentheses;
 use crate::bind::query::group::Groups;
 use crate::bind::query::order::{Tail, directed, find_output};
 use crate::bind::scope::{Clause, Column};
-use crate::bind::{Binder, Rows, mysql, syntax_error, unsupported};
+use crate::bind::{Binder, Rows, mysql, slots_read, syntax_error, unsupported};
 use crate::error::fail;
 use crate::plan::{
     Aggregate, BaseColumn, Comparison, Expr, ExprKind, JoinKind, Plan, SetCall, Slot, SlotSet,
@@ -215,11 +215,9 @@ impl Binder<'_> {
         let mut read = SlotSet::new();
         for window in &self.level.windows {
             let order = window.order.iter().map(|key| &key.value);
-            window
-                .partition
-                .iter()
-                .chain(order)
-                .for_each(|key| key.add_slots(&mut read));
+            for key in window.partition.iter().chain(order) {
+                key.add_slots(&mut read);
+            }
         }
         plan = self.with_set_calls_for(plan, read);
         for mut window in std::mem::take(&mut self.level.windows) {
@@ -460,11 +458,7 @@ impl Binder<'_> {
         mut having: Option<Expr>,
         outputs: &mut [Output<'_>],
     ) -> Result<Plan> {
-        let mut read = SlotSet::new();
-        groups
-            .keys
-            .iter()
-            .for_each(|(_, key)| key.add_slots(&mut read));
+        let read = slots_read(groups.keys.iter().map(|(_, key)| key));
         let input = self.with_set_calls_for(plan, read);
         let mut after = std::mem::take(&mut self.level.set_calls);
         let slots = input.slots();
@@ -627,10 +621,7 @@ impl Binder<'_> {
             plan = self.distinct_by(plan, values)?;
         }
         let plan = with_set_calls(plan, set_calls, true).computing(late);
-        Ok(Rows {
-            plan: self.limit(plan, tail, order)?,
-            columns,
-        })
+        Ok(Rows::new(self.limit(plan, tail, order)?, columns))
     }
 
     /// Locks the rows in the order of the keys, which may read the `computed` columns.
@@ -689,13 +680,8 @@ impl Binder<'_> {
             slots,
             computed,
         } = self.projection(&plan, outputs);
-        Ok(Rows {
-            plan: self.limit(
-                plan.computing(computed),
-                tail,
-                positions.iter().map(|position| slots[*position]).collect(),
-            )?,
-            columns,
-        })
+        let order = positions.iter().map(|position| slots[*position]).collect();
+        let plan = self.limit(plan.computing(computed), tail, order)?;
+        Ok(Rows { plan, columns })
     }
 }

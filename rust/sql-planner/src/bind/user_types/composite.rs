@@ -276,10 +276,7 @@ impl Binder<'_> {
                 values.push((slot, value));
             }
         }
-        Rows {
-            plan: rows.plan.computing(values),
-            columns,
-        }
+        Rows::new(rows.plan.computing(values), columns)
     }
 }
 
