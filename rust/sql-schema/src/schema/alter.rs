@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use aurora_datum::{Error, Result, SqlState};
-use aurora_engine::{Alter, NewConstraint, SchemaChange, Subject};
+use aurora_engine::{Alter, NewConstraint, SchemaChange, Subject, Table};
 use sqlparser::ast::{self, AlterColumnOperation, AlterTableOperation as Action, DropBehavior};
 
 use super::Ddl;
@@ -11,14 +11,14 @@ use super::columns::is_identity;
 use super::constraints::{Constraint, Kind, Target, timing};
 use super::create::second_primary_key;
 use super::names::{Names, index_specs};
-
 use super::objects::{Found, Item};
 use super::rewrite::Rewrite;
 use crate::catalog::{
-    Serial, SqlTable, column_subject, constraint_member, has_key, is_unique_constraint,
-    no_relation, note, primary_key, tuning, visible_column, visible_indexes,
+    Serial, SqlColumn, SqlTable, constraint_member, has_key, is_unique_constraint, no_relation,
+    note, primary_key, tuning, visible_column, visible_indexes,
 };
 use crate::error::{OrSql, fail};
+use crate::plan::Expr;
 use crate::syntax::tables::{AlterTable, Clauses, TableAction};
 use crate::syntax::{ObjectAction, ObjectKind, name_of};
 
@@ -160,6 +160,12 @@ fn pass(action: &TableAction) -> u8 {
         Action::ValidateConstraint { .. } => 6,
         _ => 4,
     }
+}
+
+/// Whether a table has a check or a foreign key with this name in the engine.
+pub(super) fn has_rule(table: &Table, name: &str) -> bool {
+    table.definition.checks.iter().any(|of| of.name == name)
+        || table.definition.references.iter().any(|of| of.name == name)
 }
 
 pub(super) fn no_constraint(table: &SqlTable, name: &str) -> Error {
@@ -349,12 +355,8 @@ impl Alteration<'_> {
             note::SEQUENCE_RIGHTS,
             note::IDENTITY,
         ] {
-            self.ddl.annotate(
-                &table.name,
-                column_subject(table, serial.position),
-                label,
-                None,
-            )?;
+            self.ddl
+                .annotate_column(table, serial.position, label, None)?;
         }
         names.claim_sequence((column.id, &column.name), is_identity)?;
         self.ddl.store_notes(&table.name, names)
@@ -385,6 +387,19 @@ impl Alteration<'_> {
         change(&mut rewrite)?;
         rewrite.run(&self.ddl)?;
         self.reload()
+    }
+
+    /// Builds the table again with another definition of a column, and the values of an expression if there is one.
+    pub fn rewrite_column(
+        &mut self,
+        position: usize,
+        column: SqlColumn,
+        values: Option<(Expr, usize)>,
+    ) -> Result<()> {
+        self.rewrite(|rewrite| {
+            rewrite.replace(position, column, values);
+            Ok(())
+        })
     }
 
     /// The positions of the declared primary key, if there is one.
@@ -450,7 +465,6 @@ impl Alteration<'_> {
 
     pub fn drop_constraint(&mut self, name: &str, if_exists: bool, cascade: bool) -> Result<()> {
         let table = self.table.clone();
-        let definition = &table.table().definition;
         if has_key(table.table()) && table.key_name == name {
             self.drop_keys_to_primary_key(cascade)?;
             let ddl = self.ddl;
@@ -461,12 +475,7 @@ impl Alteration<'_> {
                 })
             });
         }
-        let mut rules = definition
-            .checks
-            .iter()
-            .map(|of| &of.name)
-            .chain(definition.references.iter().map(|of| &of.name));
-        if rules.any(|own| own == name) {
+        if has_rule(table.table(), name) {
             self.apply(SchemaChange::DropConstraint(name.to_owned()))
         } else if is_unique_constraint(table.table(), name) {
             // It may be a primary key.

@@ -7,7 +7,7 @@ use sqlparser::ast::{self, AlterColumnOperation as Action};
 
 use super::alter::Alteration;
 use super::columns::identity_start;
-use super::create::check_width;
+use super::create::{check_width, is_auto};
 use super::defaults::converted;
 use super::foreign_keys::{check_column, check_default, is_stored_alike};
 use super::keys::generation_of;
@@ -155,7 +155,7 @@ impl Alteration<'_> {
         }
     }
 
-    fn allow_null(&mut self, position: usize, column: SqlColumn) -> Result<()> {
+    fn allow_null(&mut self, position: usize, mut column: SqlColumn) -> Result<()> {
         if self.declared_key().contains(&position) {
             let message = format!(
                 "column \"{}\" is in the primary key, so it cannot be null",
@@ -167,17 +167,8 @@ impl Alteration<'_> {
         if !table.is_key(position as u16) && !is_indexed_without_null(table, position) {
             return self.alter(Alter::Nullable { name: column.name });
         }
-        self.rewrite(|rewrite| {
-            rewrite.replace(
-                position,
-                SqlColumn {
-                    nullable: true,
-                    ..column
-                },
-                None,
-            );
-            Ok(())
-        })
+        column.nullable = true;
+        self.rewrite_column(position, column, None)
     }
 
     pub fn set_default(&mut self, position: usize, default: ColumnDefault) -> Result<()> {
@@ -214,17 +205,11 @@ impl Alteration<'_> {
     }
 
     fn add_identity(&mut self, position: usize, always: bool, start: i64) -> Result<()> {
-        let column = self.table.columns[position].clone();
+        let mut column = self.table.columns[position].clone();
+        column.default = ColumnDefault::Auto { always };
         // The rewrite also moves the counter past the stored values.
         self.rewrite(|rewrite| {
-            rewrite.replace(
-                position,
-                SqlColumn {
-                    default: ColumnDefault::Auto { always },
-                    ..column
-                },
-                None,
-            );
+            rewrite.replace(position, column, None);
             rewrite.start_numbers(start);
             Ok(())
         })
@@ -243,12 +228,8 @@ impl Alteration<'_> {
         let position = self.position_of(ident)?;
         let table = self.table.table().clone();
         // The caller has found that the columns which are generated from it may go.
-        if let Some(user) = table
-            .generated
-            .iter()
-            .find(|of| of.expr.columns().contains(&position))
-        {
-            let user = ast::Ident::with_quote('"', &self.table.columns[user.position].name);
+        if let Some(user) = self.generated_from(position) {
+            let user = ast::Ident::with_quote('"', user);
             self.drop_column(&user, false, cascade)?;
             return self.drop_column(ident, false, cascade);
         }
@@ -257,11 +238,7 @@ impl Alteration<'_> {
             .iter()
             .filter(|key| key.columns.contains(&(position as u16)))
             .map(|key| &key.def.name);
-        let checks = table
-            .checks
-            .iter()
-            .filter(|check| !check.is_implied && check.condition.columns().contains(&position));
-        for name in keys.chain(checks.map(|check| &check.name)) {
+        for name in keys.chain(checks_on(&table, position)) {
             self.apply(SchemaChange::DropConstraint(name.clone()))?;
         }
         while let Some(index) = self
@@ -349,10 +326,7 @@ impl Alteration<'_> {
                 || old.modifier == modifier
                 || !aurora_engine::TableSpec::of(stored).needs_level_10());
         let is_computed = |table: &Table| {
-            table
-                .checks
-                .iter()
-                .any(|check| !check.is_implied && check.condition.columns().contains(&position))
+            !checks_on(table, position).is_empty()
                 || table
                     .indexes
                     .iter()
@@ -391,10 +365,7 @@ false => this.retype(visible_column(&this.table.columns, &old.name).unwrap_or(po
             };
         }
 
-        self.rewrite(|rewrite| {
-            rewrite.replace(position, new, Some(values));
-            Ok(())
-        })
+        self.rewrite_column(position, new, Some(values))
     }
 
     pub fn widen(&mut self, old: &SqlColumn, new: SqlColumn) -> Result<()> {
@@ -474,8 +445,11 @@ false => this.retype(visible_column(&this.table.columns, &old.name).unwrap_or(po
     }
 }
 
-fn is_auto(column: &SqlColumn) -> bool {
-    matches!(column.default, ColumnDefault::Auto { .. })
+/// The names of the declared checks that read a column.
+fn checks_on(table: &Table, position: usize) -> Vec<&String> {
+    let declared = table.checks.iter().filter(|check| !check.is_implied);
+    let reading = declared.filter(|check| check.condition.columns().contains(&position));
+    reading.map(|check| &check.name).collect()
 }
 
 fn is_column(expr: &ast::Expr, column: &SqlColumn) -> bool {

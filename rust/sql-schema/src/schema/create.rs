@@ -30,8 +30,7 @@ impl Ddl<'_> {
     ) -> Result<String> {
         let full = self.new_relation_name(&create.name, create.persistence)?;
         let (name, tag) = (full.stored(), create.tag());
-        self.edit().lock(&name).or_sql()?;
-        let mut names = self.names(&name)?;
+        let mut names = self.lock_name(&full)?;
         if create.is_optional && names.has_relation(short_name(&name)) {
             self.settings.notify_skipped(format_args!(
                 "relation \"{}\" already exists",
@@ -44,21 +43,12 @@ impl Ddl<'_> {
         if let Some(action) = create.on_commit {
             self.note_commit_action(&full, action, &mut names.notes)?;
         }
-        let tuned = [
-            (
-                tuning::OPTIONS,
-                parameter_text(Tuned::Table, &create.parameters)?,
-            ),
-            (
-                tuning::UNLOGGED,
-                (create.persistence == Persistence::Unlogged).then(String::new),
-            ),
-        ];
-        names.notes.extend(
-            tuned
-                .into_iter()
-                .filter_map(|(label, text)| Some(((Subject::Table, label.to_owned()), text?))),
-        );
+        if let Some(text) = parameter_text(Tuned::Table, &create.parameters)? {
+            names.note_on(Subject::Table, tuning::OPTIONS, text);
+        }
+        if create.persistence == Persistence::Unlogged {
+            names.note_on(Subject::Table, tuning::UNLOGGED, String::new());
+        }
         if let Some(source) = &create.source {
             return self.create_table_as(&name, source, arguments, names.notes);
         }
@@ -190,11 +180,9 @@ impl Ddl<'_> {
             key: &key,
             ids: (0..).take(columns.len()).collect(),
         };
-        indexes.extend(
-            indexed_key
-                .map(|key| self.unique_spec(&table, key, names))
-                .transpose()?,
-        );
+        if let Some(key) = indexed_key {
+            indexes.push(self.unique_spec(&table, key, names)?);
+        }
         for (at, constraint) in constraints.iter().enumerate() {
             let is_repeated = || {
                 constraints
@@ -240,7 +228,7 @@ impl Ddl<'_> {
             references,
             annotations: std::mem::take(&mut names.notes),
             key_name: key_name.filter(|key_name| *key_name != format!("{name}_pkey")),
-            ..spec_of_columns(&mut columns, key, &|position| position as u16)?
+            ..spec_of_columns(&mut columns, key)?
         })
     }
 }
@@ -264,12 +252,16 @@ pub(super) fn second_primary_key(table: &str) -> Error {
 }
 
 /// A table without constraints other than its key. If `key` is empty, it gets a hidden one, whose column is added to `columns`.
-pub(super) fn spec_of_columns(
+pub(super) fn spec_of_columns(columns: &mut Vec<SqlColumn>, key: Vec<usize>) -> Result<TableSpec> {
+    spec_with_ids(columns, key, &|position| position as u16)
+}
+
+/// The same for columns whose ids are not their positions.
+pub(super) fn spec_with_ids(
     columns: &mut Vec<SqlColumn>,
     mut key: Vec<usize>,
     id_of: &dyn Fn(usize) -> u16,
 ) -> Result<TableSpec> {
-    let is_auto = |column: &SqlColumn| matches!(column.default, ColumnDefault::Auto { .. });
     if key.is_empty() {
         // The engine numbers one column. A serial column need not be unique, so a random id then completes the key.
         let serial = columns.iter().position(is_auto);
@@ -306,6 +298,10 @@ pub(super) fn spec_of_columns(
             .push((column.name.clone(), column.declaration()));
     }
     Ok(spec)
+}
+
+pub(super) fn is_auto(column: &SqlColumn) -> bool {
+    matches!(column.default, ColumnDefault::Auto { .. })
 }
 
 pub(super) fn row_id(is_taken: impl Fn(&str) -> bool, is_numbered: bool) -> Result<SqlColumn> {

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use aurora_datum::{Datum, Result, SqlState, Type};
-use aurora_engine::{Annotations, TableSpec};
+use aurora_engine::Annotations;
 use aurora_page::Value;
 use sqlparser::ast;
 
@@ -72,19 +72,9 @@ impl Ddl<'_> {
                 ..SqlColumn::new(name, ty, modifier)?
             });
         }
-        let spec = spec_of_columns(&mut columns.clone(), Vec::new(), &|position| {
-            position as u16
-        })?;
-        let mut table = self
-            .edit()
-            .new_table(
-                name,
-                TableSpec {
-                    annotations,
-                    ..spec
-                },
-            )
-            .or_sql()?;
+        let mut spec = spec_of_columns(&mut columns.clone(), Vec::new())?;
+        spec.annotations = annotations;
+        let mut table = self.edit().new_table(name, spec).or_sql()?;
         let (mut tag, mut count) = ("CREATE TABLE AS".to_owned(), 0);
         let mut store = |row: &[Datum]| {
             let values = columns
@@ -249,14 +239,5 @@ impl Ddl<'_> {
             analyze: false,
             is_timed: false,
         }
-    }
-
-    /// Reads the rows of a query, and returns their number.
-    pub(super) fn each_row(
-        &self,
-        mut execution: Execution,
-        visit: impl FnMut(&[Datum]) -> Result<()>,
-    ) -> Result<u64> {
-        execution.each_row(self.waiter.0, visit)
     }
 }

@@ -48,16 +48,11 @@ impl Ddl<'_> {
         )?;
         check_method(method, create)?;
         let on = self.table_name(on)?;
-        let table = if *concurrently {
+        let (table, command) = if *concurrently {
             self.check_table(&on, |table| self.require_owner_of(table))?;
-            self.table(&on)?
+            (self.table(&on)?, "CREATE INDEX CONCURRENTLY")
         } else {
-            self.lock_owned(&on)?
-        };
-        let command = if *concurrently {
-            "CREATE INDEX CONCURRENTLY"
-        } else {
-            "CREATE INDEX"
+            (self.lock_owned(&on)?, "CREATE INDEX")
         };
         let _task = self.settings.begin_task(command, Some(&on));
         let target = Target::of(&table, &[]);

@@ -153,11 +153,10 @@ impl<'a> Ddl<'a> {
         if writes {
             self.db().cluster().or_sql()?.check_writable().or_sql()?;
         }
-        let begin = |engine: &aurora_session::Engine, txn: &mut _| {
+        self.step(|engine, txn| {
             engine.begin_statement(txn);
             Attempt::Ok(())
-        };
-        self.step(begin)
+        })
     }
 
     fn path(&self) -> &'a SearchPath {
@@ -241,6 +240,21 @@ impl<'a> Ddl<'a> {
         text: Option<String>,
     ) -> Result<()> {
         self.annotate(&table.name, column_subject(table, position), label, text)
+    }
+
+    fn annotate_member(
+        &self,
+        table: &str,
+        member: &str,
+        label: &str,
+        text: Option<String>,
+    ) -> Result<()> {
+        self.annotate(table, Subject::Member(member.to_owned()), label, text)
+    }
+
+    fn set_default_expression(&self, table: &str, column: &str, to: String) -> Result<()> {
+        let name = column.to_owned();
+        self.apply_alter(table, Alter::SetDefaultExpression { name, to })
     }
 
     fn apply_alter(&self, table: &str, alter: Alter) -> Result<()> {

@@ -15,7 +15,7 @@ use crate::catalog::{
     is_system_schema, is_unique_constraint, key_name, missing, no_relation, note, short_name,
     tuning, visible_column, visible_indexes,
 };
-use crate::error::{already_exists, fail, part_of_catalog};
+use crate::error::{OrSql, already_exists, fail, part_of_catalog};
 use crate::syntax::{
     self, ObjectKind, is_reserved, name_of, name_parts, position, refuse, split_names,
     with_relations,
@@ -74,8 +74,11 @@ impl<'a> Names<'a> {
     }
 
     pub fn note(&mut self, member: &str, label: &str, text: String) {
-        self.notes
-            .insert((Subject::Member(member.to_owned()), label.to_owned()), text);
+        self.note_on(Subject::Member(member.to_owned()), label, text);
+    }
+
+    pub fn note_on(&mut self, subject: Subject, label: &str, text: String) {
+        self.notes.insert((subject, label.to_owned()), text);
     }
 
     /// Names a primary key that orders the rows, and notes the parameters of its index.
@@ -93,21 +96,13 @@ impl<'a> Names<'a> {
     /// Names the sequence of a new serial or identity column, which has this id.
     pub fn claim_sequence(&mut self, (id, column): (u16, &str), is_identity: bool) -> Result<()> {
         let name = self.claim(None, &[column], "seq")?;
-        let rights = self.ddl.first_serial_rights(&self.stored)?;
-        self.notes.extend(rights.map(|text| {
-            (
-                (Subject::Column(id), note::SEQUENCE_RIGHTS.to_owned()),
-                text,
-            )
-        }));
-        self.notes
-            .insert((Subject::Column(id), note::SEQUENCE.to_owned()), name);
-        self.notes.extend(is_identity.then(|| {
-            (
-                (Subject::Column(id), note::IDENTITY.to_owned()),
-                String::new(),
-            )
-        }));
+        if let Some(rights) = self.ddl.first_serial_rights(&self.stored)? {
+            self.note_on(Subject::Column(id), note::SEQUENCE_RIGHTS, rights);
+        }
+        self.note_on(Subject::Column(id), note::SEQUENCE, name);
+        if is_identity {
+            self.note_on(Subject::Column(id), note::IDENTITY, String::new());
+        }
         Ok(())
     }
 
@@ -210,6 +205,12 @@ pub(super) fn check_new_column(columns: &[SqlColumn], name: &str) -> Result<()> 
 impl<'a> Ddl<'a> {
     pub(super) fn names(&self, table: &str) -> Result<Names<'a>> {
         Names::new(*self, table)
+    }
+
+    /// Locks the name of a new relation, and returns the names that are taken then.
+    pub(super) fn lock_name(&self, name: &FullName) -> Result<Names<'a>> {
+        self.edit().lock(&name.stored()).or_sql()?;
+        self.names(&name.stored())
     }
 
     /// Stores the notes about the new parts of an existing table.

@@ -111,19 +111,9 @@ impl Member {
             return self.declare(ddl, text);
         }
         self.declare(ddl, &format!("{text} NOT VALID"))?;
-        let subject = Subject::Member(self.name.clone());
-        ddl.annotate(
-            &self.table.name,
-            subject,
-            aurora_engine::VARYING,
-            Some(String::new()),
-        )?;
-        ddl.annotate(
-            &self.table.name,
-            Subject::Member(self.name.clone()),
-            aurora_engine::NOT_VALID,
-            None,
-        )
+        let (table, name) = (&self.table.name, &self.name);
+        ddl.annotate_member(table, name, aurora_engine::VARYING, Some(String::new()))?;
+        ddl.annotate_member(table, name, aurora_engine::NOT_VALID, None)
     }
 
     pub fn declare(&self, ddl: Ddl<'_>, text: &str) -> Result<()> {

@@ -3,11 +3,11 @@
 use std::sync::Arc;
 
 use aurora_datum::{Datum, Error, Result};
-use aurora_engine::{IndexOn, TableSpec};
+use aurora_engine::{IndexOn, IndexSpec, ReferenceSpec, TableSpec};
 use aurora_page::{Schema, Value};
 
 use super::Ddl;
-use super::create::spec_of_columns;
+use super::create::spec_with_ids;
 use super::keys::refresh_types;
 use crate::bind::bind_default;
 use crate::catalog::{ColumnDefault, SqlColumn, SqlTable, has_key};
@@ -157,15 +157,10 @@ impl Rewrite {
                 .unwrap_or_default()
         };
         // Checks, indexes and annotations name columns by id.
-        let ids: Vec<u16> = old
-            .schema
-            .columns()
-            .iter()
-            .map(|column| column.id)
-            .collect();
+        let old_columns = old.schema.columns();
         let hidden = self.table.columns.iter().position(|column| column.hidden);
         let id_of = |position: usize| match self.parts.get(position).map_or(hidden, |of| of.old) {
-            Some(old) => ids[old],
+            Some(old) => old_columns[old].id,
             None => {
                 let earlier = self.parts[..position]
                     .iter()
@@ -176,7 +171,7 @@ impl Rewrite {
         };
         let mut columns: Vec<SqlColumn> =
             self.parts.iter().map(|part| part.column.clone()).collect();
-        let mut new = spec_of_columns(
+        let mut new = spec_with_ids(
             &mut columns,
             self.key.iter().copied().map(moved).collect(),
             &id_of,
@@ -204,20 +199,28 @@ impl Rewrite {
                 .and_then(|kept| kept.default.clone()));
         }
         (new.indexes, new.references) = (old.indexes, old.references);
-        let indexed = new.indexes.iter_mut().flat_map(|index| &mut index.parts);
-        let indexed = indexed.filter_map(|(on, _)| {
-            if let IndexOn::Column(position) = on {
-                Some(position)
-            } else {
-                None
-            }
+        renumber_columns(&mut new.indexes, &mut new.references, |at| {
+            moved(usize::from(at)) as u16
         });
-        for position in indexed.chain(new.references.iter_mut().flat_map(|key| &mut key.columns)) {
-            *position = moved(usize::from(*position)) as u16;
-        }
         (new.checks, new.annotations, new.key_name) =
             (old.checks, old.annotations, self.key_name.clone());
         Ok((new, columns))
+    }
+}
+
+/// Gives other numbers to the columns of indexes and foreign keys.
+pub(super) fn renumber_columns(
+    indexes: &mut [IndexSpec],
+    references: &mut [ReferenceSpec],
+    number: impl Fn(u16) -> u16,
+) {
+    for (on, _) in indexes.iter_mut().flat_map(|index| &mut index.parts) {
+        if let IndexOn::Column(column) = on {
+            *column = number(*column);
+        }
+    }
+    for column in references.iter_mut().flat_map(|key| &mut key.columns) {
+        *column = number(*column);
     }
 }
 

@@ -165,7 +165,7 @@ impl Ddl<'_> {
         let columns = statement.columns.clone().unwrap_or_default();
         let names: Vec<String> = columns.iter().map(|column| column.name.clone()).collect();
         let quoted = options.chosen("force_quote", &names)?;
-        let rows = match statement.writes && !self.settings.checks_foreign_keys() {
+        let mut rows = match statement.writes && !self.settings.checks_foreign_keys() {
             true => ignoring_foreign_keys(self.txn, self.waiter, || self.start_query(statement)),
             false => self.start_query(statement),
         }?;
@@ -181,7 +181,7 @@ impl Ddl<'_> {
             output.write(&mut record)?;
         }
         let task = self.settings.begin_task("COPY TO", table);
-        let count = self.each_row(rows, |row| {
+        let count = rows.each_row(self.waiter.0, |row| {
             task.count_row();
             if options.is_binary {
                 binary::write(row, &columns, self.context, &mut record)?;

@@ -108,6 +108,13 @@ impl Alteration<'_> {
         })
     }
 
+    /// The name of the first generated column that reads a column.
+    pub fn generated_from(&self, position: usize) -> Option<&str> {
+        let mut all = self.table.table().generated.iter();
+        let user = all.find(|of| of.expr.columns().contains(&position))?;
+        Some(&self.table.columns[user.position].name)
+    }
+
     /// The generation of a column that gets another type. Refuses that for a column which a generated one reads.
     pub(in crate::schema) fn retyped_generation(
         &self,
@@ -115,17 +122,12 @@ impl Alteration<'_> {
         new: &SqlColumn,
         has_using: bool,
     ) -> Result<Option<Arc<Generation>>> {
-        let table = self.table.table();
-        if let Some(user) = table
-            .generated
-            .iter()
-            .find(|of| of.expr.columns().contains(&position))
-        {
+        if let Some(user) = self.generated_from(position) {
             let error = Error::new(
                 SqlState::FEATURE_NOT_SUPPORTED,
                 "cannot alter type of a column used by a generated column",
             );
-            let (own, user) = (&new.name, &self.table.columns[user.position].name);
+            let own = &new.name;
             return Err(error.with_detail(format!(
                 "Column \"{own}\" is used by generated column \"{user}\"."
             )));
@@ -164,10 +166,7 @@ impl Alteration<'_> {
         if column.generation == self.table.columns[position].generation {
             return Ok(());
         }
-        self.rewrite(|rewrite| {
-            rewrite.replace(position, column, None);
-            Ok(())
-        })
+        self.rewrite_column(position, column, None)
     }
 
     /// Refuses to give a generated column a default or an identity.

@@ -119,14 +119,8 @@ impl Ddl<'_> {
             return Ok(text);
         }
         Ok(with_type_marks(&text, &|path| {
-            Some(
-                bound
-                    .types
-                    .iter()
-                    .find(|(written, _)| written == path)?
-                    .1
-                    .oid(),
-            )
+            let (_, ty) = bound.types.iter().find(|(written, _)| written == path)?;
+            Some(ty.oid())
         }))
     }
 

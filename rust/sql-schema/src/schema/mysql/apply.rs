@@ -15,7 +15,7 @@ use crate::error::OrSql;
 use crate::schema::Ddl;
 use crate::schema::alter::Alteration;
 use crate::schema::alter_column::is_indexed_without_null;
-use crate::schema::create::spec_of_columns;
+use crate::schema::create::{is_auto, spec_with_ids};
 use crate::schema::objects::{Item, has_dependents};
 use crate::schema::rewrite::{Source, copy_rows};
 use crate::syntax::refuse;
@@ -40,7 +40,7 @@ impl Design {
         };
         let mut columns = Vec::from_iter(self.columns.iter().map(|column| column.sql.clone()));
         let id_of = |position: usize| self.columns.get(position).map_or(hidden_id, |of| of.id);
-        let mut spec = spec_of_columns(
+        let mut spec = spec_with_ids(
             &mut columns,
             key.iter().map(|(id, _)| at(*id)).collect(),
             &id_of,
@@ -211,7 +211,7 @@ impl Ddl<'_> {
             !column.hidden && design.column(*id).is_none_or(|new| new.sql.ty != column.ty)
         });
         changed.try_for_each(|(_, column)| {
-            let directory = self.in_database(&design.name.database, |ddl| ddl.directory())?;
+            let directory = self.directory_of(&design.name.database)?;
             let item = Item::Column(old.name().to_owned(), column.name.clone());
             let what = format!(
                 "this change of column '{}', on which a PostgreSQL view or sequence depends,",
@@ -228,9 +228,7 @@ impl Ddl<'_> {
         old: &SqlTable,
         start: Option<i64>,
     ) -> Result<()> {
-        let is_auto =
-            |of: &SqlColumn| !of.hidden && matches!(of.default, ColumnDefault::Auto { .. });
-        let old_auto = old.columns.iter().position(is_auto);
+        let old_auto = old.columns.iter().position(|of| !of.hidden && is_auto(of));
         // The counter goes on unless its column is dropped.
         let keeps_counter =
             old_auto.is_some_and(|at| design.column(old.table().schema.columns()[at].id).is_some());

@@ -9,7 +9,6 @@ use super::design::Design;
 use super::logged_values::has_plain_numbers;
 use crate::catalog::mysql::{Charset, Collation, MySqlType, now_expression};
 use crate::catalog::{ColumnDefault, SqlColumn, SqlTable};
-use crate::error::OrSql;
 use crate::schema::Ddl;
 use crate::settings::LoggedSettings;
 
@@ -162,17 +161,14 @@ impl Ddl<'_> {
             return Ok(());
         };
         let mut rows = aurora_engine::RowScan::new(old.table().clone());
-        let mut has_rows = false;
-        while !has_rows {
-            let step = self.txn.step(self.waiter, |engine, txn| {
+        let (mut has_rows, mut has_more) = (false, true);
+        while has_more && !has_rows {
+            has_more = self.step(|engine, txn| {
                 rows.step(engine, txn, |_| {
                     has_rows = true;
                     Ok(())
                 })
-            });
-            if !step.or_sql()? {
-                break;
-            }
+            })?;
         }
         if has_rows { Err(fault) } else { Ok(()) }
     }

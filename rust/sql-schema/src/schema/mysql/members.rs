@@ -9,6 +9,7 @@ use aurora_engine::{
 use aurora_scan::expr::{Expr, Literal};
 use rustc_hash::FxHashSet;
 
+use super::columns::Column;
 use super::design::Design;
 use super::fault;
 use super::references::Link;
@@ -17,6 +18,7 @@ use crate::catalog::mysql::notes::{self, CheckNote, TableNote};
 use crate::catalog::mysql::{KeyKind, MySqlForeignKey, MySqlKey, MySqlKeyPart};
 use crate::catalog::{FullName, note};
 use crate::schema::Ddl;
+use crate::schema::rewrite::renumber_columns;
 use crate::system::Inventory;
 
 /// It leaves room for a number in the engine's limit.
@@ -44,14 +46,7 @@ impl Members {
     }
 
     pub fn renumbered(mut self, number: impl Fn(u16) -> u16) -> Members {
-        for (on, _) in self.indexes.iter_mut().flat_map(|index| &mut index.parts) {
-            if let IndexOn::Column(column) = on {
-                *column = number(*column);
-            }
-        }
-        for column in self.references.iter_mut().flat_map(|key| &mut key.columns) {
-            *column = number(*column);
-        }
+        renumber_columns(&mut self.indexes, &mut self.references, number);
         self
     }
 
@@ -231,17 +226,10 @@ impl Plan<'_> {
             comment.unwrap_or_default(),
         );
         for column in &design.columns {
+            let subject = Subject::Column(column.id);
             let declared = column.declared().map(|of| notes::text(&of));
-            set(
-                Subject::Column(column.id),
-                notes::COLUMN,
-                declared.unwrap_or_default(),
-            );
-            set(
-                Subject::Column(column.id),
-                note::COMMENT,
-                column.comment.clone(),
-            );
+            set(subject.clone(), notes::COLUMN, declared.unwrap_or_default());
+            set(subject, note::COMMENT, column.comment.clone());
         }
     }
 
@@ -368,11 +356,7 @@ impl Plan<'_> {
                 self.new.checks.push(old.clone());
                 continue;
             }
-            let is_auto = |id| {
-                self.design
-                    .column(id)
-                    .is_some_and(|column| column.is_auto())
-            };
+            let is_auto = |id| self.design.column(id).is_some_and(Column::is_auto);
             if check.condition.columns().any(is_auto) {
                 let message = format!(
                     "Check constraint '{}' cannot refer to an auto-increment column.",
@@ -380,13 +364,10 @@ impl Plan<'_> {
                 );
                 return fault(3818, message);
             }
-            let condition = match (
-                self.ddl.stored_for(self.design, &check.condition, true)?.0,
-                check.is_enforced,
-            ) {
-                (condition, true) => condition,
-                (_, false) => Expr::Literal(Literal::Bool(true)),
-            };
+            let (mut condition, _) = self.ddl.stored_for(self.design, &check.condition, true)?;
+            if !check.is_enforced {
+                condition = Expr::Literal(Literal::Bool(true));
+            }
             let note = CheckNote {
                 name: other_name(&check.name, &name),
                 condition: check.condition.clone(),

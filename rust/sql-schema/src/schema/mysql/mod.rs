@@ -46,6 +46,7 @@ use crate::catalog::{Catalog, FullName, Guarded, PUBLIC, SearchPath, SqlTable};
 use crate::error::OrSql;
 use crate::settings::Settings;
 use crate::syntax::mysql::ddl::Statement;
+use crate::system::Directory;
 
 /// An error with MySQL's number, and with the SQLSTATE by which the other interfaces choose its class.
 fn error(number: u16, message: impl Into<String>) -> Error {
@@ -172,6 +173,10 @@ impl Ddl<'_> {
             settings: &settings,
             ..*self
         })
+    }
+
+    fn directory_of(&self, database: &str) -> Result<Directory> {
+        self.in_database(database, |ddl| ddl.directory())
     }
 
     /// Refuses a user who neither owns something nor has a privilege for its whole database.

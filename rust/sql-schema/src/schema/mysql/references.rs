@@ -6,9 +6,7 @@
 use std::sync::Arc;
 
 use aurora_datum::Result;
-use aurora_engine::{
-    INTERNAL_PREFIX, IndexSpec, ReferenceAction, ReferenceSpec, Subject, Table, can_refer,
-};
+use aurora_engine::{INTERNAL_PREFIX, IndexSpec, ReferenceAction, ReferenceSpec, Table, can_refer};
 
 use super::columns::Column;
 use super::design::Design;
@@ -217,12 +215,7 @@ impl Ddl<'_> {
             .create_index(&parent.name, &IndexSpec::by(&name, &parts, true))
             .or_sql()?;
         let note = Some(notes::text(&key));
-        self.annotate(
-            &parent.name,
-            Subject::Member(name.clone()),
-            notes::TARGET,
-            note,
-        )?;
+        self.annotate_member(&parent.name, &name, notes::TARGET, note)?;
         Ok(name)
     }
 
@@ -237,9 +230,7 @@ impl Ddl<'_> {
                 default: ColumnDefault::None,
                 ..column.sql.clone()
             });
-            let spec = spec_of_columns(&mut key.collect(), (0..columns.len()).collect(), &|at| {
-                at as u16
-            })?;
+            let spec = spec_of_columns(&mut key.collect(), (0..columns.len()).collect())?;
             self.edit().create_table(&name, &spec).or_sql()?;
         }
         Ok(name)

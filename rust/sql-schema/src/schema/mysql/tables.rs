@@ -6,17 +6,30 @@ use aurora_datum::{Error, Result};
 use aurora_engine::{Alter, Table};
 
 use super::design::Design;
+use super::fault;
 use super::rules::INFIXES;
-use super::{error, fault};
 use crate::catalog::mysql::no_table;
-use crate::catalog::{Catalog, FullName, Guarded, SqlColumn, short_name};
+use crate::catalog::{Catalog, FullName, Guarded, SqlColumn, SqlTable, short_name};
 use crate::error::{OrSql, mysql_code};
 use crate::schema::Ddl;
 use crate::schema::objects::{Item, check_row_type_unused, has_dependents};
 use crate::syntax::mysql::ddl::{Action, Member, Path, Source};
 use crate::syntax::{Privileges, refuse};
 
+/// Whether a column relies on a user-defined type or a sequence.
+fn uses_object(column: &SqlColumn) -> bool {
+    column.declared().0.is_defined() || column.default_text().contains("::regclass")
+}
+
 impl Ddl<'_> {
+    /// A table that must exist, without a lock.
+    fn mysql_table(&self, name: &FullName) -> Result<Arc<SqlTable>> {
+        match self.catalog()?.table(&name.stored())? {
+            Some(table) => Ok(table),
+            None => Err(no_table(&*self.objects()?, name)),
+        }
+    }
+
     /// Locks the name of a new table or view. Returns whether it is free.
     pub(super) fn claim_name(&self, name: &FullName) -> Result<bool> {
         if self.objects()?.named(&name.sibling("")).is_none() {
@@ -60,15 +73,10 @@ impl Ddl<'_> {
 
     /// The columns, keys and checks of another table, without its foreign keys.
     fn design_like(&self, model: &FullName, name: FullName) -> Result<Design> {
-        let Some(table) = self.catalog()?.table(&model.stored())? else {
-            return Err(no_table(&*self.objects()?, model));
-        };
+        let table = self.mysql_table(model)?;
         self.require_on(table.table(), Privileges::SELECT)?;
-        let shares = |of: &SqlColumn| {
-            of.declared().0.is_defined() || of.default_text().contains("::regclass")
-        };
         refuse(&[(
-            table.columns.iter().any(shares),
+            table.columns.iter().any(uses_object),
             "LIKE of a table that uses an enum type or a sequence",
         )])?;
         let mut design = Design {
@@ -95,9 +103,7 @@ impl Ddl<'_> {
         let needs_less =
             actions.iter().all(is_on_key) && self.authority()?.allows_in(&name.database, "INDEX");
         let table = self.lock_for(&name, if needs_less { "INDEX" } else { "ALTER" })?;
-        check_row_type_unused(table.table(), || {
-            self.in_database(&name.database, |ddl| ddl.directory())
-        })?;
+        check_row_type_unused(table.table(), || self.directory_of(&name.database))?;
         if actions
             .iter()
             .any(|action| !matches!(action, Action::Rename(_)))
@@ -138,17 +144,13 @@ impl Ddl<'_> {
             return claim().and_then(|()| self.store(&view.with_name(new.clone())));
         }
         let table = self.lock_for(old, "ALTER")?;
-        check_row_type_unused(table.table(), || {
-            self.in_database(&old.database, |ddl| ddl.directory())
-        })?;
+        check_row_type_unused(table.table(), || self.directory_of(&old.database))?;
         self.require_mysql(&Guarded::Table(table.table().clone()), "DROP")?;
         claim()?;
         if old.database != new.database {
-            let directory = self.in_database(&old.database, |ddl| ddl.directory())?;
+            let directory = self.directory_of(&old.database)?;
             let is_bound = has_dependents(&directory, &Item::Table(old.stored()))
-                || table.columns.iter().any(|of| {
-                    of.declared().0.is_defined() || of.default_text().contains("::regclass")
-                });
+                || table.columns.iter().any(uses_object);
             refuse(&[(
                 is_bound,
                 "moving a table away from its PostgreSQL views, sequences or types",
@@ -179,9 +181,7 @@ impl Ddl<'_> {
 
     pub(super) fn truncate_mysql_table(&self, path: &[String]) -> Result<()> {
         let name = self.full_name(path)?;
-        if self.catalog()?.table(&name.stored())?.is_none() {
-            return Err(no_table(&*self.objects()?, &name));
-        }
+        self.mysql_table(&name)?;
         let table = self.lock_checked(&name.stored(), |table| {
             self.require_on(table, Privileges::TRUNCATE)
         })?;
@@ -203,9 +203,7 @@ impl Ddl<'_> {
     pub(super) fn analyze_mysql_tables(&self, paths: &[Path]) -> Result<()> {
         for path in paths {
             let name = self.full_name(path)?;
-            let Some(table) = self.catalog()?.table(&name.stored())? else {
-                return Err(no_table(&*self.objects()?, &name));
-            };
+            let table = self.mysql_table(&name)?;
             self.require_on(table.table(), Privileges::SELECT)?;
             self.require_on(table.table(), Privileges::INSERT)?;
             self.analyze_tables(std::slice::from_ref(table.table()))?;
@@ -236,10 +234,7 @@ impl Ddl<'_> {
             }
         }
         if !is_optional && !unknown.is_empty() {
-            return Err(error(
-                1051,
-                format!("Unknown table '{}'", unknown.join(",")),
-            ));
+            return fault(1051, format!("Unknown table '{}'", unknown.join(",")));
         }
         for name in unknown {
             self.settings.note(1051, format!("Unknown table '{name}'"));

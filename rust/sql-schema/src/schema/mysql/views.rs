@@ -76,7 +76,7 @@ impl Ddl<'_> {
         let Some(old) = old else {
             return self.create_owned(name, rights, |_| Ok(ObjectBody::View(view)));
         };
-        let directory = self.in_database(&name.database, |ddl| ddl.directory())?;
+        let directory = self.directory_of(&name.database)?;
         let is_used = has_dependents(&directory, &Item::Object(old.oid));
         refuse(&[(is_used, "replacing a view that a PostgreSQL view reads")])?;
         // The new query must not run with the privileges of the old one's owner.

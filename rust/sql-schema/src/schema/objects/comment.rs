@@ -11,7 +11,7 @@ use crate::catalog::{
 };
 use crate::error::fail;
 use crate::schema::Ddl;
-use crate::schema::alter::no_constraint;
+use crate::schema::alter::{has_rule, no_constraint};
 use crate::syntax::{ObjectKind, Part};
 
 impl Ddl<'_> {
@@ -51,14 +51,10 @@ impl Ddl<'_> {
             }
             (Some(Found::Table(table)), Some(Part::Constraint(name))) => {
                 let name = &constraint_member(table, name);
-                let (definition, subject) = (&table.definition, Subject::Member(name.clone()));
-                let is_constraint = is_unique_constraint(table, name)
-                    || definition.checks.iter().any(|check| check.name == *name)
-                    || definition.references.iter().any(|key| key.name == *name);
-                if !is_constraint {
+                if !is_unique_constraint(table, name) && !has_rule(table, name) {
                     return Err(no_constraint(&*self.table(&table.name)?, name));
                 }
-                (table, subject, note::COMMENT)
+                (table, Subject::Member(name.clone()), note::COMMENT)
             }
             (Some(Found::Index(table, name)), None) if is_key(table, name) => {
                 (table, Subject::Table, note::INDEX_COMMENT)
@@ -92,7 +88,7 @@ fn commented(mut object: Object, part: Option<&Part>, text: Option<String>) -> R
     Ok(object)
 }
 
-fn not_a_table<T>(name: &str) -> Result<T> {
+pub(in crate::schema) fn not_a_table<T>(name: &str) -> Result<T> {
     fail(
         SqlState::WRONG_OBJECT_TYPE,
         format!("\"{name}\" is not a table"),

@@ -31,15 +31,10 @@ const CLUSTER_WIDE: [Type; 5] = [
 
 /// The name that something gets in the copy of its database.
 fn copied(name: &FullName, (from, to): (&str, &str)) -> FullName {
-    FullName::new(
-        if name.database == from {
-            to
-        } else {
-            &name.database
-        },
-        &name.schema,
-        &name.name,
-    )
+    match name.database == from {
+        true => FullName::new(to, &name.schema, &name.name),
+        false => name.clone(),
+    }
 }
 
 /// The locale of a new database, whose template has this `LC_COLLATE` and `LC_CTYPE`.

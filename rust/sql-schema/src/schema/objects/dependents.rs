@@ -9,7 +9,7 @@ use super::find::{Found, Wanted};
 use super::types::{is_row_type_used, row_oid};
 use crate::catalog::{
     ColumnDefault, DEFAULT_DATABASE, FullName, Object, ObjectBody, Serial, TemporarySchema, Use,
-    Used, declared_type, internal_name, is_unique_constraint, short_name,
+    Used, View, declared_type, internal_name, is_unique_constraint, short_name,
 };
 use crate::error::{OrSql, fail};
 use crate::schema::Ddl;
@@ -129,11 +129,17 @@ fn objects(directory: &Directory) -> impl Iterator<Item = &Arc<Object>> {
 
 /// A view of MySQL's dialect depends on nothing: it fails when it is used.
 fn views_that(directory: &Directory, uses: impl Fn(&Use) -> bool) -> Vec<Item> {
-    let views = objects(directory).filter(|object| {
-        object
-            .as_view()
-            .is_some_and(|view| !view.is_mysql && view.uses.iter().any(&uses))
-    });
+    views_where(directory, |view| {
+        !view.is_mysql && view.uses.iter().any(&uses)
+    })
+}
+
+fn views_using(directory: &Directory, target: Used) -> Vec<Item> {
+    views_that(directory, |used| used.target == target)
+}
+
+fn views_where(directory: &Directory, is_wanted: impl Fn(&View) -> bool) -> Vec<Item> {
+    let views = objects(directory).filter(|of| of.as_view().is_some_and(&is_wanted));
     views.map(|view| Item::Object(view.oid)).collect()
 }
 
@@ -219,8 +225,7 @@ fn generated_from(table: &Table, id: u16) -> Vec<Item> {
 pub(super) fn naming(directory: &Directory, oid: u32) -> Vec<Item> {
     let directory = &directory.around(oid);
     let names_it = |text: &str| relation_oids(text).contains(&oid);
-    let views = objects(directory)
-        .filter(|object| object.as_view().is_some_and(|view| names_it(&view.query)));
+    let mut items = views_where(directory, |view| names_it(&view.query));
     let defaults = tables(directory).flat_map(|(relation, table)| {
         let columns = relation
             .attributes
@@ -228,16 +233,10 @@ pub(super) fn naming(directory: &Directory, oid: u32) -> Vec<Item> {
             .filter(|of| of.sequence.is_none() && of.default.as_deref().is_some_and(names_it));
         columns.map(|column| Item::Default(table.name.clone(), column.name.clone()))
     });
-    views
-        .map(|view| Item::Object(view.oid))
-        .chain(defaults)
-        .chain(types_that(directory, &|_| false, &|expr| {
-            names_it(&expr.text)
-        }))
-        .chain(views_that(directory, |used| {
-            used.target == Used::Relation(oid)
-        }))
-        .collect()
+    items.extend(defaults);
+    items.extend(types_that(directory, &|_| false, &|of| names_it(&of.text)));
+    items.extend(views_using(directory, Used::Relation(oid)));
+    items
 }
 
 /// What a table or a column owns, and what else depends on an item.
@@ -273,23 +272,15 @@ fn dependents(directory: &Directory, item: &Item) -> (Vec<Item>, Vec<Item>) {
         .map(|of| of.id);
     match (item, id) {
         (Item::Default(..), _) => return (Vec::new(), others),
-        (_, Some(id)) => others.extend(
-            [
-                views_reading(directory, table, id),
-                generated_from(table, id),
-            ]
-            .concat(),
-        ),
-        _ => others.extend(
-            [
-                views_that(directory, |used| {
-                    used.target == Used::Table(table.stable_id().0)
-                }),
-                naming(directory, relation.oid),
-                typed,
-            ]
-            .concat(),
-        ),
+        (_, Some(id)) => {
+            others.extend(views_reading(directory, table, id));
+            others.extend(generated_from(table, id));
+        }
+        _ => {
+            others.extend(views_using(directory, Used::Table(table.stable_id().0)));
+            others.extend(naming(directory, relation.oid));
+            others.extend(typed);
+        }
     }
     let is_owned = |object: &&Arc<Object>| matches!(object.body, ObjectBody::Sequence(_, Some((owner, own))) if owner == table.stable_id().0 && id.is_none_or(|id| id == own));
     (
@@ -328,30 +319,23 @@ fn of_object(directory: &Directory, object: &Object) -> (Vec<Item>, Vec<Item>) {
         ObjectBody::Extension => super::extensions::dependents(directory, object),
         ObjectBody::Collation(_) => tables(directory)
             .flat_map(|(_, table)| super::collations::dependents(table, object))
-            .chain(views_that(directory, |used| {
-                used.target == Used::Collation(object.oid)
-            }))
+            .chain(views_using(directory, Used::Collation(object.oid)))
             .collect(),
         ObjectBody::Role(_) => Vec::new(),
         ObjectBody::View(_) | ObjectBody::Sequence(..) => naming(directory, object.oid),
         ObjectBody::Enum(_) | ObjectBody::Type(_) => {
             let is_it = |ty: Type| ty.defined_oid() == Some(object.oid);
 
-            let has_it = |view: &crate::catalog::View| {
+            let has_it = |view: &View| {
                 view.columns
                     .iter()
                     .any(|column| declared_type(&column.ty).is_some_and(|(ty, _)| is_it(ty)))
             };
-            let views = objects(directory)
-                .filter(|of| of.as_view().is_some_and(has_it))
-                .map(|view| Item::Object(view.oid));
             declared_with(directory, object.oid)
                 .into_iter()
-                .chain(views)
+                .chain(views_where(directory, has_it))
                 .chain(tables(directory).flat_map(|(_, table)| expressions_with(table, object.oid)))
-                .chain(views_that(directory, |used| {
-                    used.target == Used::Type(object.oid)
-                }))
+                .chain(views_using(directory, Used::Type(object.oid)))
                 .collect()
         }
     };
@@ -634,9 +618,7 @@ impl Ddl<'_> {
     ) -> Result<()> {
         let directory = self.directory()?;
         let oid = directory.table(&table.name).map_or(0, |(of, _)| of.oid);
-        let mut views = views_that(&directory.around(oid), |used| {
-            used.target == Used::Table(table.stable_id().0)
-        });
+        let mut views = views_using(&directory.around(oid), Used::Table(table.stable_id().0));
         let groups_validly = |item: &Item| {
             matches!(item, Item::Object(oid) if directory.objects.get(*oid).is_some_and(|of| {
                 of.as_view().is_some_and(|view| Mentions::of(&view.query).has_word("group")) && self.can_bind_view(of)

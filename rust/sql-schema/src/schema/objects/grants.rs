@@ -234,24 +234,15 @@ impl Ddl<'_> {
                 all.push(Guarded::Serial(table.clone()));
                 if objects.all().any(|of| is_owned_by(of, table)) {
                     let objects = self.lock_objects()?;
-                    all.extend(
-                        objects
-                            .all()
-                            .filter(|of| is_owned_by(of, table))
-                            .cloned()
-                            .map(Guarded::Object),
-                    );
+                    let owned = objects.all().filter(|of| is_owned_by(of, table));
+                    all.extend(owned.cloned().map(Guarded::Object));
                 }
             }
             // In PostgreSQL, schema `public` belongs to whoever owns the database.
             Guarded::Object(database) if on.kind() == Securable::Database => {
                 let public = objects.named(&FullName::new(&database.name.database, PUBLIC, ""));
-                all.extend(
-                    public
-                        .filter(|of| of.rights.owner == old)
-                        .cloned()
-                        .map(Guarded::Object),
-                );
+                let owned = public.filter(|of| of.rights.owner == old);
+                all.extend(owned.cloned().map(Guarded::Object));
             }
             _ => {}
         }

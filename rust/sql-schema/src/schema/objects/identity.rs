@@ -10,7 +10,7 @@ use sqlparser::ast::{self, ColumnOption, GeneratedAs};
 use super::dependents::{Item, naming};
 use super::find::Found;
 use super::renumber::Renumbering;
-use super::sequences::no_column;
+use super::sequences::{no_column, owning_column};
 use crate::catalog::{
     ColumnDefault, FullName, Object, ObjectBody, Rights, Sequence, Serial, SqlColumn, SqlTable,
     column_subject, internal_name, no_relation, note, visible_column,
@@ -198,13 +198,7 @@ impl Ddl<'_> {
             sequence,
             Some(always),
         )?;
-        self.apply_alter(
-            table,
-            Alter::SetDefaultExpression {
-                name: own.column.clone(),
-                to: own.default(),
-            },
-        )?;
+        self.set_default_expression(table, &own.column, own.default())?;
         self.attach(table, &own)
     }
 
@@ -214,14 +208,10 @@ impl Ddl<'_> {
         let position =
             visible_column(&table.columns, &own.column).ok_or_else(|| no_column(&own.column))?;
         let (table, generated) = (table.table(), own.always.map(generated_note));
-        if let Some(
-            object @ Object {
-                body: ObjectBody::Sequence(sequence, _),
-                ..
-            },
-        ) = objects.get(own.oid).map(AsRef::as_ref)
+        if let Some(object) = objects.get(own.oid)
+            && let ObjectBody::Sequence(sequence, _) = &object.body
         {
-            let owner = Some((table.stable_id().0, table.schema.columns()[position].id));
+            let owner = Some(owning_column(table, position));
             self.store(&Object {
                 body: ObjectBody::Sequence(*sequence, owner),
                 rights: self.first_rights(
@@ -229,7 +219,7 @@ impl Ddl<'_> {
                     object.securable(),
                     &object.name,
                 )?,
-                ..object.clone()
+                ..Object::clone(object)
             })?;
         }
         self.annotate_column(table, position, note::GENERATED, generated)
@@ -263,13 +253,7 @@ impl Ddl<'_> {
             always: column.is_always_numbered().filter(|_| serial.is_identity),
         };
         self.copy_counter(table.table(), self.table(&internal_name(own.oid))?.table())?;
-        self.apply_alter(
-            name,
-            Alter::SetDefaultExpression {
-                name: column.name.clone(),
-                to: own.default(),
-            },
-        )?;
+        self.set_default_expression(name, &own.column, own.default())?;
         self.attach(name, &own)?;
         if let Some(new) = self.objects()?.get(own.oid) {
             self.store(&Object {

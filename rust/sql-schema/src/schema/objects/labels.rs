@@ -34,7 +34,7 @@ fn has_label(text: &str, labels: Labels<'_>) -> bool {
 }
 
 /// The positions of the columns whose types are built from the one with an OID.
-fn columns_using(table: &Table, oid: u32) -> Vec<usize> {
+pub(super) fn columns_using(table: &Table, oid: u32) -> Vec<usize> {
     let uses = |at: &usize| SqlColumn::of(table, *at).is_ok_and(|of| of.declared().0.uses(oid));
     (0..table.schema.columns().len()).filter(uses).collect()
 }
@@ -203,10 +203,7 @@ impl Ddl<'_> {
             |text| Ok(bind(text).is_ok()),
         )?;
         column.generation = Some(bind(&text)?);
-        alteration.rewrite(|rewrite| {
-            rewrite.replace(position, column, None);
-            Ok(())
-        })
+        alteration.rewrite_column(position, column, None)
     }
 
     /// Removes the checks and the default of each domain that may name the label. Returns those domains as they were.
@@ -307,12 +304,11 @@ impl Ddl<'_> {
 
     /// What cannot stay while the columns of an enum are rewritten. The foreign keys come last.
     fn members_with_enum(&self, oid: u32) -> Result<Vec<Member>> {
-        let positions = |table: &Table| columns_using(table, oid);
         let users = self.lock_type_users(oid)?;
         let mut members = Vec::from_iter(users.iter().flat_map(|of| of.to_members()));
-        for table in self.lock_all(|table| !positions(table).is_empty())? {
+        for table in self.lock_all(|table| !columns_using(table, oid).is_empty())? {
             let alteration = self.altering(self.lock(&table.name)?);
-            for position in positions(&table) {
+            for position in columns_using(&table, oid) {
                 let rekeys = !table.definition.referenced.is_empty()
                     || table
                         .indexes

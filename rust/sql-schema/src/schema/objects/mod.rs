@@ -27,6 +27,7 @@ use std::sync::Arc;
 
 use aurora_datum::{Error, Result, SqlState};
 
+pub(super) use comment::not_a_table;
 pub(super) use dependents::{Item, check_row_type_unused, has_dependents, still_needed};
 pub(super) use find::Found;
 pub(super) use sequences::{is_owned_by, no_column};

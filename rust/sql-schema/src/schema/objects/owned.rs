@@ -15,11 +15,9 @@ impl Ddl<'_> {
         let mut all = Vec::new();
         for table in self.tables()? {
             all.push(Guarded::Table(table.clone()));
-            all.extend(
-                Serial::of(&table)
-                    .is_some()
-                    .then(|| Guarded::Serial(table.clone())),
-            );
+            if Serial::of(&table).is_some() {
+                all.push(Guarded::Serial(table));
+            }
         }
         all.extend(self.objects()?.all().cloned().map(Guarded::Object));
         Ok(all)

@@ -87,16 +87,14 @@ impl Ddl<'_> {
         if let ObjectBody::Collation(_) = object.body {
             return self.move_collation(object, &moved);
         }
-        self.edit().lock(&moved.name.stored()).or_sql()?;
-        self.names(&moved.name.stored())?
+        self.lock_name(&moved.name)?
             .claim_relation(&moved.name.name)?;
         self.store(&moved)
     }
 
     /// Its indexes and sequences keep their names, and follow it to another schema.
     pub(in crate::schema) fn move_table(&self, table: &Table, to: &FullName) -> Result<()> {
-        self.edit().lock(&to.stored()).or_sql()?;
-        let mut names = self.names(&to.stored())?;
+        let mut names = self.lock_name(to)?;
         names.claim_relation(&to.name)?;
         if FullName::of_stored(&table.name).schema != to.schema {
             member_relations(table).try_for_each(|name| names.claim_relation(&name))?;

@@ -1,7 +1,7 @@
 //! Gives stored definitions other OIDs and ids for what they refer to.
 
 use aurora_datum::{Definition, Domain, EnumType, Result, Type, UserType};
-use aurora_engine::{Alter, Table, TableSpec};
+use aurora_engine::{Table, TableSpec};
 use rustc_hash::FxHashMap;
 
 use crate::catalog::{
@@ -153,13 +153,7 @@ impl Ddl<'_> {
             };
             let to = numbers.text(old);
             if to != *old {
-                self.apply_alter(
-                    &table.name,
-                    Alter::SetDefaultExpression {
-                        name: column.name.clone(),
-                        to,
-                    },
-                )?;
+                self.set_default_expression(&table.name, &column.name, to)?;
             }
         }
         Ok(())

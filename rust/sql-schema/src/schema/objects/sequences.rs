@@ -1,14 +1,14 @@
 //! CREATE SEQUENCE and ALTER SEQUENCE, and the sequences of serial and identity columns.
 
 use aurora_datum::{Error, Result, SqlState};
-use aurora_engine::{Alter, CounterState, SchemaChange, Table, Txn};
+use aurora_engine::{Alter, CounterState, Table, Txn};
 use aurora_session::Engine;
 
 use super::find::Found;
 use crate::catalog::{
     FullName, Object, ObjectBody, Rights, Sequence, Serial, internal_name, visible_column,
 };
-use crate::error::{OrSql, fail};
+use crate::error::{OrSql, fail, syntax_error};
 use crate::schema::Ddl;
 use crate::schema::create::spec_of_columns;
 use crate::syntax::SequenceOptions;
@@ -22,8 +22,7 @@ impl Ddl<'_> {
     ) -> Result<()> {
         let name = self.new_relation_name(name, options.persistence.unwrap_or_default())?;
         self.lock_objects_of(&name)?;
-        self.edit().lock(&name.stored()).or_sql()?;
-        let mut names = self.names(&name.stored())?;
+        let mut names = self.lock_name(&name)?;
         if is_optional && names.has_relation(&name.name) {
             return Ok(());
         }
@@ -47,7 +46,7 @@ impl Ddl<'_> {
         let mut created = 0;
         self.create_object(name, |oid| {
             created = oid;
-            let spec = spec_of_columns(&mut Vec::new(), Vec::new(), &|position| position as u16)?;
+            let spec = spec_of_columns(&mut Vec::new(), Vec::new())?;
             let counter = self.edit().new_table(&internal_name(oid), spec).or_sql()?;
             let id = counter.finish().or_sql()?.id;
             let state = CounterState {
@@ -74,10 +73,7 @@ impl Ddl<'_> {
             return Ok(options.owner.as_ref().map(|_| None));
         };
         let [table @ .., _, column] = &path[..] else {
-            return fail(
-                SqlState::SYNTAX_ERROR,
-                "invalid OWNED BY; write OWNED BY table.column or OWNED BY NONE",
-            );
+            return syntax_error("invalid OWNED BY; write OWNED BY table.column or OWNED BY NONE");
         };
         let name = self.stored_name(&path[..=table.len()])?;
         self.share(&name)?;
@@ -95,10 +91,7 @@ impl Ddl<'_> {
             );
         }
         let position = visible_column(&table.columns, column).ok_or_else(|| no_column(column))?;
-        Ok(Some(Some((
-            table.table().stable_id().0,
-            table.table().schema.columns()[position].id,
-        ))))
+        Ok(Some(Some(owning_column(table.table(), position))))
     }
 
     pub(super) fn alter_sequence(&self, found: &Found, options: &SequenceOptions) -> Result<()> {
@@ -121,7 +114,7 @@ impl Ddl<'_> {
                     .and_then(|next| engine.counter_state(table.table().id, next))
                     .map(|counter| old.state_for(&new, counter, has_counted))
             };
-            let state = self.txn.step(self.waiter, read).or_sql()?;
+            let state = self.step(read)?;
             let state = counter_after(&new, options, state)?;
             // A new counter, which a rollback discards.
             self.edit().truncate(&[(&counter, Some(1))]).or_sql()?;
@@ -134,10 +127,7 @@ impl Ddl<'_> {
         let owner = self
             .owner((&object.name, object.rights.owner), options)?
             .unwrap_or(owner);
-        self.store(&Object {
-            body: ObjectBody::Sequence(new, owner),
-            ..Object::clone(object)
-        })
+        self.store(&object.with_body(ObjectBody::Sequence(new, owner)))
     }
 
     /// Refuses to part a sequence from its identity column.
@@ -169,10 +159,7 @@ impl Ddl<'_> {
         };
         let column = crate::catalog::SqlColumn::of(table, serial.position)?;
         let new = Sequence::with(Some(Sequence::counting(column.ty, serial.start)), options)?;
-        let own = Some((
-            table.stable_id().0,
-            table.schema.columns()[serial.position].id,
-        ));
+        let own = Some(owning_column(table, serial.position));
         if new != Sequence::counting(column.ty, new.start)
             || self
                 .owner(
@@ -196,7 +183,7 @@ impl Ddl<'_> {
                 is_auto: true,
                 start: Some(new.start.to_string()),
             };
-            self.change(&table.name, SchemaChange::Alter(change))?;
+            self.apply_alter(&table.name, change)?;
         }
         if options.restart.is_none() {
             return Ok(());
@@ -229,6 +216,11 @@ impl Ddl<'_> {
         }
         Ok(())
     }
+}
+
+/// How a sequence refers to the column that owns it.
+pub(super) fn owning_column(table: &Table, position: usize) -> (u64, u16) {
+    (table.stable_id().0, table.schema.columns()[position].id)
 }
 
 pub(in crate::schema) fn is_owned_by(object: &Object, table: &Table) -> bool {

@@ -92,11 +92,7 @@ impl Ddl<'_> {
             default: ColumnDefault::Auto { always: false },
             ..column("oid", Type::Int8)?
         };
-        let spec = spec_of_columns(
-            &mut vec![oid, column("object", Type::Text)?],
-            vec![0],
-            &|position| position as u16,
-        )?;
+        let spec = spec_of_columns(&mut vec![oid, column("object", Type::Text)?], vec![0])?;
         let mut table = self.edit().new_table(name, spec).or_sql()?;
         if temporary.is_some() {
             return table.finish().or_sql();

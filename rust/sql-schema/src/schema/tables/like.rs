@@ -41,6 +41,12 @@ impl Likeness {
             .unwrap_or_default()
     }
 
+    /// The names of the checks to be copied.
+    fn checks<'t>(&self, table: &'t Table) -> impl Iterator<Item = &'t String> {
+        let names = table.definition.checks.iter().map(|check| &check.name);
+        names.filter(move |name| self.includes("constraints") && !is_domain_check(name))
+    }
+
     /// The columns, the checks and the primary key.
     pub fn elements(&self) -> Result<Vec<Element>> {
         let mut texts = Vec::from_iter(
@@ -50,17 +56,9 @@ impl Likeness {
                 .map(|column| self.column(column)),
         );
         if let Some(table) = self.table() {
-            for check in table
-                .definition
-                .checks
-                .iter()
-                .filter(|check| self.includes("constraints") && !is_domain_check(&check.name))
-            {
-                texts.push(format!(
-                    "CONSTRAINT {} {}",
-                    quoted(&check.name),
-                    self.constraint(table, &check.name)
-                ));
+            for name in self.checks(table) {
+                let text = self.constraint(table, name);
+                texts.push(format!("CONSTRAINT {} {text}", quoted(name)));
             }
             if has_key(table) && self.includes("indexes") {
                 texts.push(self.constraint(table, &key_name(table)));
@@ -175,43 +173,20 @@ impl Ddl<'_> {
         };
         for column in source.schema.columns() {
             if let Some(to) = subject_of(&column.name) {
-                copy(
-                    "storage",
-                    tuning::STORAGE,
-                    Subject::Column(column.id),
-                    to.clone(),
-                )?;
-                copy(
-                    "compression",
-                    tuning::COMPRESSION,
-                    Subject::Column(column.id),
-                    to,
-                )?;
+                let from = Subject::Column(column.id);
+                copy("storage", tuning::STORAGE, from.clone(), to.clone())?;
+                copy("compression", tuning::COMPRESSION, from, to)?;
             }
         }
         let member = |name: &str| Subject::Member(name.to_owned());
-        for check in source
-            .definition
-            .checks
-            .iter()
-            .filter(|check| like.includes("constraints") && !is_domain_check(&check.name))
-        {
-            copy(
-                "comments",
-                note::COMMENT,
-                member(&check.name),
-                member(&check.name),
-            )?;
+        for check in like.checks(source) {
+            copy("comments", note::COMMENT, member(check), member(check))?;
         }
         if !like.includes("indexes") {
             return Ok(());
         }
-        copy(
-            "comments",
-            note::INDEX_COMMENT,
-            Subject::Table,
-            Subject::Table,
-        )?;
+        let copy_index_comment = |from, to| copy("comments", note::INDEX_COMMENT, from, to);
+        copy_index_comment(Subject::Table, Subject::Table)?;
         let full = FullName::of_stored(name);
         let target = format!("{}.{}", quoted(&full.schema), quoted(&full.name));
         for index in visible_indexes(source).filter(|index| index.is_ready()) {
@@ -232,12 +207,7 @@ impl Ddl<'_> {
                 )
             })?;
             if let Some(added) = self.table(name)?.table().indexes.last() {
-                copy(
-                    "comments",
-                    note::INDEX_COMMENT,
-                    member(index.name()),
-                    member(added.name()),
-                )?;
+                copy_index_comment(member(index.name()), member(added.name()))?;
             }
         }
         Ok(())

@@ -162,12 +162,7 @@ impl Alteration<'_> {
         }
         // The key is already enforced, so the parent needs no lock against deletes.
         self.ddl.edit().check_rows(&table.name, &rule).or_sql()?;
-        self.ddl.annotate(
-            &table.name,
-            Subject::Member(name.to_owned()),
-            NOT_VALID,
-            None,
-        )
+        self.ddl.annotate_member(&table.name, name, NOT_VALID, None)
     }
 
     pub fn alter_constraint(&mut self, name: &str, timing: Timing) -> Result<()> {
@@ -251,12 +246,9 @@ impl Alteration<'_> {
         if name != index {
             self.ddl.rename_member(&self.table, &index, name.clone())?;
         }
-        self.ddl.annotate(
-            self.table.name(),
-            Subject::Member(name),
-            note::CONSTRAINT,
-            Some(if is_primary { note::PRIMARY } else { "" }.to_owned()),
-        )
+        let kind = if is_primary { note::PRIMARY } else { "" }.to_owned();
+        self.ddl
+            .annotate_member(self.table.name(), &name, note::CONSTRAINT, Some(kind))
     }
 
     /// The columns of an index that a constraint could have created.

@@ -9,7 +9,7 @@ use crate::catalog::{
 };
 use crate::error::fail;
 use crate::schema::Ddl;
-use crate::schema::objects::no_column;
+use crate::schema::objects::{no_column, not_a_table};
 use crate::syntax::tables::{ColumnTuning, Tuning};
 use crate::system::{Directory, IndexEntry, RelationKind};
 
@@ -106,16 +106,9 @@ impl Ddl<'_> {
             Tuning::Unchanged => return Ok(()),
             Tuning::Parameters(change) => {
                 let old = tuning::of_index(table, index, tuning::OPTIONS);
-                (
-                    tuning::OPTIONS.to_owned(),
-                    changed_text(
-                        Tuned::of_method(
-                            tuning::of_index(table, index, note::METHOD).unwrap_or_default(),
-                        ),
-                        old,
-                        change,
-                    )?,
-                )
+                let method = tuning::of_index(table, index, note::METHOD).unwrap_or_default();
+                let text = changed_text(Tuned::of_method(method), old, change)?;
+                (tuning::OPTIONS.to_owned(), text)
             }
             Tuning::Column(column, ColumnTuning::Statistics(target)) => {
                 let directory = self.directory()?;
@@ -138,12 +131,7 @@ impl Ddl<'_> {
                     Some(statistics_target(*target)?.to_string()),
                 )
             }
-            _ => {
-                return fail(
-                    SqlState::WRONG_OBJECT_TYPE,
-                    format!("\"{index}\" is not a table"),
-                );
-            }
+            _ => return not_a_table(index),
         };
         let (subject, label) = tuning::index_note(table, index, &label);
         self.annotate(&table.name, subject, &label, text)

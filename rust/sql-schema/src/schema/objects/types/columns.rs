@@ -133,9 +133,6 @@ impl Alteration<'_> {
         }
         // Only SQL can evaluate these, which it does for each row of a rewrite.
         let values = DomainRule::guard(others, Expr::slot(position, column.ty))?;
-        self.rewrite(|rewrite| {
-            rewrite.replace(position, column.clone(), Some((values, slots)));
-            Ok(())
-        })
+        self.rewrite_column(position, column.clone(), Some((values, slots)))
     }
 }

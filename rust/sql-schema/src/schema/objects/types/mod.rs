@@ -13,7 +13,7 @@ use aurora_engine::Table;
 
 pub(super) use row_types::{is_row_type_used, row_oid};
 
-use crate::catalog::{FullName, Object, ObjectBody, SqlColumn, internal_name, type_declaration};
+use crate::catalog::{FullName, Object, ObjectBody, internal_name, type_declaration};
 use crate::error::{OrSql, fail};
 use crate::schema::Ddl;
 use crate::syntax::refuse;
@@ -62,9 +62,7 @@ fn check_definition(ty: Type) -> Result<()> {
 
 /// Whether a column of a table is built from the type with an OID.
 fn has_type(table: &Table, oid: u32) -> bool {
-    (0..table.schema.columns().len()).any(|position| {
-        SqlColumn::of(table, position).is_ok_and(|column| column.declared().0.uses(oid))
-    })
+    !super::labels::columns_using(table, oid).is_empty()
 }
 
 impl Ddl<'_> {

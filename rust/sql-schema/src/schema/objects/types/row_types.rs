@@ -12,7 +12,7 @@ use crate::error::fail;
 use crate::schema::Ddl;
 use crate::schema::alter::Alteration;
 use crate::syntax::refuse;
-use crate::system::{Relation, RelationKind};
+use crate::system::Relation;
 
 const USED_NOTE: &str = "row type used";
 
@@ -37,13 +37,8 @@ fn row_type(table: &SqlTable) -> Type {
 
 /// The table whose row type can be stored, if the relation is one.
 fn table_of(relation: Option<&Relation>) -> Result<&Table> {
-    match relation {
-        Some(
-            of @ Relation {
-                kind: RelationKind::Table(table),
-                ..
-            },
-        ) if !of.name.is_temporary() && of.oid == row_oid(table) => Ok(table),
+    match relation.and_then(|of| Some((of, of.as_table()?))) {
+        Some((of, table)) if !of.name.is_temporary() && of.oid == row_oid(table) => Ok(table),
         _ => Err(Error::unsupported("storing the row type of this relation")
             .with_hint("use that of a permanent table, or CREATE TYPE")),
     }
