@@ -27,6 +27,7 @@
 //! | `error` | errors and SQLSTATE codes |
 //! | `interrupt` | how a timeout or a cancel request stops a long function |
 //! | `chunked` | copies and searches of long values that can be stopped |
+//! | `comparison` | macros that implement equality, order and hashing |
 //! | `types` | types, enums and modifiers |
 //! | `scanner` | a cursor over text, for the input functions |
 //! | `encoding` | the encodings of clients and files |
@@ -52,6 +53,7 @@
 mod builtins;
 mod cast;
 mod chunked;
+mod comparison;
 pub mod custom;
 mod encoding;
 mod error;

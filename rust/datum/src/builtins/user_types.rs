@@ -5,6 +5,7 @@ use std::cmp::Ordering;
 use super::json_access::{field, kind};
 use super::json_records::{array_of, input_text};
 use crate::cast::convert::cast;
+use crate::comparison::partial_ord_from_ord;
 use crate::error::{Error, Field, Result, SqlState};
 use crate::function::{Declaration, scalar};
 use crate::identifier::quoted;
@@ -108,8 +109,4 @@ impl Ord for TypeArgument {
     }
 }
 
-impl PartialOrd for TypeArgument {
-    fn partial_cmp(&self, other: &TypeArgument) -> Option<Ordering> {
-        Some(self.cmp(other))
-    }
-}
+partial_ord_from_ord!(TypeArgument);

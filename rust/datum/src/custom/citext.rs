@@ -1,12 +1,11 @@
 //! `citext`: text that compares without regard to case.
 
-use std::cmp::Ordering;
-use std::hash::{Hash, Hasher};
 use std::sync::Arc;
 
 use crate::builtins::strings::lower;
 use crate::cast::rules::Coercion::Implicit;
 use crate::chunked;
+use crate::comparison::{equal_by, ordered_by};
 use crate::error::Result;
 use crate::time::Context;
 use crate::types::custom::{Cast, CustomType};
@@ -66,28 +65,5 @@ impl CustomValue for Citext {
     }
 }
 
-impl Ord for Citext {
-    fn cmp(&self, other: &Citext) -> Ordering {
-        self.folded.cmp(&other.folded)
-    }
-}
-
-impl PartialOrd for Citext {
-    fn partial_cmp(&self, other: &Citext) -> Option<Ordering> {
-        Some(self.cmp(other))
-    }
-}
-
-impl PartialEq for Citext {
-    fn eq(&self, other: &Citext) -> bool {
-        self.folded == other.folded
-    }
-}
-
-impl Eq for Citext {}
-
-impl Hash for Citext {
-    fn hash<H: Hasher>(&self, state: &mut H) {
-        self.folded.hash(state);
-    }
-}
+equal_by!(Citext, folded);
+ordered_by!(Citext, folded);

@@ -11,6 +11,7 @@ use crate::builtins::strings::replaced;
 use crate::builtins::user_types::TypeArgument;
 use crate::cast::rules::Coercion::Explicit;
 use crate::chunked;
+use crate::comparison::partial_ord_from_ord;
 use crate::error::{Error, Result, SqlState, check_size};
 use crate::function::{Declaration, rows, scalar, set};
 use crate::interrupt::spend;
@@ -458,8 +459,4 @@ impl Ord for Hstore {
     }
 }
 
-impl PartialOrd for Hstore {
-    fn partial_cmp(&self, other: &Hstore) -> Option<Ordering> {
-        Some(self.cmp(other))
-    }
-}
+partial_ord_from_ord!(Hstore);

@@ -1,9 +1,8 @@
 //! The type `jsonpath`, and the functions that apply a path. [`crate::jsonpath`] has the language.
 
-use std::cmp::Ordering;
 use std::fmt;
-use std::hash::{Hash, Hasher};
 
+use crate::comparison::{equal_by, ordered_by};
 use crate::error::{Error, Result};
 use crate::function::{Declaration, rows, scalar, set};
 use crate::json::jsonb::Jsonb;
@@ -152,28 +151,5 @@ impl fmt::Debug for JsonPath {
     }
 }
 
-impl Ord for JsonPath {
-    fn cmp(&self, other: &JsonPath) -> Ordering {
-        self.text.cmp(&other.text)
-    }
-}
-
-impl PartialOrd for JsonPath {
-    fn partial_cmp(&self, other: &JsonPath) -> Option<Ordering> {
-        Some(self.cmp(other))
-    }
-}
-
-impl PartialEq for JsonPath {
-    fn eq(&self, other: &JsonPath) -> bool {
-        self.text == other.text
-    }
-}
-
-impl Eq for JsonPath {}
-
-impl Hash for JsonPath {
-    fn hash<H: Hasher>(&self, state: &mut H) {
-        self.text.hash(state);
-    }
-}
+equal_by!(JsonPath, text);
+ordered_by!(JsonPath, text);

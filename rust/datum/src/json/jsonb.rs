@@ -10,6 +10,7 @@ use rustc_hash::FxHashSet;
 use super::reader::Kind;
 use super::{check_depth, descend, write_string};
 use crate::chunked;
+use crate::comparison::partial_ord_from_ord;
 use crate::error::{Result, check_size};
 use crate::interrupt::{free_large, spend, try_all, try_any, unwatched};
 use crate::numeric::Numeric;
@@ -321,11 +322,7 @@ impl Ord for Jsonb {
     }
 }
 
-impl PartialOrd for Jsonb {
-    fn partial_cmp(&self, other: &Jsonb) -> Option<Ordering> {
-        Some(self.cmp(other))
-    }
-}
+partial_ord_from_ord!(Jsonb);
 
 impl PartialEq for Jsonb {
     fn eq(&self, other: &Jsonb) -> bool {

@@ -10,6 +10,7 @@ use std::sync::Arc;
 
 use num_bigint::{BigInt, Sign};
 
+use crate::comparison::partial_ord_from_ord;
 use crate::error::{Error, Result, SqlState};
 use crate::interrupt::spend;
 
@@ -327,11 +328,7 @@ impl Ord for Numeric {
     }
 }
 
-impl PartialOrd for Numeric {
-    fn partial_cmp(&self, other: &Numeric) -> Option<Ordering> {
-        Some(self.cmp(other))
-    }
-}
+partial_ord_from_ord!(Numeric);
 
 impl PartialEq for Numeric {
     fn eq(&self, other: &Numeric) -> bool {

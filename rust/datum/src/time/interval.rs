@@ -1,9 +1,7 @@
 //! Intervals and their arithmetic.
 
-use std::cmp::Ordering;
-use std::hash::{Hash, Hasher};
-
 use super::calendar::{DAY_US, join, out_of_range};
+use crate::comparison::{equal_by, ordered_by};
 use crate::error::{Error, Result};
 use crate::float;
 
@@ -107,28 +105,5 @@ impl Interval {
     }
 }
 
-impl Ord for Interval {
-    fn cmp(&self, other: &Interval) -> Ordering {
-        self.span().cmp(&other.span())
-    }
-}
-
-impl PartialOrd for Interval {
-    fn partial_cmp(&self, other: &Interval) -> Option<Ordering> {
-        Some(self.cmp(other))
-    }
-}
-
-impl PartialEq for Interval {
-    fn eq(&self, other: &Interval) -> bool {
-        self.span() == other.span()
-    }
-}
-
-impl Eq for Interval {}
-
-impl Hash for Interval {
-    fn hash<H: Hasher>(&self, state: &mut H) {
-        self.span().hash(state);
-    }
-}
+equal_by!(Interval, span());
+ordered_by!(Interval, span());

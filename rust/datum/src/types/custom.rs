@@ -3,10 +3,10 @@
 //! A type points to its operations, which take and give typed values. So this one file imports from the layers above it.
 
 use std::fmt;
-use std::hash::{Hash, Hasher};
 
 use super::{Category, Type};
 use crate::cast::rules::Coercion;
+use crate::comparison::equal_by;
 use crate::custom::{RANGES, TYPES};
 use crate::error::Result;
 use crate::function::Declaration;
@@ -117,19 +117,7 @@ impl Type {
     }
 }
 
-impl PartialEq for CustomType {
-    fn eq(&self, other: &CustomType) -> bool {
-        self.oid == other.oid
-    }
-}
-
-impl Eq for CustomType {}
-
-impl Hash for CustomType {
-    fn hash<H: Hasher>(&self, state: &mut H) {
-        self.oid.hash(state);
-    }
-}
+equal_by!(CustomType, oid);
 
 impl fmt::Debug for CustomType {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {

@@ -4,6 +4,7 @@ use std::cmp::Ordering;
 
 use super::{Datum, each};
 use crate::chunked::{self, CHUNK_ITEMS};
+use crate::comparison::partial_ord_from_ord;
 use crate::error::{Error, Result, SqlState, check_size};
 use crate::interrupt::free_large;
 
@@ -242,8 +243,4 @@ impl Ord for Array {
     }
 }
 
-impl PartialOrd for Array {
-    fn partial_cmp(&self, other: &Array) -> Option<Ordering> {
-        Some(self.cmp(other))
-    }
-}
+partial_ord_from_ord!(Array);

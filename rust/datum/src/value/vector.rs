@@ -1,10 +1,9 @@
 //! The values of `int2vector` and `oidvector`, the catalog's lists of numbers.
 
-use std::cmp::Ordering;
-
 use super::Datum;
 use super::array::Array;
 use super::custom::CustomValue;
+use crate::comparison::ordered_by;
 use crate::error::Result;
 use crate::interrupt::paced;
 use crate::time::Context;
@@ -51,6 +50,10 @@ impl Vector {
         Array::from_zero(self.numbers.iter().copied().map(Datum::Int).collect()).into()
     }
 
+    fn order_key(&self) -> (bool, u32, &[i64]) {
+        (self.has_oids, self.rank(), self.numbers())
+    }
+
     /// What is compared before the numbers. Only an `oidvector` sorts by its length.
     fn rank(&self) -> u32 {
         if self.has_oids {
@@ -61,21 +64,7 @@ impl Vector {
     }
 }
 
-impl Ord for Vector {
-    fn cmp(&self, other: &Vector) -> Ordering {
-        (self.has_oids, self.rank(), &self.numbers).cmp(&(
-            other.has_oids,
-            other.rank(),
-            &other.numbers,
-        ))
-    }
-}
-
-impl PartialOrd for Vector {
-    fn partial_cmp(&self, other: &Vector) -> Option<Ordering> {
-        Some(self.cmp(other))
-    }
-}
+ordered_by!(Vector, order_key());
 
 impl CustomValue for Vector {
     fn ty(&self) -> Type {
