@@ -300,6 +300,11 @@ impl Error {
         ))
     }
 
+    pub(crate) fn malformed_literal(kind: &str, text: &str, detail: &str) -> Error {
+        let message = format!("malformed {kind} literal: \"{}\"", excerpt(text));
+        Error::new(SqlState::INVALID_TEXT_REPRESENTATION, message).with_detail(detail)
+    }
+
     pub(crate) fn invalid_parameter(message: impl Into<String>) -> Error {
         SqlState::INVALID_PARAMETER_VALUE.error(message)
     }
@@ -333,6 +338,12 @@ impl From<aurora_memory::Shortage> for Error {
     fn from(shortage: aurora_memory::Shortage) -> Error {
         SqlState::OUT_OF_MEMORY.error(shortage.to_string())
     }
+}
+
+/// Fails with `fault` unless the condition holds.
+#[inline]
+pub(crate) fn ensure<E>(condition: bool, fault: impl FnOnce() -> E) -> Result<(), E> {
+    if condition { Ok(()) } else { Err(fault()) }
 }
 
 /// Refuses a value of `bytes` bytes if it is beyond the limit of one value, or if the memory budget has no room for it.

@@ -170,14 +170,7 @@ fn dimension(a: &[Datum]) -> Option<Dimension> {
 }
 
 fn vector(lower: i64, items: Vec<Datum>) -> Result<Datum> {
-    Array::shaped(
-        vec![Dimension {
-            lower,
-            length: items.len(),
-        }],
-        items,
-    )
-    .map(Datum::from)
+    Array::with_bounds(&[(lower, items.len())], items).map(Datum::from)
 }
 
 /// The lower bound and the items of an array that has at most one dimension, unless it is null.
@@ -303,13 +296,7 @@ fn fill(_: &Context, a: &[Datum]) -> Result<Datum> {
         .reduce(usize::saturating_mul)
         .unwrap_or(0);
     check_size(total.saturating_mul(size_of::<Datum>() + a[0].heap_bytes()))?;
-    let dimensions = lowers
-        .into_iter()
-        .zip(lengths)
-        .map(|(lower, length)| Dimension {
-            lower,
-            length: count(length),
-        });
+    let bounds = lowers.into_iter().zip(lengths.into_iter().map(count));
     let items = chunked::cloned(std::iter::repeat_n(&a[0], total))?;
-    Array::shaped(dimensions.collect(), items).map(Datum::from)
+    Array::with_bounds(&Vec::from_iter(bounds), items).map(Datum::from)
 }

@@ -1,6 +1,6 @@
 //! Operators and functions on dates, times, timestamps and intervals.
 
-use std::time::{SystemTime, UNIX_EPOCH};
+use std::time::UNIX_EPOCH;
 
 use crate::error::{Error, Result, SqlState};
 use crate::float;
@@ -43,26 +43,14 @@ pub(super) const OPERATORS: &[Declaration] = &[
     scalar("+(time, date) timestamp", |c, a| {
         add(c, &a[1], Interval::from_micros(a[0].micros()))
     }),
-    scalar("+(T, interval) timestamp for date timestamp", |c, a| {
-        add(c, &a[0], a[1].interval())
-    }),
-    scalar("+(interval, T) timestamp for date timestamp", |c, a| {
-        add(c, &a[1], a[0].interval())
-    }),
+    scalar("+(T, interval) timestamp for date timestamp", plus_interval),
+    scalar("+(interval, T) timestamp for date timestamp", interval_plus),
     scalar("-(T, interval) timestamp for date timestamp", subtract),
-    scalar("+(timestamptz, interval) timestamptz stable", |c, a| {
-        add(c, &a[0], a[1].interval())
-    }),
-    scalar("+(interval, timestamptz) timestamptz stable", |c, a| {
-        add(c, &a[1], a[0].interval())
-    }),
+    scalar("+(timestamptz, interval) timestamptz stable", plus_interval),
+    scalar("+(interval, timestamptz) timestamptz stable", interval_plus),
     scalar("-(timestamptz, interval) timestamptz stable", subtract),
-    scalar("+(time, interval) time", |c, a| {
-        add(c, &a[0], a[1].interval())
-    }),
-    scalar("+(interval, time) time", |c, a| {
-        add(c, &a[1], a[0].interval())
-    }),
+    scalar("+(time, interval) time", plus_interval),
+    scalar("+(interval, time) time", interval_plus),
     scalar("-(time, interval) time", subtract),
     scalar("-(time, time) interval", |_, a| {
         span(Ok(Interval::from_micros(a[0].micros() - a[1].micros())))
@@ -250,6 +238,14 @@ pub(super) fn add(context: &Context, value: &Datum, interval: Interval) -> Resul
     }
 }
 
+fn plus_interval(context: &Context, a: &[Datum]) -> Result<Datum> {
+    add(context, &a[0], a[1].interval())
+}
+
+fn interval_plus(context: &Context, a: &[Datum]) -> Result<Datum> {
+    add(context, &a[1], a[0].interval())
+}
+
 fn subtract(context: &Context, a: &[Datum]) -> Result<Datum> {
     add(context, &a[0], a[1].interval().negated()?)
 }
@@ -343,10 +339,7 @@ fn make_time(a: &[Datum]) -> Result<i64> {
 }
 
 fn clock_us() -> i64 {
-    SystemTime::now()
-        .duration_since(UNIX_EPOCH)
-        .unwrap_or_default()
-        .as_micros() as i64
+    UNIX_EPOCH.elapsed().unwrap_or_default().as_micros() as i64
 }
 
 fn make_interval(_: &Context, a: &[Datum]) -> Result<Datum> {

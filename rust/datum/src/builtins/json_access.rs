@@ -9,6 +9,7 @@ use crate::json::edit::{position, subscript};
 use crate::json::jsonb::Node;
 use crate::json::reader::{self, Kind};
 use crate::value::Datum::{self, Bool};
+use crate::value::strings;
 
 pub(super) const FUNCTIONS: &[Declaration] = &[
     scalar("-> T_object_field(T, text) T for json jsonb", |_, a| {
@@ -87,12 +88,7 @@ pub(super) const FUNCTIONS: &[Declaration] = &[
 
 /// The strings of an array, without its nulls.
 pub(crate) fn keys(array: &Datum) -> impl Iterator<Item = &str> {
-    array
-        .array()
-        .items()
-        .iter()
-        .filter_map(Datum::non_null)
-        .map(Datum::str)
+    strings(array.array().items())
 }
 
 pub(super) fn kind(value: &Datum) -> Kind {

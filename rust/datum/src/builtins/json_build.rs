@@ -8,9 +8,9 @@ use crate::json::edit::Edit;
 use crate::json::jsonb::{Jsonb, Member, Node};
 use crate::json::{reader, write_string};
 use crate::time::Context;
-use crate::value::Datum;
 use crate::value::array::subscript_error;
 use crate::value::to_json::{self, to_jsonb};
+use crate::value::{Datum, strings};
 
 pub(super) const FUNCTIONS: &[Declaration] = &[
     scalar("to_json(anyelement) json stable", to_json),
@@ -68,7 +68,7 @@ pub(super) const FUNCTIONS: &[Declaration] = &[
         edit(a, Edit::Delete)
     }),
     scalar("jsonb_delete(jsonb, text...) jsonb", |_, a| {
-        let keys = a[1..].iter().filter_map(Datum::non_null).map(Datum::str);
+        let keys = strings(&a[1..]);
         a[0].jsonb().without_keys(&keys.collect()).map(Datum::Jsonb)
     }),
     scalar(
@@ -125,14 +125,7 @@ fn pairs(a: &[Datum]) -> Result<std::slice::Chunks<'_, Datum>> {
     Ok(a.chunks(2))
 }
 
-/// Writes the key `pair[0]` and the value `pair[1]`.
-pub(super) fn write_member(out: &mut String, context: &Context, pair: &[Datum]) -> Result<()> {
-    write_string(out, &to_json::key(context, &pair[0])?)?;
-    out.push_str(" : ");
-    to_json::write(out, context, &pair[1], ",")
-}
-
-pub(super) fn member(context: &Context, pair: &[Datum]) -> Result<Member> {
+fn member(context: &Context, pair: &[Datum]) -> Result<Member> {
     Ok((
         to_json::key(context, &pair[0])?.into(),
         to_jsonb(context, &pair[1])?,
@@ -140,12 +133,19 @@ pub(super) fn member(context: &Context, pair: &[Datum]) -> Result<Member> {
 }
 
 fn json_object(context: &Context, a: &[Datum]) -> Result<Datum> {
-    let mut out = String::from("{");
+    json_members(context, a, "{", "}")
+}
+
+/// Writes alternating keys and values between two delimiters.
+pub(super) fn json_members(c: &Context, a: &[Datum], open: &str, close: &str) -> Result<Datum> {
+    let mut out = String::from(open);
     for (index, pair) in pairs(a)?.enumerate() {
         out.push_str(if index > 0 { ", " } else { "" });
-        write_member(&mut out, context, pair)?;
+        write_string(&mut out, &to_json::key(c, &pair[0])?)?;
+        out.push_str(" : ");
+        to_json::write(&mut out, c, &pair[1], ",")?;
     }
-    json(out + "}")
+    json(out + close)
 }
 
 pub(super) fn jsonb_object(context: &Context, a: &[Datum]) -> Result<Datum> {

@@ -26,11 +26,12 @@ pub(super) const FUNCTIONS: &[Declaration] = &[
 fn object(value: Datum) -> Result<Datum> {
     match kind(&value) {
         Kind::Object => Ok(value),
-        other => Err(Error::invalid_parameter(format!(
-            "cannot make a record from a JSON {}",
-            other.name()
-        ))),
+        other => Err(not_a_record(other)),
     }
+}
+
+pub(super) fn not_a_record(kind: Kind) -> Error {
+    Error::invalid_parameter(format!("cannot make a record from a JSON {}", kind.name()))
 }
 
 fn elements(array: &Datum) -> Result<Vec<Datum>> {

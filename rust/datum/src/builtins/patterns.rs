@@ -4,7 +4,7 @@ use std::ops::Range;
 use std::rc::Rc;
 
 use super::binary::{narrowed, widened};
-use super::strings::{count, lower, push_bounded};
+use super::strings::{count, lower, nth, push_bounded};
 use crate::chunked::{self, offset};
 use crate::error::{Error, Result, check_size};
 use crate::function::{Declaration, RowIter, rows, scalar, set};
@@ -172,10 +172,7 @@ fn part(text: &str, range: Option<Range<usize>>) -> Datum {
 
 /// The first group of the first match, or all of it if the pattern has no groups.
 fn substring(text: &str, pattern: &str) -> Result<Datum> {
-    let found = compile(pattern, "")?
-        .matches(text, 0, true)
-        .next()
-        .transpose()?;
+    let found = nth(compile(pattern, "")?.matches(text, 0, true), 0)?;
     Ok(part(
         text,
         found.and_then(|found| found.group(found.groups.len().min(1))),
@@ -192,10 +189,8 @@ fn groups(text: &str, found: &Match) -> Datum {
 }
 
 pub(super) fn first_match(_: &Context, a: &[Datum]) -> Result<Datum> {
-    let found = compile(a[1].str(), flags(a, 2))?
-        .matches(a[0].str(), 0, true)
-        .next()
-        .transpose()?;
+    let regex = compile(a[1].str(), flags(a, 2))?;
+    let found = nth(regex.matches(a[0].str(), 0, true), 0)?;
     Ok(found.map_or(Datum::Null, |found| groups(a[0].str(), &found)))
 }
 
@@ -224,13 +219,10 @@ fn occurrence(a: &[Datum], flags_at: usize) -> Result<Option<Range<usize>>> {
         parameter(a, flags_at + 1, "subexpr", 0)?,
     );
     let regex = compile(a[1].str(), flags(a, flags_at))?;
-    let found = start.and_then(|start| {
-        regex
-            .matches(a[0].str(), start, group > 0)
-            .enumerate()
-            .find(|(index, found)| index + 1 == n || found.is_err())
-    });
-    let found = found.map(|(_, found)| found).transpose()?;
+    let Some(start) = start else {
+        return Ok(None);
+    };
+    let found = nth(regex.matches(a[0].str(), start, group > 0), n - 1)?;
     Ok(found.and_then(|found| {
         found.group(if found.groups.is_empty() && group == 1 {
             0

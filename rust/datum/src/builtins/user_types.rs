@@ -3,7 +3,7 @@
 use std::cmp::Ordering;
 
 use super::json_access::{field, kind};
-use super::json_records::{array_of, input_text};
+use super::json_records::{array_of, input_text, not_a_record};
 use crate::cast::convert::cast;
 use crate::comparison::partial_ord_from_ord;
 use crate::error::{Error, Field, Result, SqlState};
@@ -64,10 +64,7 @@ fn populate(context: &Context, json: Datum, base: &Datum, ty: Type) -> Result<Da
         (Some(Kind::Null | Kind::String), _) | (_, Type::Json | Type::Jsonb) => {
             from_text(context, json, ty)
         }
-        (Some(other), Type::User(_)) => Err(Error::invalid_parameter(format!(
-            "cannot make a record from a JSON {}",
-            other.name()
-        ))),
+        (Some(other), Type::User(_)) => Err(not_a_record(other)),
         (_, Type::Array(element)) => {
             array_of(json)?.map(&|item| populate(context, item.clone(), &Datum::Null, *element))
         }

@@ -5,7 +5,7 @@ use std::borrow::Cow;
 use super::jsonb::{Jsonb, Node};
 use super::{check_depth, descend, write_string};
 use crate::chunked;
-use crate::error::{Error, Result, SqlState, check_size};
+use crate::error::{Error, Result, SqlState, check_size, ensure};
 use crate::interrupt::spend;
 use crate::numeric::Numeric;
 use crate::scanner::{Scanner, surrogate_pair, trim, trim_start};
@@ -196,11 +196,9 @@ impl<'a> Reader<'a> {
 
     fn end(&mut self) -> Result<()> {
         self.kind();
-        if self.scanner.is_done() {
-            Ok(())
-        } else {
-            Err(unexpected(self.scanner.rest, "end of input"))
-        }
+        ensure(self.scanner.is_done(), || {
+            unexpected(self.scanner.rest, "end of input")
+        })
     }
 
     fn container(&mut self, read_child: ReadChild<'a, '_>) -> Result<()> {

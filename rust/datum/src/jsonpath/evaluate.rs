@@ -7,7 +7,7 @@ use rustc_hash::FxHashMap;
 
 use super::item::Item;
 use super::tree::{Expr, Head, LAST_LEVEL, Path, Predicate, STARTS_WITH, Step};
-use crate::error::{Error, Result, SqlState, check_size};
+use crate::error::{Error, Result, SqlState, check_size, ensure};
 use crate::interrupt::spend;
 use crate::json::descend;
 use crate::json::jsonb::{Jsonb, Node};
@@ -130,11 +130,7 @@ struct Scope<'a> {
 
 impl Scope<'_> {
     fn mismatch(self, error: impl FnOnce() -> Error) -> Result<()> {
-        if self.is_lenient {
-            Ok(())
-        } else {
-            Err(error())
-        }
+        ensure(self.is_lenient, error)
     }
 }
 

@@ -5,7 +5,7 @@ use super::tree::{
     COMPARISON_PRIORITY, Expr, Head, LAST_LEVEL, Path, Predicate, SIGN_PRIORITY, STARTS_WITH, Step,
     priority,
 };
-use crate::error::{Error, Result, SqlState};
+use crate::error::{Error, Result, SqlState, ensure};
 use crate::json::descend;
 use crate::json::jsonb::{Jsonb, Node};
 use crate::numeric::Numeric;
@@ -58,11 +58,7 @@ impl<'a> Parser<'a> {
     }
 
     fn require(&self, condition: bool) -> Result<()> {
-        if condition {
-            Ok(())
-        } else {
-            Err(self.unexpected())
-        }
+        ensure(condition, || self.unexpected())
     }
 
     /// Takes a symbol or a keyword if it comes next.

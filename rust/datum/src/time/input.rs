@@ -5,7 +5,7 @@ use super::calendar::{
     Civil, DAY_US, EPOCH_JULIAN_DAY, HOUR_US, MINUTE_US, MONTHS, SECOND_US, WEEKDAYS, checked_date,
 };
 use super::zone::{UTC, Zone};
-use crate::error::{Error, Result, SqlState};
+use crate::error::{Error, Result, SqlState, ensure};
 use crate::scanner::{Scanner, all_digits, split_sign};
 use crate::style::DateOrder;
 use crate::types::Type;
@@ -371,11 +371,7 @@ impl Fields {
         let now = || context.zone.split(context.transaction_us);
         match word {
             "t" if self.has_date() || self.expects_time => {
-                if scanner.is_done() {
-                    Err(Fault::Syntax)
-                } else {
-                    Ok(())
-                }
+                ensure(!scanner.is_done(), || Fault::Syntax)
             }
             "at" | "on" => Ok(()),
             "j" | "jd" | "julian" => {
@@ -458,11 +454,7 @@ impl Fields {
         for digits in parts.filter(|part| all_digits(part)) {
             self.set_date_field(digits)?;
         }
-        if self.has_date() {
-            Ok(())
-        } else {
-            Err(Fault::Syntax)
-        }
+        ensure(self.has_date(), || Fault::Syntax)
     }
 
     /// Takes digits that stand alone: a packed date, a packed time, or one field of a date.

@@ -4,7 +4,7 @@ use super::calendar::{DAY_US, HOUR_US, MINUTE_US, SECOND_US};
 use super::input::{Fault, Parsed, clock_fields, integer};
 use super::interval::Interval;
 use super::unit::Unit;
-use crate::error::{Result, SqlState};
+use crate::error::{Result, SqlState, ensure};
 use crate::scanner::{Scanner, all_digits, split_sign};
 use crate::style::IntervalStyle;
 use crate::types::Type;
@@ -108,11 +108,7 @@ impl Sum {
         let fits = [self.years, self.months, self.days]
             .iter()
             .all(|&n| i32::try_from(n).is_ok());
-        if fits && i64::try_from(self.micros).is_ok() {
-            Ok(())
-        } else {
-            Err(Fault::Range)
-        }
+        ensure(fits && i64::try_from(self.micros).is_ok(), || Fault::Range)
     }
 
     fn claim(&mut self, units: &[Unit]) -> Parsed<()> {
@@ -232,11 +228,7 @@ impl Sum {
                 *field = -*field;
             }
         }
-        if self.units == 0 {
-            Err(Fault::Syntax)
-        } else {
-            Ok(())
-        }
+        ensure(self.units != 0, || Fault::Syntax)
     }
 
     fn read_iso(&mut self, text: &str) -> Parsed<()> {

@@ -226,14 +226,7 @@ impl Array {
 
 impl Ord for Array {
     fn cmp(&self, other: &Array) -> Ordering {
-        let shape = |array: &Array| {
-            let lower_bounds: Vec<i64> = array
-                .dimensions
-                .iter()
-                .map(|dimension| dimension.lower)
-                .collect();
-            (array.dimensions.len(), array.lengths(), lower_bounds)
-        };
+        let shape = |array: &Array| (array.dimensions.len(), array.lengths(), array.bounds());
         match self.items.cmp(&other.items) {
             Ordering::Equal if self.dimensions != other.dimensions => {
                 shape(self).cmp(&shape(other))

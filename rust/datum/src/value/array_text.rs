@@ -5,7 +5,7 @@ use std::iter::repeat_n;
 use super::array::{Array, Dimension, check_dimension_count, subscript_error};
 use super::{Datum, Record};
 use crate::chunked;
-use crate::error::{Error, Result, SqlState, check_size, check_small_input, excerpt};
+use crate::error::{Error, Result, check_size, check_small_input, ensure};
 use crate::interrupt::{Pieces, step};
 use crate::scanner::{Scanner, is_space, trim_end, trim_start};
 use crate::time::Context;
@@ -72,12 +72,7 @@ impl Reader<'_> {
             Some(next @ ('{' | '}' | ',' | '\\')) => &format!("Unexpected \"{next}\" character."),
             Some(_) => "Unexpected array element.",
         };
-        SqlState::INVALID_TEXT_REPRESENTATION
-            .error(format!(
-                "malformed array literal: \"{}\"",
-                excerpt(self.text)
-            ))
-            .with_detail(detail)
+        Error::malformed_literal("array", self.text, detail)
     }
 
     fn eat(&mut self, token: &str) -> bool {
@@ -86,11 +81,7 @@ impl Reader<'_> {
     }
 
     fn expect(&mut self, token: &str) -> Result<()> {
-        if self.eat(token) {
-            Ok(())
-        } else {
-            Err(self.malformed())
-        }
+        ensure(self.eat(token), || self.malformed())
     }
 
     fn bound(&mut self) -> Result<i64> {

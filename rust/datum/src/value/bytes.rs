@@ -91,7 +91,7 @@ pub(super) fn parse_uuid(text: &str) -> Option<[u8; 16]> {
     (scanner.rest == if has_braces { "}" } else { "" }).then_some(uuid)
 }
 
-pub(super) fn format_uuid(uuid: &[u8; 16]) -> String {
+pub(crate) fn format_uuid(uuid: &[u8; 16]) -> String {
     [0..4, 4..6, 6..8, 8..10, 10..16]
         .map(|group| to_hex(&uuid[group]))
         .join("-")

@@ -6,7 +6,7 @@ use super::binary::Input;
 use super::modifier::apply_modifier;
 use super::{Datum, Record};
 use crate::chunked;
-use crate::error::{Result, SqlState, excerpt};
+use crate::error::{Error, Result, SqlState};
 use crate::interrupt::spend;
 use crate::scanner::Scanner;
 use crate::time::Context;
@@ -65,11 +65,7 @@ pub(crate) fn read_field(scanner: &mut Scanner<'_>, ends: &str) -> Result<Option
 }
 
 pub(super) fn parse(context: &Context, text: &str, of: &UserType) -> Result<Datum> {
-    let malformed = |detail: &str| {
-        SqlState::INVALID_TEXT_REPRESENTATION
-            .error(format!("malformed record literal: \"{}\"", excerpt(text)))
-            .with_detail(detail)
-    };
+    let malformed = |detail: &str| Error::malformed_literal("record", text, detail);
     let mut scanner = Scanner::new(text);
     scanner.skip_space();
     if !scanner.eat("(") {

@@ -178,6 +178,11 @@ pub(crate) fn each(values: &[Datum]) -> impl Iterator<Item = Result<&Datum>> {
     paced(values.iter()).map(|value| value.and_then(|value| value.spend_if_large().map(|()| value)))
 }
 
+/// The strings in a list, without its nulls.
+pub(crate) fn strings(values: &[Datum]) -> impl Iterator<Item = &str> {
+    values.iter().filter_map(Datum::non_null).map(Datum::str)
+}
+
 /// The contents of a value whose type is known. The binder casts each argument to its parameter's
 /// type, so another variant is a bug there, and panics.
 impl Datum {

@@ -114,9 +114,7 @@ impl CustomValue for Vector {
             true => Datum::text(number.to_string()),
             false => Datum::Int(*number),
         };
-        Some(Ok(
-            Array::new(self.numbers.iter().map(item).collect()).into()
-        ))
+        Some(Ok(Datum::list(self.numbers.iter().map(item).collect())))
     }
 
     fn heap_bytes(&self) -> usize {

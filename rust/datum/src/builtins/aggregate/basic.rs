@@ -21,14 +21,7 @@ pub(in crate::builtins) const FUNCTIONS: &[Declaration] = &[
         integer_sum(|sum, count| mean(&Datum::Numeric(Numeric::new(sum, 0)), count))
     }),
     aggregate("sum(T) T for float4 float8 numeric interval", || fold(add)),
-    aggregate("avg(T) T for numeric interval", || {
-        Box::new(Fold {
-            value: Datum::Null,
-            count: 0,
-            step: add,
-            finish: mean,
-        })
-    }),
+    aggregate("avg(T) T for numeric interval", || fold_then(add, mean)),
     aggregate(
         "min(T) T for int2 int4 int8 float4 float8 numeric text bpchar date time timestamp timestamptz interval oid anyarray anyenum",
         least,
@@ -116,11 +109,15 @@ pub(crate) fn greatest() -> Box<dyn Accumulator> {
 }
 
 pub(crate) fn fold(step: Step) -> Box<dyn Accumulator> {
+    fold_then(step, |value, _| Ok(value.clone()))
+}
+
+fn fold_then(step: Step, finish: fn(&Datum, i64) -> Result<Datum>) -> Box<dyn Accumulator> {
     Box::new(Fold {
         value: Datum::Null,
         count: 0,
         step,
-        finish: |value, _| Ok(value.clone()),
+        finish,
     })
 }
 

@@ -1,6 +1,6 @@
 //! Aggregates that gather their input into a string, an array or JSON.
 
-use crate::builtins::json_build::{jsonb_array, jsonb_object, write_member};
+use crate::builtins::json_build::{json_members, jsonb_array, jsonb_object};
 use crate::chunked;
 use crate::error::{Result, SqlState, check_size};
 use crate::function::{Accumulator, Declaration, aggregate};
@@ -28,7 +28,7 @@ pub(in crate::builtins) const FUNCTIONS: &[Declaration] = &[
         gather(jsonb_array)
     }),
     aggregate("json_object_agg(any, any) json stable nulls", || {
-        gather(json_object)
+        gather(|c, values| json_members(c, values, "{ ", " }"))
     }),
     aggregate("jsonb_object_agg(any, any) jsonb stable nulls", || {
         gather(jsonb_object)
@@ -127,13 +127,4 @@ fn json_array(context: &Context, values: &[Datum]) -> Result<Datum> {
         to_json::write(&mut out, context, value, ",")?;
     }
     Ok(Datum::Json((out + "]").into()))
-}
-
-fn json_object(context: &Context, values: &[Datum]) -> Result<Datum> {
-    let mut out = String::new();
-    for (index, pair) in values.chunks(2).enumerate() {
-        out.push_str(if index > 0 { ", " } else { "{ " });
-        write_member(&mut out, context, pair)?;
-    }
-    Ok(Datum::Json((out + " }").into()))
 }

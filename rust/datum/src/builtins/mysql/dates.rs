@@ -63,18 +63,10 @@ pub(super) const FUNCTIONS: &[Declaration] = &[
         let (year, week) = week(days(a), a.get(1).map_or(0, Datum::int) | 2);
         Ok(Datum::Int(100 * year + week))
     }),
-    scalar("hour(interval) int8", |_, a| {
-        Ok(Datum::Int(clock(span(&a[0]))[0].abs()))
-    }),
-    scalar("minute(interval) int8", |_, a| {
-        Ok(Datum::Int(clock(span(&a[0]))[1].abs()))
-    }),
-    scalar("second(interval) int8", |_, a| {
-        Ok(Datum::Int(clock(span(&a[0]))[2].abs()))
-    }),
-    scalar("microsecond(interval) int8", |_, a| {
-        Ok(Datum::Int(clock(span(&a[0]))[3].abs()))
-    }),
+    scalar("hour(interval) int8", |_, a| clock_field(a, 0)),
+    scalar("minute(interval) int8", |_, a| clock_field(a, 1)),
+    scalar("second(interval) int8", |_, a| clock_field(a, 2)),
+    scalar("microsecond(interval) int8", |_, a| clock_field(a, 3)),
     scalar("_extract(text, any) int8", extract),
     scalar("last_day(any) date", |c, a| {
         Ok(with_month(c, &a[0])?.map_or(Datum::Null, |of| {
@@ -233,6 +225,11 @@ fn with_month(c: &Context, value: &Datum) -> Result<Option<Civil>> {
 
 fn span(time: &Datum) -> i64 {
     time.interval().micros
+}
+
+/// One of the fields of [`clock`], without its sign.
+fn clock_field(a: &[Datum], index: usize) -> Result<Datum> {
+    Ok(Datum::Int(clock(span(&a[0]))[index].abs()))
 }
 
 fn date(days: i64) -> Datum {

@@ -15,7 +15,7 @@ use crate::interrupt::{byte_pieces, paced};
 use crate::mysql::number::to_bits;
 use crate::types::Type;
 use crate::value::Datum;
-use crate::value::bytes::{from_hex, to_hex, with_hex};
+use crate::value::bytes::{format_uuid, from_hex, to_hex, with_hex};
 
 pub(super) const FUNCTIONS: &[Declaration] = &[
     scalar("hex(bytea) text", |_, a| {
@@ -99,9 +99,7 @@ pub(super) const FUNCTIONS: &[Declaration] = &[
         let mut uuid = random_bytes()?;
         uuid[..8].copy_from_slice(&[&time[4..], &time[2..4], &time[..2]].concat());
         (uuid[8], uuid[10]) = (uuid[8] & 0x3f | 0x80, uuid[10] | 1);
-        Ok(Datum::Uuid(uuid)
-            .to_text(c)
-            .map_or(Datum::Null, Datum::text))
+        Ok(Datum::text(format_uuid(&uuid)))
     }),
     scalar("is_uuid(text) bool", |c, a| {
         Ok(Datum::Bool(Datum::parse(c, a[0].str(), Type::Uuid).is_ok()))
@@ -116,7 +114,7 @@ pub(super) const FUNCTIONS: &[Declaration] = &[
             _ => no_uuid(),
         },
     ),
-    scalar("bin_to_uuid(bytea, int8?) text", |c, a| {
+    scalar("bin_to_uuid(bytea, int8?) text", |_, a| {
         let Ok(mut id) = <[u8; 16]>::try_from(a[0].bytes()) else {
             return no_uuid();
         };
@@ -124,7 +122,7 @@ pub(super) const FUNCTIONS: &[Declaration] = &[
             let time = [&id[4..8], &id[2..4], &id[..2]].concat();
             id[..8].copy_from_slice(&time);
         }
-        Ok(Datum::Uuid(id).to_text(c).map_or(Datum::Null, Datum::text))
+        Ok(Datum::text(format_uuid(&id)))
     }),
     scalar("inet_aton(text) int8", |_, a| {
         let parts: Option<Vec<u8>> = a[0]

@@ -8,6 +8,7 @@ use regex_automata::util::{interpolate, syntax};
 use regex_automata::{Input, MatchKind};
 
 use super::strings::{length, skip};
+use crate::builtins::strings::nth;
 use crate::error::{Error, Result, SqlState, check_size};
 use crate::function::{Declaration, scalar};
 use crate::interrupt::spend;
@@ -167,12 +168,9 @@ fn matches<'a>(
 }
 
 fn nth_match(a: &[Datum], flags_at: usize) -> Result<Option<Range<usize>>> {
-    let (input, nth) = (input(a[1].str(), number(a, 3, 1))?, number(a, 4, 1).max(1));
+    let (input, n) = (input(a[1].str(), number(a, 3, 1))?, number(a, 4, 1).max(1));
     let regex = regex(a, flags_at)?;
-    let found = (1..)
-        .zip(matches(&regex, input))
-        .find(|(count, found)| *count == nth || found.is_err());
-    found.map(|(_, found)| found).transpose()
+    nth(matches(&regex, input), n as usize - 1)
 }
 
 fn replace(regex: &Searcher, a: &[Datum]) -> Result<Datum> {

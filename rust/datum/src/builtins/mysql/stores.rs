@@ -3,12 +3,14 @@
 //! In strict mode each fault is an error. With IGNORE it is a warning, and the nearest valid value is stored.
 
 use super::conversions::{fit_decimal, round_time};
+use crate::chunked;
 use crate::error::{Error, Result, SqlState};
 use crate::function::{Declaration, scalar};
 use crate::mysql::json;
 use crate::mysql::moment::{full_year, read_time, read_value, time_value};
 use crate::mysql::number::{
     check_length, decimal_of, prefix, rounded, string_of, to_decimal, to_float, to_integer,
+    unsigned,
 };
 use crate::numeric::Numeric;
 use crate::time::Context;
@@ -22,10 +24,7 @@ pub(super) const FUNCTIONS: &[Declaration] = &[
         ))
     }),
     scalar("_store_unsigned(any, text) numeric", |c, a| {
-        Ok(Datum::Numeric(Numeric::new(
-            integer(c, a, 0, u64::MAX.into())?,
-            0,
-        )))
+        Ok(unsigned(integer(c, a, 0, u64::MAX.into())? as u64))
     }),
     scalar("_store_bits(any, text, int8) numeric", |c, a| {
         let greatest = u64::MAX >> (64 - a[2].int().clamp(1, 64));
@@ -41,10 +40,7 @@ pub(super) const FUNCTIONS: &[Declaration] = &[
         if bits.is_none() {
             c.warn(too_long(a))?;
         }
-        Ok(Datum::Numeric(Numeric::new(
-            i128::from(bits.unwrap_or(greatest)),
-            0,
-        )))
+        Ok(unsigned(bits.unwrap_or(greatest)))
     }),
     scalar("_store_year(any, text) int8", |c, a| {
         let year = integer(c, a, 0, i16::MAX.into())? as i64;
@@ -259,10 +255,7 @@ fn text(c: &Context, a: &[Datum]) -> Result<Datum> {
             valid
         }
     };
-    let end = text
-        .char_indices()
-        .nth(chars_max)
-        .map_or(text.len(), |(at, _)| at);
+    let end = chunked::offset(text, chars_max);
     let (kept, rest) = text.split_at(crate::identifier::truncated(text, end.min(bytes_max)).len());
     if rest.bytes().any(|byte| byte != b' ') {
         c.warn(too_long(a))?;

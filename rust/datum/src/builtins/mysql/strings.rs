@@ -8,7 +8,7 @@ use crate::interrupt::paced;
 use crate::mysql::number::to_decimal;
 use crate::numeric::Numeric;
 use crate::time::Context;
-use crate::value::Datum;
+use crate::value::{Datum, strings};
 
 /// The default of `max_allowed_packet`. A longer result is null.
 const RESULT_BYTES_MAX: usize = 64 << 20;
@@ -263,11 +263,7 @@ fn trim(a: &[Datum], from_start: bool, from_end: bool) -> Result<Datum> {
 }
 
 fn joined(c: &Context, parts: &[Datum], separator: &str) -> Result<Datum> {
-    let parts: Vec<&str> = parts
-        .iter()
-        .filter_map(Datum::non_null)
-        .map(Datum::str)
-        .collect();
+    let parts: Vec<&str> = strings(parts).collect();
     let bytes = parts.iter().map(|part| part.len() + separator.len()).sum();
     within_packet(c, bytes, || parts.join(separator))
 }

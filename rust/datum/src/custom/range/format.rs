@@ -2,7 +2,7 @@
 
 use super::span::{Span, union};
 use super::{Kind, Ranges};
-use crate::error::{Error, Result, SqlState, check_size, excerpt};
+use crate::error::{Error, Result, check_size};
 use crate::interrupt::spend;
 use crate::scanner::Scanner;
 use crate::time::Context;
@@ -105,12 +105,7 @@ impl Reader<'_> {
         } else {
             "range"
         };
-        SqlState::INVALID_TEXT_REPRESENTATION
-            .error(format!(
-                "malformed {kind} literal: \"{}\"",
-                excerpt(self.text)
-            ))
-            .with_detail(detail)
+        Error::malformed_literal(kind, self.text, detail)
     }
 
     fn eat(&mut self, token: &str) -> bool {

@@ -111,30 +111,19 @@ impl Span {
     }
 
     pub fn bytes(&self) -> usize {
-        size_of::<Span>()
-            + self
-                .bounds()
-                .into_iter()
-                .flatten()
-                .map(Datum::heap_bytes)
-                .sum::<usize>()
+        size_of::<Span>() + self.heap_bytes()
+    }
+
+    fn heap_bytes(&self) -> usize {
+        let bounds = self.bounds().into_iter().flatten();
+        bounds.map(Datum::heap_bytes).sum()
     }
 }
 
 /// Sorts spans, and joins those that overlap or touch. The other operations take lists in this form.
 pub(super) fn union(mut spans: Vec<Span>) -> Result<Vec<Span>> {
     spend(size_of_val(&spans[..]))?;
-    spans = chunked::sorted(
-        spans,
-        |span| {
-            span.bounds()
-                .into_iter()
-                .flatten()
-                .map(Datum::heap_bytes)
-                .sum()
-        },
-        Span::cmp,
-    )?;
+    spans = chunked::sorted(spans, Span::heap_bytes, Span::cmp)?;
     spans.dedup_by(|next, kept| {
         let joins = next.lower <= kept.upper;
         if joins && next.upper >= kept.upper {
