@@ -59,7 +59,7 @@ pub fn cast(context: &Context, value: Datum, from: Type, to: Type) -> Result<Dat
         }
         (Datum::Text(text) | Datum::Char(text), _) => Some(Datum::parse(context, text, to)?),
         (Datum::Array(array), Type::Array(to)) => {
-            let from = from.element().unwrap_or(from);
+            let from = from.scalar();
             Some(array.map(&|item| cast(context, item.clone(), from, *to))?)
         }
         (Datum::Record(_), Type::Record) => return Ok(value),

@@ -74,7 +74,7 @@ pub(crate) fn is_implicit(from: Type, to: Type) -> bool {
 
 /// Whether a cast gives the same result in every [`Context`](crate::Context).
 pub fn cast_is_immutable(from: Type, to: Type) -> bool {
-    let (from, to) = (from.element().unwrap_or(from), to.element().unwrap_or(to));
+    let (from, to) = (from.scalar(), to.scalar());
     if [from, to]
         .iter()
         .any(|ty| ty.as_custom().is_some_and(|of| !of.has_immutable_text))

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use super::number::shortest;
 use crate::chunked;
-use crate::error::{Error, Result, SqlState, check_size};
+use crate::error::{Error, Result, SqlState, check_size, ensure};
 use crate::interrupt::{paced, spend};
 use crate::json::descend;
 use crate::json::jsonb::{Jsonb, Node};
@@ -183,7 +183,7 @@ impl Path {
             let message = format!("Invalid JSON path expression: '{text:.128}'");
             SqlState::INVALID_PARAMETER_VALUE.error(message).mysql(3143)
         };
-        rest.eat("$").then_some(()).ok_or_else(invalid)?;
+        ensure(rest.eat("$"), invalid)?;
         while !rest.is_done() {
             rest.skip_space();
             steps.push(

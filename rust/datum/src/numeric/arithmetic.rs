@@ -42,6 +42,11 @@ impl Numeric {
         }
     }
 
+    #[inline]
+    pub(crate) fn negated_if(self, condition: bool) -> Numeric {
+        if condition { self.negated() } else { self }
+    }
+
     pub(crate) fn abs(&self) -> Numeric {
         if self.is_negative() {
             self.negated()

@@ -135,6 +135,11 @@ impl Numeric {
         Ok(Numeric::unchecked(unscaled, scale as u16))
     }
 
+    /// As [`Numeric::checked`], for a scale that may be negative.
+    fn at_any_scale(unscaled: &BigInt, scale: i64) -> Result<Numeric> {
+        Numeric::checked(shift(unscaled, (-scale).max(0)), scale.max(0))
+    }
+
     /// The digits as an integer; zero for NaN and the infinities.
     fn unscaled(&self) -> BigInt {
         match &self.0 {
@@ -240,10 +245,7 @@ impl Numeric {
             Repr::Infinite { .. } | Repr::NaN => Ok(self.clone()),
             _ => {
                 spend(8 * dropped.unsigned_abs() as usize)?;
-                Numeric::checked(
-                    shift(&self.rounded_at(scale), (-scale).max(0)),
-                    scale.max(0),
-                )
+                Numeric::at_any_scale(&self.rounded_at(scale), scale)
             }
         }
     }
@@ -256,10 +258,7 @@ impl Numeric {
             return self.round(scale);
         }
         spend(8 * dropped as usize)?;
-        Numeric::checked(
-            shift(&(self.unscaled() / power_of_ten(dropped)), (-scale).max(0)),
-            scale.max(0),
-        )
+        Numeric::at_any_scale(&(self.unscaled() / power_of_ten(dropped)), scale)
     }
 
     pub(crate) fn floor(&self) -> Result<Numeric> {

@@ -222,11 +222,7 @@ impl Numeric {
             None if self.is_zero() => Numeric::ZERO.round(SIGNIFICANT_DIGITS)?,
             None => self.abs().real_power(exponent)?,
         };
-        Ok(if self.is_negative() && is_odd {
-            magnitude.negated()
-        } else {
-            magnitude
-        })
+        Ok(magnitude.negated_if(self.is_negative() && is_odd))
     }
 
     fn real_power(&self, exponent: &Numeric) -> Result<Numeric> {

@@ -4,7 +4,7 @@ use std::fmt::{self, Display};
 
 use num_bigint::BigInt;
 
-use super::{Numeric, Repr, SCALE_MAX, WHOLE_DIGITS_MAX, overflow, shift};
+use super::{Numeric, Repr, SCALE_MAX, WHOLE_DIGITS_MAX, overflow};
 use crate::error::{Error, Result, check_small_input};
 use crate::scanner::{all_digits, split_sign, trim};
 
@@ -78,13 +78,9 @@ impl Numeric {
         } else {
             let unscaled =
                 BigInt::parse_bytes(&digits.collect::<Vec<_>>(), 10).ok_or_else(invalid)?;
-            Numeric::checked(shift(&unscaled, (-scale).max(0)), scale.max(0))?
+            Numeric::at_any_scale(&unscaled, scale)?
         };
-        Ok(if negative {
-            magnitude.negated()
-        } else {
-            magnitude
-        })
+        Ok(magnitude.negated_if(negative))
     }
 
     /// The float rounded to `digits` significant digits.

@@ -88,11 +88,7 @@ impl Template {
                 None => template.items.push(Item::Literal(literal(&mut scanner))),
             }
         }
-        let has_sign = template.sign != Sign::Minus
-            || template
-                .items
-                .iter()
-                .any(|item| matches!(item, Item::Sign(..)));
+        let has_sign = template.sign != Sign::Minus || template.has_sign_item();
         if template.is_scientific
             && (has_sign || template.is_unpadded || template.is_roman || template.shift.is_some())
         {
@@ -102,6 +98,10 @@ impl Template {
             return Err(syntax("cannot use \"V\" and decimal point together"));
         }
         Ok(template)
+    }
+
+    pub(super) fn has_sign_item(&self) -> bool {
+        self.items.iter().any(|item| matches!(item, Item::Sign(..)))
     }
 
     fn add(&mut self, name: &str, is_upper: bool) -> Result<()> {

@@ -23,10 +23,7 @@ pub(crate) fn read(text: &str, template: &Template) -> Result<Numeric> {
     let mut reader = Reader {
         template,
         scanner: Scanner::new(text),
-        has_sign_item: template
-            .items
-            .iter()
-            .any(|item| matches!(item, Item::Sign(..))),
+        has_sign_item: template.has_sign_item(),
         sign: None,
         whole: String::new(),
         fraction: None,

@@ -6,7 +6,9 @@ use crate::scanner::Scanner;
 use crate::time::calendar::{
     Civil, EPOCH_JULIAN_DAY, MONTHS, SECOND_US, WEEKDAYS, checked_date, iso_weekday,
 };
+use crate::time::input::Fault;
 use crate::time::zone::Zone;
+use crate::types::Type;
 
 pub(crate) fn date(text: &str, template: &str) -> Result<i32> {
     let reader = Reader::read(text, template, false)?;
@@ -345,10 +347,7 @@ impl<'a> Reader<'a> {
     }
 
     fn out_of_range(&self) -> Error {
-        SqlState::DATETIME_FIELD_OVERFLOW.error(format!(
-            "date/time field value out of range: \"{}\"",
-            self.text
-        ))
+        Fault::Range.error(Type::Timestamp, self.text)
     }
 
     /// The value of a slot. PostgreSQL takes a zero for a missing field.
@@ -459,12 +458,7 @@ impl<'a> Reader<'a> {
             return Ok(None);
         }
         let (hours @ 0..16, minutes @ 0..60) = (hours.unwrap_or(0), minutes.unwrap_or(0)) else {
-            return Err(
-                SqlState::INVALID_TIME_ZONE_DISPLACEMENT_VALUE.error(format!(
-                    "time zone displacement out of range: \"{}\"",
-                    self.text
-                )),
-            );
+            return Err(Fault::Offset.error(Type::TimestampTz, self.text));
         };
         Ok(Zone::fixed(
             (hours * 3600 + minutes * 60) * if self.is_west { -1 } else { 1 },

@@ -114,23 +114,9 @@ pub(crate) fn truncate(name: &str, instant: i64, zone: &Zone, ty: Type) -> Resul
 
 pub(crate) fn truncate_interval(name: &str, interval: Interval) -> Result<Interval> {
     let unit = Unit::argument(name, Type::Interval)?;
-    let Interval { months, micros, .. } = interval;
-    match (unit, unit.micros(), unit.months()) {
-        (Unit::Day, ..) => Ok(Interval {
-            micros: 0,
-            ..interval
-        }),
-        (_, Some(length), _) => Ok(Interval {
-            micros: micros - micros % length,
-            ..interval
-        }),
-        (_, _, Some(length)) => Ok(Interval {
-            months: months - months % length as i32,
-            days: 0,
-            micros: 0,
-        }),
-        _ => Err(cannot_truncate(unit, name, Type::Interval)),
-    }
+    interval
+        .truncated(unit)
+        .ok_or_else(|| cannot_truncate(unit, name, Type::Interval))
 }
 
 /// The start of the bin that holds `instant`, among bins of length `stride` from `origin`.

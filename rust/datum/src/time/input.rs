@@ -11,7 +11,7 @@ use crate::style::DateOrder;
 use crate::types::Type;
 
 /// Why a text is not a date, a time or an interval.
-pub(super) enum Fault {
+pub(crate) enum Fault {
     Syntax,
     Range,
     /// A month or a day that no year has, so the two may have been swapped.
@@ -23,7 +23,7 @@ pub(super) enum Fault {
 pub(super) type Parsed<T> = Result<T, Fault>;
 
 impl Fault {
-    pub(super) fn error(self, ty: Type, text: &str) -> Error {
+    pub(crate) fn error(self, ty: Type, text: &str) -> Error {
         let name = if matches!(ty, Type::Time | Type::Timestamp) {
             ty.name().into()
         } else {

@@ -1,6 +1,7 @@
 //! Intervals and their arithmetic.
 
 use super::calendar::{DAY_US, join, out_of_range};
+use super::unit::Unit;
 use crate::comparison::{equal_by, ordered_by};
 use crate::error::{Error, Result};
 use crate::float;
@@ -85,6 +86,19 @@ impl Interval {
         let days = days.trunc() + extra_days.trunc() + (seconds / 86_400.0).trunc();
         let micros = scale(self.micros as f64) + seconds % 86_400.0 * 1e6;
         Interval::checked(whole(months.trunc())?, whole(days)?, whole(micros)?.into())
+    }
+
+    /// Drops what is smaller than a unit. Gives `None` for a unit that an interval lacks, such as a week.
+    pub(super) fn truncated(mut self, unit: Unit) -> Option<Interval> {
+        match unit.micros() {
+            _ if unit == Unit::Day => self.micros = 0,
+            Some(length) => self.micros -= self.micros % length,
+            None => {
+                self.months -= self.months % unit.months()? as i32;
+                (self.days, self.micros) = (0, 0);
+            }
+        }
+        Some(self)
     }
 
     /// Turns every 24 hours into a day, and gives days and time the same sign.

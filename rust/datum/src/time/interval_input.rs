@@ -301,22 +301,9 @@ impl IntervalFields {
 
     /// Drops what is smaller than the last field. Larger fields always stay.
     pub(crate) fn truncate(self, value: Interval) -> Interval {
-        let Interval { months, micros, .. } = value;
-        match (self.last(), self.last().micros()) {
-            (Unit::Second, _) => value,
-            (Unit::Day, _) => Interval { micros: 0, ..value },
-            (_, Some(length)) => Interval {
-                micros: micros - micros % length,
-                ..value
-            },
-            (last, None) => Interval {
-                months: if last == Unit::Year {
-                    months - months % 12
-                } else {
-                    months
-                },
-                ..Interval::default()
-            },
+        match self.last() {
+            Unit::Second => value,
+            last => value.truncated(last).unwrap_or(value),
         }
     }
 }

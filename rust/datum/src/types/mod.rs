@@ -266,7 +266,7 @@ impl Type {
     }
 
     fn catalog_entry(self) -> &'static Entry {
-        let scalar = self.element().unwrap_or(self);
+        let scalar = self.scalar();
         CATALOG
             .iter()
             .find(|entry| entry.ty == scalar)
@@ -307,7 +307,7 @@ impl Type {
 
     /// The enum that this type is, or is an array of.
     pub fn as_enum(self) -> Option<&'static EnumType> {
-        match self.element().unwrap_or(self) {
+        match self.scalar() {
             Type::Enum(of) => Some(of),
             _ => None,
         }
@@ -527,7 +527,7 @@ impl Modifier {
 
     /// The reverse of [`Modifier::code`]. A code that the type cannot have stands for no modifier.
     pub fn from_code(ty: Type, code: i64) -> Modifier {
-        let arguments = match ty.element().unwrap_or(ty) {
+        let arguments = match ty.scalar() {
             Type::Varchar | Type::Char => vec![code - 4],
             Type::Numeric => vec![(code - 4) >> 16, (((code - 4) & 0x7ff) ^ 0x400) - 0x400],
             Type::Interval if code > 0xffff => vec![code >> 16, code & 0xffff],
@@ -538,7 +538,7 @@ impl Modifier {
 
     /// Validates the arguments of a type's name. An array type takes those of its element.
     pub fn new(ty: Type, arguments: &[i64]) -> Result<Modifier> {
-        let ty = ty.element().unwrap_or(ty);
+        let ty = ty.scalar();
         let within = |what: &str, value: i64, min: i64, max: i64| {
             if (min..=max).contains(&value) {
                 return Ok(value);

@@ -227,13 +227,18 @@ impl Type {
         self.defined_oid().is_some()
     }
 
+    #[inline]
+    pub(crate) fn definition(self) -> Option<&'static Definition> {
+        match self {
+            Type::User(of) => Some(&of.definition),
+            _ => None,
+        }
+    }
+
     /// Its definition, if it is a domain.
     pub fn as_domain(self) -> Option<&'static Domain> {
-        match self {
-            Type::User(UserType {
-                definition: Definition::Domain(domain),
-                ..
-            }) => Some(domain),
+        match self.definition() {
+            Some(Definition::Domain(domain)) => Some(domain),
             _ => None,
         }
     }
@@ -261,10 +266,7 @@ impl Type {
 
     /// Its fields, if it is a composite type.
     pub fn fields(self) -> Option<&'static [CompositeField]> {
-        match self {
-            Type::User(of) => of.definition.fields(),
-            _ => None,
-        }
+        self.definition()?.fields()
     }
 
     /// Whether it is a range type of `CREATE TYPE`, or its multirange type.
@@ -274,13 +276,7 @@ impl Type {
 
     /// Whether it is the row type of a relation, or an array of that.
     pub fn is_row_type(self) -> bool {
-        matches!(
-            self.scalar(),
-            Type::User(UserType {
-                definition: Definition::Row(_),
-                ..
-            })
-        )
+        matches!(self.scalar().definition(), Some(Definition::Row(_)))
     }
 
     /// The type of its values: the base of a domain, also within an array. Any other type gives itself.

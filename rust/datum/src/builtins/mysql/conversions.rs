@@ -137,14 +137,7 @@ pub(super) fn fit_decimal(number: &Numeric, precision: i64, scale: i64) -> Resul
         return Ok((rounded, false));
     }
     let greatest = Numeric::parse(&format!("{}e-{scale}", "9".repeat(precision as usize)))?;
-    Ok((
-        if number.is_negative() {
-            greatest.negated()
-        } else {
-            greatest
-        },
-        true,
-    ))
+    Ok((greatest.negated_if(number.is_negative()), true))
 }
 
 /// Rounds the fraction of a second. It gives null beyond the year 9999.

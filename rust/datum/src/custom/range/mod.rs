@@ -82,11 +82,8 @@ impl RangeFamily {
 impl Type {
     /// The range type that this is, or whose multirange type this is.
     pub fn range_type(self) -> Option<Type> {
-        match self {
-            Type::User(UserType {
-                definition: Definition::Multirange(range),
-                ..
-            }) => Some(*range),
+        match self.definition() {
+            Some(Definition::Multirange(range)) => Some(*range),
             _ if self.is_user_range() => Some(self),
             _ => Some(RangeFamily::of(self)?.range.ty()),
         }
@@ -119,11 +116,8 @@ impl Type {
 
     /// Its definition, if it is a range type of `CREATE TYPE`.
     pub fn as_user_range(self) -> Option<&'static UserRange> {
-        match self {
-            Type::User(UserType {
-                definition: Definition::Range(range),
-                ..
-            }) => Some(range),
+        match self.definition() {
+            Some(Definition::Range(range)) => Some(range),
             _ => None,
         }
     }
