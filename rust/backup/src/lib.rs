@@ -27,6 +27,7 @@
 //! - A *log range* is an object with the redo records between two LSNs. A restore combines a base and later ranges.
 //! - A backup *manifest* is a numbered object that lists bases, ranges and snapshots. The cluster has its own manifest.
 //! - A *history* in a location is one cluster's backup. The type `History` is something else: a timeline.
+//! - The *owner* is the process that has the cluster open for writing. It runs the uploader.
 //! - An *era* is a period during which one timeline was current.
 //! - A *round* is one pass of the uploader, or of a lazy restore's background download.
 //! - A *table proof* is a table's row count and digest at a snapshot, against which a restore can be checked.

@@ -39,7 +39,8 @@ struct Setting {
     interval: Option<Duration>,
     /// The cluster's directory, which distinguishes a copy of the cluster from the original.
     home: String,
-    /// Whether the existing backup rejected the uploader. If so, the stored key fingerprint may be that of a wrong key.
+    /// Whether the uploader stopped because the location's existing backup did not match this cluster or its key. If
+    /// so, the stored key fingerprint may be that of a wrong key.
     refused: bool,
     /// The id of the cluster's newest backup writer (a process that uploaded, see `upload::lineage`) when this location
     /// was chosen. If the newest id differs now, the cluster has since written to this location.

@@ -31,7 +31,7 @@ pub enum QuorumChange {
 }
 
 /// Excludes a zone whose members have all been unreachable for long, or readmits one that is back and caught up.
-/// `complete(group, node)` says whether a copy has every durable record. Returns `None` during a replacement.
+/// `complete(group, node)` says whether a copy has every durable record. Returns `None` while any copy is moving.
 pub fn next_quorum_change(
     manifest: &Manifest,
     long_unreachable: NodeSet,

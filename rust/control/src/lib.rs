@@ -12,6 +12,10 @@
 //! - A *draining* node is being removed. Its copies move to other nodes.
 //! - An *excluded* zone counts towards no quorum during a long outage.
 //! - A *move* transfers one copy to another node with two membership changes: begin, then complete or revert.
+//! - A *covering set* is a set of nodes that together hold every protection group.
+//! - The *owner* is the process that has the cluster open for writing. Its *successor* is the next such process.
+//! - A backup consists of *bases* (full backups) and *log ranges* (the records between two LSNs). Its manifest lists
+//!   them, and its *eras*: the periods during which each timeline was current.
 //! - A node's *load* is its number of copies.
 //! - In names, `floor` is the GC horizon, `History` is a timeline, and a `tail` is a log-only copy.
 //!

@@ -151,7 +151,7 @@ impl Mover {
             .or_else(|_| rebalance_volume(manifest, manifest.draining()))
             .unwrap_or_default();
         planned.retain(|next| !nodes.unresponsive.contains(next.to));
-        // A group with a planned move inside a zone is considered for displacement only after that move.
+        // A group with a planned move inside a zone is considered for a move between zones only after that move.
         let busy: BTreeSet<PgId> = planned.iter().map(|next| next.pg).collect();
         let others = displaced::moves(
             manifest,

@@ -318,8 +318,8 @@ impl<V: Volume> Engine<V> {
         Ok(())
     }
 
-    /// Starts a catch-up round: queues the changed keys and takes a new snapshot. If the watch has overflowed, the full
-    /// scan restarts.
+    /// Starts a catch-up round: queues the changed keys and takes a new snapshot. If the watch has overflowed (too many
+    /// keys changed to record them all), the full scan restarts.
     fn take_changed(&self, build: &mut ConstraintBuild) {
         let mut committing = self.committing.lock();
         let conflicts = &mut committing.conflicts;

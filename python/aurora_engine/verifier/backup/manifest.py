@@ -32,7 +32,7 @@ class Size:
 
 @dataclass(frozen=True, slots=True)
 class Base:
-    """A base backup: all the layers that one complete node had at ``lsn``."""
+    """A base backup: all the layers, at ``lsn``, of nodes that together hold the whole volume."""
 
     id: int
     lsn: int

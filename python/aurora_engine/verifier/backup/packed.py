@@ -10,8 +10,8 @@
     tail     raw length of the whole u64 | chunks u32 | CRC-32C u32 of the table | SHA-256 of everything before the tail
              | CRC-32C u32 of tail bytes 0..48 | magic "kbUA"
 
-The key of an object is HKDF-SHA256 of the backup's key with the head's salt and the info ``aurora-engine backup 1`` and
-the object's name; the nonce of chunk *i* is *i* as u64 and four zero bytes.
+An object's key is HKDF-SHA256 of the backup's key, with the head's salt. The HKDF info is ``aurora-engine backup 1``, a
+space and the object's name. The nonce of chunk *i* is *i* as u64, followed by four zero bytes.
 
 In the layout, sizes are in bytes, and "raw" means uncompressed.
 """
@@ -112,7 +112,7 @@ def _cipher(key: bytes | None, salt: bytes, name: str) -> Any:
 
 def hkdf(key: bytes, salt: bytes, info: bytes, length: int) -> bytes:
     """HKDF with SHA-256 (RFC 5869)."""
-    import hmac  # noqa: PLC0415 - of encrypted backups only
+    import hmac  # noqa: PLC0415 - only encrypted backups need it
 
     extracted = hmac.digest(salt or bytes(32), key, "sha256")
     block, out, counter = b"", b"", 0

@@ -8,8 +8,8 @@
     log/<from>-<to>-<nonce>                      a delta layer of the records with an LSN in (from, to]
     manifests/<number>                           JSON: the backup's contents; the highest number is current
 
-A base backup is all the layers that one complete node had at some LSN. A restore combines a base with the log ranges
-from that LSN on. A record that appears in several objects is applied once.
+A base backup is all the layers, at some LSN, of nodes that together hold the whole volume. A restore combines a base
+with the log ranges from that LSN on. A record that appears in several objects is applied once.
 """
 
 from __future__ import annotations

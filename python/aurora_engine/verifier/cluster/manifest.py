@@ -26,13 +26,15 @@ Each format version adds a feature:
 - 9: timelines that share a prefix, as described below.
 - 10 to 12: the settings ``sql-calls``, ``combined-records`` and ``row-writers``.
 
-The setting ``log:<directory>`` lists the nodes that have blocks in a WAL, and ``also:<directory>`` its other users.
+The setting ``log:<directory>`` lists the nodes that have blocks in a WAL, and ``also:<directory>`` the nodes that use
+that WAL without blocks of their own.
 
 A timeline may share a prefix with the current one (base 0) or the one stored before it (base 1), all in varints::
 
     0 | base | intervals shared | count | per interval: origin, first - end of the interval before, length (0: open)
 
-Each origin and distance is XORed with the previous one, starting from the last shared origin and 0.
+``first`` is an interval's first LSN, stored as a distance from the end of the previous interval. Each origin is XORed
+with the previous interval's origin, and each distance with the previous distance (0 for the first unshared interval).
 
 The manifest has seven replicas: in the cluster's directory and in the first two nodes of each zone. Each is named
 ``manifest-`` plus a 20-digit version. A version is committed once four replicas have it.

@@ -14,8 +14,9 @@
 Every listed layer must exist, or be replaced by one that does. This detects a deleted layer file, which would otherwise
 expose stale rows that look valid.
 
-In ``state``, a copy's ``epoch`` is the one that it is fenced at, and ``installed`` the one whose timeline it has
-adopted. Up to the quiet LSN, no layer has a record above its copy's SCL or VDL hint, so startup can skip those layers.
+In ``state``, ``epoch`` is the epoch at which a copy is fenced, ``installed`` is the epoch whose timeline the copy has
+adopted, and ``timeline`` is an index into the list of timelines. Up to the quiet LSN, no layer has a record above its
+copy's SCL or VDL hint, so startup can skip those layers.
 """
 
 from __future__ import annotations

@@ -12,8 +12,12 @@
     group      entries, cut into fragments: kind u8 (1 batch, 2 fence, 3 install, 4 new incarnation)
                | nodes varint, a bit each | length varint | content
 
-A block header's CRC is seeded with the WAL's salt. A fragment's CRCs are seeded with the salt, the stripe number and
-the offset in the block, so stale data in a recycled file fails the check.
+``slot`` is a block's position in its stripe, ``slots`` the number of blocks in a stripe, and ``index`` a fragment's
+position in its group. ``trim group`` and ``trim stripe`` form the trim mark, where replay starts. ``nodes`` is a bitmap
+of the ids of the nodes that an entry applies to.
+
+A block header's CRC is seeded with the WAL's salt, the low 64 bits of the cluster id. A fragment's CRCs are seeded with
+the salt, the stripe number and the offset in the block, so stale data in a recycled file fails the check.
 
 A group is one write. Groups are numbered consecutively, and the log ends with the last complete one. An incomplete
 group at the end is a torn write that was never acknowledged. One that is followed by a later group is corruption.

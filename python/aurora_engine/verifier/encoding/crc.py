@@ -1,4 +1,4 @@
-"""CRC-32C (Castagnoli), the one checksum of everything that is stored. Check value: ``123456789`` gives E3069283."""
+"""CRC-32C (Castagnoli), the CRC that all stored formats use. Check value: ``123456789`` gives E3069283."""
 
 from __future__ import annotations
 

@@ -15,7 +15,7 @@ one list of cells per column, ordered by rank.
     zone map  smallest u64, largest u64                                    from here on regions begin at multiples of 8
     live      a bit per slot
     slots     a slot u16 per rank
-    values    of fixed width in place; of varying length: offset u16, length u16, + 0x8000 for a reference in the heap
+    values    of fixed width in place; of varying length: offset u16, length u16, + 0x8000 for an overflow reference
 
     layout    schema version u32, capacity u16, columns u16, key parts u16, the first 6 bytes of each column, key parts
 

@@ -15,7 +15,11 @@
                      2 varying: bytes[offset[i]..offset[i + 1]]             3 dictionary of variable-length values
     body of others   the body of the uncompressed (plain) page, without its trailing zeros
 
-In a sealed leaf rows are stored in key order, and every column is packed on its own.
+In a sealed leaf rows are stored in key order, and every column is packed on its own and has one entry. ``data at``
+locates the column's numbers, codes or offsets, of ``width`` bytes each. ``nulls at`` and ``overflow at`` locate bitmaps
+of the rows that are null or refer to overflow pages (0: no bitmap). ``bytes at`` and ``bytes`` give the range of the
+variable-length data, and ``offset width`` the size of a dictionary's offsets into that data. ``smallest`` and
+``largest`` are the zone map. The ``leaf`` module describes ``layout``.
 """
 
 from __future__ import annotations

@@ -17,6 +17,11 @@
     35  append separators   | each: length, key, child              50  release a page   extent, page
     36  set child           position, child                         64  free the page
 
+Op 22 combines several changes of one leaf: its payload is a list of ops 16 to 20, each preceded by its length.
+
+``object`` and ``owner`` are ids of a table or index, ``rank`` is a row's position in key order, and ``load`` is the id
+of a bulk load. A reference takes the page's content from block ``index`` of a blob.
+
 Each record names the previous record of its page. So a lost or repeated record is detected here, before it can produce
 a wrong row.
 """

@@ -7,7 +7,9 @@
             | table offset u64 | table length u32 | digest u32 | zeros
     table   one block: offset u64, length u32 for each page
 
-A block holds a sealed page or a column run. The digest is the CRC-32C of what the blocks hold, one after another.
+``epoch`` is the volume epoch in which the blob was finished. A block holds a sealed page or a column run (adjacent
+leaves stored column by column), and ``pages`` counts the blocks. The digest is the CRC-32C of what the blocks hold, one
+after another.
 """
 
 from __future__ import annotations

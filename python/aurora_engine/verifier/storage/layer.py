@@ -13,12 +13,12 @@
                       count, count x blob u128, 16 bytes;  length, filter                         blobs; a Bloom filter
 
 A delta layer has blocks of records, then blocks of commits. An image layer has a block for each sealed page, then
-blocks that list these: page - last page, LSN, origin, offset, length. Every number of "pages" or "LSNs" is the last
-less the first.
+blocks that list the images: page id minus the previous entry's, LSN, origin, offset, length. The fields "pages", "LSNs"
+and "times" are spans: the last value minus the first.
 
 ``weight`` is the total size of the uncompressed records, or of the images. ``floor`` is the GC horizon. A listing block
-holds records in a delta layer, and the locations of images in an image layer. The list of long chains and freed pages
-names the pages for which compaction may write a new image.
+holds records in a delta layer, and the locations of images in an image layer. "Long chains, freed pages" lists the
+pages that have a long chain of records or were freed, for which compaction may write a new image.
 """
 
 from __future__ import annotations

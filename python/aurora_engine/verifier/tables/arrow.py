@@ -60,7 +60,7 @@ def value_of(kind: DataType) -> Callable[[Cell], Any]:
 
 
 def _context() -> Any:
-    import decimal  # noqa: PLC0415 - the context of 38 digits, and nothing of the caller's
+    import decimal  # noqa: PLC0415 - a private context, because the caller's may round a 38-digit decimal
 
     return decimal.Context(prec=40)
 

@@ -13,7 +13,7 @@
                     4 an expression, which follows: length u32 | bytes
                     unique: 0 no, 1 yes, 2 yes, and nulls are equal
     tag 10          an index as in tag 1 | timing u8 | condition: length u32 | bytes, none for all rows
-    other tags      checks, the auto-increment column, foreign keys, defaults, SQL declarations, the first id,
+    other tags      checks, the auto-increment column, foreign keys, defaults, SQL declarations, original table id,
                     annotations, collations, generated columns, statistics: nothing that rows depend on
     name            length u16 | UTF-8
 

@@ -1,4 +1,5 @@
-//! The chunk index of an object, built from its header, table and trailer.
+//! The chunk index of an object, built from its header, chunk table and trailer. An object is stored as chunks that can
+//! each be unpacked (verified, decrypted and decompressed) on their own.
 
 use std::ops::Range;
 

@@ -9,7 +9,7 @@
 //! background thread ──▶ fetch each object from start to end, write it to every node's file, verify its SHA-256
 //! ```
 //!
-//! The nodes and the layers above them see complete files, some parts of which are slow to read. Only operations that
+//! The nodes and their callers see complete files, some parts of which are slow to read. Only operations that
 //! read the whole volume need the restore to finish. The plan, a file in the cluster's directory, records the ranges
 //! downloaded so far, so that a restore resumes after a crash.
 

@@ -216,7 +216,7 @@ impl PendingObject {
 
     /// Marks a range as written to the nodes' files, and wakes the waiting readers.
     pub(super) fn mark_present(&self, range: Range<u64>) {
-        // Set the flag first, so that a save which sees the range also sees that it needs a sync.
+        // Set the flag first, so that `LazyRestore::save` cannot record the range as durable without syncing the files.
         self.needs_sync.store(true, Ordering::Release);
         self.download.lock().spans.insert(range);
         self.changed.notify_all();

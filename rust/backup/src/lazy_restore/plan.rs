@@ -1,4 +1,5 @@
-//! The on-disk record of a lazy restore, kept from the first manifest until the restore is complete.
+//! The plan: the on-disk record of a lazy restore. It is written before the new cluster's first manifest, and kept
+//! until the restore is complete.
 //!
 //! ```text
 //! <cluster>/restoring    CRC-32C of the JSON, 8 hex digits | newline | JSON

@@ -24,7 +24,7 @@ const THREADS: usize = 4;
 const FOOTER_THREADS: usize = 8;
 /// The bytes that a node reads from each end of a layer when it opens.
 const FOOTER_BYTES: u64 = 512;
-/// The plan is saved after about this many bytes, which limits the repeated download after a crash.
+/// Progress is saved to disk after about this many bytes, which limits the repeated download after a crash.
 const SAVE_EVERY_BYTES: u64 = 64 << 20;
 /// The pause after a failed round. It doubles with each consecutive failure.
 const BACK_OFF: Duration = Duration::from_millis(500);
@@ -160,8 +160,8 @@ impl LazyRestore {
     }
 
     /// Downloads and verifies an object. To compute its SHA-256, the object is read from start to end, including ranges
-    /// already fetched on demand. If an earlier process downloaded a whole part, the SHA-256 is skipped: only the
-    /// missing chunks are fetched, each verified by its CRC.
+    /// already fetched on demand. If an earlier process downloaded all the chunks of one request, the SHA-256 is
+    /// skipped: only the missing chunks are fetched, each verified by its CRC.
     fn download_verified(
         &self,
         pending: &PendingObject,

@@ -103,7 +103,7 @@ pub struct RestorePlan {
     pub time_us: i64,
     /// The LSN up to which the base backup is complete.
     pub base_lsn: Lsn,
-    /// The node that the base was taken from.
+    /// The node that the base was taken from, or the first of them if there were several.
     pub base_node: u16,
     /// The log ranges applied on top of the base. Each excludes its first LSN and includes its second.
     pub log: Vec<(Lsn, Lsn)>,

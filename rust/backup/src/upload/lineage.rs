@@ -105,8 +105,8 @@ pub fn record_writer_end(opened: &mut Manifest, found: &Manifest, vdl: Lsn) {
     }
 }
 
-/// Clears the list of writers after a salvage, so that the cluster cannot continue any of its backups. The salvage may
-/// have lost commits that those backups still contain.
+/// Clears the list of writers after a salvage (an open that accepts data loss), so that the cluster cannot continue any
+/// of its backups. The salvage may have lost commits that those backups still contain.
 pub fn record_salvage(manifest: &mut Manifest) {
     manifest.config.remove(WRITERS_KEY);
 }

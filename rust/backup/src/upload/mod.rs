@@ -1,8 +1,8 @@
-//! Keeps the backup of a running cluster up to date.
+//! Keeps the backup of a running cluster up to date. Two threads write its objects:
 //!
 //! ```text
 //!   aurora-backup   each interval: new records --> log/...; changes --> manifests/N+1; garbage collection
-//!   aurora-base     when a base is due: the layers of one complete node --> base/...
+//!   aurora-base     when a base is due: the layers of nodes that together hold the volume --> base/...
 //! ```
 
 mod base;

@@ -424,7 +424,7 @@ mod tests {
         });
     }
 
-    /// The sweep must not delete unrelated files in a `log` folder at the backup's location.
+    /// The cleanup of orphaned objects must not delete unrelated files in a `log` folder at the backup's location.
     #[test]
     fn foreign_files_are_not_backup_objects() {
         for name in [

@@ -576,8 +576,8 @@ mod tests {
         assert_eq!(of(&[after], 250), Err(MissingPart::Log(Lsn(100), Lsn(250))));
     }
 
-    /// A clone or restore of a snapshot that is more than one LAL window below the GC horizon must still assign LSNs
-    /// above the horizon, or nothing could be read.
+    /// A clone or restore of a snapshot that is below the GC horizon by more than the LSN allocation limit must still
+    /// assign LSNs above the horizon, or nothing could be read.
     #[test]
     fn a_branch_starts_above_the_gc_horizon() {
         let history = History::new(A).clip(Lsn(25));

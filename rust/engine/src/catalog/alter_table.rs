@@ -113,7 +113,7 @@ impl<V: Volume> Engine<V> {
     fn emptied(&self, edit: &mut Edit<'_>, before: &Table, id: ObjectId) -> Attempt<Table> {
         let newest = self.volume.spent();
         let mut table = plain(&before.name, id, PageId::default(), &before.schema);
-        // The shared cell that records a table's drop LSN is per object id, so the new id needs its own.
+        // All definitions with one object id share a cell for the table's drop LSN, so the new id needs its own cell.
         table.dropped = self.names.write().mark(id);
         table.root = edit.create_root(&table)?;
         let mut definition = before.definition.clone();

@@ -165,8 +165,8 @@ impl<V: Volume> Engine<V> {
         }
     }
 
-    /// Returns the object ids that a new table must avoid. A region replica's tables keep their stable ids from the
-    /// source cluster, which could collide with locally assigned ids.
+    /// Returns the object ids that a new table must avoid. A cluster that replays another's change log keeps the
+    /// source's stable table ids (those that survive truncation and rewrites), which could collide with local ids.
     #[inline(never)]
     fn foreign_ids(&self) -> Attempt<Vec<ObjectId>> {
         let at = self.published();
@@ -629,7 +629,7 @@ impl Edit<'_> {
     }
 
     /// Called before the catalog entry `name` changes. Notes whether that affects the replication settings, and returns
-    /// whether the table's definition must be recorded in the MTR's effects.
+    /// whether the table's definition must be recorded in `effects`, for the change log or the read-only check.
     fn watches_entry(&mut self, name: &str) -> bool {
         self.effects.changes_policy |= name.starts_with(LOG_PREFIX);
         self.effects.is_watched() && is_replicated(name)

@@ -92,7 +92,7 @@ impl<V: Volume> Engine<V> {
         let free = |edit: &mut Edit<'_>, _: &_| {
             let mut cleared = 0;
             for (object, run) in &dead {
-                // Skip a run that was freed or linked in the meantime.
+                // Skip a run that was freed in the meantime, or that its load has since committed to the table.
                 if edit.is_listed(*object, *run)? && !edit.free_run(*object, *run, &mut cleared)? {
                     return Ok(false);
                 }

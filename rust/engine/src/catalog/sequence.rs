@@ -35,8 +35,9 @@ pub const SHORT_RANGE_ROWS_MAX: u64 = RANGE as u64 * BULK_RANGE_DIVISOR;
 /// The column of `aurora.sequences` that holds the first unreserved value.
 const NEXT: usize = 1;
 
-/// The key of a counter's second row, which exists once SQL has set the counter. The row holds the value at which the
-/// sequence's `is_called` is false, or 0. Earlier releases ignore it, and it does not affect the generated values.
+/// The key of a counter's second row, which exists once SQL has set the counter. The row encodes PostgreSQL's
+/// `is_called` flag: the flag is false while the counter's next value equals the row's value, so 0 means true. Earlier
+/// releases ignore the row, and it does not affect the generated values.
 fn uncalled_row(id: ObjectId) -> ObjectId {
     ObjectId(id.0.wrapping_neg())
 }
@@ -294,8 +295,8 @@ impl<V: Volume> Engine<V> {
 
     /// Lets a new clone continue with the ranges of its source's writer. The clone has the source's commits up to `at`.
     ///
-    /// A range belongs to the source's present timeline, so one that was reserved by `at` is the clone's last
-    /// reservation.
+    /// Each range is its counter's last reservation on the source's current timeline. If it was reserved at or before
+    /// `at`, it is therefore also the last reservation that the clone has.
     pub fn inherit_reserved_ranges(&self, source: &Engine<V>, at: Lsn) {
         let mut ranges = source.sequences.lock().clone();
         // Copy ranges only from a live writer, because the last reservation of a crashed one may have been lost.
@@ -351,7 +352,8 @@ impl<V: Volume> Engine<V> {
     ) -> Attempt<Range> {
         let reserve = |edit: &mut Edit<'_>, _: &_| {
             let mut next = edit.sequence(id)?.unwrap_or(1);
-            // Start with the unused rest of this engine's own range, which a follower's load has left behind.
+            // Start with the unused rest of this engine's own range, such as one that it reserved to run a bulk load
+            // for a follower.
             if let Entry::Occupied(own) = self.sequences.lock().entry(id)
                 && own.get().end == next
             {

@@ -74,12 +74,12 @@ pub enum LogEvent {
         table: String,
         /// The first value that has not been handed out.
         ///
-        /// A value below 1 encodes a sequence's `is_called` instead: 0 for true, or the negated value at which it is
-        /// false. An event with the next value always follows, so an earlier release, which misreads this one, still
-        /// ends up correct.
+        /// A value below 1 encodes PostgreSQL's `is_called` flag instead: 0 for true, or `-n` for false while the next
+        /// value is `n`. An earlier release misreads such an event as a counter value. It still ends up correct,
+        /// because an event with the real next value always follows.
         next: i64,
     },
-    /// A commit token.
+    /// The commit's idempotency token.
     Token(String),
 }
 

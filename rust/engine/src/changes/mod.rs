@@ -9,7 +9,7 @@
 //! | `tables` | the two tables that store entries and attachments, in chunks |
 //! | `format` | the encoding of entries and attachments |
 //! | `capture` | the images of changed rows |
-//! | `append` | turns an MTR's effects into an entry, or refuses them on a read-only cluster |
+//! | `append` | turns an MTR's logical changes into an entry, or refuses them on a read-only cluster |
 //! | `spool` | logs a tree that was built outside of a commit |
 //! | `read` | serves a consumer's requests |
 //! | `purge` | deletes old entries |

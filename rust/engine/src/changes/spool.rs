@@ -2,7 +2,7 @@
 //!
 //! Its rows can be too many for one MTR. So the old and the new tree are compared before the commit, and the
 //! differences go into an attachment (change-log data stored outside the commit's entry), which is written over several
-//! MTRs. The commit's entry only names the attachment.
+//! MTRs. This is called *spooling*. The commit's entry only names the attachment.
 
 use std::cmp::Ordering;
 use std::collections::VecDeque;

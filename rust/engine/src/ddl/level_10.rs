@@ -1,9 +1,9 @@
 //! Detects definitions and values that need feature level 10, a version of the stored format that older releases cannot
 //! read.
 //!
-//! The engine can detect SQL calls and its own new fields, but cannot inspect what the SQL layer stores as text. A
-//! transaction that stores such text therefore annotates the tables that it changes. A region replica raises its own
-//! level when it sees the annotation.
+//! The engine can detect expressions that call into the SQL layer, and the definition fields that level 10 added. It
+//! cannot inspect what the SQL layer stores as text, so a transaction whose text needs level 10 annotates the tables
+//! that it changes. A cluster that replays this one's change log raises its own level when it sees the annotation.
 
 use crate::catalog::spec::TableSpec;
 use crate::schema::definition::{Annotations, Subject};

@@ -37,7 +37,7 @@ impl Txn {
             .push((table, next));
     }
 
-    /// As [`Txn::mirror_counter_value`], with the counter's `is_called`.
+    /// As [`Txn::mirror_counter_value`], and also queues the counter's `is_called` flag (as in PostgreSQL's `setval`).
     pub fn mirror_counter(&mut self, table: &str, CounterState { next, is_called }: CounterState) {
         let uncalled = is_called.map(|is_called| if is_called { 0 } else { -next });
         for mark in uncalled.into_iter().chain([next]) {
@@ -115,7 +115,8 @@ impl<V: Volume> Engine<V> {
             self.redraft(txn, own, Some(table.defined(tree.version + 1, definition)?))?;
         let draft = &mut txn.writes.drafts[position];
         if let Some(table) = &mut draft.table {
-            // Keep the source's stable id, because views, grants and OIDs refer to the table by it.
+            // Keep the source's stable id (which survives truncation and rewrites), because views, grants and OIDs
+            // refer to the table by it.
             Arc::make_mut(table).definition.origin = Some(source.stable_id());
         }
         // A new NOT NULL column without an initial value was added as nullable at the source, filled, and then made NOT

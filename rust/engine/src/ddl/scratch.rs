@@ -86,7 +86,7 @@ impl<V: Volume> Engine<V> {
 
     /// Turns a scratch table into the table `name`, replacing any existing one, and adds the foreign keys `references`.
     ///
-    /// The caller checks the rows against those, and against the foreign keys of other tables to this one.
+    /// The caller checks the rows against `references`, and against other tables' foreign keys to this table.
     pub fn adopt_table(
         &self,
         txn: &mut Txn,

@@ -2,7 +2,7 @@
 //!
 //! The large commit claims each page before it first reads it. An MTR that would change a claimed page waits. So
 //! everything that the large commit has read is still current when it takes the lock to get its LSNs. The claims also
-//! last while it stages its new pages (`storage::staging`).
+//! last while it *stages* its new pages: logs them in small MTRs ahead of its final one (`storage::staging`).
 //!
 //! ```text
 //!   large commit   claims and reads pages 7 and 8

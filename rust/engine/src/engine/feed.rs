@@ -108,7 +108,7 @@ pub(crate) struct StoredTable {
     #[serde(with = "wire::bytes")]
     pub definition: Vec<u8>,
     pub since: Lsn,
-    /// Only a draft has one.
+    /// The auto-increment counter, if an uncommitted transaction has set it. `None` for a committed definition.
     pub draft_counter: Option<CounterState>,
 }
 

@@ -52,14 +52,14 @@ pub struct EngineConfig {
     /// A large commit with at least this many bytes of new pages stages them: it logs them in small MTRs before its
     /// final one.
     pub staged_bytes: u64,
-    /// A large commit combines the records of each leaf if that saves this many records.
+    /// A large commit combines the redo records of each leaf into one, if that saves this many records.
     pub combined_records: usize,
     /// The memory budget for recently changed keys, which conflict detection uses.
     pub conflict_bytes: u64,
     /// The latest commit time on any retained timeline. New commits get later times.
     pub last_time_us: i64,
-    /// Whether the volume may have a change log or be a region replica. If false, the engine skips the catalog lookups
-    /// for both.
+    /// Whether the volume may have a change log or replay another cluster's. If false, the engine skips the catalog
+    /// lookups for both.
     pub replication: bool,
     /// Returns how many bytes of memory are currently available for a commit's pages.
     pub free_memory: fn() -> usize,
@@ -88,9 +88,9 @@ pub(crate) struct CommitState {
     pub conflicts: Conflicts,
     pub last_time_us: i64,
     pub counts: RowCounts,
-    /// The number of constraint builds begun, used to give each a unique watch id.
+    /// The number of constraint builds begun, used to give each a unique id for tracking changed keys.
     pub constraint_builds: u64,
-    /// The keys at which the token purge and the extent sweep resume.
+    /// The keys at which the purge of idempotency tokens and the sweep for unused extents resume.
     pub purge_from: KeyBuf,
     pub sweep_from: KeyBuf,
     /// The number of timeline switches so far (the *branch*), which identifies the timeline of new commits.
@@ -130,8 +130,8 @@ struct SharedState {
     feed: Arc<Feed>,
 }
 
-/// Operations outside transactions share one set of page pins. One that commits nothing releases the set only if it has
-/// more pins than this.
+/// Operations outside transactions share one set of page pins. An operation that commits nothing releases the set only
+/// if the set has more pins than this.
 const SYSTEM_PINS_MAX: usize = 256;
 
 /// A database engine over a volume. Shared by threads; no method does I/O or waits for it ([`Stop`]).

@@ -61,7 +61,8 @@ impl<D: Driver> Uploader<D> {
         match uploaded.inspect_err(|_| self.driver.report(Event::BaseLost(true))) {
             Ok(objects) => {
                 next.objects.extend(objects);
-                // Assign the id only now, because a delayed manifest write may have added another base meanwhile.
+                // Assign the id only now, because a manifest write that seemed to fail may have taken effect since, and
+                // added another base.
                 let id = next.bases.iter().map(|base| base.id).max().unwrap_or(0) + 1;
                 next.bases
                     .extend(entry.map(|entry| BaseEntry { id, ..entry }));
@@ -144,7 +145,8 @@ impl<D: Driver> Uploader<D> {
 }
 
 /// Uploads the files that the object store lacks. Returns manifest entries for all files, including those uploaded
-/// earlier, because a delayed manifest write may have removed their entries since the base began.
+/// earlier, because a manifest write that seemed to fail may have taken effect since the base began, and removed their
+/// entries.
 pub async fn upload_base<D: Driver>(
     driver: &D,
     files: Vec<BaseFile<D::Node, D::File>>,

@@ -1,6 +1,6 @@
 //! Deletes the objects that a backup no longer needs.
 //!
-//! A failed delete costs only space, so it is an event and never fails a round.
+//! A failed delete costs only space, so it is reported as an event and never fails a round.
 
 use super::Rules;
 use crate::backup::driver::{Driver, Event, Failure, Fault, ObjectReader};

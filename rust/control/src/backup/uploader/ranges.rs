@@ -53,8 +53,8 @@ impl<D: Driver> Uploader<D> {
 
     /// Reads the records of an LSN range, and returns them with the LSN up to which they are complete.
     ///
-    /// `None` if the GC horizon has passed `from` since the round began, because the nodes ran short of space. Records
-    /// may then be missing, and only a new base can continue the backup.
+    /// `None` if the GC horizon has passed `from` since the round began, as happens when the nodes run short of space.
+    /// Records may then be missing, and only a new base can continue the backup.
     async fn records(
         &self,
         cluster: &ClusterState,
