@@ -75,7 +75,7 @@ pub enum LogError {
         /// The number of appends found.
         got: u64,
     },
-    /// The log belongs to other nodes.
+    /// The WAL was created for a different set of nodes.
     #[error("{path}: the WAL belongs to other nodes: expected {expected:?}, got {got:?}")]
     Slots {
         /// The file.
@@ -125,8 +125,8 @@ impl LogError {
     }
 }
 
-/// Data that a lazy restore cannot fetch at the moment. The restoring [`Disk`](crate::Disk) wraps this in its I/O
-/// errors, to show that nothing is corrupt and no node is lost.
+/// Data that a lazy restore, which reads files from the backup on demand, cannot fetch at the moment. The restoring
+/// [`Disk`](crate::Disk) wraps this in its I/O errors, to show that nothing is corrupt and no node is lost.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{from}: {detail}")]
 pub struct NotRestoredYet {

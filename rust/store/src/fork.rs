@@ -4,7 +4,7 @@
 //! - A *linked* fork hard-links the source's layers and blobs, and writes only the unflushed records. Each node removes
 //!   its own links independently.
 //! - A *shared* fork is for a node on a memory disk. It uses the source's open layer files and in-memory batches. A
-//!   blob is linked only when the source removes it.
+//!   blob is hard-linked for the clone only when the source is about to delete it.
 //!
 //! Sharing is safe because layers are immutable.
 

@@ -12,19 +12,28 @@
 //!
 //! | Term | Meaning |
 //! |---|---|
+//! | protection group | a fixed range of the volume's pages, replicated as a unit; `pg` in the code |
 //! | copy | one node's replica of a protection group; a log-only copy keeps recent records but no pages |
 //! | SCL, VDL hint | the LSN up to which a copy has every record; the latest volume durable LSN that it knows |
+//! | epoch | a number that rises with each recovery and backtrack; a copy that promises one rejects older writers |
+//! | manifest | the cluster's metadata (nodes, epoch, timelines), which is stored outside this crate |
+//! | incarnation | a number that distinguishes a rebuilt node from the node that it replaces |
 //! | timeline | a `History`: the LSN ranges that are valid after recoveries, backtracks and clones |
 //! | origin | the volume whose writer assigned an LSN; a clone inherits records from other origins |
 //! | sealed page, image | a page in its compressed storage form; such a page as of one LSN |
 //! | layer | an immutable file of redo records (delta layer) or of images (image layer) |
 //! | chain | the image and the later records from which a page version is built |
+//! | back link | the LSN, stored in a record, of the previous record of its page or of its protection group |
+//! | extent, extent map | 64 consecutive pages, the unit of allocation; a page that records which extents are in use |
 //! | page life | the records from one initialisation of a page to the next |
 //! | blob | an immutable file of pages from a bulk load or a repack, which records refer to |
 //! | column run | a block of a blob that stores several B-tree leaves column by column |
+//! | repack | a rewrite of existing B-tree leaves into column runs |
 //! | GC horizon | the oldest LSN that can still be read, called `floor` in the code |
 //! | roots | the timelines and the GC horizon that garbage collection must keep readable |
 //! | group | a protection group, except in [`wal`], where it is the entries of one append |
+//! | stripe | the unit of WAL writes: one 4 KiB block for each node that shares the WAL, all with the same entries |
+//! | salt | a number that seeds a WAL's checksums, so that blocks from an unrelated WAL fail them |
 //!
 //! Numbers in brackets cite the rules in `docs/design/invariants.md`.
 //!

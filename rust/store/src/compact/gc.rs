@@ -1,5 +1,5 @@
-//! Garbage collection. It removes records and images that an image at or below the GC horizon
-//! covers, records on no retained timeline, and unreferenced blobs.
+//! Garbage collection. It removes records and images that an image at or below the GC horizon makes obsolete, records
+//! on no retained timeline, and unreferenced blobs.
 //!
 //! Garbage collection never creates an image just to drop records. A cold page keeps its few records indefinitely,
 //! because an image would be larger. Compaction has already made images of pages with long record chains.
@@ -62,7 +62,7 @@ pub(super) struct Garbage {
     /// The part of `bytes` that belongs to protection groups that moved to other nodes.
     moved_bytes: u64,
     /// Whether the layer has obsolete data of a protection group whose extents were all freed. Any amount triggers a
-    /// rewrite, since this happens only once.
+    /// rewrite, since a group is emptied in one event, and no more garbage will follow.
     is_vacated: bool,
     /// Whether the search is incomplete, so that the next pass may find more.
     pub(super) is_partial: bool,
@@ -317,7 +317,8 @@ impl NodeStore {
         Ok(covered)
     }
 
-    /// The SCL of the page's protection group as of the last flush.
+    /// The SCL of the page's protection group as of the last flush, or `Lsn::MAX` if that flush recorded no copy of the
+    /// group.
     pub(crate) fn persisted_scl(&self, page: PageId) -> Lsn {
         let pg = self.group_of(page);
         let state = self.state();

@@ -406,8 +406,8 @@ impl NodeStore {
         let image = match shared.of(page, newest.min(roots.vdl)) {
             Some(image) => image,
             None => {
-                // Take the image at the LSN that freed the page. A bulk load may have reused it since, and an image
-                // would replace the blob's columnar form, which is faster to scan.
+                // Take the image at the LSN that freed the page. A bulk load may have reused the page since, and an
+                // image of that newer version would replace the blob's columnar form, which is faster to scan.
                 let freed = (is_freed && newest <= roots.vdl)
                     .then(|| self.version_at(page, newest, history));
                 let page = match freed {

@@ -45,7 +45,8 @@ impl NodeStore {
     }
 
     /// Rejects a read of a page whose group has moved away: without its records, the page would look as if it had never
-    /// been written. Call it after taking the layer set, because a set taken before the move is complete.
+    /// been written. Call this after taking the layer set: if the group has not moved by then, that set still has all
+    /// of the group's data.
     pub(crate) fn check_member(&self, page: PageId) -> Result<(), StoreError> {
         match self.is_moved_away(page) {
             true => Err(StoreError::MovedAway { page }),

@@ -1,7 +1,7 @@
 //! Truncates a log-only copy up to the LSN that all full copies have reached.
 //!
 //! A group's *released LSN* is the newest record that may have been discarded. It is persisted before anything is
-//! removed, and the copy keeps every record that it received above it. A log-only copy builds no page images, and
+//! removed, and the copy keeps every later record that it has received. A log-only copy builds no page images, and
 //! rejects page reads for a group once any of the group's records is released.
 //!
 //! The layers of a log-only copy are never merged, so truncation simply deletes whole layer files.
@@ -135,8 +135,8 @@ impl NodeStore {
     /// Raises `newest` to each group's newest record in the layer that is on a retained timeline. Every full copy is
     /// complete up to that record. Records that a recovery discarded are ignored, because full copies may lack them.
     ///
-    /// The index answers for most blocks. A block is read only if it spans several groups, or if its last LSN is on no
-    /// retained timeline.
+    /// For most blocks, the last LSN in the layer's index is enough. A block is read only if it spans several groups,
+    /// or if its last LSN is on no retained timeline.
     fn newest_of_groups(
         &self,
         layer: &Layer,

@@ -1,8 +1,8 @@
 //! An in-memory file system with fault injection.
 //!
-//! [`MemDisk::new`] backs `memory=True` and never fails. [`MemDisk::faulty`] also tracks unsynced changes, so that
-//! [`MemDisk::crash`] can simulate a power cut. A random prefix of the unsynced directory changes survives, as do
-//! random sectors of the unsynced writes.
+//! [`MemDisk::new`] backs in-memory clusters (`memory=True` in Python) and never fails. [`MemDisk::faulty`] also tracks
+//! unsynced changes, so that [`MemDisk::crash`] can simulate a power cut. A random prefix of the unsynced directory
+//! changes survives, as do random sectors of the unsynced writes.
 
 use std::collections::BTreeMap;
 use std::io;

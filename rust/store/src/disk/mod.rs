@@ -1,5 +1,5 @@
-//! The file system interface of the store. The runtime implements it with system calls; tests and
-//! `memory=True` use [`MemDisk`](crate::MemDisk).
+//! The file system interface of the store. The runtime implements it with system calls; tests and in-memory clusters
+//! use [`MemDisk`](crate::MemDisk).
 //!
 //! The store assumes that:
 //!

@@ -8,6 +8,10 @@
 //! ```
 //! All numbers are varints, and the flags say which fields in brackets are present. A delta is the difference from the
 //! previous entry. Deltas restart from zero in every block, so that a block can be decoded on its own.
+//!
+//! `prev_page` and `prev_pg` are the record's back links, and `op` is its encoded change. `time` is a commit time in
+//! microseconds, which only the last record of a mini-transaction has (flag `CPL`). `offset` and `length` locate an
+//! image in the layer file.
 
 use aurora_page::{Lsn, PageId, VolumeId};
 use aurora_redo::varint::{Reader, put_i64, put_u64};

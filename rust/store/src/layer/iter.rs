@@ -56,7 +56,7 @@ impl<B: Default> LayerCursor<B> {
     }
 }
 
-/// Iterates over a delta layer's records. The reader comes with the offset of its block.
+/// Iterates over a delta layer's records. The `u64` is the current block's file offset, for error messages.
 pub(crate) type LayerRecords = LayerCursor<Option<(u64, RecordReader)>>;
 
 /// A sorted source of records: a delta layer file, or the memory layer.

@@ -1,8 +1,8 @@
 //! Shares page images between the nodes of a process, so that each image is built once.
 //!
 //! A page at a given LSN and timeline is identical in all copies. Most of an image's cost is applying the records and
-//! sealing the page, so nodes that are compacted with the same [`Roots`] do that once. As with shared flushes, the
-//! price is a correlated failure: memory corruption here reaches all of these copies.
+//! sealing the page, so nodes that are compacted with the same [`Roots`] do that once. The price is a correlated
+//! failure: memory corruption here reaches all of these copies.
 
 use std::collections::VecDeque;
 

@@ -22,7 +22,8 @@ use crate::types::{CommitPoint, LayerKind};
 const BLOCK_BYTES: usize = 16 << 10;
 const IMAGES_PER_BLOCK: usize = 128;
 const COMMITS_PER_BLOCK: usize = 4096;
-/// The write buffer is small so that commits do not wait long for the CPU: the runtime yields it between writes.
+/// The write buffer is small so that commits do not wait long for the CPU: the runtime makes background threads yield
+/// between writes.
 const BUFFER_BYTES: usize = 32 << 10;
 const TEMP: &str = "new-";
 const NAME: &str = "layer-";

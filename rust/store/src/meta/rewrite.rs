@@ -4,7 +4,8 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use crate::error::StoreError;
 
-/// Set while the rewrite of a file has not succeeded. The file may then read correctly without being durable.
+/// Set from the start of a rewrite until one succeeds. After a failed rewrite the file may read correctly without being
+/// durable, so reading it cannot show that a retry is needed.
 #[derive(Debug, Default)]
 pub(crate) struct Rewrite(AtomicBool);
 

@@ -15,7 +15,8 @@ use crate::meta::state::State;
 use crate::types::Roots;
 
 /// The maximum number of one page's redo records that compaction holds in memory, since a hot page can have millions.
-/// Compaction looks for obsolete records within each batch separately, just as it does within each layer file.
+/// Compaction looks for obsolete records within each chunk of this size separately, just as it does within each layer
+/// file.
 const GROUP_RECORDS_MAX: usize = 512;
 
 /// The state of background work between calls.

@@ -186,7 +186,7 @@ impl NodeStore {
         self.memory.read().open.push(batch);
     }
 
-    /// Bytes in memory that a flush would put into layers.
+    /// Bytes of records in memory that a flush would write to layer files.
     pub fn unflushed_bytes(&self) -> u64 {
         self.memory().iter().map(|m| m.bytes()).sum()
     }

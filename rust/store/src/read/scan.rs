@@ -15,9 +15,9 @@ use crate::read::chain::Chain;
 
 /// The maximum number of changes with which a leaf is still scanned in sealed form.
 ///
-/// Patching one row costs 5 us, and unsealing all 170 rows costs 8 us. With more patches, a simple sum is over 25%
-/// slower than on the plain page. Grouping by strings would gain with any number: it takes 170 us on the plain page and
-/// 20 us on the patched sealed one.
+/// Patching one row costs 5 us, and unsealing all 170 rows costs 8 us. With more changes than this, a `SUM` over the
+/// patched leaf is over 25% slower than over the plain page. A `GROUP BY` on strings would gain with any number of
+/// changes: it takes 170 us on the plain page and 20 us on the patched sealed one.
 const PATCHES_MAX: usize = 4;
 
 /// A page in the form that is cheapest to scan.

@@ -1,4 +1,5 @@
-//! Transfers between copies: records for gossip, and whole pages for hydration and repair.
+//! Transfers between copies: records that a peer has missed (gossip), and whole pages to fill an empty copy (hydration)
+//! or to repair a corrupt one.
 
 use std::cell::Cell;
 use std::collections::{BTreeMap, BTreeSet};
@@ -97,8 +98,8 @@ impl NodeStore {
     /// Returns, for each copy, the back links of its records above `min(SCL, VDL hint)`, unordered and possibly
     /// duplicated. `copies[i]` must be the copy of protection group `i`.
     ///
-    /// Used when a node opens. Makes one pass over memory for all groups, and skips the layers that the state file
-    /// rules out [13].
+    /// Used when a node opens. Makes one pass over memory for all groups, and skips the layers that, according to the
+    /// state file, have no such record [13].
     pub fn links_of_all(&self, copies: &[CopyState]) -> Result<Vec<Vec<Link>>, StoreError> {
         let state = self.state();
         let above: Vec<Lsn> = copies.iter().map(|c| c.scl.min(c.vdl_hint)).collect();

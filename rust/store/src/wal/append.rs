@@ -6,7 +6,7 @@
 //!   write      submit one write per WAL, all together; crossing into the next file takes another round
 //! ```
 //! A *stripe* is one block per node, each with the same fragments. A large group is laid out and written in steps to
-//! bound memory, because its stripes take six times its size.
+//! bound memory, because its stripes hold one copy of it per node, usually six in all.
 
 use std::ops::Range;
 

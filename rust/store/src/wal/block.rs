@@ -14,6 +14,8 @@
 //!   24  trim group  u64   everything before it is in layers
 //!   32  trim stripe u64
 //! ```
+//! `stripe` and `group` are sequence numbers. `trim group` and `trim stripe` form the *trim mark*: the group at which
+//! replay starts, and the stripe in which to look for it.
 
 use aurora_page::{crc32c, crc32c_append, inject_bug, u16_at, u32_at, u64_at};
 use aurora_proto::NodeSet;

@@ -1,8 +1,8 @@
 //! Copies records from one WAL to another, stripe by stripe.
 //!
-//! A fragment's position depends only on the earlier appends, not on the number of blocks in a stripe. WALs with the
-//! same appends therefore have the same fragments at the same positions, whichever nodes they serve, and one
-//! [`Position`](super::Position) is valid in all of them.
+//! A *fragment* is the part of an append that fits in one block. Its position depends only on the earlier appends, not
+//! on the number of blocks in a stripe. WALs with the same appends therefore have the same fragments at the same
+//! positions, whichever nodes they serve, and one [`Position`](super::Position) is valid in all of them.
 
 use super::block::{self, BLOCK_BYTES, FRAGMENT_HEADER_BYTES, FragmentPosition, HEADER_BYTES};
 use super::device::LogDevice;

@@ -1,10 +1,12 @@
 //! The files of a WAL: creation, assignment to a generation, and recycling.
 //!
 //! Generation `g` of the log is the stripes `[g * stripes_per_file, (g + 1) * stripes_per_file)`. A file is bound to a
-//! generation by the first stripe that is written to it, so that attaching a spare file changes no directory.
+//! generation by the first stripe that is written to it, so that reusing a spare file needs no rename or directory
+//! sync.
 //!
 //! A file has its full length before it is renamed into place, so a shorter one is corrupt. The first file of a WAL
-//! starts sparse, with a marker in its last bytes. Background zero-filling overwrites the marker last.
+//! starts sparse, with a marker in its last bytes. Background zero-filling overwrites the marker last, so the marker
+//! shows after a restart that the file is not fully allocated.
 
 use std::io;
 use std::path::{Path, PathBuf};

@@ -1,7 +1,7 @@
 //! The writes that follow a WAL replay: repairing blocks, truncating a torn tail, and rewriting the last append.
 //!
-//! They are deferred until the caller accepts the WAL. An apparent torn tail may be half of an append whose next file
-//! was merely moved away, and a failed open must not destroy it.
+//! They are deferred until the caller has compared the WALs of the disk and decided to use this one. An apparent torn
+//! tail may be half of an append whose next file was merely moved away, and a failed open must not destroy that half.
 
 use std::collections::BTreeMap;
 

@@ -74,8 +74,8 @@ impl MisdirectedBlocks {
         self.blocks.iter().any(is_in_stripe)
     }
 
-    /// Picks the next stripe of `rescued` to write to its proper offset, preferring one that does not overwrite the
-    /// only copy of another.
+    /// `rescued` lists the stripes whose data survives only in misdirected blocks. Picks the next one to write to its
+    /// proper offset, preferring one that does not overwrite the only copy of another.
     ///
     /// If a write of stripes 8 and 9 landed on 7 and 8, then 9 must be restored first. Restoring 8 first would
     /// overwrite the only copy of 9, and a crash at that point would lose it.

@@ -101,7 +101,7 @@ impl WalSet {
         let repaired_blocks = opened.iter().map(|wal| wal.as_ref().map_or(0, healed));
         let repaired_blocks = repaired_blocks.collect();
         // Equally long WALs can differ: one that failed may end with an abandoned group where the others have its
-        // retry, or the fence of a recovery. Break ties by majority, then by epoch.
+        // retry, or the entry that starts a recovery's new epoch. Break ties by majority, then by epoch.
         let ends: Vec<_> = opened
             .iter()
             .flatten()

@@ -1,8 +1,8 @@
 //! Replays a WAL: finds its end, plans the repair of its blocks and returns its entries.
 //!
-//! The first pass reads block headers, to order the files and find the trim mark. The second reassembles each group
-//! (append) from its fragments. Below, `7.1` is fragment 1 of group 7, and `?` is a fragment that is intact in no
-//! block.
+//! The first pass reads block headers, to order the files and find the trim mark (the position where replay starts).
+//! The second reassembles each group (append) from its fragments, the parts into which block boundaries split it.
+//! Below, `7.1` is fragment 1 of group 7, and `?` is a fragment that is intact in no block.
 //!
 //! ```text
 //!   6.0  7.0  7.1  7.2        groups 6 and 7 are replayed

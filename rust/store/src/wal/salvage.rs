@@ -1,4 +1,5 @@
-//! Salvage: replaces corrupt WALs with new ones that hold the entries that are still readable.
+//! Salvage: replaces corrupt WALs with new ones that hold the entries that are still readable. The Nth salvage creates
+//! these names in the directory of each WAL:
 //!
 //! ```text
 //!   damaged-N/    hard links to the old files, which are kept; a repeated salvage reads these

@@ -6,7 +6,8 @@ use aurora_redo::PgId;
 
 use crate::wal::Ticket;
 
-/// Proof that the write identified by a ticket has been synced to the WAL.
+/// Proof that a write has been synced to the WAL. It is issued for a [`Ticket`], which identifies a write that a copy
+/// has accepted but not yet acknowledged.
 #[derive(Debug, PartialEq, Eq)]
 pub struct PersistedToken {
     node: NodeId,

@@ -45,8 +45,8 @@ pub enum Scenario {
     ZoneWals,
     /// Shared mode: several processes send their locks and commits to one sequencer, which fails over.
     Shared,
-    /// `Wide` with storage servers. Each drops copies according to a possibly stale manifest, and writers query the
-    /// servers for epochs and commits.
+    /// `Wide` with storage servers. Each server deletes the copies that its possibly stale manifest says have moved
+    /// away, and writers query the servers for epochs and commits.
     Servers,
     /// Page-level. Six machines lose power together, and one zone loses the ends of its WALs.
     Outages,

@@ -50,7 +50,7 @@ pub enum InjectedBug {
     PanicAtStart,
     /// The failure detector never notices that a writer's heartbeats have stopped.
     SilenceUnnoticed,
-    /// Promotion ignores the replicas' tiers.
+    /// Promotion ignores the replicas' tiers (their configured failover priorities).
     TierIgnored,
     /// Hang detection times only the newest call to a disk, so no call ever looks overdue.
     HangUnnoticed,
@@ -84,7 +84,7 @@ pub enum InjectedBug {
     ConnectionsIgnored,
     /// Readers are routed to crashed replicas.
     DeadReaderTaken,
-    /// A session does not wait for a replica to reach the LSN that it last read.
+    /// A session reads from a replica that has not reached the LSN of the session's previous read.
     SessionForgets,
     /// A bug injected into a production crate.
     In(Bug),

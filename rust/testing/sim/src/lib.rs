@@ -15,9 +15,26 @@
 //!   the simulator has deleted or corrupted, and which have not been repaired yet.
 //! - After the faults end, a run must *quiesce*: a writer is open, every MTR is durable and every copy is complete.
 //! - An *instance* is a database process. Its *members* are its engines: a writer and its replicas.
+//! - In *shared mode*, one process (the *owner*) runs the *sequencer*, the engine that orders all commits. There, a
+//!   *member* is a process whose engine (a *follower*) applies the owner's redo and forwards commits to the owner.
+//! - An *embedded* cluster runs its storage nodes inside the database process, instead of on storage servers.
+//! - A *group* (protection group) replicates one *segment*, a fixed range of pages. A *copy* is one node's replica of
+//!   it. A *full* copy stores pages, and a *log-only* copy (often `tail` in the code) only recent records.
+//! - A copy's *SCL* is the LSN up to which it has every record. The *VDL* is the LSN up to which the volume is durable.
+//!   The *GC horizon* (`floor` in the code) is the oldest LSN that can still be read.
+//! - Copies fetch missed records from each other by *gossip*. An empty copy *hydrates*: it is filled from its peers.
+//! - The *manifest* is the cluster's metadata: its nodes, groups, epoch and timelines. A backup has its own manifests.
+//! - A recovery takes a new *epoch*, and *fences* the copies so that they reject older writers. It then *installs* the
+//!   epoch's *timeline* (`History`), the LSN ranges that remain valid, on the nodes.
+//! - A *backtrack* returns the volume to another commit, and *abandons* the timeline that it leaves.
+//! - A node gets a new *incarnation* number each time it is rebuilt.
+//! - A *layer* file holds records or page images, and a *blob* holds the pages of a bulk load. Both are immutable.
+//! - An *extent* is 64 consecutive pages, the unit of allocation. *Extent map* pages record which are in use.
+//! - A backup consists of *bases* (copies of a node's files) and *ranges* (files with the log between two LSNs).
 //! - A number in square brackets refers to an invariant in `docs/design/invariants.md`.
 //!
-//! The folders group code by topic. Most of them extend `Simulation`, so only `env` is a strict layer.
+//! The folders group code by topic. Most of them extend `Simulation`, and so depend on each other. `env` depends on
+//! none of the others.
 //!
 //! | Module | Role |
 //! |---|---|

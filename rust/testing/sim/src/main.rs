@@ -268,7 +268,8 @@ fn run_seeds(arguments: &Arguments, jobs: usize) -> bool {
         "{done} runs, {of_time:.0} virtual seconds in {seconds:.1} s on {jobs} threads: {speed:.0} virtual seconds per second and thread; {stopped} stopped, {late} late, {} failed",
         failed.len()
     );
-    // Allow only about one run in 1,000 to miss its first deadline. Random message loss cannot explain more than that.
+    // Allow only about one run in 1,000 to miss its first deadline to quiesce. Random message loss cannot explain more
+    // than that.
     let late_max = 1 + done / 1000;
     if late > late_max {
         println!(

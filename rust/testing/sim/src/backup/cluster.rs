@@ -96,7 +96,8 @@ impl Simulation {
         (store.identity().incarnation == incarnation).then_some(store)
     }
 
-    /// The newest commit of `history` at or below `lsn`, according to a complete node.
+    /// The newest commit of `history` at or below `lsn`, according to a complete node. `None` if no node can answer,
+    /// and `Some(None)` if there is no such commit.
     pub(super) fn commit_for(
         &mut self,
         id: InstanceId,

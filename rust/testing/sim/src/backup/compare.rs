@@ -17,7 +17,7 @@ use crate::check::model::read;
 use crate::simulation::Simulation;
 use crate::storage::machine::node_identity;
 
-/// The origin of a restored volume.
+/// The volume id of a restored volume.
 const ORIGIN: VolumeId = VolumeId(2);
 
 impl Simulation {

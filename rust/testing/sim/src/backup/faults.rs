@@ -108,8 +108,8 @@ impl Simulation {
         }
     }
 
-    /// Raises the GC horizon. Without `respects_backup_pin` the uploader's pin is ignored, as if the cluster had been
-    /// opened without its backup.
+    /// Raises the GC horizon. Without `respects_backup_pin`, the horizon may pass records that the uploader still
+    /// needs, as if the cluster had been opened without its backup.
     pub(crate) fn raise_backed_up_floor(&mut self, respects_backup_pin: bool) {
         // Check for lost commits first: expiring timelines below would hide a loss.
         self.check_nothing_lost();

@@ -384,7 +384,8 @@ impl Simulation {
         }
     }
 
-    /// Reads a manifest directly from the store. A delta is applied to the manifest that it builds on.
+    /// Reads a manifest directly from the store. A manifest that lists only changes is applied to the earlier one that
+    /// it builds on.
     fn stored_manifest(&self, number: u64) -> Option<BackupManifest> {
         let objects = self.backup.as_ref()?.store.objects();
         let Content::Manifest(found) = objects.get(&manifest_name(number))? else {

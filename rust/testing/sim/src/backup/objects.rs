@@ -35,7 +35,7 @@ pub(super) fn entry_of(file: &[u8]) -> ObjectEntry {
 /// The content of an object.
 #[derive(Clone, Debug)]
 pub enum Content {
-    /// A layer or a range.
+    /// A layer, a range or a blob.
     File(File),
     /// A manifest.
     Manifest(Arc<BackupManifest>),

@@ -483,7 +483,8 @@ fn is_vacant(content: &Content) -> bool {
     })
 }
 
-/// Compares an engine's page with the model in canonical form. Returns the model's content if they match.
+/// Compares an engine's page with the model in canonical form, which ignores differences in physical layout. Returns
+/// the model's content if they match.
 fn read_logged(got: &Page, expected: &Content) -> Result<Content, String> {
     match expected {
         Content::Replayed(page) if canonical(page) == canonical(got) => Ok(expected.clone()),

@@ -1,5 +1,5 @@
-//! Checks the reader endpoint's choices. It prefers a live replica to the writer, a current replica
-//! to a lagging one, and then the fewest connections. Ties take turns.
+//! Checks the reader endpoint's choices. The endpoint, which routes read-only connections, must prefer a live replica
+//! to the writer, a current replica to a lagging one, and then the fewest connections. Ties take turns.
 
 use aurora_proto::Volume;
 

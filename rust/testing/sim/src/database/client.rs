@@ -123,13 +123,14 @@ impl Actor {
         self.context.ending.get()
     }
 
-    /// Whether the commit with this token took effect. Retries until a writer can answer.
+    /// Whether the commit with this token (a client-chosen id that is stored with the commit) took effect. Retries
+    /// until a writer can answer.
     pub async fn resolve(&self, token: &str) -> bool {
         loop {
             let client = self.connect().await;
             if let Ok(status) = client.step(|engine| engine.token_status(token)).await {
-                // If the token is missing, the commit can never take effect, because this writer has fenced the one
-                // that received it.
+                // If the token is missing, the commit can never take effect, because this writer has fenced the writer
+                // that received the commit.
                 let Some(commit) = status else { return false };
                 if client.durable(commit.lsn).await.is_ok() {
                     return true;
@@ -238,8 +239,8 @@ impl Client {
         Ok(())
     }
 
-    /// Classifies an engine error. One that depends on another transaction's row is held back until that row is durable
-    /// [15].
+    /// Classifies an engine error. An error caused by another transaction's row, such as a duplicate key, is held back
+    /// until that row is durable [15].
     async fn failed(&self, error: EngineError) -> Fail {
         let depends_on_lsn = error.depends_on_lsn();
         if let Err(fail) = self.durable(depends_on_lsn).await {

@@ -17,7 +17,7 @@ use crate::simulation::Simulation;
 use crate::workloads::Workload;
 use crate::writer::instance::Instance;
 
-/// The retention period of commit tokens.
+/// The retention period of commit tokens, the ids by which clients look up the outcome of in-doubt commits.
 const TOKENS_KEPT_US: i64 = 15_000_000;
 
 impl Simulation {
@@ -32,8 +32,8 @@ impl Simulation {
         let Some(writing) = self.instances.get_mut(&id).and_then(Instance::writing) else {
             return;
         };
-        // With seeds 300 to 399, 700 to 799 and so on, every commit that allocates an extent stages it: it writes the
-        // extent's pages ahead of the commit, as only very large commits normally do.
+        // With seeds 300 to 399, 700 to 799 and so on, every commit that allocates an extent writes the extent's pages
+        // ahead of the commit itself (staging), as only very large commits normally do.
         let stages = self.config.seed / 100 % 4 == 3;
         // With seeds 100 to 199, 300 to 399 and so on, each large commit combines its changes to a leaf into one log
         // record.

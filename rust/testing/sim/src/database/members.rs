@@ -35,7 +35,7 @@ pub struct Member {
     consumed_lsn: Cell<Lsn>,
     /// The newest LSN that was visible to readers.
     last_readable: Cell<Lsn>,
-    /// The number of open views routed here by the reader endpoint.
+    /// The number of open read-only snapshots routed here by the reader endpoint.
     pub(crate) connections: Cell<usize>,
 }
 

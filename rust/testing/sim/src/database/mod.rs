@@ -155,7 +155,8 @@ impl Simulation {
         self.queue.after(delay, event);
     }
 
-    /// Resumes a client and runs it until its next wait. Ignores stale tickets.
+    /// Resumes a client and runs it until its next wait. Does nothing if `ticket` identifies a wait that has already
+    /// ended.
     pub(crate) fn on_wake(&mut self, task: TaskId, ticket: u64, response: Response) {
         let Some(database) = &mut self.database else {
             return;

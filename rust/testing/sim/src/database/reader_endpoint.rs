@@ -49,7 +49,7 @@ impl Endpoint {
     }
 }
 
-/// Counts an open view as a connection of its engine until dropped.
+/// Counts an open read-only snapshot as a connection of its engine until dropped.
 pub(crate) struct Connection(Rc<Member>);
 
 impl Connection {

@@ -233,7 +233,7 @@ impl Simulation {
         let latest = self.meta.latest();
         let floor = match &open_reads {
             // Page-level runs (without an engine) that reach this code retain no abandoned timelines, so only the
-            // window limits the horizon.
+            // simulated backtrack window, the last few LSNs below the VDL, limits the horizon.
             None => window_start,
             Some(open_reads) => collection_floor(
                 &latest,

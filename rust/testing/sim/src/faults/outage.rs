@@ -76,7 +76,7 @@ impl Simulation {
     }
 
     /// Sends each node the LSNs that its copies must reach, according to the writer. A node that has crashed may have
-    /// lost WAL writes, so recovery trusts it again only once it has reached them.
+    /// lost WAL writes, so recovery trusts that node again only once its copies have reached these LSNs.
     pub(crate) fn send_required_lsns(&mut self) {
         let writing = self.writer().and_then(|id| self.instances[&id].written());
         let Some(writing) = writing else { return };
@@ -88,9 +88,9 @@ impl Simulation {
         }
     }
 
-    /// Checks a recovery that has just taken effect. It may lose commits only after waiting its full timeout for absent
-    /// nodes. A node must then raise an alarm, which ends the run. Without a loss, no node may report a definite one.
-    /// Returns whether the run continues.
+    /// Checks a recovery that has just taken effect. The recovery may lose commits only after waiting its full timeout
+    /// for absent nodes. A node must then report a suspected data loss, which ends the run. If nothing was lost, no
+    /// node may report a loss as certain. Returns whether the run continues.
     pub(crate) fn check_recovery_after_outage(&mut self, id: InstanceId) -> bool {
         let (latest, instance) = (self.meta.latest(), &self.instances[&id]);
         if latest.state != VolumeState::Open || latest.epoch != instance.epoch {

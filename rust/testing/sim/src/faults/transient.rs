@@ -223,7 +223,8 @@ impl Simulation {
     }
 
     /// Misdirects a WAL write by a few blocks, then cuts the power, because the WAL is only read at startup. If less
-    /// than a whole stripe is overwritten, the other nodes' blocks repair it.
+    /// than a whole stripe (one block per node, all with the same entries) is overwritten, the other nodes' blocks
+    /// repair it.
     pub(crate) fn misdirect_log(&mut self) {
         let index = self.fault_rng.index(self.machines.len());
         let machine = &self.machines[index];

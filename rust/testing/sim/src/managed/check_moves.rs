@@ -16,8 +16,8 @@ const MOVING_MAX: usize = 8;
 pub(super) struct MoveChecker {
     hanging: Streaks,
     unresponsive: Streaks,
-    /// Whether a copy has been outside its home zone since the mover was last idle. If so, seemingly needless moves are
-    /// allowed: the mover planned them while that copy added to the other zone's load.
+    /// Whether a copy has been outside its home zone since the mover (the planner of copy moves) was last idle. If so,
+    /// seemingly needless moves are allowed: the mover planned them while that copy added to the other zone's load.
     pub(super) was_displaced: bool,
 }
 

@@ -84,8 +84,9 @@ impl Simulation {
             let tail = self
                 .model
                 .tail(self.pages_of(pg), vdl, &writing.roster.history);
-            // Count nodes that lost data to an injected fault after they acknowledged it. Make no such exception for a
-            // rebuilt node that is hydrating, because its acknowledgements are accurate.
+            // Count a node with injected data loss as complete, because it may have acknowledged the records before the
+            // fault. Make no such exception for a rebuilt node that is hydrating, because its acknowledgements are
+            // accurate.
             let is_excused = |id: &NodeId| {
                 self.data_loss_nodes.contains(*id)
                     && !self.managed.renewed.hydrating.contains_key(id)

@@ -16,8 +16,8 @@ const CONCURRENT_MAX: usize = 4;
 /// The design's maximum back-off, in control ticks. The first back-off is one tick.
 const BACK_OFF_TICKS_MAX: u64 = 150;
 
-/// The valid range for each group's count of healthy copies. The lower bound counts copies that have all that a quorum
-/// has, and the upper bound those that are complete up to the VDL.
+/// The valid range for each group's count of healthy copies. The lower bound counts copies that have every record that
+/// has reached a write quorum, and the upper bound those that are complete up to the VDL.
 type Health = BTreeMap<PgId, RangeInclusive<usize>>;
 
 /// A leaky bucket that checks the repair rate limit. Transferred bytes fill it, and it drains at the budgeted rate, so

@@ -69,7 +69,7 @@ impl Simulation {
         Ok(())
     }
 
-    /// Checks, while the mover is idle, that no copy should be changing its zone.
+    /// Checks, while no move is running or planned, that no copy should be changing its zone.
     pub(super) fn check_idle(
         &self,
         manifest: &Manifest,

@@ -160,7 +160,7 @@ pub enum Occurrence {
     ValidationTooOld,
     /// Shared mode: a process had applied a commit that a recovery then discarded.
     AppliedCommitLost,
-    /// An MTR waited for a large commit that was staging its pages.
+    /// An MTR waited for a large commit that was writing its new pages ahead of the commit itself.
     StagingAwaited,
     /// An engine combined several changes to a leaf into one log record for the first time.
     RecordsCombined,

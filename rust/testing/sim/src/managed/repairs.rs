@@ -24,7 +24,8 @@ const TICK: Duration = Duration::from_millis(200);
 
 #[derive(Debug)]
 pub(super) struct Repairs {
-    /// A task's progress is the request for its next part of pages. For records, the copy's SCL is the progress.
+    /// A task that copies pages saves the request for its next chunk, and resumes with that request. A task that copies
+    /// records resumes at the target copy's SCL.
     queue: RepairQueue<ToNode>,
     /// How many groups the volume had when the repair of a copy was queued.
     groups: BTreeMap<(PgId, NodeId), usize>,

@@ -87,7 +87,7 @@ pub struct RecoveryCosts {
     pub fences: u64,
     /// Fenced nodes. This is the message count if fences are batched per node.
     pub fenced_nodes: u64,
-    /// The number of records that the fenced copies reported in their inventories.
+    /// The number of records that the fenced copies listed in their replies.
     pub listed: u64,
     /// The number of requests to copy records to copies that lack them.
     pub jobs: u64,

@@ -1,7 +1,8 @@
 //! Transactions that append to lists, in every member and at every isolation level.
 //!
-//! [`History`] must find an order that explains all reads, real time included [16] [18]. A client that keeps waiting
-//! learns the outcome of its commit [17]. A snapshot stays readable for as long as its member keeps its lease [19].
+//! The checker in [`History`] must find an order of transactions that explains all reads and respects real time [16]
+//! [18]. A client that keeps waiting learns the outcome of its commit [17]. A snapshot stays readable for as long as
+//! its member keeps its lease [19].
 
 use std::rc::Rc;
 
@@ -98,7 +99,8 @@ pub(super) async fn run(member: Rc<Member>) {
 }
 
 /// Why a transaction failed. Reads and writes are separate because `SnapshotTooOld` is legitimate for a write, whose
-/// snapshot may predate the conflict index. For a plain read, it means that a page version was garbage collected.
+/// snapshot may be older than the recent changes that the engine remembers for conflict detection. For a plain read, it
+/// means that a page version was garbage collected.
 #[derive(Debug)]
 enum Failed {
     Read(EngineError),

@@ -219,7 +219,8 @@ pub(super) struct Member {
     lapses: Cell<u64>,
     feed_start: Cell<Lsn>,
     position: Cell<u64>,
-    /// The ticket (sequence number) of the last sync request that was sent, and that of the last one answered.
+    /// The ticket (sequence number) of the last sync request that was sent, and that of the last one answered. A sync
+    /// request asks the owner to reply, after its pending redo, once a given LSN is durable.
     tickets: Cell<(u64, u64)>,
 }
 

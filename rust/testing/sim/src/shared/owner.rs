@@ -54,7 +54,8 @@ struct Peer {
     guest: Arc<Guest>,
     link: Rc<Link>,
     last_heartbeat_us: u64,
-    /// Pending commit replies: the LSN that must be durable before sending, the member's commit slot, and the reply.
+    /// Pending commit replies: the LSN that must be durable before sending, the slot number by which the member
+    /// identifies the commit, and the reply.
     replies: Vec<(Lsn, u32, CommitReply<CommitError>)>,
     /// Pending sync requests: the LSN that must be durable before replying, and the request's ticket (sequence number).
     syncs: Vec<(Lsn, u64)>,
@@ -70,8 +71,8 @@ pub(super) struct Owner {
     started_us: u64,
     claims: LockClaims,
     publisher: Publisher<Update>,
-    /// Whether the owner has run for one lease period. Tracked here so that the read point check is independent of the
-    /// publisher.
+    /// Whether the owner has run for one lease period. After that, members that have not reconnected may lose their
+    /// snapshots to GC. `publisher` has the same timer, but the checker must not rely on the code under test.
     has_waited: bool,
 }
 

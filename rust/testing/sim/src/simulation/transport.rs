@@ -97,7 +97,7 @@ impl Simulation {
         self.route_late(machine, sender, outs, 0);
     }
 
-    /// Routes a host's output. Messages are held back by `late_us`, until the disk is done.
+    /// Routes the output of a machine's nodes. Messages are held back by `late_us`, until the disk is done.
     fn route_late(&mut self, machine: usize, sender: Option<NodeId>, outs: Vec<Out>, late_us: u64) {
         for out in outs {
             match out {

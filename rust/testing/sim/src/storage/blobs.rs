@@ -162,8 +162,8 @@ impl Simulation {
         is_sound && store.is_some_and(|store| store.is_alive() && !store.has_blob(blob))
     }
 
-    /// Checks that no copy's SCL passes a reference without its blob. A full copy must be able to read the page. A
-    /// log-only copy must have the blob, unless it has discarded the reference.
+    /// Checks that no copy's SCL passes a record that refers to a blob which the copy lacks. A full copy must be able
+    /// to read the page. A log-only copy must have the blob, unless it has discarded the reference.
     pub(crate) fn check_references(&mut self) {
         let latest = self.meta.latest();
         let floor = latest.collection_floor;

@@ -1,4 +1,4 @@
-//! Injects storage node bugs from outside, by altering the input and output of the production host.
+//! Injects storage node bugs from outside, by altering the input and output of the production node code.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -48,7 +48,8 @@ impl Machine {
         self.deliver(id, from, message)
     }
 
-    /// Injected bug: returns the inventory at once, but applies the fence several messages later.
+    /// Injected bug: returns the inventory (the copy's list of its records) at once, but applies the fence several
+    /// messages later.
     fn fence_late(&mut self, id: NodeId, from: Caller, message: ToNode) -> Vec<Out> {
         let mut outs = Vec::new();
         for (left, node, from, fence) in std::mem::take(&mut self.bugs.unfenced) {

@@ -233,7 +233,7 @@ impl Machine {
         })
     }
 
-    /// Records a healed node's SCLs and blobs as acknowledged, so that the checkers hold it to them again.
+    /// Records a healed node's SCLs and blobs as acknowledged, so that the checkers require the node to keep that data.
     pub fn record_as_acknowledged(&mut self, id: NodeId) {
         let Some(node) = self.host.nodes.get(&id) else {
             return;

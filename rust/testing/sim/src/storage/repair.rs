@@ -58,8 +58,8 @@ impl Simulation {
         node.store.as_deref().filter(|store| store.is_alive())
     }
 
-    /// Records in the manifest that a node no longer has all of the abandoned timelines. Any peer may then repair it,
-    /// as in an embedded cluster.
+    /// Records in the manifest that a node no longer has all of the abandoned timelines. The node may then be repaired
+    /// from any peer, even one that lacks those timelines, as in an embedded cluster.
     fn mark_abandoned_incomplete(&mut self, id: NodeId) {
         let latest = self.meta.latest();
         let node_incarnation = (
