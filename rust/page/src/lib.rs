@@ -17,6 +17,7 @@
 //! | Layout | The encoded description of a leaf: schema version, capacity, columns and key. |
 //! | Zone | A zone map entry: the bounds of a column's values. It is unrelated to availability zones. |
 //! | Shape | A hash of column ids and types. |
+//! | Extent | A run of consecutive pages, the unit in which a table or an index gets space. |
 //! | Object | A table or an index. |
 //!
 //! # Guarantees

@@ -1,7 +1,8 @@
 //! Reuses the memory of dropped pages during batch writes.
 //!
-//! A batch of scattered rows evicts thousands of pages at once, and then fetches and copies as many. The allocator
-//! would return that memory to the system in between, and faulting it in again costs more than the copies do.
+//! A batch of scattered rows evicts thousands of pages at once, and then fetches and copies as many other pages. The
+//! allocator would return the evicted pages' memory to the system in between, and faulting it in again costs more than
+//! copying the pages.
 
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -28,7 +29,8 @@ impl Default for BufferReuseGuard {
 
 impl Drop for BufferReuseGuard {
     fn drop(&mut self) {
-        // Free the spares even if other batches are open, because one of those may stay open for a long time.
+        // Free the spares even if other guards exist, because the batch write that holds one may stay open for a long
+        // time.
         ACTIVE_GUARDS.fetch_sub(1, Ordering::Relaxed);
         let locked = (0..LOCK_TRIES).find_map(|_| SPARES.try_lock().ok());
         let spares = locked.map(|mut spares| std::mem::take(&mut *spares));

@@ -26,9 +26,9 @@
 //!       9           5        12
 //! ```
 //!
-//! The SCL is usually a record's LSN. It can fall between two records after a deep truncation of the timeline, or after
-//! hydration up to a VDL: in the example it could be 7. If record 9 is then truncated, the SCL drops back to 5. So
-//! nothing may depend on the range between a record and such an SCL.
+//! The SCL is usually a record's LSN. It can fall between two records after the timeline is truncated below the oldest
+//! back link that the copy still tracks, or after hydration up to a VDL: in the example it could be 7. If record 9 is
+//! then truncated, the SCL drops back to 5. So nothing may depend on the range between a record and such an SCL.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -114,8 +114,8 @@ impl Copy {
         copy
     }
 
-    /// Starts the tickets above `ticket`, so that a late token for the copy that this one replaces matches none of
-    /// them.
+    /// Starts the tickets above `ticket`. If this copy replaces another, a late token for the old
+    /// copy then cannot match a write of the new one.
     #[must_use]
     pub fn with_tickets_above(mut self, ticket: u64) -> Copy {
         self.last_ticket = self.last_ticket.max(ticket);

@@ -1,7 +1,7 @@
 //! Cuts: the points at which recoveries truncated the log without a reply from every node.
 //!
-//! A returning node uses them to check whether the records that it is about to discard may have been acknowledged. They
-//! are a manifest setting, with one entry per recovery, oldest first:
+//! A returning node uses the cuts to check whether the records that it is about to discard may have been acknowledged.
+//! The cuts are a manifest setting, with one entry per recovery, oldest first:
 //!
 //! ```text
 //!   cuts = <first LSN of the truncated interval>:<VDL>:<nodes that did not reply>:<group>=<its last LSN>,...

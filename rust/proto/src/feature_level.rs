@@ -26,12 +26,12 @@ pub enum FeatureLevel {
     SpreadGroups = 4,
     /// A disk has a WAL for each zone. Older code would not find them.
     ZoneWals = 5,
-    /// Blobs hold column runs. Older code would take them for corrupt pages.
+    /// Blobs hold column runs (adjacent leaves stored column by column). Older code would take them for corrupt pages.
     ColumnRuns = 6,
     /// Table definitions hold SQL declarations. Older code would fail to read the catalog.
     SqlDeclarations = 7,
-    /// The volume has a change log, is a region replica, or uses MySQL's features. Older code would write without
-    /// logging.
+    /// The volume has a change log, is a region replica, or uses MySQL's features. Older code would commit without
+    /// adding to the change log.
     ChangeLog = 8,
     /// The manifest stores shared timeline prefixes only once. Older code would fail to parse the timelines.
     SharedTimelines = 9,
@@ -40,7 +40,8 @@ pub enum FeatureLevel {
     SqlCalls = 10,
     /// A redo record holds several changes of a leaf. Older code would take it for a corrupt record.
     CombinedRecords = 11,
-    /// Commits record the last writer of each row of some tables. Older code would change rows without that.
+    /// Commits record the last writer of each row of some tables. Older code would change rows without recording their
+    /// writer.
     RowWriters = 12,
 }
 

@@ -18,6 +18,9 @@
 //!
 //! | Term | Meaning |
 //! |---|---|
+//! | Segment | A fixed-size range of the volume's pages. Each protection group stores one. |
+//! | Zone | An availability zone. A group normally has two copies in each of three zones. |
+//! | Blob | An immutable file of pages, such as those of a bulk load. Records refer to it instead of carrying them. |
 //! | MTR, CPL | A mini-transaction (an atomic run of records), and the LSN of its last record. |
 //! | SCL | Segment complete LSN: one copy has all of its group's records up to here. |
 //! | PGCL | Protection group complete LSN: a write quorum has all of the group's records up to here. |
@@ -27,6 +30,7 @@
 //! | Back link | The LSN of the previous record in the same group. Back links reveal gaps. |
 //! | Epoch, fence | Each new writer has a higher epoch. A fenced copy has promised to reject older epochs. |
 //! | Timeline (`History`) | The LSN ranges that are valid. A *branch* truncates it and starts a new range. |
+//! | Backtrack | An in-place rewind. It *abandons* the current timeline, and undoing it *resumes* that one. |
 //! | Origin | The id of the volume that wrote a record. |
 //! | GC horizon (`floor`) | Records and page versions below this LSN may have been garbage collected. |
 //! | Hydration | Filling a copy from its peers. |

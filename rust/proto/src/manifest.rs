@@ -15,8 +15,9 @@ use thiserror::Error;
 use crate::membership::{Membership, MembershipError};
 use crate::quorum::{NodeId, NodeSet};
 
-/// The setting that counts how many LSN allocation (LAL) windows recovery must skip, because writers may have used them
-/// since the stale copy from which the manifest was rebuilt. It is removed when the volume opens.
+/// The setting that counts the extra LSN allocation (LAL) windows that recovery must skip. A lost manifest may be
+/// rebuilt from a stale copy, and writers unknown to that copy may have assigned LSNs in those windows. The setting is
+/// removed when the volume opens.
 const UNKNOWN_WINDOWS_KEY: &str = "unknown-windows";
 
 /// The permanent id of a cluster.
@@ -615,7 +616,8 @@ impl Manifest {
 
     /// Drops the timelines that were abandoned before `before_us`. `None` if there are none to drop.
     ///
-    /// A timeline that a snapshot depends on is kept, because it records which nodes have all of its data.
+    /// A timeline that a snapshot depends on is kept, because its `complete` list records which nodes have all of the
+    /// snapshot's data.
     pub fn without_expired_timelines(&self, before_us: i64) -> Option<Manifest> {
         let is_needed_by = |past: &Abandoned, snapshot: &Snapshot| {
             let on = |history: &History| history.common_prefix(&snapshot.history) >= snapshot.lsn;

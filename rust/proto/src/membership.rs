@@ -141,9 +141,9 @@ impl Membership {
     /// The minimum number of slots that count towards the quorum: those of two zones.
     pub const COUNTED_MIN: usize = 4;
 
-    /// The members that have not `answered` a recovery, and may have acknowledged records that it does not find. There
-    /// are none once a read quorum has answered without the `doubtful` nodes, which may have lost the ends of their
-    /// logs.
+    /// The members that have not `answered` a recovery, and may hold acknowledged records that the recovery does not
+    /// find. There are none once a read quorum has answered. The `doubtful` nodes do not count towards that quorum,
+    /// because they may have lost the ends of their logs.
     pub fn possibly_ahead(&self, answered: NodeSet, doubtful: NodeSet) -> NodeSet {
         match self.write_quorum().blocked(answered.difference(doubtful)) {
             true => NodeSet::EMPTY,

@@ -336,8 +336,9 @@ impl Recovery {
         Ok(())
     }
 
-    /// The nodes that reported an SCL of at least `upto`. A resumed timeline need not be on a quorum until the volume
-    /// has opened on it once, so a record's absence from the other nodes proves nothing.
+    /// The nodes that reported an SCL of at least `upto`. Recovery on a resumed timeline needs one of these nodes:
+    /// until the volume has opened on that timeline once, its records may be on fewer nodes than a quorum, so a
+    /// record's absence from the other nodes proves nothing.
     fn complete_nodes(&self, upto: Lsn) -> NodeSet {
         let all = self.pgs.iter().flat_map(|fence| &fence.inventories);
         let complete_nodes = all.filter(|inventory| inventory.scl >= upto);
@@ -583,8 +584,8 @@ impl Plan {
         hydrating.unwrap_or_default().difference(self.complete(pg))
     }
 
-    /// A commit that is known to be durable but is on none of the copies that replied. It proves that some of them are
-    /// corrupt.
+    /// A commit that is known to be durable but is on none of the copies that replied. Its absence proves that some of
+    /// those copies are corrupt.
     pub fn missing_commit(&self) -> Option<Lsn> {
         self.missing_commit
     }

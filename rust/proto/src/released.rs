@@ -2,7 +2,7 @@
 //!
 //! A released group keeps its id and members, because a page's id determines its group. The list only serves to report
 //! the volume's size and to find free space. It never causes a deletion: each copy decides that from its own extent
-//! maps.
+//! maps, the pages that record which page ranges (extents) are allocated.
 
 use std::collections::BTreeSet;
 

@@ -122,8 +122,9 @@ impl CopyRecords {
 
 /// The end of a group after truncation at the VDL, which its next record will link back to.
 ///
-/// One copy's SCL may be above the last surviving record. But a copy that holds the first truncated record falls back
-/// to that record's back link, whatever it is sent beforehand. So that back link caps the result.
+/// One copy's SCL may be above the last surviving record. But when a copy that holds the first truncated record
+/// installs the new timeline, its SCL drops to that record's back link, whatever the jobs have sent it. A next record
+/// that linked to a higher LSN would leave that copy with a gap, so the back link caps the result.
 pub(crate) fn end_of(holdings: &[CopyRecords]) -> Lsn {
     let newest = holdings.iter().map(CopyRecords::newest).max();
     let back_links = holdings.iter().filter_map(|holding| holding.last);

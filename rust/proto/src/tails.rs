@@ -9,9 +9,9 @@
 //! a group has records 5 and 9, and the trim point were 7. If 9 is then truncated, the full copies end at 5, and no
 //! copy can supply the range (5, 7] that the log-only copy claims.
 //!
-//! For the same reason, the full copies learn and persist the VDL before a log-only copy trims anything. They then drop
-//! the back links below the VDL, so a full copy that misses a backtrack into that range stays complete up to the branch
-//! point.
+//! For the same reason, the full copies learn and persist the VDL before a log-only copy trims anything. A full copy
+//! then stops tracking the back links below the VDL. If it misses a backtrack into that range, its SCL later drops only
+//! to the branch point, and not to an earlier record.
 //!
 //! The log-only nodes are listed in a manifest setting. The layout is chosen when the cluster is created.
 
@@ -50,8 +50,8 @@ impl Manifest {
     }
 
     /// Returns the highest LSN up to which log-only copies may trim without making a backtrack impossible to undo. If a
-    /// full copy lacks part of an abandoned timeline, they must keep the records above the point where that timeline
-    /// diverges from the current one. Returns the lowest such point, or `Lsn::MAX` if there is none.
+    /// full copy lacks part of an abandoned timeline, the log-only copies must keep the records above the point where
+    /// that timeline diverges from the current one. Returns the lowest such point, or `Lsn::MAX` if there is none.
     pub fn trim_limit_for_backtrack(&self) -> Lsn {
         let full = self.full();
         let is_on_all_full_copies = |past: &&Abandoned| {

@@ -295,8 +295,9 @@ impl Writer {
             .collect()
     }
 
-    /// The group's last record at or below the assigned LSN `lsn`. `None` if the following record has reached the PGCL,
-    /// in which case only the copies know.
+    /// The group's last record at or below the assigned LSN `lsn`. The following record's back link gives the answer.
+    /// `None` if the writer has already dropped that record, because a write quorum has it. Only the copies know the
+    /// answer then.
     pub fn last_upto(&self, pg: PgId, lsn: Lsn) -> Option<Lsn> {
         let pg = self.pgs.get(pg.0 as usize)?;
         let sent = pg.sent.iter().flat_map(|batch| &batch.records);

@@ -159,7 +159,8 @@ pub fn patch_leaf(
     Ok(leaf)
 }
 
-/// Adds the row changes of `records` to one leaf of a column run. The caller has checked their back links.
+/// Adds the row changes of `records` to one leaf of a column run (adjacent leaves stored column by column). The caller
+/// has checked the records' back links.
 pub fn edit_run<'a>(
     edits: &mut RunEdits<'a>,
     leaf: usize,

@@ -6,8 +6,11 @@
 //!            | [lsn - prev_pg] | [time, zigzag from the last] | op length | op
 //! ```
 //!
-//! A field in brackets is omitted when the flags imply it. For consecutive records, the LSN, the page and the group
-//! link usually take no space. A batch has no checksum, because the frame or layer that carries it has one [7].
+//! `pg` is the protection group, and `epoch` and `vdl` are the sender's. "Last" means the previous record in the batch,
+//! and "zigzag" a signed difference. `prev_page` and `prev_pg` are the back links. `time` is the commit time, which
+//! only a CPL has. A field in brackets is omitted when the flags imply it. For consecutive records, the LSN, the page
+//! and the group link usually take no space. A batch has no checksum, because the frame or file that carries it has one
+//! [7].
 
 use aurora_page::{Lsn, PageId, VolumeId};
 use bytes::Bytes;
@@ -32,7 +35,8 @@ pub struct PgBatch {
     pub epoch: u64,
     /// The sender's VDL when it sent the batch.
     pub vdl: Lsn,
-    /// The records in LSN order. A batch from gossip may contain records that different volumes wrote.
+    /// The records in LSN order. A batch that one storage node fetches from another may contain records that different
+    /// volumes wrote.
     pub records: Vec<Record>,
 }
 

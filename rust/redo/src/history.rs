@@ -150,9 +150,10 @@ impl History {
     /// Like [`History::branch`], for a backtrack or its undoing. `past` is how far the volume's current timeline has
     /// advanced: its VDL, or the LSN before its last interval if that is higher.
     ///
-    /// The last writer assigned at most `window` LSNs above its VDL, or above its start if nothing was durable yet. The
-    /// new interval therefore begins at `max(at, past, start - 1) + window + 1`, and no LSN is assigned twice. With a
-    /// new origin the old writer's LSNs cannot collide, so `start` is ignored.
+    /// The last writer assigned at most `window` LSNs above its VDL, or from `start`, the first LSN of the last
+    /// interval, if nothing was durable yet. The new interval therefore begins at
+    /// `max(at, past, start - 1) + window + 1`, and no LSN is assigned twice. With a new origin the old writer's LSNs
+    /// cannot collide, so `start` is ignored.
     ///
     /// ```text
     ///   a[1..104] a[205..)   at 600, past 900, window 100   ->   a[1..104] a[205..600] a[1001..)

@@ -12,6 +12,10 @@
 //! - An *MTR* (mini-transaction) is an atomic run of records. Its last record is a *CPL* (consistency point).
 //! - A *timeline* ([`History`]) lists the records that are valid for a volume.
 //! - An *initializing* op (`initializes_page`) replaces a page's whole content, so no earlier record is needed.
+//! - A *protection group* is the set of storage copies that hold one fixed-size range of the volume's pages.
+//! - The *VDL* (volume durable LSN) is the last CPL up to which every record is durable.
+//! - A *backtrack* rewinds a volume in place to an earlier commit.
+//! - A *blob* is an immutable file of pages, stored outside the log. A *reference* record initializes a page from one.
 //! - A row's *rank* is its index in key order within a leaf.
 //!
 //! # Modules

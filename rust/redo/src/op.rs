@@ -67,7 +67,7 @@ pub enum Op<'a> {
         /// This page's part of the value.
         bytes: &'a [u8],
     },
-    /// Initializes an extent map.
+    /// Initializes an extent map: a page that assigns runs of consecutive pages (extents) to tables and indexes.
     FormatExtentMap {
         /// The volume-wide index of the first extent that the map describes.
         first_extent: u64,

@@ -74,7 +74,7 @@ impl Record {
         Op::blob_in(&self.op).is_some_and(crate::BlobId::is_repack)
     }
 
-    /// The number of ops in `records`, as a measure of the cost of applying them. Each part of a combined record
+    /// The number of ops in `records`, as a measure of the cost of applying them. Each op inside an [`Op::LeafChanges`]
     /// counts.
     #[inline]
     pub fn count_ops(records: &[Record]) -> usize {
@@ -95,7 +95,8 @@ impl Record {
             | set(flag::NO_PREV_PG, self.prev_pg == Lsn::NONE)
     }
 
-    /// Appends the standalone encoding, used by layers that are sorted by page. Batches have their own encoding.
+    /// Appends the standalone encoding, used in the storage nodes' files that sort records by page. Batches have their
+    /// own encoding.
     pub fn encode_into(&self, out: &mut Vec<u8>) {
         out.push(self.flags());
         put_u64(out, self.page.0);

@@ -32,6 +32,12 @@
 //! | unavailable | a node that currently takes no part in commits |
 //! | excluded | a node that does not count towards quorums after a long outage of its zone |
 //! | spare | a storage server that may be erased to become a node |
+//! | layer (of a node) | an immutable file of redo records (a delta layer) or of page images |
+//! | blob | an immutable file of pages from a bulk load or a repack, to which redo records refer |
+//! | repack | storing existing leaves again in a blob, with unchanged rows |
+//! | view | a read-only handle on the database at one LSN |
+//! | lazy restore | a restore whose cluster is already in use while the backup downloads |
+//! | feature level | the volume's format version; a release refuses a volume whose level it does not know |
 //! | column run | consecutive leaves that a bulk load or a repack stored column by column |
 //! | owner | the process that holds the directory lock or the writer's lease, and serves the other processes |
 //! | member | a process's handle on a shared cluster, with its own engine; the owner's process has one too |

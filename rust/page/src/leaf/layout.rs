@@ -32,8 +32,8 @@ pub(super) const OVERFLOW_FLAG: u16 = 0x8000;
 /// The maximum length of a value in the heap.
 pub(crate) const VALUE_BYTES_MAX: usize = OVERFLOW_FLAG as usize - 1;
 
-// Layout bytes: schema version u32, capacity u16, columns u16, key parts u16, then per column id u16, code u8, flags
-// u8, parameter u16, then per key part as in the page.
+// Layout bytes: schema version u32, capacity u16, columns u16, key parts u16, then per column id u16, type code u8,
+// flags u8 (1 = nullable), type parameter u16, then per key part its column index u16 (+ 0x8000 if descending).
 const LAYOUT_CAPACITY_AT: usize = 4;
 const LAYOUT_HEADER_BYTES: usize = 10;
 const LAYOUT_COLUMN_BYTES: usize = 6;

@@ -29,8 +29,9 @@
 //! ```
 //!
 //! The heap may have holes, which count as free space ([`LeafRef::fits`]). If a change fits but the contiguous free
-//! space is too small, the heap is first compacted in key order. In the leaf header, `heap live` is the total size of
-//! the values in use.
+//! space is too small, the heap is first compacted in key order. In the leaf header, `capacity` is the number of slots,
+//! `heap start` and `heap low` are the page offsets marked above, and `heap live` is the total size of the values in
+//! use. In a descriptor, `nulls at` and `values at` are the page offsets of the column's two arrays.
 
 mod compact;
 mod fill;

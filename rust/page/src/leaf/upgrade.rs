@@ -12,7 +12,8 @@ use crate::schema::Schema;
 use crate::types::DataType;
 use crate::value::Value;
 
-/// Encodes the payload of an upgrade record: the new layout, then a row with each column's initial value.
+/// Encodes the payload of an upgrade record: the new layout, then a row with each column's *initial* value, which an
+/// added column holds in the rows that predate it.
 pub fn leaf_upgrade(schema: &Schema, capacity: u16) -> Vec<u8> {
     let initials: Vec<Value> = (0..schema.columns().len())
         .map(|column| schema.initial(column))

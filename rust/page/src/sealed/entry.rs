@@ -36,8 +36,8 @@ impl Encoding {
 /// Bytes of one entry.
 pub(super) const ENTRY_BYTES: usize = 72;
 
-/// A column's encoding and the offsets of its arrays. Offsets are relative to the body. 0 means absent, because the
-/// body begins with its counts.
+/// A column's encoding and the offsets of its arrays. Offsets are relative to the body. An offset of 0 means that the
+/// array is absent: none can start there, because the body begins with the leaf's row and column counts.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) struct Entry {
     pub(super) data_type: DataType,

@@ -1,4 +1,4 @@
-//! Sealed pages: the compact, read-only form used by image layers, bulk loads and scan caches.
+//! Sealed pages: the compact, read-only form used by the storage nodes' page image files, bulk loads and scan caches.
 //!
 //! A sealed leaf holds the rows of the plain leaf in key order, with every column packed:
 //!

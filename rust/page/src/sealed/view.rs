@@ -282,7 +282,7 @@ impl<'a> SealedRef<'a> {
         Ok(sealed)
     }
 
-    /// Validates the counts and the directory, so that every column can be read. Returns the shape hash.
+    /// Validates the counts and the column directory, so that every column can be read. Returns the shape hash.
     fn check(&self) -> Result<u64, PageError> {
         let corrupt = |what, expected, got| PageError::corrupt(self.header.id, what, expected, got);
         let capacity = usize::from(self.capacity);

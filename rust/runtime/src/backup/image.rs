@@ -74,8 +74,8 @@ impl Image for Restore<'_> {
     }
 }
 
-/// The files of a running cluster, for a clone that cannot hard-link them. The layer files are *sealed*: pinned, so
-/// that they stay readable until this value is dropped.
+/// The files of a running cluster, for a clone that cannot hard-link them. The layer files are pinned, so that they
+/// stay readable until this value is dropped.
 pub(crate) struct PinnedImage<'i> {
     parent: Manifest,
     history: History,

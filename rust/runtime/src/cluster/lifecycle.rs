@@ -287,8 +287,8 @@ impl Handle {
         }
         storage.fetcher.disk_cache.clear();
         parts.repair.stop_watchdogs();
-        // Wait for running maintenance and manifest changes before another owner can open the cluster. Later ones find
-        // it closed.
+        // Wait for running maintenance and manifest changes before another owner can open the cluster. Any that start
+        // later see that this cluster is closed.
         storage.background.work.end();
         drop(storage.meta.lock());
         // If the directory was moved, another cluster may use its old path, so write nothing there.

@@ -395,8 +395,8 @@ impl Cluster {
         Ok(txn)
     }
 
-    /// Rejects a read point below the GC horizon. Call it after opening the read point, when the horizon can no longer
-    /// pass it.
+    /// Rejects a read point below the GC horizon. Call this after beginning the view or transaction at `at`, which
+    /// keeps the horizon from passing `at` later.
     pub fn check_window(&self, at: Lsn) -> Result<()> {
         let floor = self.floor();
         if at >= floor {

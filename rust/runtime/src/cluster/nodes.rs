@@ -12,8 +12,8 @@ use crate::volume::log_device::Device;
 
 impl Cluster {
     /// Adds a storage node to one of the cluster's zones, in an empty or new directory. Copies move to it in the
-    /// background until the zone is balanced. In a cluster with log-only nodes, it becomes one if its zone has fewer of
-    /// those than full nodes.
+    /// background until the zone is balanced. In a cluster with log-only nodes, the new node is log-only if its zone
+    /// has fewer log-only nodes than full ones.
     ///
     /// # Errors
     /// [`Error::InvalidOption`](crate::Error::InvalidOption) for an unknown zone or a directory in use, or a failure to

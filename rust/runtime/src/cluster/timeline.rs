@@ -21,7 +21,7 @@ use crate::timeline::lookup::Target;
 impl Cluster {
     /// Moves the whole cluster back, or forward again, to a point in time. It works in place, and its duration does not
     /// depend on how much is undone. Open transactions fail and must restart. The abandoned timeline is kept for the
-    /// window. With `use_earliest`, a target before the window means the window's start.
+    /// length of the backtrack window. With `use_earliest`, a target before the window means the window's start.
     ///
     /// # Errors
     /// [`Error::OutsideWindow`] with the limits, [`Error::UnknownSnapshot`], or a failure that keeps commits from

@@ -10,8 +10,8 @@
 //! cases, the old writer's records are durable before the new one writes, because the log writer belongs to the volume
 //! and not to the engine. The new writer has applied them all, and keeps its cache.
 //!
-//! [`WriterFailover`] has the procedure. This module chooses the target, waits for it to catch up, and updates the replica
-//! threads and the stored list of instances.
+//! [`WriterFailover`] has the procedure. This module chooses the target, waits for it to catch up, and updates the
+//! replica threads and the stored list of instances.
 
 pub(crate) mod crash;
 pub(crate) mod monitor;
@@ -156,8 +156,8 @@ impl Supervisor {
                 });
             }
             match self.change_writer(to, cause, interrupt) {
-                // An injected crash is pending. Nothing becomes durable until it has happened, and it needs the lock,
-                // so release that and wait.
+                // An injected crash is pending. Nothing becomes durable until the crash has happened, and the crash
+                // needs the `changing` lock, so release the lock and wait.
                 Err(Error::Interrupted) if self.volume.is_halted() => {
                     drop(changing);
                     self.wait_crash(&|| interrupt() || self.storage.is_closed())?;

@@ -317,8 +317,8 @@ impl Faults {
                 fault,
                 until: None,
             }));
-            // If all nodes of a device are full, make the device full instead. Its commits are then held, and report a
-            // full disk.
+            // If all nodes of a device are full, make the device full instead. Commits then wait for space in its WAL,
+            // and report a full disk.
             let device = device_of(&devices, node.id());
             if device.is_some_and(|device| self.is_full(inner, device)) {
                 condition.full = false;
@@ -363,7 +363,7 @@ impl Faults {
             self.volume.send_missed(node);
         }
         if !self.storage.is_closed() {
-            // Retry the entries that a full disk held back. If it is still full, the next write reports that.
+            // Retry the WAL entries that a full disk held back. If the disk is still full, the next write reports that.
             let _ = self.volume.check_or_retry();
         }
         self.volume.wake_waiters();

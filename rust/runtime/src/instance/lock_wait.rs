@@ -55,8 +55,8 @@ impl LockWaiters {
         self.waiting.lock().len()
     }
 
-    /// How long a thread sleeps before it polls its interrupt. Thousands that woke at the usual rate would leave the
-    /// lock holders no CPU time.
+    /// How long a thread sleeps before it polls its interrupt. The interval grows with the number of waiters, because
+    /// thousands of threads that woke at the usual rate would leave the lock holders no CPU time.
     pub(crate) fn poll_interval(&self) -> Duration {
         INTERRUPT_EVERY.max(POLL_PER_WAITER * self.count() as u32)
     }

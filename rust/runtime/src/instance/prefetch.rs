@@ -184,7 +184,7 @@ impl Prefetcher {
         let Some(instance) = instance.upgrade() else {
             return;
         };
-        // Read the timeline before the fetch, so that the page is dropped if it changes meanwhile.
+        // Read the timeline before the fetch, so that the page is dropped if the timeline changes meanwhile.
         let branch = instance.branch();
         if let Ok(found) = self.fetcher.page(&self.volume, page, at)
             && instance.install_of(branch, page, found, at).is_ok()

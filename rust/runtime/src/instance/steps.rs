@@ -23,7 +23,8 @@ use crate::util::interrupt::check_interrupt;
 const INTERRUPT_EVERY: Duration = Duration::from_millis(50);
 /// How long a step waits under back-pressure before it asks again.
 const PRESSURE_WAIT: Duration = Duration::from_millis(2);
-/// A large commit that logs nothing for this long is restarted, so that a waiting commit can proceed.
+/// A large commit logs its records in several stages, and other commits may have to wait for it. If it logs no stage
+/// for this long, it is restarted, so that a waiting commit can proceed.
 const STAGE_WAIT_MAX: Duration = Duration::from_secs(3);
 
 fn wait_for_large_commit(instance: &Instance, interrupt: &dyn Fn() -> bool) -> Result<()> {
@@ -102,8 +103,8 @@ impl Instances {
             }
             Stop::NeedSegment => self.grow(seen, interrupt),
             Stop::NeedFeatureLevel => {
-                // If the feature level cannot be raised, for example because etcd is down, commit without combined
-                // records instead of failing.
+                // If the feature level cannot be raised, for example because etcd is down, do not fail the commit. It
+                // then does without combined records, which hold several changes of one leaf.
                 let key = aurora_proto::Manifest::COMBINED_RECORDS_KEY;
                 instance.allow_combined_records(self.storage.record_feature(key).is_ok());
                 Ok(())
@@ -216,7 +217,8 @@ impl Instances {
         if is_recent(**last_reclaim.borrow()) {
             return Ok(true);
         }
-        // Poll the interrupt unlocked: a signal handler may write, and run out of space too.
+        // Release `last_reclaim` while polling the interrupt. The callback may run a signal handler that writes to the
+        // database, also runs out of space, and needs the same lock.
         let interrupt = || MutexGuard::unlocked(&mut last_reclaim.borrow_mut(), interrupt);
         // If the reclaim step itself needs a new segment, report that nothing was freed.
         let step = |engine: &Engine<InstanceVolume>| match engine.make_room(wall_us()) {

@@ -17,8 +17,9 @@ const THROTTLED_STEP_BYTES: usize = 64 << 10;
 /// The throughput that the smallest steps can reach. Work with a higher rate limit needs larger steps.
 const THROTTLED_BYTES_PER_S_MAX: u64 = 128 << 20;
 
-/// A maintenance tick that takes this long is falling behind, so throttling is turned off. A tick writes at most one
-/// second's worth of its rate limit, so it has achieved at most half of the allowed rate.
+/// A maintenance tick that takes this long is falling behind, so throttling is turned off. A tick (one pass of the
+/// maintenance thread) writes at most one second's worth of its rate limit, so one that takes two seconds has achieved
+/// at most half of the allowed rate.
 const TICK_OVERDUE: Duration = Duration::from_secs(2);
 
 /// A thread's trade-off between its own write throughput and commit latency. `Throttled` writes in the smallest steps.

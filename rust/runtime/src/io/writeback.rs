@@ -32,8 +32,8 @@ static DEVICE_LOCKS: PerProcess<Mutex<BTreeMap<u64, DeviceLock>>> = PerProcess::
 pub(crate) struct WriteBack {
     turn: DeviceLock,
     /// An empty, unnamed file. Linux has no call that only flushes a disk's cache, but syncing this file has that
-    /// effect. Syncing a directory instead could consume an error that a rename must see. `None` if each step must be a
-    /// full sync.
+    /// effect. A directory would not do: Linux reports a sync error only once, so syncing one here could hide the error
+    /// from the sync that makes a rename durable. `None` if each step must be a full sync.
     empty: Option<File>,
 }
 

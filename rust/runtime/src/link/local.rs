@@ -21,7 +21,8 @@ use crate::remote::PROBE_EVERY;
 use crate::util::clock::micros;
 use crate::volume::{EmbeddedVolume, group_of};
 
-/// Replaying up to this many in-memory records is cheaper than rewriting the page in the disk cache.
+/// If a page in the disk cache is behind by at most this many records, all still in the node's memory, replaying them
+/// at each read is cheaper than caching the new version.
 const REPLAYED_MAX: usize = 16;
 
 /// Reads from the storage nodes in this process, and tracks their latencies and corrupt pages.

@@ -1,4 +1,5 @@
-//! Groups the pages of a bulk load or a repack into blocks, and encodes the column runs among them.
+//! Groups pages into *blocks* and encodes them. A block is one sealed page or one column run. The pages come from a
+//! bulk load, or from a repack, which stores existing leaves again with unchanged rows.
 
 use std::ops::Range;
 
@@ -17,7 +18,8 @@ use crate::zone::ZONE_EMPTY;
 
 /// A run ends once it has this many rows, so that one column of numbers fits the CPU's L1 cache.
 const ROWS_TARGET: usize = 4096;
-/// Limits a run's size, because repair copies a run in one step and commits wait behind that step.
+/// Limits a run's size, because the repair of a storage node writes each run to disk in one piece, and commits wait
+/// behind that write.
 const LEAVES_MAX: usize = 32;
 /// Dictionaries must be small, because they are in the header, which every read of the run needs.
 const DICTIONARY_BYTES_MAX: usize = 4096;
