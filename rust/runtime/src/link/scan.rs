@@ -17,8 +17,8 @@ use crate::node::Node;
 use crate::remote::Remote;
 use crate::volume::{EmbeddedVolume, group_of};
 
-/// A page or a column run, and the index of the node that returned it. There is no index after a fallback or a remote
-/// read.
+/// A page or a column run, and the index of the node that returned it. The index is `None` if the page came from a
+/// storage server, or from another copy because the chosen node failed.
 pub(crate) struct NodePage {
     pub(crate) found: Scanned,
     pub(crate) from: Option<usize>,

@@ -44,7 +44,8 @@ pub struct BulkLoad {
     threads: Vec<JoinHandle<()>>,
     /// Collects the rows' index entries and foreign key values. `None` if the table has no indexes.
     index_builder: Option<IndexBuilder>,
-    /// The earliest invalid row. Once there is one, the load continues only to find an earlier one.
+    /// The earliest invalid row. Once it is set, the load continues only to look for an invalid row that comes earlier
+    /// in the input.
     pub(crate) first_bad: FirstBadRow,
     /// Counts the calls of `push`, to give those rows their input positions.
     pushed: u64,

@@ -26,7 +26,8 @@ const INTERRUPT_EVERY_ENTRIES: u64 = 1 << 16;
 const EXISTING_ROW: u64 = u64::MAX;
 /// The unique prefix length that marks an entry without a uniqueness constraint.
 const NOT_UNIQUE: u16 = u16::MAX;
-/// The size of an entry's header: length of the key's unique prefix u16 | input position u64.
+/// The size of the header before each entry in a sorter: the length of the key prefix that must be unique (u16), then
+/// the row's input position (u64).
 const HEAD_BYTES: usize = 10;
 
 /// The index entries and parent keys of the rows so far.

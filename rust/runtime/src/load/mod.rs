@@ -7,8 +7,8 @@
 //! | has rows | few rows | sort, then write in one transaction |
 //! | has rows | many rows | sort, merge with the existing rows, build a new tree, and swap it in |
 //!
-//! A foreign key to a unique index forces a single transaction, whatever the size. Indexes are built and foreign keys
-//! are checked in the same pass (see `indexes`).
+//! A foreign key that refers to a unique index makes the load run as one transaction, whatever its size. Indexes are
+//! built and foreign keys are checked in the same pass (see `indexes`).
 //!
 //! A merge reads the table as of one LSN, the *base*, while commits continue. Their changes are carried over if they do
 //! not touch the load's keys. Otherwise the merge is retried, a few times at most.

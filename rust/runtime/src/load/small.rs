@@ -1,8 +1,8 @@
 //! Loads a few rows into a non-empty table as one transaction.
 //!
-//! All rows are written as one batch. If that fails, the engine names a row that violates the first constraint that it
-//! checks, which may not be the earliest invalid row. The search for that one retries the preceding rows as a batch,
-//! and then one by one.
+//! All rows are written as one batch. If that fails, the engine names an invalid row. It checks one constraint at a
+//! time, so an earlier row may be invalid too. To find the earliest, the preceding rows are retried as a batch, and
+//! then one by one.
 
 use aurora_engine::{Commit, EngineError, Mode, Txn};
 use aurora_page::KeyBuf;

@@ -29,7 +29,7 @@ pub(crate) struct SpaceShortage {
 
 impl SpaceShortage {
     /// Returns whether discarding the log up to `floor` opens a new gap in a backup that is uploaded up to `covered`.
-    /// If so, records the gap. It stays open until the backup catches up with that `floor`.
+    /// If so, records the gap. The gap stays open until the backup catches up with that `floor`.
     fn begins_gap(&mut self, floor: Lsn, covered: Lsn) -> bool {
         let begins = self.gap_to <= covered && covered < floor;
         if begins {
@@ -123,7 +123,7 @@ impl Maintenance {
         let first = self.timeline.commit_at(lowest, &manifest.history)?;
         let first_us = first.map(|first| first.time_us);
         // If the oldest LSN that fits on disk is on an abandoned timeline, start the window after that timeline ended.
-        // While it is retained, the horizon cannot pass its branch point, so it can only expire as a whole.
+        // The horizon cannot pass the branch point of a retained timeline, so the timeline can only expire as a whole.
         let holds = |history: &History| history.origin_of(lowest).is_some();
         let abandoned = manifest
             .abandoned

@@ -134,7 +134,7 @@ impl Maintenance {
             && let Ok(_work) = self.storage.lock_maintenance()
         {
             // Make the full copies persist the new VDL first. During the recovery, a log-only copy may have skipped a
-            // range of records before they could do so.
+            // range of records before the full copies had persisted that VDL.
             self.storage
                 .note_failure(self.storage.persist_vdl_on_full_copies());
         }
@@ -251,8 +251,8 @@ impl Maintenance {
             // corruption.
             self.scrub(budget, state);
         }
-        // Run the next round at once after any repair, even one that overspent its budget. The time that this round
-        // took may already have earned the excess back.
+        // Run the next round at once after any repair, even one that overspent its budget. The budget grows with
+        // elapsed time, so this round's duration may already cover the excess.
         repaired > 0
     }
 
@@ -369,8 +369,8 @@ impl Maintenance {
         self.storage.is_closed() || !has_writer
     }
 
-    /// Whether housekeeping must wait for a later round. It must not block behind a large, staged commit, because that
-    /// commit may itself be waiting for this thread to flush.
+    /// Whether housekeeping must wait for a later round. It must not block behind a large commit that has begun to
+    /// write (stage) its pages, because that commit may itself be waiting for this thread to flush.
     fn must_postpone_upkeep(&self) -> bool {
         self.must_not_commit() || self.instances.writer().is_staging()
     }

@@ -69,8 +69,8 @@ impl Maintenance {
 
     /// Drops temporary tables whose sessions have ended. Returns whether more may be left.
     ///
-    /// After a change of owner, this first runs once the member processes have had time to reacquire their locks, which
-    /// show that their sessions are alive.
+    /// A session's locks show that it is alive. After a change of owner, this therefore does not run until the member
+    /// processes have had time to reacquire their locks.
     pub(super) fn sweep_temporary_until(&self, deadline: Instant) -> Result<bool> {
         let ends = || self.must_postpone_upkeep();
         repeat_until(deadline, || {

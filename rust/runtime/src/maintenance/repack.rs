@@ -17,7 +17,8 @@ use crate::util::random::random_u64;
 
 /// The most leaves in one round and one blob. Nothing is flushed during the round.
 const LEAVES_PER_ROUND: usize = 512;
-/// The timeout for committing the references. The commit may be waiting for a flush, which only this thread does.
+/// The timeout for committing the records that refer to a new blob. The commit may be waiting for a flush, which only
+/// this thread does.
 const WAIT_MAX: Duration = Duration::from_secs(10);
 
 impl Maintenance {

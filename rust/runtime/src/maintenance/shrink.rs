@@ -84,7 +84,7 @@ impl Maintenance {
                 .edit(|manifest| Ok(manifest.with_released(&released)))?;
             self.report_groups("group released", &released - &before);
             self.report_groups("group in use again", &before - &released);
-            // Garbage collection sees only layers, so the group's records must be flushed.
+            // Garbage collection sees only layer files, so the group's records must be flushed.
             let flush_soon = &self.storage.background.flush_soon;
             flush_soon.fetch_or(!released.is_subset(&before), Ordering::Relaxed);
         }

@@ -46,7 +46,8 @@ impl Maintenance {
             return None;
         }
         trim.tick(&roster, &self.volume.writer.lock(), facts, &mut sends);
-        // Drop the `Skip` messages. In an embedded cluster, the repair queue lets lagging log-only copies skip ahead.
+        // Drop the `Skip` messages, which let a lagging log-only copy skip records that the full copies have. In an
+        // embedded cluster, the repair queue sends them instead.
         sends.retain(|(_, message)| !matches!(message, ToNode::Skip { .. }));
         for (id, message) in sends {
             let settles = matches!(message, ToNode::Settle { .. });
@@ -173,8 +174,8 @@ mod tests {
         }
     }
 
-    /// If the next record linked to one copy's higher SCL, only that copy could acknowledge it, and its loss would
-    /// leave a hole.
+    /// If the next record linked to one copy's higher SCL, only that copy could acknowledge the record, and losing the
+    /// copy would leave a hole in the log.
     #[test]
     fn a_new_writer_goes_on_from_the_last_record_of_a_group() {
         let cluster = in_two_groups();

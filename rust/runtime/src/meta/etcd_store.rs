@@ -11,13 +11,17 @@ use parking_lot::Mutex;
 
 use crate::error::Error;
 
-/// The budget for snapshots and abandoned timelines, which an edit may have to write again.
+/// The budget in bytes for the manifest's snapshots and abandoned timelines, which a change of the manifest may have to
+/// rewrite.
 const RETAINED_BYTES_MAX: usize = 3 << 19;
-/// What a recovery adds to a timeline at most. It is not charged to that budget, because nobody can delete it.
+/// The largest encoded size of an *interval*: the LSN range that each recovery adds to a timeline. The longest
+/// timeline's intervals do not count towards `RETAINED_BYTES_MAX`, because the user cannot delete them.
 const INTERVAL_BYTES: usize = 10;
-/// The budget for the intervals of all timelines. Shared ones are encoded once, but each takes memory when decoded.
+/// The maximum number of intervals in all timelines together. An interval that several timelines share is encoded once,
+/// but takes memory in each of them when decoded.
 const INTERVALS_MAX: usize = 3 << 19;
-/// That budget is raised to this many timelines, so that a long history does not rule out snapshots and backtracks.
+/// The limit on intervals always allows this many timelines as long as the longest one, so that a long history does not
+/// rule out snapshots and backtracks.
 const TIMELINES_MIN: usize = 12;
 /// The headroom below each limit, as a divisor of the manifest's size. A new snapshot must leave space for the
 /// manifest to grow by a half, and a backtrack by a quarter. A cluster that can take no more snapshots can then still
@@ -97,7 +101,8 @@ impl EtcdMetaStore {
         if with_headroom(bytes.saturating_sub(longest * INTERVAL_BYTES)) <= RETAINED_BYTES_MAX
             && with_headroom(next.intervals()) <= INTERVALS_MAX.max(longest * TIMELINES_MIN)
         {
-            // Also ask etcd, which may be configured with a limit that is too low for a split manifest.
+            // Also ask etcd, which may be configured with a request size limit that is too low even though a large
+            // manifest is written in parts.
             match self.keys().check_write(with_headroom(bytes)) {
                 Err(NetError::Refused {
                     refusal: Refusal::TooLarge,
@@ -158,7 +163,8 @@ impl EtcdMetaStore {
         let found = match written {
             Written::Done => {
                 self.on_written.iter().for_each(|callback| callback(next));
-                // The change is committed. The next one collects whatever a failure leaves behind.
+                // The change is committed. Delete the stored parts of older manifests. If that fails, the next change
+                // deletes them.
                 let revision = self.writer.lock().revision();
                 let _ = self.keys().collect_garbage(revision);
                 return Ok(());

@@ -86,7 +86,7 @@ impl Meta {
     }
 
     /// Like [`Meta::advance`], but also changes the set of directories that replicate the manifest. The new replicas
-    /// are written first, so the old ones never point to a replica without a manifest.
+    /// are written first, so a manifest on an old replica never lists a replica that is still empty.
     ///
     /// # Errors
     /// As for [`Meta::advance`].

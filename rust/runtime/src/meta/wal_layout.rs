@@ -58,9 +58,9 @@ impl DeviceWals {
 
 /// Lists the WALs of a cluster, grouped by device.
 ///
-/// A WAL whose nodes were all removed stays in use while its device has other nodes. Recovery detects that a WAL's end
-/// was zeroed by comparing it with another on the same device. After the loss of a zone, this WAL may be the only one
-/// left for that comparison.
+/// A WAL whose nodes were all removed stays in use while its device has other nodes. Recovery detects that a WAL has
+/// lost its last entries (its end was zeroed) by comparing it with another on the same device. After the loss of a
+/// zone, the WAL without nodes may be the only one left for that comparison.
 pub(crate) fn devices(dir: &Path, manifest: &Manifest) -> Vec<DeviceWals> {
     let members: NodeSet = manifest.nodes.iter().map(|info| info.id).collect();
     let mut devices: Vec<DeviceWals> = Vec::new();

@@ -21,8 +21,8 @@ impl Node {
 /// before the node was rebuilt.
 ///
 /// If a recovery created the node, replay starts at that recovery's fence entry, even if no entry announces the new
-/// incarnation. Replay must not start at any other fence: a node may have persisted that epoch while older records
-/// exist only in the WAL.
+/// incarnation. (A fence entry records the promise of a new epoch.) Replay must not start at any other fence: a node
+/// may have persisted that epoch while older records exist only in the WAL.
 fn since_creation<'e>(store: &NodeStore, entries: &'e [LogEntry]) -> &'e [LogEntry] {
     let states = store.states();
     let newest = states.iter().map(|it| (it.epoch, it.installed)).max();

@@ -135,7 +135,7 @@ pub(crate) struct PartOutput {
     pub(crate) bytes_scanned: u64,
 }
 
-/// Builds the record batches of one stream.
+/// Builds the record batches of one ordered scan.
 pub(crate) struct BatchMaker {
     pub(crate) reader: PageReader,
     pub(crate) table: ObjectId,
@@ -174,7 +174,7 @@ impl BatchMaker {
         }
     }
 
-    /// Returns how many of the `wanted` threads fit in the stream's current memory share.
+    /// Returns how many of the `wanted` threads fit in the scan's current share of the memory budget.
     pub(crate) fn threads(&self, wanted: usize) -> usize {
         let fitting = self.share.bytes() / BATCHES_PER_THREAD / BatchSize::BYTES_MIN;
         // Allow at least two threads, so that the consumer can notice an interrupt while a helper thread waits for

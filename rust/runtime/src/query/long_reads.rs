@@ -11,7 +11,7 @@ use aurora_scan::{ScanError, set_memory_check};
 use crate::error::{Error, Result};
 use crate::query::fold::QueryError;
 
-/// Accounts for the overflow values that this thread reads for some pages.
+/// Tracks the memory of the overflow values that this thread reads while it evaluates a set of leaves.
 pub struct LongReads<'a> {
     interrupt: &'a dyn Fn() -> bool,
     /// The thread's memory use, excluding these values and results computed from them.

@@ -42,7 +42,7 @@ const IN_FLIGHT_MAX: usize = 4;
 const JOB_BYTES_MAX: usize = 4 << 20;
 /// A task lists up to this many other protection groups of the table, from which the node may read overflow values.
 pub(super) const OTHER_GROUPS_MAX: usize = 64;
-/// `(base, divisor)`: the result is small if at most `base + scanned / divisor` rows pass the filter.
+/// The limit of [`Gather::Few`], as `(base, divisor)`: at most `base + scanned / divisor` rows pass the filter.
 const FEW_ROWS: (u64, u64) = (16 << 10, 16);
 pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(10);
 
@@ -263,7 +263,7 @@ impl Servers<'_> {
             let pg = PgId(segment as u32);
             let (members, _) = groups[&pg];
             let mut unasked: VecDeque<NodeId> = members.iter().collect();
-            // Add the segment, because with small segments many groups have the same round-robin position.
+            // Add the segment's number, because with small segments many groups have the same round-robin position.
             unasked.rotate_left((turn + segment) as usize % members.len().max(1));
             Task {
                 pg,

@@ -1,7 +1,8 @@
 //! Decides whether a query runs on the storage nodes or through the instance's buffer pool.
 //!
-//! Pushdown saves the head node (the instance) from reading pages, filters rows early, and runs in parallel. `auto`
-//! uses it unless there are few pages, or they are cached and the query returns all of their rows.
+//! Pushdown saves the head node (the instance) from reading pages, filters rows early, and runs in parallel.
+//! [`PqMode::Auto`] uses pushdown unless there are few pages, or they are cached and the query returns all of their
+//! rows.
 
 use std::collections::BTreeSet;
 use std::fmt;

@@ -1,8 +1,8 @@
 //! An ordered scan on storage servers: the plan and a list of leaves go out, and record batches come back.
 //!
 //! Each request covers one *part*, a list of consecutive leaves. If no copy returns a part's rows, the instance reads
-//! those leaves itself, which also yields the exact error for a row on which the plan fails. It does so for all further
-//! parts once a node has reported an error, or the rows have proved larger than their pages.
+//! those leaves itself, which also yields the exact error for a row on which the plan fails. The instance also reads
+//! all further parts itself once a node has reported an error, or the rows have proved larger than their pages.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};

@@ -226,8 +226,8 @@ impl Remote {
         let (mut sent, mut is_repeated) = (Instant::now(), false);
         loop {
             let lacking = self.with_roster(|it| upload.lacking(it, &volume.writer.lock()));
-            // `None` means that the upload is complete. During a recovery there is no roster, so keep waiting without
-            // sending to any node.
+            // `None` means that the upload is complete. During a recovery the writer has no roster (its table of the
+            // nodes' states), so keep waiting without sending to any node.
             let Some(lacking) = lacking.unwrap_or(Some(NodeSet::EMPTY)) else {
                 return Ok(());
             };

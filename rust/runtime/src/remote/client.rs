@@ -49,7 +49,7 @@ impl Route {
 pub(super) struct Routes {
     pub(super) caller: Caller,
     pub(super) members: Arc<[Route]>,
-    /// The members that do not answer, or are being replaced.
+    /// The nodes that do not answer, or are being replaced.
     pub(super) unavailable: NodeSet,
 }
 

@@ -183,7 +183,8 @@ impl NodeClient {
     pub(crate) fn deliver(&self, parcels: &[Parcel]) -> u64 {
         let bodies = (parcels.iter()).filter_map(|it| Some((it, Body::new(&it.message).ok()?)));
         let bodies: Vec<(&Parcel, Body)> = bodies.collect();
-        // The first parcel decides the lane, because a delivery holds either only log batches or one blob.
+        // The first parcel decides which connection (lane) is used, because a delivery holds either only log batches or
+        // one blob.
         let lane = parcels.first().map_or(Lane::Bulk, Parcel::lane);
         let mut bytes = 0;
         for route in self.members().iter().filter(|it| it.is_up(lane)) {

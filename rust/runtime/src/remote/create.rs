@@ -22,9 +22,9 @@ use crate::remote::work::{Bytes, Work};
 /// The manifest setting that flags a volume as partly created or partly dropped. Such a volume has no commits that must
 /// be preserved.
 const CREATING_KEY: &str = "creating";
-/// The setting's value if the volume is created from existing files.
+/// The value of `CREATING_KEY` if the volume is created from existing files.
 const FROM_FILES: &str = "copy";
-/// The setting's value while the volume is being dropped.
+/// The value of `CREATING_KEY` while the volume is being dropped.
 const DROPPED: &str = "dropped";
 /// If this many servers hold data, they may contain a recoverable volume. Fewer may be leftovers of a dropped cluster.
 const READ_QUORUM: usize = 3;

@@ -45,7 +45,7 @@ impl Remote {
         self.probe(|_| false);
         let members = self.routes_of(&manifest);
         // Erase every server that holds this cluster's data, including replaced or drained nodes. `not_erased` tracks
-        // the members that have not answered.
+        // the manifest's nodes that have not answered.
         let mut not_erased: BTreeSet<String> = members
             .iter()
             .map(|it| it.endpoint.address.clone())

@@ -12,7 +12,8 @@ use crate::remote::work::Work;
 use crate::remote::{Remote, TICK};
 use crate::volume::remote::RemoteNodes;
 
-/// A server ends a disk fault that was not renewed for this long, so that it does not outlive its writer.
+/// A server ends a disk fault that was not renewed for this long, so that the fault does not outlive the writer that
+/// injected it.
 pub(crate) const DISK_FAULT_TTL: Duration = Duration::from_secs(3);
 
 /// The active injected faults.

@@ -37,8 +37,8 @@ impl Remote {
     /// Sends the nodes a manifest that is committed in etcd, and waits until a write quorum has it on disk. The other
     /// nodes receive it with later heartbeats.
     pub(super) fn replicate_manifest(&self, manifest: &Manifest) {
-        // Skip the intermediate manifests of a recovery. Until it opens the volume, it changes nothing that is needed
-        // to rebuild a lost manifest.
+        // Skip the intermediate manifests of a recovery. Until the volume opens, a recovery changes nothing that is
+        // needed to rebuild a lost manifest.
         if manifest.state == VolumeState::Recovering || !is_finished(manifest) || self.is_closed() {
             return;
         }

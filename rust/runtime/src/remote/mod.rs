@@ -26,7 +26,7 @@
 //! | `space` | the servers' disk space, and freeing empty groups |
 //! | `registry` | the writer's lease and the list of servers, in etcd |
 //!
-//! Lock order: `phase`, then the volume's writer. No further lock is taken while any other is held.
+//! Lock order: `phase`, then the volume's writer. Every other lock is a leaf: no lock is taken while it is held.
 
 mod absent;
 mod calls;

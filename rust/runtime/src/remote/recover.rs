@@ -106,8 +106,8 @@ impl Remote {
                 record_salvage(&mut recovering);
                 accept(loss);
             }
-            // The fence installs this manifest's timeline on the nodes. Send them the manifest first, in case its
-            // writer died before doing so.
+            // Fencing installs this manifest's timeline on the nodes. Send them the manifest first, in case the process
+            // that wrote it to etcd died before sending it.
             self.replicate_manifest(&meta.manifest);
             meta.advance(recovering)?;
             let rebuilt: Vec<NodeInfo> = replace.iter().map(|it| it.with.clone()).collect();
@@ -392,7 +392,8 @@ impl Remote {
             ToInstance::Stale { epoch } if epoch > opener.epoch() => *fenced_by = Some(epoch),
             _ if !opener.counts(reply.node, reply.incarnation) => {}
             ToInstance::Ack(ack) => opener.on_ack(&ack),
-            // Ignore the error for an inventory of an unknown protection group.
+            // An inventory is a fenced copy's report of the records that it holds. Ignore the error that an unknown
+            // protection group causes.
             ToInstance::Inventory {
                 inventory,
                 released,

@@ -94,7 +94,7 @@ impl Remote {
         estimated.max_by_key(|size| size.bytes)?.history_share
     }
 
-    /// Sends a call to the `asked` members. Yields the answers that arrive in time, each with its server's address.
+    /// Sends a call to the `asked` nodes. Yields the answers that arrive in time, each with its server's address.
     fn call_each<'a>(
         &'a self,
         members: &'a [Route],

@@ -121,7 +121,8 @@ impl Remote {
         }
     }
 
-    /// Updates the roster and the routes from a newly written manifest of the current epoch.
+    /// Updates the roster (the writer's table of the nodes' states) and the routes from a newly written manifest of the
+    /// current epoch.
     pub(crate) fn adopt(&self, manifest: &Manifest) {
         if let Phase::Writing(roster) = &mut *self.phase.lock()
             && roster.manifest.epoch == manifest.epoch

@@ -110,8 +110,8 @@ impl Repair {
             let why = format!("its corruption cannot be repaired: {error}");
             self.volume.mark_lost(node, &why);
         } else if obstacle == Obstacle::Peers && is_layer && repair.lacks_source() {
-            // No eligible peer can supply the layer. Record in the manifest that this node no longer holds its
-            // abandoned timelines in full, so that peers without them become eligible.
+            // No eligible peer can supply the layer. Record in the manifest that this node no longer has all records of
+            // the abandoned timelines, so that peers that lack those records become eligible.
             let known_as = |node: &Node| (node.id(), node.info.incarnation);
             let (manifest, own) = (self.storage.manifest(), known_as(node));
             let is_less_complete =

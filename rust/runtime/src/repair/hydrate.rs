@@ -162,8 +162,8 @@ impl Repair {
     }
 
     /// Finds the LSN of the group's last record in a job's range. The writer knows it until the next record reaches a
-    /// write quorum. After that, the next record's back link has it. If no node has such a link, returns the end of the
-    /// range, which is safe because no copy's SCL can then fall below it.
+    /// write quorum. After that, it is found in the next record, which links to its predecessor in the group. If no
+    /// node has such a link, returns the end of the range, which is safe because no copy's SCL can then fall below it.
     fn last_record(&self, job: &Job) -> Result<Lsn> {
         if let Some(last) = self.volume.last_upto(job.pg, job.upto) {
             return Ok(last);

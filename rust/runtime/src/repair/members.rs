@@ -114,8 +114,8 @@ impl Members for LockedCluster<'_> {
         };
         node.add_copy(pg);
         let stored = node.store.states();
-        // The state is written now, for two reasons. A new node's promised epoch is in no entry of its WAL. And after a
-        // crash, the stored state of an earlier copy of this group would make this empty copy look complete.
+        // Persist the node's state now, in two cases. A new node has no WAL entry that records its promised epoch. And
+        // after a crash, the stored state of an earlier copy of this group would make this empty copy look complete.
         if stored.is_empty() || stored.iter().any(|state| state.pg == pg) {
             self.repair.storage.write_states(&node)?;
         }

@@ -5,7 +5,8 @@
 //!   drain    its copies move to other nodes of its zone
 //!   remove   a node without copies leaves the manifest, and its directory is emptied
 //! ```
-//! A crash before the CAS of an add leaves a directory that is not in the manifest. Adding it again clears it.
+//! A crash before the CAS of an add leaves a directory that is not in the manifest. Repeating the add clears that
+//! directory.
 
 use std::io::ErrorKind::NotFound;
 use std::path::{Path, PathBuf};
@@ -188,8 +189,8 @@ impl Repair {
         let taken = members.chain(wals.iter().map(|wal| wal.dir.as_path()));
         check_no_overlap("path", &site.dir, &node_placement.path, taken)?;
         layout::make_dir(&*site.disk, &dir).map_err(io)?;
-        // Clears the remains of an interrupted add. Members are recognised by their identity files, because several
-        // paths may lead to one directory.
+        // Clears the remains of an interrupted add. The cluster's current nodes are recognised by their identity files,
+        // because several paths may lead to one directory.
         let is_member = |found| {
             manifest
                 .nodes

@@ -2,7 +2,8 @@
 //! emptied, and the copies of a lost or hung node that cannot be rebuilt in place go to others in its zone.
 //!
 //! `control::moves` plans the moves, and `MemberChange` begins and ends each move. In between, the new copy is filled
-//! like a rebuilt node. Commits go on, because four of the five other copies are a quorum of either membership [14].
+//! like a rebuilt node. Commits go on, because four of the five other copies are a quorum of both the old and the new
+//! membership [14].
 
 use aurora_control::displaced::displaced_groups;
 use aurora_control::moves::{Availability, Mover, Step};

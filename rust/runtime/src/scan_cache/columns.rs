@@ -15,7 +15,7 @@ pub(crate) struct ColumnRun {
     /// For each leaf, the LSN of its newest log record and its row count. They are `Lsn::NONE` and 0 for a leaf that is
     /// no longer read from this run.
     leaves: Vec<(Lsn, usize)>,
-    /// Whether each leaf has changed since the load.
+    /// Whether each leaf has changed since the run was written.
     patched: Vec<bool>,
     columns: Vec<Option<Arc<PackedColumn>>>,
     /// The run's zone map, or `None` once any leaf has changed.

@@ -1,4 +1,4 @@
-//! The scan cache's entry for one extent: pages, and the column runs of a bulk load.
+//! The scan cache's entry for one extent: its pages and its column runs.
 
 use std::sync::{Arc, OnceLock};
 

@@ -8,9 +8,9 @@
 //!   cached: page LSN 40, read at 50     change clock: last change at 40    read at 70 -> hit; at 30 -> miss
 //!                                       change clock: last change at 60    read at 70 -> miss; at 45 -> hit
 //! ```
-//! For bulk-loaded data, the cache keeps [only the columns](columns) that queries read. Other leaves are scanned in
-//! [runs], whose extracted columns are cached too if the budget allows. Those are evicted before pages, because they
-//! can be rebuilt without I/O.
+//! For column runs, the cache keeps [only the columns](columns) that queries read. Other leaves are scanned in groups,
+//! called [runs]. The columns extracted from those leaves are cached too if the budget allows. Extracted columns are
+//! evicted before pages, because they can be rebuilt without I/O.
 
 pub(crate) mod columns;
 pub(crate) mod extent;

@@ -107,7 +107,8 @@ pub(super) enum ToMember {
     /// The owner could not confirm that its epoch is current. Holds the [`ToOwner::Sync`]'s ticket and the error.
     Unconfirmed(u64, Error),
     Lock(LockReply),
-    /// The outcome of a commit. `Ok(None)` answers a [`CommitRequest::Resolve`], and means that it did not commit.
+    /// The outcome of a commit. `slot` identifies it among the member's commits in flight. `Ok(None)` answers a
+    /// [`CommitRequest::Resolve`], and means that the transaction did not commit.
     Committed {
         slot: u32,
         outcome: Result<Option<Commit>>,

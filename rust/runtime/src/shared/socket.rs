@@ -420,12 +420,12 @@ impl LocalQueue {
 }
 
 thread_local! {
-    /// Whether this thread is about to take the diverted frames itself.
+    /// Whether this thread is about to drain the in-memory queue itself.
     static SUPPRESS_WAKEUP: Cell<bool> = const { Cell::new(false) };
 }
 
-/// Runs `work` without waking the receiver of diverted frames. The caller must take them afterwards. `work` must not
-/// panic.
+/// Runs `work` without waking the receiver of an in-memory queue. The caller must drain that queue afterwards. `work`
+/// must not panic.
 pub(super) fn without_wakeup<T>(work: impl FnOnce() -> T) -> T {
     let before = SUPPRESS_WAKEUP.replace(true);
     let done = work();
@@ -453,8 +453,8 @@ impl Outbox {
         self.queue.lock().local_queue.is_some()
     }
 
-    /// Like [`Outbox::push`], but queues an update without encoding it. The outbox must be diverted. `size` is the
-    /// update's encoded size, if known.
+    /// Like [`Outbox::push`], but queues an update without encoding it. The outbox must be using its in-memory queue.
+    /// `size` is the update's encoded size, if known.
     pub fn push_local(&self, update: Update, size: Option<usize>) -> usize {
         let size = size.or_else(|| postcard::serialize_with_flavor(&update, Size::default()).ok());
         let mut queue = self.queue.lock();
@@ -464,7 +464,7 @@ impl Outbox {
         queue.local_queue.as_mut().map_or(0, enqueue)
     }
 
-    /// Removes and returns the queued diverted messages.
+    /// Removes and returns the messages in the in-memory queue.
     pub fn drain_local_queue(&self) -> Vec<LocalMessage> {
         let mut queue = self.queue.lock();
         queue

@@ -20,7 +20,8 @@ use crate::util::clock::wall_us;
 use crate::util::random::random_u64;
 use crate::volume::log_device::Device;
 
-/// The LSN allocation limit: how far above the VDL the writer may assign LSNs, as in Aurora [P17].
+/// The LSN allocation limit: how far above the VDL the writer may assign LSNs, as in the Aurora paper (Verbitski et
+/// al., SIGMOD 2017).
 const LAL_WINDOW: u64 = 10_000_000;
 /// The default region.
 const REGION_DEFAULT: &str = "local";

@@ -15,7 +15,8 @@ use crate::repair::exchange::Exchange;
 use crate::volume::log_device::Device;
 use crate::volume::messages::answers;
 
-/// The most copies from which a job can fetch records. Each attempt tries the next one.
+/// The most sources that a job can have. A *job* fetches the records that one copy lacks, and each attempt tries the
+/// next source.
 const SOURCES_MAX: usize = 6;
 /// The limit on immediate retries of failed jobs with their next source. Retrying at once keeps the costlier jobs later
 /// in the plan from running first.

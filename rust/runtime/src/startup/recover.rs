@@ -1,4 +1,5 @@
-//! Recovery of an embedded cluster: finds its nodes, replaces the lost ones, and writes the manifests of an [`Opener`].
+//! Recovery of an embedded cluster: finds its nodes, replaces the lost ones, and writes the manifests that the
+//! recovery's state machine, [`Opener`], produces.
 //!
 //! ```text
 //!   1. survey      read the WALs and open the nodes           5 of 6 nodes are found, in epoch 7

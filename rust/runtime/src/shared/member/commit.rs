@@ -20,14 +20,14 @@ use crate::shared::socket::POLL;
 use crate::util::interrupt::check_interrupt;
 use crate::util::waiters::Parker;
 
-/// With more commits in flight, a new one does not run on the thread that submits it. That is then likely to be a busy
-/// event loop, which is faster if the owner's threads do this work on another core.
+/// With more than this many commits in flight, a new commit does not run on the thread that submits it. That thread is
+/// then probably a busy event loop, which is faster if the owner's threads run the commit on another core.
 const IMMEDIATE_IN_FLIGHT_MAX: usize = 64;
 
 /// A commit that was forwarded to the owner, whose outcome may still be pending.
 pub struct ForwardedCommit {
     progress: Arc<Mutex<Progress>>,
-    /// The remaining work, if this process is the owner. It is held back for the thread that waits for the commit.
+    /// If this process is the owner: the rest of the commit's work, which the thread that waits for the commit will do.
     held: Mutex<Option<Box<HeldCommit>>>,
     /// The rows of a large commit. Freeing them takes long, so the waiting thread does it, outside of the forwarder's
     /// lock.
@@ -245,8 +245,8 @@ impl CommitChannel for Core {
 }
 
 impl Core {
-    /// The LSN of the other commit that made this one fail, if any. The member's own validation sees commits that are not
-    /// durable yet, and the caller must not learn of them before they are [15].
+    /// The LSN of the other commit that made this one fail, if any. The member's own validation sees commits that are
+    /// not durable yet, and the caller must not learn of such a commit before it is durable [15].
     fn cause_of_failure(&self, progress: &Progress) -> Lsn {
         match &progress.outcome {
             Some(Err(Error::Engine(error))) => {

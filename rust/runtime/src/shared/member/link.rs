@@ -431,7 +431,8 @@ impl Core {
             route.outbox.close();
         }
         if self.owner_finder.locator.is_some() {
-            // Drop the shared feed position. It is in this process's memory, so the next owner would not advance it.
+            // Drop the counter with which the owner publishes the feed's progress. It is in this process's memory, so
+            // the next owner would not advance it.
             *self.members.write() = None;
         }
         self.link.lock().is_up = false;

@@ -43,8 +43,8 @@ struct State {
     target: Option<WriterEntry>,
     /// The error of the connection to `target`, if it failed.
     failure: Arc<OnceLock<io::Error>>,
-    /// The instance id of the last owner that accepted a link. The next field is that of an unresponsive owner which
-    /// the user's `takeover` option allows this process to replace. 0 means none.
+    /// The instance id of the last owner that accepted a link. `takeover_target` is the id of an unresponsive owner
+    /// which the user's `takeover` option allows this process to replace. 0 means none.
     answered: u64,
     takeover_target: u64,
     /// The listener for members' connections, while this process is the owner.

@@ -88,8 +88,8 @@ struct Core {
     link: Mutex<Link>,
     /// Notified when `link` or the durable LSN changes.
     changed: Condvar,
-    /// The owner's published feed position. `None` if the owner opened the cluster exclusively, or may be on another
-    /// machine.
+    /// The owner's published *feed position*: a counter that it increments before it acknowledges commits. `None` if
+    /// the owner opened the cluster exclusively, or may be on another machine.
     members: RwLock<Option<Arc<Presence>>>,
     /// The member's own connections to the storage nodes. Set only in a distributed cluster.
     direct: Option<DirectReads>,
@@ -103,7 +103,8 @@ struct Core {
     /// The first LSN after the timeline's most recent branch point. Every later LSN is on the current timeline.
     last_interval_start: AtomicU64,
     commits: Mutex<Forwarder<Core>>,
-    /// Whether a forwarded commit may be waiting for the commit gate. If not, a lock reply need not lock `commits`.
+    /// Whether a forwarded commit may be waiting for the commit gate (a lock that holds back commits). If not, a lock
+    /// reply need not lock `commits`.
     waits_at_gate: AtomicBool,
     completions: Arc<CompletionQueue>,
     lock_waiters: Arc<LockWaiters>,
@@ -127,7 +128,8 @@ struct Link {
     fault: Option<String>,
     history: History,
     settings: Settings,
-    /// The tickets (sequence numbers) of the last sync request sent, and of the last one answered.
+    /// The tickets (sequence numbers) of the last sync request sent, and of the last one answered. A sync request asks
+    /// the owner to bring this member up to date.
     tickets: (u64, u64),
     /// The last durability failure that the owner reported: the newest sync ticket answered by then, and the encoded
     /// error.

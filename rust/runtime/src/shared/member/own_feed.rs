@@ -66,8 +66,8 @@ impl Core {
         self.apply_own_feed();
     }
 
-    /// Waits until the LSN `durable` is durable, and applies the feed so far. Returns false if the caller must send a
-    /// sync request on the link instead.
+    /// Waits until the LSN `durable` is durable, and applies the feed so far. Returns false if the caller must ask the
+    /// owner for the feed through the socket instead.
     pub(super) fn sync_own_feed(
         self: &Arc<Self>,
         durable: Lsn,
@@ -84,7 +84,8 @@ impl Core {
         Ok(self.position.load(Ordering::Acquire) >= position && self.vdl() >= durable)
     }
 
-    /// Returns [`Core::apply_own_feed`] as a callback. Its reference is weak, because the member's own link keeps it.
+    /// Returns [`Core::apply_own_feed`] as a callback. The callback holds a weak reference to avoid a cycle, because
+    /// the member itself stores the callback.
     pub(super) fn own_feed_follower(self: &Arc<Self>) -> Follow {
         let core = Arc::downgrade(self);
         Arc::new(move |effort: Effort| match (core.upgrade(), effort) {

@@ -32,7 +32,7 @@ use crate::shared::socket::{POLL, decode};
 use crate::util::clock::micros;
 use crate::util::interrupt::Interrupt;
 
-/// The minimum number of tasks in a fragment. With fewer, a replica has nothing to merge.
+/// The minimum number of tasks (requests to a storage node) in a fragment. With fewer, a replica has nothing to merge.
 const TASKS_MIN: usize = 2;
 /// A replica rejects its fragment if it cannot catch up with the read point within this time.
 const CATCH_UP_LIMIT: Duration = Duration::from_secs(1);

@@ -1,4 +1,5 @@
-//! Lets a member wait for the owner's change stream (the feed), for durability and for row locks.
+//! Lets a member wait for the owner's change stream (the feed), for durability and for row locks. A *sync request* asks
+//! the owner to send the pending feed once an LSN is durable. Its *ticket* is its sequence number.
 
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
@@ -92,7 +93,8 @@ impl Member {
         self.core.notify_durable(lsn, id);
     }
 
-    /// Waits until the member has a connection to an owner that is newer than `generation`. Returns that owner's name.
+    /// Waits until the member has reconnected, so that its connection counter exceeds `generation`. Returns the new
+    /// owner's name.
     pub(super) fn wait_successor(
         &self,
         generation: u64,

@@ -1,4 +1,5 @@
-//! Delays lock grants after a hand-over, until the members that held locks have reclaimed them. See [`LockClaims`].
+//! Delays lock grants after a planned change of owner, until the members that held locks have reclaimed them. See
+//! [`LockClaims`].
 
 use std::time::{Duration, Instant};
 

@@ -41,7 +41,7 @@ pub(super) struct Peer {
     pub takes_locks: RwLock<bool>,
     /// The number of lock requests and commits from the socket that have been served.
     pub served: AtomicU64,
-    /// The feed position last sent to the member.
+    /// The feed position last sent to the member. The position is a counter that rises before commits are acknowledged.
     pub sent_position: AtomicU64,
     /// Set during an injected replica failure. It is locked only under the feed's lock.
     pub withheld: Mutex<Option<Withheld>>,

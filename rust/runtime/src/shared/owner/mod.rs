@@ -454,7 +454,8 @@ impl Server {
     fn tick(&self, is_heartbeat: bool) {
         let mut feed = self.hub.lock();
         // If the only member is in this process, publish the durable LSN only on heartbeats. Otherwise that member
-        // would appear out of date, and have to sync, whenever one of its own commits is about to be answered.
+        // would appear out of date, and have to catch up with the feed, whenever one of its own commits is about to be
+        // answered.
         if is_heartbeat || feed.sole_local_member().is_none() {
             feed.publisher.note_durable(self.cluster.vdl());
         }

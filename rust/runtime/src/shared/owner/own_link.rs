@@ -49,7 +49,7 @@ pub(in crate::shared) struct OwnLink {
     /// The number of lock requests and commits sent through the socket.
     sent: AtomicU64,
     follow: Follow,
-    /// Answers the commits for which no thread waits. It starts with the first of them.
+    /// Answers the commits for which no thread waits. Its thread starts with the first such commit.
     replier: OnceLock<Option<Replier>>,
 }
 
@@ -109,8 +109,9 @@ impl OwnLink {
         }
     }
 
-    /// Serves a sync request in process, once the LSN `durable` is durable. Returns the position and the durable LSN
-    /// that the member reaches by applying its diverted messages, or `None` if it must use the socket.
+    /// Serves the member's request to catch up, once the LSN `durable` is durable. Returns the feed position (the
+    /// owner's progress counter) and the durable LSN that the member reaches by applying its in-memory queue, or `None`
+    /// if it must use the socket.
     ///
     /// # Errors
     /// [`Error::Interrupted`].
@@ -128,7 +129,7 @@ impl OwnLink {
             Err(_) => return Ok(None),
         }
         // Hold this guard so that the answer cannot be stale: the next owner cannot open the cluster and acknowledge
-        // later commits until it is released.
+        // later commits until the guard is released.
         let Some(_serving) = peer.takes_locks.try_read().filter(|takes| **takes) else {
             return Ok(None);
         };

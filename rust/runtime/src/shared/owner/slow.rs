@@ -134,8 +134,8 @@ impl Server {
         for mut commit in queued {
             let mut batch = Batch::default();
             run(&mut commit, &mut batch)?;
-            // The member will validate this commit again when it gets the reply. Run the queued commits first, because a
-            // schema change among them would make that validation too old as well.
+            // After `SnapshotTooOld`, the member revalidates the commit and resends it. Run the queued commits before
+            // replying, because a schema change among them would make the resent commit fail in the same way.
             if let [(_, Err(Error::Engine(EngineError::SnapshotTooOld { .. })))] = batch.commits[..]
             {
                 drop(commit);
