@@ -1,4 +1,7 @@
 //! The WALs at startup: replay, salvage, conversion to another layout, and repair.
+//!
+//! The *layout* is either one WAL for each zone or one shared WAL. A *salvage*, which the user must request, keeps the
+//! readable entries of WALs that may have lost acknowledged records.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -98,8 +101,9 @@ pub(crate) fn salvage(all: &mut [OpenWals]) {
     }
 }
 
-/// Writes the WALs that must exist before the manifest `recovering` is stored, and records them in it: replacements for
-/// salvaged WALs, and copies in a new layout. That one compare-and-swap then switches the cluster over.
+/// Writes the WALs that must exist before the manifest `recovering` is stored, and lists them in that manifest:
+/// replacements for salvaged WALs, and copies in a new layout. Storing the manifest, with one compare-and-swap, then
+/// switches the cluster to the new WALs.
 pub(crate) fn prepare(
     site: &mut Site,
     recovering: &mut Manifest,
@@ -147,8 +151,8 @@ fn convert(site: &mut Site, recovering: &mut Manifest, open: &mut OpenWals) {
     }
 }
 
-/// Removes the WALs of the layout that the stored manifest does not use: the old ones after a conversion, or the copies
-/// of one that was interrupted.
+/// Removes the WALs of the layout that the stored manifest does not use: the old ones after a conversion, or the new
+/// ones after an interrupted conversion.
 pub(crate) fn remove_unused(site: &Site, manifest: &Manifest) {
     let other = match manifest.has_zone_wals() {
         true => wal_layout::with_mode(manifest, WalMode::Shared),

@@ -1,6 +1,7 @@
-//! Removes the blobs that an aborted load has stored and never referred to.
+//! Removes the blobs (files of pages) that an aborted bulk load has stored, and that no log record refers to.
 //!
-//! A node cannot tell them from those of a running load, so by itself it keeps them until the next epoch.
+//! A node cannot tell these blobs from those of a running load, so its own garbage collection keeps them until the next
+//! epoch.
 
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};

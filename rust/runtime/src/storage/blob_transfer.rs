@@ -1,4 +1,4 @@
-//! Copies a blob between nodes a few pages at a time, because it may not fit in memory.
+//! Copies a blob (a file of bulk-loaded pages) between nodes a few pages at a time, because it may not fit in memory.
 
 use aurora_redo::BlobId;
 use aurora_store::{BlobLayout, BlobRun, BlobWriter, NodeStore, StoreError};

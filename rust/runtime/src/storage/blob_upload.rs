@@ -1,7 +1,7 @@
-//! Uploads the blobs of a bulk load or a repack to the copies, part by part.
+//! Uploads the blobs (files of pages) of a bulk load or a repack to the copies, part by part.
 //!
 //! ```text
-//!   part 0 ── seal ──▶ write to every copy ──▶ Storing
+//!   part 0 ── seal ──▶ write to every copy ──▶ BlobUpload
 //!                                                 ▼
 //!   part 1 ── seal ─────────────────────────▶ write to every copy ──▶ … ──▶ last part: sync on a write quorum
 //! ```
@@ -70,7 +70,7 @@ impl OpenBlobs {
 }
 
 impl Storage {
-    /// Raises the volume's feature level before its first column run is stored.
+    /// Raises the volume's feature level (its storage format version) before its first column run is stored.
     pub(crate) fn allow_column_runs(&self) -> Result<()> {
         self.record_feature(Manifest::COLUMN_RUNS_KEY)
     }

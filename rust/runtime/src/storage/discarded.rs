@@ -1,4 +1,5 @@
-//! Preserves the records of a returning node that a recovery discarded in its absence, and raises an alarm.
+//! A recovery that runs while a node is absent may discard records that the node holds. When the node returns, this
+//! module preserves those records in a folder, and raises an alarm.
 //!
 //! ```text
 //!   <node>/discarded-<LSN>/     an embedded cluster with only that node, as it returned; open it with salvage

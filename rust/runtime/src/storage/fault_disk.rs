@@ -37,7 +37,7 @@ pub(crate) struct DiskFaults {
     rules: Mutex<Vec<DiskRule>>,
     changed: Condvar,
     pub(crate) rng: Rng,
-    /// Detect real hangs of a disk, as opposed to injected faults.
+    /// The watchdogs that detect real hangs of a disk, as opposed to injected faults.
     pub(crate) watchdogs: Arc<Watchdogs>,
 }
 

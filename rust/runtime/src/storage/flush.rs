@@ -81,9 +81,9 @@ impl Storage {
         Ok(())
     }
 
-    /// Before the WAL is trimmed, records that the device's lost nodes no longer hold all records of the abandoned
-    /// timelines, because the trim drops their unflushed records. If such a node's directory returned at the next open,
-    /// a backtrack to an abandoned timeline would otherwise rely on it.
+    /// Before the WAL is trimmed, records that the device's lost nodes no longer hold all records of the timelines that
+    /// backtracks have abandoned, because the trim drops those nodes' unflushed records. If such a node's directory
+    /// returned at the next open, a backtrack to an abandoned timeline would otherwise rely on it.
     fn mark_abandoned_incomplete(&self, device: &Device) -> Result<()> {
         let living: NodeSet = self.live_nodes().iter().map(|node| node.id()).collect();
         let lost = device.nodes().difference(living);

@@ -4,8 +4,8 @@
 //!   no free extent -> NeedSegment -> CAS of the manifest with one more group [4] -> writer and nodes add the group
 //!                        '-- at the maximum size: reclaim dropped extents, or else fail with VolumeFull
 //! ```
-//! Commits rarely wait for this, because the maintenance thread adds a segment when the last one is nearly full.
-//! Released groups (see `shrink`) are reused before any is added.
+//! Commits rarely wait for this, because the maintenance thread adds a segment when the last one is nearly full. Empty
+//! groups whose space was released (see `maintenance::shrink`) are reused before a new group is added.
 //!
 //! An operation that fails with [`Error::VolumeFull`] has changed nothing. Reading, dropping, truncating and deleting
 //! need no free space.

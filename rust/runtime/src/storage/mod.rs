@@ -61,7 +61,7 @@ pub(crate) struct Storage {
     pub(crate) meta: Mutex<Meta>,
     /// Why writes are rejected, if they are.
     pub(crate) read_only: Option<String>,
-    /// The lazy restore that was incomplete when the cluster was opened.
+    /// The lazy restore, which downloads a backup's files while the cluster runs, if one was incomplete at the open.
     pub(crate) lazy_restore: Option<Arc<LazyRestore>>,
     /// Set once the cluster is closed.
     pub(crate) stop: AtomicBool,
@@ -79,7 +79,7 @@ pub(crate) struct Background {
     pub(crate) work: Work,
     /// Asks for a flush even though the WAL is small.
     pub(crate) flush_soon: AtomicBool,
-    /// Asks the control thread for a recovery, which can rebuild nodes although the write quorum is lost.
+    /// Asks the failure detector's thread for a recovery, which can rebuild nodes although the write quorum is lost.
     pub(crate) recover_soon: AtomicBool,
     flushed_bytes: AtomicU64,
     last_error: Mutex<Option<String>>,
@@ -182,7 +182,7 @@ impl Storage {
         }
     }
 
-    /// Fails in a distributed cluster. For operations that need local nodes. `fault` is the whole message.
+    /// Fails in a distributed cluster. For operations that need local nodes. `fault` is the full error message.
     pub(crate) fn check_embedded(&self, fault: &'static str) -> Result<()> {
         match self.remote {
             Some(_) => Err(Error::embedded_only("path", fault)),

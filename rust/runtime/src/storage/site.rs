@@ -58,7 +58,8 @@ impl Site {
         }
     }
 
-    /// Defers all syncs to one batch before the first manifest. The creation marker must already be durable.
+    /// Defers all syncs to one batch before the first manifest. The marker that identifies an unfinished creation must
+    /// already be durable, so that the leftovers of a crash can be removed.
     pub(crate) fn defer_syncs(&mut self, options: &OpenOptions) {
         if options.path.is_none() {
             return;

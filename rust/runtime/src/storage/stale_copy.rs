@@ -3,16 +3,16 @@
 //! other would lose commits.
 //!
 //! Creation, open, flush and close record a *mark* in the manifest: the epoch and the number of writes of the WAL on
-//! the home directory's device. Before it writes, an open rejects a WAL that is behind the mark, or behind the WAL in
-//! the directory that the mark names.
+//! the home directory's device, followed by that directory's path. Before it writes, an open rejects a WAL that is
+//! behind the mark, or behind the WAL in the directory that the mark names.
 //!
 //! ```text
 //!   /db is copied to /old      both WALs: epoch 3, 100 writes
 //!   /db is used and closed     manifest "home" = 4 250 /db, also on the nodes outside /db
 //!   /old is opened             its WAL (3, 100) is behind (4, 250) -> rejected
 //! ```
-//! The WAL is written before the mark, so a crash never leaves the real home behind it. The directory is only a hint,
-//! because a cluster may be moved.
+//! The WAL is written before the mark, so a crash never leaves the original's WAL behind the mark. The mark's path is
+//! only a hint, because a cluster may be moved.
 
 use std::fmt;
 use std::path::{Path, PathBuf};
@@ -79,7 +79,8 @@ pub(crate) fn known_end(manifest: &Manifest) -> KnownEnd {
     })
 }
 
-/// Records that the home WAL is empty. If it replaces a lost WAL, this must be durable before it is used.
+/// Sets the mark for a new, empty home WAL. If that replaces a lost WAL, the mark must be durable before the new WAL is
+/// used.
 pub(crate) fn note_new(manifest: &mut Manifest, dir: &Path) {
     let mark = encode(WalProgress::default(), dir);
     manifest.config.insert(HOME_KEY.into(), mark);

@@ -41,8 +41,8 @@ impl Storage {
         }
     }
 
-    /// Requests a flush after a bulk load, because log-only copies keep its blobs until the referring records are in
-    /// layers.
+    /// Requests a flush after a bulk load, because log-only copies keep the load's blobs until the records that refer
+    /// to those blobs are in layer files.
     pub(crate) fn loaded(&self) {
         if self.has_tails() {
             self.flush_soon();
@@ -50,8 +50,8 @@ impl Storage {
         }
     }
 
-    /// Makes the full copies persist the VDL. That must precede any trimming of log-only copies, so that no full copy
-    /// can later fall back to before the trimmed records (see `proto::tails`).
+    /// Makes the full copies persist the VDL. That must precede any trimming of log-only copies, so that no full copy's
+    /// SCL can later fall back to before the trimmed records (see `proto::tails`).
     pub(crate) fn persist_vdl_on_full_copies(&self) -> Result<()> {
         let mut full = self.full();
         full.retain(|node| node.acknowledges());
@@ -70,7 +70,8 @@ impl Storage {
         })
     }
 
-    /// Sends a node a trimming message, to persist the VDL or also to drop its layers. Fails if its disk is stalled.
+    /// Sends a node one step of the trimming: a message to persist the VDL, or to drop layers as well. Fails if the
+    /// node's disk is stalled.
     pub(crate) fn trim_step(&self, node: &Node, message: ToNode) -> Result<Vec<Out>> {
         let devices = self.volume.devices();
         let Some(device) = device_of(&devices, node.id()) else {

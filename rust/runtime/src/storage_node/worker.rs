@@ -19,8 +19,9 @@ use crate::storage_node::faults::ServerFaults;
 use crate::storage_node::fold::Scanner;
 use crate::storage_node::rows::rows;
 
-/// The most pinned sets of layer files (*seals*), each of which keeps deleted layers on disk. A set that the writer
-/// never releases is dropped when the epoch changes, or after this many newer ones.
+/// The maximum number of pinned sets of layer files. The writer pins a set to read it over several requests, which
+/// keeps the files on disk even after the node has deleted them. A set that the writer never releases is dropped when
+/// the epoch changes, or after this many newer ones.
 const PINS_MAX: usize = 8;
 const READ_BYTES_MAX: u32 = 64 << 20;
 

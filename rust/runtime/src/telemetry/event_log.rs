@@ -7,7 +7,8 @@
 //!   entry     body length u32 | CRC-32C of the body u32 | body
 //!   body      time_us i64 | took_ns u64 | what u16 | who u16 | detail u16 | the three strings
 //! ```
-//! Numbers are little-endian. The `u16` fields are the byte lengths of the UTF-8 strings. All ones in `took_ns` or
+//! Numbers are little-endian. `time_us` counts from 1970, and `took_ns` is the event's duration. The `u16` fields are
+//! the byte lengths of three UTF-8 strings: the event's kind, its subject and its description. All ones in `took_ns` or
 //! `detail` means none. Appends are not synced, so a power failure may lose the last entries. A file that would exceed
 //! [`BYTES_MAX`] is atomically replaced by one with only the retained events.
 //!

@@ -331,8 +331,8 @@ impl Branching<'_> {
         volume.nodes().iter().map(of_node).collect()
     }
 
-    /// Persists the copies' new states, which a recovery cannot derive from the WAL unless `is_derivable_from_wal` is
-    /// set. A node that fails is marked as lost, and the volume fails if too few remain.
+    /// Persists the copies' new states (epoch, timeline and SCL), which a recovery cannot derive from the WAL unless
+    /// `is_derivable_from_wal` is set. A node that fails is marked as lost, and the volume fails if too few remain.
     fn persist_states(&self, is_derivable_from_wal: bool) -> Result<()> {
         let timeline = self.timeline;
         let last = timeline.volume.history().first_new_lsn().prev();

@@ -1,8 +1,9 @@
 //! Copy-on-write clones: new clusters that start from another cluster's state at a point in time.
 //!
 //! A clone is a branch of its parent's volume [3]. It shares the timeline up to that point, and then assigns LSNs under
-//! its own origin. Its nodes share the parent's layers: as hard links on the same disk, or as open files for an
-//! in-memory clone. Only unflushed records are copied, and either cluster may be deleted first. See `store::fork`.
+//! its own *origin*, the volume id that tells its records from the parent's. Its nodes share the parent's layers: as
+//! hard links on the same disk, or as open files for an in-memory clone. Only unflushed records are copied, and either
+//! cluster may be deleted first. See `store::fork`.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -244,8 +245,8 @@ pub(crate) fn branch_manifest(
     });
     // Start above the parent's epoch, because the inherited blobs must have earlier epochs than the clone.
     manifest.epoch = parent.epoch + 1;
-    // Take the highest GC horizon of the manifest and the source nodes. The nodes' can be higher if the parent is
-    // itself a clone of an older point in time.
+    // Take the highest GC horizon of the manifest and the source nodes. A node's horizon can be the higher one if the
+    // parent is itself a clone of an older point in time.
     let sources = seed.sources.iter().flatten();
     let floors = sources.map(|node| node.store.floor());
     let (floor, window) = (

@@ -1,4 +1,6 @@
 //! Resolves a time, an LSN or a snapshot to a commit and its timeline.
+//!
+//! An *abandoned* timeline is one that a backtrack has left. It is kept for the length of the backtrack window.
 
 use aurora_node::CommitQuery;
 use aurora_page::Lsn;
@@ -55,7 +57,7 @@ impl Timeline {
         }
     }
 
-    /// Without a target, returns the newest durable LSN.
+    /// Like [`Self::resolve`], but without a target returns the newest durable LSN.
     pub(crate) fn resolve_or_latest(
         &self,
         manifest: &Manifest,
@@ -219,8 +221,8 @@ impl Timeline {
     /// Rounds an LSN of the current timeline down to the end of a commit. The search includes unflushed records.
     pub(crate) fn whole(&self, at: Lsn) -> Result<Lsn> {
         let commit = self.commit_at(at, &self.volume.history())?;
-        // Do not round to below the GC horizon. If that falls between two commits, it shows the same state as the
-        // earlier one.
+        // Do not round to below the GC horizon. If the horizon falls between two commits, a read there sees the state
+        // after the earlier commit.
         Ok(commit.map_or(at, |commit| commit.lsn.max(self.storage.floor().min(at))))
     }
 

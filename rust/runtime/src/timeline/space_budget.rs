@@ -1,8 +1,8 @@
 //! The disk space that old page versions may use.
 //!
 //! Old versions (*history*) are kept for the backtrack window, and for a backup that has not uploaded them yet. Neither
-//! may fill a disk, because that stops commits. Each gets a share of the free space plus the history, and the GC
-//! horizon (`floor`) rises when the history exceeds it.
+//! may fill a disk, because that stops commits. Each gets a *share*: a fraction of the sum of the free space and the
+//! history's size. The GC horizon (`floor`) rises when the history exceeds its share.
 //!
 //! ```text
 //!   delta layers   LSN 1-100: 1 GB | 101-200: 1 GB | 201-300: 1 GB        free space: 7 GB

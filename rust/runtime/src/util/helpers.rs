@@ -14,8 +14,8 @@ pub(crate) fn spawn_named(
     std::thread::Builder::new().name(name.into()).spawn(body)
 }
 
-/// Runs `help` on up to `count` new threads, and `own` on this one. Starting a thread may fail, so all of them must
-/// take their tasks from a common list.
+/// Runs `help` on up to `count` new threads, and `own` on this one. Starting a thread may fail, so `help` and `own`
+/// must take their tasks from a common list.
 ///
 /// Only the calling thread can detect an interrupt, so it calls `poll` regularly while it waits for the helpers.
 pub fn with_helpers(

@@ -1,4 +1,5 @@
-//! Periodic worker threads, and the maintenance lock.
+//! Periodic worker threads, and the maintenance lock. A *round* here is one pass of a worker's loop, not a group
+//! commit.
 
 use std::sync::Arc;
 use std::time::Duration;

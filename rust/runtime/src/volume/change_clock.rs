@@ -1,10 +1,10 @@
-//! Tracks roughly when each page last changed, to validate the scan cache.
+//! Tracks roughly when each page last changed, to validate the scan cache and the disk cache.
 
 use aurora_page::{Lsn, PageId};
 
 use crate::sync::atomic::{AtomicU64, Ordering};
 
-/// The number of slots. Pages share a slot modulo this number, and a collision only makes a scan reread a page.
+/// The number of slots. Pages share a slot modulo this number, and a collision only makes a cached page be read again.
 const SLOTS: usize = 1 << 16;
 
 /// For each slot, the LSN of the newest change to any of its pages.

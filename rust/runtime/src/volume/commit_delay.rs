@@ -9,9 +9,9 @@
 //!   with      A A A A B B B B │‥│ A A A A B B B B │‥│    8 commits a write; ‥ is the time until the others are back
 //! ```
 //!
-//! So the leader waits until there are as many committers as in the last round, or for half the duration of a write. It
-//! backs off exponentially if they do not return in time, as when they do other work between commits or the disk is
-//! very fast.
+//! So the leader waits until there are as many committers as in the last round, or for half the duration of a write.
+//! The leader backs off exponentially if the committers do not return in time, as when they do other work between
+//! commits or the disk is very fast.
 
 use std::time::Duration;
 

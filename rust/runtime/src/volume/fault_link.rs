@@ -1,5 +1,5 @@
-//! The fault wrapper of the links to the nodes in this process. It drops and delays batches, and reports each link's
-//! state.
+//! Injects faults into the links between the writer and the nodes in this process: drops and delays batches, and
+//! reports each link's state.
 //!
 //! Delayed batches wait here for a delivery thread. Without a fault a batch costs one atomic load.
 

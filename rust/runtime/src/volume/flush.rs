@@ -17,7 +17,7 @@ use crate::volume::log_device::Device;
 
 impl EmbeddedVolume {
     /// Flushes the nodes of a device to layers, then trims the WAL. `on_flushed` gets each node's written bytes, or the
-    /// error that lost the node. `before_trim` runs while the WAL is still complete.
+    /// error for which the node was marked as lost. `before_trim` runs while the WAL is still complete.
     pub(crate) fn flush(
         &self,
         device: &Device,

@@ -9,7 +9,7 @@ use crate::sync::{Instant, planted};
 use crate::util::waiters::Parker;
 
 impl EmbeddedVolume {
-    /// The body of the log thread: leads whenever commits are pending that an event loop waits for.
+    /// The body of the log thread: leads group commits on behalf of event loops, which cannot block to lead their own.
     pub(crate) fn run_log_thread(&self, stop: &AtomicBool) {
         let parker = Parker::current();
         *self.log_thread.lock() = Some(parker.clone());

@@ -226,8 +226,8 @@ impl Device {
     }
 
     /// Queues batches for the device's thread. On overflow, batches that are durable elsewhere are dropped, and gossip
-    /// fills the gap. Others must stay, or they would be lost if every device were slow. The writer's LAL bounds their
-    /// number.
+    /// fills the gap. Batches that are not durable yet must stay, or they would be lost if every device were slow. The
+    /// writer's LSN allocation limit bounds their number.
     pub(crate) fn enqueue(&self, batches: impl Iterator<Item = Arc<PgBatch>>, vdl: Lsn) {
         if planted("a device is woken before it has work") {
             self.wake();

@@ -1,4 +1,6 @@
 //! The volume's nodes: their availability, loss and replacement.
+//!
+//! A *member* here is a storage node that the manifest lists, not a process that shares the cluster.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -238,8 +240,8 @@ impl EmbeddedVolume {
         }
     }
 
-    /// Takes the nodes of faulty WALs out of the quorums, and puts those of repaired WALs back. They go on receiving
-    /// records meanwhile, which the device's other WALs hold for them.
+    /// Takes the nodes of faulty WALs out of the quorums, and puts those of repaired WALs back. A node with a faulty
+    /// WAL still receives records, which the device's other WALs store for it.
     pub(crate) fn update_wal_faults(&self, device: &Device) {
         let (of_device, faulty) = (device.nodes(), device.nodes_without_wal());
         let nodes = self.nodes();
@@ -294,7 +296,7 @@ impl EmbeddedVolume {
         living.cloned().collect()
     }
 
-    /// The members of a group, including incoming ones.
+    /// The members of a group, including those that a membership change is adding.
     pub(crate) fn members_of(&self, pg: PgId) -> NodeSet {
         self.writer.lock().recipients(pg)
     }

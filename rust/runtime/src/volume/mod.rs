@@ -1,5 +1,7 @@
 //! The volume of an embedded cluster, and its group commit.
 //!
+//! A *member* here is a storage node that the manifest lists. No other lock is taken while a *leaf lock* is held.
+//!
 //! `append` assigns LSNs to an MTR under the engine's commit lock, without I/O. The committer then calls `wait`. One
 //! waiting thread becomes the *leader* and runs a *round*, which is one group commit:
 //!
@@ -146,7 +148,7 @@ pub struct EmbeddedVolume {
     pub(crate) stream: Stream,
     failure: RwLock<Option<Failure>>,
     failed: AtomicBool,
-    /// Tracks the LSN of each page's last change, to validate the scan cache.
+    /// Tracks the LSN of each page's last change, to validate the scan cache and the disk cache.
     pub(crate) changes: ChangeClock,
     pub(crate) meter: Meter,
     /// Wakes the log thread, which leads group commits when only event loops are waiting.
@@ -432,8 +434,8 @@ impl Volume for EmbeddedVolume {
     }
 
     fn append(&self, mtr: Mtr) -> Result<AssignedLsns, Refused> {
-        // Reject appends after a read-only open. It has not fenced the owner, so both would assign the same LSNs. The
-        // error here is a placeholder, and `check` gives the caller the real reason.
+        // Reject appends after a read-only open. Such an open has not fenced the owner, so the two processes would
+        // assign the same LSNs. The error here is a placeholder, and `check` gives the caller the real reason.
         if self.is_read_only() {
             return Err(Refused::QuorumLost {
                 missing: NodeSet::EMPTY,

@@ -47,7 +47,7 @@ impl EmbeddedVolume {
             .map_or(Ok(()), |outage| Err(outage.error()))
     }
 
-    /// Ends the waits of event loops during a long outage. The control thread calls it in every round.
+    /// Fails the commits that event loops wait for during a long outage. The failure detector calls it periodically.
     pub(crate) fn watch_outage(&self) {
         if let Some(outage) = self.long_outage() {
             self.completions

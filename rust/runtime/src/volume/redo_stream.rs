@@ -1,4 +1,4 @@
-//! The in-process redo stream, which carries the writer's MTRs to the replica threads.
+//! The in-process redo stream, which carries the writer's MTRs to the replica threads (its *followers*).
 //!
 //! The writer appends each MTR to the stream under the lock that assigns its LSNs. When the VDL advances, the writer
 //! wakes *one* sleeping replica, which wakes the next. So fifteen replicas cost a commit no more than one does.

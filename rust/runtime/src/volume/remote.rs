@@ -1,8 +1,8 @@
 //! Group commit when the nodes are in other processes.
 //!
 //! One group commit (a *round*) is in flight at a time, and commits gather meanwhile. The thread that gets the
-//! acknowledgement which ends a round sends the next one, so no thread waits for the network while it leads. It first
-//! waits briefly for the last round's committers to commit again, by the rule of `commit_delay`.
+//! acknowledgement which ends a round sends the next one, so no thread waits for the network while it leads. Before
+//! sending, that thread waits briefly for the last round's committers to commit again, by the rule of `commit_delay`.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -20,7 +20,7 @@ use crate::util::waiters::Parker;
 pub(crate) trait RemoteNodes: Send + Sync {
     /// Sends each batch to its nodes, without waiting.
     fn send(&self, batches: Vec<(Arc<PgBatch>, NodeSet)>);
-    /// The members that do not answer. It may be called under the writer's lock.
+    /// The nodes that do not answer. It may be called under the writer's lock.
     fn unavailable_nodes(&self) -> NodeSet;
 }
 

@@ -216,8 +216,8 @@ impl EmbeddedVolume {
         self.count(acks.iter().filter(holds).map(|(_, ack)| *ack));
     }
 
-    /// Passes acknowledgements to the writer, and takes them from the iterator under its lock. Returns whether the VDL
-    /// has moved.
+    /// Passes acknowledgements to the writer. The iterator runs under the writer's lock. Returns whether the VDL has
+    /// moved.
     pub(super) fn count(&self, acks: impl Iterator<Item = Ack>) -> bool {
         let mut writer = self.writer.lock();
         if self.ack_state.load(Ordering::Acquire) != ACKS_ACCEPTED {

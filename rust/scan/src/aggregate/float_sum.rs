@@ -95,7 +95,8 @@ impl FloatSum {
         self.added = 0;
     }
 
-    /// Serialises the sum: flags, the signed top limb, the index range of the other non-zero limbs, and those limbs.
+    /// Serialises the sum: flags for NaN and the two infinities, the signed top limb, the index range of the other
+    /// non-zero limbs, and those limbs.
     pub(crate) fn put(&mut self, out: &mut Vec<u8>) {
         self.carry();
         let flag = |set: bool, bit: u8| u8::from(set) << bit;

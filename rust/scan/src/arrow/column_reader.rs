@@ -111,7 +111,7 @@ pub(crate) fn source<'a>(data_type: DataType, array: &'a dyn Array) -> Option<So
     })
 }
 
-/// As [`source`], for an array that holds stored values. JSON is not checked again: whatever was stored must be
+/// Like [`source`], for values that were read from a table. JSON is not checked again: whatever was stored must be
 /// readable.
 pub(crate) fn stored_source<'a>(data_type: DataType, array: &'a dyn Array) -> Option<Source<'a>> {
     let texts = (data_type == DataType::Json).then(|| strings(array, ValueRef::Json));

@@ -49,7 +49,7 @@ pub(crate) fn tests(filter: impl IntoIterator<Item = Typed>, semi: &[BoundSemi])
     let mut tests = merged(tests);
     tests.extend(semi.iter().cloned().map(Test::Semi));
     // Run cheap tests first, so that expensive ones see fewer rows. Tests that can raise errors run last and in their
-    // original order, so that an earlier condition can guard them.
+    // original order, so that an earlier condition can guard them, as in `b <> 0 AND a / b > 1`.
     tests.sort_by_key(|test| match test {
         Test::Single { condition, .. } | Test::General(condition) if can_fail(condition) => 7,
         Test::Range { .. } | Test::Null { .. } => 0,

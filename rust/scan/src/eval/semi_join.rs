@@ -245,7 +245,8 @@ impl KeySet {
         self.len() == 0
     }
 
-    /// Returns the size reported as pushed down: that of the Bloom filter if there is one, otherwise that of the set.
+    /// Returns the size that is reported as pushed down to storage: that of the Bloom filter if there is one, otherwise
+    /// that of the set.
     pub fn pushed_bytes(&self) -> usize {
         self.bloom.as_ref().map_or(self.bytes, Bloom::bytes)
     }

@@ -17,8 +17,8 @@ use crate::expr::{BoundExpr, Typed};
 use crate::view::PageView;
 use crate::view::run::LeafRun;
 
-/// Until a top-N cutoff exists, rows are built in batches of this size, so that the cutoff applies as soon as it is
-/// set.
+/// A top-N query (`ORDER BY` with `LIMIT`) skips rows that sort after its *cutoff*, the Nth row so far. Until a cutoff
+/// exists, rows are built in batches of this size, so that the cutoff applies as soon as it is set.
 const CUTOFF_BATCH_ROWS: usize = 256;
 
 impl Partial {

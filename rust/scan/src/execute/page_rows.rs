@@ -1,7 +1,7 @@
 //! Filters and projects the pages of a table into record batches.
 //!
-//! If the output has only plain columns, they are copied in runs of consecutive passing rows. Computed columns, and
-//! pages with an older schema, are processed row by row.
+//! If no output column is computed, the values are copied in *runs*, which here are consecutive passing rows of one
+//! page. Computed columns, and pages with an older schema, are processed row by row.
 
 use std::fmt::Display;
 use std::ops::Range;
@@ -218,8 +218,8 @@ impl PageReader {
         Ok(())
     }
 
-    /// Returns the projected row at `rank`. If the output has only plain columns, returns the full row for the builder
-    /// to project.
+    /// Returns the projected row at `rank`. If no output column is computed, returns the full row for the builder to
+    /// project.
     fn row<E: Display>(
         &self,
         page: &PageView<'_>,

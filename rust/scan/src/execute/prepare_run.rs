@@ -45,8 +45,9 @@ impl LeafRun {
         self.is_of(job) && read.all(|column| matches!(self.columns[*column].get(), Some(Some(_))))
     }
 
-    /// Returns the indexes of the columns that the job needs from a stored column run. If the run has a different
-    /// schema, the job's column indexes do not apply to it, so all columns are returned.
+    /// Returns the indexes of the columns that the job needs from a column run (leaves stored on disk column by
+    /// column). If the run has a different schema, the job's column indexes do not apply to it, so all columns are
+    /// returned.
     pub fn columns_for(head: &RunHeader, job: &Job) -> Vec<usize> {
         let mut columns =
             match (head.schema_version(), head.shape()) == (job.plan().schema.version, job.shape) {

@@ -144,8 +144,8 @@ impl Partial {
         WirePartial { counters, rows }
     }
 
-    /// Serialises only the groups that satisfy `having`, from [`Job::decode_having`]. The groups must be complete. A
-    /// group whose evaluation fails is kept, so that the receiver reports the error.
+    /// Serialises only the groups that satisfy `having`, from [`Job::decode_having`]. Each group must already include
+    /// all of its rows. A group whose evaluation fails is kept, so that the receiver reports the error.
     pub fn into_wire_where(self, having: &[BoundExpr]) -> WirePartial {
         let asked = columns_of(having);
         let mut values = vec![Value::Null; self.job.types().len()];

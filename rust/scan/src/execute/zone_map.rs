@@ -33,7 +33,8 @@ impl ZoneMap {
         Some(all)
     }
 
-    /// Returns the zone map of a column run, standing for `pages` leaves that are unchanged since the run was written.
+    /// Returns the zone map of a column run (leaves stored on disk column by column). `pages` is the number of leaves
+    /// that it covers, which must be unchanged since the run was written.
     pub fn of_run(head: &RunHeader, pages: u64) -> ZoneMap {
         let column = |(index, (_, data_type, _))| (data_type, head.zone(index));
         ZoneMap {

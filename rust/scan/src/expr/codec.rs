@@ -24,6 +24,10 @@
 //!              6 timestamp i64 and zoned u8, 7 text, 8 bytes, 9 uuid, 10 duration i64
 //! text, bytes  varint length, the bytes;  counts are varints;  numbers are little-endian
 //! ```
+//! The type code and its parameter give the result type. The parameter holds a decimal's precision and scale, or
+//! whether a timestamp has a time zone. In a SQL call, `code` is the SQL layer's own encoding of the expression,
+//! `display` is the template for printing it, and `is key` says whether it computes an index sort key.
+//!
 //! Tags are never reused. Decoding checks depth and lengths, so any input yields an expression or an error. Aggregates
 //! have no tag: a stored expression is first bound to a table's columns, which rejects aggregates.
 

@@ -99,7 +99,8 @@ impl fmt::Debug for SqlCall {
 }
 
 impl Expr {
-    /// Whether the expression contains a SQL call. Storing such an expression needs feature level 10.
+    /// Whether the expression contains a SQL call. Storing such an expression needs cluster feature level (storage
+    /// format version) 10.
     pub fn has_sql_call(&self) -> bool {
         let mut found = false;
         self.walk(&mut |part| found |= matches!(part, Expr::Sql(..)));

@@ -74,7 +74,7 @@ impl TimeZone {
     pub(super) fn truncate(&self, instant_us: i64, every: TruncationInterval) -> Option<i64> {
         let start_us = every.floor_us(self.local_time(instant_us)?);
         // Convert the start to UTC with the offsets before and after any nearby transition. Both results are valid if
-        // the clock was set back over it, and neither is if the clock skipped it.
+        // the clock was set back over the start, and neither is valid if the clock skipped the start.
         let before = start_us - self.offset_us(start_us - DAY_US)?;
         let after = start_us - self.offset_us(start_us + DAY_US)?;
         let is_valid = |us| self.local_time(us) == Some(start_us);

@@ -4,8 +4,8 @@
 //! from the leaves on first use, and can be rebuilt at any time. High-cardinality strings and values wider than 64 bits
 //! are not copied, so plans that read them scan leaf by leaf.
 //!
-//! A column run that a bulk load stored has no leaves in memory. It is created directly from the columns read from
-//! disk, which may have any type.
+//! A bulk load stores adjacent leaves on disk column by column, as a *column run*. Such a run has no leaves in memory.
+//! It is created directly from the columns read from disk, which may have any type.
 
 use std::ops::Range;
 use std::sync::{Arc, OnceLock};

@@ -5,6 +5,10 @@
 //!   blob    | header, 64        | block | block | ... | table      |
 //!   block   raw length u32 | stored length u32 | codec u32 | crc u32 of the other fields | stored bytes
 //! ```
+//! Sizes are in bytes. A layer has its footer at both ends. The meta block and the table are the files' indexes, and
+//! are framed like any other block. `codec` says whether a block is compressed, and `raw length` is its uncompressed
+//! size.
+//!
 //! The check makes a single pass, and buffers only the current header or footer.
 
 use std::path::{Path, PathBuf};

@@ -9,7 +9,8 @@
 //! Blocks have the same format as in layer files, but only the table is compressed. Every other block holds one sealed
 //! (compressed) page or one column run. This module treats both as opaque "pages".
 //!
-//! The digest is the CRC-32C of the concatenated pages, and is equal in all copies.
+//! The digest is the CRC-32C of the concatenated pages, and is equal in all copies. `epoch` is the volume epoch in
+//! which the file was written. During that epoch, garbage collection keeps a blob that is not referred to yet.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;

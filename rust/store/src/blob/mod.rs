@@ -399,7 +399,7 @@ impl Blobs {
         Ok((bytes, true))
     }
 
-    /// The blob's file size. Reads no content, which a lazy restore may not have fetched yet.
+    /// The blob's file size. Reads no content, which a restore in progress may not have downloaded yet.
     pub(crate) fn bytes(&self, id: BlobId) -> Result<u64, StoreError> {
         let path = self.read_path(id);
         let file = self.disk.open(&path, OpenMode::Read);

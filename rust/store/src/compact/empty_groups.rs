@@ -1,8 +1,9 @@
 //! Reclaims the data pages of protection groups in which every extent is free.
 //!
-//! A *vacancy* is a version of an extent map page in which every extent is free. A page is allocated in its map before
-//! it is initialised, and the initialising record depends on no earlier one. So on a timeline that contains the
-//! vacancy, no read at or above it needs earlier versions of the pages in those extents.
+//! An *extent* is 64 consecutive pages, and *extent map* pages record which of them are in use. A *vacancy* is a
+//! version of an extent map page in which every extent is free. A page is allocated in its map before it is
+//! initialised, and the initialising record depends on no earlier one. So on a timeline that contains the vacancy, no
+//! read at or above it needs earlier versions of the pages in those extents.
 //!
 //! ```text
 //!   LSN 10..40   records of page 70         garbage once the GC horizon reaches 50
@@ -32,8 +33,8 @@ use crate::node::jobs::EmptyMapVersions;
 use crate::types::{LayerKind, Roots};
 
 impl NodeStore {
-    /// Reads a group's extent maps at the GC horizon. If no retained timeline uses an extent there, marks the earlier
-    /// versions of the group's data pages as garbage. The mark lasts until the node is reopened.
+    /// Reads a group's extent maps at the GC horizon. If they show no extent in use on any retained timeline, marks the
+    /// earlier versions of the group's data pages as garbage. The mark lasts until the node is reopened.
     ///
     /// Returns true if the group was once in use and, as far as this copy knows, is unused at and above the GC horizon.
     pub fn reclaim_if_unused(&self, pg: PgId, roots: &Roots) -> Result<bool, StoreError> {
