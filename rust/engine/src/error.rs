@@ -378,7 +378,7 @@ pub enum EngineError {
         index: String,
         /// The read point.
         at: Lsn,
-        /// Why it cannot be used, as a predicate: "does not exist".
+        /// Why the index cannot be used, as a phrase for the message, such as "does not exist".
         #[serde(with = "wire::static_text")]
         got: StaticText,
     },

@@ -3,8 +3,8 @@
 //!
 //! # Terms
 //!
-//! `docs/reference/glossary.md` defines LSN, MTR, VDL, extent and timeline. A number in brackets, such as [6], names an
-//! invariant in `docs/design/invariants.md`.
+//! `docs/reference/glossary.md` defines LSN, MTR, VDL, segment, extent, instance, timeline and backtrack. A number in
+//! brackets, such as [6], names an invariant in `docs/design/invariants.md`.
 //!
 //! | Term | Meaning |
 //! |---|---|
@@ -19,14 +19,27 @@
 //! | object | A table or an index, as the owner of a tree and its extents. |
 //! | run | Consecutive extents of one object. |
 //! | rank | A row's position in its leaf, in key order. |
-//! | sequencer | In shared mode, the engine that holds the lock table and applies all commits. |
+//! | fences | The bounds of a leaf's keys, as given by the separators in its ancestors. |
+//! | sort key | Bytes that an index stores in place of a value whose stored form does not sort correctly. |
+//! | SQL call | A part of an expression that the engine cannot evaluate itself, and passes to the SQL layer. |
+//! | spelling | One of several texts that MySQL compares as equal, such as `'a'`, `'A'` and `'a '`. |
+//! | conflict index | The in-memory record of recently changed keys, with the LSN of each change. |
+//! | commit gate | A lock that commits share. A session *closes* it, to stop commits, by taking it in another mode. |
+//! | owner, member | When processes share a cluster, the owner writes its log, and members connect to the owner. |
+//! | sequencer | The owner's engine, which holds the lock table and applies all commits. |
 //! | follower | An engine that forwards its lock requests and commits to the sequencer. |
 //! | guest | The sequencer's state for one follower: its locks and read points. |
 //! | feed | The stream of commits from the sequencer to its followers. |
+//! | change log | An optional log of row and schema changes, separate from redo. It covers the *replicated* tables. |
 //! | applier | A transaction that replays the change log of another cluster. |
 //! | attachment | Change-log data stored outside a commit's entry: table definitions, or the rows of a bulk load. |
 //! | scratch table | A hidden table in which a schema change builds a new tree before it commits. |
 //! | large commit | A commit that builds its pages without holding the commit lock. |
+//! | claim | A large commit's hold on a page that it has read. No other MTR may change that page. |
+//! | blob | An immutable file of pages, written outside the redo log. A *reference record* points a page at it. |
+//! | link | To make the extents that a bulk load or a large commit has filled part of their object's tree. |
+//! | repack | Moving leaves into a blob, where they are stored by column. Their rows do not change. |
+//! | sweep | [`Engine::sweep`]: frees the extents of dropped tables, and of abandoned loads and index builds. |
 //! | feature level | The version of a volume's stored format. It is raised before a newer feature is first stored. |
 //!
 //! # The contract
@@ -62,7 +75,7 @@
 //!
 //! | Module | Role |
 //! |---|---|
-//! | `sync` | locks and atomics, which shuttle replaces |
+//! | `sync` | locks and atomics, which the concurrency tests replace with those of the `shuttle` crate |
 //! | `lock_wait` | identifiers of transactions, locks and lock waits |
 //! | `error` | errors, and the requests that stop a step |
 //! | `naming` | the kinds of names in the catalog |
@@ -80,7 +93,7 @@
 //! | `write` | inserts, updates, deletes, foreign keys and commit |
 //! | `constraint_build` | adding constraints to tables that have rows |
 //! | `analyze` | table statistics |
-//! | `load` | bulk load of sealed pages, bypassing the log |
+//! | `load` | bulk load: writes compressed pages to blobs, bypassing the redo log |
 //! | `ddl` | schema changes within a transaction |
 //! | `remote` | transactions of other processes: the follower's side and the sequencer's |
 //!

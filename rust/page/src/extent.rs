@@ -10,7 +10,8 @@
 //!           per extent: owner u64, used u64, load u32, state u8, zero   24 each
 //! ```
 //!
-//! Extents are numbered consecutively across the whole volume.
+//! Extents are numbered consecutively across the whole volume. A map page describes `entries` extents, starting at
+//! `first extent`. [`ExtentEntry`] explains the fields of each.
 
 use std::ops::Range;
 

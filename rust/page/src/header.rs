@@ -4,15 +4,15 @@
 //! offset  bytes  field
 //!      0      4  magic "APG1"
 //!      4      2  format version
-//!      6      1  kind
+//!      6      1  kind: the code of a `PageKind`
 //!      7      1  zero
 //!      8      8  page id
 //!     16      8  object id
-//!     24      8  origin: the volume of the newest record
+//!     24      8  origin: the id of the volume that wrote the newest redo record
 //!     32      8  LSN of the newest record applied
 //!     40      8  LSN of the record before it
 //!     48      4  schema version
-//!     52      4  page bytes
+//!     52      4  page size in bytes
 //!     56      4  zero
 //!     60      4  CRC-32C of the bytes before it, followed by the bytes after it
 //!     64         body

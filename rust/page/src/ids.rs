@@ -4,7 +4,8 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-/// A log sequence number: a record's position in a volume's redo log. LSNs are consecutive within a timeline interval.
+/// A log sequence number: a record's position in a volume's redo log. LSNs are consecutive, except where a new timeline
+/// starts, as after a recovery.
 #[derive(
     Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Default, Serialize, Deserialize,
 )]

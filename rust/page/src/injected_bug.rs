@@ -55,6 +55,9 @@ macro_rules! bug_is_active {
 }
 
 /// A bug that can be injected into the product's code.
+///
+/// Each description starts with the component that has the bug. `docs/reference/glossary.md` defines the terms of those
+/// components, such as VDL, SCL, copy, layer and manifest.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Bug {
     /// Engine: a read-only transaction reads at the highest assigned LSN instead of the durable one.
@@ -217,7 +220,8 @@ pub enum Bug {
     /// Coordinator: a new copy counts towards the quorum before its node has been notified that it must not delete the
     /// copy.
     AdmittedBeforeNotified,
-    /// Coordinator: a manifest does not name its author, so two processes that make the same edit both win.
+    /// Coordinator: a manifest does not name its author, so two processes that make the same edit both believe that
+    /// their compare-and-swap succeeded.
     AuthorNotNamed,
     /// Coordinator: a lost manifest is rebuilt from the first copy, and not from the newest.
     FirstManifestTaken,

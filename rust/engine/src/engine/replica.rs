@@ -215,7 +215,7 @@ impl<V: Volume> Engine<V> {
         self.set_writer(writer);
     }
 
-    /// Lets a follower in another process take read-write transactions, which it forwards.
+    /// Lets a follower accept read-write transactions, which it forwards to the sequencer.
     pub fn accept_writes(&self) {
         self.role.set_unless_crashed(Role::Writer);
     }

@@ -157,8 +157,8 @@ impl<V: Volume> Engine<V> {
             };
             if had.as_ref().and_then(Entry::unique_prefix) != Some(prefix) {
                 self.lock(txn, &index.tree, prefix, LockWaitPolicy::Wait)?;
-                // The lock may have been granted during a wait, before the retry asked for the row's lock. So always
-                // refresh the snapshot.
+                // The lock may have been granted during a wait, and the retry's request for the row's lock may have
+                // consumed the notice of that grant. So always refresh the snapshot.
                 self.refresh_snapshot(txn);
             }
         }

@@ -243,8 +243,8 @@ impl Edit<'_> {
         Ok(RowEntries { exists, entries })
     }
 
-    /// The index entries of a row that is about to be deleted. They may lack their values unless a foreign key can
-    /// reference them.
+    /// The index entries of a row that is about to be deleted. An entry may have only its key and no `values`, unless a
+    /// foreign key can reference its index.
     pub fn row_entries_for_delete(&self, table: &Table, found: &Found) -> Attempt<RowEntries> {
         let page = self.page(found.leaf)?;
         let (Ok(rank), true) = (found.rank, page.schema_version() == table.schema.version) else {
@@ -296,7 +296,8 @@ impl Edit<'_> {
             .into())
     }
 
-    /// Checks that no row references the removed values. The transaction saw no such row, so one is a write conflict.
+    /// Checks that no row references the removed values. The transaction saw no such row, so finding one is a write
+    /// conflict.
     fn check_unreferenced(
         &self,
         (parent, index): (&Arc<Table>, Option<&str>),

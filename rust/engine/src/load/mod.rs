@@ -284,7 +284,8 @@ impl<V: Volume> Engine<V> {
         let (taken, _) = self.mutate_system(now_us, take, note)?;
         let (serial, id, trees, parents, branch) = taken;
         let mut committing = self.committing.lock();
-        // The commit lock is held, so the watch sees every commit after this LSN.
+        // The commit lock is held, so the tracking of changed keys, which starts below, misses no commit after this
+        // LSN.
         let seen = self.published();
         let merge = merge.then(|| {
             committing.conflicts.watch_for_load(table.id, u64::from(id));
@@ -398,7 +399,8 @@ impl<V: Volume> Engine<V> {
         Ok(())
     }
 
-    /// Adds a row that is encoded already, with its key: as [`Engine::load_push`], for rows that came as Arrow.
+    /// Adds a row that is encoded already, with its key: as [`Engine::load_push`], for rows that the caller has encoded
+    /// from Arrow batches.
     pub fn load_push_encoded(
         &self,
         load: &mut Load,

@@ -4,7 +4,7 @@
 //!   held         pages are buffered by segment until there are more than one part's worth
 //!   open         parts are appended to the segment's blob until it is full or the load has left the segment
 //!   waiting      the complete blob waits for a write quorum
-//!   referenced   log records point its pages at the blob
+//!   referenced   a reference record points each page at the blob
 //! ```
 //! Blobs are large because clones and restores pay for each file. Parts are small to bound the memory and the work of
 //! the sealing threads.
@@ -20,7 +20,7 @@ const PART_PAGES: usize = 128;
 const BLOB_PAGES: usize = 8 * PART_PAGES;
 /// The most finished pages to buffer before a partial part is flushed.
 const HELD_PAGES_MAX: usize = 4 * PART_PAGES;
-/// Blobs that may be open at a time: each is an open file at every copy.
+/// The most blobs that may be open at a time. Each is an open file on every storage node that has its segment.
 const OPEN_MAX: usize = 2;
 /// The most reference records in one MTR. Limited because the MTR holds the commit lock.
 const REFERENCES_MAX: usize = PART_PAGES;
@@ -42,7 +42,8 @@ pub struct LoadPart {
 }
 
 impl LoadPart {
-    /// Encodes the part's blocks, each as a column run or as one compressed page. May run on any thread.
+    /// Encodes the part's blocks, each as a column run (several leaves, stored by column) or as one compressed page.
+    /// May run on any thread.
     pub fn seal(&self) -> Vec<Vec<u8>> {
         let seal = |block: &Vec<usize>| seal_block(&self.pages, block);
         self.blocks.iter().map(seal).collect()

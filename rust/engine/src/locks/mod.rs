@@ -168,7 +168,7 @@ impl TxnLockSet {
         }
     }
 
-    /// Returns and clears the flag that a lock was granted without its waiting step consuming the grant.
+    /// Returns and clears the flag that an awaited lock was granted and the snapshot has not been refreshed since.
     pub fn take_new_grant(&mut self) -> bool {
         match &self.locks.remote {
             Some(remote) => remote.take_new_grant(self.txn),

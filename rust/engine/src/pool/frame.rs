@@ -239,7 +239,8 @@ impl Frame {
         self.tail = Tail::default();
     }
 
-    /// Considers a former head that is not durable yet as `recent`, and trims a long tail.
+    /// If the page is hot, keeps `version`, a former head that is not durable yet, as `recent`. With a long tail, the
+    /// current `recent` stays until it is durable, and then becomes the base, which trims the tail.
     fn note_recent(&mut self, version: Arc<Page>, vdl: Lsn) {
         let is_long = self.tail.len() >= TAIL_TRIM_RECORDS;
         if let Some(base) = self.recent.take_if(|recent| is_long && recent.lsn() <= vdl) {

@@ -102,8 +102,8 @@ pub(crate) type Offered = FxHashMap<PageId, Weak<Page>>;
 /// Page versions, by page and read point.
 pub(crate) struct Pool {
     shards: Box<[Slot]>,
-    /// The pool of a sequencer in the same process, if any. It keeps the older versions of shared pages. Pages that are
-    /// pinned here are pinned there too.
+    /// The pool of a sequencer in the same process, if any. This *source* pool keeps the older versions of the pages
+    /// that both pools share. Pages that are pinned here are pinned there too.
     source: RwLock<Weak<Pool>>,
     page_bytes: usize,
 }
@@ -255,7 +255,7 @@ impl Pool {
     }
 
     /// Returns the page's latest version and a mutable copy of it. The caller must hold the commit lock, or be a large
-    /// commit that has reserved the page.
+    /// commit that has claimed the page.
     pub fn draft(&self, page: PageId, vdl: Lsn) -> Attempt<(Arc<Page>, Page)> {
         let slot = self.slot(page);
         let Some((head, base)) = slot.shard.write().draft(page, vdl) else {
@@ -348,8 +348,9 @@ impl Pool {
     /// result. The previous version stays for older read points. If the records do not apply, the page is evicted,
     /// because storage has the correct version.
     ///
-    /// `result` is the page after the records, if the source pool has made it. It replaces the previous version, which
-    /// the source can reuse for its next draft only if no other pool holds it.
+    /// `result` is the page after the records, if the source pool has built it. In that case this pool drops the
+    /// previous version, because the source can reuse a version's memory for a draft only if no other pool holds that
+    /// version.
     pub fn apply(&self, page: PageId, records: Vec<Record>, result: Option<Weak<Page>>) -> bool {
         let Some((first, last)) = records
             .first()

@@ -179,7 +179,8 @@ impl Shard {
 
     pub fn replace_head(&mut self, new: Arc<Page>) {
         self.change(new.id(), |frame| frame.replace_head(new));
-        // The sequencer can serve every version. A constant bound also lets `sweep` see that a repeat is futile.
+        // Treat every page as durable, because the sequencer can serve every version. Passing the same LSN each time
+        // also lets `sweep` skip a pass after one that ended over budget.
         self.sweep(Lsn::MAX);
     }
 

@@ -207,8 +207,9 @@ impl<V: Volume> Engine<V> {
         locked
     }
 
-    /// Announces the rows that the transaction is about to lock exclusively, in this order. A follower asks for those
-    /// that are free together with the first, which saves a round trip for each.
+    /// Announces the rows that the transaction is about to lock exclusively, in this order. A follower's request for
+    /// the first lock then also takes the following ones, for as long as they are free. That saves a round trip for
+    /// each.
     pub fn expect_locks<'k>(
         &self,
         txn: &mut Txn,

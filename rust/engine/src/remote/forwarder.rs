@@ -4,8 +4,8 @@
 //!
 //! ```text
 //!   validate ── send ──> committed, or an error
-//!      ^          ├── "too old": the feed has caught up by the time of this reply
-//!      │          ├── the commit gate is closed: it waits for that lock
+//!      ^          ├── "too old": validate again, against the commits that the feed has delivered since
+//!      │          ├── the commit gate is closed: wait for the gate's lock, then validate again
 //!      │          └── the link ends: the next sequencer is asked whether the commit has happened
 //!      └───────────── if it has not
 //! ```

@@ -78,7 +78,7 @@ impl<F: Clone> Publisher<F> {
         });
     }
 
-    /// Ends the grace period once the owner has admitted members for longer than a lease.
+    /// Ends the grace period once `elapsed`, the time for which this owner has accepted members, exceeds `lease`.
     pub fn expire_grace(&mut self, elapsed: Duration, lease: Duration) {
         if elapsed > lease {
             (self.grace, self.backlog) = (None, None);
@@ -113,7 +113,8 @@ impl<F: Clone> Publisher<F> {
     }
 
     /// As [`Publisher::note_durable`], before a reply to a member. The reply itself informs that member, so the shared
-    /// counter does not advance if it is the only one. Otherwise its transactions would wait for the reply to arrive.
+    /// counter does not advance if there is no other member. Advancing the counter would make the member's new
+    /// transactions wait for the reply to arrive.
     pub fn before_reply(&mut self, vdl: Lsn, is_only_member: bool) {
         // Cap the VDL at the end of the feed, because an MTR can become durable just before it enters the feed.
         let durable = vdl.min(self.now.at);
@@ -162,7 +163,7 @@ impl<F: Clone> Publisher<F> {
         missed: Option<(Lsn, Vec<PageId>)>,
     ) -> (Admission, Vec<F>) {
         self.note_durable(vdl);
-        // Replay the backlog only to a member that can account for every change before it.
+        // Replay the backlog only to a member that has applied every earlier change, or is told which pages it missed.
         let covered_upto = missed.as_ref().map(|(upto, _)| *upto).or(applied);
         let (start, frames) = match &self.backlog {
             Some(backlog) if covered_upto >= Some(backlog.start.at) => {

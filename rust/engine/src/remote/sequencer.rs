@@ -383,8 +383,9 @@ impl<V: Volume> Engine<V> {
         now_us: i64,
         token: Option<&str>,
     ) -> Attempt<Commit> {
-        // The commit gate is a lock that a session can take to block all commits. Ignore a failure to pass it if the
-        // follower's transaction already holds it: this second request fails whenever such a session is queued.
+        // The commit gate is a lock that a session can take to block all commits. `received.txn` has its own id, so its
+        // request fails whenever such a session is queued. Ignore that failure if the follower's transaction already
+        // holds the gate's lock.
         if let Err(closed) = received.txn.pass_commit_gate(LockWaitPolicy::NoWait)
             && !self
                 .locks

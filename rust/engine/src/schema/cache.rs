@@ -38,7 +38,8 @@ pub(crate) struct DefinitionCache {
     common: Vec<Lsn>,
     /// The bulk loads in progress, which survive a failover. The sweep must not free their extents.
     pub loads: FxHashSet<u32>,
-    /// Attachments of the change log that are being written. An entry is dead once its writer has dropped it.
+    /// Attachments of the change log that are being written. The weak reference expires when the attachment's writer is
+    /// dropped.
     pub spools: FxHashMap<i64, Weak<()>>,
     /// Indexes that this engine is building.
     pub builds: FxHashSet<ObjectId>,

@@ -13,7 +13,7 @@ pub struct CounterState {
     pub is_called: Option<bool>,
 }
 
-/// The counter of a table that an open transaction has restarted.
+/// An auto-increment counter that an open transaction has set to a new value.
 ///
 /// It lives only in memory, and the commit stores it. A rollback or a crash therefore leaves the stored counter as it
 /// was. The table's later drafts share it, so a rollback to a later savepoint hands out no value twice.

@@ -1,4 +1,5 @@
-//! The spellings of a key that MySQL finds equal: `'a'` and `'A'` in some collations, and `'a'` and `'a '` in most.
+//! The *spellings* of a key are the texts that MySQL compares as equal: `'a'` and `'A'` in some collations, and `'a'`
+//! and `'a '` in most. Trailing spaces that a comparison ignores are called *padding*.
 
 use std::ops::Bound;
 use std::sync::{Arc, OnceLock};
@@ -9,7 +10,7 @@ use aurora_scan::collation;
 use crate::schema::index::Index;
 use crate::schema::table::Table;
 
-/// A text with this after it sorts above the text with any number of spaces.
+/// A suffix for upper bounds: `text + ABOVE_PADDING` sorts above `text` followed by any number of spaces.
 const ABOVE_PADDING: &str = "  \u{ffff}";
 
 /// Says whether MySQL ignores trailing spaces in the column at a position of a table.
@@ -36,12 +37,12 @@ pub struct TextEquality {
 }
 
 impl TextEquality {
-    /// What is equal for all spellings of a value.
+    /// The normalized form of a value, which is the same for all of its spellings.
     pub fn key(self, value: &Value) -> Value {
         self.key_with(value, "")
     }
 
-    /// A text gets `suffix` in place of its padding.
+    /// As [`TextEquality::key`], but appends `suffix` to a text after removing its padding.
     fn key_with(self, value: &Value, suffix: &str) -> Value {
         let Value::Text(text) = value else {
             return value.clone();
@@ -59,14 +60,15 @@ impl TextEquality {
 }
 
 impl Index {
-    /// The prefix of the entries for the spellings of `values` that have no padding. The index must ignore case where
-    /// `columns` do.
+    /// The key prefix shared by the index entries of all unpadded spellings of `values`. The index must ignore case in
+    /// the same columns as `columns`.
     pub fn unpadded_prefix(&self, columns: &[TextEquality], values: &[Value]) -> Option<KeyBuf> {
         let keys = columns.iter().zip(values).map(|(of, value)| of.key(value));
         self.tree.key(&Vec::from_iter(keys)).ok()
     }
 
-    /// The lower and upper bounds of the entries for the other spellings. A few entries between them have other values.
+    /// The key ranges, each as a lower and an upper bound, that hold the index entries of the padded spellings of
+    /// `values`. They may also hold a few entries of other values, which the caller must filter out.
     pub fn padded_bounds(
         &self,
         columns: &[TextEquality],
@@ -98,15 +100,15 @@ impl Index {
 /// How to find the child rows of a foreign key in every spelling.
 pub(crate) struct Spellings {
     pub columns: Vec<TextEquality>,
-    /// The child's index that ignores case where `columns` do.
+    /// The child's index that ignores case in the same columns as `columns`.
     pub index: Arc<Index>,
     pub parent: Arc<Table>,
-    /// The parent's unique index that does so too, if any column ignores case.
+    /// The parent's unique index that ignores case in those columns. `None` if no column ignores case.
     pub parent_index: Option<Arc<Index>>,
 }
 
 impl Spellings {
-    /// Whether these are spellings of one key.
+    /// Whether `a` and `b` are spellings of the same key.
     pub fn are_equal(&self, a: &[Value], b: &[Value]) -> bool {
         let prefix = |values: &[Value]| self.index.unpadded_prefix(&self.columns, values);
         prefix(a).is_some_and(|a| Some(a) == prefix(b))

@@ -54,7 +54,7 @@ pub struct Table {
     /// For an uncommitted rewrite of a table: the ids of the trees that it replaces. Their auto-increment counters
     /// advance with this table's, so that no value is reused after a rollback.
     pub earlier_counters: Vec<ObjectId>,
-    /// After an uncommitted restart: the counter that takes the place of the stored one.
+    /// If the transaction has set the auto-increment counter: its private counter, used instead of the stored one.
     pub draft_counter: Option<DraftCounter>,
     /// If this is an index's tree, the id of the indexed table.
     pub index_of: Option<ObjectId>,

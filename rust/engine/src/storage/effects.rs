@@ -13,7 +13,8 @@ pub(crate) struct LogTables {
     pub attachments: Arc<Table>,
 }
 
-/// The writer table of each tracked tree (`write::row_writers`).
+/// Maps a table's id to its *writer table*, if it has one: a hidden table that records which transaction last wrote
+/// each row (`write::row_writers`).
 pub(crate) type WriterTables = FxHashMap<ObjectId, Arc<Table>>;
 
 /// The cluster's settings for changes: where they are recorded, and whether they are allowed. The settings cannot

@@ -140,7 +140,8 @@ impl Edit<'_> {
         Ok(())
     }
 
-    /// Makes the non-empty extents of a loaded or staged run part of the object, and frees the empty ones.
+    /// Links a run that a bulk load or a large commit has filled: makes its non-empty extents part of the object, and
+    /// frees the empty ones.
     pub fn link_run(&mut self, object: ObjectId, run: Run) -> Attempt<()> {
         self.unlist_run(object, run.first)?;
         let end = run.first + run.count;

@@ -407,7 +407,8 @@ impl<'p> MtrBuilder<'p> {
     }
 
     /// Appends the records to the volume, which assigns their LSNs, and publishes the drafts as heads. If the volume
-    /// rejects the MTR, nothing changes. With `offers`, it also returns the new heads.
+    /// rejects the MTR, nothing changes. If `offers` is set, also returns weak references to the new heads, for a
+    /// follower in the same process.
     pub fn append<V: Volume + ?Sized>(
         &mut self,
         volume: &V,
@@ -469,7 +470,7 @@ impl<'p> MtrBuilder<'p> {
     }
 }
 
-/// Replaces the provisional LSNs in a page's header. `lsn_of` gives the LSN of the record with an index.
+/// Replaces the provisional LSNs in a page's header. `lsn_of` maps a record's index in the MTR to its LSN.
 fn restamp(page: &mut Page, origin: VolumeId, lsn_of: impl Fn(u64) -> Lsn) {
     for lsn in [page.prev_lsn(), page.lsn()] {
         page.stamp(

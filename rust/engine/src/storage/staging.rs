@@ -126,7 +126,7 @@ impl Edit<'_> {
 }
 
 impl MtrBuilder<'_> {
-    /// Logs a no-op record for a staged leaf, so that the leaf's LSN becomes one of this MTR.
+    /// Logs a no-op record for a staged leaf, which gives the leaf an LSN within this MTR.
     ///
     /// A writer checks for a conflict only if the row's leaf is newer than its snapshot. Without this record, a
     /// snapshot taken between the stage and the commit would treat the staged rows as already committed.

@@ -57,7 +57,7 @@ pub(crate) struct ParentChange {
     pub old: Vec<Value>,
     /// The parent's new values; `None` if it was deleted.
     pub new: Option<Vec<Value>>,
-    /// The child rows that spelled `old` as `new` before the change.
+    /// If `new` is only another spelling of `old`: the keys of the child rows that already had the new spelling.
     pub respelled: Vec<KeyBuf>,
 }
 
@@ -143,8 +143,8 @@ impl Txn {
 
     /// Chooses whether writes and schema changes check foreign keys and run their actions.
     ///
-    /// Without the checks a commit can leave rows without a parent. Once they were off, the commit does not look for
-    /// parents that other transactions have removed meanwhile either.
+    /// Without the checks a commit can leave rows without a parent. If the checks were ever off in this transaction,
+    /// the commit also skips its check for parents that other transactions have removed meanwhile.
     pub fn set_checks_foreign_keys(&mut self, checks: bool) {
         self.deferred.ignores_foreign_keys = !checks;
         self.deferred.has_ignored_foreign_keys |= !checks;

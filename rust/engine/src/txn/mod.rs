@@ -215,7 +215,8 @@ impl Txn {
         }
     }
 
-    /// Lets this transaction write to tables that another one keeps locked on its behalf until it ends.
+    /// Lets this transaction write to these tables without taking their table locks. Another transaction must hold
+    /// those locks until this one ends.
     pub fn borrow_tables(&mut self, names: impl Iterator<Item = String>) {
         self.borrowed.extend(names);
     }

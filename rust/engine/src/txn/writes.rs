@@ -146,7 +146,7 @@ pub(crate) struct Writes {
     pub unreconciled: Option<BTreeSet<(ObjectId, KeyBuf)>>,
     /// A counter that increases with every change.
     pub(super) edits: u64,
-    /// Whether a change has had an infinite date or timestamp.
+    /// Whether a change has had an infinite date or timestamp, which needs feature level 10.
     pub has_infinity: bool,
 }
 

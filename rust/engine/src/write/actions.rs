@@ -2,9 +2,9 @@
 //!
 //! A write and all its actions happen together or not at all. Foreign keys are checked after the last of them.
 //!
-//! Actions run from a FIFO queue. A step that runs them itself starts over after a `Stop`. Actions postponed to the end
-//! of a statement or of an [`Atomic`] keep their progress, because a cascade may stop for a page or a lock at every
-//! row. Each postponed action finishes, with everything that it cascades to, before the next begins.
+//! Actions run from a FIFO queue. A write that runs its actions immediately starts over after a `Stop`. Actions
+//! postponed to the end of a statement or of an [`Atomic`] keep their progress, because a cascade may stop for a page
+//! or a lock at every row. Each postponed action finishes, with everything that it cascades to, before the next begins.
 //!
 //! ```text
 //!   delete customer 1                           queue: customer 1
@@ -280,7 +280,8 @@ impl<V: Volume> Engine<V> {
         let most = if only_checks { 1 } else { usize::MAX };
         let mut keys = self.child_keys(txn, (link, spellings), old, most)?;
         let respelled = &parent_change.respelled;
-        // A later check would find that these rows have a parent.
+        // The `respelled` rows already match the parent's new key, so a postponed check would pass. Fail now instead,
+        // as InnoDB does.
         let is_final = action == NoAction && !respelled.is_empty();
         keys.extend_from_slice(respelled);
         match action {

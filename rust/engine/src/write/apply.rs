@@ -237,7 +237,8 @@ impl Change<'_, '_> {
 
     fn update(&mut self, found: &Found, rank: usize, changes: &[(u16, Value)]) -> Attempt<()> {
         if changes.is_empty() {
-            // In a tracked table the row still gets a new writer. Older snapshots notice that only in a newer leaf.
+            // If the table records each row's last writer (`write::row_writers`), that writer still changes. Raise the
+            // leaf's LSN, because a transaction checks for a conflict only if the leaf is newer than its snapshot.
             return match self.edit.writers_of(self.table.id) {
                 Some(_) => self.edit.work.touch_leaf(found.leaf),
                 None => Ok(()),

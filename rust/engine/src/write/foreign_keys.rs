@@ -449,7 +449,8 @@ impl<V: Volume> Engine<V> {
         cause: Cause,
     ) -> Attempt<Option<EngineError>> {
         let parent = self.latest_linked_table(txn, &link.child, &link.reference().def.parent)?;
-        // A child's write answers only for the spelling that it wrote.
+        // If a write to the child caused the violation, only rows with exactly the written values count. If a change to
+        // the parent did, every spelling counts.
         let child = || match cause {
             Cause::Child => self
                 .exact_child_keys(txn, link, values, 1)

@@ -171,7 +171,8 @@ impl<V: Volume> Engine<V> {
             schema = schema.next_version();
         }
         // If the name, columns and constraints are unchanged, keep `since`, so that open transactions and handles stay
-        // valid. A restart changes it, because a waiting insert has drawn its values from the old counter.
+        // valid. Setting the auto-increment counter does change `since`, because an insert that waits for the table's
+        // lock has taken its values from the old counter.
         let is_alike = |head: &&Table| {
             let rules = |of: &Definition| (of.checks.clone(), of.references.clone());
             (head.id, &head.name, &head.schema) == (table.id, &table.name, &schema)

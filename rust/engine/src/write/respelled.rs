@@ -3,8 +3,9 @@
 //! A foreign key compares text exactly, so a checked write cannot create such a row. MySQL can, and its dumps are
 //! restored without checks. When the parent changes, the row must still get the action of its foreign key.
 //!
-//! MySQL's dialect indexes the collation keys of case-insensitive columns at both ends of a foreign key. The parent's
-//! unique index shows that no other parent can have the other spelling, and the child's index finds the rows.
+//! The SQL layer's MySQL dialect indexes the collation keys of case-insensitive columns at both ends of a foreign key.
+//! The parent's unique index shows that no other parent can have the other spelling, and the child's index finds the
+//! rows.
 
 use std::sync::Arc;
 
@@ -21,7 +22,8 @@ use crate::schema::spelling::{Spellings, TextEquality, pads};
 use crate::txn::Txn;
 use crate::txn::deferred::{Cause, Link, Pending, Violation};
 
-/// For an index of all rows that begins with `columns`, says for each of them whether the index ignores its case.
+/// For each of `columns`, whether the index ignores that column's case. Returns `None` if the index is unfinished or
+/// partial, or does not begin with `columns`.
 fn case_flags(index: &Index, columns: &[u16]) -> Option<Vec<bool>> {
     if !index.is_ready() || index.filter().is_some() {
         return None;
@@ -95,7 +97,8 @@ impl<V: Volume> Engine<V> {
         }))
     }
 
-    /// Whether the parent's index shows that no spelling of `values` without padding is left.
+    /// Whether the parent's case-insensitive index proves that no parent row has `values`, in any spelling without
+    /// trailing spaces. False if there is no such index.
     fn lacks_unpadded_parent(
         &self,
         txn: &Txn,
@@ -114,8 +117,9 @@ impl<V: Volume> Engine<V> {
         Ok(false)
     }
 
-    /// Returns the primary keys of the child rows that have another spelling of `values`, and no exact parent. `exact`
-    /// are all the rows with the same spelling. The caller needs at most `most` rows of both kinds.
+    /// Returns the primary keys of the child rows that have another spelling of `values`, and no parent with exactly
+    /// their own spelling. `exact` lists all child rows that have exactly `values`. The caller needs at most `most`
+    /// rows, including those in `exact`.
     #[inline(never)]
     pub(super) fn respelled_children(
         &self,
@@ -134,7 +138,8 @@ impl<V: Volume> Engine<V> {
         let padded = index.padded_bounds(&spellings.columns, values);
         let mut ranges = Vec::from_iter(padded.into_iter().map(RangeSpec::between));
         let mut found = Vec::new();
-        // Usually no spelling of the parent is left. The index then gives the answer, and no row is read.
+        // Usually no parent row is left in any spelling. Every child entry with this prefix is then an orphan, so its
+        // row need not be read.
         if self.lacks_unpadded_parent(txn, spellings, values)? {
             found = self.first_rows(txn, (child, index), &prefix, most)?;
             found.retain(|key| seen.insert(key.clone()));
@@ -167,12 +172,13 @@ impl<V: Volume> Engine<V> {
         new: &[Value],
     ) -> Attempt<Vec<KeyBuf>> {
         let def = &link.reference().def;
-        // A checked write may go ahead of its parent's. That row never referred to the old key.
+        // A child row may be written with the new key before its parent is, which leaves a postponed violation. Such a
+        // row never referenced the old key.
         let is_ahead = |pending: &Pending| {
             pending.table.id == link.child.id
                 && matches!(&pending.violation, Violation::Orphans(values, Cause::Child) if values[..] == *new)
         };
-        // A cascade would not change them, and MySQL has no deferrable keys.
+        // Skip `CASCADE`, which would not change these rows, and deferrable foreign keys, which MySQL does not have.
         if def.on_update != ReferenceAction::Cascade
             && def.timing == Timing::Immediate
             && has_text(new)

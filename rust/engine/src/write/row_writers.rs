@@ -2,11 +2,11 @@
 //!
 //! Rows have no room for it, and most tables never need it. So a tree is *tracked* only on request. It then has a
 //! *writer table*, which maps its keys to transaction numbers and changes in the MTR of each commit. Rows without an
-//! entry share a number that was drawn when the tracking began.
+//! entry all report the *shared number*, a transaction number that was allocated when the tracking began.
 //!
-//! The tracked table's definition does not change, so the start takes no table lock and disturbs no open transaction.
-//! Whatever changes rows in another way, as a bulk load does, drops the writer table. The next request starts again
-//! with a new shared number, so no change goes unnoticed.
+//! The tracked table's definition does not change, so starting to track it takes no table lock and disturbs no open
+//! transaction. An operation that changes rows without an ordinary commit, such as a bulk load, drops the writer table.
+//! The next request starts again with a new shared number, so no change goes unnoticed.
 
 use std::sync::Arc;
 
@@ -30,7 +30,7 @@ use crate::storage::overflow::Chains;
 use crate::sync::atomic::Ordering;
 use crate::txn::{Snapshot, Txn, Write};
 
-/// The annotations of a writer table: the number of the rows without an entry, and the last LSN before it existed.
+/// The labels of a writer table's annotations: its shared number, and the last LSN before the tracking began.
 const SHARED_NUMBER: &str = "shared number";
 const TRACKED_AFTER: &str = "tracked after";
 
@@ -40,9 +40,9 @@ const NUMBER: u16 = 0;
 /// The transaction that last wrote a row.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum RowWriter {
-    /// The one that asks.
+    /// The calling transaction.
     Own,
-    /// The one with this number.
+    /// The committed transaction with this number.
     Committed(i64),
     /// The snapshot is older than the tracking, and the row may have changed in between.
     Unknown,
@@ -52,7 +52,8 @@ fn writers_name(tree: ObjectId) -> String {
     format!("{WRITERS_PREFIX}{}", tree.0)
 }
 
-/// Its keys are encoded exactly as those of `table`, whose key columns cannot change while it keeps its tree.
+/// The schema of the writer table for `table`. Both tables encode their keys identically. That stays true, because a
+/// table's key columns cannot change unless it gets a new tree.
 fn writers_schema(table: &Table) -> Result<Schema, EngineError> {
     let mut columns = vec![Column::new(NUMBER, "number", DataType::Int64, false)];
     let mut key = Vec::new();
@@ -152,10 +153,12 @@ impl<V: Volume> Engine<V> {
         })
     }
 
-    /// Lets a commit go on that [`Edit::require_number`] has stopped.
+    /// Allocates a transaction number for a commit that [`Edit::require_number`] has stopped. If none can be allocated,
+    /// stops tracking the written tables instead.
     #[cold]
     pub(super) fn supply_number(&self, txn: &mut Txn, now_us: i64) -> Attempt<()> {
-        // The counter of a region replica belongs to its source.
+        // An applier on a read-only cluster must not allocate a number, because the counter is replicated from the
+        // source cluster.
         if txn.applied.is_none() || !self.is_read_only_cluster()? {
             txn.number = self.next_transaction_number(now_us)?;
         }
@@ -204,7 +207,8 @@ impl Edit<'_> {
         self.free_object(writers.id)
     }
 
-    /// Stops a commit that writes a tracked table and has no number. Drawing one may take an MTR of its own.
+    /// Stops a commit that writes a tracked table and has no transaction number. The number cannot be allocated here,
+    /// because that may need a separate MTR.
     #[inline]
     pub(super) fn require_number(&self, txn: &Txn) -> Attempt<()> {
         if let (Some(tracked), None) = (&self.effects.policy.writers, txn.number)

@@ -52,7 +52,8 @@ pub(crate) fn insert(edit: &mut Edit<'_>, token: &str) -> Attempt<()> {
     }
 }
 
-/// Stores the commit's time under a token that may already exist, such as a follower's commit slot [17].
+/// Stores the commit's time under a token that may already exist, such as one that a follower reuses to identify its
+/// forwarded commits [17].
 pub(crate) fn stamp(edit: &mut Edit<'_>, token: &str) -> Attempt<()> {
     let table = edit.system.tokens.clone();
     let key = key_of(&table, token)?;

@@ -91,7 +91,8 @@ impl Edit<'_> {
             map.is_some() && !dropped_values(table, leaf).is_empty()
         };
         if is_old(&map_a, &a) || is_old(&map_b, &b) {
-            // Merging would leak the overflow values of dropped columns. Only an upgrade of the leaf frees them.
+            // Merging would leak the overflow values of dropped columns. They are freed only when the leaf is upgraded
+            // to the current schema.
             return Ok(false);
         }
         let moved = rows_of(table, &b, map_b.as_ref());

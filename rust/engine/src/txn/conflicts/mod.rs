@@ -205,7 +205,7 @@ impl Conflicts {
     }
 
     /// Whether every change after `snapshot` is still noted. An open snapshot holds back [`Conflicts::trim`], but a
-    /// follower's does so only while the follower reports it.
+    /// snapshot in a follower does so only while that follower reports its read points.
     pub fn covers(&self, snapshot: Lsn) -> bool {
         self.floor.max(self.trimmed) <= snapshot
     }

@@ -1,4 +1,7 @@
 //! Volumes of which three nodes are log-only: the driver of [`aurora_coordinator::TailTrim`], and its checkers.
+//!
+//! A *log-only* copy, or *tail*, keeps recent redo records but no pages. It trims (discards) the records that all
+//! *full* copies, which also keep pages, have received. A copy's *SCL* is the LSN up to which it has every record.
 
 use aurora_coordinator::{Send, TailFacts, release_point};
 use aurora_node::{Node, Out, ToNode};
@@ -144,9 +147,10 @@ impl Simulation {
         known.unwrap_or(upto)
     }
 
-    /// Checks that a log-only copy that skips to `upto` records the group's last record as its discard point. A higher
-    /// LSN is valid only before the last branch point, because the next record links to it, or at or below the GC
-    /// horizon, where nothing is truncated.
+    /// Checks that a log-only copy that skips to `upto` gets the right discard point: `last` must be the LSN of the
+    /// group's last record up to `upto`. A higher `last` is valid in two cases: if it predates the current timeline,
+    /// because the next record then links back to `last`; or if it is at or below the GC horizon, where the log is
+    /// never truncated.
     pub(crate) fn check_skip(&mut self, pg: PgId, last: Lsn, upto: Lsn) {
         let (latest, pages) = (self.meta.latest(), self.config.segment_pages);
         let first = u64::from(pg.0) * pages;

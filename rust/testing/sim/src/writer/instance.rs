@@ -99,8 +99,9 @@ pub struct Instance {
     pub phase: Phase,
     /// The instance's epoch, or 0 until it has taken one.
     pub epoch: u64,
-    /// Whether recovery keeps fencing until a write quorum has answered. Otherwise it plans with fewer copies and
-    /// starts over much later, which is safe but too slow for the bound on failover time.
+    /// Whether recovery keeps asking copies to accept its epoch (fencing) until a write quorum has answered. Otherwise
+    /// it continues with fewer copies, stalls, and starts over much later, which is safe but too slow for the bound on
+    /// failover time.
     pub(crate) awaits_quorum: bool,
     /// Whether recovery assumes that a crashed node may have lost the last writes to its WAL.
     pub(crate) distrusts_crashed_nodes: bool,
@@ -230,7 +231,8 @@ impl Instance {
             .map_or(first, |it| it.roster.caller(instance))
     }
 
-    /// Whether to accept a reply. Those from an earlier incarnation or copy are ignored [20].
+    /// Whether to accept a reply. An acknowledgement is ignored if its node has since been rebuilt, or its copy has
+    /// since been dropped [20].
     pub fn counts(&self, reply: &Reply) -> bool {
         match (&self.phase, &reply.message) {
             (Phase::Writing(writing), _) => writing.roster.counts(reply),
@@ -331,8 +333,8 @@ impl Instance {
         Step::Opened { vdl }
     }
 
-    /// For the injected bug `InstallAssumed`: forges the acknowledgement that each member would send after installing
-    /// the epoch. Empty without that bug.
+    /// For the injected bug `InstallAssumed`: forges the acknowledgement that each copy would send after installing the
+    /// epoch. Empty without that bug.
     fn assumed_acks(&self, plan: &aurora_proto::Plan, opened: &Manifest) -> Vec<Ack> {
         let groups = (0..).map(PgId).zip(&opened.pgs);
         let groups = groups.filter(|_| self.bug == Some(InjectedBug::In(Bug::InstallAssumed)));
@@ -446,7 +448,7 @@ impl Writing {
         self.volume.writer()
     }
 
-    /// Resends the epoch, and then the unacknowledged batches, to the members that lack them.
+    /// Resends the epoch, and then the unacknowledged batches, to the storage nodes that lack them.
     pub fn resend_unacknowledged(&mut self, sends: &mut Vec<Send>) {
         let writer = self.volume.writer();
         self.roster.remind_of_epoch(&writer, sends);

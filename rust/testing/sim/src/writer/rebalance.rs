@@ -1,4 +1,6 @@
 //! Drives [`MemberChange`] under load: zones leave and rejoin the quorum, and copies move between nodes.
+//!
+//! In this file, the *members* of a protection group are the storage nodes that hold its copies.
 
 use aurora_control::moves::Step;
 use aurora_control::nodes::next_members;
@@ -185,8 +187,8 @@ impl Simulation {
         }
     }
 
-    /// Polls the members for their SCLs during a change, by resending the epoch. In an idle group, the writer would
-    /// otherwise never learn of hydration progress or lost acknowledgements.
+    /// During a change, resends the epoch so that each member reports the LSN up to which it is complete. In an idle
+    /// group, the writer would otherwise never learn that a new copy has caught up, nor recover a lost acknowledgement.
     fn ask_members(&mut self, writer: InstanceId) {
         let manifest = self.meta.latest();
         if !manifest.excluded_nodes().is_empty() || !manifest.pgs.iter().all(Membership::settled) {

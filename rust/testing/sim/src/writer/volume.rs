@@ -192,7 +192,8 @@ fn halves(mtr: Mtr) -> (Mtr, impl FnOnce(AssignedLsns) -> Mtr) {
     parts(mtr, at)
 }
 
-/// The split point for `SplitInTwoParts`: after a leaf is truncated, before the removed rows are written elsewhere.
+/// The record at which the injected bug `SplitInTwoParts` splits an MTR: after a leaf is truncated, before the removed
+/// rows are written elsewhere.
 fn split_point(mtr: &Mtr) -> Option<usize> {
     let cuts = |record: &MtrRecord| matches!(Op::parse(&record.op), Ok(Op::LeafTruncate { .. }));
     let after = mtr.records.iter().position(cuts)? + 1;
