@@ -19,8 +19,9 @@ pub trait Volume: Send + Sync {
     }
     /// The last LSN of the latest appended MTR. Before the first append, the VDL at which the volume opened.
     fn last_assigned_lsn(&self) -> Lsn;
-    /// No LSN at or below this one will be assigned. It exceeds [`Volume::last_assigned_lsn`] between a branch and the
-    /// next append. Ids derived from it are unique across all timelines.
+    /// All future LSNs will be above this one. It exceeds [`Volume::last_assigned_lsn`] between a timeline switch and
+    /// the next append. The engine derives ids, such as those of tables, from it so that they are unique across all
+    /// timelines.
     fn spent(&self) -> Lsn {
         self.last_assigned_lsn()
     }

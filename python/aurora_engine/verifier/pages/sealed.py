@@ -3,9 +3,9 @@
 ::
 
     frame   magic "ASP1" | format u16 | kind u8 | codec of the body u8: 0 uncompressed, 1 LZ4
-            | page id u64 | object id u64 | origin u64 | LSN u64 | LSN before it u64 | schema version u32
-            | bytes of the plain page u32 | bytes of the body before compression u32
-            | CRC-32C of the bytes before it, followed by the stored body | stored body, to the end
+            | page id u64 | object id u64 | origin u64 | page LSN u64 | previous page LSN u64 | schema version u32
+            | size of the plain page u32 | size of the body before compression u32
+            | CRC-32C u32, computed over the preceding fields and then the stored body | stored body, to the end
 
     body of a leaf   rows u32, columns u16, capacity u16, layout bytes u32, zero u32 | entries | layout | arrays
     entry            type code u8, encoding u8, width u8, offset width u8, type parameter u16, column id u16,

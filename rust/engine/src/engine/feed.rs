@@ -80,9 +80,10 @@ pub struct BranchUpdate {
     pub history: History,
     /// The old and the new timeline are identical up to this LSN.
     pub common: Lsn,
-    /// Cached pages up to here stay valid.
+    /// Cached pages at or below this LSN stay valid. `None` means that all cached pages must be discarded.
     pub kept: Option<Lsn>,
-    /// The branch point.
+    /// The branch point: the LSN on the new timeline from which the database continues. It is above `common` if the new
+    /// timeline has commits that the old one lacks, as when a backtrack is undone.
     pub at: Lsn,
 }
 
@@ -189,7 +190,8 @@ impl Feed {
         }
     }
 
-    /// No catalog change is newer than this LSN. Earlier changes are not tracked.
+    /// Returns an upper bound on the LSN of the last catalog change. Changes from before the start of the feed or the
+    /// last timeline switch are not tracked, so the bound is never below that point.
     pub fn catalog_changed(&self) -> Lsn {
         self.state.lock().catalog_changed
     }

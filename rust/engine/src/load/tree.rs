@@ -77,8 +77,8 @@ impl Tree {
         self.builder.is_short(row) && self.table.checks.is_empty() && self.table.auto.is_none()
     }
 
-    /// Whether an encoded row needs no overflow pages, passes the checks and has its auto-increment value. Raises
-    /// `auto_value` to that value.
+    /// Whether an encoded row needs no overflow pages, passes the checks, and already has a value in the auto-increment
+    /// column, if there is one. Updates `auto_value`, the highest such value seen so far.
     pub fn accepts_after_checks(
         &self,
         key: &[u8],

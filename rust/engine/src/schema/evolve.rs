@@ -279,7 +279,8 @@ impl Table {
                 let refused = |source| self.alter_error(source);
                 let before = &self.schema.columns()[schema.find(column).map_err(refused)?];
                 schema = schema.with_nullable(column, false).map_err(refused)?;
-                // Keep the null marker, so that existing index keys stay valid.
+                // Index keys encode a nullable column with a marker that says whether the value is null. Keep that
+                // marker, so that existing keys stay valid.
                 let parts = definition.indexes.iter_mut().flat_map(|def| &mut def.parts);
                 for part in parts.filter(|part| part.is_column(before.id)) {
                     part.null_mark |= before.nullable;
@@ -300,8 +301,8 @@ impl Table {
         .defined(self.version + 1, definition)?)
     }
 
-    /// Returns the table's next version without the named check, or foreign key and its index. Also returns the
-    /// parent's name if that was the last foreign key to another table.
+    /// Returns the table's next version without the named check or foreign key. A foreign key's index is dropped too.
+    /// If the key referred to another table, and no remaining foreign key refers to it, also returns that table's name.
     pub(crate) fn without_constraint(&self, name: &str) -> Attempt<(Table, Option<String>)> {
         let mut definition = self.definition.clone();
         let mut parent = None;

@@ -26,7 +26,7 @@ pub enum Fault {
         /// Which node or zone.
         node: String,
     },
-    /// The node is frozen. It does not count as missing, so operations that need it wait.
+    /// The node is frozen. It is not treated as down, so operations that need it wait.
     Pause {
         /// Which node or zone.
         node: Option<String>,
@@ -121,7 +121,8 @@ impl Fault {
         }
     }
 
-    /// The fault's effect on the writer's link in a distributed cluster, where a node that is down gets no message.
+    /// The fault's effect on the writer's link to the node in a distributed cluster. A node that is down, partitioned
+    /// or paused is simulated by dropping every message.
     pub(super) fn on_link(&self) -> Option<LinkFault> {
         let (delay, loss_percent) = match self {
             Fault::Network { delay, percent, .. } => (*delay, *percent),

@@ -6,7 +6,7 @@
 //! | module | job |
 //! |---|---|
 //! | `endpoint` | the links to one storage server, and its last report |
-//! | `client` | routes to the nodes and the calls that wait for them, which every instance has |
+//! | `client` | sends requests to the nodes and matches their replies; used by every instance, not only the writer |
 //! | `work` | requests for a node's worker threads |
 //! | `reader` | reads by an instance that is not the writer |
 //! | `courier` | the writer's messages that another instance sends |
@@ -15,7 +15,7 @@
 //! | `writing` | acknowledgements, heartbeats and resends |
 //! | `faults` | injected faults of the links and of the servers' disks |
 //! | `create` | creating a volume, empty or from the files of another |
-//! | `manifest_copies` | the nodes' copies of the manifest, and noticing that etcd has lost its own |
+//! | `manifest_copies` | updates the nodes' copies of the manifest, and detects when etcd has lost the manifest |
 //! | `drop` | deleting a volume |
 //! | `absent` | the wait for absent nodes after a crash |
 //! | `recover` | recovery |

@@ -114,8 +114,10 @@ impl Members for LockedCluster<'_> {
         };
         node.add_copy(pg);
         let stored = node.store.states();
-        // Persist the node's state now, in two cases. A new node has no WAL entry that records its promised epoch. And
-        // after a crash, the stored state of an earlier copy of this group would make this empty copy look complete.
+        // Persist the node's state now if either of these holds:
+        // - The node is new, so no WAL entry records the epoch that it has promised.
+        // - The node still stores the state of an earlier copy of this group. After a crash, that state would make the
+        //   new, empty copy look complete.
         if stored.is_empty() || stored.iter().any(|state| state.pg == pg) {
             self.repair.storage.write_states(&node)?;
         }

@@ -17,7 +17,8 @@ use crate::volume::EmbeddedVolume;
 
 /// The volume's change information, which validates cached pages.
 pub(crate) trait Changes {
-    /// Returns an upper bound on the LSN of the page's last change up to the read point.
+    /// Returns an upper bound on the LSN of the page's last change. The bound covers at least all changes up to the
+    /// scan's read point.
     fn newest(&self, page: PageId) -> Lsn;
     /// Returns the durable LSN, which is the highest possible read point.
     fn durable(&self) -> Lsn;
@@ -98,7 +99,8 @@ pub(crate) struct CachedExtent {
     pub(super) used_by: AtomicU64,
     /// The leaves outside column runs, grouped to be scanned together. Built when a query first needs them.
     pub(super) runs: OnceLock<Vec<Arc<CachedRun>>>,
-    /// The bytes charged to the cache for the extracted columns of `runs`. Changed under the cache's lock.
+    /// The bytes charged to the cache for the column data that queries have copied out of the leaves in `runs` (the
+    /// *extracted* columns). Changed under the cache's lock.
     pub(super) column_bytes: AtomicUsize,
 }
 

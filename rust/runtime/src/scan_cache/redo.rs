@@ -1,7 +1,7 @@
-//! Buffers the redo records written since recent queries, by extent. The scan cache subscribes to the redo stream as a
-//! replica does.
+//! Buffers recent redo records for the scan cache, grouped by extent. A query subscribes the cache to the redo stream,
+//! which the cache then follows as a replica does.
 //!
-//! With it, a query after scattered updates brings its column runs up to date without searching a node's layers.
+//! After scattered updates, a query applies these records to the cached column runs without searching a node's layers.
 
 use std::sync::Arc;
 

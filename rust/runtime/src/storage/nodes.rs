@@ -24,7 +24,7 @@ pub struct NodeName {
     pub name: String,
     /// Its zone.
     pub az: String,
-    /// Its directory, as in the status.
+    /// Its directory, as the cluster's status report shows it.
     pub path: String,
 }
 

@@ -115,8 +115,8 @@ fn first(arguments: &mut Vec<Typed>) -> Box<Typed> {
     Box::new(arguments.swap_remove(0))
 }
 
-/// Converts a duration constant to the unit of the other operand, `other_operand`: days for a date, microseconds for a
-/// timestamp, and likewise for a difference of two. Returns any other expression unchanged.
+/// Converts the duration constant `of` to the unit of `other_operand`: days for a date or a difference of dates, and
+/// microseconds for a timestamp or a difference of timestamps. In all other cases, returns `of` unchanged.
 pub(super) fn convert_duration(
     expr: &Expr,
     of: Typed,
