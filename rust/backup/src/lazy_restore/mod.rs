@@ -472,8 +472,10 @@ impl LazyRestore {
         let mut all = true;
         for (pending, (whole, mut spans)) in self.objects.iter().zip(seen) {
             all &= whole;
-            if !self.stale_files(pending).is_empty() {
-                // Record no ranges, so that after a crash the object is downloaded again for all nodes.
+            if pending.has_wrong_digest.load(Ordering::Acquire)
+                || !self.stale_files(pending).is_empty()
+            {
+                // Record no ranges, so that the next process downloads and verifies the object again for all nodes.
                 spans = Spans::default();
             }
             plan.objects.push(PlanObject {

@@ -152,6 +152,8 @@ pub(super) struct PendingObject {
     changed: Condvar,
     /// Whether the whole object has been downloaded and verified.
     verified: AtomicBool,
+    /// Whether the last complete download had the wrong SHA-256.
+    pub(super) has_wrong_digest: AtomicBool,
     whole: AtomicBool,
     /// Whether bytes were written since the last sync.
     pub(super) needs_sync: AtomicBool,
@@ -179,6 +181,7 @@ impl PendingObject {
             }),
             changed: Condvar::new(),
             verified: AtomicBool::new(whole),
+            has_wrong_digest: AtomicBool::new(false),
             whole: AtomicBool::new(whole),
             needs_sync: AtomicBool::new(false),
         }

@@ -197,7 +197,11 @@ impl LazyRestore {
         };
         sha.update(&index.table_bytes);
         let got = hex(sha.finish().as_ref());
-        Ok(check_sha256(&pending.name, &index.sha256, &got)?)
+        let checked = check_sha256(&pending.name, &index.sha256, &got);
+        pending
+            .has_wrong_digest
+            .store(checked.is_err(), Ordering::Release);
+        Ok(checked?)
     }
 
     fn download_missing(

@@ -354,6 +354,31 @@ fn a_changed_or_missing_object_is_named_and_others_come() {
 }
 
 #[test]
+fn a_wrong_sha_256_is_reported_again_after_a_reopen() {
+    let (dir, objects) = (TempDir::new(), plain());
+    let blobs = objects.names("blob/");
+    {
+        let mut all = objects.objects.lock().unwrap();
+        let largest = blobs.iter().max_by_key(|name| all[*name].len()).unwrap();
+        let object = all.get_mut(largest).unwrap();
+        assert!(object.len() > 512 << 10, "it must be fetched in parts");
+        // A plain object does not use its salt. With the header's CRC corrected, only the SHA-256 shows the change.
+        object[8] ^= 1;
+        let crc = aurora_page::crc32c(&object[..44]);
+        object[44..48].copy_from_slice(&crc.to_le_bytes());
+    }
+    let fails = |cluster: Cluster| {
+        let error = cluster.restore_wait(Some(WITHIN), &never).unwrap_err();
+        assert!(error.to_string().contains("sha-256"), "{error}");
+        cluster.close().unwrap();
+    };
+    let (cluster, gated) = opened(&dir, &objects);
+    gated.open();
+    fails(cluster);
+    fails(reopen(&dir.0, objects).unwrap());
+}
+
+#[test]
 fn a_node_that_is_lost_meanwhile_is_rebuilt_when_everything_is_there() {
     let (dir, objects) = (TempDir::new(), plain());
     let (cluster, gated) = opened(&dir, &objects);
