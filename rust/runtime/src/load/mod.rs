@@ -311,7 +311,8 @@ impl Ingest {
             sorter.is_in_memory() && sorter.rows() <= FEW_ROWS && sorter.bytes() <= FEW_BYTES;
         let mut tries = TRIES;
         loop {
-            tries -= 1;
+            // The one switch from a transaction to a bulk load may follow the last try.
+            tries = tries.saturating_sub(1);
             self.counts = Counts::default();
             let table = self.table.clone();
             let empty = self
