@@ -151,6 +151,11 @@ def test_push_down_keeps_infinity(periods, query):
     assert answers[0] == answers[1] != []
 
 
+def test_a_cast_to_date_keeps_infinity(periods):
+    same = periods.scan("t").filter(col("at").cast(dt.date) == col("day"))
+    assert len(same.select("id").to_dicts()) == 3000
+
+
 def test_python_never_takes_infinity_for_a_date(periods):
     beyond = periods.scan("t").filter(col("day") > dt.date.max)
     assert beyond.select("id", month=col("at").dt.month()).to_dicts() == [{"id": 2000, "month": None}]

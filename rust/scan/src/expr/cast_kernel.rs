@@ -4,7 +4,7 @@ use std::borrow::Cow;
 use std::sync::Arc;
 
 use arrow_array::cast::AsArray;
-use arrow_array::types::Date32Type;
+use arrow_array::types::{Date32Type, TimestampMicrosecondType};
 use arrow_array::{ArrayRef, LargeStringArray};
 use arrow_cast::cast;
 use arrow_cast::parse::Parser;
@@ -17,6 +17,7 @@ use super::datum::{Datum, Kind};
 use super::error::EvalError;
 use crate::arrow::schema::to_arrow_type;
 use crate::decimal::format_decimal;
+use crate::infinity::infinite_date;
 
 /// Whether Arrow's cast has the semantics that we need for these kinds.
 pub(super) fn has_kernel(from: Kind, to: Kind) -> bool {
@@ -43,10 +44,13 @@ pub(super) fn cast_array(of: &ArrayRef, to: DataType) -> Result<ArrayRef, ArrowE
             )?;
             cast(&cast(&wide, &narrow)?, &Arrow::Float64)
         }
-        Kind::Date => Ok(null_out_of_range(&cast(
-            &normalise_strings(of, iso_date),
-            &narrow,
-        )?)),
+        Kind::Date => match of.as_primitive_opt::<TimestampMicrosecondType>() {
+            Some(times) => Ok(Arc::new(times.unary_opt::<_, Date32Type>(date_of))),
+            None => Ok(null_out_of_range(&cast(
+                &normalise_strings(of, iso_date),
+                &narrow,
+            )?)),
+        },
         Kind::Text => cast(of, &Arrow::LargeUtf8),
         Kind::Bytes => cast(of, &Arrow::LargeBinary),
         _ => cast(of, &narrow),
@@ -78,6 +82,12 @@ fn iso_date(text: &str) -> Option<Cow<'_, str>> {
         [_, _, _, _, b'-', _, _, b'-', _, _] => text.into(),
         _ => format!("+{year:04}-{month:02}-{day:02}").into(),
     })
+}
+
+/// The date of a timestamp that is infinite, which Arrow rejects, or in the years 1 to 9999.
+fn date_of(us: i64) -> Option<i32> {
+    let day = us.div_euclid(DAY_US) as i32;
+    infinite_date(us).or_else(|| DATE_DAYS.contains(&day).then_some(day))
 }
 
 /// Replaces dates outside the years 1 to 9999 with null.
