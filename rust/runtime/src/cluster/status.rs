@@ -504,11 +504,12 @@ fn node_status(parts: &Parts, info: &NodeInfo, vdl: Lsn, uptos: &[Lsn]) -> NodeS
         complete_to,
         progress: parts.repair.rebuilds.progress(info.id),
     };
+    // LSNs jump at a recovery, so the distance is counted in records.
+    let lag_of = |complete_to: Lsn| records_between(&parts.volume.history(), complete_to, vdl);
     if let Some(node) = (parts.storage.remote.as_ref()).and_then(|remote| remote.node(info.id)) {
         let complete_to = lowest_behind(node.scls, uptos).unwrap_or(vdl);
         let report = node.report.clone().unwrap_or_default();
-        // LSNs jump at a recovery, so the distance is counted in records.
-        let lag = records_between(&parts.volume.history(), complete_to, vdl);
+        let lag = lag_of(complete_to);
         let state = match node.report {
             None if node.is_lost => NodeState::Lost,
             None => NodeState::Unreachable,
@@ -547,7 +548,7 @@ fn node_status(parts: &Parts, info: &NodeInfo, vdl: Lsn, uptos: &[Lsn]) -> NodeS
     let repairing = parts.repair.repairs(info.id)
         || parts.repair.rebuilds.is_hydrating(info.id)
         || !node.counts_for_quorum()
-        || vdl.0 - complete_to.0 > LAG_MAX
+        || lag_of(complete_to) > LAG_MAX
         || !node.store.damage().is_empty();
     let state = if node.reach.is_unreachable() {
         NodeState::Unreachable
