@@ -28,8 +28,10 @@ impl NodeStore {
         at: Lsn,
         history: &History,
     ) -> Result<Page, StoreError> {
-        self.check_retained(page, at, history)?;
-        self.version_at(page, at, history)
+        let mut chain = [Chain::of(page)];
+        self.find_retained_chains(&mut chain, at, history)?;
+        self.read_page(&chain[0])
+            .inspect_err(|e| self.record_corruption(e))
     }
 
     /// Builds the page without checking the GC horizon. Below the horizon, the result may be too old a version.
@@ -53,9 +55,8 @@ impl NodeStore {
         at: Lsn,
         history: &History,
     ) -> Result<CaughtUp, StoreError> {
-        self.check_retained(page.id(), at, history)?;
         let mut chain = [Chain::since(page.id(), page.lsn(), current_upto)];
-        self.find_chains(&mut chain, at, history)?;
+        self.find_retained_chains(&mut chain, at, history)?;
         let [chain] = &chain;
         match chain.image.is_some() || chain.initialising_record().is_some() {
             true => {
@@ -72,12 +73,21 @@ impl NodeStore {
         })
     }
 
-    pub(crate) fn check_retained(
+    /// Like [`find_chains`](Self::find_chains), but fails if garbage collection may have removed a part of a chain.
+    pub(crate) fn find_retained_chains(
         &self,
-        page: PageId,
+        chains: &mut [Chain],
         at: Lsn,
         history: &History,
     ) -> Result<(), StoreError> {
+        let check = |chain: &Chain| self.check_retained(chain.page, at, history);
+        chains.iter().try_for_each(check)?;
+        self.find_chains(chains, at, history)?;
+        // A collection may have replaced layers since the first check. It raises the horizon before it does so.
+        chains.iter().try_for_each(check)
+    }
+
+    fn check_retained(&self, page: PageId, at: Lsn, history: &History) -> Result<(), StoreError> {
         self.check_unreleased(page)?;
         let floor = self.floor();
         // If the timeline has no LSN between `at` and the GC horizon, the page is the same at both and can be read.

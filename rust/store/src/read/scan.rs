@@ -131,9 +131,8 @@ impl NodeStore {
         at: Lsn,
         history: &History,
     ) -> Result<ScanPage, StoreError> {
-        self.check_retained(page, at, history)?;
         let mut chain = [Chain::of(page)];
-        self.find_chains(&mut chain, at, history)?;
+        self.find_retained_chains(&mut chain, at, history)?;
         let start = self.stored_start(&chain[0]);
         let found = start.and_then(|start| self.scanned(&chain[0], start));
         found.inspect_err(|e| self.record_corruption(e))
@@ -151,9 +150,8 @@ impl NodeStore {
         choice: Option<&dyn ColumnChoice>,
         take: &mut dyn FnMut(Scanned) -> ControlFlow<()>,
     ) -> Result<(), StoreError> {
-        (pages.iter()).try_for_each(|page| self.check_retained(*page, at, history))?;
         let mut chains: Vec<Chain> = pages.iter().copied().map(Chain::of).collect();
-        self.find_chains(&mut chains, at, history)?;
+        self.find_retained_chains(&mut chains, at, history)?;
         let read = self.read_chains(chains, choice, take);
         read.inspect_err(|e| self.record_corruption(e))
     }
