@@ -189,7 +189,8 @@ impl Simulation {
         };
         let forked = Volume::fork(volume.store(), seed, &site, number);
         self.on_forked(clones, (number, machine, site), forked, &name);
-        if let Some(last) = clones.all.last_mut() {
+        // A failed fork adds no clone.
+        if let Some(last) = clones.all.last_mut().filter(|last| last.number == number) {
             last.may_be_damaged |= may_be_damaged;
         }
     }

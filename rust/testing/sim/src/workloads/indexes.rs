@@ -27,7 +27,11 @@ const BUILT: &str = "by_owner";
 pub(super) fn start(context: &Rc<ClientContext>) -> Vec<Task> {
     let verify = async |client: &Client| {
         let txn = client.begin(Mode::ReadWrite).await?;
-        check_rows(client, &txn).await.map(drop)
+        check_rows(client, &txn).await.map(|duplicate| {
+            if let Some(what) = duplicate {
+                client.fail(what);
+            }
+        })
     };
     let mut tasks = vec![first(context, setup, verify)];
     let work = async |client: &Client| {
