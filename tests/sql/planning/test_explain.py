@@ -221,3 +221,18 @@ def test_the_size_of_a_range_up_to_a_subquery_decides_how_it_is_read(db, bound, 
 def test_each_run_of_a_scan_chooses_how_to_read_its_range(db):
     query = "SELECT (SELECT count(v) FROM t WHERE n < x) FROM unnest(ARRAY[1, 400, NULL, 2]) x"
     assert db.sql(query).to_list() == [(10,), (4000,), (0,), (20,)]
+
+
+def test_a_table_outside_public_has_its_sql_name(db):
+    db.sql("CREATE SCHEMA z")
+    db.sql("CREATE TABLE z.u (id int PRIMARY KEY)")
+    for verbose, name in [("off", "u"), ("on", "z.u")]:
+        explain = f"EXPLAIN (COSTS OFF, VERBOSE {verbose})"
+        assert f"Lookup on {name} x\n" in text(db, f"{explain} SELECT * FROM z.u x WHERE id = 1")
+        assert re.findall(r" on (.*)", text(db, f"{explain} DELETE FROM z.u WHERE id = 1")) == [name, name]
+    scan = analyzed(db, "SELECT * FROM z.u", ", VERBOSE")[-1]
+    assert (scan["Schema"], scan["Relation Name"], scan["Alias"]) == ("z", "u", "u")
+
+
+def test_the_limit_below_max_estimates_one_row(db):
+    assert "Limit  (estimated rows=1)" in text(db, "EXPLAIN SELECT max(n) FROM t WHERE n < 400")

@@ -1,8 +1,9 @@
 //! The optimizer's estimates, as EXPLAIN shows them.
 
+use aurora_datum::Datum;
 use rustc_hash::FxHashMap;
 
-use super::Plan;
+use super::{ExprKind, Plan};
 
 /// The rows that each operator of a statement is expected to give in one run.
 #[derive(Default)]
@@ -22,6 +23,18 @@ impl Estimates {
                 (Plan::Aggregate(aggregate), ..) => return aggregate.rows,
                 (_, Some(rows), _) => return *rows,
                 // The optimizer has added it to an input that it had estimated.
+                (
+                    Plan::Limit {
+                        count: Some(count), ..
+                    },
+                    None,
+                    Some(input),
+                ) => match count.kind {
+                    ExprKind::Constant(Datum::Int(rows @ 1..)) => {
+                        return self.of(input).min(rows as f64);
+                    }
+                    _ => *input,
+                },
                 (_, None, Some(input)) => *input,
                 (_, None, None) => return 1.0,
             };

@@ -42,7 +42,8 @@ impl<'p> Tree<'_, '_, 'p> {
         };
         details.push(("Returning", self.printer.join(&change.returning, ", ")));
         let table = change.target.table.name();
-        let mut entry = self.entry(format!("{verb} on {table}"), details, known)?;
+        let title = identity::table_title(table, None, self.explained.options.verbose);
+        let mut entry = self.entry(format!("{verb} on {title}"), details, known)?;
         entry.identity = vec![
             ("Node Type", "ModifyTable".to_owned()),
             ("Operation", verb.to_owned()),

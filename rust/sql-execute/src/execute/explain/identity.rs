@@ -16,6 +16,20 @@ pub(super) fn of_table(stored: &str, is_verbose: bool) -> Details {
     all
 }
 
+/// A table in an operator's title: its schema if `is_verbose`, its name, and its alias if that differs.
+pub(super) fn table_title(stored: &str, alias: Option<&str>, is_verbose: bool) -> String {
+    let FullName { schema, name, .. } = FullName::of_stored(stored);
+    let title = match alias {
+        Some(alias) if alias != name && alias != stored => format!("{name} {alias}"),
+        _ => name,
+    };
+    if is_verbose {
+        format!("{schema}.{title}")
+    } else {
+        title
+    }
+}
+
 pub(super) fn of_operator(plan: &Plan, title: &str, is_verbose: bool) -> Details {
     match plan {
         Plan::Scan(scan) => of_scan(scan, title, is_verbose),

@@ -2,7 +2,7 @@
 
 use aurora_datum::Result;
 
-use super::{Details, Tree};
+use super::{Details, Tree, identity};
 use crate::execute::env::{Env, address};
 use crate::execute::parallel_query::push_down::{Lowering, project};
 use crate::execute::parallel_query::push_groups::grouped_table;
@@ -41,11 +41,11 @@ impl<'p> Tree<'_, '_, 'p> {
             _ if is_whole && !access.ordered => "Seq Scan".to_owned(),
             _ => format!("Index Scan{backward} using {names}"),
         };
-        let alias = if scan.alias == table {
-            String::new()
-        } else {
-            format!(" {}", scan.alias)
-        };
+        let table = identity::table_title(
+            table,
+            Some(scan.alias.as_str()),
+            self.explained.options.verbose,
+        );
         let conditions = |are_bounds: bool| {
             let all = scan.conditions.iter().enumerate();
             all.filter(move |(position, _)| access.conditions.contains(position) == are_bounds)
@@ -77,7 +77,7 @@ impl<'p> Tree<'_, '_, 'p> {
             }
             None => {}
         }
-        Ok((format!("{method} on {table}{alias}"), details))
+        Ok((format!("{method} on {table}"), details))
     }
 
     fn pushed_rows(&mut self, scan: &'p Scan) -> Result<String> {
