@@ -189,3 +189,10 @@ def test_a_long_command_shows_progress_only_on_a_terminal(tmp_path, capsys, monk
         assert (f"\r{name}: | 00:0" in err) == (is_terminal and not flags)
         assert "\r" not in out
         rest = [f"{word}x" if name != "backtrack" else word for word in rest]
+
+
+def test_help_names_the_certificates_and_the_extra_that_a_command_needs(capsys):
+    for name in commands().keys() - {"up", "certs", "switch-over"}:
+        with pytest.raises(SystemExit):
+            main([name, "--help"])
+        assert ("[verify]" if name == "verify" else "AURORA_TLS") in capsys.readouterr().out, name

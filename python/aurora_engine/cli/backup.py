@@ -43,6 +43,7 @@ def add_commands(commands: Commands) -> None:
         commands, "verify", _verify, "check every stored object and rebuild every table",
         "s3://bucket/shop", "data/shop --table orders",
     )  # fmt: skip
+    command.description = f"{command.description} Needs the extra aurora-engine[verify]."
     command.add_argument("url", help="a backup (path or s3://bucket/prefix), or the directory of a cluster or a node")
     command.add_argument("--table", dest="tables", action="append", help="rebuild this table only; may be repeated")
     _add_source(command)

@@ -22,6 +22,8 @@ from aurora_engine.exceptions import AlreadyOpen, InvalidOption
 Commands: TypeAlias = "argparse._SubParsersAction[argparse.ArgumentParser]"  # noqa: SLF001 - it has no public name
 POINT = "an LSN, a time with a UTC offset (2026-01-31T12:00:00+00:00), or a snapshot name"
 """The help for a point in time."""
+PLACE = f"directory or URL (for a URL, set {TLS_VARIABLE} to the directory of its certificates)"
+"""The help for a cluster in a command that has no ``--tls``."""
 _MEMBERS_FILE = "members"
 
 
@@ -40,7 +42,7 @@ def add_command(
     return command
 
 
-def add_directory(command: argparse.ArgumentParser, text: str = "the cluster's directory or URL") -> None:
+def add_directory(command: argparse.ArgumentParser, text: str = f"the cluster's {PLACE}") -> None:
     """Adds the argument that names the cluster."""
     command.add_argument("directory", type=location, help=text)
 

@@ -9,6 +9,7 @@ from aurora_engine._files.options import FileOptions
 from aurora_engine._schema.types import annotation_of
 from aurora_engine._util.urls import is_url
 from aurora_engine.cli.common import (
+    PLACE,
     Commands,
     add_command,
     add_directory,
@@ -30,7 +31,7 @@ def add_commands(commands: Commands) -> None:
         "data/shop orders orders.csv --key id", "data/shop orders 'exports/*.parquet' --on-conflict replace",
     )  # fmt: skip
     add, either = command.add_argument, argparse.BooleanOptionalAction
-    add_directory(command, "the cluster's directory or URL; with --key, a new cluster is created if there is none")
+    add_directory(command, f"the cluster's {PLACE}; with --key, a new cluster is created if there is none")
     add("table", help="the table's name")
     add("files", nargs="+", help="files, folders or patterns")
     add("--schema", help="the SQL schema of an existing table (default: public)")

@@ -12,6 +12,7 @@ from aurora_engine._util.paths import location
 from aurora_engine._util.progress import time_progress
 from aurora_engine._util.text import printable
 from aurora_engine.cli.common import (
+    PLACE,
     Commands,
     add_command,
     add_directory,
@@ -47,7 +48,7 @@ def add_commands(commands: Commands) -> None:
         "data/shop /mnt/eu/shop --region eu-west-1",
         "data/shop /mnt/eu/shop --region eu-west-1 --source postgresql://admin@db.example.com/aurora",
     )  # fmt: skip
-    add_directory(command, "the source's directory")
+    add_directory(command, f"the source's {PLACE}")
     command.add_argument("place", type=location, help="a new or empty directory, or the URL of empty storage nodes")
     command.add_argument("--region", required=True, help="the replica's region")
     command.add_argument("--source", metavar="URL", help="the source's server, for a replica on another machine")
@@ -57,7 +58,7 @@ def add_commands(commands: Commands) -> None:
         commands, "region-replicas", _list, "list a cluster's region replicas, or free the place of one",
         "data/shop", "data/shop --forget ID",
     )  # fmt: skip
-    add_directory(command, "the source's directory")
+    add_directory(command, f"the source's {PLACE}")
     command.add_argument("--forget", metavar="ID", help="free the place of a replica that was promoted or deleted")
     add_output(command, progress=True)
 
@@ -65,7 +66,7 @@ def add_commands(commands: Commands) -> None:
         commands, "follow-mysql", _follow_mysql, "make a cluster a read-only replica of a MySQL or MariaDB server",
         "data/shop mysql://mover@db.example.com --dump shop.sql --password-file mover.txt",
     )  # fmt: skip
-    add_directory(command, "the cluster's directory; with --dump it may be new")
+    add_directory(command, f"the cluster's {PLACE}; with --dump it may be new")
     command.add_argument("url", help="the server, as mysql://user@host:3306")
     add_memory(command)
     start = command.add_mutually_exclusive_group()
@@ -78,7 +79,7 @@ def add_commands(commands: Commands) -> None:
     add_output(command, progress=True)
 
     command = add_command(commands, "promote", _promote, "make a replica writable at once", "/mnt/eu/shop")
-    add_directory(command, "the replica's directory")
+    add_directory(command, f"the replica's {PLACE}")
     command.add_argument("--catch-up", action="store_true", help="first apply a MySQL source's log to its end")
     text = "promote a replica of MySQL even if a row spells its foreign key differently from its parent"
     command.add_argument("--allow-inexact-keys", action="store_true", help=text)
