@@ -92,9 +92,9 @@ def test_a_change_that_an_expression_could_not_follow_is_refused(db):
     assert failure(db, "ALTER DOMAIN code ADD CHECK (VALUE <> 'ab')") == "23514"
 
 
-def test_a_computed_default_takes_a_range_constructor_only_through_a_domain(db):
+def test_a_computed_default_constructs_only_the_range_type_of_its_column_or_domain(db):
     db.sql("CREATE TYPE span AS RANGE (subtype = float8)")
-    assert failure(db, "CREATE TABLE u (r span DEFAULT span(-1, random()))") == "0A000"
+    assert failure(db, "CREATE TABLE u (r text DEFAULT span(-1, random())::text)") == "0A000"
     run(db, ["CREATE DOMAIN chance AS span DEFAULT span(-1, random())", "CREATE TABLE u (r chance)"])
     assert db.sql("INSERT INTO u DEFAULT VALUES RETURNING lower(r)").to_list() == [(-1.0,)]
 
