@@ -68,6 +68,7 @@ pub struct Range {
 pub struct UnusedAutoValues {
     /// The unused ranges, as (table, start, exclusive end).
     pub(crate) unused_ranges: Vec<(ObjectId, i64, i64)>,
-    /// The engine's published LSN when it released the values.
+    /// The LSN of the newest change that the engine had seen when it returned the values. The writer ignores them if a
+    /// counter was set after that.
     pub(crate) at: Lsn,
 }

@@ -90,7 +90,7 @@ pub enum Alter {
     WidenDeclaration {
         /// The column's name.
         name: String,
-        /// The type and its limits. The column keeps its default and its flags.
+        /// The type and its limits. The column keeps its default, and whether it is hidden or `GENERATED ALWAYS`.
         to: Declaration,
     },
     /// Turns auto-increment on or off for a column.
