@@ -68,7 +68,7 @@ pub struct Range {
 pub struct UnusedAutoValues {
     /// The unused ranges, as (table, start, exclusive end).
     pub(crate) unused_ranges: Vec<(ObjectId, i64, i64)>,
-    /// The LSN of the newest change that the engine had seen when it returned the values. The writer ignores them if a
-    /// counter was set after that.
+    /// The LSN of the newest change that the engine had seen when it returned the values. The writer ignores them if
+    /// any table's auto-increment counter was explicitly set after that, as by `setval`.
     pub(crate) at: Lsn,
 }

@@ -101,7 +101,7 @@ pub enum Alter {
         is_auto: bool,
         /// Whether the column is `GENERATED ALWAYS`.
         always: bool,
-        /// The start value, as SQL text.
+        /// The declared `START WITH` value as SQL text, if any. It is only recorded, and does not move the counter.
         start: Option<String>,
     },
     /// Renames the primary key constraint.

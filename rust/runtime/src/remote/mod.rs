@@ -17,7 +17,7 @@
 //! | `create` | creating a volume, empty or from the files of another |
 //! | `manifest_copies` | updates the nodes' copies of the manifest, and detects when etcd has lost the manifest |
 //! | `drop` | deleting a volume |
-//! | `absent` | makes recovery wait for nodes that do not answer, if those that answer have crashed |
+//! | `absent` | makes recovery wait for silent nodes, because nodes that restarted after a crash may lack records |
 //! | `recover` | recovery |
 //! | `recover_manifest` | rebuilding a lost manifest from the nodes' copies |
 //! | `rebuild` | replacing lost nodes while the writer runs |
