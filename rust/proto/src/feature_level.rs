@@ -43,11 +43,14 @@ pub enum FeatureLevel {
     /// Commits record the last writer of each row of some tables. Older code would change rows without recording their
     /// writer.
     RowWriters = 12,
+    /// A commit replaces live pages with those of a blob, or the schema holds routines, triggers or other objects
+    /// introduced with that. Older code would misread or ignore them.
+    SpilledCommits = 13,
 }
 
 impl FeatureLevel {
     /// The highest level that this release opens.
-    pub const SUPPORTED: FeatureLevel = FeatureLevel::RowWriters;
+    pub const SUPPORTED: FeatureLevel = FeatureLevel::SpilledCommits;
 
     /// The level as the manifest's header stores it.
     pub const fn number(self) -> u32 {
@@ -77,6 +80,9 @@ impl Manifest {
     /// The setting that a volume gets before it needs [`FeatureLevel::RowWriters`].
     pub const ROW_WRITERS_KEY: &str = "row-writers";
 
+    /// The setting that a volume gets before it needs [`FeatureLevel::SpilledCommits`].
+    pub const SPILLED_COMMITS_KEY: &str = "spilled-commits";
+
     /// Whether the nodes on the cluster directory's disk have a WAL for each zone.
     pub fn has_zone_wals(&self) -> bool {
         let mut keys = self.config.keys();
@@ -85,7 +91,9 @@ impl Manifest {
 
     /// The lowest level that covers every feature that the volume uses.
     pub fn feature_level(&self) -> FeatureLevel {
-        if self.config.contains_key(Manifest::ROW_WRITERS_KEY) {
+        if self.config.contains_key(Manifest::SPILLED_COMMITS_KEY) {
+            FeatureLevel::SpilledCommits
+        } else if self.config.contains_key(Manifest::ROW_WRITERS_KEY) {
             FeatureLevel::RowWriters
         } else if self.config.contains_key(Manifest::COMBINED_RECORDS_KEY) {
             FeatureLevel::CombinedRecords

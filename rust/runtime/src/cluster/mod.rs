@@ -177,6 +177,11 @@ impl Cluster {
         self.allow_feature(Manifest::SQL_CALLS_KEY)
     }
 
+    /// Raises the volume's feature level to 13, before a feature of that on-disk format is first stored.
+    pub fn allow_format_13(&self) -> Result<()> {
+        self.allow_feature(Manifest::SPILLED_COMMITS_KEY)
+    }
+
     fn allow_feature(&self, key: &str) -> Result<()> {
         self.check_writable()?;
         self.parts().storage.record_feature(key)
