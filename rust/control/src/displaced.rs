@@ -65,25 +65,24 @@ pub(crate) fn moves(
         let departing = members.intersection(leaving);
         // Prefer a move within the zone. A balanced group moves a copy to another zone only from an unresponsive node,
         // because a draining node that still responds holds a valid copy.
-        let found =
-            search
-                .within_zone(members, departing)
-                .or_else(|| match search.uneven(members) {
-                    Some((crowded, short)) => {
-                        search.move_back_home(members, crowded, short).or_else(|| {
-                            search.move_across_zones(
-                                members,
-                                departing.intersection(crowded),
-                                across_zones,
-                            )
-                        })
-                    }
-                    None => search.move_across_zones(
-                        members,
-                        departing.intersection(unresponsive),
-                        across_zones,
-                    ),
-                });
+        let found = search.within_zone(members, departing).or_else(|| {
+            match search.unbalanced_zones(members) {
+                Some((crowded, short)) => {
+                    search.move_back_home(members, crowded, short).or_else(|| {
+                        search.move_across_zones(
+                            members,
+                            departing.intersection(crowded),
+                            across_zones,
+                        )
+                    })
+                }
+                None => search.move_across_zones(
+                    members,
+                    departing.intersection(unresponsive),
+                    across_zones,
+                ),
+            }
+        });
         if let Some((from, to)) = found {
             *search.loads.entry(to).or_default() += 1;
             moves.push(Move { pg, from, to });
@@ -102,7 +101,7 @@ struct Search {
 impl Search {
     /// Returns the nodes of the zone in which the group has one copy too many, and of the zone in which it has one too
     /// few. `None` if the group is balanced.
-    fn uneven(&self, members: NodeSet) -> Option<(NodeSet, NodeSet)> {
+    fn unbalanced_zones(&self, members: NodeSet) -> Option<(NodeSet, NodeSet)> {
         let with = |copies| {
             self.zones
                 .iter()

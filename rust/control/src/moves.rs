@@ -81,7 +81,7 @@ impl Mover {
             .planned
             .iter()
             .filter(|next| is_not_started(manifest, next));
-        moving(manifest).count() + planned.count()
+        groups_being_moved(manifest).count() + planned.count()
     }
 
     /// The steps to take now, at most one per group. Running moves are finished before new ones start.
@@ -92,14 +92,15 @@ impl Mover {
         nodes: &Availability,
         has_all: impl Fn(PgId, NodeId) -> bool,
     ) -> Vec<Step> {
-        let ends = moving(manifest).filter_map(|(pg, members)| end(pg, members, nodes, &has_all));
+        let ends = groups_being_moved(manifest)
+            .filter_map(|(pg, members)| end(pg, members, nodes, &has_all));
         let mut steps: Vec<Step> = ends.collect();
         // A plan assumes that every started move completes, so a revert invalidates it. Comparing the inputs is not
         // enough, because the revert's cause may be gone by the next check.
         if steps.iter().any(|step| reverts(manifest, step)) {
             self.inputs = None;
         }
-        let free_slots = MOVING_MAX.saturating_sub(moving(manifest).count());
+        let free_slots = MOVING_MAX.saturating_sub(groups_being_moved(manifest).count());
         // Start no new moves while a recently lost node awaits its rebuild, which requires that no move is in progress.
         let awaits_rebuild = !nodes.lost.is_subset(nodes.long_unresponsive);
         if !steps.is_empty()
@@ -163,13 +164,13 @@ impl Mover {
         *self = Mover {
             planned,
             inputs: Some(inputs),
-            omitted_groups: moving(manifest).map(|(pg, _)| pg).collect(),
+            omitted_groups: groups_being_moved(manifest).map(|(pg, _)| pg).collect(),
             epochs,
         };
     }
 }
 
-fn moving(manifest: &Manifest) -> impl Iterator<Item = (PgId, &Membership)> {
+fn groups_being_moved(manifest: &Manifest) -> impl Iterator<Item = (PgId, &Membership)> {
     let groups = (0..).map(PgId).zip(&manifest.pgs);
     groups.filter(|(_, members)| !members.settled())
 }

@@ -408,7 +408,7 @@ impl PartReader<'_> {
             DataType::Time => Value::Time(self.int64()?),
             DataType::Timestamp { .. } => Value::Timestamp(self.int64()?),
             DataType::Text => Value::Text(self.text()?),
-            DataType::Bytes => Value::Bytes(self.escaped()?),
+            DataType::Bytes => Value::Bytes(self.read_escaped_bytes()?),
             DataType::Uuid => Value::Uuid(self.array()?),
             DataType::Json => Value::Json(self.text()?),
         })
@@ -442,7 +442,7 @@ impl PartReader<'_> {
         }
     }
 
-    fn escaped(&mut self) -> Result<Vec<u8>, KeyError> {
+    fn read_escaped_bytes(&mut self) -> Result<Vec<u8>, KeyError> {
         let mut out = Vec::new();
         loop {
             let rest = &self.key[self.offset..];
@@ -464,7 +464,7 @@ impl PartReader<'_> {
 
     fn text(&mut self) -> Result<String, KeyError> {
         let start = self.offset;
-        String::from_utf8(self.escaped()?).map_err(|error| {
+        String::from_utf8(self.read_escaped_bytes()?).map_err(|error| {
             self.offset = start;
             self.decode_error("UTF-8", error.utf8_error().to_string())
         })

@@ -463,7 +463,7 @@ impl Manifest {
     /// Backtracks to `at` in a new epoch. The current timeline is closed at `vdl` and kept as abandoned.
     pub fn backtracked(&self, at: Lsn, vdl: Lsn, now_us: i64) -> Result<Manifest, EditError> {
         let history = self.history.clone();
-        self.rebranched(&history, at, vdl, now_us, self.collection_floor)
+        self.with_new_branch(&history, at, vdl, now_us, self.collection_floor)
     }
 
     /// Backtracks to a snapshot. It may be below the GC horizon, because a snapshot's page versions are retained.
@@ -472,7 +472,7 @@ impl Manifest {
             .snapshot(name)
             .ok_or_else(|| EditError::NoSuchSnapshot { name: name.into() })?;
         let (history, lsn) = (snapshot.history.clone(), snapshot.lsn);
-        self.rebranched(&history, lsn, vdl, now_us, Lsn::NONE)
+        self.with_new_branch(&history, lsn, vdl, now_us, Lsn::NONE)
     }
 
     /// Records which nodes have all of the timeline that was just abandoned. Call this on the result of a branch,
@@ -577,10 +577,10 @@ impl Manifest {
                 });
             }
         };
-        self.rebranched(&history, at, vdl, now_us, self.collection_floor)
+        self.with_new_branch(&history, at, vdl, now_us, self.collection_floor)
     }
 
-    fn rebranched(
+    fn with_new_branch(
         &self,
         from: &History,
         at: Lsn,

@@ -298,12 +298,12 @@ impl Membership {
 
     /// Completes a replacement once `to` is hydrated: `from` leaves.
     pub fn complete(&self, from: NodeId, to: NodeId) -> Result<Membership, MembershipError> {
-        Ok(self.with_slot(self.moving(from, to)?, QuorumSlot::Held(to)))
+        Ok(self.with_slot(self.slot_of_move(from, to)?, QuorumSlot::Held(to)))
     }
 
     /// Cancels a replacement: `from` stays and `to` leaves.
     pub fn revert(&self, from: NodeId, to: NodeId) -> Result<Membership, MembershipError> {
-        Ok(self.with_slot(self.moving(from, to)?, QuorumSlot::Held(from)))
+        Ok(self.with_slot(self.slot_of_move(from, to)?, QuorumSlot::Held(from)))
     }
 
     /// Replaces lost members in one step. Only recovery may do this, because its fence has stopped all writes. A pair
@@ -364,7 +364,7 @@ impl Membership {
             })
     }
 
-    fn moving(&self, from: NodeId, to: NodeId) -> Result<usize, MembershipError> {
+    fn slot_of_move(&self, from: NodeId, to: NodeId) -> Result<usize, MembershipError> {
         self.slots
             .iter()
             .position(|slot| *slot == QuorumSlot::Moving { from, to })

@@ -374,7 +374,7 @@ impl Recovery {
             let holdings: Vec<CopyRecords> = fence
                 .inventories
                 .iter()
-                .map(|inv| self.holding(pg, inv, vdl))
+                .map(|inv| self.records_of_copy(pg, inv, vdl))
                 .collect();
             let full = self.manifest.pgs[index].nodes().intersection(full_nodes);
             if !full.is_subset(fence.counted)
@@ -489,7 +489,7 @@ impl Recovery {
         )
     }
 
-    fn holding(&self, pg: PgId, inventory: &Inventory, vdl: Lsn) -> CopyRecords {
+    fn records_of_copy(&self, pg: PgId, inventory: &Inventory, vdl: Lsn) -> CopyRecords {
         let history = &self.manifest.history;
         let holding = CopyRecords::of(inventory, history, vdl);
         if !self.manifest.tails().contains(inventory.node) {

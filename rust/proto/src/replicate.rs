@@ -88,7 +88,7 @@ impl CopyRecords {
     /// The highest LSN that this copy knows the group to have reached. `Lsn::NONE` if the copy trimmed all its records
     /// and the timeline was then truncated. The full copies decide in that case, because they have the last surviving
     /// record.
-    fn newest(&self) -> Lsn {
+    fn highest_known_lsn(&self) -> Lsn {
         match self.links.last() {
             Some((lsn, _)) if *lsn > self.scl => *lsn,
             _ if self.is_trim_point_off_timeline && self.from >= self.scl => Lsn::NONE,
@@ -126,7 +126,7 @@ impl CopyRecords {
 /// installs the new timeline, its SCL drops to that record's back link, whatever the jobs have sent it. A next record
 /// that linked to a higher LSN would leave that copy with a gap, so the back link caps the result.
 pub(crate) fn end_of(holdings: &[CopyRecords]) -> Lsn {
-    let newest = holdings.iter().map(CopyRecords::newest).max();
+    let newest = holdings.iter().map(CopyRecords::highest_known_lsn).max();
     let back_links = holdings.iter().filter_map(|holding| holding.last);
     back_links.fold(newest.unwrap_or(Lsn::NONE), Lsn::min)
 }

@@ -252,7 +252,7 @@ impl Writer {
         }
         if blocked {
             return Err(Refused::QuorumLost {
-                missing: self.missing(),
+                missing: self.lost_nodes_of_blocked_groups(),
             });
         }
         let bytes = u32::try_from(bytes).unwrap_or(u32::MAX);
@@ -403,7 +403,7 @@ impl Writer {
         true
     }
 
-    fn missing(&self) -> NodeSet {
+    fn lost_nodes_of_blocked_groups(&self) -> NodeSet {
         let blocked = self.pgs.iter().filter(|pg| pg.blocked);
         blocked.fold(NodeSet::EMPTY, |set, pg| {
             set.union(pg.nodes().intersection(self.lost))

@@ -107,7 +107,7 @@ impl Plan {
         let keys = named.iter().map(|(_, expr)| expr.bind(schema));
         let keys: Vec<BoundExpr> = keys.collect::<Result<_, _>>()?;
         let (aggregates, inputs) = bind_aggregates(schema, &wanted)?;
-        let mut columns = typed(named, &keys)?;
+        let mut columns = names_and_types(named, &keys)?;
         let types = aggregates.iter().map(|aggregate| aggregate.data_type);
         let (mut group_scope, mut computed) = (GroupScope::default(), Vec::new());
         match &self.output {
@@ -127,7 +127,7 @@ impl Plan {
                 };
                 let bound = result.iter().map(|(_, expr)| group_scope.bind(expr));
                 computed = bound.collect::<Result<_, _>>()?;
-                columns = typed(result, &computed)?;
+                columns = names_and_types(result, &computed)?;
                 if group_scope.is_all(&computed) {
                     computed.clear();
                 }
@@ -212,7 +212,7 @@ fn bind_aggregates(
 }
 
 /// Pairs each expression's name with its result type. Fails for an untyped null.
-fn typed(
+fn names_and_types(
     named: &[(String, Expr)],
     bound: &[BoundExpr],
 ) -> Result<Vec<(String, DataType)>, ExprError> {

@@ -44,7 +44,7 @@ pub fn copy_snapshot(
             store: &*target,
             task,
         };
-        copy.all(name, &catalog.wanted(&found)?, &plan)
+        copy.copy_objects(name, &catalog.wanted(&found)?, &plan)
             .map_err(|failed| failed.of(&to))?;
         Ok(plan)
     })
@@ -59,7 +59,12 @@ struct SnapshotCopy<'a> {
 
 impl SnapshotCopy<'_> {
     /// Writes the `format` object, then the data, and last the manifest, which makes the copy a valid backup.
-    fn all(&self, name: &str, wanted: &RestoreObjects<'_>, plan: &RestorePlan) -> StepResult<()> {
+    fn copy_objects(
+        &self,
+        name: &str,
+        wanted: &RestoreObjects<'_>,
+        plan: &RestorePlan,
+    ) -> StepResult<()> {
         let format = FormatObject {
             encryption: self.to.key().map(|_| "aes-256-gcm".into()),
             key_check: self.to.key().map(Key::check),

@@ -17,7 +17,7 @@ pub(crate) struct ReadOnlyDisk(pub(crate) Arc<dyn Disk>);
 #[derive(Debug)]
 struct ReadOnlyFile(Arc<dyn DiskFile>);
 
-fn refused() -> io::Error {
+fn read_only_error() -> io::Error {
     io::Error::from(io::ErrorKind::ReadOnlyFilesystem)
 }
 
@@ -26,7 +26,7 @@ impl Disk for ReadOnlyDisk {
 
     fn open(&self, path: &Path, mode: OpenMode) -> io::Result<Arc<dyn DiskFile>> {
         match mode {
-            OpenMode::Create => Err(refused()),
+            OpenMode::Create => Err(read_only_error()),
             OpenMode::Read | OpenMode::ReadWrite => {
                 Ok(Arc::new(ReadOnlyFile(self.0.open(path, OpenMode::Read)?)))
             }
@@ -34,15 +34,15 @@ impl Disk for ReadOnlyDisk {
     }
 
     fn create_dir_all(&self, _path: &Path) -> io::Result<()> {
-        Err(refused())
+        Err(read_only_error())
     }
 
     fn rename(&self, _from: &Path, _to: &Path) -> io::Result<()> {
-        Err(refused())
+        Err(read_only_error())
     }
 
     fn link(&self, _from: &Path, _to: &Path) -> io::Result<()> {
-        Err(refused())
+        Err(read_only_error())
     }
 
     /// Does nothing. The next owner removes the file.

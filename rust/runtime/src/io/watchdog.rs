@@ -48,11 +48,11 @@ impl Watchdog {
     /// Registers a call that runs on the caller's thread. On a hung disk, waits for the abandoned calls instead of
     /// failing: a late write of zeros to a WAL file must not overwrite newer records.
     pub(crate) fn begin(self: &Arc<Self>) -> Call {
-        self.note(&mut self.drained())
+        self.note(&mut self.wait_for_abandoned_calls())
     }
 
     /// Waits until no abandoned call is pending, and returns the locked state.
-    fn drained(&self) -> MutexGuard<'_, State> {
+    fn wait_for_abandoned_calls(&self) -> MutexGuard<'_, State> {
         let mut state = self.state.lock();
         while state.is_hung && !state.calls.is_empty() {
             self.returned.wait(&mut state);
@@ -137,7 +137,7 @@ impl Watchdog {
 
     /// Waits for the abandoned calls, then clears the `is_hung` flag.
     pub(crate) fn resume(&self) {
-        self.drained().is_hung = false;
+        self.wait_for_abandoned_calls().is_hung = false;
     }
 }
 

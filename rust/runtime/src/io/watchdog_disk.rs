@@ -59,7 +59,7 @@ pub(crate) struct Watchdogs(RwLock<Vec<(PathBuf, Arc<Watchdog>)>>);
 impl Watchdogs {
     /// Returns a directory's watchdog, creating it if necessary.
     pub(crate) fn watch(&self, dir: &Path) -> Arc<Watchdog> {
-        self.of(dir).unwrap_or_else(|| {
+        self.watchdog_for(dir).unwrap_or_else(|| {
             let watchdog = Arc::<Watchdog>::default();
             self.0.write().push((dir.to_path_buf(), watchdog.clone()));
             watchdog
@@ -73,7 +73,7 @@ impl Watchdogs {
         self.0.write().clear();
     }
 
-    fn of(&self, path: &Path) -> Option<Arc<Watchdog>> {
+    fn watchdog_for(&self, path: &Path) -> Option<Arc<Watchdog>> {
         let watched = self.0.read();
         let found = watched.iter().find(|(dir, _)| path.starts_with(dir));
         found.map(|(_, watchdog)| watchdog.clone())
@@ -91,7 +91,7 @@ impl Watchdogs {
         With: ToOwned<Owned: Send + 'static> + ?Sized + 'static,
         T: Send + 'static,
     {
-        let Some(watchdog) = self.of(path) else {
+        let Some(watchdog) = self.watchdog_for(path) else {
             return make(on, with);
         };
         if CALLER.get() == Caller::Log {
@@ -188,7 +188,7 @@ impl DiskFile for WatchedFile {
     forward!(inner: len, is_linked);
 
     fn read_exact_at(&self, buf: &mut [u8], offset: u64) -> io::Result<()> {
-        if CALLER.get() == Caller::Other || self.watchdogs.of(&self.path).is_none() {
+        if CALLER.get() == Caller::Other || self.watchdogs.watchdog_for(&self.path).is_none() {
             return self.inner.read_exact_at(buf, offset);
         }
         let mut read = vec![0; buf.len()];
@@ -228,7 +228,7 @@ impl DiskFile for WatchedFile {
     }
 
     fn direct(&self) -> Option<BorrowedFd<'_>> {
-        let is_watched = self.watchdogs.of(&self.path).is_some();
+        let is_watched = self.watchdogs.watchdog_for(&self.path).is_some();
         self.inner.direct().filter(|_| !is_watched)
     }
 

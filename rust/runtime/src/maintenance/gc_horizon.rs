@@ -39,7 +39,7 @@ impl SpaceShortage {
     }
 
     /// Estimates the expired bytes that are still on disk, given the rate of garbage collection.
-    fn uncollected(&self, bytes_per_s: u64) -> u64 {
+    fn uncollected_bytes(&self, bytes_per_s: u64) -> u64 {
         self.expired.map_or(0, |(bytes, since)| {
             let collected = bytes_per_s as f64 * since.elapsed().as_secs_f64();
             bytes.saturating_sub(collected as u64)
@@ -62,7 +62,8 @@ impl Maintenance {
         let manifest = self.storage.manifest();
         let mut space = self.timeline.space(manifest.collection_floor);
         let limit = self.storage.options.background_bytes_per_s;
-        let uncollected = shortage.uncollected(self.storage.link.collected_bytes_per_s(limit));
+        let uncollected =
+            shortage.uncollected_bytes(self.storage.link.collected_bytes_per_s(limit));
         space.count_free(uncollected);
         self.report_short_window(&manifest, &space, shortage)?;
         let start_us = self.window_start_us(&manifest, &space)?;

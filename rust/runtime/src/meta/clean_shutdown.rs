@@ -23,7 +23,7 @@ pub(crate) fn forget(manifest: &mut Manifest) {
     manifest.config.remove(CLOSED_KEY);
 }
 
-fn recorded(manifest: &Manifest) -> Option<Lsn> {
+fn recorded_lsn(manifest: &Manifest) -> Option<Lsn> {
     let recorded = manifest.config.get(CLOSED_KEY)?;
     // A clone inherits its parent's settings, so check the cluster id.
     let own = recorded.strip_prefix(&format!("{} ", manifest.cluster))?;
@@ -34,12 +34,12 @@ fn recorded(manifest: &Manifest) -> Option<Lsn> {
 /// because earlier releases left a stale record in a distributed cluster's manifest.
 pub(crate) fn closed_at(manifest: &Manifest) -> Option<Lsn> {
     let is_on_timeline = |vdl: &Lsn| manifest.history.floor(*vdl) == *vdl;
-    recorded(manifest).filter(|vdl| manifest.state != VolumeState::Open && is_on_timeline(vdl))
+    recorded_lsn(manifest).filter(|vdl| manifest.state != VolumeState::Open && is_on_timeline(vdl))
 }
 
 /// Fails if recovery found less than the VDL at shutdown. Opening would lose the missing commits permanently.
 pub(crate) fn check(manifest: &Manifest, vdl: Lsn) -> Result<(), Error> {
-    match recorded(manifest) {
+    match recorded_lsn(manifest) {
         Some(closed) if vdl < closed => Err(Error::Corrupt {
             detail: format!(
                 "this directory is damaged or a stale copy: it ends at LSN {vdl}, but the cluster was closed at LSN \

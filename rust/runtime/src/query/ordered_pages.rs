@@ -110,7 +110,7 @@ impl LeafPages {
         kept: Option<&Arc<CachedExtent>>,
     ) -> Result<Option<Arc<CachedExtent>>> {
         let query = &self.query;
-        let Some(bits) = self.used(number)? else {
+        let Some(bits) = self.used_pages(number)? else {
             return Ok(None);
         };
         let first = PageId(query.volume.geometry().page_range(number).start);
@@ -126,7 +126,7 @@ impl LeafPages {
     }
 
     /// Returns the bitmap of an extent's used pages, or `None` if the table does not own the extent.
-    fn used(&self, extent: u64) -> Result<Option<u64>> {
+    fn used_pages(&self, extent: u64) -> Result<Option<u64>> {
         let (map, index) = self.query.volume.geometry().map_position(extent);
         let known = self.maps.lock().get(&map).cloned();
         let page = match known {

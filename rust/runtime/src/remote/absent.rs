@@ -21,7 +21,7 @@ struct NodeStates {
 
 impl NodeStates {
     /// The absent nodes worth waiting for, because they may hold commits that the crashed nodes have lost.
-    fn awaited(&self, manifest: &Manifest) -> NodeSet {
+    fn nodes_to_wait_for(&self, manifest: &Manifest) -> NodeSet {
         if self.crashed.is_empty() {
             return NodeSet::EMPTY;
         }
@@ -53,7 +53,11 @@ impl Remote {
     /// Waits up to `limit` for a read quorum, and from then on up to `limit` for the other nodes, as long as they may
     /// have commits that the present ones have lost. Returns the nodes that the recovery need not wait for again.
     pub(super) fn await_absent(&self, manifest: &Manifest, limit: Duration) -> NodeSet {
-        let is_complete = || self.node_states(manifest).awaited(manifest).is_empty();
+        let is_complete = || {
+            self.node_states(manifest)
+                .nodes_to_wait_for(manifest)
+                .is_empty()
+        };
         let can_read = || {
             let (serving, mut groups) = (self.node_states(manifest).serving, manifest.pgs.iter());
             groups.all(|pg| pg.write_quorum().blocked(serving))
@@ -62,7 +66,7 @@ impl Remote {
             self.wait_for(limit, |_| is_complete());
         }
         let found = self.node_states(manifest);
-        found.awaited(manifest).union(found.wiped)
+        found.nodes_to_wait_for(manifest).union(found.wiped)
     }
 
     /// Lists the folders in which servers preserve log records that a recovery discarded, each as `HOST:PORT:PATH`.

@@ -69,7 +69,7 @@ impl Rebuild {
             && self.after.is_none_or(|after| after <= now)
     }
 
-    fn failed(&mut self, now: Instant) {
+    fn record_failure(&mut self, now: Instant) {
         let wait = BACK_OFF
             .saturating_mul(1 << self.failures.min(16))
             .min(BACK_OFF_MAX);
@@ -116,7 +116,7 @@ impl Rebuilds {
         long_unavailable.map(|(id, _)| *id).collect()
     }
 
-    fn filling(&self) -> Vec<NodeId> {
+    fn nodes_being_filled(&self) -> Vec<NodeId> {
         let known = self.0.lock();
         let filling = known
             .iter()
@@ -146,7 +146,7 @@ impl Repair {
         if !lost.is_empty() {
             self.storage.note_failure(self.renew(lost, now));
         }
-        for id in self.rebuilds.filling() {
+        for id in self.rebuilds.nodes_being_filled() {
             self.fill(id);
         }
     }
@@ -177,7 +177,7 @@ impl Repair {
                 after: None,
             };
             if failures > 0 {
-                rebuild.failed(now);
+                rebuild.record_failure(now);
             }
             known.insert(id, rebuild);
             drop(known);
@@ -229,7 +229,7 @@ impl Repair {
         let first = {
             let mut known = self.rebuilds.0.lock();
             known.get_mut(&id).is_some_and(|rebuild| {
-                rebuild.failed(Instant::now());
+                rebuild.record_failure(Instant::now());
                 rebuild.failures == 1
             })
         };
@@ -403,11 +403,11 @@ impl Repair {
             .unwrap_or(vdl);
         let whole = |pg: &PgId| node.has_upto(*pg, self.volume.pgcl(*pg).min(upto));
         if node.groups().iter().all(whole) {
-            self.filled(id);
+            self.mark_filled(id);
         }
     }
 
-    fn filled(&self, id: NodeId) {
+    fn mark_filled(&self, id: NodeId) {
         let mut known = self.rebuilds.0.lock();
         let Some(rebuild) = known.get_mut(&id) else {
             return;
@@ -470,11 +470,11 @@ mod tests {
         let ready = |rebuild: &Rebuild, after| rebuild.is_ready(now + after, BACK_OFF / 2);
         assert!(!ready(&rebuild, BACK_OFF / 4), "it may come back");
         assert!(ready(&rebuild, BACK_OFF / 2));
-        rebuild.failed(now);
+        rebuild.record_failure(now);
         assert!(!ready(&rebuild, BACK_OFF / 2) && ready(&rebuild, BACK_OFF));
-        rebuild.failed(now);
+        rebuild.record_failure(now);
         assert!(!ready(&rebuild, BACK_OFF) && ready(&rebuild, BACK_OFF * 2));
-        (0..40).for_each(|_| rebuild.failed(now));
+        (0..40).for_each(|_| rebuild.record_failure(now));
         assert!(ready(&rebuild, BACK_OFF_MAX));
         rebuild.stage = Stage::Complete(now);
         assert!(!ready(&rebuild, BACK_OFF_MAX), "nothing is to be done");

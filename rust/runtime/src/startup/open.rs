@@ -295,7 +295,7 @@ fn open_existing(
         true => salvage_manifest(&site, known, options)?,
         false => {
             reject_stale_copy(&site, &known, options)?;
-            newest(&site, known, options.read_only)?
+            find_newest_manifest(&site, known, options.read_only)?
         }
     };
     if !options.read_only {
@@ -311,7 +311,7 @@ fn reject_stale_copy(site: &Site, known: &Manifest, options: &OpenOptions) -> Re
     if !stale_copy::is_spread(&site.dir, known) {
         return Ok(());
     }
-    let peek = || newest(site, known.clone(), true).map(|(_, manifest)| manifest);
+    let peek = || find_newest_manifest(site, known.clone(), true).map(|(_, manifest)| manifest);
     if let Some(lock) = &site.lock {
         let nodes = peek()?.nodes;
         lock.cover(nodes.iter().map(|info| layout::node_dir(&site.dir, info)))?;
@@ -326,7 +326,11 @@ fn reject_stale_copy(site: &Site, known: &Manifest, options: &OpenOptions) -> Re
 
 /// Finds the newest manifest. Follows each version's own list of replicas, because nodes may have changed since
 /// `known`.
-fn newest(site: &Site, mut known: Manifest, read_only: bool) -> Result<(DirMetaStore, Manifest)> {
+fn find_newest_manifest(
+    site: &Site,
+    mut known: Manifest,
+    read_only: bool,
+) -> Result<(DirMetaStore, Manifest)> {
     loop {
         let dirs = layout::manifest_replica_dirs(&site.dir, &known.nodes);
         let unmounted = mounts::unmounted(&*site.disk, &known, &site.dir);
@@ -356,7 +360,7 @@ fn salvage_manifest(
 ) -> Result<(DirMetaStore, Manifest)> {
     let read_only = options.read_only;
     match reject_stale_copy(site, &known, options)
-        .and_then(|()| newest(site, known.clone(), read_only))
+        .and_then(|()| find_newest_manifest(site, known.clone(), read_only))
     {
         Err(Error::QuorumLost { .. }) => {}
         outcome => return outcome,
@@ -369,7 +373,7 @@ fn salvage_manifest(
         layout::make_dir(&*site.disk, path).at_path(path)?;
     }
     reject_stale_copy(site, &known, options)?;
-    newest(site, known, read_only)
+    find_newest_manifest(site, known, read_only)
 }
 
 /// Resumes an unfinished lazy restore.

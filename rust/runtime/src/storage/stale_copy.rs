@@ -136,7 +136,7 @@ impl Storage {
 }
 
 /// A node's canonical directory, given the home directory `dir`.
-fn resolved(dir: &Path, info: &NodeInfo) -> PathBuf {
+fn canonical_node_dir(dir: &Path, info: &NodeInfo) -> PathBuf {
     let path = layout::node_dir(dir, info);
     path.canonicalize().unwrap_or(path)
 }
@@ -144,7 +144,7 @@ fn resolved(dir: &Path, info: &NodeInfo) -> PathBuf {
 /// Whether some nodes are outside the home directory or on other devices, so that it can be copied or rolled back
 /// without them.
 pub(crate) fn is_spread(dir: &Path, manifest: &Manifest) -> bool {
-    let is_outside = |info| !resolved(dir, info).starts_with(dir);
+    let is_outside = |info| !canonical_node_dir(dir, info).starts_with(dir);
     manifest.nodes.iter().any(is_outside) || wal_layout::devices(dir, manifest).len() > 1
 }
 
@@ -185,7 +185,7 @@ pub(crate) fn check(site: &Site, manifest: &Manifest, salvage: bool) -> Result<(
         return Ok(());
     };
     // A copy that shares no node with the original cannot harm it.
-    let is_shared = |info| resolved(last, info) == resolved(&site.dir, info);
+    let is_shared = |info| canonical_node_dir(last, info) == canonical_node_dir(&site.dir, info);
     let has_rival = last != site.dir && manifest.nodes.iter().any(is_shared);
     let other_progress = has_rival.then(|| read_wal_progress(site, last, manifest, recorded));
     // Ignore the last used directory if its WAL is also behind the recorded progress.

@@ -46,7 +46,7 @@ pub(crate) fn tests(filter: impl IntoIterator<Item = Typed>, semi: &[BoundSemi])
     for condition in filter {
         flatten(condition, &mut tests);
     }
-    let mut tests = merged(tests);
+    let mut tests = merge_range_tests(tests);
     tests.extend(semi.iter().cloned().map(Test::Semi));
     // Run cheap tests first, so that expensive ones see fewer rows. Tests that can raise errors run last and in their
     // original order, so that an earlier condition can guard them, as in `b <> 0 AND a / b > 1`.
@@ -64,7 +64,7 @@ pub(crate) fn tests(filter: impl IntoIterator<Item = Typed>, semi: &[BoundSemi])
 }
 
 /// Intersects the range tests on each column: `a >= 1 AND a < 9` becomes `1..=8`.
-fn merged(tests: Vec<Test>) -> Vec<Test> {
+fn merge_range_tests(tests: Vec<Test>) -> Vec<Test> {
     let mut out: Vec<Test> = Vec::with_capacity(tests.len());
     for test in tests {
         if let Test::Range {

@@ -468,7 +468,7 @@ fn by_column(
             .take(len + usize::from(sealed.nulls.is_some()))
             .map(|at| at as u16)
             .collect();
-        let passes = passing(condition, &Rows::new(page, column_map, &firsts), fetch)?;
+        let passes = condition_mask(condition, &Rows::new(page, column_map, &firsts), fetch)?;
         for (at, passes) in firsts.iter().zip(passes) {
             answers[code(usize::from(*at))] = passes;
         }
@@ -496,7 +496,7 @@ fn by_rows(
     }
     let mut positions = Vec::new();
     kernels::positions_of(mask, &mut positions);
-    let passes = passing(condition, &Rows::new(page, column_map, &positions), fetch)?;
+    let passes = condition_mask(condition, &Rows::new(page, column_map, &positions), fetch)?;
     if passes.len() == mask.len() {
         mask.copy_from_slice(&passes);
         return Ok(());
@@ -508,7 +508,7 @@ fn by_rows(
 }
 
 /// Evaluates a condition, and returns one byte per row: 1 where it is true.
-fn passing(
+fn condition_mask(
     condition: &Typed,
     rows: &Rows<'_, '_>,
     fetch: OverflowFetcher<'_>,

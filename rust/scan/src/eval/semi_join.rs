@@ -521,15 +521,15 @@ fn encode(key: &[Datum<'_>]) -> Encoded {
             }
             Datum::Date(v) => out.extend_from_slice(&v.to_le_bytes()),
             Datum::Time(v) | Datum::Timestamp(v) => out.extend_from_slice(&v.to_le_bytes()),
-            Datum::Text(v) => prefixed(&mut out, v.as_bytes()),
-            Datum::Bytes(v) => prefixed(&mut out, v),
+            Datum::Text(v) => put_with_length(&mut out, v.as_bytes()),
+            Datum::Bytes(v) => put_with_length(&mut out, v),
             Datum::Uuid(v) => out.extend_from_slice(v),
         }
     }
     out
 }
 
-fn prefixed(out: &mut Encoded, bytes: &[u8]) {
+fn put_with_length(out: &mut Encoded, bytes: &[u8]) {
     out.extend_from_slice(&(bytes.len() as u32).to_le_bytes());
     out.extend_from_slice(bytes);
 }
@@ -537,15 +537,15 @@ fn prefixed(out: &mut Encoded, bytes: &[u8]) {
 fn hash_bytes(bytes: &[u8]) -> u64 {
     let mut hasher = FxHasher::default();
     hasher.write(bytes);
-    mixed(hasher.finish())
+    finalize_hash(hasher.finish())
 }
 
 fn hash_number(number: i128) -> u64 {
-    mixed(number as u64 ^ mixed((number >> 64) as u64))
+    finalize_hash(number as u64 ^ finalize_hash((number >> 64) as u64))
 }
 
 /// Applies the finalizer of MurmurHash3, which makes every output bit depend on every input bit.
-fn mixed(mut hash: u64) -> u64 {
+fn finalize_hash(mut hash: u64) -> u64 {
     hash ^= hash >> 33;
     hash = hash.wrapping_mul(0xFF51_AFD7_ED55_8CCD);
     hash ^= hash >> 33;

@@ -102,8 +102,8 @@ impl<'a, 'p> Rows<'a, 'p> {
         }
         let (low, high) = number_zone(&view)?;
         let value = if largest { high } else { low };
-        let lies_inside = low <= high && low != i128::MIN && high != i128::MAX;
-        lies_inside.then(|| Vector::small(vec![value as i64], (value, value), None))
+        let is_exact_bound = low <= high && low != i128::MIN && high != i128::MAX;
+        is_exact_bound.then(|| Vector::small(vec![value as i64], (value, value), None))
     }
 
     /// Evaluates with vectorized loops. Returns `None` if the rows must be evaluated one by one.
@@ -127,7 +127,7 @@ impl<'a, 'p> Rows<'a, 'p> {
                 if (left.kind, right.kind) == (Kind::Int, Kind::Int) =>
             {
                 let both = self.operands(left, right)?;
-                Ok(both.and_then(|(a, b)| divided(*operator, a, &b.values)))
+                Ok(both.and_then(|(a, b)| divide_by_constant(*operator, a, &b.values)))
             }
             // Vectorize a CASE if every row takes the ELSE branch. This matters for SQL's integer division, which is
             // compiled to a CASE with a branch for negative numbers. Most columns have no negative values.
@@ -153,9 +153,9 @@ impl<'a, 'p> Rows<'a, 'p> {
                 };
                 let both = match operator {
                     Arithmetic::Mul => Some((a, b)),
-                    _ => at_one_scale((a, left.kind), (b, right.kind)),
+                    _ => to_common_scale((a, left.kind), (b, right.kind)),
                 };
-                Ok(both.and_then(|(a, b)| exact(*operator, a, b)))
+                Ok(both.and_then(|(a, b)| arithmetic_in_64_bits(*operator, a, b)))
             }
             Node::Arithmetic(Arithmetic::Sub, left, right)
                 if matches!(
@@ -169,7 +169,7 @@ impl<'a, 'p> Rows<'a, 'p> {
                 if may_be_infinite(left.kind, &a) || may_be_infinite(left.kind, &b) {
                     return Ok(None);
                 }
-                Ok(exact(Arithmetic::Sub, a, b))
+                Ok(arithmetic_in_64_bits(Arithmetic::Sub, a, b))
             }
             Node::Kernel(kernel, of) => match &of[..] {
                 [of] if of.kind != Kind::Text && typed.kind != Kind::Text => {
@@ -180,25 +180,26 @@ impl<'a, 'p> Rows<'a, 'p> {
             },
             Node::Truncate(of, every) => {
                 let vector = self.try_vectorized(of)?;
-                Ok(vector.and_then(|vector| truncated(*every, of.kind, vector)))
+                Ok(vector.and_then(|vector| truncate_to_interval(*every, of.kind, vector)))
             }
             Node::Literal(Datum::Date(v)) => Ok(Some(Vector::constant((*v).into()))),
             Node::Literal(Datum::Timestamp(v)) => Ok(Some(Vector::constant((*v).into()))),
             Node::Arithmetic(operator, left, right) if typed.kind == Kind::Float => {
-                let (Some(a), Some(b)) = (self.floats(left)?, self.floats(right)?) else {
+                let (Some(a), Some(b)) = (self.try_as_floats(left)?, self.try_as_floats(right)?)
+                else {
                     return Ok(None);
                 };
-                let join: fn(f64, f64) -> f64 = match operator {
+                let apply: fn(f64, f64) -> f64 = match operator {
                     Arithmetic::Add => |a, b| a + b,
                     Arithmetic::Sub => |a, b| a - b,
                     Arithmetic::Mul => |a, b| a * b,
                     _ => return Ok(None),
                 };
-                let values = a.0.iter().zip(&b.0).map(|(a, b)| join(*a, *b)).collect();
+                let values = a.0.iter().zip(&b.0).map(|(a, b)| apply(*a, *b)).collect();
                 Ok(Some(Vector::float((values, union_nulls(a.1, b.1)))))
             }
             Node::Cast(of, None) if typed.kind == Kind::Float && of.kind == Kind::Int => {
-                Ok(self.floats(of)?.map(Vector::float))
+                Ok(self.try_as_floats(of)?.map(Vector::float))
             }
             _ => Ok(None),
         }
@@ -221,7 +222,7 @@ impl<'a, 'p> Rows<'a, 'p> {
         let Some((a, b)) = self.operands(left, right)? else {
             return Ok(None);
         };
-        let Some((a, b)) = at_one_scale((a, left.kind), (b, right.kind)) else {
+        let Some((a, b)) = to_common_scale((a, left.kind), (b, right.kind)) else {
             return Ok(None);
         };
         let nulls = union_nulls(a.nulls, b.nulls);
@@ -244,7 +245,7 @@ impl<'a, 'p> Rows<'a, 'p> {
         Ok(Some(passes))
     }
 
-    fn floats(&self, typed: &Typed) -> Result<Option<Floats>, ScanError> {
+    fn try_as_floats(&self, typed: &Typed) -> Result<Option<Floats>, ScanError> {
         if let Node::Literal(Datum::Float(v)) = &typed.node {
             return Ok(Some((vec![*v; self.positions.len()], None)));
         }
@@ -468,8 +469,8 @@ pub(crate) fn compare_constant(
 }
 
 /// Whether dates or timestamps may have an infinity among them.
-fn may_be_infinite(of: Kind, vector: &Vector) -> bool {
-    let is_infinite = |value: i64| match of {
+fn may_be_infinite(kind: Kind, vector: &Vector) -> bool {
+    let is_infinite = |value: i64| match kind {
         Kind::Date => is_infinite_date(value as i32),
         _ => is_infinite_timestamp(value),
     };
@@ -481,7 +482,7 @@ fn may_be_infinite(of: Kind, vector: &Vector) -> bool {
 }
 
 /// Unwraps a 64-bit vector into its values and bounds, if the bounds also fit in 64 bits.
-fn numbers(values: Values) -> Option<(Vec<i64>, i64, i64)> {
+fn into_bounded_i64(values: Values) -> Option<(Vec<i64>, i64, i64)> {
     match values {
         Values::Small { values, low, high } => {
             Some((values, i64::try_from(low).ok()?, i64::try_from(high).ok()?))
@@ -491,17 +492,17 @@ fn numbers(values: Values) -> Option<(Vec<i64>, i64, i64)> {
 }
 
 /// Truncates dates or timestamps to the start of their interval. `None` if the rows must be evaluated one by one.
-fn truncated(every: TruncationInterval, of: Kind, vector: Vector) -> Option<Vector> {
-    let (mut values, low, high) = numbers(vector.values)?;
-    let floor = |value| match of {
+fn truncate_to_interval(every: TruncationInterval, kind: Kind, vector: Vector) -> Option<Vector> {
+    let (mut values, low, high) = into_bounded_i64(vector.values)?;
+    let floor = |value| match kind {
         Kind::Date => every.floor_days(value),
         _ => every.floor_us(value),
     };
-    let readable = match of {
+    let valid_range = match kind {
         Kind::Date => i64::from(*DATE_DAYS.start())..=i64::from(*DATE_DAYS.end()),
         _ => TIMESTAMP_US,
     };
-    if !readable.contains(&floor(low)) || !readable.contains(&floor(high)) {
+    if !valid_range.contains(&floor(low)) || !valid_range.contains(&floor(high)) {
         return None;
     }
     // Consecutive rows often have the same value, so cache the last result.
@@ -527,40 +528,40 @@ fn union_nulls(a: Option<Vec<bool>>, b: Option<Vec<bool>>) -> Option<Vec<bool>> 
 }
 
 /// Increases the scale by `by` digits. `None` if the result might not fit in 64 bits.
-fn rescaled(vector: Vector, by: u8) -> Option<Vector> {
+fn increase_scale(vector: Vector, by: u8) -> Option<Vector> {
     if by == 0 {
         return Some(vector);
     }
     let power = Vector::constant(pow10(by)?);
-    exact(Arithmetic::Mul, vector, power)
+    arithmetic_in_64_bits(Arithmetic::Mul, vector, power)
 }
 
 /// Rescales two decimal vectors to the larger of their scales. Returns `None` if a result might not fit in 64 bits.
-fn at_one_scale((a, s): (Vector, Kind), (b, t): (Vector, Kind)) -> Option<(Vector, Vector)> {
+fn to_common_scale((a, s): (Vector, Kind), (b, t): (Vector, Kind)) -> Option<(Vector, Vector)> {
     let (s, t) = (s.scale().unwrap_or(0), t.scale().unwrap_or(0));
     let scale = s.max(t);
-    rescaled(a, scale - s).zip(rescaled(b, scale - t))
+    increase_scale(a, scale - s).zip(increase_scale(b, scale - t))
 }
 
 /// Adds, subtracts or multiplies exact numbers if the bounds prove that every result fits in 64 bits. Otherwise returns
 /// `None`, and the caller uses checked 128-bit arithmetic row by row. Null rows hold arbitrary values, which may wrap
 /// harmlessly.
-fn exact(operator: Arithmetic, a: Vector, b: Vector) -> Option<Vector> {
+fn arithmetic_in_64_bits(operator: Arithmetic, a: Vector, b: Vector) -> Option<Vector> {
     let (a_bounds, b_bounds) = (bounds(&a.values)?, bounds(&b.values)?);
-    let ends = |join: fn(i128, i128) -> Option<i128>| {
+    let result_bounds = |apply: fn(i128, i128) -> Option<i128>| {
         let mut all = Vec::with_capacity(4);
         for a in [a_bounds.0, a_bounds.1] {
             for b in [b_bounds.0, b_bounds.1] {
-                all.push(join(a, b)?);
+                all.push(apply(a, b)?);
             }
         }
         Some((*all.iter().min()?, *all.iter().max()?))
     };
-    type Join = fn(i64, i64) -> i64;
-    let (join, (low, high)): (Join, _) = match operator {
-        Arithmetic::Add => (i64::wrapping_add, ends(i128::checked_add)?),
-        Arithmetic::Sub => (i64::wrapping_sub, ends(i128::checked_sub)?),
-        Arithmetic::Mul => (i64::wrapping_mul, ends(i128::checked_mul)?),
+    type Operation = fn(i64, i64) -> i64;
+    let (apply, (low, high)): (Operation, _) = match operator {
+        Arithmetic::Add => (i64::wrapping_add, result_bounds(i128::checked_add)?),
+        Arithmetic::Sub => (i64::wrapping_sub, result_bounds(i128::checked_sub)?),
+        Arithmetic::Mul => (i64::wrapping_mul, result_bounds(i128::checked_mul)?),
         _ => return None,
     };
     let fits = |n: i128| i64::try_from(n).is_ok();
@@ -568,12 +569,12 @@ fn exact(operator: Arithmetic, a: Vector, b: Vector) -> Option<Vector> {
         return None;
     }
     let nulls = union_nulls(a.nulls, b.nulls);
-    let low_32 = |bounds: (i128, i128)| bounds.0 >= 0 && bounds.1 <= u32::MAX.into();
+    let fits_u32 = |bounds: (i128, i128)| bounds.0 >= 0 && bounds.1 <= u32::MAX.into();
     // A null row's value may be outside the bounds, but its product is never used.
-    let is_low = low_32(a_bounds) && low_32(b_bounds);
+    let both_fit_u32 = fits_u32(a_bounds) && fits_u32(b_bounds);
     let values = match (a.values, b.values) {
         (Values::Constant(a), Values::Constant(b)) => {
-            let value = join(a as i64, b as i64).into();
+            let value = apply(a as i64, b as i64).into();
             return Some(Vector {
                 values: Values::Constant(value),
                 nulls,
@@ -601,7 +602,7 @@ fn exact(operator: Arithmetic, a: Vector, b: Vector) -> Option<Vector> {
             match operator {
                 Arithmetic::Add => kernels::add_pairs(&mut values, &other),
                 Arithmetic::Sub => kernels::subtract_pairs(&mut values, &other),
-                _ if is_low => kernels::multiply_low_pairs(&mut values, &other),
+                _ if both_fit_u32 => kernels::multiply_low_pairs(&mut values, &other),
                 _ => kernels::multiply_pairs(&mut values, &other),
             }
             values
@@ -613,7 +614,7 @@ fn exact(operator: Arithmetic, a: Vector, b: Vector) -> Option<Vector> {
 
 /// Divides 64-bit integers by a positive constant, and returns the quotients or remainders. Returns `None` for any
 /// other operands.
-fn divided(operator: Arithmetic, dividend: Vector, divisor: &Values) -> Option<Vector> {
+fn divide_by_constant(operator: Arithmetic, dividend: Vector, divisor: &Values) -> Option<Vector> {
     let (
         Values::Small {
             mut values,

@@ -50,7 +50,7 @@ impl PageRows {
     }
 
     /// Returns the positions of the remaining rows, if the runs are too short to copy efficiently.
-    fn scattered(&self, page: &PageView<'_>) -> Option<Vec<u16>> {
+    fn positions_if_scattered(&self, page: &PageView<'_>) -> Option<Vec<u16>> {
         let ranks = self.runs.iter().rev().cloned().flatten();
         (self.len() < self.runs.len() * RUN_ROWS_MIN)
             .then(|| ranks.map(|rank| page.position(rank) as u16).collect())
@@ -191,11 +191,11 @@ impl PageReader {
         let is_copied = rows.has_current_schema && self.columns.is_some();
         while let Some(run) = rows.runs.last() {
             let taken = match (is_copied, page) {
-                (true, PageView::Sealed(leaf)) => match rows.scattered(page) {
+                (true, PageView::Sealed(leaf)) => match rows.positions_if_scattered(page) {
                     Some(ranks) => builder.append_scattered(leaf, &ranks, &mut *fetch)?,
                     None => builder.append_sealed(leaf, run.clone(), &mut *fetch)?,
                 },
-                (true, PageView::Leaf(leaf)) => match rows.scattered(page) {
+                (true, PageView::Leaf(leaf)) => match rows.positions_if_scattered(page) {
                     Some(slots) => builder.append_slots(leaf, &slots, &mut *fetch)?,
                     None => builder.append_leaf(leaf, run.clone(), &mut *fetch)?,
                 },

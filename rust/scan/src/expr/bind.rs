@@ -151,7 +151,7 @@ impl Binder<'_> {
             Expr::Case(branches, otherwise) => self.case(expr, branches, otherwise.as_ref()),
             Expr::Coalesce(of) => {
                 let of = self.bind_all(of)?;
-                let kind = unified(expr, of.iter())?;
+                let kind = common_kind(expr, of.iter())?;
                 let of = of.into_iter().map(|of| coerce(of, kind)).collect();
                 Ok(Typed::new(kind, Node::Coalesce(of)))
             }
@@ -428,7 +428,7 @@ impl Binder<'_> {
             bound.push((self.condition(condition)?, self.bind(value)?));
         }
         let otherwise = otherwise.map(|expr| self.bind(expr)).transpose()?;
-        let kind = unified(expr, bound.iter().map(|(_, value)| value).chain(&otherwise))?;
+        let kind = common_kind(expr, bound.iter().map(|(_, value)| value).chain(&otherwise))?;
         let branches = bound
             .into_iter()
             .map(|(condition, value)| (condition, coerce(value, kind)))
@@ -510,7 +510,7 @@ fn coerce(typed: Typed, kind: Kind) -> Typed {
     Typed::new(kind, Node::Cast(Box::new(typed), None))
 }
 
-fn unified<'t>(expr: &Expr, of: impl Iterator<Item = &'t Typed>) -> Result<Kind, ExprError> {
+fn common_kind<'t>(expr: &Expr, of: impl Iterator<Item = &'t Typed>) -> Result<Kind, ExprError> {
     let mut kind = Kind::Null;
     for typed in of {
         kind = kind

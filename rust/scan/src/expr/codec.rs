@@ -89,7 +89,7 @@ impl Expr {
     }
 
     fn put_node(&self, out: &mut Vec<u8>) {
-        let one = |out: &mut Vec<u8>, tag: u8, of: &Expr| {
+        let put_unary = |out: &mut Vec<u8>, tag: u8, of: &Expr| {
             out.push(tag);
             of.put(out);
         };
@@ -108,9 +108,9 @@ impl Expr {
                 out.push(3);
                 literal.put(out);
             }
-            Expr::Not(of) => one(out, 4, of),
-            Expr::Negate(of) => one(out, 5, of),
-            Expr::IsNull(of) => one(out, 6, of),
+            Expr::Not(of) => put_unary(out, 4, of),
+            Expr::Negate(of) => put_unary(out, 5, of),
+            Expr::IsNull(of) => put_unary(out, 6, of),
             Expr::Arithmetic(operator, left, right) => two(out, &[8, *operator as u8], left, right),
             Expr::Compare(comparison, left, right) => {
                 two(out, &[9, *comparison as u8], left, right)
@@ -118,7 +118,7 @@ impl Expr {
             Expr::And(left, right) => two(out, &[10], left, right),
             Expr::Or(left, right) => two(out, &[11], left, right),
             Expr::In(of, list) => {
-                one(out, 12, of);
+                put_unary(out, 12, of);
                 put_varint(out, list.len() as u64);
                 list.iter().for_each(|literal| literal.put(out));
             }
@@ -225,23 +225,23 @@ impl Reader<'_> {
             1 => Expr::Column(ColumnName::Name(self.text()?)),
             2 => Expr::Column(ColumnName::Id(u16::from_le_bytes(self.array("an id")?))),
             3 => Expr::Literal(self.literal()?),
-            4 => Expr::Not(self.one(below)?),
-            5 => Expr::Negate(self.one(below)?),
-            6 => Expr::IsNull(self.one(below)?),
+            4 => Expr::Not(self.operand(below)?),
+            5 => Expr::Negate(self.operand(below)?),
+            6 => Expr::IsNull(self.operand(below)?),
             8 => {
                 use Arithmetic::{Add, Div, FloorDiv, Mod, Mul, Sub};
                 let operator = self.choice("an operator", &[Add, Sub, Mul, Div, FloorDiv, Mod])?;
-                Expr::Arithmetic(operator, self.one(below)?, self.one(below)?)
+                Expr::Arithmetic(operator, self.operand(below)?, self.operand(below)?)
             }
             9 => {
                 use Comparison::{Eq, Ge, Gt, Le, Lt, Ne};
                 let comparison = self.choice("a comparison", &[Eq, Ne, Lt, Le, Gt, Ge])?;
-                Expr::Compare(comparison, self.one(below)?, self.one(below)?)
+                Expr::Compare(comparison, self.operand(below)?, self.operand(below)?)
             }
-            10 => Expr::And(self.one(below)?, self.one(below)?),
-            11 => Expr::Or(self.one(below)?, self.one(below)?),
+            10 => Expr::And(self.operand(below)?, self.operand(below)?),
+            11 => Expr::Or(self.operand(below)?, self.operand(below)?),
             12 => {
-                let of = self.one(below)?;
+                let of = self.operand(below)?;
                 let count = self.count()?;
                 let list: Result<Vec<_>, _> = (0..count).map(|_| self.literal()).collect();
                 Expr::In(of, list?.into())
@@ -253,31 +253,31 @@ impl Reader<'_> {
                     .collect();
                 let branches = branches?;
                 let otherwise = if self.choice("0 or 1", &[false, true])? {
-                    Some(self.one(below)?)
+                    Some(self.operand(below)?)
                 } else {
                     None
                 };
                 Expr::Case(branches.into(), otherwise)
             }
-            15 => Expr::Coalesce(self.all(below)?),
+            15 => Expr::Coalesce(self.operand_list(below)?),
             16 => {
                 let to = self.data_type()?;
-                Expr::Cast(self.one(below)?, to)
+                Expr::Cast(self.operand(below)?, to)
             }
             17 => {
                 let scale = self.u8("digits")?;
-                Expr::Round(self.one(below)?, scale)
+                Expr::Round(self.operand(below)?, scale)
             }
             18 => {
                 let code = self.u8("a function")?;
                 let function = Function::from_code(code)
                     .ok_or_else(|| self.decode_error("a known function", code.to_string()))?;
-                Expr::Call(function, self.all(below)?)
+                Expr::Call(function, self.operand_list(below)?)
             }
             19 => {
                 let (result, is_key) = (self.data_type()?, self.choice("0 or 1", &[false, true])?);
                 let call = SqlCall::new(self.text()?, self.text()?, result, is_key);
-                Expr::Sql(Arc::new(call), self.all(below)?)
+                Expr::Sql(Arc::new(call), self.operand_list(below)?)
             }
             other => return Err(self.decode_error("a known expression", other.to_string())),
         })
@@ -290,11 +290,11 @@ impl Reader<'_> {
             .ok_or_else(|| self.decode_error("a known type", format!("{code}, {param}")))
     }
 
-    fn one(&mut self, depth: usize) -> Result<Arc<Expr>, CodecError> {
+    fn operand(&mut self, depth: usize) -> Result<Arc<Expr>, CodecError> {
         self.expr(depth).map(Arc::new)
     }
 
-    fn all(&mut self, depth: usize) -> Result<Arc<[Expr]>, CodecError> {
+    fn operand_list(&mut self, depth: usize) -> Result<Arc<[Expr]>, CodecError> {
         let count = self.count()?;
         let all: Result<Vec<_>, _> = (0..count).map(|_| self.expr(depth)).collect();
         Ok(all?.into())

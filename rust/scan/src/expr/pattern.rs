@@ -93,7 +93,7 @@ impl Pattern {
 
     /// Matches each string against the pattern.
     pub(super) fn matches(&self, texts: &LargeStringArray) -> Result<BooleanArray, ArrowError> {
-        let texts = &*folded(self.0.function, texts);
+        let texts = &*fold_case(self.0.function, texts);
         match &self.0.search {
             Search::Kernel(pattern) => by_kernel(self.0.function, texts, pattern),
             Search::Regex(regex) => {
@@ -116,8 +116,8 @@ pub(super) fn search(
     }
     by_kernel(
         function,
-        &folded(function, texts),
-        &*folded(function, patterns),
+        &fold_case(function, texts),
+        &*fold_case(function, patterns),
     )
 }
 
@@ -201,7 +201,7 @@ fn regex_of(like: &str) -> String {
 }
 
 /// Lowercases the strings for ILIKE, which then runs as LIKE. Arrow's own ILIKE equates more letters, such as ς and σ.
-fn folded(function: Function, texts: &LargeStringArray) -> Cow<'_, LargeStringArray> {
+fn fold_case(function: Function, texts: &LargeStringArray) -> Cow<'_, LargeStringArray> {
     match function {
         Function::Ilike => Cow::Owned(texts.iter().map(|text| text.map(lowercase)).collect()),
         _ => Cow::Borrowed(texts),

@@ -182,7 +182,7 @@ pub(crate) fn write_deltas(deltas: &[Delta<'_>]) -> Vec<Result<Option<Layer>, St
             outcome => {
                 let layers = match outcome {
                     Ok(commits) => writer.finish_all(commits.into_iter().map(Ok), Lsn::NONE, &[]),
-                    Err(error) => writer.failed(error),
+                    Err(error) => writer.into_errors(error),
                 };
                 for (node, layer) in identical.zip(layers) {
                     written[node] = Some(layer.map(Some));

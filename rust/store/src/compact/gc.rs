@@ -227,7 +227,7 @@ impl NodeStore {
         if layer.kind() == LayerKind::Delta {
             for candidate in &meta.image_candidates {
                 found.cost += lookup_bytes;
-                let bytes = candidate.bytes_upto(self.covered(set, candidate.page, roots)?);
+                let bytes = candidate.bytes_upto(self.obsolete_upto(set, candidate.page, roots)?);
                 found.add(bytes, self.is_moved_away(candidate.page));
             }
             // The index does not list pages with few records, so use the first page of each block as a sample.
@@ -235,7 +235,7 @@ impl NodeStore {
             for block in &meta.blocks {
                 found.cost += LOOKUP_BYTES;
                 let first = PageId(block.first_page);
-                let is_covered = self.covered(set, first, roots)?.0 >= block.last_lsn;
+                let is_covered = self.obsolete_upto(set, first, roots)?.0 >= block.last_lsn;
                 blocks.add(u64::from(is_covered), self.is_moved_away(first));
             }
             let share = |of: u64| layer.footer.weight * of / meta.blocks.len().max(1) as u64;
@@ -306,7 +306,12 @@ impl NodeStore {
 
     /// The LSN up to which the page's records are obsolete, because every retained timeline has an image or a repack of
     /// the page at or below the GC horizon. `Lsn::MAX` if the page's group has moved to another node.
-    fn covered(&self, set: &LayerSet, page: PageId, roots: &Roots) -> Result<Lsn, StoreError> {
+    fn obsolete_upto(
+        &self,
+        set: &LayerSet,
+        page: PageId,
+        roots: &Roots,
+    ) -> Result<Lsn, StoreError> {
         if self.is_moved_away(page) {
             return Ok(Lsn::MAX);
         }

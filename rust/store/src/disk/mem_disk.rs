@@ -141,15 +141,15 @@ impl Default for MemDisk {
 impl MemDisk {
     /// A disk that never fails and does not remember what was unsynced.
     pub fn new() -> MemDisk {
-        MemDisk::with(false, Files::default(), FxHashSet::default())
+        MemDisk::from_parts(false, Files::default(), FxHashSet::default())
     }
 
     /// A disk for tests and the simulator, which supports crashes and injected faults.
     pub fn faulty() -> MemDisk {
-        MemDisk::with(true, Files::default(), FxHashSet::default())
+        MemDisk::from_parts(true, Files::default(), FxHashSet::default())
     }
 
-    fn with(track: bool, names: Files, dirs: FxHashSet<PathBuf>) -> MemDisk {
+    fn from_parts(track: bool, names: Files, dirs: FxHashSet<PathBuf>) -> MemDisk {
         let faults = Arc::new(FaultState {
             track,
             countdown: AtomicU64::new(u64::MAX),
@@ -253,7 +253,7 @@ impl MemDisk {
                 .or_insert_with(|| Arc::new(inode.crash(&mut coin)));
             *inode = copy.clone();
         }
-        let crashed = MemDisk::with(true, kept, names.dirs.clone());
+        let crashed = MemDisk::from_parts(true, kept, names.dirs.clone());
         crashed.names.lock().devices = names.devices.clone();
         for inode in crashed.names.lock().live.values() {
             inode.add_link();

@@ -261,7 +261,7 @@ const CANDIDATE_BYTES_MIN: u64 = 1024;
 
 impl ImageCandidate {
     /// Whether the page should be listed as an image candidate in the layer's index.
-    pub(crate) fn counts(&self) -> bool {
+    pub(crate) fn is_worth_listing(&self) -> bool {
         self.is_freed || self.bytes >= CANDIDATE_BYTES_MIN
     }
 

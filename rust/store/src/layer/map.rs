@@ -190,7 +190,7 @@ impl LayerMap {
     }
 
     /// The layer numbers that belong in the on-disk list.
-    fn listed(&self) -> BTreeSet<u64> {
+    fn numbers_to_list(&self) -> BTreeSet<u64> {
         let set = self.set();
         let broken = set.broken.iter().map(|damage| damage.layer);
         set.all().map(|layer| layer.layer).chain(broken).collect()
@@ -201,7 +201,7 @@ impl LayerMap {
         let _listing = self.listing.lock();
         let found = layer_list::read(&*self.dir.disk, &self.dir.dir);
         self.list_rewrite.repair_if_corrupt(&found, || {
-            layer_list::write(&*self.dir.disk, &self.dir.dir, &self.listed())
+            layer_list::write(&*self.dir.disk, &self.dir.dir, &self.numbers_to_list())
         })
     }
 
@@ -232,7 +232,7 @@ impl LayerMap {
         }
         removed.iter().for_each(|number| self.cache.forget(*number));
         listing.extend(removed.iter().filter(|number| !shared.contains(number)));
-        layer_list::write(&*self.dir.disk, &self.dir.dir, &self.listed())?;
+        layer_list::write(&*self.dir.disk, &self.dir.dir, &self.numbers_to_list())?;
         let to_delete = std::mem::take(&mut *listing);
         drop(listing);
         self.remove_files(&to_delete, unreplaced)

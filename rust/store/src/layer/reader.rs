@@ -155,7 +155,12 @@ impl Layer {
         frame::read_block(&*self.file, &self.path, offset, len as usize)
     }
 
-    fn cached(&self, cache: &BlockCache, offset: u64, len: u32) -> Result<Arc<Block>, StoreError> {
+    fn cached_block(
+        &self,
+        cache: &BlockCache,
+        offset: u64,
+        len: u32,
+    ) -> Result<Arc<Block>, StoreError> {
         if let Some(block) = cache.get((self.layer, offset)) {
             return Ok(block);
         }
@@ -203,7 +208,7 @@ impl Layer {
             for entry in Layer::blocks_of(&meta, *page, *after, upto) {
                 if read < Some(entry.offset) {
                     read = Some(entry.offset);
-                    let block = self.cached(cache, entry.offset, entry.len)?;
+                    let block = self.cached_block(cache, entry.offset, entry.len)?;
                     let found = block.select_records(wanted, upto, out);
                     found.map_err(|e| self.unreadable(entry.offset, &e))?;
                 }
@@ -223,7 +228,7 @@ impl Layer {
     ) -> Result<(), StoreError> {
         let meta = self.meta()?;
         for entry in Layer::blocks_of(&meta, page, Lsn::NONE, upto) {
-            let block = self.cached(cache, entry.offset, entry.len)?;
+            let block = self.cached_block(cache, entry.offset, entry.len)?;
             let found = block.select_images(page, upto, out);
             found.map_err(|e| self.unreadable(entry.offset, &e))?;
         }

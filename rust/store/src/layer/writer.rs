@@ -25,8 +25,8 @@ const COMMITS_PER_BLOCK: usize = 4096;
 /// The write buffer is small so that commits do not wait long for the CPU: the runtime makes background threads yield
 /// between writes.
 const BUFFER_BYTES: usize = 32 << 10;
-const TEMP: &str = "new-";
-const NAME: &str = "layer-";
+const TEMP_PREFIX: &str = "new-";
+const LAYER_PREFIX: &str = "layer-";
 
 /// Where a node keeps its layers.
 #[derive(Clone, Debug)]
@@ -36,18 +36,18 @@ pub(crate) struct LayerDir {
 }
 
 impl LayerDir {
-    fn temp(&self, layer: u64) -> PathBuf {
-        self.dir.join(format!("{TEMP}{layer:016}"))
+    fn temp_path(&self, layer: u64) -> PathBuf {
+        self.dir.join(format!("{TEMP_PREFIX}{layer:016}"))
     }
 
     pub(crate) fn path(&self, layer: u64) -> PathBuf {
-        self.dir.join(format!("{NAME}{layer:016}"))
+        self.dir.join(format!("{LAYER_PREFIX}{layer:016}"))
     }
 
     /// Returns the sorted numbers of the layer files, and removes unfinished files.
     pub(crate) fn list(&self) -> Result<Vec<u64>, StoreError> {
-        let names = list_and_clean(&*self.disk, &self.dir, TEMP)?;
-        let number = |name: &String| name.strip_prefix(NAME)?.parse().ok();
+        let names = list_and_clean(&*self.disk, &self.dir, TEMP_PREFIX)?;
+        let number = |name: &String| name.strip_prefix(LAYER_PREFIX)?.parse().ok();
         let mut layers: Vec<u64> = names.iter().filter_map(number).collect();
         layers.sort_unstable();
         Ok(layers)
@@ -73,12 +73,12 @@ struct NewFile {
     layer: u64,
     temp: PathBuf,
     file: Arc<dyn DiskFile>,
-    done: bool,
+    is_renamed: bool,
 }
 
 impl NewFile {
     fn create(dir: &LayerDir, layer: u64) -> Result<NewFile, StoreError> {
-        let temp = dir.temp(layer);
+        let temp = dir.temp_path(layer);
         let file = dir
             .disk
             .open(&temp, OpenMode::Create)
@@ -88,17 +88,17 @@ impl NewFile {
             layer,
             temp,
             file,
-            done: false,
+            is_renamed: false,
         })
     }
 
-    fn write(&self, bytes: &[u8], at: u64, ends_step: bool) -> Result<(), StoreError> {
+    fn write(&self, bytes: &[u8], at: u64, needs_writeback: bool) -> Result<(), StoreError> {
         let written = self.file.write_all_at(bytes, at);
-        let taken = written.and_then(|()| match ends_step {
+        let result = written.and_then(|()| match needs_writeback {
             true => self.file.write_back(),
             false => Ok(()),
         });
-        taken.map_err(StoreError::io(&self.temp))
+        result.map_err(StoreError::io(&self.temp))
     }
 
     /// Writes the front footer and makes the file durable under its final name.
@@ -111,7 +111,7 @@ impl NewFile {
             .disk
             .rename(&self.temp, &path)
             .map_err(StoreError::io(&path))?;
-        self.done = true;
+        self.is_renamed = true;
         self.dir
             .disk
             .sync_dir(&self.dir.dir)
@@ -130,7 +130,7 @@ impl NewFile {
 
 impl Drop for NewFile {
     fn drop(&mut self) {
-        if !self.done {
+        if !self.is_renamed {
             // A failure is harmless: the next open removes the file.
             let _ = self.dir.disk.remove_file(&self.temp);
         }
@@ -139,7 +139,7 @@ impl Drop for NewFile {
 
 /// A buffered writer that sends the same bytes to one new file per node.
 #[derive(Debug)]
-struct Output {
+struct FanOutWriter {
     /// Each node's file or its error. One file's failure does not stop the others.
     files: Vec<Result<NewFile, StoreError>>,
     buf: Vec<u8>,
@@ -147,12 +147,12 @@ struct Output {
     written_back: u64,
 }
 
-impl Output {
-    fn create(dir: &LayerDir, layer: u64) -> Result<Output, StoreError> {
+impl FanOutWriter {
+    fn create(dir: &LayerDir, layer: u64) -> Result<FanOutWriter, StoreError> {
         let file = NewFile::create(dir, layer)?;
         let mut buf = Vec::with_capacity(BUFFER_BYTES);
         buf.resize(FRONT_BYTES, 0);
-        Ok(Output {
+        Ok(FanOutWriter {
             files: vec![Ok(file)],
             buf,
             flushed: 0,
@@ -160,14 +160,14 @@ impl Output {
         })
     }
 
-    fn at(&self) -> u64 {
+    fn position(&self) -> u64 {
         self.flushed + self.buf.len() as u64
     }
 
-    fn block(&mut self, raw: &[u8], compress: bool) -> Result<(u64, u32), StoreError> {
-        let offset = self.at();
+    fn write_block(&mut self, raw: &[u8], compress: bool) -> Result<(u64, u32), StoreError> {
+        let offset = self.position();
         frame::put_block(&mut self.buf, raw, compress);
-        let len = (self.at() - offset) as u32;
+        let len = (self.position() - offset) as u32;
         if self.buf.len() >= BUFFER_BYTES {
             self.flush()?;
         }
@@ -176,10 +176,10 @@ impl Output {
 
     /// Writes the buffer to every file. If all have failed, removes and returns the first file's error.
     fn flush(&mut self) -> Result<(), StoreError> {
-        let ends_step = self.at() - self.written_back >= STEP_BYTES;
+        let needs_writeback = self.position() - self.written_back >= STEP_BYTES;
         for file in &mut self.files {
             let written = match file {
-                Ok(file) => file.write(&self.buf, self.flushed, ends_step),
+                Ok(file) => file.write(&self.buf, self.flushed, needs_writeback),
                 Err(_) => continue,
             };
             if let Err(error) = written {
@@ -187,7 +187,7 @@ impl Output {
             }
         }
         self.flushed += self.buf.len() as u64;
-        if ends_step {
+        if needs_writeback {
             self.written_back = self.flushed;
         }
         self.buf.clear();
@@ -197,15 +197,15 @@ impl Output {
         }
     }
 
-    fn end(&mut self, footer: &mut Footer, meta: &Meta) -> Result<(), StoreError> {
-        (footer.meta_offset, footer.meta_len) = self.block(&meta.encode(), true)?;
+    fn write_trailer(&mut self, footer: &mut Footer, meta: &Meta) -> Result<(), StoreError> {
+        (footer.meta_offset, footer.meta_len) = self.write_block(&meta.encode(), true)?;
         self.buf.extend_from_slice(&footer.encode_back());
         self.flush()
     }
 
-    fn finish(mut self, mut footer: Footer, meta: Meta) -> Written {
-        if let Err(first) = self.end(&mut footer, &meta) {
-            return self.failed(first);
+    fn finish(mut self, mut footer: Footer, meta: Meta) -> NodeResults {
+        if let Err(first) = self.write_trailer(&mut footer, &meta) {
+            return self.into_errors(first);
         }
         let (bytes, meta) = (self.flushed, Arc::new(meta));
         let finish = |file: NewFile| file.finish(&footer, bytes, meta.clone());
@@ -213,19 +213,19 @@ impl Output {
         files.map(|file| file.and_then(finish)).collect()
     }
 
-    /// Returns one error per output file after all have failed. `first` is the error that [`Output::flush`] returned.
-    fn failed(self, first: StoreError) -> Written {
+    /// Returns one error per output file after all have failed. `first` is the error that [`FanOutWriter::flush`] returned.
+    fn into_errors(self, first: StoreError) -> NodeResults {
         let others = self.files.into_iter().filter_map(Result::err);
         std::iter::once(first).chain(others).map(Err).collect()
     }
 }
 
 /// The result of writing one layer to several nodes, starting with the writer's own node.
-pub(crate) type Written = Vec<Result<Layer, StoreError>>;
+pub(crate) type NodeResults = Vec<Result<Layer, StoreError>>;
 
 /// Unwraps the result of a write to a single node.
-fn only(written: Written) -> Result<Layer, StoreError> {
-    debug_assert_eq!(written.len(), 1, "the layers of other nodes are taken too");
+fn single_result(written: NodeResults) -> Result<Layer, StoreError> {
+    debug_assert_eq!(written.len(), 1, "the layer has one destination");
     written.into_iter().next().expect("a writer has a file")
 }
 
@@ -245,21 +245,21 @@ pub(crate) fn list_and_clean(
 
 /// The minimum and maximum of the values added.
 #[derive(Clone, Copy, Debug)]
-struct Span {
+struct MinMax {
     first: u64,
     last: u64,
 }
 
-impl Default for Span {
-    fn default() -> Span {
-        Span {
+impl Default for MinMax {
+    fn default() -> MinMax {
+        MinMax {
             first: u64::MAX,
             last: 0,
         }
     }
 }
 
-impl Span {
+impl MinMax {
     fn add(&mut self, n: u64) {
         self.first = self.first.min(n);
         self.last = self.last.max(n);
@@ -275,18 +275,18 @@ impl Span {
 struct LayerStats {
     entries: u64,
     weight: u64,
-    pages: Span,
-    lsns: Span,
-    block_pages: Span,
-    block_lsns: Span,
-    distinct: Vec<u64>,
+    pages: MinMax,
+    lsns: MinMax,
+    block_pages: MinMax,
+    block_lsns: MinMax,
+    distinct_pages: Vec<u64>,
     blocks: Vec<BlockEntry>,
 }
 
 impl LayerStats {
     fn add(&mut self, page: PageId, lsn: Lsn, weight: u64) {
         debug_assert!(
-            self.distinct.last().is_none_or(|p| *p <= page.0),
+            self.distinct_pages.last().is_none_or(|p| *p <= page.0),
             "a layer is written in page order"
         );
         self.entries += 1;
@@ -295,8 +295,8 @@ impl LayerStats {
         self.lsns.add(lsn.0);
         self.block_pages.add(page.0);
         self.block_lsns.add(lsn.0);
-        if self.distinct.last() != Some(&page.0) {
-            self.distinct.push(page.0);
+        if self.distinct_pages.last() != Some(&page.0) {
+            self.distinct_pages.push(page.0);
         }
     }
 
@@ -309,8 +309,8 @@ impl LayerStats {
             offset,
             len,
         });
-        self.block_pages = Span::default();
-        self.block_lsns = Span::default();
+        self.block_pages = MinMax::default();
+        self.block_lsns = MinMax::default();
     }
 
     fn footer(&self, kind: LayerKind, floor: Lsn, replaced: &[u64]) -> Footer {
@@ -333,10 +333,10 @@ impl LayerStats {
 /// Writes a delta layer. Records must be pushed in (page, LSN, origin) order.
 #[derive(Debug)]
 pub(crate) struct DeltaWriter {
-    out: Output,
+    out: FanOutWriter,
     block: Vec<u8>,
     last: entry::DeltaBase,
-    counts: LayerStats,
+    stats: LayerStats,
     image_candidates: Vec<ImageCandidate>,
     page: Option<ImageCandidate>,
     blobs: BTreeSet<BlobId>,
@@ -345,10 +345,10 @@ pub(crate) struct DeltaWriter {
 impl DeltaWriter {
     pub(crate) fn create(dir: &LayerDir, layer: u64) -> Result<DeltaWriter, StoreError> {
         Ok(DeltaWriter {
-            out: Output::create(dir, layer)?,
+            out: FanOutWriter::create(dir, layer)?,
             block: Vec::with_capacity(BLOCK_BYTES * 2),
             last: entry::DeltaBase::default(),
-            counts: LayerStats::default(),
+            stats: LayerStats::default(),
             image_candidates: Vec::new(),
             page: None,
             blobs: BTreeSet::new(),
@@ -357,7 +357,10 @@ impl DeltaWriter {
 
     /// Also writes the layer to other nodes, each given by its directory and layer number.
     pub(crate) fn also_write_to(&mut self, destinations: &[(LayerDir, u64)]) {
-        debug_assert!(self.is_empty(), "all of them get all records");
+        debug_assert!(
+            self.is_empty(),
+            "destinations are added before the first record"
+        );
         let create = |(dir, layer): &(LayerDir, u64)| NewFile::create(dir, *layer);
         self.out.files.extend(destinations.iter().map(create));
     }
@@ -366,7 +369,7 @@ impl DeltaWriter {
         let before = self.block.len();
         entry::put_record(&mut self.block, record, &mut self.last);
         let bytes = (self.block.len() - before) as u64;
-        self.counts.add(record.page, record.lsn, bytes);
+        self.stats.add(record.page, record.lsn, bytes);
         self.track_image_candidate(record, bytes);
         self.blobs.extend(Op::blob_in(&record.op));
         if self.block.len() >= BLOCK_BYTES {
@@ -392,7 +395,7 @@ impl DeltaWriter {
                     is_freed,
                 };
                 self.image_candidates
-                    .extend(page.replace(new).filter(ImageCandidate::counts));
+                    .extend(page.replace(new).filter(ImageCandidate::is_worth_listing));
             }
         }
     }
@@ -414,8 +417,8 @@ impl DeltaWriter {
 
     fn end_block(&mut self) -> Result<(), StoreError> {
         if !self.block.is_empty() {
-            let location = self.out.block(&self.block, true)?;
-            self.counts.end_block(location);
+            let location = self.out.write_block(&self.block, true)?;
+            self.stats.end_block(location);
             self.block.clear();
             self.last = entry::DeltaBase::default();
         }
@@ -424,11 +427,11 @@ impl DeltaWriter {
 
     /// Bytes written so far.
     pub(crate) fn bytes(&self) -> u64 {
-        self.out.at()
+        self.out.position()
     }
 
     pub(crate) fn is_empty(&self) -> bool {
-        self.counts.entries == 0
+        self.stats.entries == 0
     }
 
     /// Adds the commits, ascending by LSN, and makes the layer durable.
@@ -438,7 +441,7 @@ impl DeltaWriter {
         floor: Lsn,
         replaced: &[u64],
     ) -> Result<Layer, StoreError> {
-        only(self.finish_all(commits, floor, replaced))
+        single_result(self.finish_all(commits, floor, replaced))
     }
 
     /// Like [`finish`](Self::finish), but returns a result for each node.
@@ -447,55 +450,59 @@ impl DeltaWriter {
         commits: impl Iterator<Item = Result<CommitPoint, StoreError>>,
         floor: Lsn,
         replaced: &[u64],
-    ) -> Written {
-        let commits = match self.end_block().and_then(|()| self.commits(commits)) {
+    ) -> NodeResults {
+        let commits = match self.end_block().and_then(|()| self.write_commits(commits)) {
             Ok(commits) => commits,
-            Err(first) => return self.failed(first),
+            Err(first) => return self.into_errors(first),
         };
         self.image_candidates
-            .extend(self.page.take().filter(ImageCandidate::counts));
-        let footer = self.counts.footer(LayerKind::Delta, floor, replaced);
+            .extend(self.page.take().filter(ImageCandidate::is_worth_listing));
+        let footer = self.stats.footer(LayerKind::Delta, floor, replaced);
         let meta = Meta {
-            blocks: self.counts.blocks,
+            blocks: self.stats.blocks,
             commits,
             image_candidates: self.image_candidates,
             blobs: self.blobs.into_iter().collect(),
-            bloom: Bloom::build(&self.counts.distinct),
+            bloom: Bloom::build(&self.stats.distinct_pages),
         };
         self.out.finish(footer, meta)
     }
 
     /// Returns one error per node after writing has failed on all of them. `first` is the error that the write
     /// returned.
-    pub(crate) fn failed(self, first: StoreError) -> Written {
-        self.out.failed(first)
+    pub(crate) fn into_errors(self, first: StoreError) -> NodeResults {
+        self.out.into_errors(first)
     }
 
-    fn commits(
+    fn write_commits(
         &mut self,
         mut commits: impl Iterator<Item = Result<CommitPoint, StoreError>>,
     ) -> Result<Vec<CommitBlock>, StoreError> {
         let mut blocks = Vec::new();
         loop {
-            let some: Vec<CommitPoint> = commits
+            let batch: Vec<CommitPoint> = commits
                 .by_ref()
                 .take(COMMITS_PER_BLOCK)
                 .collect::<Result<_, _>>()?;
-            let (Some(first), Some(last)) = (some.first(), some.last()) else {
+            let (Some(first), Some(last)) = (batch.first(), batch.last()) else {
                 return Ok(blocks);
             };
             let mut raw = Vec::new();
-            entry::put_commits(&mut raw, &some);
-            let (offset, len) = self.out.block(&raw, true)?;
+            entry::put_commits(&mut raw, &batch);
+            let (offset, len) = self.out.write_block(&raw, true)?;
             blocks.push(CommitBlock {
                 first_lsn: first.lsn.0,
                 last_lsn: last.lsn.0,
-                first_time: some
+                first_time: batch
                     .iter()
                     .map(|c| c.time_us)
                     .min()
                     .unwrap_or(first.time_us),
-                last_time: some.iter().map(|c| c.time_us).max().unwrap_or(last.time_us),
+                last_time: batch
+                    .iter()
+                    .map(|c| c.time_us)
+                    .max()
+                    .unwrap_or(last.time_us),
                 offset,
                 len,
             });
@@ -506,29 +513,29 @@ impl DeltaWriter {
 /// Writes an image layer of sealed (compressed) pages. Images must be pushed in (page, LSN, origin) order.
 #[derive(Debug)]
 pub(crate) struct ImageWriter {
-    out: Output,
+    out: FanOutWriter,
     listing: Vec<ImageEntry>,
-    counts: LayerStats,
+    stats: LayerStats,
 }
 
 impl ImageWriter {
     pub(crate) fn create(dir: &LayerDir, layer: u64) -> Result<ImageWriter, StoreError> {
         Ok(ImageWriter {
-            out: Output::create(dir, layer)?,
+            out: FanOutWriter::create(dir, layer)?,
             listing: Vec::new(),
-            counts: LayerStats::default(),
+            stats: LayerStats::default(),
         })
     }
 
     /// Writes one image. Uses only the key of `image`, and assigns the offset and length itself.
     pub(crate) fn push(&mut self, image: &ImageEntry, sealed: &Bytes) -> Result<(), StoreError> {
-        let (offset, len) = self.out.block(sealed, false)?;
+        let (offset, len) = self.out.write_block(sealed, false)?;
         self.listing.push(ImageEntry {
             offset,
             len,
             ..*image
         });
-        self.counts.add(image.page, image.lsn, u64::from(len));
+        self.stats.add(image.page, image.lsn, u64::from(len));
         if self.listing.len() >= IMAGES_PER_BLOCK {
             self.end_block()?;
         }
@@ -539,31 +546,31 @@ impl ImageWriter {
         if !self.listing.is_empty() {
             let mut raw = Vec::new();
             entry::put_images(&mut raw, &self.listing);
-            let location = self.out.block(&raw, true)?;
-            self.counts.end_block(location);
+            let location = self.out.write_block(&raw, true)?;
+            self.stats.end_block(location);
             self.listing.clear();
         }
         Ok(())
     }
 
     pub(crate) fn bytes(&self) -> u64 {
-        self.out.at()
+        self.out.position()
     }
 
     pub(crate) fn is_empty(&self) -> bool {
-        self.counts.entries == 0
+        self.stats.entries == 0
     }
 
     /// Makes the layer durable.
     pub(crate) fn finish(mut self, floor: Lsn, replaced: &[u64]) -> Result<Layer, StoreError> {
         self.end_block()?;
-        let footer = self.counts.footer(LayerKind::Image, floor, replaced);
-        let bloom = Bloom::build(&self.counts.distinct);
+        let footer = self.stats.footer(LayerKind::Image, floor, replaced);
+        let bloom = Bloom::build(&self.stats.distinct_pages);
         let meta = Meta {
-            blocks: self.counts.blocks,
+            blocks: self.stats.blocks,
             bloom,
             ..Meta::default()
         };
-        only(self.out.finish(footer, meta))
+        single_result(self.out.finish(footer, meta))
     }
 }

@@ -36,7 +36,9 @@ const FORMAT_UNTRUNCATED: u16 = 1;
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct State {
     pub(crate) copies: Vec<CopyState>,
+    /// The GC horizon: page versions that were replaced before this LSN may be gone.
     pub(crate) floor: Lsn,
+    /// The newest commit at or below the GC horizon.
     pub(crate) floor_commit: Option<CommitPoint>,
     /// Opening the node can skip layers up to this LSN: up to here, no layer has a record above its copy's
     /// `min(SCL, VDL hint)`.
@@ -49,12 +51,12 @@ impl State {
     /// The LSN up to which layers can be skipped when restoring `copy`. This is `skippable_lsn`, unless the copy's LSNs
     /// or timeline have changed so that it needs records that it did not need when the state was written.
     pub(crate) fn skippable_upto(&self, copy: &CopyState) -> Lsn {
-        let floor = |c: &CopyState| c.scl.min(c.vdl_hint);
+        let durable_lsn = |c: &CopyState| c.scl.min(c.vdl_hint);
         match self.copies.iter().find(|c| c.pg == copy.pg) {
             // The stored LSN applies unchanged, because the group had no records when the state was written.
             None => self.skippable_lsn,
             Some(c)
-                if floor(copy) >= floor(c)
+                if durable_lsn(copy) >= durable_lsn(c)
                     && c.history.includes(&copy.history.clip(self.skippable_lsn)) =>
             {
                 self.skippable_lsn

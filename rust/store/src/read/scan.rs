@@ -134,7 +134,7 @@ impl NodeStore {
         let mut chain = [Chain::of(page)];
         self.find_retained_chains(&mut chain, at, history)?;
         let start = self.stored_start(&chain[0]);
-        let found = start.and_then(|start| self.scanned(&chain[0], start));
+        let found = start.and_then(|start| self.build_scan_page(&chain[0], start));
         found.inspect_err(|e| self.record_corruption(e))
     }
 
@@ -183,14 +183,14 @@ impl NodeStore {
                 let leaf = stored.leaf_of_chunks(&found.head, index, &chunks)?;
                 let mut chain = Chain::of(page);
                 chain.records = records;
-                let scanned = self.scanned(&chain, Some(Opened::Leaf(leaf)))?;
+                let scanned = self.build_scan_page(&chain, Some(Opened::Leaf(leaf)))?;
                 if take(Scanned::LeafOfRun(page, scanned)).is_break() {
                     return Ok(());
                 }
             }
         }
         for chain in &chains {
-            let scanned = self.scanned(chain, self.stored_start(chain)?)?;
+            let scanned = self.build_scan_page(chain, self.stored_start(chain)?)?;
             if take(Scanned::Page(chain.page, scanned)).is_break() {
                 break;
             }
@@ -262,7 +262,7 @@ impl NodeStore {
 
     /// Builds a chain's page for scanning. A leaf stays in its sealed (compressed) form if only a few of its rows have
     /// changed.
-    fn scanned(
+    fn build_scan_page(
         &self,
         chain: &Chain,
         start: Option<Opened<'static>>,

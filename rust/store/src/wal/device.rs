@@ -170,7 +170,7 @@ impl LogDevice {
         let mut buf = Vec::new();
         block::push_stripe(&mut buf, shape.nodes, shape.salt, start.stripe, start);
         let tail = Tail::new(buf, start.stripe, HEADER_BYTES, start.group);
-        Ok(LogDevice::with(dir, shape, files, tail, start))
+        Ok(LogDevice::from_parts(dir, shape, files, tail, start))
     }
 
     /// Opens a WAL and returns the entries appended since the last trim. Truncates a torn tail, and repairs a corrupt
@@ -203,10 +203,13 @@ impl LogDevice {
     ) -> Result<(LogDevice, Replay), LogError> {
         let files = shape.files(disk, dir);
         let (tail, trimmed, replay) = replay::replay(&files, &shape)?;
-        Ok((LogDevice::with(dir, shape, files, tail, trimmed), replay))
+        Ok((
+            LogDevice::from_parts(dir, shape, files, tail, trimmed),
+            replay,
+        ))
     }
 
-    fn with(
+    fn from_parts(
         dir: &Path,
         shape: WalGeometry,
         files: LogFiles,

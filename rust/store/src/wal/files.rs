@@ -54,7 +54,7 @@ impl LogFile {
         LogFile { path, file, filled }
     }
 
-    fn filled(&self) -> u64 {
+    fn filled_bytes(&self) -> u64 {
         self.filled.bytes.load(Ordering::Acquire)
     }
 
@@ -204,16 +204,18 @@ impl LogFiles {
         let (unfilled, is_spare) = {
             let state = self.state.lock();
             let mut files = state.live.iter().map(|(_, file)| file).chain(&state.free);
-            let unfilled = files.find(|file| file.filled() < self.file_bytes);
+            let unfilled = files.find(|file| file.filled_bytes() < self.file_bytes);
             (unfilled.cloned(), !state.free.is_empty())
         };
-        let ready = unfilled.as_ref().map_or(self.file_bytes, LogFile::filled);
+        let ready = unfilled
+            .as_ref()
+            .map_or(self.file_bytes, LogFile::filled_bytes);
         if wanted <= ready.max(FILL_BYTES) && self.file_bytes > FILL_BYTES {
             return Ok(false);
         }
         if let Some(file) = unfilled {
             // Do not use up the last free space, which the manifest and the layers need.
-            let left = self.file_bytes - file.filled();
+            let left = self.file_bytes - file.filled_bytes();
             if self
                 .disk
                 .free_bytes(&self.dir)
@@ -221,7 +223,7 @@ impl LogFiles {
             {
                 return Err(self.allocation_error(file.path, io::ErrorKind::StorageFull.into()));
             }
-            self.fill(&file, file.filled() + 1)?;
+            self.fill(&file, file.filled_bytes() + 1)?;
         } else if is_spare {
             return Ok(false);
         } else {
@@ -234,14 +236,14 @@ impl LogFiles {
 
     /// Zero-fills a file at least up to the given offset. Call this before writing to that part of the file.
     pub(super) fn fill(&self, file: &LogFile, upto: u64) -> Result<(), LogError> {
-        while file.filled() < upto.min(self.file_bytes) {
+        while file.filled_bytes() < upto.min(self.file_bytes) {
             // Lock for one step at a time, because an append may be waiting.
             let _filling = file.filled.filling.lock();
             // Check the length first, because zero-filling would re-extend a truncated file and hide the data loss.
             if !file.path.ends_with(GROWING) {
                 self.check_length(file, 1)?;
             }
-            let at = file.filled();
+            let at = file.filled_bytes();
             let step = FILL_BYTES.min(self.file_bytes.saturating_sub(at));
             let fill = || {
                 // Use a separate descriptor. The kernel reports a sync error once per open file, and this sync must not

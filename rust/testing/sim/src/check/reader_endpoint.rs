@@ -48,7 +48,7 @@ impl Choices {
         {
             return Ok(());
         }
-        let of = |engine_index: usize| standing(client, engine_index);
+        let of = |engine_index: usize| replica_load(client, engine_index);
         for other in &replicas {
             compare(client, of(chosen), of(*other))?;
         }
@@ -67,7 +67,7 @@ impl Choices {
     }
 }
 
-fn standing(client: &Client, engine_index: usize) -> ReplicaLoad {
+fn replica_load(client: &Client, engine_index: usize) -> ReplicaLoad {
     let member = client.session.members.at(engine_index);
     let first_invisible = client.session.volume.commit_after(member.readable());
     let durable = first_invisible.filter(|(last, _)| *last <= client.session.volume.vdl());

@@ -24,8 +24,8 @@ const POLICY: Policy = Policy {
 
 impl Simulation {
     /// Probes the state of each node in the manifest.
-    fn seen(&self, manifest: &Manifest) -> Vec<(NodeId, ProbeResult)> {
-        let seen = |info: &NodeInfo| {
+    fn probe_nodes(&self, manifest: &Manifest) -> Vec<(NodeId, ProbeResult)> {
+        let probe = |info: &NodeInfo| {
             let machine = &self.machines[self.home[&info.id]];
             match machine.incarnation(info.id) {
                 _ if !machine.up => ProbeResult::Unknown,
@@ -38,7 +38,7 @@ impl Simulation {
         manifest
             .nodes
             .iter()
-            .map(|info| (info.id, seen(info)))
+            .map(|info| (info.id, probe(info)))
             .collect()
     }
 
@@ -47,7 +47,7 @@ impl Simulation {
     pub(crate) fn refusal(&self) -> Option<String> {
         let manifest = self.meta.latest();
         let of = manifest.members().len();
-        match opening(&manifest, &self.seen(&manifest), POLICY) {
+        match opening(&manifest, &self.probe_nodes(&manifest), POLICY) {
             OpenDecision::RecreateAndHydrate { .. } => None,
             OpenDecision::ReadOnly { missing } => Some(format!(
                 "read-only: {} of {of} copies left, missing {missing}",
@@ -64,7 +64,7 @@ impl Simulation {
     /// writing now.
     pub(crate) fn recreate_lost(&mut self) -> Option<Vec<Replacement>> {
         let manifest = self.meta.latest();
-        let lost: NodeSet = match opening(&manifest, &self.seen(&manifest), POLICY) {
+        let lost: NodeSet = match opening(&manifest, &self.probe_nodes(&manifest), POLICY) {
             OpenDecision::RecreateAndHydrate { replace, .. } => {
                 replace.iter().map(|replacement| replacement.lost).collect()
             }

@@ -91,7 +91,7 @@ async fn remove(client: &Client, known: &Tables, name: &str) -> Result<(), Fail>
     let commit = match dropped {
         Ok(Some(commit)) => commit,
         Ok(None) | Err(Fail::Refused(EngineError::UnknownTable { .. })) => {
-            return missing(client, known, name);
+            return check_missing_table(client, known, name);
         }
         Err(fail) => return Err(fail),
     };
@@ -116,7 +116,7 @@ async fn remove(client: &Client, known: &Tables, name: &str) -> Result<(), Fail>
 }
 
 /// Fails the run if the current writer lacks a table that must exist.
-fn missing(client: &Client, known: &Tables, name: &str) -> Result<(), Fail> {
+fn check_missing_table(client: &Client, known: &Tables, name: &str) -> Result<(), Fail> {
     let exists = known.borrow().get(name).and_then(|known| known.exists);
     if exists == Some(true) && client.is_current() {
         client.fail(format!(
@@ -137,7 +137,7 @@ async fn fill(client: &Client, known: &Tables, name: &str) -> Result<(), Fail> {
     let mut txn = client.begin(Mode::ReadWrite).await?;
     let found = client.find_table(&txn, name).await?;
     let Some(table) = found else {
-        return missing(client, known, name);
+        return check_missing_table(client, known, name);
     };
     let mut ids = BTreeSet::new();
     for _ in 0..client.between(1, 6) {

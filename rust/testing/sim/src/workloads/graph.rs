@@ -113,7 +113,7 @@ impl History {
         for (key, list) in &self.lists {
             let distinct: BTreeSet<&i64> = list.iter().collect();
             if distinct.len() != list.len() {
-                return found(
+                return report_anomaly(
                     "duplicate",
                     format!("list {key} has a value twice: {list:?}"),
                 );
@@ -126,7 +126,7 @@ impl History {
                     let description = format!(
                         "T{index} saw list {key} as {seen:?}, which is not the beginning of what it became: {list:?}"
                     );
-                    return found("[15] G1a, a read of what did not happen", description);
+                    return report_anomaly("[15] G1a, a read of what did not happen", description);
                 }
             }
             for (key, value) in &transaction.appends {
@@ -136,13 +136,13 @@ impl History {
                         let description = format!(
                             "T{index} was told that {value} is in list {key}, and it is not"
                         );
-                        return found("[10] lost", description);
+                        return report_anomaly("[10] lost", description);
                     }
                     Some(false) if is_present => {
                         let description = format!(
                             "T{index} was told that it did not happen, and {value} is in list {key}"
                         );
-                        return found("[15] G1a", description);
+                        return report_anomaly("[15] G1a", description);
                     }
                     _ => {}
                 }
@@ -238,7 +238,7 @@ impl History {
             ] {
                 for from in 0..graph.len() {
                     if let Some(path) = self.path(graph, from, from, limit, |_| true) {
-                        return found(name, self.description(graph, &path));
+                        return report_anomaly(name, self.description(graph, &path));
                     }
                 }
             }
@@ -254,7 +254,7 @@ impl History {
                 let between = |at: usize| order[at] <= order[from];
                 if let Some(mut path) = self.path(graph, *to, from, Edge::Rt, between) {
                     path.insert(0, from);
-                    return found("G-single", self.description(graph, &path));
+                    return report_anomaly("G-single", self.description(graph, &path));
                 }
             }
         }
@@ -264,7 +264,7 @@ impl History {
         }
         for from in (0..graph.len()).filter(|index| serializable(*index)) {
             if let Some(path) = self.path(graph, from, from, Edge::Rw, serializable) {
-                return found("G2", self.description(graph, &path));
+                return report_anomaly("G2", self.description(graph, &path));
             }
         }
         Ok(())
@@ -356,7 +356,7 @@ fn order_of(graph: &Graph, limit: Edge, of: impl Fn(usize) -> bool) -> Option<Ve
     (next == some.len()).then_some(position)
 }
 
-fn found<T>(name: &'static str, description: String) -> Result<T, Anomaly> {
+fn report_anomaly<T>(name: &'static str, description: String) -> Result<T, Anomaly> {
     Err(Anomaly { name, description })
 }
 
