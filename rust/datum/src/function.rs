@@ -62,46 +62,108 @@ pub enum Body {
 type ScalarBody = fn(&Context, &[Datum]) -> Result<Datum>;
 
 /// The declared type of a parameter or a result.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Declared {
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Declared {
+    /// One type.
     Exact(Type),
     /// Any type, unrelated to the other parameters.
     Any,
-    /// These six stand for one element type, without casts.
+    /// `anyelement`. It and the next five stand for one element type, without casts.
     Element,
+    /// `anynonarray`
     NonArray,
+    /// `anyenum`
     Enum,
+    /// `anyarray`
     Array,
+    /// `anyrange`
     Range,
+    /// `anymultirange`
     Multirange,
-    /// These two stand for the common type of their arguments.
+    /// `anycompatible`. It and the next four stand for the common type of their arguments.
     Compatible,
+    /// `anycompatiblearray`
     CompatibleArray,
+    /// `anycompatiblenonarray`
+    CompatibleNonArray,
+    /// `anycompatiblerange`
+    CompatibleRange,
+    /// `anycompatiblemultirange`
+    CompatibleMultirange,
+    /// The result of a routine that returns nothing. Its value is an empty text.
+    Void,
+    /// The result of a trigger function.
+    Trigger,
 }
 
+const PSEUDO_TYPES: [(Declared, u32, &str); 14] = [
+    (Declared::Any, 2276, "any"),
+    (Declared::Element, 2283, "anyelement"),
+    (Declared::NonArray, 2776, "anynonarray"),
+    (Declared::Enum, 3500, "anyenum"),
+    (Declared::Array, 2277, "anyarray"),
+    (Declared::Range, 3831, "anyrange"),
+    (Declared::Multirange, 4537, "anymultirange"),
+    (Declared::Compatible, 5077, "anycompatible"),
+    (Declared::CompatibleArray, 5078, "anycompatiblearray"),
+    (Declared::CompatibleNonArray, 5079, "anycompatiblenonarray"),
+    (Declared::CompatibleRange, 5080, "anycompatiblerange"),
+    (
+        Declared::CompatibleMultirange,
+        4538,
+        "anycompatiblemultirange",
+    ),
+    (Declared::Void, 2278, "void"),
+    (Declared::Trigger, 2279, "trigger"),
+];
+
 impl Declared {
-    fn exact(self) -> Option<Type> {
+    /// The pseudo-type with this name.
+    pub fn pseudo(name: &str) -> Option<Declared> {
+        PSEUDO_TYPES.iter().find(|of| of.2 == name).map(|of| of.0)
+    }
+
+    /// The type, unless it is a pseudo-type.
+    pub fn exact(self) -> Option<Type> {
         match self {
             Declared::Exact(ty) => Some(ty),
             _ => None,
         }
     }
 
+    /// Whether the arguments of a call decide which type it stands for.
+    pub fn is_polymorphic(self) -> bool {
+        !matches!(
+            self,
+            Declared::Exact(_) | Declared::Any | Declared::Void | Declared::Trigger
+        )
+    }
+
+    /// The type of each argument of a VARIADIC parameter that has this type.
+    pub fn element(self) -> Option<Declared> {
+        match self {
+            Declared::Exact(ty) => ty.element().map(Declared::Exact),
+            Declared::Array => Some(Declared::Element),
+            Declared::CompatibleArray => Some(Declared::Compatible),
+            _ => None,
+        }
+    }
+
+    /// Its OID in PostgreSQL's catalog.
+    pub fn oid(self) -> u32 {
+        self.exact().map_or_else(|| self.described().0, Type::oid)
+    }
+
     /// Its OID and its name in PostgreSQL's catalog.
-    fn described(self) -> (u32, String) {
-        let (oid, name) = match self {
-            Declared::Exact(ty) => return (ty.oid(), ty.to_string()),
-            Declared::Any => (2276, "\"any\""),
-            Declared::Element => (2283, "anyelement"),
-            Declared::NonArray => (2776, "anynonarray"),
-            Declared::Enum => (3500, "anyenum"),
-            Declared::Array => (2277, "anyarray"),
-            Declared::Range => (3831, "anyrange"),
-            Declared::Multirange => (4537, "anymultirange"),
-            Declared::Compatible => (5077, "anycompatible"),
-            Declared::CompatibleArray => (5078, "anycompatiblearray"),
-        };
-        (oid, name.to_owned())
+    pub fn described(self) -> (u32, String) {
+        if let Declared::Exact(ty) = self {
+            return (ty.oid(), ty.to_string());
+        }
+        let entry = PSEUDO_TYPES.iter().find(|of| of.0 == self);
+        match entry.unwrap_or(&PSEUDO_TYPES[0]) {
+            (Declared::Any, oid, name) => (*oid, format!("\"{name}\"")),
+            (_, oid, name) => (*oid, (*name).to_owned()),
+        }
     }
 }
 
@@ -186,7 +248,8 @@ impl Function {
         count >= self.required && (self.is_variadic || count <= self.parameters.len())
     }
 
-    pub(crate) fn parameter(&self, index: usize) -> Declared {
+    /// The declared type of the parameter that takes the argument at a position.
+    pub fn parameter(&self, index: usize) -> Declared {
         self.parameters[index.min(self.parameters.len() - 1)]
     }
 }
@@ -342,16 +405,5 @@ fn exact(name: &str) -> Type {
 }
 
 fn declared(name: &str) -> Declared {
-    match name {
-        "any" => Declared::Any,
-        "anyelement" => Declared::Element,
-        "anynonarray" => Declared::NonArray,
-        "anyenum" => Declared::Enum,
-        "anyarray" => Declared::Array,
-        "anyrange" => Declared::Range,
-        "anymultirange" => Declared::Multirange,
-        "anycompatible" => Declared::Compatible,
-        "anycompatiblearray" => Declared::CompatibleArray,
-        _ => Declared::Exact(exact(name)),
-    }
+    Declared::pseudo(name).unwrap_or_else(|| Declared::Exact(exact(name)))
 }

@@ -85,12 +85,15 @@ pub use cast::rules::{Coercion, cast_is_immutable, coercion, common_type, compar
 pub use encoding::{Encoding, decode_text};
 pub use error::{Error, Field, Result, SqlState};
 pub use extension::Extension;
-pub use function::{Accumulator, Body, Function, RowIter, Volatility};
+pub use function::{Accumulator, Body, Declared, Function, RowIter, Volatility};
 pub use identifier::{quoted, truncated};
 pub use implied::{Implied, row_id};
 pub use json::jsonb::{Jsonb, Node as JsonbNode};
 pub use numeric::Numeric;
-pub use resolve::{Resolved, overload_hint, resolve_among, resolve_function, resolve_operator};
+pub use resolve::{
+    Binding, Resolved, choose_overload, no_overload, overload_hint, resolve_among,
+    resolve_function, resolve_operator,
+};
 pub use seeded::SeededRandom;
 pub use style::{DateFormat, DateOrder, IntervalStyle, Styles};
 pub use time::interval::Interval;

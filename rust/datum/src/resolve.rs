@@ -18,6 +18,36 @@ pub struct Resolved {
     pub result: Type,
 }
 
+/// An overload, with its position among those of the name.
+#[derive(Clone, Copy)]
+struct Candidate<'a> {
+    position: usize,
+    parameters: &'a [Declared],
+}
+
+/// The position of the list of parameters that fits the arguments best. Each list has one type for each argument.
+pub fn choose_overload(lists: &[&[Declared]], arguments: &[Type]) -> Result<usize, SqlState> {
+    let numbered = lists.iter().copied().enumerate();
+    let candidates = Vec::from_iter(numbered.map(|(position, parameters)| Candidate {
+        position,
+        parameters,
+    }));
+    let chosen = exact(&candidates, arguments).map_or_else(|| best(candidates, arguments), Ok)?;
+    Ok(chosen.position)
+}
+
+/// The error when no overload of a function or a procedure was chosen.
+pub fn no_overload(state: SqlState, kind: &str, name: &str, arguments: &[String]) -> Error {
+    let message = format!(
+        "{kind} {name}({}) {}",
+        arguments.join(", "),
+        fault_of(state)
+    );
+    state
+        .error(message)
+        .with(Field::Hint, overload_hint(state, kind))
+}
+
 /// Resolves a call of a function or an aggregate.
 pub fn resolve_function(name: &str, arguments: &[Type]) -> Result<Resolved> {
     resolve_among(overloads(name), name, arguments)
@@ -32,23 +62,23 @@ pub fn resolve_among(
     let candidates = candidates(overloads, arguments);
     let function = match exact(&candidates, arguments) {
         Some(function) => function,
-        None => best(candidates, arguments).map_err(|state| {
-            if is_unsupported(name) {
-                return Error::unsupported(format!("function {name}"));
-            }
-            let types: Vec<String> = arguments.iter().map(Type::to_string).collect();
-            let fault = fault_of(state);
-            state
-                .error(format!("function {name}({}) {fault}", types.join(", ")))
-                .with(Field::Hint, overload_hint(state, "function"))
+        None => best(candidates, arguments).map_err(|state| match is_unsupported(name) {
+            true => Error::unsupported(format!("function {name}")),
+            false => no_overload(
+                state,
+                "function",
+                name,
+                &Vec::from_iter(arguments.iter().map(Type::to_string)),
+            ),
         })?,
     };
-    instantiate(function, arguments)
+    instantiate(&overloads[function.position], arguments)
 }
 
 /// Resolves an operator. A prefix operator has one argument.
 pub fn resolve_operator(symbol: &str, arguments: &[Type]) -> Result<Resolved> {
-    let candidates = candidates(overloads(symbol), arguments);
+    let overloads = overloads(symbol);
+    let candidates = candidates(overloads, arguments);
     let alike = match *arguments {
         [Type::Unknown, ty] | [ty, Type::Unknown] => &[ty, ty],
         _ => arguments,
@@ -67,7 +97,7 @@ pub fn resolve_operator(symbol: &str, arguments: &[Type]) -> Result<Resolved> {
                 .with(Field::Hint, overload_hint(state, "operator"))
         })?,
     };
-    instantiate(function, arguments)
+    instantiate(&overloads[function.position], arguments)
 }
 
 /// PostgreSQL's hint when no overload of a function or an operator was chosen.
@@ -90,69 +120,128 @@ fn fault_of(state: SqlState) -> &'static str {
 
 /// An extension's overload of a standard name needs an argument of its type. So it changes no call in a database that
 /// lacks the extension.
-fn candidates(overloads: &'static [Function], arguments: &[Type]) -> Vec<&'static Function> {
+fn candidates<'a>(overloads: &'a [Function], arguments: &[Type]) -> Vec<Candidate<'a>> {
     let is_standard = overloads.iter().any(|of| of.extension.is_none());
     let applies =
         |extension| !is_standard || arguments.iter().any(|ty| ty.extension() == Some(extension));
     overloads
         .iter()
-        .filter(|function| function.takes(arguments.len()))
-        .filter(|function| function.extension.is_none_or(applies))
+        .enumerate()
+        .filter(|(_, of)| of.takes(arguments.len()) && of.extension.is_none_or(applies))
+        .map(|(position, of)| Candidate {
+            position,
+            parameters: &of.parameters,
+        })
         .collect()
+}
+
+/// The last parameter repeats.
+fn parameter(parameters: &[Declared], index: usize) -> Declared {
+    parameters[index.min(parameters.len() - 1)]
 }
 
 /// Each parameter with the type of its argument.
 fn pairs<'a>(
-    function: &'a Function,
+    parameters: &'a [Declared],
     arguments: &'a [Type],
 ) -> impl Iterator<Item = (Declared, Type)> + 'a {
     arguments
         .iter()
         .enumerate()
-        .map(|(index, &ty)| (function.parameter(index), ty))
+        .map(|(index, &ty)| (parameter(parameters, index), ty))
 }
 
-fn exact(candidates: &[&'static Function], arguments: &[Type]) -> Option<&'static Function> {
+fn exact<'a>(candidates: &[Candidate<'a>], arguments: &[Type]) -> Option<Candidate<'a>> {
     candidates.iter().copied().find(|function| {
-        pairs(function, arguments).all(|(declared, ty)| declared == Declared::Exact(ty))
+        pairs(function.parameters, arguments).all(|(declared, ty)| declared == Declared::Exact(ty))
     })
 }
 
 /// The types that the polymorphic parameters of one call stand for.
-struct Binding {
+pub struct Binding {
     /// Missing if all its arguments are of unknown type.
     element: Option<Type>,
     range: Option<Type>,
     compatible: Type,
+    compatible_range: Option<Type>,
 }
 
-/// Checks that the arguments fit the function with implicit casts.
-fn bind(function: &Function, arguments: &[Type]) -> Option<Binding> {
-    let (mut element, mut range, mut compatible) = (None, None, Vec::new());
-    for (declared, ty) in pairs(function, arguments).filter(|pair| pair.1 != Type::Unknown) {
-        let mut is_element = |ty| (*element.get_or_insert(ty) == ty).then_some(());
-        match declared {
-            Declared::Exact(parameter) => is_implicit(ty, parameter).then_some(())?,
-            Declared::Any => {}
-            Declared::NonArray if ty.element().is_some() => return None,
-            Declared::Enum if !matches!(ty, Type::Enum(_)) => return None,
-            Declared::Element | Declared::NonArray | Declared::Enum => is_element(ty)?,
-            Declared::Array => is_element(ty.vector_as_array().element()?)?,
-            Declared::Range | Declared::Multirange => {
-                let own = ty.range_type()?;
-                let fits = ty.is_multirange() == (declared == Declared::Multirange)
-                    && *range.get_or_insert(own) == own;
-                is_element(own.bound_type().filter(|_| fits)?)?;
+impl Binding {
+    /// Checks that the arguments fit the parameters with implicit casts.
+    pub fn of(parameters: &[Declared], arguments: &[Type]) -> Option<Binding> {
+        let (mut element, mut range, mut compatible) = (None, None, Vec::new());
+        let mut compatible_range = None;
+        for (declared, ty) in pairs(parameters, arguments).filter(|pair| pair.1 != Type::Unknown) {
+            let mut is_element = |ty| (*element.get_or_insert(ty) == ty).then_some(());
+            match declared {
+                Declared::Exact(parameter) => is_implicit(ty, parameter).then_some(())?,
+                Declared::Any => {}
+                Declared::Void | Declared::Trigger => return None,
+                Declared::NonArray | Declared::CompatibleNonArray if ty.element().is_some() => {
+                    return None;
+                }
+                Declared::Enum if !matches!(ty, Type::Enum(_)) => return None,
+                Declared::Element | Declared::NonArray | Declared::Enum => is_element(ty)?,
+                Declared::Array => is_element(ty.vector_as_array().element()?)?,
+                Declared::Range | Declared::Multirange => {
+                    let own = ty.range_type()?;
+                    let fits = ty.is_multirange() == (declared == Declared::Multirange)
+                        && *range.get_or_insert(own) == own;
+                    is_element(own.bound_type().filter(|_| fits)?)?;
+                }
+                Declared::CompatibleRange | Declared::CompatibleMultirange => {
+                    let own = ty.range_type()?;
+                    let fits = ty.is_multirange() == (declared == Declared::CompatibleMultirange)
+                        && *compatible_range.get_or_insert(own) == own;
+                    compatible.push(own.bound_type().filter(|_| fits)?);
+                }
+                Declared::Compatible | Declared::CompatibleNonArray => compatible.push(ty),
+                Declared::CompatibleArray => compatible.push(ty.vector_as_array().element()?),
             }
-            Declared::Compatible => compatible.push(ty),
-            Declared::CompatibleArray => compatible.push(ty.vector_as_array().element()?),
         }
+        let compatible = common_type(&compatible, "argument").ok()?;
+        // No cast changes the bounds of a range.
+        let fits = compatible_range.is_none_or(|of: Type| of.bound_type() == Some(compatible));
+        fits.then_some(Binding {
+            element,
+            range,
+            compatible,
+            compatible_range,
+        })
     }
-    Some(Binding {
-        element,
-        range,
-        compatible: common_type(&compatible, "argument").ok()?,
-    })
+
+    /// The type that a declared one stands for in this call.
+    pub fn concrete(&self, declared: Declared, argument: Type) -> Result<Type> {
+        let array_of = |ty: Type| {
+            let array = ty.array().filter(|&array| array != ty);
+            array.ok_or_else(|| {
+                SqlState::UNDEFINED_OBJECT
+                    .error(format!("could not find array type for data type {ty}"))
+            })
+        };
+        let built_in = || RANGES.iter().find(|of| Some(of.element) == self.element);
+        let range = || self.range.or_else(|| Some(built_in()?.range.ty()));
+        let ty = match declared {
+            Declared::Exact(ty) => Some(ty),
+            Declared::Any if argument != Type::Unknown => Some(argument),
+            Declared::Any | Declared::Void => Some(Type::Text),
+            Declared::Trigger => Some(Type::Record),
+            Declared::Element | Declared::NonArray | Declared::Enum => self.element,
+            Declared::Array => self.element.map(array_of).transpose()?,
+            Declared::Range => range(),
+            Declared::Multirange => range().and_then(Type::multirange_type),
+            Declared::Compatible | Declared::CompatibleNonArray => Some(self.compatible),
+            Declared::CompatibleArray => Some(array_of(self.compatible)?),
+            Declared::CompatibleRange => self.compatible_range,
+            Declared::CompatibleMultirange => self.compatible_range.and_then(Type::multirange_type),
+        };
+        ty.ok_or_else(undetermined)
+    }
+}
+
+fn undetermined() -> Error {
+    SqlState::DATATYPE_MISMATCH
+        .error("could not determine polymorphic type because input has type unknown")
 }
 
 fn category(declared: Declared) -> Category {
@@ -166,15 +255,15 @@ fn is_preferred_in(declared: Declared, category: Category) -> bool {
     matches!(declared, Declared::Exact(ty) if ty.is_preferred() && ty.category() == category)
 }
 
-fn best(
-    mut candidates: Vec<&'static Function>,
+fn best<'a>(
+    mut candidates: Vec<Candidate<'a>>,
     arguments: &[Type],
-) -> Result<&'static Function, SqlState> {
-    candidates.retain(|function| bind(function, arguments).is_some());
+) -> Result<Candidate<'a>, SqlState> {
+    candidates.retain(|function| Binding::of(function.parameters, arguments).is_some());
     // Most exact matches win, then most casts to the preferred type of the argument's category.
-    let score = |function: &Function| {
+    let score = |function: &Candidate<'_>| {
         let count = |test: fn(Declared, Type) -> bool| {
-            pairs(function, arguments)
+            pairs(function.parameters, arguments)
                 .filter(|&(declared, ty)| test(declared, ty))
                 .count()
         };
@@ -187,7 +276,7 @@ fn best(
     };
     let top = candidates
         .iter()
-        .map(|function| score(function))
+        .map(score)
         .max()
         .ok_or(SqlState::UNDEFINED_FUNCTION)?;
     candidates.retain(|function| score(function) == top);
@@ -200,7 +289,9 @@ fn best(
         && known.all(|&other| other == ty)
     {
         // As a last resort, the unknown arguments have the one type of all the others.
-        candidates.retain(|function| bind(function, &vec![ty; arguments.len()]).is_some());
+        candidates.retain(|function| {
+            Binding::of(function.parameters, &vec![ty; arguments.len()]).is_some()
+        });
     }
     match candidates[..] {
         [function] => Ok(function),
@@ -210,13 +301,17 @@ fn best(
 
 /// Takes each unknown argument for a string if a candidate accepts one, or else for the category on
 /// which all candidates agree.
-fn by_category_of_unknowns(
-    candidates: &[&'static Function],
+fn by_category_of_unknowns<'a>(
+    candidates: &[Candidate<'a>],
     arguments: &[Type],
-) -> Option<Vec<&'static Function>> {
+) -> Option<Vec<Candidate<'a>>> {
     let mut kept = candidates.to_vec();
     for index in (0..arguments.len()).filter(|&index| arguments[index] == Type::Unknown) {
-        let declared = || candidates.iter().map(|function| function.parameter(index));
+        let declared = || {
+            candidates
+                .iter()
+                .map(|function| parameter(function.parameters, index))
+        };
         let first = category(declared().next()?);
         let chosen = if declared().any(|other| category(other) == Category::String) {
             Category::String
@@ -227,7 +322,7 @@ fn by_category_of_unknowns(
         };
         let has_preferred = declared().any(|other| is_preferred_in(other, chosen));
         kept.retain(|function| {
-            let own = function.parameter(index);
+            let own = parameter(function.parameters, index);
             category(own) == chosen && is_preferred_in(own, chosen) == has_preferred
         });
     }
@@ -235,44 +330,13 @@ fn by_category_of_unknowns(
 }
 
 fn instantiate(function: &'static Function, arguments: &[Type]) -> Result<Resolved> {
-    let undetermined = || {
-        SqlState::DATATYPE_MISMATCH
-            .error("could not determine polymorphic type because input has type unknown")
-    };
-    let binding = bind(function, arguments).ok_or_else(undetermined)?;
-    let array_of = |ty: Type| {
-        let array = ty.array().filter(|&array| array != ty);
-        array.ok_or_else(|| {
-            SqlState::UNDEFINED_OBJECT
-                .error(format!("could not find array type for data type {ty}"))
-        })
-    };
-    let built_in = || RANGES.iter().find(|of| Some(of.element) == binding.element);
-    let range = || binding.range.or_else(|| Some(built_in()?.range.ty()));
-    let concrete = |declared, argument| match declared {
-        Declared::Exact(ty) => Ok(ty),
-        Declared::Any => Ok(if argument == Type::Unknown {
-            Type::Text
-        } else {
-            argument
-        }),
-        Declared::Element | Declared::NonArray | Declared::Enum => {
-            binding.element.ok_or_else(undetermined)
-        }
-        Declared::Array => array_of(binding.element.ok_or_else(undetermined)?),
-        Declared::Range => range().ok_or_else(undetermined),
-        Declared::Multirange => range()
-            .and_then(Type::multirange_type)
-            .ok_or_else(undetermined),
-        Declared::Compatible => Ok(binding.compatible),
-        Declared::CompatibleArray => array_of(binding.compatible),
-    };
-    let parameters = pairs(function, arguments)
-        .map(|(declared, ty)| concrete(declared, ty))
+    let binding = Binding::of(&function.parameters, arguments).ok_or_else(undetermined)?;
+    let parameters = pairs(&function.parameters, arguments)
+        .map(|(declared, ty)| binding.concrete(declared, ty))
         .collect::<Result<_>>()?;
     Ok(Resolved {
         function,
         parameters,
-        result: concrete(function.result, Type::Unknown)?,
+        result: binding.concrete(function.result, Type::Unknown)?,
     })
 }

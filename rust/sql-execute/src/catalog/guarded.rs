@@ -3,6 +3,7 @@
 use std::fmt;
 use std::sync::Arc;
 
+use aurora_datum::Volatility;
 use aurora_engine::Table;
 use aurora_page::ObjectId;
 
@@ -93,6 +94,8 @@ pub struct Needs {
     pub privileges: Vec<Need>,
     /// Whether it calls `pg_notify`, which needs a place for its notifications.
     pub outbox: bool,
+    /// The highest volatility among the routines that it calls.
+    pub routines: Option<Volatility>,
     /// The trees of the tables whose `xmin` it names.
     pub xmin_of: Vec<ObjectId>,
     /// For each read of the password verifiers, the view that reads them, if any.

@@ -20,6 +20,7 @@ pub mod predefined;
 mod reach;
 mod rights;
 mod role;
+pub mod routines;
 mod sequence;
 mod storage;
 mod temporary;
@@ -61,6 +62,7 @@ pub use objects::{
 pub use own_range::OwnRange;
 pub use rights::{EVERYONE, Grant, Rights};
 pub use role::{Membership, Role};
+pub use routines::{Language, Parameter, ParameterMode, Routine, RoutineKind};
 pub use sequence::Sequence;
 pub use storage::{declared_type, type_declaration};
 pub use temporary::{PG_TEMP, TemporarySchema};

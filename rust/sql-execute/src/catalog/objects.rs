@@ -25,6 +25,7 @@ use super::names::{
 use super::predefined;
 use super::rights::Rights;
 use super::role::Role;
+use super::routines::Routine;
 use super::sequence::Sequence;
 use super::temporary::{PG_TEMP, TemporarySchema};
 use crate::syntax::{Dialect, ObjectKind, Privileges, Securable};
@@ -60,6 +61,7 @@ pub enum ObjectBody {
     /// A domain or a composite type.
     Type(#[serde(with = "super::user_types")] Definition),
     Role(Role),
+    Routine(#[serde(with = "super::routines")] Arc<Routine>),
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -183,6 +185,7 @@ impl Object {
             ObjectBody::Sequence(..) => ObjectKind::Sequence,
             ObjectBody::Type(_) | ObjectBody::Enum(_) => ObjectKind::Type,
             ObjectBody::Role(_) => ObjectKind::Role,
+            ObjectBody::Routine(_) => ObjectKind::Function,
         }
     }
 
@@ -191,6 +194,7 @@ impl Object {
         match self.body {
             ObjectBody::Database => Securable::Database,
             ObjectBody::Schema => Securable::Schema,
+            ObjectBody::Routine(_) => Securable::Function,
             ObjectBody::Collation(_) => Securable::Type,
             ObjectBody::View(_) => Securable::Table,
             ObjectBody::Sequence(..) => Securable::Sequence,
@@ -391,7 +395,7 @@ impl Objects {
         found.find(|of| {
             of.name_parts() == name
                 && match of.kind() {
-                    ObjectKind::Collation => false,
+                    ObjectKind::Function | ObjectKind::Collation => false,
                     ObjectKind::Extension => is_type && of.as_type().is_some(),
                     kind => (kind == ObjectKind::Type) == is_type,
                 }
@@ -402,6 +406,16 @@ impl Objects {
     pub(super) fn collation_at(&self, name: [&str; 3]) -> Option<&Arc<Object>> {
         let mut found = self.by_name.get(hash_of(name));
         found.find(|of| of.name_parts() == name && of.kind() == ObjectKind::Collation)
+    }
+
+    /// The overloads of a routine in one schema.
+    pub fn routines_at(&self, name: &FullName) -> Vec<Arc<Object>> {
+        let parts: [&str; 3] = [&name.database, &name.schema, &name.name];
+        let found = self.by_name.get(hash_of(parts));
+        found
+            .filter(|of| of.name == *name && of.kind() == ObjectKind::Function)
+            .cloned()
+            .collect()
     }
 
     /// Refuses a path whose database does not exist. Each dialect has some that are not stored.
@@ -532,6 +546,7 @@ pub fn missing(kind: ObjectKind, name: &str) -> Error {
     let state = match kind {
         ObjectKind::Database => SqlState::INVALID_CATALOG_NAME,
         ObjectKind::Schema => SqlState::INVALID_SCHEMA_NAME,
+        ObjectKind::Function => SqlState::UNDEFINED_FUNCTION,
         ObjectKind::Collation
         | ObjectKind::Domain
         | ObjectKind::Type

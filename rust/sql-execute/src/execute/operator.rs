@@ -268,7 +268,7 @@ pub(super) fn is_constant(plan: &Plan) -> bool {
 pub(super) fn is_shareable<'e>(exprs: impl IntoIterator<Item = &'e Expr>) -> bool {
     exprs
         .into_iter()
-        .all(|expr| !expr.has_subquery() && !expr.is_volatile())
+        .all(|expr| !expr.has_subquery() && !expr.is_volatile() && !expr.has_routine())
 }
 
 /// The slots in which an operator gives its rows.

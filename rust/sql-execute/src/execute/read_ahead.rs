@@ -12,6 +12,7 @@ use crate::plan::{Expr, ExprKind, Slot};
 pub(super) fn has_effects(expr: &Expr) -> bool {
     matches!(&expr.kind, ExprKind::Call(function, _)
         if function.volatility == Volatility::Volatile && !matches!(function.body, Body::Scalar(_)))
+        || matches!(&expr.kind, ExprKind::Routine(call, _) if call.routine().volatility == Volatility::Volatile)
 }
 
 /// Takes the place of an open operator, and gives its remaining rows.

@@ -8,7 +8,7 @@ use super::env::{Env, internal};
 use super::external;
 use super::operator::{Node, Operator, Spool};
 use super::rows::{Rows, restore};
-use crate::plan::{Expr, SetCall, Slot};
+use crate::plan::{Expr, ExprKind, SetCall, Slot};
 
 pub(super) struct ValuesScan<'p> {
     rows: &'p [Vec<Expr>],
@@ -67,6 +67,11 @@ fn start<'p>(env: &mut Env<'_, 'p>, call: &'p SetCall) -> Result<Option<RowIter>
     if let (Some(lookup), Body::ExternalSet(number)) = (call.lookup, call.function.body) {
         let relation = (call.function, number);
         return external::look_up(env, relation, lookup, &call.arguments[0]).map(Some);
+    }
+    if let Some(ExprKind::Routine(set, arguments)) = call.arguments.first().map(|of| &of.kind)
+        && set.routine().returns_set
+    {
+        return env.routine_rows(set, arguments);
     }
     let (arguments, context) = (env.list(&call.arguments)?, &env.run.context);
     let is_null = call.function.strict && arguments.iter().any(Datum::is_null);

@@ -8,7 +8,7 @@ use aurora_datum::{
 pub use aurora_scan::expr::Comparison;
 
 use crate::collation::key_function;
-use crate::plan::{Plan, Query, Shape, Slot, SlotSet};
+use crate::plan::{Plan, Query, RoutineCall, Shape, Slot, SlotSet};
 use crate::recurse;
 
 /// The function that gives a row's `xmin`. It takes the id of the table's tree and the first slot of the relation. The
@@ -43,6 +43,9 @@ pub enum ExprKind {
     Parameter(usize),
     /// A scalar function or operator.
     Call(&'static Function, Vec<Expr>),
+    /// A user's function, with the values of its input parameters. One that returns a set is the only argument of a
+    /// [`SetCall`](super::SetCall).
+    Routine(std::sync::Arc<RoutineCall>, Vec<Expr>),
     /// To the type of this expression.
     Cast(Box<Expr>),
     Modify(Box<Expr>, Modifier, Coercion),
@@ -123,7 +126,7 @@ macro_rules! operands {
                 $visit(left);
                 $visit(right);
             }
-            ExprKind::Call(_, operands)
+            ExprKind::Call(_, operands) | ExprKind::Routine(_, operands)
             | ExprKind::And(operands)
             | ExprKind::Or(operands)
             | ExprKind::Case(operands)
@@ -263,7 +266,7 @@ impl Expr {
     pub fn is_standalone(&self) -> bool {
         !self.contains(&|part| match &part.kind {
             ExprKind::Slot(_) | ExprKind::Subquery(_) | ExprKind::Setting(_) => true,
-            ExprKind::Let(..) | ExprKind::TestArray(..) => true,
+            ExprKind::Let(..) | ExprKind::TestArray(..) | ExprKind::Routine(..) => true,
             ExprKind::Call(function, _) => {
                 !matches!(function.body, Body::Scalar(_))
                     || function.volatility == Volatility::Volatile
@@ -304,6 +307,10 @@ impl Expr {
         matches!(&self.kind, ExprKind::Call(function, _) if function.name == XMIN_FUNCTION)
     }
 
+    pub fn has_routine(&self) -> bool {
+        self.contains(&|expr| matches!(expr.kind, ExprKind::Routine(..)))
+    }
+
     pub fn has_subquery(&self) -> bool {
         self.contains(&|expr| matches!(expr.kind, ExprKind::Subquery(_)))
     }
@@ -319,6 +326,7 @@ impl Expr {
                 Volatility::Immutable
             }
             ExprKind::Call(function, _) => function.volatility,
+            ExprKind::Routine(call, _) => call.routine().volatility,
             ExprKind::Cast(operand) if !cast_is_immutable(operand.ty, self.ty) => {
                 Volatility::Stable
             }

@@ -12,6 +12,7 @@ mod expr;
 mod keys;
 mod nulls;
 mod operator;
+mod routine;
 mod shape;
 mod slots;
 
@@ -35,6 +36,7 @@ pub use operator::{
     JoinKind, Lookup, LookupTest, Plan, RowLock, Scan, SetCall, SetKind, SortKey, Window,
     WindowCall, WindowFunction,
 };
+pub use routine::RoutineCall;
 pub use shape::{FieldType, Firmness, MySqlField, Shape};
 pub use slots::{Slot, SlotSet};
 

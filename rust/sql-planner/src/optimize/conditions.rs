@@ -206,7 +206,7 @@ pub(super) fn can_fail(expr: &Expr) -> bool {
     expr.contains(&|part| {
         matches!(
             part.kind,
-            ExprKind::Call(..) | ExprKind::Cast(_) | ExprKind::Modify(..)
+            ExprKind::Call(..) | ExprKind::Routine(..) | ExprKind::Cast(_) | ExprKind::Modify(..)
         )
     })
 }

@@ -89,7 +89,10 @@ fn is_quick(condition: &Expr) -> bool {
         part.own_volatility() != Volatility::Immutable
             || match part.kind {
                 ExprKind::Call(function, _) => !QUICK_FUNCTIONS.contains(&function.name),
-                ExprKind::Let(..) | ExprKind::TestArray(..) | ExprKind::Modify(..) => true,
+                ExprKind::Let(..)
+                | ExprKind::TestArray(..)
+                | ExprKind::Routine(..)
+                | ExprKind::Modify(..) => true,
                 _ => false,
             }
     })

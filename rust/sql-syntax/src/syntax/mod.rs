@@ -25,6 +25,7 @@ pub mod queries;
 mod reader;
 mod role_defaults;
 mod roles;
+pub mod routines;
 mod schema_elements;
 mod script;
 mod stored;

@@ -28,9 +28,11 @@ pub enum ObjectKind {
     Index,
     Collation,
     Role,
+    /// Also a procedure or an aggregate.
+    Function,
 }
 
-pub(super) const KINDS: [(&str, ObjectKind); 11] = [
+pub(super) const KINDS: [(&str, ObjectKind); 12] = [
     ("database", ObjectKind::Database),
     ("schema", ObjectKind::Schema),
     ("extension", ObjectKind::Extension),
@@ -42,6 +44,7 @@ pub(super) const KINDS: [(&str, ObjectKind); 11] = [
     ("index", ObjectKind::Index),
     ("collation", ObjectKind::Collation),
     ("role", ObjectKind::Role),
+    ("function", ObjectKind::Function),
 ];
 
 impl fmt::Display for ObjectKind {

@@ -132,7 +132,7 @@ pub enum Securable {
     Table,
     Sequence,
     Type,
-    /// Only default privileges can be about one, because all functions are built in.
+    /// Also a procedure or an aggregate.
     Function,
 }
 

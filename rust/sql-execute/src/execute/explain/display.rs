@@ -61,6 +61,9 @@ impl<'p> Printer<'p> {
             ExprKind::Slot(slot) => self.slot(*slot).to_owned(),
             ExprKind::Parameter(index) => format!("${}", index + 1),
             ExprKind::Call(function, arguments) => self.call(function, arguments),
+            ExprKind::Routine(call, arguments) => {
+                format!("{}({})", call.object.name.name, self.join(arguments, ", "))
+            }
             ExprKind::Cast(operand) => format!("{}::{}", self.expr(operand), expr.ty),
             ExprKind::Modify(operand, modifier, _) => format!(
                 "{}::{}",

@@ -1,5 +1,7 @@
 //! The values of expressions.
 
+mod nested;
+mod routine;
 pub(super) mod standalone;
 pub(super) mod subquery;
 
@@ -145,6 +147,7 @@ impl<'p> Env<'_, 'p> {
     fn compute(&mut self, expr: &'p Expr) -> Result<Datum> {
         match &expr.kind {
             ExprKind::Call(function, arguments) => self.call(function, arguments, expr.ty),
+            ExprKind::Routine(call, arguments) => self.routine_value(call, arguments),
             ExprKind::Cast(operand) => {
                 let value = self.value(operand)?;
                 // The error of a cast to any type quotes the value.

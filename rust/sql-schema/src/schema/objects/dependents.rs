@@ -322,6 +322,7 @@ fn of_object(directory: &Directory, object: &Object) -> (Vec<Item>, Vec<Item>) {
             .chain(views_using(directory, Used::Collation(object.oid)))
             .collect(),
         ObjectBody::Role(_) => Vec::new(),
+        ObjectBody::Routine(_) => Vec::new(),
         ObjectBody::View(_) | ObjectBody::Sequence(..) => naming(directory, object.oid),
         ObjectBody::Enum(_) | ObjectBody::Type(_) => {
             let is_it = |ty: Type| ty.defined_oid() == Some(object.oid);

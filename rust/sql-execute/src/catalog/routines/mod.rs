@@ -1,0 +1,174 @@
+//! Routines: the functions, procedures and aggregates that users define.
+
+mod stored;
+
+use std::sync::Arc;
+
+use aurora_datum::{Declared, Result, SqlState, Volatility};
+use serde::{Deserialize, Serialize};
+
+use super::names::SearchPath;
+use super::objects::{Object, ObjectBody, Objects, Use};
+use crate::error::fail;
+pub use crate::syntax::routines::{ParameterMode, RoutineKind};
+
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub enum Language {
+    Sql,
+    PlPgSql,
+    /// The language of an aggregate, which has no body.
+    Internal,
+    /// A function of the program that embeds the database. It is never stored.
+    Host,
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Parameter {
+    /// It may be empty.
+    pub name: String,
+    pub mode: ParameterMode,
+    /// A user's type is the version at the routine's creation. Each call looks the present one up by its OID.
+    #[serde(with = "stored")]
+    pub ty: Declared,
+    pub default: Option<String>,
+}
+
+/// How the body of a routine was written.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub enum BodyForm {
+    Quoted,
+    Return,
+    Atomic,
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Routine {
+    pub kind: RoutineKind,
+    pub language: Language,
+    pub parameters: Vec<Parameter>,
+    #[serde(with = "stored")]
+    pub result: Declared,
+    pub returns_set: bool,
+    /// The statements of the body. `RETURN x` is stored as `SELECT x`.
+    pub source: String,
+    pub form: BodyForm,
+    /// The relations and types that the body names, unless it is quoted.
+    pub uses: Vec<Use>,
+    #[serde(with = "stored::StoredVolatility")]
+    pub volatility: Volatility,
+    pub is_strict: bool,
+    pub is_security_definer: bool,
+    pub is_leakproof: bool,
+    /// The names and values of its SET clauses.
+    pub settings: Vec<(String, String)>,
+    /// The letter of `pg_proc.proparallel`. Only the catalog reads this field and the next two.
+    pub parallel: char,
+    pub cost: Option<f32>,
+    pub rows: Option<f32>,
+}
+
+impl Routine {
+    /// A routine without parameters, result or options.
+    pub fn new(kind: RoutineKind, language: Language, source: String) -> Routine {
+        Routine {
+            kind,
+            language,
+            parameters: Vec::new(),
+            result: Declared::Void,
+            returns_set: false,
+            source,
+            form: BodyForm::Quoted,
+            uses: Vec::new(),
+            volatility: Volatility::Volatile,
+            is_strict: false,
+            is_security_definer: false,
+            is_leakproof: false,
+            settings: Vec::new(),
+            parallel: 'u',
+            cost: None,
+            rows: None,
+        }
+    }
+
+    pub fn inputs(&self) -> impl Iterator<Item = &Parameter> {
+        self.parameters.iter().filter(|of| of.mode.is_input())
+    }
+
+    pub fn outputs(&self) -> impl Iterator<Item = &Parameter> {
+        self.parameters.iter().filter(|of| of.mode.is_output())
+    }
+
+    /// The OIDs of the input types, which distinguish it from the other overloads of its name.
+    pub fn identity(&self) -> Vec<u32> {
+        self.inputs().map(|of| of.ty.oid()).collect()
+    }
+}
+
+impl Object {
+    pub fn as_routine(&self) -> Option<&Routine> {
+        match &self.body {
+            ObjectBody::Routine(routine) => Some(routine),
+            _ => None,
+        }
+    }
+
+    /// The name of a routine with its input types, such as `f(integer,text)`.
+    pub fn signature(&self) -> String {
+        let inputs = self.as_routine().into_iter().flat_map(|of| of.inputs());
+        let types = Vec::from_iter(inputs.map(|of| of.ty.described().1));
+        format!(
+            "{}({})",
+            aurora_datum::quoted(&self.name.name),
+            types.join(",")
+        )
+    }
+}
+
+impl Objects {
+    /// The routines that a name may stand for, in the order of the search. Only a qualified name finds a temporary one.
+    pub fn routines(&self, path: &SearchPath, parts: &[String]) -> Result<Vec<Arc<Object>>> {
+        let mut names = self.candidates(path, parts)?;
+        names.retain(|name| parts.len() > 1 || !name.is_temporary());
+        let found = Vec::from_iter(names.iter().flat_map(|name| self.routines_at(name)));
+        if !found.is_empty() {
+            self.check_schema(path, parts)?;
+        }
+        Ok(found)
+    }
+
+    /// The function that CREATE TRIGGER names.
+    pub fn trigger_function(&self, path: &SearchPath, parts: &[String]) -> Result<Arc<Object>> {
+        self.check_schema(path, parts)?;
+        let name = parts.join(".");
+        for object in self.routines(path, parts)? {
+            match object
+                .as_routine()
+                .filter(|of| of.inputs().count() == 0)
+                .map(|of| of.result)
+            {
+                Some(Declared::Trigger) => return Ok(object),
+                Some(_) => {
+                    return fail(
+                        SqlState::INVALID_OBJECT_DEFINITION,
+                        format!("function {name} must return type trigger"),
+                    );
+                }
+                None => {}
+            }
+        }
+        fail(
+            SqlState::UNDEFINED_FUNCTION,
+            format!("function {name}() does not exist"),
+        )
+    }
+}
+
+pub(super) fn serialize<S: serde::Serializer>(routine: &Routine, to: S) -> Result<S::Ok, S::Error> {
+    routine.serialize(to)
+}
+
+pub(super) fn deserialize<'de, D: serde::Deserializer<'de>>(
+    from: D,
+) -> Result<Arc<Routine>, D::Error> {
+    Routine::deserialize(from).map(Arc::new)
+}

@@ -1,0 +1,51 @@
+//! Calls the functions that users define.
+
+use std::sync::Arc;
+
+use aurora_datum::{Datum, Declared, Result, RowIter};
+
+use crate::catalog::Language;
+use crate::execute::env::Env;
+use crate::plan::{Expr, RoutineCall};
+
+impl<'p> Env<'_, 'p> {
+    /// `None` if the function is strict and an argument is null.
+    fn routine_arguments(
+        &mut self,
+        call: &RoutineCall,
+        arguments: &'p [Expr],
+    ) -> Result<Option<Vec<Datum>>> {
+        let values = self.list(arguments)?;
+        let is_skipped = call.routine().is_strict && values.iter().any(Datum::is_null);
+        Ok((!is_skipped).then_some(values))
+    }
+
+    #[inline(never)]
+    pub(super) fn routine_value(
+        &mut self,
+        call: &Arc<RoutineCall>,
+        arguments: &'p [Expr],
+    ) -> Result<Datum> {
+        let Some(values) = self.routine_arguments(call, arguments)? else {
+            return Ok(Datum::Null);
+        };
+        let value = self.run_routine(call, values)?;
+        // PostgreSQL gives null for a SQL function that returns void, and the empty value for others.
+        Ok(match (call.routine().result, call.routine().language) {
+            (Declared::Void, Language::Sql) => Datum::Null,
+            (Declared::Void, _) => Datum::text(""),
+            _ => value,
+        })
+    }
+
+    pub(in crate::execute) fn routine_rows(
+        &mut self,
+        call: &Arc<RoutineCall>,
+        arguments: &'p [Expr],
+    ) -> Result<Option<RowIter>> {
+        let values = self.routine_arguments(call, arguments)?;
+        values
+            .map(|values| self.run_set_routine(call, values))
+            .transpose()
+    }
+}

@@ -1,0 +1,5 @@
+//! The statements on functions, procedures and aggregates.
+
+mod tree;
+
+pub use tree::{ParameterMode, RoutineKind};
