@@ -129,6 +129,18 @@ pub enum Bug {
     AcknowledgedBeforePublished,
     /// Engine: a new owner collects garbage before its members have reported their read points.
     ReadPointsNotAwaited,
+    /// Engine: a merge of a spilled transaction's runs takes the oldest change of a key instead of the newest.
+    OlderRunWins,
+    /// Engine: the writer keeps a cached page that a spilled commit has replaced.
+    ReplacedPageStaysCached,
+    /// Engine: a replica or follower keeps a cached page that a blob's page has replaced.
+    ReplicaKeepsReplacedPage,
+    /// Engine: the key ranges of a spilled commit are not remembered for later conflict checks.
+    SpilledKeysNotNoted,
+    /// Engine: an MTR changes a page of which a spilled commit has a private copy.
+    SpilledClaimIgnored,
+    /// Engine: a follower that resends a spilled commit omits the rows that it sent the first time.
+    RowStreamNotRestarted,
     /// Protocol: replicas are sent redo that is not durable yet.
     RedoAboveVdl,
     /// Engine: a dropped table's extents are not freed.
@@ -249,7 +261,7 @@ pub enum Bug {
 
 impl Bug {
     /// Every bug.
-    pub const ALL: [Bug; 90] = [
+    pub const ALL: [Bug; 96] = [
         Bug::ReadOnlyAboveVdl,
         Bug::FirstCommitterIgnored,
         Bug::ConflictNotNoted,
@@ -283,6 +295,12 @@ impl Bug {
         Bug::LostLocksAssumed,
         Bug::AcknowledgedBeforePublished,
         Bug::ReadPointsNotAwaited,
+        Bug::OlderRunWins,
+        Bug::ReplacedPageStaysCached,
+        Bug::ReplicaKeepsReplacedPage,
+        Bug::SpilledKeysNotNoted,
+        Bug::SpilledClaimIgnored,
+        Bug::RowStreamNotRestarted,
         Bug::RedoAboveVdl,
         Bug::DropKeepsExtents,
         Bug::LalIgnored,
