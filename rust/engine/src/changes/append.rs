@@ -23,9 +23,15 @@ use crate::txn::Txn;
 /// when an old copy is no longer referenced.
 const DEFINITION_ENTRIES: u64 = 1 << 16;
 
+/// The positions jump after an entry with this many bytes of attachments. A jump starts a new file of the MySQL binary
+/// log, whose offsets have only 32 bits.
+const JUMP_AFTER_BYTES: u64 = 128 << 20;
+
 /// The entry position and the definitions that an MTR has added to the change log.
 pub(crate) struct Appended {
     position: u64,
+    /// Whether the next entry takes the next position, instead of its commit time.
+    is_continued: bool,
     definitions: Vec<((ObjectId, u64), DefinitionLocation)>,
 }
 
@@ -75,7 +81,7 @@ impl<V: Volume> Engine<V> {
             // hand them out.
             self.sequences.lock().clear();
         } else if let (Some(head), Some(appended)) = (head, appended) {
-            (head.last, head.is_own) = (appended.position, true);
+            (head.last, head.is_continued) = (appended.position, appended.is_continued);
             if !appended.definitions.is_empty() {
                 head.definitions
                     .retain(|_, of| of.until > appended.position);
@@ -229,7 +235,7 @@ impl Edit<'_> {
         // A writer's first entry uses its commit time as its position. Commit times rise across all timelines, and
         // faster than positions do. So this is above every earlier position, and a consumer from an abandoned timeline
         // cannot find its own position here [22].
-        let position = match head.is_own {
+        let position = match head.is_continued {
             true => head.last + 1,
             false => (head.last + 1).max(self.time_us.max(0) as u64),
         };
@@ -263,8 +269,10 @@ impl Edit<'_> {
         };
         entry[..EntryHeader::BYTES].copy_from_slice(&header.encode());
         self.put_chunks(&log.entries, (position as i64, 0), &entry)?;
+        let attached_bytes: u64 = effects.spooled.iter().map(|of| of.bytes).sum();
         Ok(Appended {
             position,
+            is_continued: attached_bytes < JUMP_AFTER_BYTES,
             definitions,
         })
     }

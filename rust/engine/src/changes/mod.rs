@@ -2,7 +2,7 @@
 //!
 //! The log consists of ordinary tables, so failover, replicas, backups and clones carry it. It is on while they exist.
 //! An *entry* describes one commit. An *attachment* holds data that entries refer to: table definitions, or the rows of
-//! a bulk load.
+//! a bulk load or a spilled commit.
 //!
 //! | module | contents |
 //! |---|---|
@@ -10,11 +10,13 @@
 //! | `format` | the encoding of entries and attachments |
 //! | `capture` | the images of changed rows |
 //! | `append` | turns an MTR's logical changes into an entry, or refuses them on a read-only cluster |
+//! | `attachment` | writes row changes ahead of their commit |
 //! | `spool` | logs a tree that was built outside of a commit |
 //! | `read` | serves a consumer's requests |
 //! | `purge` | deletes old entries |
 
 pub(crate) mod append;
+pub(crate) mod attachment;
 pub(crate) mod capture;
 pub(crate) mod format;
 pub(crate) mod purge;

@@ -14,6 +14,7 @@ use aurora_scan::expr::Kind;
 use aurora_scan::long_value;
 
 use crate::catalog::spec::TableSpec;
+use crate::changes::attachment::Attachment;
 use crate::changes::format::put_row_change;
 use crate::engine::Engine;
 use crate::engine::claims::MtrConcurrency;
@@ -23,13 +24,10 @@ use crate::read::cursor::{Cursor, RangeSpec};
 use crate::schema::table::Table;
 use crate::storage::btree::{Pages, is_empty_leaf};
 use crate::storage::edit::Edit;
-use crate::storage::effects::{LogTables, Policy, Spooled};
+use crate::storage::effects::{LogTables, Policy};
 use crate::storage::overflow::OverflowReader;
 use crate::storage::row::RowView;
 use crate::txn::{Isolation, Txn};
-
-/// The bytes that one MTR adds to an attachment.
-const PART_BYTES: usize = 1 << 20;
 
 /// One side of the comparison: a table's rows in key order. Keeps its position if a call must be retried, as after a
 /// cache miss.
@@ -95,36 +93,27 @@ impl ComparedRows {
     }
 }
 
-/// An attachment that is being written.
+/// A comparison of two trees, and the attachment that receives their differences.
 pub(crate) struct Spool {
-    log: Arc<LogTables>,
     old: ComparedRows,
     new: ComparedRows,
     is_difference: bool,
-    buffer: Vec<u8>,
-    /// The attachment's id and the index of its next chunk. `None` until the first chunk is written.
-    next_chunk: Option<(i64, i64)>,
-    /// While this is alive, a purge does not treat the attachment as abandoned.
-    alive: Arc<()>,
+    attachment: Attachment,
 }
 
 impl Spool {
     pub fn new(log: &Arc<LogTables>, old: ComparedRows, new: ComparedRows) -> Spool {
         Spool {
-            log: log.clone(),
             old,
             new,
             is_difference: false,
-            buffer: Vec::new(),
-            next_chunk: None,
-            alive: Arc::default(),
+            attachment: Attachment::new(log),
         }
     }
 
     /// Whether the attachment belongs to the change log of `policy`.
     pub fn is_for(&self, policy: &Policy) -> bool {
-        let is_same = |log: &Arc<LogTables>| log.attachments.id == self.log.attachments.id;
-        policy.log.as_ref().is_some_and(is_same)
+        self.attachment.is_for(policy)
     }
 
     /// Moves the next key's difference into the buffer. Returns false after the last key.
@@ -140,7 +129,11 @@ impl Spool {
         let before = self.old.next.take_if(|_| order.is_le()).map(|(_, row)| row);
         let after = self.new.next.take_if(|_| order.is_ge()).map(|(_, row)| row);
         if before != after {
-            put_row_change(&mut self.buffer, before.as_deref(), after.as_deref());
+            put_row_change(
+                &mut self.attachment.buffer,
+                before.as_deref(),
+                after.as_deref(),
+            );
         }
         Ok(true)
     }
@@ -173,30 +166,11 @@ impl<V: Volume> Engine<V> {
     /// Writes the rest of an attachment. A retry after a [`Stop`] resumes where it left off.
     pub(crate) fn write_spool(&self, spool: &mut Spool, branch: u64, now_us: i64) -> Attempt<()> {
         loop {
-            while spool.buffer.len() < PART_BYTES && spool.compare(self)? {}
-            if spool.buffer.is_empty() {
+            while !spool.attachment.is_full() && spool.compare(self)? {}
+            if spool.attachment.buffer.is_empty() {
                 return Ok(());
             }
-            let write = |edit: &mut Edit<'_>, _: &_| {
-                edit.check_branch(branch)?;
-                if !spool.is_for(&edit.effects.policy) {
-                    return Err(Stop::WaitCommit);
-                }
-                let (id, first) = spool.next_chunk.unwrap_or((edit.time_us, 1));
-                Ok((
-                    id,
-                    edit.put_chunks(&spool.log.attachments, (id, first), &spool.buffer)?,
-                ))
-            };
-            let keep = |_: &mut _, _: Lsn, (id, _): &(i64, i64)| {
-                let spools = &mut self.names.write().spools;
-                spools.retain(|_, alive| alive.strong_count() > 0);
-                spools.insert(*id, Arc::downgrade(&spool.alive));
-            };
-            let (next_chunk, _) =
-                self.mutate_system_with(MtrConcurrency::Concurrent, now_us, write, keep)?;
-            spool.next_chunk = Some(next_chunk);
-            spool.buffer.clear();
+            self.flush_attachment(&mut spool.attachment, branch, now_us)?;
         }
     }
 
@@ -281,11 +255,8 @@ impl Edit<'_> {
         // not been spooled for the current settings. `WaitCommit` makes the caller retry, and spool them first.
         let spool = spool.filter(|spool| spool.is_for(&self.effects.policy));
         let spool = spool.ok_or(Stop::WaitCommit)?;
-        self.effects.spooled.push(Spooled {
-            table: table.clone(),
-            attachment: spool.next_chunk.map(|(id, _)| id),
-            is_difference: spool.is_difference,
-        });
+        let finished = spool.attachment.finished(table, spool.is_difference);
+        self.effects.spooled.push(finished);
         Ok(())
     }
 

@@ -21,9 +21,9 @@ pub(crate) struct LogHead {
     pub policy: Policy,
     /// The position of the last entry.
     pub last: u64,
-    /// Whether this writer appended the last entry. Only then can it use `last + 1` next: otherwise an abandoned
-    /// timeline may have used that position.
-    pub is_own: bool,
+    /// Whether the next entry takes the position `last + 1`. That requires that this writer appended the last entry:
+    /// otherwise an abandoned timeline may have used that position.
+    pub is_continued: bool,
     /// The locations of the definitions already stored in the log, by table id and version.
     pub definitions: FxHashMap<(ObjectId, u64), DefinitionLocation>,
 }

@@ -13,7 +13,7 @@ use std::sync::Arc;
 use aurora_page::{KeyBuf, Lsn, PageId, inject_bug, skip_if_bug};
 use aurora_proto::{Next, Redo, Volume};
 use aurora_redo::{History, Op, Record};
-use rustc_hash::FxHashMap;
+use rustc_hash::{FxHashMap, FxHashSet};
 use smallvec::SmallVec;
 
 use crate::engine::{CommitState, Engine};
@@ -249,7 +249,20 @@ impl<V: Volume> Engine<V> {
     pub(crate) fn apply_with(&self, redo: &Redo, mut results: Offered) -> usize {
         let mut by_page: SmallVec<[(PageId, SmallVec<[Record; 2]>); 4]> = SmallVec::new();
         let mut index_of_page = FxHashMap::default();
+        let mut replaced = FxHashSet::default();
         for record in redo.records() {
+            // Evict a page whose new content is in a blob, because the redo does not contain it. The next read fetches
+            // it from storage. A spilled commit has millions of such pages, so their records are not collected.
+            if Op::blob_in(&record.op).is_some() && !record.is_repack() {
+                skip_if_bug!(
+                    ReplicaKeepsReplacedPage,
+                    self.pool.forget(record.page, redo.numbered.last)
+                );
+                replaced.insert(record.page);
+            }
+            if replaced.contains(&record.page) {
+                continue;
+            }
             let index = *index_of_page.entry(record.page).or_insert_with(|| {
                 by_page.push((record.page, SmallVec::new()));
                 by_page.len() - 1
@@ -258,14 +271,10 @@ impl<V: Volume> Engine<V> {
         }
         let mut changed = 0;
         for (page, records) in by_page {
-            // Evict a page whose new content is in a blob, because the redo does not contain it. The next read fetches
-            // it from storage.
-            let refers = |record: &Record| Op::blob_in(&record.op).is_some() && !record.is_repack();
-            if records.iter().any(refers) {
-                self.pool.forget(page, redo.numbered.last);
-            } else if self
-                .pool
-                .apply(page, records.into_vec(), results.remove(&page))
+            if !replaced.contains(&page)
+                && self
+                    .pool
+                    .apply(page, records.into_vec(), results.remove(&page))
             {
                 changed += 1;
             }

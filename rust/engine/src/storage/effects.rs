@@ -34,6 +34,8 @@ pub(crate) struct Spooled {
     pub table: Arc<Table>,
     /// The attachment's id; `None` if no row changed.
     pub attachment: Option<i64>,
+    /// The attachment's size.
+    pub bytes: u64,
     /// Whether the attachment holds only the differences between a rewritten table and its old tree, instead of all
     /// rows.
     pub is_difference: bool,
