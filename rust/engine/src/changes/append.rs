@@ -59,7 +59,7 @@ impl<V: Volume> Engine<V> {
     }
 
     /// Rejects a change on a read-only cluster early. The commit would refuse it anyway.
-    pub(crate) fn check_cluster_writable(&self, txn: &Txn, table: &str) -> Attempt<()> {
+    pub fn check_cluster_writable(&self, txn: &Txn, table: &str) -> Attempt<()> {
         if !self.config.replication || txn.applied.is_some() || !is_replicated(table) {
             return Ok(());
         }

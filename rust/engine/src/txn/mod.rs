@@ -1,5 +1,6 @@
 //! The state of a transaction: its snapshot, its buffered writes and its read set.
 
+mod attached;
 pub(crate) mod changed_keys;
 pub(crate) mod conflicts;
 pub(crate) mod deferred;
@@ -130,6 +131,7 @@ pub struct Txn {
     /// Whether to mark each table definition that the transaction changes as needing version 10 of the stored format
     /// (`ddl::level_10`). The mark tells a replica in another region to raise its own feature level.
     pub(crate) needs_level_10: bool,
+    attached: attached::Attached,
     /// The tables read without locks. A schema change may advance the snapshot only if none of them has changed.
     pub(crate) tables_read: Mutex<SmallVec<[ObjectId; 4]>>,
     last_table_read: AtomicU64,
@@ -173,6 +175,7 @@ impl Txn {
             lacks_number: AtomicBool::new(false),
             deferred: Deferred::default(),
             needs_level_10: false,
+            attached: Vec::new(),
             tables_read: Mutex::default(),
             last_table_read: AtomicU64::new(0),
             draft_count: 0,
@@ -338,6 +341,7 @@ impl Txn {
         self.writes = Writes::default();
         self.deferred = Deferred::default();
         self.chains = Chains::default();
+        self.attached.clear();
         self.reads = None;
         self.repeatable_point = None;
         self.spares = None;

@@ -4,6 +4,7 @@ use aurora_page::{KeyBuf, ObjectId};
 use rustc_hash::FxHashMap;
 
 use crate::error::EngineError;
+use crate::txn::attached::Attached;
 use crate::txn::deferred::ConstraintModes;
 use crate::txn::drafts::Draft;
 use crate::txn::{Txn, Write, Writes, Written};
@@ -21,6 +22,7 @@ pub(crate) struct SavepointState {
     /// The value of [`Writes::unbuffered`] when the savepoint was created.
     unbuffered: usize,
     choices: ConstraintModes,
+    attached: Attached,
     /// The table definitions to restore on rollback. Saved at the first schema change after the savepoint.
     pub schema: Option<(Vec<Draft>, FxHashMap<ObjectId, Written>)>,
 }
@@ -53,6 +55,7 @@ impl Txn {
             replaced: FxHashMap::default(),
             unbuffered: self.writes.unbuffered,
             choices: self.deferred.choices.clone(),
+            attached: self.attached.clone(),
             schema: None,
         });
         Ok(Savepoint(id))
@@ -94,6 +97,8 @@ impl Txn {
             );
         }
         self.deferred.action_progress = None;
+        self.attached
+            .clone_from(&self.writes.savepoint_stack[at].attached);
         let choices = &self.writes.savepoint_stack[at].choices;
         if self.deferred.choices != *choices {
             (self.deferred.choices, self.deferred.seen) = (choices.clone(), 0);

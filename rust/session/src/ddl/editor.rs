@@ -303,7 +303,8 @@ impl<'t, W: Waiter> SchemaEditor<'t, W> {
         })
     }
 
-    fn begin_changes(self) -> Result<()> {
+    /// Checks that the cluster takes schema changes, and raises its feature level for them.
+    pub fn begin_changes(self) -> Result<()> {
         let db = self.txn.database();
         db.cluster()?.check_writable()?;
         if !self.txn.options.read_only && !self.txn.changes_schema.load(Ordering::Acquire) {

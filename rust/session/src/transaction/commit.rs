@@ -87,6 +87,10 @@ impl Transaction {
                 Ok::<_, aurora_engine::Stop>(())
             })?;
         }
+        if self.has_stages() {
+            self.run_stages(&waiter)
+                .inspect_err(|_| self.rollback(waiter))?;
+        }
         self.check_deferred(waiter)?;
         // The commit may wait for the commit gate.
         let limit = self.lock_timeout(waiter);
@@ -125,6 +129,7 @@ impl Transaction {
             return Ok(Progress::Blocked);
         };
         if has_large_commit(&state)
+            || self.has_stages()
             || self.lacks_feature_level(&state)
             || matches!(&*state, State::Open(txn) if txn.has_pending_checks())
         {

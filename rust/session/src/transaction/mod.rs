@@ -5,6 +5,7 @@
 //!                    └── rollback, or a failed commit ──> Ended
 //! ```
 
+pub(crate) mod before_commit;
 pub(crate) mod commit;
 pub(crate) mod execute;
 mod memory;
@@ -88,6 +89,7 @@ pub struct Transaction {
     id: OnceLock<u64>,
     number: OnceLock<i64>,
     first_snapshot: OnceLock<Lsn>,
+    stages: before_commit::Stages,
     parallel_query: Mutex<Option<PqMode>>,
     /// The memory for a large commit, until that is acknowledged.
     commit_memory: Mutex<Option<aurora_memory::Claim>>,
@@ -129,6 +131,7 @@ impl Transaction {
             id: OnceLock::new(),
             number: OnceLock::new(),
             first_snapshot: OnceLock::new(),
+            stages: Default::default(),
             parallel_query: Mutex::new(None),
             commit_memory: Mutex::new(None),
         }

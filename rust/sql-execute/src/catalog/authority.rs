@@ -14,14 +14,14 @@ use aurora_session::{Database, Transaction, Waiter};
 use super::guarded::{Guarded, Need, Needs};
 use super::identity::Identity;
 use super::names::{ADMIN, FullName, MAINTENANCE_DATABASE, User};
-use super::objects::{OBJECTS_TABLE, Objects, denied};
+use super::objects::{Objects, denied};
 use super::predefined::{DATABASE_OWNER, READ_ALL_DATA, SIGNAL_BACKEND};
 use super::reach::{Reach, dropped_column};
 use super::rights::{EVERYONE, Rights};
 use super::role::Role;
 use super::temporary::TemporarySchema;
-use super::{Catalog, EngineCatalog};
-use crate::error::{OrSql, fail};
+use super::{Catalog, EngineCatalog, with_edits};
+use crate::error::fail;
 use crate::syntax::Privileges;
 
 pub struct Authority<'a, W: Waiter> {
@@ -40,14 +40,8 @@ pub fn present_objects(
     txn: Option<&Transaction>,
     waiter: impl Waiter,
 ) -> Result<Arc<Objects>> {
-    let catalog = match txn {
-        // It holds their lock, so nobody else has changed them.
-        Some(txn) if txn.drafted(waiter, OBJECTS_TABLE).or_sql()?.is_some() => {
-            EngineCatalog::of(txn, waiter)?
-        }
-        _ => EngineCatalog::seen_by(db, None, waiter)?,
-    };
-    Ok(catalog.objects()?.0)
+    let newest = EngineCatalog::seen_by(db, None, waiter)?.objects()?.0;
+    with_edits(newest, txn, waiter)
 }
 
 /// The role of a session, which must still exist.

@@ -4,14 +4,14 @@
 
 use std::sync::Arc;
 
-use super::objects::{Object, ObjectBody, Objects};
+use super::objects::{Object, Objects};
+use crate::syntax::ObjectKind;
 
 impl Objects {
     /// All but `plpgsql`, which is not stored.
     pub fn extensions(&self, database: &str) -> impl Iterator<Item = &Arc<Object>> {
-        self.non_relations().filter(move |of| {
-            matches!(of.body, ObjectBody::Extension) && of.name.database == database
-        })
+        self.of_kind(ObjectKind::Extension)
+            .filter(move |of| of.name.database == database)
     }
 
     pub fn extension(&self, database: &str, name: &str) -> Option<&Arc<Object>> {

@@ -29,7 +29,7 @@ impl Objects {
     }
 
     pub fn roles(&self) -> impl Iterator<Item = (&Arc<Object>, &Role)> {
-        self.non_relations()
+        self.of_kind(ObjectKind::Role)
             .filter_map(|object| Some((object, object.as_role()?)))
     }
 

@@ -13,11 +13,14 @@ mod membership;
 mod multimap;
 pub mod mysql;
 mod names;
+mod object_edits;
 mod object_reads;
+mod object_set;
 mod objects;
 mod own_range;
 pub mod predefined;
 mod reach;
+mod references;
 mod rights;
 mod role;
 pub mod routines;
@@ -54,12 +57,14 @@ pub use names::{
     MYSQL_DATABASE, PG_CATALOG, PUBLIC, SearchPath, USER, User, generated_name, is_system_schema,
     short_name,
 };
-pub use object_reads::{CHANGES_NOTE, changes_with};
+pub use object_edits::{ObjectEdit, ObjectEdits, write_objects};
+pub use object_set::count_catalog_work;
 pub use objects::{
     CheckOption, OBJECTS_TABLE, Object, ObjectBody, Objects, PUBLIC_COMMENT, Use, Used, UsedColumn,
     View, ViewColumn, denied, internal_name, missing, no_relation,
 };
 pub use own_range::OwnRange;
+pub use references::table_references;
 pub use rights::{EVERYONE, Grant, Rights};
 pub use role::{Membership, Role};
 pub use routines::{Language, Parameter, ParameterMode, Routine, RoutineKind};
@@ -141,7 +146,7 @@ pub trait Catalog {
 
     fn cluster(&self) -> &Database;
 
-    /// The objects in the table with this name, and its definition.
+    /// The objects that are stored in the table with this name, and its definition.
     fn objects_in(&self, table: &str) -> Result<(Arc<Objects>, Option<Arc<Table>>)>;
 
     /// All objects but tables and temporary ones, and the definition of the table that holds them.
@@ -247,6 +252,11 @@ impl<W: Waiter> Catalog for EngineCatalog<'_, W> {
         self.db
     }
 
+    fn objects(&self) -> Result<(Arc<Objects>, Option<Arc<Table>>)> {
+        let (stored, table) = self.objects_in(OBJECTS_TABLE)?;
+        Ok((with_edits(stored, self.txn, self.waiter)?, table))
+    }
+
     fn objects_in(&self, name: &str) -> Result<(Arc<Objects>, Option<Arc<Table>>)> {
         let Some(table) = self.table(name)?.map(|found| found.table().clone()) else {
             return Ok((Objects::initial(), None));
@@ -258,6 +268,24 @@ impl<W: Waiter> Catalog for EngineCatalog<'_, W> {
         };
         Ok((objects, Some(table)))
     }
+}
+
+/// The stored objects with a transaction's own changes.
+fn with_edits(
+    stored: Arc<Objects>,
+    txn: Option<&Transaction>,
+    waiter: impl Waiter,
+) -> Result<Arc<Objects>> {
+    Ok(
+        match txn
+            .map(|txn| ObjectEdits::of(txn, waiter))
+            .transpose()?
+            .flatten()
+        {
+            Some(edits) => edits.apply(stored),
+            None => stored,
+        },
+    )
 }
 
 /// The kind of the view or sequence that has a name of the Python API's, in a transaction or else now.

@@ -70,6 +70,11 @@ impl FullName {
         FullName::new("", "", name)
     }
 
+    /// Whether it names a schema or something in it. The empty schema stands for the whole database.
+    pub fn is_within(&self, database: &str, schema: &str) -> bool {
+        self.database == database && (schema.is_empty() || self.schema == schema)
+    }
+
     /// Another name in the same schema. The empty one names the schema.
     pub fn sibling(&self, name: &str) -> FullName {
         FullName::new(&self.database, &self.schema, name)

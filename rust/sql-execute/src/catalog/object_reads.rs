@@ -1,9 +1,11 @@
 //! Reads the objects of a definition of their table.
 //!
-//! The definition notes which objects were changed last, each with a random name for the state after that change. Whoever
+//! The definition notes which objects the last commits have changed, with a random name for the state after each. Whoever
 //! has decoded one of those states reads only the objects that have changed since.
 
+use std::ops::RangeInclusive;
 use std::sync::{Arc, Weak};
+use std::time::Duration;
 
 use aurora_datum::{Error, Result, SqlState};
 use aurora_engine::{RowScan, Subject, Table, Txn, temporary_owner};
@@ -12,12 +14,14 @@ use aurora_session::{Engine, LongValues, Transaction, Waiter};
 use parking_lot::Mutex;
 use ring::rand::SystemRandom;
 
+use super::object_set::count_catalog_work;
 use super::objects::{Object, Objects};
 use crate::error::OrSql;
 
-/// The label of the note. Its text has words of the form `state:oid`, the newest last.
-pub const CHANGES_NOTE: &str = "changed";
-const CHANGES_MAX: usize = 12;
+/// The label of the note. Its text has a word for each commit, the newest last. The word `9f3c:7,10-12` says that a change
+/// of the objects 7, 10, 11 and 12 has led to the state `9f3c`.
+pub(super) const CHANGES_NOTE: &str = "changed";
+const NOTE_BYTES_MAX: usize = 1500;
 
 struct Decoded {
     table: Weak<Table>,
@@ -26,42 +30,62 @@ struct Decoded {
     objects: Arc<Objects>,
 }
 
-/// The objects that were decoded last. A fork may inherit the mutex locked, so nobody waits for it.
+/// The objects that were decoded last. A fork may inherit the mutex locked, so nobody waits long for it.
 static DECODED: Mutex<Vec<Decoded>> = Mutex::new(Vec::new());
 const DECODED_MAX: usize = 16;
+const LOCK_WAIT: Duration = Duration::from_millis(5);
 
-fn changes(table: &Table) -> Vec<(&str, u32)> {
+/// The words of the note, each as a state and the OIDs that led to it.
+fn changes(table: &Table) -> Vec<(&str, &str)> {
     let text = table.definition.annotation(Subject::Table, CHANGES_NOTE);
-    let words = text.unwrap_or_default().split(' ').map(|word| {
-        let (state, oid) = word.split_once(':')?;
-        Some((state, oid.parse().ok()?))
-    });
-    words.collect::<Option<_>>().unwrap_or_default()
+    text.unwrap_or_default()
+        .split(' ')
+        .filter_map(|word| word.split_once(':'))
+        .collect()
 }
 
-/// The text of the note once another object has changed.
-pub fn changes_with(table: &Table, oid: u32) -> String {
+fn parse_range(text: &str) -> Option<RangeInclusive<u32>> {
+    let (first, last) = text.split_once('-').unwrap_or((text, text));
+    Some(first.parse().ok()?..=last.parse().ok()?)
+}
+
+/// The text of the note once the objects with these ascending OIDs have changed.
+pub(super) fn changes_with(table: &Table, oids: &[u32]) -> String {
     let Ok(random) = ring::rand::generate(&SystemRandom::new()) else {
         return String::new();
     };
-    let state = format!("{:x}", u64::from_le_bytes(random.expose()));
-    let mut all = changes(table);
-    all.push((&state, oid));
-    let last = all[all.len().saturating_sub(CHANGES_MAX)..].iter();
-    Vec::from_iter(last.map(|(state, oid)| format!("{state}:{oid}"))).join(" ")
+    let state = u64::from_le_bytes(random.expose());
+    let ranges = oids
+        .chunk_by(|oid, next| oid + 1 == *next)
+        .map(|run| match run {
+            [first, .., last] => format!("{first}-{last}"),
+            _ => run[0].to_string(),
+        });
+    let mut note = format!("{state:x}:{}", Vec::from_iter(ranges).join(","));
+    if note.len() > NOTE_BYTES_MAX {
+        // The OIDs of the oldest word are never read.
+        return format!("{state:x}:0");
+    }
+    for (state, oids) in changes(table).into_iter().rev() {
+        if note.len() + oids.len() > NOTE_BYTES_MAX {
+            return format!("{state}:0 {note}");
+        }
+        note = format!("{state}:{oids} {note}");
+    }
+    note
 }
 
 /// The objects of a definition, if they are decoded.
 pub(super) fn decoded(table: &Arc<Table>) -> Option<Arc<Objects>> {
-    let decoded = DECODED.try_lock()?;
+    let decoded = DECODED.try_lock_for(LOCK_WAIT)?;
     let mut all = decoded.iter();
     let found = all.find(|of| of.table.as_ptr() == Arc::as_ptr(table))?;
     Some(found.objects.clone())
 }
 
 /// The newest decoded state among the changes, and how many of them it has.
-fn earlier(changes: &[(&str, u32)]) -> Option<(Arc<Objects>, usize)> {
-    let decoded = DECODED.try_lock()?;
+fn earlier(changes: &[(&str, &str)]) -> Option<(Arc<Objects>, usize)> {
+    let decoded = DECODED.try_lock_for(LOCK_WAIT)?;
     (0..changes.len()).rev().find_map(|at| {
         let mut all = decoded.iter();
         let found = all.find(|of| of.state.as_deref() == Some(changes[at].0))?;
@@ -79,9 +103,12 @@ pub(super) fn read(
     let changes = changes(table);
     let objects = match earlier(&changes) {
         Some((mut objects, known)) => {
-            for (_, oid) in &changes[known..] {
-                let object = read_one(txn, waiter, table, *oid)?;
-                Arc::make_mut(&mut objects).replace(*oid, object);
+            let ranges = changes[known..]
+                .iter()
+                .flat_map(|(_, oids)| oids.split(','));
+            for oid in ranges.filter_map(parse_range).flatten() {
+                let object = read_one(txn, waiter, table, oid)?;
+                Arc::make_mut(&mut objects).replace(oid, object);
             }
             objects
         }
@@ -89,11 +116,14 @@ pub(super) fn read(
     };
     // Another thread may have moved the transaction on meanwhile.
     let seen = txn
-        .step(waiter, |engine, txn| engine.table_in(txn, &table.name))
+        .step(waiter, |engine, txn| {
+            txn.forget_read(table);
+            engine.table_in(txn, &table.name)
+        })
         .or_sql()?;
     if seen.is_some_and(|seen| {
         (seen.id, seen.version, seen.since) == (table.id, table.version, table.since)
-    }) && let Some(mut decoded) = DECODED.try_lock()
+    }) && let Some(mut decoded) = DECODED.try_lock_for(LOCK_WAIT)
     {
         decoded.retain(|of| of.table.strong_count() > 0);
         let entry = Decoded {
@@ -148,7 +178,8 @@ fn read_all(txn: &Transaction, waiter: impl Waiter, table: &Arc<Table>) -> Resul
     rows.iter().map(|row| decode(row)).collect()
 }
 
-fn decode(row: &[Value]) -> Result<Object> {
+pub(super) fn decode(row: &[Value]) -> Result<Object> {
+    count_catalog_work(1);
     let object = if let [_, Value::Text(json)] = row {
         serde_json::from_str(json).ok()
     } else {

@@ -3,7 +3,6 @@
 //! Every change of a row also changes that table's definition. So a definition stands for one set of objects, which is
 //! decoded once, and plans depend on it as they do on any table.
 
-use std::collections::BTreeMap;
 use std::sync::{Arc, LazyLock};
 
 use aurora_datum::{
@@ -16,12 +15,12 @@ use serde::{Deserialize, Serialize};
 use super::collation::Locale;
 use super::config::Config;
 use super::guarded::Guarded;
-use super::multimap::{Multimap, hash_of};
 use super::mysql::{Collation, MySqlType};
 use super::names::{
     ADMIN, DEFAULT_DATABASE, FullName, INFORMATION_SCHEMA, MAINTENANCE_DATABASE, MYSQL_DATABASE,
     PG_CATALOG, PUBLIC, SearchPath, USER, User, is_system_schema,
 };
+pub use super::object_set::Objects;
 use super::predefined;
 use super::rights::Rights;
 use super::role::Role;
@@ -252,7 +251,7 @@ impl Object {
         }
     }
 
-    fn name_parts(&self) -> [&str; 3] {
+    pub(super) fn name_parts(&self) -> [&str; 3] {
         [&self.name.database, &self.name.schema, &self.name.name]
     }
 
@@ -269,15 +268,6 @@ pub fn internal_name(oid: u32) -> String {
         Some(schema) => format!("{INTERNAL_TEMPORARY_PREFIX}{schema}.{oid}"),
         None => format!("{INTERNAL_PREFIX}{oid}"),
     }
-}
-
-/// All objects of a cluster in one state.
-#[derive(Clone, Debug, Default)]
-pub struct Objects {
-    by_oid: BTreeMap<u32, Arc<Object>>,
-    by_name: Multimap<Arc<Object>>,
-    /// All but the views and sequences, which can be as many as the tables.
-    others: BTreeMap<u32, Arc<Object>>,
 }
 
 /// PostgreSQL's comment on a new schema `public`. `pg_dump` takes any other for a change.
@@ -318,62 +308,19 @@ impl Objects {
         all
     }
 
-    /// Stores or removes the object with an OID.
-    pub(super) fn replace(&mut self, oid: u32, object: Option<Object>) {
-        if let Some(old) = self.by_oid.remove(&oid) {
-            self.by_name
-                .remove(hash_of(old.name_parts()), |of| of.oid == oid);
-            self.others.remove(&oid);
+    /// Stores an object as it was read, or removes the one with an OID.
+    pub(super) fn replace(&mut self, oid: u32, mut object: Option<Object>) {
+        if let Some(public) = object.as_mut().filter(|object| object.is_plain_public()) {
+            public.rights = public
+                .rights
+                .clone()
+                .shared(Securable::Schema, Privileges::USAGE);
         }
-        let Some(mut object) = object else { return };
-        if object.is_plain_public() {
-            object.rights = object.rights.shared(Securable::Schema, Privileges::USAGE);
-        }
-        let object = Arc::new(object);
-        if !matches!(object.kind(), ObjectKind::View | ObjectKind::Sequence) {
-            self.others.insert(oid, object.clone());
-        }
-        self.by_name
-            .insert(hash_of(object.name_parts()), object.clone());
-        self.by_oid.insert(oid, object);
+        self.set(oid, object.map(Arc::new));
     }
 
     pub fn initial() -> Arc<Objects> {
         INITIAL.clone()
-    }
-
-    /// In the order of their creation.
-    pub fn all(&self) -> impl Iterator<Item = &Arc<Object>> {
-        self.by_oid.values()
-    }
-
-    /// The same without views and sequences.
-    pub fn non_relations(&self) -> impl Iterator<Item = &Arc<Object>> {
-        self.others.values()
-    }
-
-    /// The OIDs of the objects that may differ in the other state.
-    pub fn differences(&self, other: &Objects) -> Vec<u32> {
-        let mut oids = Vec::new();
-        if std::ptr::eq(self, other) {
-            return oids;
-        }
-        let mut others = other.by_oid.iter().peekable();
-        for (oid, object) in &self.by_oid {
-            while let Some((gone, _)) = others.next_if(|(other, _)| *other < oid) {
-                oids.push(*gone);
-            }
-            let same = others.next_if(|(other, _)| *other == oid);
-            if !same.is_some_and(|(_, other)| Arc::ptr_eq(other, object)) {
-                oids.push(*oid);
-            }
-        }
-        oids.extend(others.map(|(oid, _)| oid));
-        oids
-    }
-
-    pub fn get(&self, oid: u32) -> Option<&Arc<Object>> {
-        self.by_oid.get(&oid)
     }
 
     /// The database, schema, view or sequence with this name.
@@ -391,29 +338,24 @@ impl Objects {
 
     /// Types have their own names.
     fn find(&self, name: [&str; 3], is_type: bool) -> Option<&Arc<Object>> {
-        let mut found = self.by_name.get(hash_of(name));
-        found.find(|of| {
-            of.name_parts() == name
-                && match of.kind() {
-                    ObjectKind::Function | ObjectKind::Collation => false,
-                    ObjectKind::Extension => is_type && of.as_type().is_some(),
-                    kind => (kind == ObjectKind::Type) == is_type,
-                }
+        self.with_name(name).find(|of| match of.kind() {
+            ObjectKind::Function | ObjectKind::Collation => false,
+            ObjectKind::Extension => is_type && of.as_type().is_some(),
+            kind => (kind == ObjectKind::Type) == is_type,
         })
     }
 
     /// Collations have their own names too.
     pub(super) fn collation_at(&self, name: [&str; 3]) -> Option<&Arc<Object>> {
-        let mut found = self.by_name.get(hash_of(name));
-        found.find(|of| of.name_parts() == name && of.kind() == ObjectKind::Collation)
+        self.with_name(name)
+            .find(|of| of.kind() == ObjectKind::Collation)
     }
 
     /// The overloads of a routine in one schema.
     pub fn routines_at(&self, name: &FullName) -> Vec<Arc<Object>> {
         let parts: [&str; 3] = [&name.database, &name.schema, &name.name];
-        let found = self.by_name.get(hash_of(parts));
-        found
-            .filter(|of| of.name == *name && of.kind() == ObjectKind::Function)
+        self.with_name(parts)
+            .filter(|of| of.kind() == ObjectKind::Function)
             .cloned()
             .collect()
     }
@@ -435,9 +377,7 @@ impl Objects {
 
     /// The databases that a client of PostgreSQL can connect to.
     pub fn databases(&self) -> impl Iterator<Item = &Arc<Object>> {
-        let stored = self
-            .non_relations()
-            .filter(|of| matches!(of.body, ObjectBody::Database));
+        let stored = self.of_kind(ObjectKind::Database);
         stored.chain(
             self.named(&MAINTENANCE.name)
                 .is_none()

@@ -108,7 +108,7 @@ impl TemporarySchema {
             });
         both.replace(self.oid, schema);
         for object in own.all().filter(|object| object.name.is_temporary()) {
-            both.replace(object.oid, Some(Object::clone(object)));
+            both.set(object.oid, Some(object.clone()));
         }
         let both = Arc::new(both);
         *last = Some(Merged {

@@ -4,77 +4,10 @@ use std::time::{Duration, Instant};
 
 use aurora_datum::{Error, Result, SqlState, interrupt};
 use aurora_session::Waiter;
+pub use aurora_session::{Host, Via};
 use parking_lot::{Mutex, MutexGuard};
 
 use crate::error::{OrSql, cluster_cause};
-
-type BlockingCall<'c> =
-    dyn FnMut(&dyn Fn() -> bool) -> Result<(), aurora_runtime::Error> + Send + 'c;
-
-/// [`Waiter`] as a trait object, so that the executor is not generic.
-pub trait Host {
-    /// See [`Waiter::block`].
-    fn block(&self, call: &mut BlockingCall<'_>) -> aurora_session::Result<()>;
-
-    /// See [`Waiter::check_interrupt`].
-    fn check_interrupt(&self) -> aurora_session::Result<()>;
-
-    /// See [`Waiter::lock_timeout`].
-    fn lock_timeout(&self) -> Option<Duration>;
-}
-
-impl<W: Waiter> Host for W {
-    fn block(&self, call: &mut BlockingCall<'_>) -> aurora_session::Result<()> {
-        Waiter::block(*self, call)
-    }
-
-    fn check_interrupt(&self) -> aurora_session::Result<()> {
-        Waiter::check_interrupt(*self)
-    }
-
-    fn lock_timeout(&self) -> Option<Duration> {
-        Waiter::lock_timeout(*self)
-    }
-}
-
-/// The [`Waiter`] of a [`Host`].
-#[derive(Clone, Copy)]
-pub struct Via<'a>(pub &'a dyn Host);
-
-impl Waiter for Via<'_> {
-    fn block<T: Send>(
-        self,
-        call: impl FnOnce(&dyn Fn() -> bool) -> Result<T, aurora_runtime::Error> + Send,
-    ) -> aurora_session::Result<T> {
-        let (mut call, mut result) = (Some(call), None);
-        self.0.block(&mut |interrupt| {
-            result = call.take().map(|call| call(interrupt)).transpose()?;
-            Ok(())
-        })?;
-        result.ok_or_else(|| aurora_runtime::Error::Interrupted.into())
-    }
-
-    fn lock<T: Send>(self, mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-        loop {
-            if let Some(guard) = mutex.try_lock() {
-                return guard;
-            }
-            // The holder may need what the host releases while it blocks, such as Python's GIL.
-            let _ = self.0.block(&mut |_| {
-                drop(mutex.lock());
-                Ok(())
-            });
-        }
-    }
-
-    fn check_interrupt(self) -> aurora_session::Result<()> {
-        self.0.check_interrupt()
-    }
-
-    fn lock_timeout(self) -> Option<Duration> {
-        self.0.lock_timeout()
-    }
-}
 
 /// A waiter whose waits end at the statement's deadline.
 #[derive(Clone, Copy)]

@@ -6,7 +6,6 @@ use aurora_datum::{Error, Field, Result, SqlState};
 use aurora_engine::{SchemaChange, Table};
 use sqlparser::ast;
 
-use super::objects::is_owned_by;
 use super::{Ddl, reject};
 use crate::catalog::{Serial, short_name};
 use crate::error::OrSql;
@@ -47,8 +46,7 @@ impl Ddl<'_> {
             self.require_on(table, Privileges::TRUNCATE)?;
             let has_sequence = || {
                 Ok::<_, Error>(
-                    Serial::of(table).is_some()
-                        || self.objects()?.all().any(|of| is_owned_by(of, table)),
+                    Serial::of(table).is_some() || self.objects()?.owned_by(table).next().is_some(),
                 )
             };
             match restarts && has_sequence()? {

@@ -45,7 +45,8 @@ pub use row_api::{
 
 use crate::bind::{Namespace, bind_on_row};
 use crate::catalog::{
-    Catalog, EngineCatalog, FullName, SearchPath, SqlColumn, SqlTable, column_subject, no_relation,
+    Catalog, EngineCatalog, FullName, SearchPath, SqlColumn, SqlTable, column_subject,
+    count_catalog_work, no_relation,
 };
 use crate::client::Client;
 use crate::error::OrSql;
@@ -322,16 +323,36 @@ impl<'a> Ddl<'a> {
     }
 
     fn tables(&self) -> Result<Vec<Arc<Table>>> {
-        self.edit().tables().or_sql()
+        let tables = self.edit().tables().or_sql()?;
+        count_catalog_work(tables.len());
+        Ok(tables)
     }
 
-    /// Locks the tables that `is_wanted` selects, and returns them as they are then.
+    /// Locks those of the tables that name an OID which `is_wanted` selects, and returns them as they are then.
+    fn lock_mentioning(
+        &self,
+        oid: u32,
+        is_wanted: impl Fn(&Table) -> bool,
+    ) -> Result<Vec<Arc<Table>>> {
+        self.lock_found(|| {
+            let mut tables = self.inventory()?.tables_mentioning(oid);
+            tables.retain(|table| is_wanted(table));
+            Ok(tables)
+        })
+    }
+
+    /// The same for all tables that `is_wanted` selects.
     fn lock_all(&self, is_wanted: impl Fn(&Table) -> bool) -> Result<Vec<Arc<Table>>> {
         self.lock_found(|| {
             let mut tables = self.tables()?;
             tables.retain(|table| is_wanted(table));
             Ok(tables)
         })
+    }
+
+    /// The same for the tables of a schema. The empty schema stands for the whole database.
+    fn lock_within(&self, database: &str, schema: &str) -> Result<Vec<Arc<Table>>> {
+        self.lock_found(|| Ok(self.inventory()?.tables_within(database, schema)))
     }
 
     /// The same for the tables that a search finds.

@@ -13,7 +13,7 @@ use sqlparser::ast;
 use super::explain;
 use super::request::{Request, data_statement};
 use crate::bind::{Namespace, bind};
-use crate::catalog::{EngineCatalog, SearchPath};
+use crate::catalog::{EngineCatalog, ObjectEdits, SearchPath};
 use crate::error::OrSql;
 use crate::execute::Explained;
 use crate::optimize::{Assumptions, Record, Statistics, Values, optimize};
@@ -31,6 +31,8 @@ pub(super) struct Prepared {
     pub fits_all_values: bool,
     /// Table ids and versions are reused on another branch.
     branch: u64,
+    /// Identifies the uncommitted changes of objects that the plan has seen.
+    objects_stamp: u64,
     /// The last read point that had the plan's table definitions.
     valid_at: AtomicU64,
     assumptions: Assumptions,
@@ -95,6 +97,10 @@ impl Prepared {
             statement,
             explain,
             branch,
+            objects_stamp: match seen_by {
+                Some((txn, _)) => ObjectEdits::of(txn, waiter)?.map_or(0, |edits| edits.stamp()),
+                None => 0,
+            },
             valid_at: AtomicU64::new(u64::MAX),
             assumptions,
             estimated_us: AtomicI64::new(cluster.now_us()),
@@ -140,7 +146,7 @@ impl Prepared {
     #[inline]
     pub fn is_valid_in(&self, engine: &Engine, branch: u64, txn: &Txn) -> Attempt<bool> {
         let at = txn.snapshot();
-        if branch != self.branch {
+        if branch != self.branch || ObjectEdits::stamp_in(txn) != self.objects_stamp {
             return Ok(false);
         }
         if self.valid_at.load(Ordering::Relaxed) == at.0 && !txn.has_drafts() {

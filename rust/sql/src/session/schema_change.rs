@@ -153,7 +153,7 @@ pub(super) fn change_schema(
         context,
         settings,
     };
-    let outcome = writing_in(context, settings, || {
+    let run = || {
         let tag = match tree {
             SchemaChange::Fault(_) => ddl.permit_fault(),
             SchemaChange::Tree(tree) => tree.with(|tree| ddl.run(tree)),
@@ -164,6 +164,10 @@ pub(super) fn change_schema(
             SchemaChange::MySql(statement) => with_large_stack(|| ddl.run_mysql(statement)),
         };
         tag.map(Outcome::command)
+    };
+    let outcome = writing_in(context, settings, || match tree.is_copy() {
+        true => run(),
+        false => ddl.isolated(run),
     });
     let outcome = interrupt::confirm()
         .and(outcome)

@@ -7,6 +7,7 @@ use aurora_runtime::{SnapshotInfo, Target};
 use aurora_session::{LocalSource, LogSource, OwnerCall, Waiter, admin, block};
 
 use super::call::{Scalar, Set, text};
+use crate::catalog::count_catalog_work;
 use crate::error::{OrSql, fail};
 use crate::execute::env::Env;
 
@@ -14,6 +15,7 @@ use crate::execute::env::Env;
 pub(super) const FUNCTIONS: &[(&str, Scalar)] = &[
     ("aurora_version() text stable", |_, _| Ok(Datum::text(env!("CARGO_PKG_VERSION")))),
     ("aurora_lsn() int8 stable", |env, _| env.snapshot().map(lsn)),
+    ("aurora_stat_catalog_work() int8 volatile", |_, _| Ok(Datum::Int(count_catalog_work(0) as i64))),
     ("aurora_snapshot(text) int8 volatile", |env, a| {
         check_control(env, "aurora_snapshot")?;
         Ok(lsn(ask(env, admin::Snapshot { name: text(&a[0]).to_owned() })?.lsn))

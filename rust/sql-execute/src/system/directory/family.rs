@@ -9,6 +9,7 @@ use super::entries::{Constraint, Relation, RelationKind};
 use crate::catalog::mysql::{member_name, notes};
 use crate::catalog::{
     FullName, Object, ObjectBody, Used, hash_of, hashed_oid, is_system_schema, short_name,
+    table_references,
 };
 use crate::syntax::relation_oids;
 
@@ -71,8 +72,10 @@ pub(in crate::system) enum Key<'k> {
     UsesTable(u64),
     /// The name of a relation that a view reads.
     UsesName(&'k FullName),
-    /// The OID of a relation that a view or a default names.
+    /// The OID of a relation, a type, a role or another object that its definition names.
     Mentions(u32),
+    /// Its database, with its schema or with the empty one.
+    Within(&'k str, &'k str),
     /// Leads to all temporary tables.
     Temporary,
 }
@@ -97,6 +100,11 @@ impl Family {
             claims: Vec::new(),
             keys: Vec::new(),
         }
+    }
+
+    /// Its rank as one number.
+    pub(super) fn number(&self) -> u64 {
+        (self.rank.0 as u64) << 62 | self.rank.1
     }
 
     /// Each of these once, in the order of a list.
@@ -142,6 +150,11 @@ impl Family {
         let mut keys = Vec::new();
         let add = &mut |key: Key<'_>| keys.push(hash_of(key));
         self.names().for_each(|name| add(Key::Name(name)));
+        let FullName {
+            database, schema, ..
+        } = &self.head().name;
+        add(Key::Within(database, schema));
+        add(Key::Within(database, ""));
         for relation in &self.relations {
             add(Key::Oid(relation.oid));
             add(Key::full(&relation.name));
@@ -177,6 +190,9 @@ impl Family {
 
 fn table_keys(table: &Table, add: &mut impl FnMut(Key<'_>)) {
     add(Key::Stored(&table.name));
+    for oid in table_references(table) {
+        add(Key::Mentions(oid));
+    }
     if temporary_owner(&table.name).is_some() {
         add(Key::Temporary);
     }
@@ -202,15 +218,13 @@ fn object_keys(object: &Object, add: &mut impl FnMut(Key<'_>)) {
         add(Key::UsesTable(owner));
     }
     let Some(view) = object.as_view() else { return };
-    for oid in relation_oids(&view.query) {
+    for oid in object.references() {
         add(Key::Mentions(oid));
     }
     for used in &view.uses {
         add(Key::UsesName(&used.name));
-        match used.target {
-            Used::Table(id) => add(Key::UsesTable(id)),
-            Used::Relation(oid) => add(Key::Mentions(oid)),
-            Used::Type(_) | Used::Collation(_) | Used::System => {}
+        if let Used::Table(id) = used.target {
+            add(Key::UsesTable(id));
         }
     }
 }

@@ -14,7 +14,9 @@ use rustc_hash::FxHashSet;
 
 use super::entries::{Relation, RelationKind};
 use super::family::{Family, Key, Moves};
-use crate::catalog::{Catalog, FullName, Multimap, Objects, SearchPath, hash_of, is_system_schema};
+use crate::catalog::{
+    Catalog, FullName, Multimap, Objects, SearchPath, count_catalog_work, hash_of, is_system_schema,
+};
 use crate::system::kept::KeptRelations;
 
 #[derive(Clone, Default)]
@@ -92,12 +94,11 @@ impl Inventory {
 
     /// The catalog's own relations, then the tables and the other objects, each in the order of their creation.
     pub(in crate::system) fn ordered(&self) -> &[Arc<Family>] {
+        count_catalog_work(self.count());
         if let Some(ordered) = self.ordered.get() {
             return ordered;
         }
-        let mut all = Vec::with_capacity(self.count());
-        self.families.all.each(&mut |of| all.push(of.clone()));
-        all.sort_by_cached_key(|family| family.rank);
+        let all = self.families.all.values().cloned().collect();
         self.ordered.get_or_init(|| all)
     }
 
@@ -149,6 +150,26 @@ impl Inventory {
         families.filter_map(|family| family.table())
     }
 
+    /// The tables that may name an OID, in the order of their names.
+    pub fn tables_mentioning(&self, oid: u32) -> Vec<Arc<Table>> {
+        self.sorted_tables(Key::Mentions(oid))
+    }
+
+    /// The tables of a schema, in the order of their names. The empty schema stands for the whole database.
+    pub fn tables_within(&self, database: &str, schema: &str) -> Vec<Arc<Table>> {
+        let mut tables = self.sorted_tables(Key::Within(database, schema));
+        tables.retain(|table| FullName::of_stored(&table.name).is_within(database, schema));
+        tables
+    }
+
+    fn sorted_tables(&self, key: Key<'_>) -> Vec<Arc<Table>> {
+        let mut tables =
+            Vec::from_iter(self.find(key).filter_map(|family| family.table()).cloned());
+        count_catalog_work(tables.len());
+        tables.sort_by(|one, other| one.name.cmp(&other.name));
+        tables
+    }
+
     /// The tables of a temporary schema.
     pub fn temporary_tables(&self, schema: &str) -> Vec<Arc<Table>> {
         let tables = self
@@ -197,29 +218,30 @@ impl Families {
     fn insert(&mut self, family: Family) {
         let family = Arc::new(family);
         for key in &family.keys {
-            self.by_key.insert(*key, family.clone());
+            self.by_key
+                .set((*key, family.number()), Some(family.clone()));
         }
         for claim in &family.claims {
             if self.claims_of(claim.hashed).count() > 1 {
                 self.contested.insert(claim.hashed);
             }
         }
-        self.all.insert(hash_of(family.rank), family);
+        self.all.set((0, family.number()), Some(family));
+        count_catalog_work(1);
         self.count += 1;
     }
 
     fn remove(&mut self, family: &Arc<Family>) {
-        let is_it = |other: &Arc<Family>| Arc::ptr_eq(other, family);
         for key in &family.keys {
-            self.by_key.remove(*key, is_it);
+            self.by_key.set((*key, family.number()), None);
         }
-        self.all.remove(hash_of(family.rank), is_it);
+        self.all.set((0, family.number()), None);
         self.count -= 1;
     }
 
     /// Gives these names the tables that they have in a list. Returns the stable ids of the old and the new ones.
     fn replace_tables(&mut self, names: &[&str], tables: &TableList) -> Vec<u64> {
-        let mut changed = Vec::new();
+        let (mut changed, mut added) = (Vec::new(), Vec::new());
         for name in names {
             let (old, new) = (self.of_table(name).cloned(), tables.get(name));
             let before = old.as_ref().and_then(|family| family.table());
@@ -230,9 +252,11 @@ impl Families {
             if let Some(old) = &old {
                 self.remove(old);
             }
-            if let Some(new) = new {
-                self.insert(Family::of_table(new, &Moves::new()));
-            }
+            added.extend(new);
+        }
+        // A renamed table has the same number under both names, so all removals come first.
+        for new in added {
+            self.insert(Family::of_table(new, &Moves::new()));
         }
         changed
     }

@@ -32,10 +32,11 @@ pub(super) use family::Key;
 pub use inventory::Inventory;
 
 use crate::catalog::{
-    Catalog, FullName, INFORMATION_SCHEMA, Object, ObjectBody, Objects, PG_CATALOG,
-    TemporarySchema, constraint_name,
+    Catalog, FullName, INFORMATION_SCHEMA, Object, Objects, PG_CATALOG, TemporarySchema,
+    constraint_name,
 };
 use crate::settings::Settings;
+use crate::syntax::ObjectKind;
 
 pub(super) const SYSTEM_SCHEMAS: [(u32, &str); 2] =
     [(11, PG_CATALOG), (13_000, INFORMATION_SCHEMA)];
@@ -105,6 +106,20 @@ impl Directory {
         let own = self.found(Key::Oid(oid));
         let all = own.flat_map(|family| self.inventory.referring(family).chain([family]));
         self.among(Family::in_order(all.collect()))
+    }
+
+    /// The same for the tables and views that may name an OID.
+    pub fn mentioning(&self, oid: u32) -> Directory {
+        self.among(self.found(Key::Mentions(oid)).cloned().collect())
+    }
+
+    /// The same for the relations that may be in a schema that is not built in.
+    pub fn within(&self, schema: &str) -> Directory {
+        self.among(
+            self.found(Key::Within(self.database(), schema))
+                .cloned()
+                .collect(),
+        )
     }
 
     /// The same without the temporary tables of other sessions.
@@ -269,8 +284,9 @@ impl Directory {
 
     pub fn schemas(&self) -> impl Iterator<Item = (u32, &str)> {
         let stored = self
-            .own_objects()
-            .filter(|object| matches!(object.body, ObjectBody::Schema));
+            .objects
+            .of_kind(ObjectKind::Schema)
+            .filter(|object| object.name.database == self.database());
         SYSTEM_SCHEMAS
             .into_iter()
             .map(|(oid, name)| (oid, name as &str))

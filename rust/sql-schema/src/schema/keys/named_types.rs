@@ -128,10 +128,14 @@ impl Ddl<'_> {
     pub(in crate::schema) fn lock_type_users(&self, oid: u32) -> Result<Vec<TypeUsers>> {
         let objects = self.objects()?;
         let is_wanted = |named| objects.type_with(named).is_some_and(|ty| ty.uses(oid));
-        let tables = self.lock_all(|table| {
-            let (members, columns) = parts_naming(table, &is_wanted);
-            !members.is_empty() || !columns.is_empty()
-        })?;
+        let mut tables: Vec<Arc<Table>> = Vec::new();
+        for named in objects.with_referring(oid).filter(|of| is_wanted(of.oid)) {
+            tables.extend(self.lock_mentioning(named.oid, |table| {
+                let (members, columns) = parts_naming(table, &is_wanted);
+                (!members.is_empty() || !columns.is_empty())
+                    && tables.iter().all(|known| known.id != table.id)
+            })?);
+        }
         let users = tables.into_iter().map(|table| {
             let (members, columns) = parts_naming(&table, &is_wanted);
             TypeUsers {

@@ -129,7 +129,7 @@ impl Ddl<'_> {
             ]
         };
         let objects = self.lock_objects()?;
-        let tables = self.lock_all(|table| {
+        let tables = self.lock_mentioning(role.oid, |table| {
             [Rights::of_table(table), Rights::of_serial(table)]
                 .iter()
                 .any(|of| of.mentions(role.oid))
@@ -137,7 +137,7 @@ impl Ddl<'_> {
         let all = tables
             .iter()
             .flat_map(parts)
-            .chain(objects.all().cloned().map(Guarded::Object));
+            .chain(objects.referring(role.oid).cloned().map(Guarded::Object));
         for on in all.filter(mentions) {
             let mut rights = on.rights();
             if rights.owner == role.oid && disowns {

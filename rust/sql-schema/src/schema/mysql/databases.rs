@@ -82,7 +82,7 @@ impl Ddl<'_> {
             let message = format!("database '{name}' is the default one, and must stay");
             return fault(3552, message);
         }
-        let tables = self.lock_all(|table| FullName::of_stored(&table.name).database == name)?;
+        let tables = self.lock_within(name, "")?;
         self.leaving_children(&tables, || {
             self.in_database(DEFAULT_DATABASE, |ddl| {
                 ddl.drop_items(&[Item::Object(database.oid)], false)

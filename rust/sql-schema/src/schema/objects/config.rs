@@ -54,24 +54,6 @@ impl Ddl<'_> {
         self.store(&new)
     }
 
-    /// Any role may change its own defaults. Unless it could do so anyway, it must not keep the lock on all objects.
-    pub(super) fn check_may_hold_objects(&self) -> Result<()> {
-        let may_create = |of: &Arc<Object>| {
-            matches!(of.kind(), ObjectKind::Database | ObjectKind::Schema)
-                && self.require_create(&of.name).is_ok()
-        };
-        if self.is_alone
-            || self.require_createrole().is_ok()
-            || self.objects()?.non_relations().any(may_create)
-        {
-            return Ok(());
-        }
-        fail(
-            SqlState::ACTIVE_SQL_TRANSACTION,
-            "a role that may create nothing cannot run this inside a transaction block; use autocommit mode",
-        )
-    }
-
     /// Stores CONNECTION LIMIT and VALID UNTIL.
     pub(super) fn limit_logins(&self, role: &str, options: &RoleOptions) -> Result<()> {
         self.change_config(&FullName::of_role(role), |config| {
@@ -128,10 +110,9 @@ impl Ddl<'_> {
                 .map(|()| (name, EVERYONE)),
             (role, database) => {
                 let role = self.holder(&FullName::of_role(&self.user(role)?.name))?;
-                match role.oid == self.authority()?.role {
-                    true => self.check_may_hold_objects(),
-                    false => self.require_manager(&role),
-                }?;
+                if role.oid != self.authority()?.role {
+                    self.require_manager(&role)?;
+                }
                 Ok((database.unwrap_or_else(|| role.name.clone()), role.oid))
             }
         }
@@ -218,7 +199,7 @@ impl Ddl<'_> {
         }
         self.authority()?
             .require_member(&creator, &self.path().database)?;
-        self.check_may_hold_objects()?;
+
         let (owner, grantees) = (self.hold_role(&creator)?, self.grantees(how)?);
         let schemas = target.names.iter().flatten().map(String::as_str);
         for schema in schemas.chain(target.names.is_empty().then_some("")) {

@@ -142,7 +142,11 @@ impl Ddl<'_> {
         };
         let mut tables = self.lock_all(|table| is_within(&FullName::of_stored(&table.name)))?;
         tables.sort_by_key(|table| table.stable_id());
-        let contents = Vec::from_iter(objects.all().filter(|object| is_within(&object.name)));
+        let contents = Vec::from_iter(
+            objects
+                .within(route.0, "")
+                .filter(|object| is_within(&object.name)),
+        );
         let mut numbers = Renumbering::default();
         for object in &contents {
             numbers.oids.insert(object.oid, self.new_oid(&object.name)?);

@@ -8,8 +8,8 @@ use aurora_engine::Table;
 use super::find::{Found, Wanted};
 use super::types::{is_row_type_used, row_oid};
 use crate::catalog::{
-    ColumnDefault, DEFAULT_DATABASE, FullName, Object, ObjectBody, Serial, TemporarySchema, Use,
-    Used, View, declared_type, internal_name, is_unique_constraint, short_name,
+    ColumnDefault, DEFAULT_DATABASE, FullName, Object, ObjectBody, Serial, Use, Used, View,
+    declared_type, internal_name, is_unique_constraint, short_name,
 };
 use crate::error::{OrSql, fail};
 use crate::schema::Ddl;
@@ -161,13 +161,13 @@ pub(super) fn views_with_type(directory: &Directory, oid: u32) -> Vec<&Arc<Objec
 }
 
 /// The domains, their checks, and the fields of composite types that have one of some types or expressions.
-pub(super) fn types_that(
-    directory: &Directory,
+pub(super) fn types_that<'o>(
+    among: impl Iterator<Item = &'o Arc<Object>>,
     has_type: &dyn Fn(Type) -> bool,
     has_expr: &dyn Fn(&DomainExpr) -> bool,
 ) -> Vec<Item> {
     let mut items = Vec::new();
-    for object in directory.own_objects() {
+    for object in among {
         let ObjectBody::Type(definition) = &object.body else {
             continue;
         };
@@ -234,7 +234,11 @@ pub(super) fn naming(directory: &Directory, oid: u32) -> Vec<Item> {
         columns.map(|column| Item::Default(table.name.clone(), column.name.clone()))
     });
     items.extend(defaults);
-    items.extend(types_that(directory, &|_| false, &|of| names_it(&of.text)));
+    items.extend(types_that(
+        directory.objects.referring(oid),
+        &|_| false,
+        &|of| names_it(&of.text),
+    ));
     items.extend(views_using(directory, Used::Relation(oid)));
     items
 }
@@ -294,23 +298,14 @@ fn dependents(directory: &Directory, item: &Item) -> (Vec<Item>, Vec<Item>) {
 
 fn of_object(directory: &Directory, object: &Object) -> (Vec<Item>, Vec<Item>) {
     let contents = || {
-        let is_within = |name: &FullName| {
-            name.database == object.name.database
-                && (object.name.schema.is_empty() || name.schema == object.name.schema)
-        };
-        let all = directory.inventory.tables.to_vec();
-        let tables = all
-            .iter()
-            .filter(|table| is_within(&FullName::of_stored(&table.name)))
-            .map(|table| Item::Table(table.name.clone()));
+        let FullName {
+            database, schema, ..
+        } = &object.name;
+        let tables = directory.inventory.tables_within(database, schema);
+        let tables = tables.iter().map(|table| Item::Table(table.name.clone()));
+        let others = directory.objects.within(database, schema);
         tables
-            .chain(
-                directory
-                    .objects
-                    .all()
-                    .filter(|other| is_within(&other.name))
-                    .map(|other| Item::Object(other.oid)),
-            )
+            .chain(others.map(|other| Item::Object(other.oid)))
             .collect()
     };
     let others = match object.body {
@@ -325,6 +320,7 @@ fn of_object(directory: &Directory, object: &Object) -> (Vec<Item>, Vec<Item>) {
         ObjectBody::Routine(_) => Vec::new(),
         ObjectBody::View(_) | ObjectBody::Sequence(..) => naming(directory, object.oid),
         ObjectBody::Enum(_) | ObjectBody::Type(_) => {
+            let directory = &directory.mentioning(object.oid);
             let is_it = |ty: Type| ty.defined_oid() == Some(object.oid);
 
             let has_it = |view: &View| {
@@ -362,6 +358,7 @@ fn expressions_with(table: &Table, oid: u32) -> Vec<Item> {
 
 /// The columns, the fields and the domains that have the type with an OID, or an array of it.
 fn declared_with(directory: &Directory, oid: u32) -> Vec<Item> {
+    let directory = &directory.mentioning(oid);
     let is_it = |ty: Type| ty.defined_oid() == Some(oid);
     let columns = tables(directory).flat_map(|(relation, table)| {
         relation
@@ -371,9 +368,11 @@ fn declared_with(directory: &Directory, oid: u32) -> Vec<Item> {
             .map(|of| Item::Column(table.name.clone(), of.name.clone()))
     });
     columns
-        .chain(types_that(directory, &is_it, &|expr| {
-            expr.types.iter().any(|(_, ty)| is_it(*ty))
-        }))
+        .chain(types_that(
+            directory.objects.referring(oid),
+            &is_it,
+            &|expr| expr.types.iter().any(|(_, ty)| is_it(*ty)),
+        ))
         .collect()
 }
 
@@ -526,9 +525,6 @@ impl Ddl<'_> {
                 break;
             }
             doomed = closure;
-            if doomed.iter().any(|item| matches!(item, Item::Object(oid) if TemporarySchema::containing(*oid).is_none())) {
-                self.lock_objects()?;
-            }
             doomed
                 .iter()
                 .try_for_each(|item| self.edit().lock(&item.lock_name()).map(drop))

@@ -63,7 +63,9 @@ pub(super) fn dependents(directory: &Directory, extension: &Object) -> Vec<Item>
         .map(|(table, name)| Item::Member(table, name))
         .collect();
     let is_own = |ty: Type| ty.extension() == Some(extension.name.name.as_str());
-    items.extend(types_that(directory, &is_own, &|expr| names_it(&expr.text)));
+    items.extend(types_that(directory.own_objects(), &is_own, &|expr| {
+        names_it(&expr.text)
+    }));
     for relation in directory.relations() {
         if relation
             .as_view()

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use aurora_datum::{Error, Field, Result, SqlState};
 use aurora_engine::Table;
 
+use super::isolation::row_lock;
 use crate::catalog::{
     FullName, Guarded, Object, internal_name, is_system_schema, missing, no_relation,
 };
@@ -94,6 +95,10 @@ impl Found {
         match self {
             Found::Table(table) | Found::Index(table, _) | Found::Serial(table) => {
                 table.name.clone()
+            }
+            // A grant or a comment must not stop those who create something in a schema or for a role.
+            Found::Object(object) if object.name.name.is_empty() || object.as_role().is_some() => {
+                row_lock(object.oid)
             }
             Found::Object(object) => internal_name(object.oid),
         }
@@ -216,9 +221,7 @@ impl Ddl<'_> {
                 // The name may have another meaning once the lock is granted.
                 Some(found) => {
                     check(&found)?;
-                    if let Found::Object(object) = &found {
-                        self.lock_objects_of(&object.name)?;
-                    }
+
                     self.edit()
                         .lock(locked.insert(found.lock_name()))
                         .or_sql()?;

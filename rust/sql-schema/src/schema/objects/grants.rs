@@ -8,7 +8,6 @@ use aurora_engine::Subject;
 
 use super::find::{Found, Wanted};
 use super::roles::INVALID_GRANT;
-use super::sequences::is_owned_by;
 use crate::catalog::{
     EVERYONE, FullName, Grant, Guarded, Object, ObjectBody, PUBLIC, Rights, Serial, User, denied,
     is_system_schema, note,
@@ -149,6 +148,7 @@ impl Ddl<'_> {
         let (directory, mut names) = (self.directory()?, Vec::new());
         for schema in target.names.iter().flatten() {
             self.container(&self.path().name(schema, ""))?;
+            let directory = directory.within(schema);
             let relations = directory.relations().filter(|of| {
                 of.name.schema == *schema
                     && directory
@@ -232,11 +232,7 @@ impl Ddl<'_> {
         match &on {
             Guarded::Table(table) => {
                 all.push(Guarded::Serial(table.clone()));
-                if objects.all().any(|of| is_owned_by(of, table)) {
-                    let objects = self.lock_objects()?;
-                    let owned = objects.all().filter(|of| is_owned_by(of, table));
-                    all.extend(owned.cloned().map(Guarded::Object));
-                }
+                all.extend(objects.owned_by(table).cloned().map(Guarded::Object));
             }
             // In PostgreSQL, schema `public` belongs to whoever owns the database.
             Guarded::Object(database) if on.kind() == Securable::Database => {

@@ -213,7 +213,7 @@ impl Ddl<'_> {
         labels: Labels<'_>,
     ) -> Result<Vec<(u32, &'static Domain)>> {
         let (objects, mut domains) = (self.lock_objects()?, Vec::new());
-        for object in objects.non_relations() {
+        for object in objects.with_referring(oid) {
             let Some(domain) = object
                 .as_type()
                 .filter(|ty| ty.uses(oid))
@@ -306,7 +306,7 @@ impl Ddl<'_> {
     fn members_with_enum(&self, oid: u32) -> Result<Vec<Member>> {
         let users = self.lock_type_users(oid)?;
         let mut members = Vec::from_iter(users.iter().flat_map(|of| of.to_members()));
-        for table in self.lock_all(|table| !columns_using(table, oid).is_empty())? {
+        for table in self.lock_mentioning(oid, |table| !columns_using(table, oid).is_empty())? {
             let alteration = self.altering(self.lock(&table.name)?);
             for position in columns_using(&table, oid) {
                 let rekeys = !table.definition.referenced.is_empty()

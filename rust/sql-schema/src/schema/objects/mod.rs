@@ -1,7 +1,7 @@
 //! The statements on databases, schemas, views, sequences, enums and roles, and those that drop, move or comment on any object.
 //!
-//! A statement that changes one of these objects locks the table that holds them all, so such transactions run one
-//! after another. One that only builds on an object, such as a table in a schema, takes a shared lock on that object.
+//! `isolation` explains the locks. A statement that only builds on an object, such as a table in a schema, takes a shared
+//! lock on that object.
 
 mod collations;
 mod comment;
@@ -13,6 +13,7 @@ mod extensions;
 mod find;
 mod grants;
 mod identity;
+mod isolation;
 mod labels;
 mod owned;
 mod rename;
@@ -30,7 +31,7 @@ use aurora_datum::{Error, Result, SqlState};
 pub(super) use comment::not_a_table;
 pub(super) use dependents::{Item, check_row_type_unused, has_dependents, still_needed};
 pub(super) use find::Found;
-pub(super) use sequences::{is_owned_by, no_column};
+pub(super) use sequences::no_column;
 
 use super::Ddl;
 use crate::catalog::{FullName, ObjectBody, User, is_system_schema};

@@ -1,5 +1,7 @@
 //! REASSIGN OWNED and DROP OWNED. They act on the objects of the session's database, and on all databases as such.
 
+use std::collections::BTreeMap;
+
 use aurora_datum::{Result, SqlState};
 
 use super::dependents::Item;
@@ -10,16 +12,27 @@ use crate::schema::Ddl;
 use crate::syntax::{RoleName, Securable};
 
 impl Ddl<'_> {
-    /// Everything that has an owner, in all databases.
-    pub(super) fn all_guarded(&self) -> Result<Vec<Guarded>> {
-        let mut all = Vec::new();
-        for table in self.tables()? {
+    /// Everything that may have one of some roles as its owner or in its grants, in all databases.
+    pub(super) fn guarded_by(&self, roles: &[u32]) -> Result<Vec<Guarded>> {
+        let (inventory, mut all) = (self.inventory()?, Vec::new());
+        let tables = roles
+            .iter()
+            .flat_map(|role| inventory.tables_mentioning(*role));
+        for table in
+            BTreeMap::from_iter(tables.map(|table| (table.name.clone(), table))).into_values()
+        {
             all.push(Guarded::Table(table.clone()));
             if Serial::of(&table).is_some() {
                 all.push(Guarded::Serial(table));
             }
         }
-        all.extend(self.objects()?.all().cloned().map(Guarded::Object));
+        let objects = roles
+            .iter()
+            .flat_map(|role| inventory.objects.referring(*role));
+        all.extend(
+            BTreeMap::from_iter(objects.map(|of| (of.oid, Guarded::Object(of.clone()))))
+                .into_values(),
+        );
         Ok(all)
     }
 
@@ -43,7 +56,6 @@ impl Ddl<'_> {
     }
 
     fn former_owners(&self, names: &[RoleName]) -> Result<Vec<u32>> {
-        self.check_may_hold_objects()?;
         let roles = names
             .iter()
             .map(|name| self.acting_for(name))
@@ -59,13 +71,17 @@ impl Ddl<'_> {
     }
 
     /// Locks and returns what has such rights.
-    fn lock_with_rights(&self, is_wanted: impl Fn(&Rights) -> bool) -> Result<Vec<Guarded>> {
+    fn lock_with_rights(
+        &self,
+        roles: &[u32],
+        is_wanted: impl Fn(&Rights) -> bool,
+    ) -> Result<Vec<Guarded>> {
         let is_meant = |of: &Guarded| {
             (of.kind() == Securable::Database || of.schema().database == self.path().database)
                 && is_wanted(&of.rights())
         };
         let find = || {
-            self.all_guarded()
+            self.guarded_by(roles)
                 .map(|all| all.into_iter().filter(is_meant))
         };
         self.lock_objects()?;
@@ -84,7 +100,7 @@ impl Ddl<'_> {
             self.acting_for(to)?,
             self.lock_objects()?,
         );
-        for owned in self.lock_with_rights(|rights| old.contains(&rights.owner))? {
+        for owned in self.lock_with_rights(&old, |rights| old.contains(&rights.owner))? {
             if matches!(owned.kind(), Securable::Database | Securable::Schema) {
                 self.check_new_owner(&owned, &self.user(to)?)?;
             }
@@ -111,7 +127,9 @@ impl Ddl<'_> {
         let database_owner = self
             .container(&self.path().name("", ""))
             .map_or(ADMIN, |of| of.rights().owner);
-        for on in self.lock_with_rights(|rights| roles.iter().any(|role| rights.mentions(*role)))? {
+        for on in self.lock_with_rights(&roles, |rights| {
+            roles.iter().any(|role| rights.mentions(*role))
+        })? {
             let mut rights = on.rights();
             match (&on, on.kind()) {
                 _ if !roles.contains(&rights.owner) => {
@@ -136,8 +154,9 @@ impl Ddl<'_> {
 
     fn drop_default_privileges(&self, roles: &[u32]) -> Result<()> {
         let objects = self.objects()?;
-        let holders = objects
-            .non_relations()
+        let holders = roles
+            .iter()
+            .flat_map(|role| objects.referring(*role))
             .filter(|of| of.name.database == self.path().database);
         for holder in holders.filter(|of| !of.config.default_privileges.is_empty()) {
             self.change_config(&holder.name, |config| {

@@ -4,7 +4,6 @@ use aurora_datum::{Result, SqlState, Type};
 use aurora_engine::{Alter, Table};
 
 use super::find::Found;
-use super::sequences::is_owned_by;
 use super::store::check_length;
 use crate::catalog::{
     FullName, Object, ObjectBody, Serial, has_key, key_name, member_relations, note,
@@ -98,11 +97,7 @@ impl Ddl<'_> {
         names.claim_relation(&to.name)?;
         if FullName::of_stored(&table.name).schema != to.schema {
             member_relations(table).try_for_each(|name| names.claim_relation(&name))?;
-            for owned in self
-                .lock_objects()?
-                .all()
-                .filter(|object| is_owned_by(object, table))
-            {
+            for owned in self.lock_objects()?.owned_by(table) {
                 self.move_object(owned, to.sibling(&owned.name.name))?;
             }
         }
@@ -144,7 +139,7 @@ impl Ddl<'_> {
             (name.database == old.database && (old.schema.is_empty() || name.schema == old.schema))
                 .then(|| FullName::new(&new.database, schema, &name.name))
         };
-        for object in self.objects()?.all() {
+        for object in self.objects()?.within(&old.database, &old.schema) {
             if let Some(name) = renamed(&object.name) {
                 self.edit()
                     .lock(&crate::catalog::internal_name(object.oid))
@@ -152,7 +147,7 @@ impl Ddl<'_> {
                 self.store(&object.with_name(name))?;
             }
         }
-        for table in self.lock_all(|table| renamed(&FullName::of_stored(&table.name)).is_some())? {
+        for table in self.lock_within(&old.database, &old.schema)? {
             if let Some(to) = renamed(&FullName::of_stored(&table.name)) {
                 self.apply_alter(&table.name, Alter::Rename { to: to.stored() })?;
             }

@@ -94,8 +94,8 @@ impl Ddl<'_> {
         self.guard_superuser(&*self.objects()?, role)
     }
 
-    /// Locks the objects, and returns the newest state of a role that must pass a check.
-    fn lock_role(
+    /// Returns the newest state of a role that must pass a check.
+    fn newest_role(
         &self,
         name: &str,
         check: impl Fn(&Object) -> Result<()>,
@@ -175,7 +175,7 @@ impl Ddl<'_> {
             && options.connection_limit.is_none()
             && options.valid_until.is_none()
             && attributes.iter().all(|given| given.is_none());
-        let (object, old) = self.lock_role(name, |object| match is_superuser {
+        let (object, old) = self.newest_role(name, |object| match is_superuser {
             Some(_) => self.require_superuser("SUPERUSER and NOSUPERUSER"),
             None if is_only_password && object.oid == self.authority()?.role => {
                 self.check_own_password()
@@ -208,7 +208,7 @@ impl Ddl<'_> {
     }
 
     fn rename_role(&self, name: &str, to: &str) -> Result<()> {
-        let (object, _) = self.lock_role(name, |object| match self.is_in_use(object) {
+        let (object, _) = self.newest_role(name, |object| match self.is_in_use(object) {
             true => fail(
                 SqlState::FEATURE_NOT_SUPPORTED,
                 "a session cannot rename its own role; connect as another",
@@ -226,7 +226,7 @@ impl Ddl<'_> {
         if is_optional && self.lock_objects()?.named_role(name).is_err() {
             return Ok(());
         }
-        let (object, _) = self.lock_role(name, |object| match self.is_in_use(object) {
+        let (object, _) = self.newest_role(name, |object| match self.is_in_use(object) {
             true => fail(
                 SqlState::OBJECT_IN_USE,
                 "a session cannot drop its own role; connect as another",
@@ -247,7 +247,7 @@ impl Ddl<'_> {
             of.rights().mentions(object.oid)
                 || matches!(of, Guarded::Object(of) if of.config.default_privileges.iter().any(|of| of.rights.mentions(object.oid)))
         };
-        if let Some(held) = self.all_guarded()?.into_iter().find(is_held) {
+        if let Some(held) = self.guarded_by(&[object.oid])?.into_iter().find(is_held) {
             let message = format!(
                 "role \"{name}\" cannot be dropped, because it owns or has privileges on {held} in database {}; \
                  change the owner, or revoke them",
@@ -266,7 +266,8 @@ impl Ddl<'_> {
         }
         let mentions = |of: &Membership| of.role == object.oid || of.grantor == object.oid;
         for (member, role) in objects
-            .roles()
+            .referring(object.oid)
+            .filter_map(|of| Some((of, of.as_role()?)))
             .filter(|(_, role)| role.member_of.iter().any(mentions))
         {
             let mut role = role.clone();
@@ -297,7 +298,7 @@ impl Ddl<'_> {
         if grantor.is_some() && !how.is_revoke {
             self.require_superuser("GRANTED BY another role")?;
         }
-        let (parent, _) = self.lock_role(&self.user(role)?.name, |object| {
+        let (parent, _) = self.newest_role(&self.user(role)?.name, |object| {
             self.guard_superuser(&*self.objects()?, object)?;
             match self.authority()?.has_admin_option(object.oid) {
                 true => Ok(()),

@@ -204,11 +204,7 @@ impl Ddl<'_> {
             restart: Some(None),
             ..SequenceOptions::default()
         };
-        for object in self
-            .objects()?
-            .all()
-            .filter(|object| is_owned_by(object, table))
-        {
+        for object in self.objects()?.owned_by(table) {
             let newest = self.lock_objects_of(&object.name)?.get(object.oid).cloned();
             newest.map_or(Ok(()), |object| {
                 self.alter_sequence(&Found::Object(object), &restart)
@@ -221,10 +217,6 @@ impl Ddl<'_> {
 /// How a sequence refers to the column that owns it.
 pub(super) fn owning_column(table: &Table, position: usize) -> (u64, u16) {
     (table.stable_id().0, table.schema.columns()[position].id)
-}
-
-pub(in crate::schema) fn is_owned_by(object: &Object, table: &Table) -> bool {
-    matches!(object.body, ObjectBody::Sequence(_, Some((owner, _))) if owner == table.stable_id().0)
 }
 
 pub(in crate::schema) fn no_column(name: &str) -> Error {

@@ -3,13 +3,13 @@
 use std::sync::Arc;
 
 use aurora_datum::{Modifier, Result, SqlState, Type};
-use aurora_engine::{SchemaChange, Subject, TABLE_NAME_BYTES_MAX, Table, Txn};
+use aurora_engine::{SchemaChange, TABLE_NAME_BYTES_MAX, Table, Txn};
 use aurora_page::Value;
-use aurora_session::Engine;
+use aurora_session::{Engine, Transaction};
 
 use crate::catalog::{
-    CHANGES_NOTE, Catalog, ColumnDefault, FullName, OBJECTS_TABLE, Object, ObjectBody, Objects,
-    Rights, SqlColumn, TemporarySchema, changes_with, internal_name, missing,
+    Catalog, ColumnDefault, FullName, OBJECTS_TABLE, Object, ObjectBody, ObjectEdits, Objects,
+    Rights, SqlColumn, TemporarySchema, internal_name, missing, write_objects,
 };
 use crate::error::{OrSql, fail};
 use crate::schema::Ddl;
@@ -34,9 +34,9 @@ impl Ddl<'_> {
         Ok(self.catalog()?.objects_for(self.path())?.0)
     }
 
-    /// The newest objects, which no other transaction can change from now on.
+    /// Moves to the newest state, and returns its objects.
     pub(in crate::schema) fn lock_objects(&self) -> Result<Arc<Objects>> {
-        self.edit().lock(OBJECTS_TABLE).or_sql()?;
+        self.step(|engine, txn| engine.move_snapshot(txn))?;
         self.objects()
     }
 
@@ -77,12 +77,29 @@ impl Ddl<'_> {
         newest.ok_or_else(|| missing(object.kind(), object.name.last()))
     }
 
-    /// The table that holds the object with this name.
-    fn objects_table(&self, object: &FullName) -> Result<Arc<Table>> {
-        let temporary = self
-            .temporary_schema_of(object)
-            .map(TemporarySchema::objects_table);
-        let name = temporary.as_deref().unwrap_or(OBJECTS_TABLE);
+    /// The table of all objects that are not temporary. It is not locked, unless this transaction has to create it.
+    fn objects_table(&self) -> Result<Arc<Table>> {
+        self.edit().begin_changes().or_sql()?;
+        self.step(|engine, txn| engine.check_cluster_writable(txn, OBJECTS_TABLE))?;
+        if self.catalog()?.table(OBJECTS_TABLE)?.is_none() {
+            if self.is_alone || self.settings.is_mysql() {
+                return self.lock_or_create(OBJECTS_TABLE);
+            }
+            // A block may stay open for long, so another transaction creates the table.
+            let txn = &Arc::new(
+                Transaction::read_committed(self.db(), self.waiter, self.txn.options.lock_timeout)
+                    .or_sql()?,
+            );
+            Ddl { txn, ..*self }.lock_or_create(OBJECTS_TABLE)?;
+            txn.commit(self.waiter).or_sql()?;
+            self.db().catch_up(self.waiter).or_sql()?;
+            self.step(|engine, txn| engine.move_snapshot(txn))?;
+        }
+        Ok(self.table(OBJECTS_TABLE)?.table().clone())
+    }
+
+    /// Locks a table of objects, and creates it if it is missing.
+    fn lock_or_create(&self, name: &str) -> Result<Arc<Table>> {
         if let Some(table) = self.edit().lock(name).or_sql()? {
             return Ok(table);
         }
@@ -94,7 +111,7 @@ impl Ddl<'_> {
         };
         let spec = spec_of_columns(&mut vec![oid, column("object", Type::Text)?], vec![0])?;
         let mut table = self.edit().new_table(name, spec).or_sql()?;
-        if temporary.is_some() {
+        if name != OBJECTS_TABLE {
             return table.finish().or_sql();
         }
         table.start_numbers(FIRST_OID).or_sql()?;
@@ -148,7 +165,7 @@ impl Ddl<'_> {
                 .find(|oid| objects.get(*oid).is_none())
                 .map_or_else(|| fail(SqlState::PROGRAM_LIMIT_EXCEEDED, message), Ok);
         }
-        let (table, mut row) = (self.objects_table(name)?, [Value::Null]);
+        let (table, mut row) = (self.objects_table()?, [Value::Null]);
         if self.settings.mysql.logged.is_some() {
             let objects = self.catalog()?.objects()?.0;
             let used = objects.all().map(|object| i64::from(object.oid)).max();
@@ -187,28 +204,27 @@ impl Ddl<'_> {
             private.rights.grants = Some(object.rights.all(Securable::Schema).collect());
             return self.store(&private);
         }
-        let table = self.objects_table(&object.name)?;
-        self.step(|engine, txn| engine.upsert(txn, &table, object.row()))?;
-        self.note_change(&table, object.oid)
+        self.put(object, Some(object))
     }
 
     pub(super) fn remove(&self, object: &Object) -> Result<()> {
         if let ObjectBody::Sequence(..) = object.body {
             self.change(&internal_name(object.oid), SchemaChange::Drop)?;
         }
-        let table = self.objects_table(&object.name)?;
-        let key = table.key(&[Value::Int(object.oid.into())]).or_sql()?;
-        self.step(|engine, txn| engine.delete(txn, &table, &key))?;
-        self.note_change(&table, object.oid)
+        self.put(object, None)
     }
 
-    /// Any annotation gives the table a new definition, which tells all sessions that the objects have changed.
-    fn note_change(&self, table: &Table, oid: u32) -> Result<()> {
-        self.annotate(
-            &table.name,
-            Subject::Table,
-            CHANGES_NOTE,
-            Some(changes_with(table, oid)),
-        )
+    /// Replaces or removes an object. Only its session reads a temporary one, so that is written at once.
+    fn put(&self, object: &Object, new: Option<&Object>) -> Result<()> {
+        match self.temporary_schema_of(&object.name) {
+            Some(schema) => {
+                let table = self.lock_or_create(&schema.objects_table())?;
+                write_objects(self.txn, self.waiter, &table.name, &[(object.oid, new)]).or_sql()
+            }
+            None => {
+                self.objects_table()?;
+                ObjectEdits::record(self.txn, self.waiter, object.oid, new)
+            }
+        }
     }
 }

@@ -108,7 +108,7 @@ impl Ddl<'_> {
         self.begin(true)?;
         let (tables, objects) = (self.temporary_tables()?, self.objects()?);
         let others = objects
-            .all()
+            .within(&self.path().database, &schema.name)
             .filter(|object| schema.oids().contains(&object.oid));
         let tables = tables.iter().map(|table| Item::Table(table.name.clone()));
         self.drop_items(

@@ -161,7 +161,8 @@ impl Ddl<'_> {
             return refuse(format!("view \"{}\"", view.name.name));
         }
         for ty in directory
-            .own_objects()
+            .objects
+            .with_referring(changed.oid())
             .filter_map(|other| other.as_type())
             .filter(|ty| ty.uses(changed.oid()))
         {
@@ -178,7 +179,7 @@ impl Ddl<'_> {
                 short_name(&users.table.name)
             ));
         }
-        for table in self.lock_all(|table| has_type(table, changed.oid()))? {
+        for table in self.lock_mentioning(changed.oid(), |table| has_type(table, changed.oid()))? {
             let columns = &self.table(&table.name)?.columns;
             let is_computed = |position: usize| {
                 columns[position].ty.uses(changed.oid())

@@ -100,11 +100,7 @@ impl Ddl<'_> {
 
     /// Gives the types and the columns that use a type its new version.
     fn spread_version(&self, new: Type, rewrites: bool) -> Result<()> {
-        for user in self
-            .lock_objects()?
-            .non_relations()
-            .filter(|other| other.oid != new.oid())
-        {
+        for user in self.lock_objects()?.referring(new.oid()) {
             if let Some(old) = user.as_type().filter(|ty| ty.uses(new.oid()))
                 && let ty @ Type::User(of) = old.with_version(new)
             {
@@ -113,7 +109,7 @@ impl Ddl<'_> {
                 self.store(&user.with_body(ObjectBody::Type(of.definition.clone())))?;
             }
         }
-        for table in self.lock_all(|table| has_type(table, new.oid()))? {
+        for table in self.lock_mentioning(new.oid(), |table| has_type(table, new.oid()))? {
             self.altering(self.lock(&table.name)?)
                 .adopt_type(new, rewrites)?;
         }

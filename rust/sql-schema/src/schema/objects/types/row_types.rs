@@ -142,10 +142,10 @@ impl Ddl<'_> {
     fn types_using(&self, oid: u32) -> Result<Vec<Type>> {
         let mut types = Vec::from_iter(
             self.lock_objects()?
-                .non_relations()
+                .referring(oid)
                 .filter_map(|of| of.as_type()),
         );
-        for table in self.lock_all(|table| has_type(table, oid))? {
+        for table in self.lock_mentioning(oid, |table| has_type(table, oid))? {
             types.extend(
                 self.table(&table.name)?
                     .columns

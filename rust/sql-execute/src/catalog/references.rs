@@ -1,0 +1,139 @@
+//! The OIDs that a stored object or a table names. They find its dependents, and decide which locks a change needs.
+
+use std::collections::BTreeSet;
+
+use aurora_datum::{Declared, Type};
+use aurora_engine::Table;
+
+use super::column::SqlColumn;
+use super::names::ADMIN;
+use super::objects::{Object, ObjectBody, Use, Used, View};
+use super::rights::{EVERYONE, Rights};
+use super::routines::Routine;
+use super::storage::declared_type;
+use crate::syntax::{marked_types, relation_oids};
+
+#[derive(Default)]
+struct References(BTreeSet<u32>);
+
+impl References {
+    /// Adds a type, and all that it is built from.
+    fn add_type(&mut self, ty: Type) {
+        self.0.extend(ty.defined_oid());
+        if let Type::User(of) = ty.scalar() {
+            of.definition
+                .parts()
+                .into_iter()
+                .for_each(|part| self.add_type(part));
+        }
+    }
+
+    /// Adds what is marked in the stored text of an expression or a query.
+    fn add_text(&mut self, text: &str) {
+        self.0.extend(relation_oids(text));
+        self.0.extend(marked_types(text));
+    }
+
+    fn add_rights(&mut self, rights: &Rights) {
+        self.0.insert(rights.owner);
+        self.0.extend(
+            rights
+                .grants
+                .iter()
+                .flatten()
+                .flat_map(|of| [of.grantee, of.grantor]),
+        );
+    }
+
+    fn add_view(&mut self, view: &View) {
+        self.add_text(&view.query);
+        for (ty, _) in view.columns.iter().filter_map(|of| declared_type(&of.ty)) {
+            self.add_type(ty);
+        }
+        self.add_uses(&view.uses);
+    }
+
+    fn add_routine(&mut self, routine: &Routine) {
+        for declared in routine
+            .parameters
+            .iter()
+            .map(|of| &of.ty)
+            .chain([&routine.result])
+        {
+            if let Declared::Exact(ty) = declared {
+                self.add_type(*ty);
+            }
+        }
+        self.add_uses(&routine.uses);
+    }
+
+    fn add_uses(&mut self, uses: &[Use]) {
+        self.0
+            .extend(uses.iter().filter_map(|used| match used.target {
+                Used::Relation(oid) | Used::Type(oid) | Used::Collation(oid) => Some(oid),
+                Used::Table(_) | Used::System => None,
+            }));
+    }
+
+    /// Nearly everything names these two roles, and neither can be dropped.
+    fn finish(mut self) -> BTreeSet<u32> {
+        self.0.retain(|oid| ![ADMIN, EVERYONE].contains(oid));
+        self.0
+    }
+}
+
+impl Object {
+    /// The roles, types, relations and other objects that it names by their OIDs.
+    pub fn references(&self) -> BTreeSet<u32> {
+        let mut all = References::default();
+        all.add_rights(&self.rights);
+        self.config
+            .default_privileges
+            .iter()
+            .for_each(|of| all.add_rights(&of.rights));
+        match &self.body {
+            ObjectBody::View(view) => all.add_view(view),
+            ObjectBody::Type(definition) => definition
+                .parts()
+                .into_iter()
+                .for_each(|part| all.add_type(part)),
+            ObjectBody::Role(role) => all
+                .0
+                .extend(role.member_of.iter().flat_map(|of| [of.role, of.grantor])),
+            ObjectBody::Routine(routine) => all.add_routine(routine),
+            _ => {}
+        }
+        if let Some(domain) = self.as_domain() {
+            let checks = domain.checks.iter().map(|check| &check.condition);
+            checks
+                .chain(&domain.default)
+                .for_each(|expr| all.add_text(&expr.text));
+        }
+        all.0.remove(&self.oid);
+        all.finish()
+    }
+}
+
+/// The roles, types and other objects that a table's definition names by their OIDs.
+pub fn table_references(table: &Table) -> BTreeSet<u32> {
+    let mut all = References::default();
+    all.add_rights(&Rights::of_table(table));
+    all.add_rights(&Rights::of_serial(table));
+    for position in 0..table.schema.columns().len() {
+        if let Ok(column) = SqlColumn::of(table, position) {
+            all.add_type(column.declared().0);
+        }
+        if let Some(generation) = table
+            .declaration(position)
+            .and_then(|of| of.generation.as_ref())
+        {
+            all.add_text(&generation.text);
+        }
+    }
+    table
+        .definition
+        .annotations
+        .values()
+        .for_each(|text| all.add_text(text));
+    all.finish()
+}
