@@ -27,7 +27,8 @@ impl Txn {
         self.writes.has_infinity
     }
 
-    pub(crate) fn mark_level(&self, annotations: &mut Annotations) {
+    /// Adds the annotation for the level that the transaction needs, if any.
+    pub fn mark_level(&self, annotations: &mut Annotations) {
         annotations.extend(self.needs_level_10.then(|| (mark(), String::new())));
     }
 }

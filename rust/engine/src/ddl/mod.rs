@@ -14,6 +14,7 @@
 //! The engine does not check stored rows against a new constraint by itself: the caller runs a [`RowScan`] for that. A
 //! step that fails may leave some drafts changed, so the caller also sets a savepoint first.
 
+mod annotate;
 mod change;
 mod draft;
 mod encoded_rows;
@@ -23,6 +24,7 @@ mod scan;
 mod scratch;
 mod settle;
 
+pub use annotate::AnnotationChange;
 pub use change::SchemaChange;
 pub use encoded_rows::EncodedRows;
 pub use scan::RowScan;

@@ -45,6 +45,19 @@ impl TableList {
         found.filter(|_| drafted(0).is_none())
     }
 
+    /// Lists another definition in place of the one with its name.
+    pub fn replace(&mut self, table: Arc<Table>) {
+        let before = self.get(&table.name).cloned();
+        let mut drafted = self
+            .drafts
+            .iter_mut()
+            .filter_map(|[_, after]| after.as_mut());
+        match drafted.find(|after| after.name == table.name) {
+            Some(after) => *after = table,
+            None => self.drafts.push([before, Some(table)]),
+        }
+    }
+
     /// Returns all tables, sorted by name.
     pub fn to_vec(&self) -> Vec<Arc<Table>> {
         let drafted = self.drafts.iter().flatten().flatten();

@@ -2,7 +2,9 @@
 
 use std::sync::Arc;
 
-use aurora_engine::{Alter, Attempt, SchemaChange, Table, TableRef, TableSpec, check_new_name};
+use aurora_engine::{
+    Alter, AnnotationChange, Attempt, SchemaChange, Table, TableRef, TableSpec, check_new_name,
+};
 use aurora_page::Schema;
 
 use crate::database::Database;
@@ -195,6 +197,24 @@ impl Database {
         let table = self.writable(table)?;
         let (_, commit) = self.long_step(waiter, |engine, now_us| {
             engine.drop_constraint(table, name, now_us)
+        })?;
+        self.confirm(waiter, commit)
+    }
+
+    /// Sets or removes annotations that do not affect writes, without waiting for the table's writers.
+    pub fn annotate(
+        &self,
+        waiter: impl Waiter,
+        table: &TableHandle,
+        changes: Vec<AnnotationChange>,
+    ) -> Result<()> {
+        if self.is_member() {
+            let table = self.head_ref(waiter, table)?;
+            return self.call(waiter, calls::Annotate { table, changes });
+        }
+        let table = self.writable(table)?;
+        let commit = self.long_step(waiter, |engine, now_us| {
+            engine.annotate(table, &changes, now_us)
         })?;
         self.confirm(waiter, commit)
     }

@@ -1,6 +1,8 @@
 //! Schema changes as calls to the owner. Each runs the `Database` method of the same name there.
 
-use aurora_engine::{Alter, CounterState, IndexSpec, NewConstraint, TableRef, TableSpec};
+use aurora_engine::{
+    Alter, AnnotationChange, CounterState, IndexSpec, NewConstraint, TableRef, TableSpec,
+};
 use aurora_page::ObjectId;
 
 use crate::call::{AtOwner, owner_calls};
@@ -43,6 +45,8 @@ owner_calls! {
         |at| drop(at.db.create_index(at, &handle(at, &table)?, &spec, exist_ok, |rows| at.report(rows))?);
     Write AddConstraint { table: TableRef, rule: NewConstraint } -> () =
         |at| at.db.add_constraint(at, &handle(at, &table)?, &rule, |rows| at.report(rows))?;
+    Write Annotate { table: TableRef, changes: Vec<AnnotationChange> } -> () =
+        |at| at.db.annotate(at, &handle(at, &table)?, changes)?;
     Write Analyze { table: String } -> () = |at| at.db.analyze(at, &table)?;
     Read TableSize { table: String } -> (u64, u64, Vec<(String, u64)>) = |at| {
         let size = at.db.statistics(at, &table)?;

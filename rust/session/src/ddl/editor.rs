@@ -40,6 +40,7 @@ impl<'t, W: Waiter> SchemaEditor<'t, W> {
     #[inline(never)]
     pub fn lock(self, name: &str) -> Result<Option<Arc<Table>>> {
         self.begin_changes()?;
+        self.draft_validations(name)?;
         self.step(|engine, txn| engine.draft(txn, name))
     }
 
@@ -78,6 +79,7 @@ impl<'t, W: Waiter> SchemaEditor<'t, W> {
     /// Changes a table. The rows are checked against a new constraint, and a new foreign key gets its index.
     pub fn change(self, name: &str, change: &SchemaChange) -> Result<()> {
         self.atomically(|| {
+            self.draft_validations(name)?;
             let apply = || self.step(|engine, txn| engine.change_schema(txn, name, change));
             match change {
                 SchemaChange::AddConstraint(rule @ NewConstraint::Reference(spec)) => {
@@ -255,7 +257,16 @@ impl<'t, W: Waiter> SchemaEditor<'t, W> {
         rule: &NewConstraint,
         is_excused: &mut dyn FnMut(&KeyBuf) -> bool,
     ) -> Result<()> {
-        let table = self.existing(name)?;
+        self.check_rows_of(self.existing(name)?, rule, is_excused)
+    }
+
+    /// The same without locking the table.
+    pub(super) fn check_rows_of(
+        self,
+        table: Arc<Table>,
+        rule: &NewConstraint,
+        is_excused: &mut dyn FnMut(&KeyBuf) -> bool,
+    ) -> Result<()> {
         if let NewConstraint::Reference(spec) = rule
             && self.has_parents(&table, &spec.name)?
         {

@@ -12,3 +12,4 @@ pub(crate) mod numbers;
 pub(crate) mod replace;
 pub(crate) mod statistics;
 pub(crate) mod table_builder;
+mod validate;

@@ -239,8 +239,13 @@ impl<W: Waiter> Catalog for EngineCatalog<'_, W> {
 
     fn table_list(&self) -> Result<TableList> {
         let list = |txn: &Transaction| {
-            txn.step(self.waiter, |engine, txn| engine.table_list_in(txn))
+            let mut list = txn
+                .step(self.waiter, |engine, txn| engine.table_list_in(txn))
+                .or_sql()?;
+            txn.schema(self.waiter)
+                .show_validations(&mut list)
                 .or_sql()
+                .map(|()| list)
         };
         match self.txn {
             Some(txn) => list(txn),

@@ -32,6 +32,9 @@ pub(super) struct Alteration<'a> {
 impl Ddl<'_> {
     pub(super) fn alter_table(&self, alter: &AlterTable) -> Result<()> {
         use AlterColumnOperation::{DropDefault, SetDefault};
+        if self.validate_online(alter)? {
+            return Ok(());
+        }
         let Some(found) = self
             .find_locked((ObjectKind::Table, true), &alter.name, alter.is_optional)
             .map_err(|error| match error.state() {
@@ -100,6 +103,33 @@ impl Ddl<'_> {
                 alteration()?.switch_triggers(which, *enables)
             }
         })
+    }
+
+    /// Runs a statement that only validates constraints of a table. Returns false for any other.
+    fn validate_online(&self, alter: &AlterTable) -> Result<bool> {
+        let validated = |action: &TableAction| match action {
+            TableAction::Parsed(action, _) => match &**action {
+                Action::ValidateConstraint { name } => Some(name_of(name)),
+                _ => None,
+            },
+            _ => None,
+        };
+        let Some(names) = alter
+            .actions
+            .iter()
+            .map(validated)
+            .collect::<Option<Vec<_>>>()
+        else {
+            return Ok(false);
+        };
+        let Ok(Some(Found::Table(table))) = self.find(ObjectKind::Table, &alter.name) else {
+            return Ok(false);
+        };
+        for name in names {
+            let alteration = self.altering(self.lock_beside_writers(&table.name)?);
+            alteration.validate_constraint(&alteration.member(&name))?;
+        }
+        Ok(true)
     }
 
     /// Renames a constraint or an index.

@@ -81,6 +81,14 @@ impl<'a> Ddl<'a> {
         check(table.table()).map(|()| table)
     }
 
+    /// Keeps others from altering a table that the session owns, but not from writing to it.
+    pub(super) fn lock_beside_writers(&self, name: &str) -> Result<Arc<SqlTable>> {
+        self.check_table(name, |table| self.require_owner_of(table))?;
+        self.share(name)?;
+        let table = self.table(name)?;
+        self.require_owner_of(table.table()).map(|()| table)
+    }
+
     pub(super) fn lock_owned(&self, name: &str) -> Result<Arc<SqlTable>> {
         self.lock_checked(name, |table| self.require_owner_of(table))
     }

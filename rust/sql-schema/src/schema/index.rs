@@ -1,7 +1,7 @@
 //! CREATE INDEX, and dropping an index.
 
 use aurora_datum::{Error, Result, SqlState};
-use aurora_engine::{IndexSpec, SchemaChange};
+use aurora_engine::{Annotations, IndexSpec, SchemaChange};
 use sqlparser::ast;
 
 use super::constraints::Target;
@@ -49,8 +49,7 @@ impl Ddl<'_> {
         check_method(method, create)?;
         let on = self.table_name(on)?;
         let (table, command) = if *concurrently {
-            self.check_table(&on, |table| self.require_owner_of(table))?;
-            (self.table(&on)?, "CREATE INDEX CONCURRENTLY")
+            (self.lock_beside_writers(&on)?, "CREATE INDEX CONCURRENTLY")
         } else {
             (self.lock_owned(&on)?, "CREATE INDEX")
         };
@@ -104,21 +103,33 @@ impl Ddl<'_> {
             ..IndexSpec::default()
         };
         // Claiming the name of a constraint changes the table, and an online build would not see that.
-        match *concurrently && !self.table(&on)?.table().is_draft() {
-            true => self
-                .db()
-                .create_index(
-                    self.waiter,
-                    &table.handle,
-                    &spec,
-                    *if_not_exists,
-                    |_| Ok(()),
-                )
-                .map(drop),
-            false => self.edit().create_index(table.name(), &spec),
+        if *concurrently && !self.table(&on)?.table().is_draft() {
+            return self.create_online(&table, &spec, *if_not_exists, names.notes);
         }
-        .or_sql()?;
+        self.edit().create_index(table.name(), &spec).or_sql()?;
         self.store_notes(table.name(), names)
+    }
+
+    /// Builds an index and stores its notes, and never waits for a writer of the table.
+    fn create_online(
+        &self,
+        table: &SqlTable,
+        spec: &IndexSpec,
+        is_optional: bool,
+        mut notes: Annotations,
+    ) -> Result<()> {
+        let (db, handle) = (self.db(), &table.handle);
+        db.create_index(self.waiter, handle, spec, is_optional, |_| Ok(()))
+            .or_sql()?;
+        if notes.is_empty() {
+            return Ok(());
+        }
+        self.step(|_, txn| {
+            txn.mark_level(&mut notes);
+            Ok(())
+        })?;
+        let changes = notes.into_iter().map(|(about, text)| (about, Some(text)));
+        db.annotate(self.waiter, handle, changes.collect()).or_sql()
     }
 
     pub(super) fn drop_index(&self, table: &SqlTable, name: &str, cascade: bool) -> Result<()> {

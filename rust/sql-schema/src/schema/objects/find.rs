@@ -136,7 +136,11 @@ fn wrong_kind(name: &str, found: ObjectKind, wanted: ObjectKind, is_dropped: boo
 }
 
 impl Ddl<'_> {
-    fn find(&self, kind: ObjectKind, name: &[String]) -> Result<Option<Found>> {
+    pub(in crate::schema) fn find(
+        &self,
+        kind: ObjectKind,
+        name: &[String],
+    ) -> Result<Option<Found>> {
         let (objects, path) = (self.objects()?, self.path());
         let object = match kind {
             ObjectKind::Database => objects.named(&FullName::new(&name[0], "", "")),

@@ -161,8 +161,7 @@ impl Alteration<'_> {
             return Ok(());
         }
         // The key is already enforced, so the parent needs no lock against deletes.
-        self.ddl.edit().check_rows(&table.name, &rule).or_sql()?;
-        self.ddl.annotate_member(&table.name, name, NOT_VALID, None)
+        self.ddl.edit().validate(table, name, &rule).or_sql()
     }
 
     pub fn alter_constraint(&mut self, name: &str, timing: Timing) -> Result<()> {
