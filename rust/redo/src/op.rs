@@ -15,7 +15,7 @@ use crate::RedoError;
 use crate::list::{EntriesRef, RowsRef};
 use crate::varint::{Reader, put_u64};
 
-/// The id of a blob: an immutable file of pages from a bulk load or repack, which copies store outside the log.
+/// The id of a blob: an immutable file of pages from a load, repack or commit, which copies store outside the log.
 #[derive(
     Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
 )]
@@ -24,6 +24,14 @@ pub struct BlobId(pub u128);
 impl BlobId {
     /// The id bit that marks a repack: a blob that stores existing pages again, with unchanged rows.
     pub const REPACK: u64 = 1 << 63;
+    /// The id bit that marks the blob of a spilled commit, which stores new versions of existing pages.
+    pub const COMMIT: u64 = 1 << 62;
+
+    /// Whether a record that refers to this blob can make a live page's earlier versions obsolete. A bulk load fills
+    /// only free pages.
+    pub fn replaces_pages(self) -> bool {
+        self.0 as u64 & (BlobId::REPACK | BlobId::COMMIT) != 0
+    }
 
     /// Whether this blob comes from a repack, so that a record that refers to it changes only how a page is stored.
     pub fn is_repack(self) -> bool {

@@ -74,6 +74,11 @@ impl Record {
         Op::blob_in(&self.op).is_some_and(crate::BlobId::is_repack)
     }
 
+    /// Whether the record replaces a live page with one from a blob.
+    pub fn replaces_page(&self) -> bool {
+        Op::blob_in(&self.op).is_some_and(crate::BlobId::replaces_pages)
+    }
+
     /// The number of ops in `records`, as a measure of the cost of applying them. Each op inside an [`Op::LeafChanges`]
     /// counts.
     #[inline]

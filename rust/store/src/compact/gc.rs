@@ -331,11 +331,11 @@ impl NodeStore {
         copy.map_or(Lsn::MAX, |copy| copy.scl)
     }
 
-    /// Whether a record in memory frees or repacks a page. The page's disk space can be reclaimed only after a flush.
+    /// Whether a record in memory frees or replaces a page. The page's disk space can be reclaimed only after a flush.
     pub fn has_unflushed_frees(&self) -> bool {
         let (free, mut found) = (Op::Free.encode(), false);
         for layer in self.memory() {
-            layer.for_each(|record| found |= record.op == free || record.is_repack());
+            layer.for_each(|record| found |= record.op == free || record.replaces_page());
         }
         found
     }

@@ -1,7 +1,8 @@
 //! Compaction of repacked pages.
 //!
 //! A repack rewrites leaves into a column run in a blob, and logs a reference to the blob for each leaf. Like an image,
-//! that reference makes the page's earlier images and records obsolete.
+//! that reference makes the page's earlier images and records obsolete. So does the reference of a spilled commit, which
+//! counts as a repack here.
 
 use std::sync::Arc;
 
@@ -17,7 +18,7 @@ use crate::read::chain::Chain;
 
 pub(super) fn has_repacks(layer: &Layer) -> bool {
     let meta = layer.meta();
-    meta.is_ok_and(|meta| meta.blobs.iter().any(|blob| blob.is_repack()))
+    meta.is_ok_and(|meta| meta.blobs.iter().any(|blob| blob.replaces_pages()))
 }
 
 impl NodeStore {
@@ -42,7 +43,8 @@ impl NodeStore {
                 let _ = layer.records_of(&self.map.cache, &[(page, after)], upto, &mut records);
             }
         }
-        records.retain(|record| record.is_repack() && history.contains(record.origin, record.lsn));
+        records
+            .retain(|record| record.replaces_page() && history.contains(record.origin, record.lsn));
         records.iter().map(|record| record.lsn).max()
     }
 
