@@ -108,7 +108,7 @@ fn invalid_bytes_are_rejected() {
     );
     assert_eq!(
         newer.to_string(),
-        "the manifest has format 99, but this release reads formats up to 12; upgrade aurora-engine"
+        "the manifest has format 99, but this release reads formats up to 13; upgrade aurora-engine"
     );
 }
 

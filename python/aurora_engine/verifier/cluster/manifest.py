@@ -24,7 +24,7 @@ Each format version adds a feature:
 - 5: ``zone-log:<directory>`` instead of ``log:log``: one WAL per zone, all with the same records.
 - 6 to 8: the settings ``column-runs``, ``sql-declarations`` and ``change-log``.
 - 9: timelines that share a prefix, as described below.
-- 10 to 12: the settings ``sql-calls``, ``combined-records`` and ``row-writers``.
+- 10 to 13: the settings ``sql-calls``, ``combined-records``, ``row-writers`` and ``spilled-commits``.
 
 The setting ``log:<directory>`` lists the nodes that have blocks in a WAL, and ``also:<directory>`` the nodes that use
 that WAL without blocks of their own.
@@ -57,7 +57,7 @@ from aurora_engine.verifier.pages.extents import Geometry
 
 PREFIX: Final = "manifest-"
 _HEADER: Final = struct.Struct("<8sIIII")
-_FORMAT: Final = 12
+_FORMAT: Final = 13
 #: The number of node ids in a quorum slot that is held, moving or excluded.
 _NODES_PER_SLOT: Final = (1, 2, 1)
 
