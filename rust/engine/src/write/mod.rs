@@ -233,6 +233,13 @@ impl<V: Volume> Engine<V> {
         Ok(true)
     }
 
+    /// Locks a table as its writers do, and fails if its definition has changed. It cannot change afterwards.
+    pub fn begin_writing(&self, txn: &mut Txn, table: &Arc<Table>) -> Attempt<()> {
+        self.prepare(txn, table, "write")?;
+        self.hold_table(txn, &table.name)?;
+        self.check_live(txn, table).map(drop)
+    }
+
     /// The first step of every write: checks that the transaction is writable and the table exists. Returns the latest
     /// definition.
     #[inline(never)]

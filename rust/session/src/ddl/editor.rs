@@ -9,8 +9,9 @@ use aurora_engine::{
 };
 use aurora_page::{KeyBuf, Value};
 
+use crate::ddl::appender::Appender;
 use crate::ddl::fill::Fill;
-use crate::ddl::table_builder::{Appender, TableBuilder};
+use crate::ddl::table_builder::TableBuilder;
 use crate::error::{Error, Result};
 use crate::statement::long_values::LongValues;
 use crate::step::{Engine, Waiter};

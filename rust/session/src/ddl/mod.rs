@@ -3,6 +3,7 @@
 //! Each call commits by itself, outside of any transaction, and returns once it is durable.
 
 pub(crate) mod alter;
+pub(crate) mod appender;
 pub(crate) mod build;
 pub(crate) mod calls;
 pub(crate) mod editor;

@@ -86,6 +86,8 @@ pub struct Transaction {
     pub(crate) changes_schema: AtomicBool,
     /// Set by its first repeatable read.
     keeps_snapshot: AtomicBool,
+    /// Whether it commits right after its first statement.
+    pub(crate) is_single_statement: AtomicBool,
     id: OnceLock<u64>,
     number: OnceLock<i64>,
     first_snapshot: OnceLock<Lsn>,
@@ -128,6 +130,7 @@ impl Transaction {
             stays: AtomicBool::new(false),
             changes_schema: AtomicBool::new(false),
             keeps_snapshot: AtomicBool::new(false),
+            is_single_statement: AtomicBool::new(false),
             id: OnceLock::new(),
             number: OnceLock::new(),
             first_snapshot: OnceLock::new(),
@@ -223,6 +226,11 @@ impl Transaction {
     #[inline]
     pub fn keeps_snapshot(&self) -> bool {
         self.keeps_snapshot.load(Ordering::Acquire)
+    }
+
+    /// Notes that it commits right after its first statement, so that a lock at that statement's end delays nobody for long.
+    pub fn note_single_statement(&self) {
+        self.is_single_statement.store(true, Ordering::Relaxed);
     }
 
     /// Discards all changes and releases all locks. Does nothing if the transaction has ended.

@@ -13,8 +13,8 @@ use parking_lot::Mutex;
 use rustc_hash::FxHashMap;
 
 use super::Inputs;
-use super::change::Compound;
 use super::change::read_locks::ReadLocks;
+use super::change::{Compound, View};
 use super::expression::subquery::SubqueryState;
 use super::host::Timed;
 use super::large_values::reserve_copies;
@@ -116,6 +116,8 @@ pub(super) struct Caches<'p> {
     pub removed: u64,
     pub catalog: CatalogCaches,
     pub compound: Compound<'p>,
+    /// Set while the transaction is held in the statement's view.
+    pub view: Option<Box<View>>,
     /// The memory of [`Run::versions`].
     pub versions: Option<Reservation<'p>>,
     ticks: u32,

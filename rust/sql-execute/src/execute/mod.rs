@@ -61,6 +61,7 @@ pub use external::{resolve_external, session_functions, target_of, with_present_
 pub use host::{Host, Timed, Via};
 pub use scan::key_ranges::intervals;
 pub use scan::scan_method::SMALL_TABLE_ROWS;
+pub use spill::RowFile;
 
 use crate::catalog::Needs;
 use crate::plan::{Action, Expr, Plan, Query, Slot, Statement};
@@ -69,7 +70,8 @@ use crate::settings::Settings;
 use env::{Caches, CatalogCaches, Env, Run};
 use large_values::reserve_for;
 use operator::Node;
-use rows::{Rows, bytes_of};
+use rows::bytes_of;
+use spill::RowQueue;
 use work::Meter;
 
 /// A fetch ends once its rows have so many bytes, so that wide rows are streamed too.
@@ -112,7 +114,7 @@ enum Output<'p> {
     Deferred(&'p Query),
     Streamed(Node<'p>, &'p [Slot]),
     /// All rows, and how many were fetched.
-    Stored(Rows<'p>, usize),
+    Stored(RowQueue<'p>, usize),
     Ended,
 }
 
@@ -129,16 +131,21 @@ impl Execution {
         Execution::begin(inputs, true, host)
     }
 
-    fn begin(inputs: Inputs, is_deferred: bool, host: &dyn Host) -> Result<Execution> {
+    fn new(inputs: Inputs) -> Execution {
         let run = Arc::new(Run::new(inputs));
         // SAFETY: the `Run` never moves or changes owner while `_run` holds it, which is longer than `state` lives.
         // No method of `Execution` returns anything that borrows from it.
         let borrowed: &'static Run = unsafe { &*Arc::as_ptr(&run) };
-        let mut execution = Execution {
+        Execution {
             state: State::new(borrowed),
             _run: run,
-        };
-        writing_in(&borrowed.context, &borrowed.settings, || {
+        }
+    }
+
+    fn begin(inputs: Inputs, is_deferred: bool, host: &dyn Host) -> Result<Execution> {
+        let mut execution = Execution::new(inputs);
+        let run = execution.state.run;
+        writing_in(&run.context, &run.settings, || {
             execution.state.start(is_deferred, host)
         })?;
         Ok(execution)
@@ -204,6 +211,22 @@ impl Execution {
     /// Whether a fetch has found the end of the rows, or has failed.
     pub fn has_ended(&self) -> bool {
         matches!(self.state.output, Output::Ended)
+    }
+
+    /// Lets go of its transaction, if its rows are all computed and wait in a temporary file. Returns whether they do.
+    pub fn detach_spilled(&mut self) -> Result<bool> {
+        let (rows, fetched) = match &mut self.state.output {
+            Output::Stored(rows, fetched) if rows.is_spilled() => (rows, *fetched),
+            _ => return Ok(false),
+        };
+        let mut detached = Execution::new(Inputs {
+            txn: None,
+            ..Inputs::clone(self.state.run)
+        });
+        detached.state.output = Output::Stored(rows.move_to(detached.state.run)?, fetched);
+        detached.state.changed_rows = self.state.changed_rows;
+        *self = detached;
+        Ok(true)
     }
 
     /// The rows that it inserted, updated or deleted.
@@ -313,7 +336,7 @@ impl<'p> State<'p> {
             }
             env.check_privileges()?;
             env.prepare_xmin()?;
-            if change::is_compound(&run.statement) {
+            if !run.statement.changes.is_empty() {
                 let (count, rows) = change::run_compound(env)?;
                 *output = Output::Stored(rows, 0);
                 return Ok(count);
@@ -333,10 +356,10 @@ impl<'p> State<'p> {
                     return Ok(count);
                 }
             };
-            let mut root = Node::new(run, &query.plan);
             *output = if run.statement.writes {
-                Output::Stored(root.read_all(env, &query.slots)?, 0)
+                Output::Stored(RowQueue::of_query(env, query)?, 0)
             } else {
+                let mut root = Node::new(run, &query.plan);
                 root.open(env)?;
                 Output::Streamed(root, &query.slots)
             };
@@ -413,7 +436,7 @@ impl<'p> Output<'p> {
                 out.extend(slots.iter().map(|slot| env.slots[*slot].clone()));
             }
             Output::Stored(rows, fetched) if *fetched < rows.len() => {
-                out.extend_from_slice(rows.row(*fetched));
+                out.extend_from_slice(rows.row(*fetched)?);
                 *fetched += 1;
             }
             Output::Deferred(_) | Output::Stored(..) | Output::Ended => return Ok(false),

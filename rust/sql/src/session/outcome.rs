@@ -255,6 +255,16 @@ impl Outcome {
         })
     }
 
+    /// Makes the remaining rows independent of their transaction. Those in a temporary file already are.
+    pub(super) fn fetch_unless_spilled(&mut self, host: &dyn Host) -> Result<()> {
+        if let Rest::Unread(execution) = &mut self.rest
+            && execution.detach_spilled()?
+        {
+            return Ok(());
+        }
+        self.fetch_all(host)
+    }
+
     /// Fetches and keeps rows for as long as `has_room` accepts their size.
     fn fetch_while(
         &mut self,

@@ -254,9 +254,10 @@ impl SqlDatabase {
             }
             return Ok(outcome);
         }
+        txn.note_single_statement();
         let outcome = self
             .run_whole(request, &prepared, &txn, settings, context)
-            .and_then(|mut outcome| outcome.fetch_all(request.host).map(|()| outcome));
+            .and_then(|mut outcome| outcome.fetch_unless_spilled(request.host).map(|()| outcome));
         // A failed attempt must leave none of its notifications to the next.
         let (requests, outcome) = (take_requests(settings), outcome?);
         self.commit_with(&requests, &txn, settings, request.host)?;
@@ -282,7 +283,7 @@ impl SqlDatabase {
             let mut outcome = self.start(request, prepared, txn, settings, context)?;
             match request.reading == Reading::Whenever || prepared.writes() && !outcome.is_on_demand
             {
-                true => outcome.fetch_all(request.host)?,
+                true => outcome.fetch_unless_spilled(request.host)?,
                 false => outcome.reliance = Reliance::Tables,
             }
             Ok(outcome)

@@ -100,6 +100,7 @@ impl SqlDatabase {
                 self.begin(request.host, &own, own.modes.read_only)?,
                 self.context(settings, None)?,
             );
+            txn.note_single_statement();
             let outcome = change_schema(request, tree, (&txn, true), settings, &context);
             let (requests, outcome) = (take_requests(settings), outcome?);
             self.commit_with(&requests, &txn, settings, request.host)?;

@@ -9,10 +9,14 @@ use crate::plan::Slot;
 
 /// Completes a new row, as SQL sees it and as it is stored.
 #[inline]
-pub(super) fn complete_row(table: &SqlTable, new: &mut [Datum], row: &mut [Value]) -> Result<()> {
+pub(super) fn complete_row(
+    table: &SqlTable,
+    (values, slots): (&mut [Datum], &[Slot]),
+    row: &mut [Value],
+) -> Result<()> {
     table.table().generate(row).or_sql()?;
     for at in table.table().generated.iter().map(|column| column.position) {
-        new[at] = table.columns[at].to_datum(row[at].as_ref())?;
+        values[slots[at]] = table.columns[at].to_datum(row[at].as_ref())?;
     }
     Ok(())
 }

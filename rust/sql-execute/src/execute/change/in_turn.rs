@@ -1,17 +1,24 @@
 //! Changes that work as MySQL's do: see [`InTurn`].
+//!
+//! MySQL reads the newest rows in a change. So an update or a delete first locks all its rows and computes their values,
+//! and starts again if what it has read is stale by then. It writes only after that.
 
 use aurora_datum::{Datum, Modifier, Result, SqlState, Type, cast};
+use aurora_engine::LockMode;
 use aurora_page::{KeyBuf, Value};
 
-use super::{Changer, FOR_UPDATE, append};
+use super::append::append;
+use super::read_locks::{Pass, ReadLocks};
+use super::row::Assigned;
+use super::write::{Write, assign_auto_increment, stored_value};
+use super::{Changer, end_statement, has_row};
 use crate::catalog::SqlTable;
 use crate::error::OrSql;
-use crate::execute::change::read_locks::{Pass, ReadLocks};
-use crate::execute::change::write::{Write, apply_all, assign_auto_increment, stored_value};
 use crate::execute::env::Env;
-use crate::execute::lock::{MAX_REREADS, lock_row};
+use crate::execute::lock::{MAX_REREADS, key_in_slots};
 use crate::execute::operator::Node;
-use crate::execute::rows::{Rows, is_identical, restore};
+use crate::execute::rows::{is_identical, restore};
+use crate::execute::spill::{RowKeys, RowQueue};
 use crate::plan::{Change, ChangeKind, ConflictAction, Expr, InTurn, OnConflict, Plan, Query};
 
 /// Up to this size, `INSERT ... SELECT` keeps its rows while it locks their sources. A larger one reads them again.
@@ -23,23 +30,38 @@ pub(super) fn run<'p>(env: &mut Env<'_, 'p>, change: &'p Change, rules: &InTurn)
         txn.wait_for_foreign_keys();
         Ok(())
     })?;
+    let mut changers = Vec::new();
+    for (target, kind) in change.targets() {
+        let mut changer = Changer::new(env.run, change, target);
+        changer.before_statement(env, kind)?;
+        changers.push(changer);
+    }
     let mut pass = Pass::begin(env)?;
-    let count = match &change.kind {
-        ChangeKind::Insert {
+    if let ChangeKind::Insert {
+        values,
+        on_conflict,
+    } = &change.kind
+    {
+        insert(
+            env,
+            (&mut changers[0], rules),
             values,
-            on_conflict,
-        } => insert(env, (change, rules), values, on_conflict.as_ref(), pass)?,
-        _ => loop {
-            if let Some(count) = attempt(env, change, rules, &pass)? {
-                break count;
+            on_conflict.as_ref(),
+            pass,
+        )?;
+    } else {
+        let locked = loop {
+            if let Some(locked) = lock_targets(env, change, &mut changers, &pass)? {
+                break locked;
             }
             pass.repeat(env)?;
-        },
-    };
-    for (target, _) in change.targets() {
-        apply_all(env, &target.table, Vec::new())?;
+        };
+        for (changer, rows) in changers.iter_mut().zip(locked) {
+            changer.write_locked(env, rules, rows)?;
+        }
     }
-    Ok(count)
+    end_statement(env, &mut changers)?;
+    Ok(changers.iter().map(|changer| changer.count).sum())
 }
 
 /// Whether a write has changed a row. A violation that the statement skips becomes a warning.
@@ -62,20 +84,40 @@ fn took_effect(env: &Env<'_, '_>, rules: &InTurn, written: Result<bool>) -> Resu
     }
 }
 
-/// Updates or deletes. Gives `None`, with nothing written, if it must read a newer snapshot.
-fn attempt<'p>(
+/// The rows of one target that an update or a delete has locked.
+struct Locked<'p> {
+    kind: &'p ChangeKind,
+    assignments: &'p [(usize, Expr)],
+    /// Each has the target's columns, and then the values of the assignments.
+    rows: RowQueue<'p>,
+    /// The same for each row of the source as it was read, if an assignment has a subquery.
+    early: Option<RowQueue<'p>>,
+}
+
+/// Locks the rows of an update or a delete. Gives `None` if it must read a newer snapshot.
+fn lock_targets<'p>(
     env: &mut Env<'_, 'p>,
     change: &'p Change,
-    rules: &InTurn,
+    changers: &mut [Changer<'p>],
     pass: &Pass,
-) -> Result<Option<u64>> {
+) -> Result<Option<Vec<Locked<'p>>>> {
     let (run, source) = (env.run, &change.source);
     let read_at = pass.snapshot.at();
-    let rows = Node::new(run, &source.plan).read_all(env, &source.slots)?;
-    let mut changers = Vec::new();
-    for (target, kind) in change.targets() {
-        let changer = Changer::new(run, change, target);
-        changers.push((changer.assign_early(env, kind, &rows)?, changer, kind));
+    let mut rows = RowQueue::of_query(env, source)?;
+    let mut targets = Vec::new();
+    for (changer, (target, kind)) in changers.iter_mut().zip(change.targets()) {
+        changer.touched = changer.touched.take().map(|_| RowKeys::default());
+        changer.missed = RowQueue::new(run, source.slots.len());
+        let assignments = match kind {
+            ChangeKind::Update { assignments, .. } => &assignments[..],
+            _ => &[],
+        };
+        targets.push(Locked {
+            kind,
+            assignments,
+            rows: RowQueue::new(run, target.slots.len() + assignments.len()),
+            early: changer.assign_early(env, assignments, &mut rows)?,
+        });
     }
     // An application that names its tables in the order in which it locks them must get no deadlock.
     if run
@@ -86,88 +128,85 @@ fn attempt<'p>(
     {
         return Ok(None);
     }
-    let mut count = 0;
-    for (number, row) in rows.iter().enumerate() {
+    for number in 0..rows.len() {
         // The locks of several targets alternate.
-        if let [(_, changer, kind)] = &changers[..] {
-            changer.expect_locks(env, kind, &rows, number)?;
+        if let [changer] = changers {
+            changer.lock_group(env, &change.kind, (&mut rows, number), read_at)?;
         }
-        for (early, changer, kind) in &mut changers {
+        let row = rows.row(number)?;
+        for (changer, locked) in changers.iter_mut().zip(&mut targets) {
             env.tick()?;
             restore(env.slots, &source.slots, row);
-            let (ChangeKind::Update { recheck, .. } | ChangeKind::Delete { recheck }) = *kind
-            else {
+            if changer.lock(env, locked.kind, (row, read_at))?.is_none() {
                 continue;
-            };
-            let Some(key) = changer.lock(env, recheck, (row, read_at))? else {
-                continue;
-            };
-            let write = match *kind {
-                ChangeKind::Update { assignments, .. } => {
-                    let values = changer.values_for(env, assignments, early.as_ref(), number)?;
-                    changer.update_of(env, key, assignments, values)?
+            }
+            match locked
+                .early
+                .as_mut()
+                .map(|early| early.row(number))
+                .transpose()?
+            {
+                Some(early) if has_row(env, &changer.target.slots, early) => {
+                    locked.rows.push(early.iter().cloned())?
                 }
-                _ => Some(Write::Delete(key)),
-            };
-            match write {
-                Some(write) => changer.postpone(env, write)?,
-                None => count += u64::from(run.settings.mysql.counts_found_rows),
+                _ => changer.push_with_values(env, locked.assignments, &mut locked.rows)?,
             }
         }
     }
     let has_changed = pass.lock_reads(env)?;
     // Locking a row reads only that row again, so what a join or a subquery gave may be stale.
     let is_stale = pass.rereads < MAX_REREADS && pass.has_moved(env)? && {
-        let mut reads_more = changers.iter().any(|(early, ..)| early.is_some());
+        let mut reads_more = targets.iter().any(|locked| locked.early.is_some());
         source.plan.walk(&mut |plan| {
             reads_more |=
                 matches!(plan, Plan::Join(_)) || plan.exprs().into_iter().any(Expr::has_subquery);
         });
         reads_more
     };
-    if has_changed || is_stale || changers.iter().any(|(_, changer, _)| changer.missed_a_row) {
-        return Ok(None);
-    }
-    for (_, changer, _) in changers {
-        for write in changer.writes {
-            env.tick()?;
-            count += u64::from(took_effect(
-                env,
-                rules,
-                write.apply_with(env, changer.table, false),
-            )?);
-        }
-    }
-    Ok(Some(count))
+    // A missed row may have a new key. Rows that keep coming and going must not keep a long statement from ending.
+    let lacks_a_row = changers.iter().any(|changer| changer.missed.len() > 0)
+        && (pass.rereads < MAX_REREADS || matches!(source.plan, Plan::Limit { .. }));
+    Ok((!has_changed && !is_stale && !lacks_a_row).then_some(targets))
 }
 
 fn insert<'p>(
     env: &mut Env<'_, 'p>,
-    (change, rules): (&'p Change, &InTurn),
+    (changer, rules): (&mut Changer<'p>, &InTurn),
     values: &'p [Option<Expr>],
     on_conflict: Option<&'p OnConflict>,
     pass: Pass,
-) -> Result<u64> {
+) -> Result<()> {
+    let (change, has_hooks) = (changer.change, changer.has_hooks(env.run));
     let (source, table) = (&change.source, &*change.target.table);
-    let may_stream = on_conflict.is_none()
-        && !rules.skips_violations
-        && !matches!(source.plan, Plan::Values { .. });
-    let Some(rows) = locked_source(env, source, may_stream, pass)? else {
-        return append(env, change, &|env| {
-            let (row, is_generated) = new_row(env, table, values)?;
+    let may_stream = !rules.skips_violations && changer.appended_values(env).is_some();
+    let Some(mut rows) = locked_source(env, source, may_stream, pass)? else {
+        changer.count = append(env, change, &|env| {
+            let (row, is_generated) = new_row(env, table, values, false)?;
             note_id(env, table, &row, is_generated);
             Ok(row)
-        });
+        })?;
+        return Ok(());
     };
-    let mut changer = Changer::new(env.run, change, &change.target);
-    for row in rows.iter() {
-        env.tick()?;
-        restore(env.slots, &source.slots, row);
-        let (row, is_generated) = new_row(env, table, values)?;
+    for number in 0..rows.len() {
+        restore(env.slots, &source.slots, rows.row(number)?);
+        let (mut row, is_generated) = new_row(env, table, values, has_hooks)?;
+        if has_hooks {
+            restore(env.slots, &change.target.slots, &datums_of(table, &row)?);
+            if !changer.prepare_insert(env, &mut row)? {
+                continue;
+            }
+        }
         let written = changer.insert_in_turn(env, row, is_generated, on_conflict);
         took_effect(env, rules, written.map(|()| true))?;
     }
-    Ok(changer.count)
+    Ok(())
+}
+
+fn datums_of(table: &SqlTable, row: &[Value]) -> Result<Vec<Datum>> {
+    let values = table.columns.iter().zip(row);
+    values
+        .map(|(column, value)| column.to_datum(value.as_ref()))
+        .collect()
 }
 
 /// Locks what the source of an insert reads, and returns its rows. Gives `None` if they are to be streamed.
@@ -176,21 +215,21 @@ fn locked_source<'p>(
     source: &'p Query,
     may_stream: bool,
     mut pass: Pass,
-) -> Result<Option<Rows<'p>>> {
+) -> Result<Option<RowQueue<'p>>> {
     let run = env.run;
     let Some(locks) = &run.read_locks else {
-        let read = || Node::new(run, &source.plan).read_all(env, &source.slots);
+        let read = || RowQueue::of_query(env, source);
         return (!may_stream).then(read).transpose();
     };
     loop {
         let mut input = Node::new(run, &source.plan);
-        let mut rows = Some(Rows::new(&run.memory, source.slots.len()));
+        let mut rows = Some(RowQueue::new(run, source.slots.len()));
         input.open(env)?;
         while (rows.is_some() || locks.has_rows()) && input.next(env)? {
             if let Some(kept) = &mut rows {
                 kept.push_slots(env.slots, &source.slots)?;
             }
-            rows.take_if(|kept| may_stream && kept.bytes() > KEPT_BYTES_MAX);
+            rows.take_if(|kept| may_stream && kept.memory_bytes() > KEPT_BYTES_MAX);
         }
         drop(input);
         // A stream reads again, and would find rows without a lock in any newer snapshot.
@@ -205,11 +244,12 @@ fn locked_source<'p>(
     }
 }
 
-/// The row to insert, and whether its number was generated.
+/// The row to insert, and whether its number was generated. If it `has_hooks`, a trigger may still replace a null.
 fn new_row<'p>(
     env: &mut Env<'_, 'p>,
     table: &SqlTable,
     values: &'p [Option<Expr>],
+    has_hooks: bool,
 ) -> Result<(Vec<Value>, bool)> {
     let (auto, keeps_zero) = (
         table.table().auto.map(usize::from),
@@ -222,7 +262,7 @@ fn new_row<'p>(
                 .as_ref()
                 .map_or(Ok(Datum::Null), |expr| env.value(expr))?
             {
-                Datum::Null if auto == Some(position) => Value::Null,
+                Datum::Null if has_hooks || auto == Some(position) => Value::Null,
                 Datum::Int(0) if auto == Some(position) && !keeps_zero => Value::Null,
                 datum => stored_value(table, position, &datum)?,
             },
@@ -252,8 +292,81 @@ fn note_id(env: &Env<'_, '_>, table: &SqlTable, row: &[Value], is_generated: boo
 }
 
 impl<'p> Changer<'p> {
+    /// Computes assignments that have a subquery before a lock moves the snapshot: see [`Locked::early`].
+    fn assign_early(
+        &mut self,
+        env: &mut Env<'_, 'p>,
+        assignments: &'p [(usize, Expr)],
+        source: &mut RowQueue<'p>,
+    ) -> Result<Option<RowQueue<'p>>> {
+        if !assignments.iter().any(|(_, value)| value.has_subquery()) {
+            return Ok(None);
+        }
+        let mut early = RowQueue::new(env.run, self.target.slots.len() + assignments.len());
+        for number in 0..source.len() {
+            env.tick()?;
+            restore(env.slots, &self.change.source.slots, source.row(number)?);
+            if let Some(key) = key_in_slots(env, self.table, self.slots)?
+                && let (Some(row), at) = env.step(|engine, txn| {
+                    Ok((engine.get(txn, self.table.table(), &key)?, txn.snapshot()))
+                })?
+            {
+                env.decode(
+                    self.table,
+                    (&row, at),
+                    self.slots.iter().copied().enumerate(),
+                )?;
+            }
+            self.push_with_values(env, assignments, &mut early)?;
+        }
+        Ok(Some(early))
+    }
+
+    /// Appends the row in the target's slots, followed by the values of the assignments.
+    fn push_with_values(
+        &self,
+        env: &mut Env<'_, 'p>,
+        assignments: &'p [(usize, Expr)],
+        rows: &mut RowQueue<'p>,
+    ) -> Result<()> {
+        let values = self.values_in_turn(env, assignments)?;
+        let old = self
+            .target
+            .slots
+            .iter()
+            .map(|slot| env.slots[*slot].clone());
+        rows.push(old.chain(values))
+    }
+
+    fn write_locked(
+        &mut self,
+        env: &mut Env<'_, 'p>,
+        rules: &InTurn,
+        mut locked: Locked<'p>,
+    ) -> Result<()> {
+        for number in 0..locked.rows.len() {
+            env.tick()?;
+            let (old, values) = locked.rows.row(number)?.split_at(self.target.slots.len());
+            restore(env.slots, &self.target.slots, old);
+            let Some(key) = key_in_slots(env, self.table, self.slots)? else {
+                continue;
+            };
+            let written = match locked.kind {
+                ChangeKind::Update { .. } => {
+                    match self.changes_of(env, locked.assignments, values)? {
+                        Some(assigned) => self.update_row(env, key, assigned),
+                        None => Ok(env.run.settings.mysql.counts_found_rows),
+                    }
+                }
+                _ => self.delete_row(env, key),
+            };
+            self.count += u64::from(took_effect(env, rules, written)?);
+        }
+        Ok(())
+    }
+
     /// Computes each assignment on the row that those before it have made. The slots keep the old row.
-    pub(super) fn values_in_turn(
+    fn values_in_turn(
         &self,
         env: &mut Env<'_, 'p>,
         assignments: &'p [(usize, Expr)],
@@ -262,35 +375,33 @@ impl<'p> Changer<'p> {
         for (position, expr) in assignments {
             let value = env.value(expr)?;
             values.push(std::mem::replace(
-                &mut env.slots[self.slots[*position]],
+                &mut env.slots[self.target.slots[*position]],
                 value,
             ));
         }
         for ((position, _), value) in assignments.iter().zip(&mut values).rev() {
-            std::mem::swap(&mut env.slots[self.slots[*position]], value);
+            std::mem::swap(&mut env.slots[self.target.slots[*position]], value);
         }
         Ok(values)
     }
 
-    /// The write that gives the row in the target's slots these values; `None` if it has them.
-    fn update_of(
+    /// What must change to give the row in the target's slots these values; `None` if it has them.
+    fn changes_of(
         &self,
-        env: &mut Env<'_, 'p>,
-        key: KeyBuf,
+        env: &Env<'_, 'p>,
         assignments: &[(usize, Expr)],
-        values: Vec<Datum>,
-    ) -> Result<Option<Write>> {
-        let (table, mut changes) = (self.table, Vec::new());
+        values: &[Datum],
+    ) -> Result<Option<Assigned>> {
+        let (table, mut changes) = (&*self.target.table, Assigned::new());
         let assigns = |from: usize, column: usize| {
             assignments[from..]
                 .iter()
                 .any(|(position, _)| *position == column)
         };
         for (at, ((position, _), value)) in assignments.iter().zip(values).enumerate() {
-            let old = &mut env.slots[self.slots[*position]];
-            if !is_identical(old, &value) && !assigns(at + 1, *position) {
-                changes.push((*position as u16, stored_value(table, *position, &value)?));
-                *old = value;
+            let old = &env.slots[self.target.slots[*position]];
+            if !is_identical(old, value) && !assigns(at + 1, *position) {
+                changes.push((*position, value.clone()));
             }
         }
         if changes.is_empty() {
@@ -298,11 +409,10 @@ impl<'p> Changer<'p> {
         }
         // A later insert must not get this number, or an upsert would overwrite the row.
         if let Some(auto) = id_position(table)
-            && let Some((_, id @ Value::Int(_))) =
-                changes.iter().find(|(at, _)| usize::from(*at) == auto)
+            && let Some((_, id @ Datum::Int(_))) = changes.iter().find(|(at, _)| *at == auto)
         {
             let mut row = vec![Value::Null; table.columns.len()];
-            row[auto] = id.clone();
+            row[auto] = stored_value(table, auto, id)?;
             assign_auto_increment(env, table, &mut row)?;
         }
         for (position, column) in table.columns.iter().enumerate() {
@@ -313,10 +423,10 @@ impl<'p> Changer<'p> {
                 }
                 let now = Datum::TimestampTz(context.statement_us / unit * unit);
                 let now = cast(context, now, Type::TimestampTz, column.ty)?;
-                changes.push((position as u16, stored_value(table, position, &now)?));
+                changes.push((position, now));
             }
         }
-        Ok(Some(Write::Update(key, changes)))
+        Ok(Some(changes))
     }
 
     fn insert_in_turn(
@@ -331,50 +441,41 @@ impl<'p> Changer<'p> {
         let Write::Insert(row) = &insert else {
             unreachable!("it was just made");
         };
-        let mut conflict = self.find_conflict(env, keys, row)?;
-        loop {
-            env.tick()?;
-            let Some(key) = conflict else {
-                match insert.apply_with(env, table, false) {
-                    // The insert has waited for the other row's transaction, so a second look finds that row.
-                    Err(error) if error.state() == SqlState::UNIQUE_VIOLATION => {
-                        conflict = Some(self.find_conflict(env, keys, row)?.ok_or(error)?);
-                        continue;
-                    }
-                    inserted => self.count += u64::from(inserted?),
+        while let Some(key) = self.insert_or_find(env, keys, &insert)? {
+            let new = datums_of(table, row)?;
+            let update = match on_conflict.map(|of| &of.action) {
+                Some(ConflictAction::Update {
+                    excluded,
+                    assignments,
+                    ..
+                }) => {
+                    restore(env.slots, self.slots, &new);
+                    self.copy_row_to(env, excluded);
+                    Some(assignments)
                 }
-                note_id(env, table, row, is_generated);
-                return Ok(());
+                _ => None,
             };
-            let is_present = lock_row(env, (table, self.slots), &key, FOR_UPDATE)?.is_some();
             // The row may have been deleted, or have lost the conflicting values, before its lock was free.
-            conflict = self.find_conflict(env, keys, row)?;
-            if !is_present || conflict.as_ref() != Some(&key) {
-                continue;
-            }
-            let new = table
-                .columns
-                .iter()
-                .zip(row)
-                .map(|(column, value)| column.to_datum(value.as_ref()));
-            let new = new.collect::<Result<Vec<_>>>()?;
-            if let Some(ConflictAction::Update {
-                excluded,
-                assignments,
-                ..
-            }) = on_conflict.map(|of| &of.action)
+            if self.lock_and_read(env, &key, LockMode::Exclusive)?
+                && self.find_conflict(env, keys, row)?.as_ref() == Some(&key)
             {
-                restore(env.slots, excluded, &new);
-                return self.update_duplicate(env, key, assignments);
+                if let Some(assignments) = update {
+                    return self.update_duplicate(env, key, assignments);
+                }
+                // MySQL overwrites the row of a table's only key in place, and then counts none that it has left as it was.
+                let is_kept = keys.len() == 1
+                    && table.table().definition.referenced.is_empty()
+                    && has_row(env, self.slots, &new);
+                if !self.delete_row(env, key)? {
+                    return Ok(());
+                }
+                self.count += u64::from(!is_kept);
             }
-            // MySQL overwrites the row of a table's only key in place, and then counts none that it has left as it was.
-            let is_kept = keys.len() == 1
-                && table.table().definition.referenced.is_empty()
-                && self.has_row(env, &new);
-            Write::Delete(key).apply_with(env, table, false)?;
-            self.count += u64::from(!is_kept);
-            conflict = self.find_conflict(env, keys, row)?;
+            restore(env.slots, self.slots, &new);
         }
+        self.count += 1;
+        note_id(env, table, row, is_generated);
+        Ok(())
     }
 
     fn update_duplicate(
@@ -391,12 +492,11 @@ impl<'p> Changer<'p> {
             }
             pass.repeat(env)?;
         };
-        let Some(write) = self.update_of(env, key, assignments, values)? else {
+        let Some(assigned) = self.changes_of(env, assignments, &values)? else {
             self.count += u64::from(env.run.settings.mysql.counts_found_rows);
             return Ok(());
         };
-        write.apply_with(env, self.table, false)?;
-        self.count += 2;
+        self.count += 2 * u64::from(self.update_row(env, key, assigned)?);
         if !matches!(self.change.source.plan, Plan::Values { .. }) {
             return Ok(());
         }

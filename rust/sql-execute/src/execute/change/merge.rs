@@ -3,11 +3,9 @@
 use aurora_datum::{Datum, Error, Field, Result, SqlState};
 use aurora_page::Lsn;
 
-use super::{Changer, FOR_UPDATE};
-use crate::execute::change::write::Write;
+use super::Changer;
 use crate::execute::env::Env;
-use crate::execute::lock::{key_in_slots, lock_row, still_passes};
-use crate::execute::rows::is_identical;
+use crate::execute::lock::{key_in_slots, still_passes};
 use crate::plan::{ChangeKind, Expr, MergeArm};
 
 /// The action of the first WHEN clause that applies to the row in the slots.
@@ -35,8 +33,8 @@ impl<'p> Changer<'p> {
     ) -> Result<()> {
         let key = key_in_slots(env, self.table, self.slots)?;
         let mut action = choose(env, arms, key.is_some())?;
-        if let (Some(key), Some(_)) = (&key, action) {
-            if self.touched.contains(key) {
+        if let (Some(key), Some(kind)) = (&key, action) {
+            if self.has_touched(key)? {
                 let message = "MERGE command cannot affect row a second time";
                 return Err(Error::new(SqlState::CARDINALITY_VIOLATION, message)
                     .with_hint("let at most one source row match each target row")
@@ -45,31 +43,23 @@ impl<'p> Changer<'p> {
                         "Ensure that not more than one source row matches any one target row.",
                     ));
             }
-            if lock_row(env, (self.table, self.slots), key, FOR_UPDATE)?.is_none() {
-                return self.note_missing(env, read_at);
+            if !self.lock_and_read(env, key, self.lock_mode(kind))? {
+                return self.note_missing(env, (row, read_at));
             }
-            let read = &self.change.source.slots;
-            if env.reads_xmin(self.table)
-                || read
-                    .iter()
-                    .zip(row)
-                    .any(|(slot, value)| !is_identical(&env.slots[*slot], value))
-            {
-                let is_matched = still_passes(env, recheck, (read, row))?;
+            if self.has_changed(env, row) {
+                let is_matched = still_passes(env, recheck, (&self.change.source.slots, row))?;
                 action = choose(env, arms, is_matched)?;
             }
         }
         match (action, key) {
             (Some(ChangeKind::Insert { values, .. }), _) => self.insert(env, values, None),
             (Some(ChangeKind::Update { assignments, .. }), Some(key)) => {
-                self.touched.insert(key.clone());
-                let values = self.new_values(env, assignments)?;
-                let write = self.assign(env, key, assignments, values)?;
-                self.postpone(env, write)
+                self.touch(env, &key)?;
+                self.update(env, key, assignments)
             }
             (Some(ChangeKind::Delete { .. }), Some(key)) => {
-                self.touched.insert(key.clone());
-                self.postpone(env, Write::Delete(key))
+                self.touch(env, &key)?;
+                self.delete(env, key)
             }
             _ => Ok(()),
         }

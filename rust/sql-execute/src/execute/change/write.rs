@@ -13,9 +13,6 @@ use crate::execute::env::Env;
 use crate::syntax::Privileges;
 use crate::system::{check_violation, failing_row, not_null_violation};
 
-/// One step of the transaction deletes this many rows.
-const DELETES_AT_ONCE: usize = 64;
-
 pub(crate) enum Write {
     Insert(Vec<Value>),
     Update(KeyBuf, Vec<(u16, Value)>),
@@ -131,9 +128,8 @@ pub(crate) fn end_numbering(env: &Env<'_, '_>, table: &SqlTable, rows: Option<u6
 }
 
 impl Write {
-    pub fn apply(&self, env: &Env<'_, '_>, table: &SqlTable) -> Result<()> {
+    pub fn apply(&self, env: &Env<'_, '_>, table: &SqlTable) -> Result<bool> {
         self.apply_with(env, table, true)
-            .map(drop)
             .map_err(|error| match error.state() {
                 SqlState::CHECK_VIOLATION => {
                     with_failing_row(error, env, table, self.new_row(env, table))
@@ -219,38 +215,21 @@ pub(crate) fn check_row(table: &SqlTable, row: &[Value]) -> Result<()> {
     Err(check_violation(table.name(), &check.name))
 }
 
-/// Applies the last writes of a statement, and checks the constraints that waited for its end.
-pub(crate) fn apply_all(env: &mut Env<'_, '_>, table: &SqlTable, writes: Vec<Write>) -> Result<()> {
-    let mut deleted = Vec::new();
-    for write in writes {
-        env.tick()?;
-        match write {
-            Write::Delete(key) => deleted.push(key),
-            other => {
-                delete_all(env, table, &mut deleted)?;
-                other.apply(env, table)?;
-            }
-        }
-        if deleted.len() == DELETES_AT_ONCE {
-            delete_all(env, table, &mut deleted)?;
-        }
-    }
-    delete_all(env, table, &mut deleted)?;
-    if table.table().has_indexes_or_constraints() {
-        check_constraints(env)?;
-    }
-    Ok(())
-}
-
 /// Deletes rows that the statement has locked, and clears `keys`.
-fn delete_all(env: &Env<'_, '_>, table: &SqlTable, keys: &mut Vec<KeyBuf>) -> Result<()> {
+pub(super) fn delete_all(
+    env: &mut Env<'_, '_>,
+    table: &SqlTable,
+    keys: &mut Vec<KeyBuf>,
+) -> Result<()> {
     if keys.is_empty() {
         return Ok(());
     }
     let mut rest = &keys[..];
-    env.step(|engine, txn| {
-        txn.defer_until_statement_ends();
-        engine.delete_locked(txn, table.table(), &mut rest)
+    env.at_newest(|env| {
+        env.step(|engine, txn| {
+            txn.defer_until_statement_ends();
+            engine.delete_locked(txn, table.table(), &mut rest)
+        })
     })?;
     env.run
         .settings

@@ -1,6 +1,9 @@
 //! Rows that do not fit in `aurora_query_memory`, in temporary files.
 
 mod codec;
+mod queue;
+mod row_file;
+mod row_keys;
 
 use std::io::ErrorKind;
 use std::sync::Arc;
@@ -8,6 +11,11 @@ use std::sync::atomic::Ordering;
 
 use aurora_datum::{Datum, Error, Result, SqlState};
 use aurora_runtime::{TempBlock, TempFile, TempFileError, TempLocation};
+use aurora_session::Transaction;
+
+pub(super) use queue::RowQueue;
+pub use row_file::RowFile;
+pub(super) use row_keys::RowKeys;
 
 use crate::execute::env::Run;
 
@@ -15,6 +23,19 @@ use crate::execute::env::Run;
 const BLOCK_SHARE: usize = 1024;
 const BLOCK_BYTES_MIN: usize = 256;
 const BLOCK_BYTES_MAX: usize = 64 << 10;
+
+fn location_for(txn: Option<&Transaction>) -> TempLocation {
+    let cluster = txn.and_then(|txn| txn.database().cluster().ok());
+    match cluster.map(|cluster| cluster.temp_location()) {
+        // A statement can produce far more rows than a cluster in memory holds.
+        None | Some(TempLocation::Memory) => TempLocation::System,
+        Some(location) => location,
+    }
+}
+
+fn block_bytes(run: &Run) -> usize {
+    (run.memory.for_buffers() / BLOCK_SHARE).clamp(BLOCK_BYTES_MIN, BLOCK_BYTES_MAX)
+}
 
 /// A temporary file, and the statement that it is charged to.
 pub(super) struct SpillFile<'p> {
@@ -24,18 +45,14 @@ pub(super) struct SpillFile<'p> {
 
 impl<'p> SpillFile<'p> {
     pub fn new(run: &'p Run) -> Result<Arc<SpillFile<'p>>> {
-        let cluster = (run.txn.as_ref()).and_then(|txn| txn.database().cluster().ok());
-        let location = match cluster.map(|cluster| cluster.temp_location()) {
-            // A statement can produce far more rows than a cluster in memory holds.
-            None | Some(TempLocation::Memory) => TempLocation::System,
-            Some(location) => location,
-        };
-        let temp = TempFile::new(&location).map_err(failed)?;
+        let temp = TempFile::new(&location_for(run.txn.as_deref())).map_err(failed)?;
         Ok(Arc::new(SpillFile { run, temp }))
     }
 
-    fn block_bytes(&self) -> usize {
-        (self.run.memory.for_buffers() / BLOCK_SHARE).clamp(BLOCK_BYTES_MIN, BLOCK_BYTES_MAX)
+    fn append(&self, bytes: &[u8]) -> Result<TempBlock> {
+        let spilled = &self.run.usage.spilled_bytes;
+        spilled.fetch_add(bytes.len() as u64, Ordering::Relaxed);
+        self.temp.append(bytes).map_err(failed)
     }
 }
 
@@ -66,16 +83,14 @@ impl<'p> SpilledRows<'p> {
             codec::encode(value, &mut self.buffer);
         }
         self.buffered_rows += 1;
-        if self.buffer.len() >= self.file.block_bytes() {
+        if self.buffer.len() >= block_bytes(self.file.run) {
             self.write_block()?;
         }
         Ok(())
     }
 
     fn write_block(&mut self) -> Result<()> {
-        let block = self.file.temp.append(&self.buffer).map_err(failed)?;
-        let spilled = &self.file.run.usage.spilled_bytes;
-        spilled.fetch_add(block.bytes as u64, Ordering::Relaxed);
+        let block = self.file.append(&self.buffer)?;
         self.blocks.push((block, self.buffered_rows));
         self.buffered_rows = 0;
         self.buffer.clear();

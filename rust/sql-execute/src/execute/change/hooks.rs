@@ -1,0 +1,89 @@
+//! What surrounds the write of a row: triggers, policies and the check options of views.
+//!
+//! The row that a hook is about is in the slots of [`Changer::table`]: the new one, or the one that is deleted.
+
+use aurora_datum::{Datum, Error, Result, SqlState, Volatility};
+
+use super::Changer;
+use super::write::with_failing_row;
+use crate::execute::env::{Env, Run};
+use crate::plan::ChangeKind;
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum RowEvent {
+    Insert,
+    Update,
+    Delete,
+}
+
+impl<'p> Changer<'p> {
+    /// Whether the hooks for rows are called at all. Rows are then read whole, and written one at a time.
+    #[inline]
+    pub(super) fn has_hooks(&self, run: &Run) -> bool {
+        run.statement.needs.routines == Some(Volatility::Volatile)
+            || !self.change.view_checks.is_empty()
+    }
+
+    /// Called once for each target, before the source is read.
+    pub(super) fn before_statement(
+        &mut self,
+        _env: &mut Env<'_, 'p>,
+        _kind: &'p ChangeKind,
+    ) -> Result<()> {
+        Ok(())
+    }
+
+    /// Called before generated columns and constraints, with the `old` row of an update. It may change the new row.
+    /// Returns false if the row is to be skipped.
+    pub(super) fn before_row(
+        &mut self,
+        _env: &mut Env<'_, 'p>,
+        _event: RowEvent,
+        _old: Option<&[Datum]>,
+    ) -> Result<bool> {
+        Ok(true)
+    }
+
+    /// Called with the complete new row of an insert or an update, before it is written or found to conflict.
+    pub(super) fn check_policies(
+        &mut self,
+        _env: &mut Env<'_, 'p>,
+        _event: RowEvent,
+    ) -> Result<()> {
+        Ok(())
+    }
+
+    /// Called after the write, and before RETURNING.
+    pub(super) fn after_row(
+        &mut self,
+        env: &mut Env<'_, 'p>,
+        event: RowEvent,
+        _old: Option<&[Datum]>,
+    ) -> Result<()> {
+        match event {
+            RowEvent::Delete => Ok(()),
+            RowEvent::Insert | RowEvent::Update => self.check_views(env),
+        }
+    }
+
+    /// Called once for each target, after all parts of the statement and the actions of foreign keys.
+    pub(super) fn after_statement(&mut self, _env: &mut Env<'_, 'p>) -> Result<()> {
+        Ok(())
+    }
+
+    fn check_views(&self, env: &mut Env<'_, 'p>) -> Result<()> {
+        for (view, condition) in &self.change.view_checks {
+            if !env.passes([condition])? {
+                let message = format!("new row violates check option for view \"{view}\"");
+                let error = Error::new(SqlState("44000"), message);
+                return Err(with_failing_row(
+                    error,
+                    env,
+                    self.table,
+                    Some(self.row_in_slots(env)),
+                ));
+            }
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,130 @@
+//! Finds the rows whose primary key another transaction has changed while the statement waited.
+//!
+//! Such a row looks deleted, because rows are known only by their keys. So the source is read again at the newest state,
+//! and the statement goes on with those of its rows whose keys did not exist before.
+
+use aurora_datum::{Datum, Result};
+use aurora_engine::Snapshot;
+
+use super::Changer;
+use crate::catalog::has_key;
+use crate::execute::env::Env;
+use crate::execute::lock::{MAX_REREADS, key_in_slots};
+use crate::execute::rows::{KeySet, restore};
+use crate::execute::spill::{RowKeys, RowQueue};
+use crate::plan::{ChangeKind, Plan};
+
+impl<'p> Changer<'p> {
+    /// Acts on the rows that the source has at the snapshot `first`, wherever they are now.
+    pub(super) fn change_all(
+        &mut self,
+        env: &mut Env<'_, 'p>,
+        rows: &mut RowQueue<'p>,
+        first: &Snapshot,
+    ) -> Result<()> {
+        self.change_rows(env, rows, first.at())?;
+        let mut rereads = 0;
+        while self.missed.len() > 0 {
+            self.follow_missed(env, first, rereads < MAX_REREADS)?;
+            rereads += 1;
+        }
+        Ok(())
+    }
+
+    #[cold]
+    fn follow_missed(
+        &mut self,
+        env: &mut Env<'_, 'p>,
+        first: &Snapshot,
+        may_reread: bool,
+    ) -> Result<()> {
+        let (run, change) = (env.run, self.change);
+        let new_queue = || RowQueue::new(run, change.source.slots.len());
+        let mut missed = std::mem::replace(&mut self.missed, new_queue());
+        let newest = env.at_newest(|env| env.step(|_, txn| Ok(txn.hold_snapshot())))?;
+        let mut candidates = new_queue();
+        if may_reread && self.may_find_moved_rows() {
+            env.advance_to(&newest)?;
+            env.prepare_xmin()?;
+            candidates = RowQueue::of_query(env, &change.source)?;
+        }
+        // A moved row must still be joined with the same rows of the other tables.
+        let width = change
+            .source
+            .slots
+            .iter()
+            .filter(|slot| !self.target.slots.contains(slot))
+            .count();
+        let (mut wanted, mut found) = (
+            KeySet::new(&run.memory, width),
+            KeySet::new(&run.memory, width),
+        );
+        for number in 0..missed.len() {
+            env.tick()?;
+            wanted.insert(&self.joined_values(missed.row(number)?))?;
+        }
+        let is_limited = change
+            .source
+            .plan
+            .has_operator(&|plan| matches!(plan, Plan::Limit { .. }));
+        let mut moved = new_queue();
+        for number in 0..candidates.len() {
+            env.tick()?;
+            let row = candidates.row(number)?;
+            restore(env.slots, &change.source.slots, row);
+            let joined = self.joined_values(row);
+            let has_room = !is_limited || moved.len() < missed.len();
+            if has_room && wanted.find(&joined).is_some() && self.has_new_key(env, first)? {
+                found.insert(&joined)?;
+                moved.push(row.iter().cloned())?;
+            }
+        }
+        env.at_newest(|_| Ok(()))?;
+        self.touched.get_or_insert_with(RowKeys::default);
+        self.change_rows(env, &mut moved, newest.at())?;
+        if let ChangeKind::Merge { arms, recheck } = &change.kind {
+            for number in 0..missed.len() {
+                let row = missed.row(number)?;
+                if found.find(&self.joined_values(row)).is_none() {
+                    restore(env.slots, &change.source.slots, row);
+                    env.set_null(&self.target.slots);
+                    self.merge(env, arms, recheck, (row, newest.at()))?;
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// A hidden key never changes, and a lookup of the key cannot find a row that has another one.
+    fn may_find_moved_rows(&self) -> bool {
+        let plan = &self.change.source.plan;
+        has_key(self.target.table.table())
+            && !matches!(plan, Plan::Scan(scan) if scan.access.is_key_lookup(&scan.table))
+            && !plan.has_operator(&|part| matches!(part, Plan::Lock { .. }))
+    }
+
+    /// The values of a source row that are not the target's.
+    fn joined_values(&self, row: &[Datum]) -> Vec<Datum> {
+        let values = self.change.source.slots.iter().zip(row);
+        values
+            .filter(|(slot, _)| !self.target.slots.contains(slot))
+            .map(|(_, value)| value.clone())
+            .collect()
+    }
+
+    /// Whether the row in the slots has a key that another transaction has written since `first`.
+    fn has_new_key(&mut self, env: &mut Env<'_, 'p>, first: &Snapshot) -> Result<bool> {
+        let Some(key) = key_in_slots(env, self.table, self.slots)? else {
+            return Ok(false);
+        };
+        if self.has_touched(&key)? {
+            return Ok(false);
+        }
+        env.step(|engine, txn| {
+            let present = txn.return_to(first);
+            let row = engine.get(txn, self.table.table(), &key);
+            txn.advance_to(&present);
+            Ok(row?.is_none())
+        })
+    }
+}
