@@ -1687,6 +1687,7 @@ class Cluster:
         replicas: int = 0,
         detection_s: float | None = None,
         conflict_bytes: int | None = None,
+        transaction_spill_bytes: int | None = None,
         volume_bytes_max: int | None = None,
         clone_of: Cluster | None = None,
         clone_at: Commit | int | str | dt.datetime | None = None,

@@ -85,6 +85,7 @@ def open(  # noqa: A001 - `au.open` reads like the built-in it is modelled on
     replicas: int = 0,
     detection: dt.timedelta = DETECTION,
     conflict_bytes: int = 16 * MIB,
+    transaction_spill_bytes: int | None = None,
     volume_bytes_max: int = 128 * TIB,
     backup: str | os.PathLike[str] | Literal[False] | None = None,
     backup_retention_days: int = RETENTION_DAYS,
@@ -192,6 +193,9 @@ def open(  # noqa: A001 - `au.open` reads like the built-in it is modelled on
         detection: How long after a writer crash a replica takes over: 1 second by default, and at least 10 ms.
         conflict_bytes: The memory budget for tracking keys that changed since the oldest open transaction began. When
             it is exceeded, old transactions that write get ``SnapshotTooOld``.
+        transaction_spill_bytes: The size at which a transaction's changes move from memory to a temporary file. The
+            default is the environment variable ``AURORA_TRANSACTION_SPILL_BYTES``, or else 32 MiB. A value above
+            128 MiB counts as 128 MiB.
         volume_bytes_max: The maximum volume size, at most 128 TiB. Writes that need more raise ``VolumeFull``. The
             limit applies until the cluster closes.
         backup: The destination of a continuous backup: a directory or ``s3://bucket/prefix``. Commits never wait for
@@ -236,7 +240,7 @@ def open(  # noqa: A001 - `au.open` reads like the built-in it is modelled on
         ("backup_bytes_per_s", backup_bytes_per_s), ("restore_bytes_per_s", restore_bytes_per_s),
         ("volume_bytes_max", volume_bytes_max), ("scan_cache_bytes", scan_cache_bytes),
         ("repair_bytes_per_s", repair_bytes_per_s), ("disk_cache_bytes", disk_cache_bytes),
-        ("memory_bytes", memory_bytes),
+        ("memory_bytes", memory_bytes), ("transaction_spill_bytes", transaction_spill_bytes),
     ):  # fmt: skip
         check_size(option, size)
     for option, flag in (
@@ -289,6 +293,7 @@ def open(  # noqa: A001 - `au.open` reads like the built-in it is modelled on
         replicas=replicas,
         detection_s=detection.total_seconds(),
         conflict_bytes=conflict_bytes,
+        transaction_spill_bytes=transaction_spill_bytes,
         volume_bytes_max=volume_bytes_max,
         backup=place,
         backup_off=backup is False,

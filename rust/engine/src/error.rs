@@ -580,6 +580,14 @@ pub enum EngineError {
         /// The size that the transaction would have reached.
         got: u64,
     },
+    /// A temporary file of a large transaction could not be created, written or read.
+    #[error("cannot keep the transaction's changes on disk: {fault}")]
+    TemporaryFile {
+        /// The cause, with its remedy.
+        fault: String,
+        /// Whether the disk is full.
+        is_full: bool,
+    },
     /// A write through a read-only transaction.
     #[error("{operation} is not allowed in a read-only transaction")]
     ReadOnlyTransaction {

@@ -83,6 +83,7 @@
 //! | `locks` | the lock table and deadlock detection |
 //! | `schema` | tables, indexes and constraints as definitions |
 //! | `storage` | B+trees, overflow chains, extents and MTRs |
+//! | `spill` | sorted runs in temporary files |
 //! | `txn` | a transaction's snapshot, write buffer and read set; conflict detection |
 //! | `engine` | shared state, the commit lock, and the writer or replica role |
 //! | `failover` | replacing the writer by another instance of its process |
@@ -120,6 +121,7 @@ mod pool;
 mod read;
 mod remote;
 mod schema;
+mod spill;
 mod storage;
 mod sync;
 mod txn;
@@ -139,7 +141,7 @@ pub use changes::tables::{
     Chunk, LOG_ATTACHMENTS, LOG_ENTRIES, READ_ONLY, RETENTION, STARTED, chunk_schema,
 };
 pub use constraint_build::ConstraintBuild;
-pub use ddl::{AnnotationChange, EncodedRows, RowScan, SchemaChange};
+pub use ddl::{AnnotationChange, EncodedRows, RowScan, SchemaChange, UncheckedWrites};
 pub use engine::counters::{Range as NumberRange, UnusedAutoValues};
 pub use engine::feed::{BranchUpdate, MtrUpdate, Subscriber, Update};
 pub use engine::replica::{HandOver, Role};
@@ -183,11 +185,13 @@ pub use schema::spelling::{TextEquality, install_padding_rule};
 pub use schema::statistics::{ColumnStatistics, Statistics};
 pub use schema::table::Table;
 pub use schema::table_list::TableList;
+pub use spill::run_merge::{MERGED_RUNS_MAX, RunMerge, SortedRun};
+pub use spill::store::{MemorySpillStore, SpillBlock, SpillFile, SpillStore};
 pub use storage::extents::Run;
 pub use storage::overflow::{OverflowReader, VALUE_BYTES_MAX};
 pub use storage::row::RowView;
 pub use txn::savepoint::Savepoint;
-pub use txn::{Commit, Isolation, Mode, OwnChange, Snapshot, Txn};
+pub use txn::{Commit, Frozen, Isolation, Mode, OwnChange, Snapshot, Txn};
 pub use write::actions::Atomic;
 pub use write::batch::NewRows;
 pub use write::for_update::LockingCursor;

@@ -149,7 +149,6 @@ pub use instance::volume::InstanceVolume;
 pub use instance::{Connection, Instance, InstanceSpec, Progress};
 pub use io::memory::{available_memory, long_term_available_memory};
 pub use io::os_disk::OsDisk;
-pub use io::run_merge::{MERGED_RUNS_MAX, RunMerge, SortedRun};
 pub use io::temp_file::{TempBlock, TempFile, TempFileError, TempLocation};
 pub use load::bulk::BulkLoad;
 pub use load::{Ingest, LoadOptions, LoadPhase, Loaded, OnConflict};

@@ -105,6 +105,8 @@ pub struct OpenOptions {
     pub scan_cache_bytes: Option<u64>,
     /// Budget for remembering which keys were changed since the oldest open snapshot, in bytes.
     pub conflict_bytes: u64,
+    /// The size in bytes at which a transaction's changes move from memory to a temporary file.
+    pub transaction_spill_bytes: u64,
     /// Page size of a new volume, in bytes.
     pub page_bytes: Option<usize>,
     /// Segment size of a new volume, in bytes.
@@ -277,6 +279,7 @@ impl OpenOptions {
             repack: true,
             scan_cache_bytes: None,
             conflict_bytes: 16 << 20,
+            transaction_spill_bytes: aurora_engine::EngineConfig::default().tx_spill_bytes,
             page_bytes: None,
             segment_bytes: None,
             tails: None,
@@ -340,6 +343,19 @@ impl OpenOptions {
             path: Some(path.into()),
             ..OpenOptions::memory()
         }
+    }
+
+    /// Sets the threshold to `given`, or else to the value of `AURORA_TRANSACTION_SPILL_BYTES`, if that is set.
+    pub fn set_transaction_spill_bytes(&mut self, given: Option<u64>) -> Result<()> {
+        const VARIABLE: &str = "AURORA_TRANSACTION_SPILL_BYTES";
+        self.transaction_spill_bytes = match (given, std::env::var(VARIABLE)) {
+            (Some(bytes), _) => bytes,
+            (None, Ok(text)) if !text.is_empty() => text
+                .parse()
+                .map_err(|_| Error::invalid(VARIABLE, "a number of bytes", text.clone()))?,
+            (None, _) => self.transaction_spill_bytes,
+        };
+        Ok(())
     }
 
     /// Validates the options, without any disk access.

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use aurora_page::{KeyBuf, Lsn, Value, widen};
+use aurora_page::{Lsn, Value, widen};
 use aurora_proto::Volume;
 
 use crate::engine::Engine;
@@ -197,14 +197,10 @@ impl<V: Volume> Engine<V> {
             .map(|position| after.schema.initial(position))
             .collect();
         let limits = self.limits_of(txn);
-        let keys: Vec<KeyBuf> = txn
-            .writes
-            .of(after.id)
-            .map(|(key, _)| key.clone())
-            .collect();
-        for key in keys {
-            let write = match txn.writes.get(after, &key) {
-                Some(Write::Put { row, new }) => {
+        let mut buffered = txn.writes.cursor(after.id, &[])?;
+        while let Some((key, write)) = buffered.next()? {
+            let write = match &write {
+                Write::Put { row, new } => {
                     let mut values = initials.clone();
                     for (to, value) in (0..).zip(row_values(before, row)?).filter_map(converted) {
                         values[usize::from(to)] = value;
@@ -212,12 +208,13 @@ impl<V: Volume> Engine<V> {
                     let row = buffered_row(after, &key, values, self.geometry.page_bytes)?;
                     Write::Put { row, new: *new }
                 }
-                Some(Write::Update { changes, spill }) => Write::Update {
+                Write::Update { changes, spill } => Write::Update {
                     changes: changes.iter().cloned().filter_map(converted).collect(),
                     spill: spill.iter().copied().filter_map(moved).collect(),
                 },
-                Some(Write::Delete) | None => continue,
+                Write::Delete => continue,
             };
+            self.spill_if_full(txn)?;
             txn.writes.put(after, key, write, limits)?;
         }
         Ok(())

@@ -59,7 +59,7 @@ impl<V: Volume> Engine<V> {
         let (key, write) = match (before, after) {
             (before, Some(values)) => {
                 let key = self.check_row(table, &values)?;
-                let new = match txn.writes.get(table, &key) {
+                let new = match txn.writes.get(table, &key)?.as_deref() {
                     None => before.is_none(),
                     Some(earlier) => matches!(earlier, Write::Put { new: true, .. }),
                 };
@@ -70,6 +70,7 @@ impl<V: Volume> Engine<V> {
             (Some(values), None) => (table.key_of(&values)?, Write::Delete),
             (None, None) => return Ok(()),
         };
+        self.spill_if_full(txn)?;
         let limits = self.limits_of(txn);
         Ok(txn.writes.put(table, key, write, limits)?)
     }

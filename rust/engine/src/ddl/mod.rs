@@ -28,3 +28,4 @@ pub use annotate::AnnotationChange;
 pub use change::SchemaChange;
 pub use encoded_rows::EncodedRows;
 pub use scan::RowScan;
+pub use settle::UncheckedWrites;

@@ -174,6 +174,7 @@ impl<V: Volume> Engine<V> {
         txn.writes.drafts[position].fresh.push(scratch.id);
         let limits = self.limits_of(txn);
         for (key, row) in more.rows() {
+            self.spill_if_full(txn)?;
             let row = Row::Inline(row.to_vec());
             txn.writes.put(
                 &index.tree,

@@ -7,18 +7,21 @@
 
 use std::sync::Arc;
 
-use aurora_page::{KeyBuf, Value};
+use aurora_page::Value;
 use aurora_proto::Volume;
 
 use super::change::{children, parents};
 use crate::engine::Engine;
 use crate::error::Attempt;
 use crate::schema::table::Table;
-use crate::txn::Txn;
 use crate::txn::deferred::{Cause, Link};
+use crate::txn::{Txn, WriteCursor};
 
 /// One step checks this many rows.
 const STEP_ROWS: usize = 1024;
+
+/// The buffered writes that [`Engine::settle_foreign_keys`] has yet to check.
+pub struct UncheckedWrites(WriteCursor);
 
 impl Table {
     /// Returns the names of the tables that this table references, and of those that reference it.
@@ -47,7 +50,7 @@ impl<V: Volume> Engine<V> {
         &self,
         txn: &mut Txn,
         name: &str,
-        unchecked: &mut Option<Vec<KeyBuf>>,
+        unchecked: &mut Option<UncheckedWrites>,
     ) -> Attempt<bool> {
         let Some(table) = self.draft(txn, name)? else {
             return Ok(true);
@@ -64,18 +67,17 @@ impl<V: Volume> Engine<V> {
                 .iter()
                 .any(|draft| draft.is_of(table.id) && draft.is_settled);
         if needs_check {
-            let keys = unchecked.get_or_insert_with(|| {
-                txn.writes
-                    .of(table.id)
-                    .map(|(key, _)| key.clone())
-                    .collect()
-            });
-            while let Some(key) = keys.last() {
+            let UncheckedWrites(writes) = match unchecked {
+                Some(unchecked) => unchecked,
+                none => none.insert(UncheckedWrites(txn.writes.cursor(table.id, &[])?)),
+            };
+            for _ in 0..STEP_ROWS {
+                let Some((key, _)) = writes.peek() else { break };
                 self.confirm_write(txn, &table, key)?;
-                keys.pop();
-                if keys.len().is_multiple_of(STEP_ROWS) {
-                    return Ok(false);
-                }
+                writes.next()?;
+            }
+            if writes.peek().is_some() {
+                return Ok(false);
             }
         }
         for draft in txn.writes.drafts_mut() {

@@ -5,6 +5,7 @@ pub(crate) mod counters;
 pub(crate) mod feed;
 pub(crate) mod log_head;
 pub(crate) mod replica;
+mod spilling;
 
 use std::sync::{Arc, OnceLock};
 
@@ -24,6 +25,7 @@ use crate::pool::read_points::{ReadPoint, ReadPoints};
 use crate::pool::{CacheStats, Pins, Pool};
 use crate::schema::cache::DefinitionCache;
 use crate::schema::table::System;
+use crate::spill::SpillStore;
 use crate::storage::combine::CombinePermission;
 use crate::storage::deferred::Deferred;
 use crate::storage::edit::{Edit, View};
@@ -41,11 +43,16 @@ use crate::txn::{Commit, Isolation, Mode, Txn};
 pub struct EngineConfig {
     /// Bytes of page versions in memory.
     pub cache_bytes: u64,
-    /// The most bytes in a transaction's write buffer. Must be well below the volume's limit on bytes in flight.
+    /// The most bytes in a transaction that has not spilled, and in one batch of rows. Must be well below the volume's
+    /// limit on bytes in flight.
     pub tx_bytes_max: u64,
-    /// The most rows that a transaction may change. Must be well below the LSN allocation limit, because one change can
-    /// take several redo records.
+    /// The most changes in such a transaction or batch. Must be well below the LSN allocation limit, because one change
+    /// can take several redo records.
     pub tx_records_max: u64,
+    /// A write buffer of this size spills to a temporary file, if the engine has a [`SpillStore`].
+    pub tx_spill_bytes: u64,
+    /// The most bytes in one temporary file of a transaction.
+    pub tx_spilled_bytes_max: u64,
     /// A commit with at least this many changes, or this many KiB of them, is *large*: it builds its pages without
     /// holding the commit lock.
     pub large_changes: u64,
@@ -71,6 +78,8 @@ impl Default for EngineConfig {
             cache_bytes: 128 * 1024 * 1024,
             tx_bytes_max: 128 * 1024 * 1024,
             tx_records_max: 1_000_000,
+            tx_spill_bytes: 32 * 1024 * 1024,
+            tx_spilled_bytes_max: 1 << 40,
             large_changes: 4096,
             staged_bytes: 4 * 1024 * 1024,
             combined_records: 4096,
@@ -168,6 +177,8 @@ pub struct Engine<V: Volume> {
     pub(crate) large_commit: Mutex<CombinePermission>,
     /// The driver's prefetcher.
     pub(crate) prefetch: OnceLock<Arc<dyn Prefetch>>,
+    /// The driver's temporary files.
+    pub(crate) spill_store: OnceLock<Arc<dyn SpillStore>>,
     /// Pins the pages that operations outside transactions have requested, so that they are still cached at the retry.
     pins: Mutex<Pins>,
     /// The reserved but unused auto-increment values.
@@ -224,6 +235,9 @@ impl<V: Volume> Engine<V> {
         };
         let made = Engine::with(self.volume.clone(), config, role, known, (joined, readable))?;
         made.pool.join(&self.pool);
+        if let Some(store) = self.spill_store.get() {
+            made.set_spill_store(store.clone());
+        }
         Ok(made)
     }
 
@@ -265,6 +279,7 @@ impl<V: Volume> Engine<V> {
             committing: Mutex::new(committing),
             large_commit: Mutex::new(CombinePermission::Unknown),
             prefetch: OnceLock::new(),
+            spill_store: OnceLock::new(),
         })
     }
 
@@ -348,13 +363,14 @@ impl<V: Volume> Engine<V> {
         Txn::new(point, isolation, writable, pins, locks, branch)
     }
 
-    /// Returns the transaction's size limits as (bytes, changes). A transaction that replays another cluster's change
-    /// log has none, because it writes whole rows, which may be larger than the source's original changes.
+    /// Returns the limits of the write buffer's memory as (bytes, changes). A buffer that can spill has none. Nor has a
+    /// transaction that replays another cluster's change log, because it writes whole rows, which may be larger than
+    /// the source's original changes.
     #[inline]
     pub(crate) fn limits_of(&self, txn: &Txn) -> (u64, u64) {
-        match txn.applied {
-            Some(_) => (u64::MAX, u64::MAX),
-            None => (self.config.tx_bytes_max, self.config.tx_records_max),
+        match txn.applied.is_some() || self.spill_store.get().is_some() {
+            true => (u64::MAX, u64::MAX),
+            false => (self.config.tx_bytes_max, self.config.tx_records_max),
         }
     }
 

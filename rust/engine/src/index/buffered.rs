@@ -53,7 +53,7 @@ impl<V: Volume> Engine<V> {
         let mut entries = EntryWrites::default();
         // Buffer removals if the table may have an index created by this transaction, whose buffered entries the commit
         // applies as they are. Also do so if an earlier write of this row may have buffered entries.
-        let buffers_removals = txn.has_drafted(table) || txn.writes.get(table, key).is_some();
+        let buffers_removals = txn.has_drafted(table) || txn.writes.get(table, key)?.is_some();
         if !buffers_removals && matches!(write, Write::Delete) {
             let has_every_row = |index: &&Arc<Index>| index.filter().is_none();
             entries.unbuffered = table.indexes.iter().filter(has_every_row).count();
@@ -311,8 +311,8 @@ impl<V: Volume> Engine<V> {
         key: &[u8],
         entry: &RowView,
     ) -> Attempt<bool> {
-        let write = txn.writes.get(table, key);
-        let Some(write) = write.filter(|write| write.may_change(index)) else {
+        let write = txn.writes.get(table, key)?;
+        let Some(write) = write.as_deref().filter(|write| write.may_change(index)) else {
             return Ok(true);
         };
         let values = entry.values()?;

@@ -273,7 +273,7 @@ impl IndexCursor {
                 if self.returned_keys.contains(key) {
                     continue;
                 }
-                rows.extend(match (txn.writes.get(&self.table, key), row) {
+                rows.extend(match (txn.writes.get(&self.table, key)?.as_deref(), row) {
                     // The transaction may have changed the row between a `Stop` and this retry.
                     (Some(_), _) => {
                         let row = engine.get(txn, &self.table, key)?;

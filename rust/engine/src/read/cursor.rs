@@ -12,8 +12,10 @@ use crate::error::{Attempt, Stop};
 use crate::pool::read_points::ReadPoint;
 use crate::read::leaf_walk::LeafWalk;
 use crate::read::merged;
+use crate::read::own_changes::OwnChanges;
 use crate::read::prefetch::{LEAVES_AHEAD, leaves_after};
 use crate::schema::table::Table;
+use crate::spill::KeyRange;
 use crate::storage::btree::{Fences, child_below, column_map, descend_with};
 use crate::storage::row::RowView;
 use crate::txn::read_set::{ReadRange, Reads};
@@ -178,8 +180,8 @@ pub struct Cursor {
     reverse: bool,
     left: usize,
     done: bool,
-    /// The transaction's own changes within the range, in key order.
-    own: Vec<(KeyBuf, Write)>,
+    /// The transaction's own changes within the range, if it has any.
+    own: Option<OwnChanges>,
     /// The read set of a serializable transaction, which the commit validates.
     reads: Option<Arc<Reads>>,
     ahead: ReadAhead,
@@ -239,6 +241,7 @@ impl<V: Volume> Engine<V> {
         txn.check_open("range")?;
         self.check_definition_in(txn, table)?;
         table.check_not_dropped(txn.snapshot())?;
+        let is_prefix = txn.is_spilled() && spec.low == spec.high;
         let (low, empty_low) = match spec.low {
             Bound::Unbounded => (None, false),
             Bound::Included(key) => (Some(key), false),
@@ -251,14 +254,15 @@ impl<V: Volume> Engine<V> {
         };
         let crossed = matches!((&low, &high), (Some(low), Some(high)) if low >= high);
         let done = empty_low || crossed || spec.limit == Some(0);
-        let own = if done {
-            Vec::new()
-        } else {
-            let limit = spec.limit.unwrap_or(usize::MAX);
-            let ends = (low.as_ref(), high.as_ref());
-            txn.writes.range(table, ends, (spec.reverse, limit))
-        };
         let (reverse, left) = (spec.reverse, spec.limit.unwrap_or(usize::MAX));
+        let own = if done {
+            None
+        } else {
+            let (low, high) = (low.as_ref(), high.as_ref());
+            let range = KeyRange { low, high, reverse };
+            let changes = txn.writes.range(table.id, range, (left, is_prefix))?;
+            changes.map(|changes| OwnChanges::new(changes, reverse))
+        };
         Ok(Cursor {
             table: table.clone(),
             point: txn.point.clone(),
@@ -307,7 +311,7 @@ impl Cursor {
     /// Lists the remaining leaves, for a caller that reads them itself. Only for a forward cursor with no buffered
     /// writes in its range and no read set. The row limit is ignored.
     pub fn leaf_walk(&self) -> Option<LeafWalk> {
-        let is_simple = self.own.is_empty() && self.reads.is_none() && !self.reverse;
+        let is_simple = self.own.is_none() && self.reads.is_none() && !self.reverse;
         is_simple.then(|| {
             let range = (self.low.clone(), self.high.clone());
             LeafWalk::new(self.table.clone(), self.point.clone(), range, self.done)
@@ -316,13 +320,17 @@ impl Cursor {
 
     /// Whether the transaction has changed rows of the range.
     pub fn has_own_changes(&self) -> bool {
-        !self.own.is_empty()
+        self.own.is_some()
     }
 
     /// The next rows; `None` at the end. The cursor keeps its position if a call must be retried, as after a cache
     /// miss.
     pub fn next_block<V: Volume>(&mut self, engine: &Engine<V>) -> Attempt<Option<Block>> {
         while !self.done {
+            if let Some(own) = &mut self.own {
+                let position = if self.reverse { &self.high } else { &self.low };
+                own.slide_to(position.as_ref())?;
+            }
             let leaf_slice = self.next_leaf_slice(engine)?;
             // Everything that may need a retry, such as a page read, runs before the position advances.
             let own = self.own_within(&leaf_slice.fences);
@@ -333,7 +341,7 @@ impl Cursor {
                     ranks: leaf_slice.ranks.clone(),
                 }
             } else {
-                Rows::Merged(self.merge(&leaf_slice, &self.own[own])?)
+                Rows::Merged(self.merge(&leaf_slice, own)?)
             };
             let (low, high) = self.within(&leaf_slice.fences);
             let mut read = self.reads.is_some().then(|| ReadRange {
@@ -417,14 +425,16 @@ impl Cursor {
         let view = engine.view_of(&self.point);
         let mut newest = Lsn::NONE;
         let choose = |inner: &InnerRef<'_>| self.next_child(inner);
-        let (page, fences) = descend_with(&view, &self.table, choose, &mut newest)?;
+        let (page, mut fences) = descend_with(&view, &self.table, choose, &mut newest)?;
         self.point.note(newest);
         let leaf = LeafRef::new(&page)?;
-        let start = self.low.as_deref().map_or(0, |low| leaf.lower_bound(low));
-        let end = self
-            .high
-            .as_deref()
-            .map_or(leaf.len(), |high| leaf.lower_bound(high));
+        let (mut low, mut high) = (self.low.as_ref(), self.high.as_ref());
+        if let Some(own) = &self.own {
+            own.clip(&mut fences);
+            (low, high) = self.within(&fences);
+        }
+        let start = low.map_or(0, |low| leaf.lower_bound(low));
+        let end = high.map_or(leaf.len(), |high| leaf.lower_bound(high));
         Ok(LeafSlice {
             ranks: start..end.max(start),
             page,
@@ -442,11 +452,14 @@ impl Cursor {
         (low, high)
     }
 
-    fn own_within(&self, fences: &Fences) -> Range<usize> {
+    fn own_within(&self, fences: &Fences) -> &[(KeyBuf, Write)] {
+        let Some(OwnChanges { window, .. }) = &self.own else {
+            return &[];
+        };
         let (low, high) = self.within(fences);
-        let position = |key: &KeyBuf| self.own.partition_point(|(own, _)| own < key);
+        let position = |key: &KeyBuf| window.partition_point(|(own, _)| own < key);
         let start = low.map_or(0, position);
-        start..high.map_or(self.own.len(), position).max(start)
+        &window[start..high.map_or(window.len(), position).max(start)]
     }
 
     /// Merges the leaf's rows with the transaction's buffered changes, in scan order.

@@ -242,7 +242,7 @@ impl<V: Volume> Engine<V> {
         table: &Arc<Table>,
         key: &[u8],
     ) -> Attempt<Option<RowView>> {
-        match txn.writes.get(table, key) {
+        match txn.writes.get(table, key)?.as_deref() {
             None => self.locked_row(txn, table, key),
             Some(write) => self.written(txn, table, key, write),
         }

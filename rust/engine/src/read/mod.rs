@@ -4,6 +4,7 @@ pub(crate) mod cursor;
 mod estimate;
 pub(crate) mod leaf_walk;
 pub(crate) mod locking;
+mod own_changes;
 pub(crate) mod prefetch;
 
 use std::sync::Arc;
@@ -30,7 +31,7 @@ impl<V: Volume> Engine<V> {
         txn.check_open("get")?;
         self.check_definition_in(txn, table)?;
         txn.freeze_snapshot();
-        match txn.writes.get(table, key) {
+        match txn.writes.get(table, key)?.as_deref() {
             None => self.stored(txn, table, key),
             Some(write) => {
                 let base = match write {
@@ -84,7 +85,7 @@ impl<V: Volume> Engine<V> {
         }
         if txn.writes.table(table.id).is_some() {
             for key in keys {
-                found.push(match txn.writes.get(table, key) {
+                found.push(match txn.writes.get(table, key)?.as_deref() {
                     Some(_) => self.get(txn, table, key)?,
                     None => self.look_up_at(point, table, key)?,
                 });

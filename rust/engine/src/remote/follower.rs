@@ -138,6 +138,7 @@ impl<V: Volume> Engine<V> {
 
     fn validate(&self, txn: &Txn) -> Attempt<WriteSet> {
         txn.check_open("commit")?;
+        txn.writes.check_in_memory()?;
         let committing = self.committing.lock();
         let (at, conflicts) = (self.published(), &committing.conflicts);
         if txn.branch != committing.branch {

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use aurora_page::{KeyBuf, Lsn, ObjectId};
+use aurora_page::{Lsn, ObjectId};
 use serde::{Deserialize, Serialize};
 
 use crate::schema::table::Table;
@@ -151,12 +151,7 @@ impl Writes {
         let is_kept =
             |id: ObjectId| after.is_some_and(|after| after.objects().any(|kept| kept == id));
         for id in before.objects().filter(|id| !is_kept(*id)) {
-            let Some(tree) = self.table(id).cloned() else {
-                continue;
-            };
-            let keys: Vec<KeyBuf> = self.of(id).map(|(key, _)| key.clone()).collect();
-            keys.iter().for_each(|key| self.remove(&tree, key));
-            self.tables.remove(&id);
+            self.remove_tree(id);
         }
         if let Some(after) = after
             && let Some(written) = self.tables.get_mut(&after.id)

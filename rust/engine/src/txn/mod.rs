@@ -5,13 +5,20 @@ pub(crate) mod changed_keys;
 pub(crate) mod conflicts;
 pub(crate) mod deferred;
 pub(crate) mod drafts;
+mod frozen;
+mod lookup;
 pub(crate) mod prepared;
 pub(crate) mod read_set;
+mod runs;
 pub(crate) mod savepoint;
 mod shareable;
+mod spill;
+mod undo;
+pub(crate) mod unreconciled;
 mod writes;
 
 use std::any::Any;
+use std::borrow::Cow;
 use std::sync::Arc;
 
 use aurora_page::{BufferReuseGuard, KeyBuf, Lsn, ObjectId, PageId};
@@ -32,6 +39,8 @@ use crate::txn::drafts::Draft;
 use crate::txn::prepared::Prepared;
 use crate::txn::read_set::Reads;
 
+pub use frozen::Frozen;
+pub(crate) use runs::WriteCursor;
 pub use writes::OwnChange;
 pub(crate) use writes::{
     EntryWrites, Row, SharedRows, Write, Writes, Written, check_limits, value_weight,
@@ -250,8 +259,8 @@ impl Txn {
     }
 
     /// The transaction's buffered change of a row.
-    pub fn change_of(&self, table: &Table, key: &[u8]) -> OwnChange {
-        OwnChange(self.writes.get(table, key).cloned())
+    pub fn change_of(&self, table: &Table, key: &[u8]) -> Result<OwnChange, EngineError> {
+        Ok(OwnChange(self.writes.get(table, key)?.map(Cow::into_owned)))
     }
 
     /// A counter that increases with each write or schema change of the transaction.
@@ -309,9 +318,21 @@ impl Txn {
         Box::new(self.writes.shared())
     }
 
-    /// Bytes of its write buffer.
+    /// The size of the write buffer, in memory and in temporary files.
     pub fn bytes(&self) -> u64 {
-        self.writes.bytes
+        self.writes.total_bytes()
+    }
+
+    /// The size of the part of the write buffer that is in memory.
+    #[inline]
+    pub fn memory_bytes(&self) -> u64 {
+        self.writes.memory_bytes()
+    }
+
+    /// Whether some of the transaction's changes are in a temporary file.
+    #[inline]
+    pub fn is_spilled(&self) -> bool {
+        self.writes.is_spilled()
     }
 
     /// The LSN of the newest change that the transaction has read. Its results are final once this is durable.

@@ -1,26 +1,22 @@
-//! Savepoints: an undo log of the buffered writes since a point in the transaction.
+//! Savepoints: points to which a transaction can return. `txn::undo` restores the buffered writes.
 
-use aurora_page::{KeyBuf, ObjectId};
+use aurora_page::ObjectId;
 use rustc_hash::FxHashMap;
 
 use crate::error::EngineError;
 use crate::txn::attached::Attached;
 use crate::txn::deferred::ConstraintModes;
 use crate::txn::drafts::Draft;
-use crate::txn::{Txn, Write, Writes, Written};
+use crate::txn::{Txn, Writes, Written};
 
 /// A savepoint of a transaction.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Savepoint(u64);
 
-/// An active savepoint. `replaced` has, for each key changed since, its buffered write at that time, or `None` if it
-/// had none.
+/// An active savepoint. Its mark in the undo stack has the same index.
 pub(crate) struct SavepointState {
     id: u64,
     name: Option<String>,
-    replaced: FxHashMap<(ObjectId, KeyBuf), Option<Write>>,
-    /// The value of [`Writes::unbuffered`] when the savepoint was created.
-    unbuffered: usize,
     choices: ConstraintModes,
     attached: Attached,
     /// The table definitions to restore on rollback. Saved at the first schema change after the savepoint.
@@ -32,15 +28,6 @@ impl SavepointState {
     pub fn is_after(&self, savepoints: u64) -> bool {
         self.id > savepoints
     }
-
-    /// Saves a key's previous write, if this is its first change since the savepoint. Returns whether it was.
-    pub fn keep(&mut self, tree_key: &(ObjectId, KeyBuf), before: Option<Write>) -> bool {
-        let is_first = !self.replaced.contains_key(tree_key);
-        if is_first {
-            self.replaced.insert(tree_key.clone(), before);
-        }
-        is_first
-    }
 }
 
 impl Txn {
@@ -49,11 +36,10 @@ impl Txn {
         self.check_open("savepoint")?;
         self.writes.savepoints += 1;
         let id = self.writes.savepoints;
+        self.writes.begin_undo();
         self.writes.savepoint_stack.push(SavepointState {
             id,
             name,
-            replaced: FxHashMap::default(),
-            unbuffered: self.writes.unbuffered,
             choices: self.deferred.choices.clone(),
             attached: self.attached.clone(),
             schema: None,
@@ -78,16 +64,14 @@ impl Txn {
     pub fn rollback_to(&mut self, savepoint: Savepoint) -> Result<(), EngineError> {
         self.check_open("rollback to a savepoint")?;
         let at = self.writes.mark(savepoint)?;
-        for newest in (at..self.writes.savepoint_stack.len()).rev() {
-            let mark = &mut self.writes.savepoint_stack[newest];
-            let (replaced, schema) = (std::mem::take(&mut mark.replaced), mark.schema.take());
-            self.writes.restore(replaced);
-            if let Some(schema) = schema {
+        // If the temporary file is unreadable, end the transaction, so that it cannot commit the unwanted changes.
+        self.writes.undo_to(at).inspect_err(|_| self.close())?;
+        for mark in self.writes.savepoint_stack[at..].iter_mut().rev() {
+            if let Some(schema) = mark.schema.take() {
                 (self.writes.drafts, self.writes.tables) = schema;
             }
         }
         self.writes.savepoint_stack.truncate(at + 1);
-        self.writes.unbuffered = self.writes.savepoint_stack[at].unbuffered;
         for running_actions in [
             &mut self.deferred.waiting,
             &mut self.deferred.running_actions,
@@ -119,18 +103,8 @@ impl Txn {
             {
                 below.schema = mark.schema;
             }
-            for (tree_key, before) in mark.replaced {
-                let bytes = crate::txn::writes::weight_of(&tree_key.1, before.as_ref());
-                // If the enclosing savepoint has saved this key too, its older version wins.
-                let kept = match self.writes.savepoint_stack.last_mut() {
-                    Some(below) => below.keep(&tree_key, before),
-                    None => false,
-                };
-                if !kept {
-                    self.writes.saved -= bytes;
-                }
-            }
         }
+        self.writes.end_undo(at);
         Ok(())
     }
 
@@ -145,7 +119,7 @@ impl Writes {
         let found = self
             .savepoint_stack
             .iter()
-            .position(|mark| mark.id == savepoint.0);
+            .rposition(|mark| mark.id == savepoint.0);
         found.ok_or_else(|| unknown(&format!("number {}", savepoint.0)))
     }
 }

@@ -1,7 +1,8 @@
 //! A transaction's write buffer: its changes of rows and index entries, and the limits on their size.
+//!
+//! The newest changes are in memory. A large transaction has the others in sorted runs (`txn::spill`).
 
-use std::collections::btree_map::Entry;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use aurora_page::{KeyBuf, Lsn, ObjectId, Value};
@@ -11,11 +12,16 @@ use rustc_hash::FxHashMap;
 use crate::error::EngineError;
 use crate::schema::index::Index;
 use crate::schema::table::Table;
+use crate::spill::Merges;
 use crate::storage::overflow::Spill;
-use crate::txn::conflicts;
 use crate::txn::drafts::Draft;
+use crate::txn::frozen::Views;
+use crate::txn::lookup::cursor_from;
+use crate::txn::runs::{Runs, WriteCursor};
 use crate::txn::savepoint::SavepointState;
 use crate::txn::shareable::Shareable;
+use crate::txn::undo::Undo;
+use crate::txn::unreconciled::Unreconciled;
 
 /// A change of one row, not yet committed.
 #[derive(Clone, Debug, PartialEq)]
@@ -92,39 +98,79 @@ impl Written {
     }
 }
 
-type Rows = BTreeMap<(ObjectId, KeyBuf), Write>;
+pub(super) type TreeKey = (ObjectId, KeyBuf);
 
-fn rows_of(rows: &Rows, object: ObjectId) -> impl Iterator<Item = (&KeyBuf, &Write)> {
+/// What the memory or a run holds for a key. `None` is a tombstone: it cancels the key's change in an older run.
+pub(super) type Slot = Option<Write>;
+
+pub(super) type Rows = BTreeMap<TreeKey, Slot>;
+
+pub(super) fn slots_of(
+    rows: &Rows,
+    object: ObjectId,
+) -> impl DoubleEndedIterator<Item = (&KeyBuf, &Slot)> {
     let first = |object| (object, KeyBuf::new());
     let all = first(object)..first(ObjectId(object.0 + 1));
-    rows.range(all).map(|((_, key), write)| (key, write))
+    rows.range(all).map(|((_, key), slot)| (key, slot))
+}
+
+fn rows_of(rows: &Rows, object: ObjectId) -> impl Iterator<Item = (&KeyBuf, &Write)> {
+    slots_of(rows, object).filter_map(|(key, slot)| Some((key, slot.as_ref()?)))
 }
 
 /// The changes in a follower's buffer, for a sequencer in the same process.
-#[derive(Clone, Debug)]
+#[derive(Clone)]
 pub(crate) struct SharedRows {
     rows: Arc<Rows>,
+    runs: Option<Arc<Runs>>,
     bytes: u64,
     unbuffered: usize,
+}
+
+impl std::fmt::Debug for SharedRows {
+    fn fmt(&self, out: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(out, "SharedRows of size {}", self.size())
+    }
 }
 
 impl SharedRows {
     /// The larger of the number of changes and their size in KiB.
     pub fn size(&self) -> usize {
-        self.rows.len().max((self.bytes >> 10) as usize)
+        let (records, bytes) = (self.runs.as_ref()).map_or((0, 0), |it| (it.records, it.bytes()));
+        (self.rows.len() + records).max(((self.bytes + bytes) >> 10) as usize)
     }
 
-    /// Returns the changes of one table or index, in key order.
+    pub fn is_spilled(&self) -> bool {
+        self.runs.is_some()
+    }
+
+    /// As [`Writes::of`].
     pub fn of(&self, object: ObjectId) -> impl Iterator<Item = (&KeyBuf, &Write)> {
+        debug_assert!(!self.is_spilled());
         rows_of(&self.rows, object)
+    }
+
+    /// As [`Writes::cursor`].
+    pub fn cursor(&self, tree: ObjectId, from: &[u8]) -> Result<WriteCursor, EngineError> {
+        cursor_from((&self.rows, self.runs.as_ref()), tree, from)
     }
 }
 
 /// The changes of a transaction by table and key.
 #[derive(Default)]
 pub(crate) struct Writes {
-    rows: Shareable<Rows>,
+    /// The changes in memory.
+    pub(super) rows: Shareable<Rows>,
+    pub(super) runs: Option<Arc<Runs>>,
+    pub(super) merges: FxHashMap<ObjectId, Merges>,
+    /// Whether the next spill comes at half the threshold. A rollback that reads changes back into memory sets this.
+    /// Otherwise a loop of small writes and rollbacks near the threshold would spill and read them each time.
+    pub spills_early: bool,
+    pub(super) views: Views,
+    /// One mark for each savepoint, and one for the batch that is being written.
+    pub(super) undo_stack: Vec<Undo>,
     pub(super) tables: FxHashMap<ObjectId, Written>,
+    /// The size of `rows`.
     pub(super) bytes: u64,
     /// The number of index entries that the commit will remove, but whose removal is not in `rows`. They count toward
     /// the limit on changes.
@@ -143,7 +189,7 @@ pub(crate) struct Writes {
     /// them.
     pub scratch: Vec<String>,
     /// The rows changed since the last repeatable read (`write::repeatable`). `None` if there has been no such read.
-    pub unreconciled: Option<BTreeSet<(ObjectId, KeyBuf)>>,
+    pub unreconciled: Option<Unreconciled>,
     /// A counter that increases with every change.
     pub(super) edits: u64,
     /// Whether a change has had an infinite date or timestamp, which needs feature level 10.
@@ -174,7 +220,7 @@ impl Write {
         !index.is_ready() || changes.iter().any(is_read)
     }
 
-    fn weight(&self) -> usize {
+    pub(crate) fn weight(&self) -> usize {
         match self {
             Write::Put { row, .. } => row.weight(),
             Write::Update { changes, .. } => changes
@@ -193,7 +239,7 @@ fn weight(key: &KeyBuf, write: &Write) -> u64 {
     (CHANGE_BYTES + key.len() + write.weight()) as u64
 }
 
-/// The bytes of one undo entry of a savepoint.
+/// The bytes of a slot or of an undo entry.
 pub(super) fn weight_of(key: &KeyBuf, write: Option<&Write>) -> u64 {
     (CHANGE_BYTES + key.len() + write.map_or(0, Write::weight)) as u64
 }
@@ -217,7 +263,32 @@ impl Writes {
     }
 
     pub fn is_empty(&self) -> bool {
-        self.rows.is_empty()
+        match self.views.current() {
+            Some(view) => view.changes == 0,
+            None => self.rows.is_empty() && self.runs.is_none(),
+        }
+    }
+
+    /// Whether some changes are in a temporary file.
+    #[inline]
+    pub fn is_spilled(&self) -> bool {
+        self.runs.is_some()
+    }
+
+    /// Fails if the buffer has spilled, for code that reads only the changes in memory.
+    pub fn check_in_memory(&self) -> Result<(), EngineError> {
+        check_limits(self.total_bytes(), 0, (self.bytes, 0))
+    }
+
+    /// The size of the changes and undo logs in memory.
+    #[inline]
+    pub fn memory_bytes(&self) -> u64 {
+        self.bytes + self.saved
+    }
+
+    /// The size of the changes in memory and in files.
+    pub fn total_bytes(&self) -> u64 {
+        self.bytes + self.runs.as_ref().map_or(0, |runs| runs.bytes())
     }
 
     /// Moves the changes into an `Arc`, so that [`Writes::shared`] need not copy them.
@@ -232,6 +303,7 @@ impl Writes {
         };
         Some(SharedRows {
             rows: rows.clone(),
+            runs: self.runs.clone(),
             bytes: self.bytes,
             unbuffered: self.unbuffered,
         })
@@ -240,6 +312,7 @@ impl Writes {
     /// Replaces this buffer's changes with a follower's. The commit applies only those of `tables`.
     pub fn adopt(&mut self, shared: &SharedRows, tables: &[Arc<Table>]) {
         self.rows = Shareable::Shared(shared.rows.clone());
+        self.runs.clone_from(&shared.runs);
         (self.bytes, self.unbuffered) = (shared.bytes, shared.unbuffered);
         self.tables = tables
             .iter()
@@ -247,17 +320,54 @@ impl Writes {
             .collect();
     }
 
-    /// How many rows and entries of indexes are changed.
+    /// How many rows and entries of indexes are changed. After a spill, this is an upper bound.
     pub fn len(&self) -> usize {
-        self.rows.len() + self.unbuffered
+        (self.views.current()).map_or_else(|| self.latest_len(), |view| view.changes)
     }
 
-    #[inline]
-    pub fn get(&self, table: &Table, key: &[u8]) -> Option<&Write> {
-        if self.rows.is_empty() {
-            return None;
+    pub(super) fn latest_len(&self) -> usize {
+        self.rows.len() + self.unbuffered + self.runs.as_ref().map_or(0, |runs| runs.records)
+    }
+
+    /// Stores a key's slot in memory, or with `None` removes it. Returns the previous one.
+    pub(super) fn replace(&mut self, tree_key: &TreeKey, slot: Option<Slot>) -> Option<Slot> {
+        let (tree, key) = tree_key;
+        let before = match slot {
+            Some(slot) => {
+                self.bytes += weight_of(key, slot.as_ref());
+                self.rows.insert((*tree, KeyBuf::from_slice(key)), slot)
+            }
+            None => self.rows.remove(tree_key),
+        };
+        self.bytes -= (before.as_ref()).map_or(0, |slot| weight_of(key, slot.as_ref()));
+        if !self.views.is_empty() {
+            for view in self.views.attached() {
+                (view.replaced.entry(tree_key.clone())).or_insert_with(|| before.clone());
+            }
         }
-        self.rows.get(&(table.id, KeyBuf::from_slice(key)))
+        before
+    }
+
+    /// As [`Writes::replace`], for a change that a rollback can undo.
+    pub(super) fn set(&mut self, tree_key: TreeKey, slot: Option<Slot>) {
+        debug_assert!(
+            self.views.current().is_none(),
+            "a write during a frozen read"
+        );
+        let before = self.replace(&tree_key, slot);
+        self.log_undo(tree_key, before);
+        self.edits += 1;
+    }
+
+    /// Replaces all changes in memory. The caller takes care of the undo logs.
+    pub(super) fn replace_memory(&mut self, rows: Rows) {
+        self.views
+            .attached()
+            .for_each(|view| view.detach(&self.rows));
+        self.bytes = (rows.iter())
+            .map(|((_, key), slot)| weight_of(key, slot.as_ref()))
+            .sum();
+        self.rows = Shareable::Own(rows);
     }
 
     /// Buffers a change, replacing any earlier one of the same key. Fails without effect if that would exceed a limit.
@@ -268,24 +378,8 @@ impl Writes {
         write: Write,
         limits: (u64, u64),
     ) -> Result<(), EngineError> {
-        let (tree_key, count) = ((table.id, key), self.len() as u64);
-        let entry = self.rows.entry((table.id, KeyBuf::from_slice(&tree_key.1)));
-        let replaced = match &entry {
-            Entry::Occupied(old) => Some(weight(&tree_key.1, old.get())),
-            Entry::Vacant(_) => None,
-        };
-        let bytes = self.bytes - replaced.unwrap_or(0) + weight(&tree_key.1, &write);
-        let count = count + u64::from(replaced.is_none());
-        check_limits(bytes + self.saved, count, limits)?;
-        let before = match entry {
-            Entry::Occupied(mut old) => Some(old.insert(write)),
-            Entry::Vacant(free) => {
-                free.insert(write);
-                None
-            }
-        };
-        self.bytes = bytes;
-        self.edits += 1;
+        self.check_change_fits(table, &key, &write, &EntryWrites::default(), limits)?;
+        let tree_key = (table.id, key);
         self.tables
             .entry(table.id)
             .or_insert_with(|| Written::new(table))
@@ -295,14 +389,9 @@ impl Writes {
             .as_mut()
             .filter(|_| table.index_of.is_none())
         {
-            tree_keys.insert(tree_key.clone());
+            tree_keys.insert(&tree_key);
         }
-        if let Some(mark) = self.savepoint_stack.last_mut() {
-            let bytes = weight_of(&tree_key.1, before.as_ref());
-            if mark.keep(&tree_key, before) {
-                self.saved += bytes;
-            }
-        }
+        self.set(tree_key, Some(Some(write)));
         Ok(())
     }
 
@@ -312,21 +401,17 @@ impl Writes {
         table: &Arc<Table>,
         rows: impl Iterator<Item = (KeyBuf, Write)>,
     ) -> Result<(), EngineError> {
-        if !self.rows.is_empty() || !self.savepoint_stack.is_empty() || self.unreconciled.is_some()
-        {
+        if !self.rows.is_empty() || self.logs_undo() || self.unreconciled.is_some() {
             let mut rows = rows;
             return rows
                 .try_for_each(|(key, write)| self.put(table, key, write, (u64::MAX, u64::MAX)));
         }
         self.edits += 1;
-        let bytes = &mut self.bytes;
         // Building the map in bulk avoids a search for each row.
-        *self.rows = rows
-            .map(|(key, write)| {
-                *bytes += weight(&key, &write);
-                ((table.id, key), write)
-            })
-            .collect();
+        self.replace_memory(
+            rows.map(|(key, write)| ((table.id, key), Some(write)))
+                .collect(),
+        );
         if !self.rows.is_empty() {
             let written = self.tables.entry(table.id);
             written.or_insert_with(|| Written::new(table)).note(table);
@@ -334,8 +419,8 @@ impl Writes {
         Ok(())
     }
 
-    /// Checks that a row change and its index changes fit the transaction's limits, counting each as an additional
-    /// change.
+    /// Checks that a row change and its index changes fit the transaction's limits, counting each entry as an
+    /// additional change.
     pub fn check_change_fits(
         &self,
         table: &Table,
@@ -353,72 +438,31 @@ impl Writes {
         let count = (self.len() + 1 + entries.writes.len() + entries.unbuffered) as u64;
         // The size of the replaced write costs a search, so look it up only near the limit.
         check_limits(bytes, count, limits).or_else(|_| {
-            let replaced = self.get(table, key).map_or(0, |old| weight(key, old));
-            check_limits(bytes - replaced, count, limits)
+            let old = self.rows.get(&(table.id, key.clone()));
+            let replaced = old.map_or(0, |old| weight_of(key, old.as_ref()));
+            check_limits(bytes - replaced, count - u64::from(old.is_some()), limits)
         })
     }
 
-    /// Whether `count` more changes with `bytes` in total are within the limits, whatever their keys.
-    pub fn fits_limits(
-        &self,
-        bytes: u64,
-        count: usize,
-        (bytes_max, count_max): (u64, u64),
-    ) -> bool {
-        let all = bytes + (CHANGE_BYTES * count) as u64;
-        // Allow for a savepoint's undo entries, which hold each key and the write that it replaces, if any.
-        let kept = if self.savepoint_stack.is_empty() {
-            0
-        } else {
-            all
-        };
-        self.bytes + self.saved + all + kept <= bytes_max
-            && (self.len() + count) as u64 <= count_max
+    /// An upper bound for [`Writes::memory_bytes`] after `count` more changes with `bytes` in total.
+    pub fn memory_bytes_after(&self, bytes: u64, count: usize) -> u64 {
+        // An undo entry holds the key again.
+        let copies = 1 + u64::from(self.logs_undo());
+        self.memory_bytes() + copies * (bytes + (CHANGE_BYTES * count) as u64)
     }
 
-    /// Restores a key's previous buffered write.
-    pub fn restore_write(&mut self, table: &Table, key: KeyBuf, before: Option<Write>) {
-        self.remove(table, &key);
-        if let Some(write) = before {
-            self.bytes += weight(&key, &write);
-            self.rows.insert((table.id, key), write);
-        }
-    }
-
-    /// Forgets a change.
+    /// Forgets the change of a row.
     pub fn remove(&mut self, table: &Table, key: &[u8]) {
-        let tree_key = (table.id, KeyBuf::from_slice(key));
         if let Some(written) = self.tables.get_mut(&table.id) {
             written.note(table);
         }
-        if let Some(write) = self.rows.remove(&tree_key) {
-            self.edits += 1;
-            self.bytes -= weight(&tree_key.1, &write);
-            if let Some(mark) = self.savepoint_stack.last_mut() {
-                let bytes = weight_of(&tree_key.1, Some(&write));
-                if mark.keep(&tree_key, Some(write)) {
-                    self.saved += bytes;
-                }
-            }
-        }
-    }
-
-    /// Applies a savepoint's undo entries.
-    pub fn restore(&mut self, replaced: FxHashMap<(ObjectId, KeyBuf), Option<Write>>) {
-        if let Some(tree_keys) = &mut self.unreconciled {
-            tree_keys.extend(replaced.keys().cloned());
-        }
-        for (tree_key, before) in replaced {
-            self.saved -= weight_of(&tree_key.1, before.as_ref());
-            self.bytes += before
-                .as_ref()
-                .map_or(0, |write| weight(&tree_key.1, write));
-            let now = match before {
-                Some(write) => self.rows.insert(tree_key.clone(), write),
-                None => self.rows.remove(&tree_key),
-            };
-            self.bytes -= now.map_or(0, |write| weight(&tree_key.1, &write));
-        }
+        let may_be_spilled = (self.runs.iter())
+            .flat_map(|runs| runs.of(table.id))
+            .any(|run| run.may_contain(key));
+        self.set(
+            (table.id, KeyBuf::from_slice(key)),
+            may_be_spilled.then_some(None),
+        );
     }
 
     /// The tables that are changed.
@@ -437,45 +481,15 @@ impl Writes {
         written.is_some_and(|written| !written.maintained_indexes.contains(&tree))
     }
 
-    /// The changes of a table, or those of an index's entries, by key.
+    /// The changes of a table, or those of an index's entries, by key. A spilled buffer needs [`Writes::cursor`].
     pub fn of(&self, object: ObjectId) -> impl Iterator<Item = (&KeyBuf, &Write)> {
+        debug_assert!(!self.is_spilled());
         rows_of(&self.rows, object)
     }
 
-    /// All changes by table and key.
+    /// All changes by table and key. The buffer must not have spilled.
     pub fn iter(&self) -> impl Iterator<Item = (ObjectId, &KeyBuf, &Write)> + Clone {
-        self.rows
-            .iter()
-            .map(|((object, key), write)| (*object, key, write))
-    }
-
-    /// The table's changes with `low <= key < high`, in ascending order. Returns only those that a scan of `limit` rows
-    /// can reach, starting from the high end if `reverse`.
-    pub fn range(
-        &self,
-        table: &Table,
-        (low, high): (Option<&KeyBuf>, Option<&KeyBuf>),
-        (reverse, limit): (bool, usize),
-    ) -> Vec<(KeyBuf, Write)> {
-        let Some(keys) = conflicts::keys_of(table.id, low, high) else {
-            return Vec::new();
-        };
-        let mut left = limit;
-        let mut met = |write: &Write| {
-            let is_met = left > 0;
-            // Only a `Put` is certain to yield a row.
-            left = left.saturating_sub(usize::from(matches!(write, Write::Put { .. })));
-            is_met
-        };
-        let changes = self.rows.range(keys);
-        let own = |((_, key), write): (&(ObjectId, KeyBuf), &Write)| (key.clone(), write.clone());
-        if reverse {
-            let changes = changes.rev().take_while(|(_, write)| met(write));
-            let mut changes: Vec<_> = changes.map(own).collect();
-            changes.reverse();
-            return changes;
-        }
-        let changes = changes.take_while(|(_, write)| met(write));
-        changes.map(own).collect()
+        debug_assert!(!self.is_spilled());
+        (self.rows.iter()).filter_map(|((object, key), slot)| Some((*object, key, slot.as_ref()?)))
     }
 }

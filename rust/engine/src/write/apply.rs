@@ -34,6 +34,7 @@ impl<V: Volume> Engine<V> {
         heads: &Definitions,
         published: &Published,
     ) -> Attempt<ChangedKeys> {
+        txn.writes.check_in_memory()?;
         edit.require_number(txn)?;
         let (writes, since) = (&txn.writes, txn.loads_since());
         let mut noted = ChangedKeys::default();

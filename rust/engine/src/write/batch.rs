@@ -58,9 +58,6 @@ pub struct NewRows {
     progress: Progress,
 }
 
-/// The previous buffered write of each key that a batch has changed.
-type Undo = Vec<(Arc<Table>, KeyBuf, Option<Write>)>;
-
 struct NewRow {
     key: KeyBuf,
     row: Row,
@@ -284,7 +281,7 @@ impl<V: Volume> Engine<V> {
         let mut new = vec![true; rows.len()];
         let mut taken = Vec::new();
         for (position, stored) in rows.progress.order.iter().zip(&rows.progress.stored) {
-            match txn.writes.get(&table, rows.key(*position)) {
+            match txn.writes.get(&table, rows.key(*position))?.as_deref() {
                 // The transaction has deleted the stored row, so the insert replaces it.
                 Some(Write::Delete) => new[*position as usize] = false,
                 None if !stored => {}
@@ -308,7 +305,8 @@ impl<V: Volume> Engine<V> {
         }
         let mut new = vec![true; rows.len()];
         for (position, stored) in rows.progress.order.iter().zip(&rows.progress.stored) {
-            new[*position as usize] = match txn.writes.get(&table, rows.key(*position)) {
+            new[*position as usize] = match txn.writes.get(&table, rows.key(*position))?.as_deref()
+            {
                 Some(write) => matches!(write, Write::Put { new: true, .. }),
                 None => !stored,
             };
@@ -465,12 +463,14 @@ impl<V: Volume> Engine<V> {
         rows: &mut NewRows,
         new: &[bool],
     ) -> Attempt<()> {
-        let limits = (self.config.tx_bytes_max, self.config.tx_records_max);
+        self.spill_if_full(txn)?;
+        let limits = self.limits_of(txn);
         txn.writes.has_infinity |= rows.has_infinity;
-        // Fast path: without indexes or constraints, a batch that is sure to fit the limits cannot fail and needs no
-        // undo.
+        let bytes = txn.writes.memory_bytes_after(rows.bytes, rows.len());
+        // Fast path: without indexes or constraints, a batch that is sure to fit in memory cannot fail and needs no undo.
         if !table.has_indexes_or_constraints()
-            && txn.writes.fits_limits(rows.bytes, rows.len(), limits)
+            && !self.must_spill(bytes)
+            && check_limits(bytes, (txn.changes() + rows.len()) as u64, limits).is_ok()
         {
             let unique = rows.progress.first_duplicate.is_none();
             let mut writes = rows.take().into_iter().zip(new).map(|(row, new)| {
@@ -487,18 +487,18 @@ impl<V: Volume> Engine<V> {
         if self.locks.remote.is_some() && txn.isolation == Isolation::ReadCommitted {
             self.expect_uniques(txn, table, rows);
         }
-        let (mut undo, unbuffered) = (Vec::with_capacity(rows.len()), txn.writes.unbuffered);
-        let done = self.put_checked(txn, table, rows, new, &mut undo);
+        let mark = txn.writes.begin_undo();
+        let done = self.put_checked(txn, table, rows, new);
+        let undone = done.is_err().then(|| txn.writes.undo_to(mark));
+        txn.writes.end_undo(mark);
+        // The transaction must not commit a part of the batch.
+        undone.transpose().inspect_err(|_| txn.close())?;
         if done.is_err() || txn.pins.count() > PINS_FOR_COMMIT_MAX {
             self.update_step_pins(txn, &done);
         }
         match done {
             Ok(()) => drop(rows.take()),
             Err(stop) => {
-                for (table, key, before) in undo.into_iter().rev() {
-                    txn.writes.restore_write(&table, key, before);
-                }
-                txn.writes.unbuffered = unbuffered;
                 rows.progress.is_cold = !matches!(stop, Stop::Failed(_));
                 return Err(stop);
             }
@@ -521,14 +521,13 @@ impl<V: Volume> Engine<V> {
         txn.locks.expect(positions.into_iter());
     }
 
-    /// Buffers the rows and checks their constraints, recording each change in `undo`.
+    /// Buffers the rows and checks their constraints.
     fn put_checked(
         &self,
         txn: &mut Txn,
         table: &Arc<Table>,
         rows: &mut NewRows,
         new: &[bool],
-        undo: &mut Undo,
     ) -> Attempt<()> {
         let (mut collisions, mut contestants) = (UniqueCollisions::new(), Vec::new());
         for (position, (row, new)) in rows.rows.iter().zip(new).enumerate() {
@@ -541,7 +540,7 @@ impl<V: Volume> Engine<V> {
                 new: *new,
             };
             rows.progress.checked = position;
-            self.put_one(txn, table, &row.key, write, undo, &mut collisions)?;
+            self.put_one(txn, table, &row.key, write, &mut collisions)?;
             contestants.resize(collisions.len(), position);
         }
         for ((index, entry), position) in collisions.iter().zip(contestants) {
@@ -574,10 +573,10 @@ impl<V: Volume> Engine<V> {
         table: &Arc<Table>,
         key: &KeyBuf,
         write: Write,
-        undo: &mut Undo,
         collisions: &mut UniqueCollisions,
     ) -> Attempt<()> {
-        let limits = (self.config.tx_bytes_max, self.config.tx_records_max);
+        self.spill_if_full(txn)?;
+        let limits = self.limits_of(txn);
         let entries = if table.has_indexes_or_constraints() {
             self.lock_uniques(txn, table, key, &write)?;
             self.derive_entry_writes_with(txn, table, key, &write, false, Some(collisions))?
@@ -586,17 +585,8 @@ impl<V: Volume> Engine<V> {
         };
         txn.writes
             .check_change_fits(table, key, &write, &entries, limits)?;
-        txn.writes.unbuffered += entries.unbuffered;
-        let mut put = |table: &Arc<Table>, key: KeyBuf, write| -> Attempt<()> {
-            let before = txn.writes.get(table, &key).cloned();
-            undo.push((table.clone(), key.clone(), before));
-            Ok(txn.writes.put(table, key, write, (u64::MAX, u64::MAX))?)
-        };
-        put(table, key.clone(), write)?;
-        entries
-            .writes
-            .into_iter()
-            .try_for_each(|(tree, key, write)| put(&tree, key, write))
+        txn.writes.put(table, key.clone(), write, limits)?;
+        self.put_entries(txn, entries)
     }
 
     fn duplicate_row(&self, txn: &Txn, rows: &mut NewRows, position: u32) -> EngineError {

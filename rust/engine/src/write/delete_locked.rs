@@ -58,7 +58,7 @@ impl<V: Volume> Engine<V> {
         table: &Arc<Table>,
         key: &[u8],
     ) -> Attempt<bool> {
-        if txn.writes.get(table, key).is_some() {
+        if txn.writes.get(table, key)?.is_some() {
             return self.delete_row(txn, table, key);
         }
         self.buffer(txn, table, KeyBuf::from_slice(key), Write::Delete)

@@ -357,6 +357,7 @@ impl<V: Volume> Engine<V> {
 
     /// Checks all postponed violations. A commit does so by itself, except in a follower.
     pub fn check_deferred(&self, txn: &mut Txn) -> Attempt<()> {
+        self.spill_if_over_limits(txn)?;
         if txn.has_pending_checks() && txn.isolation == Isolation::ReadCommitted {
             self.refresh_snapshot(txn);
         }

@@ -76,7 +76,7 @@ impl<V: Volume> Engine<V> {
         table.generate(&mut row)?;
         let key = self.check_row(table, &row)?;
         self.lock(txn, table, &key, LockWaitPolicy::Wait)?;
-        let new = match txn.writes.get(table, &key) {
+        let new = match txn.writes.get(table, &key)?.as_deref() {
             Some(Write::Delete) => false,
             Some(_) => return Err(duplicate(txn, table, &key).into()),
             None if self.locked_row(txn, table, &key)?.is_some() => {
@@ -98,7 +98,7 @@ impl<V: Volume> Engine<V> {
                 .update_row(txn, table, &key, (0..).zip(row).collect())
                 .map(drop);
         }
-        let new = match txn.writes.get(table, &key) {
+        let new = match txn.writes.get(table, &key)?.as_deref() {
             Some(write) => matches!(write, Write::Put { new: true, .. }),
             None => self.locked_row(txn, table, &key)?.is_none(),
         };
@@ -173,7 +173,7 @@ impl<V: Volume> Engine<V> {
         changes: Vec<(u16, Value)>,
     ) -> Attempt<bool> {
         self.lock(txn, table, key, LockWaitPolicy::Wait)?;
-        match txn.writes.get(table, key) {
+        match txn.writes.get(table, key)?.as_deref() {
             Some(Write::Delete) => Ok(false),
             Some(Write::Put { row, new }) => {
                 let (mut values, new) = (row_values(table, row)?, *new);
@@ -217,9 +217,10 @@ impl<V: Volume> Engine<V> {
         key: &[u8],
     ) -> Attempt<bool> {
         self.lock(txn, table, key, LockWaitPolicy::Wait)?;
-        match txn.writes.get(table, key) {
+        match txn.writes.get(table, key)?.as_deref() {
             Some(Write::Delete) => return Ok(false),
             Some(Write::Put { new: true, .. }) => {
+                self.spill_if_full(txn)?;
                 let entries = self.derive_entry_writes(txn, table, key, &Write::Delete)?;
                 txn.writes.remove(table, key);
                 self.put_entries(txn, entries)?;
@@ -331,6 +332,7 @@ impl<V: Volume> Engine<V> {
 
     #[inline(never)]
     fn buffer(&self, txn: &mut Txn, table: &Arc<Table>, key: KeyBuf, write: Write) -> Attempt<()> {
+        self.spill_if_full(txn)?;
         let limits = self.limits_of(txn);
         txn.writes.since.get_or_insert_with(|| self.published());
         if !table.has_indexes_or_constraints() {

@@ -4,7 +4,6 @@
 //! version, that delta and its index entries do not apply there. So before such a read, the delta is replaced with the
 //! whole row.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use aurora_page::{KeyBuf, Lsn, Value, encode_row};
@@ -17,6 +16,7 @@ use crate::pool::read_points::ReadPoint;
 use crate::schema::table::Table;
 use crate::storage::btree::descend;
 use crate::storage::row::RowView;
+use crate::txn::unreconciled::Unreconciled;
 use crate::txn::{EntryWrites, Row, Snapshot, Txn, Write};
 use crate::write::buffered_row;
 
@@ -28,28 +28,39 @@ impl<V: Volume> Engine<V> {
         let Some(repeatable_point) = txn.repeatable_point.clone() else {
             self.begin_statement(txn);
             (txn.repeatable_point, txn.writes.unreconciled) =
-                (Some(txn.point.clone()), Some(BTreeSet::new()));
+                (Some(txn.point.clone()), Some(Unreconciled::default()));
             return Ok(());
         };
-        while let Some(tree_key) = txn
-            .writes
-            .unreconciled
-            .as_ref()
-            .and_then(|all| all.first())
-            .cloned()
-        {
+        // Take the set, so that the writes of the reconciliation do not add to it.
+        let mut unreconciled = txn.writes.unreconciled.take().unwrap_or_default();
+        let done = self.reconcile_all(txn, &repeatable_point, &mut unreconciled);
+        txn.writes.unreconciled = Some(unreconciled);
+        done?;
+        txn.point = repeatable_point;
+        Ok(())
+    }
+
+    /// Reconciles the changes in `unreconciled`, and removes them from it. A retry resumes where it stopped.
+    fn reconcile_all(
+        &self,
+        txn: &mut Txn,
+        repeatable_point: &ReadPoint,
+        unreconciled: &mut Unreconciled,
+    ) -> Attempt<()> {
+        while let Some((tree, key)) = unreconciled.next(&txn.writes)? {
             // Reconcile against the latest state. The read point may still be the old snapshot, if a rollback to a
             // savepoint restored this change after a read.
             self.refresh_snapshot(txn);
-            if let Some(table) = txn.writes.table(tree_key.0).cloned() {
-                self.reconcile(txn, &repeatable_point, &table, &tree_key.1)?;
+            if let Some(table) = txn
+                .writes
+                .table(tree)
+                .filter(|it| it.index_of.is_none())
+                .cloned()
+            {
+                self.reconcile(txn, repeatable_point, &table, &key)?;
             }
-            txn.writes
-                .unreconciled
-                .as_mut()
-                .map(|all| all.remove(&tree_key));
+            unreconciled.remove_next();
         }
-        txn.point = repeatable_point;
         Ok(())
     }
 
@@ -63,12 +74,12 @@ impl<V: Volume> Engine<V> {
         key: &KeyBuf,
     ) -> Attempt<()> {
         let is_relative = matches!(
-            txn.writes.get(table, key),
+            txn.writes.get(table, key)?.as_deref(),
             Some(Write::Update { .. } | Write::Put { new: false, .. })
         );
         // Skip a table that was created or altered after the snapshot. Once it has buffered changes, it cannot be read
         // at that snapshot at all.
-        if !is_relative || table.index_of.is_some() || table.since > repeatable_point.at {
+        if !is_relative || table.since > repeatable_point.at {
             return Ok(());
         }
         if !self.differs_at(txn, table, key, repeatable_point)? {
@@ -97,7 +108,8 @@ impl<V: Volume> Engine<V> {
             }
         }
         let row = buffered_row(table, key, values, self.geometry.page_bytes)?;
-        let limits = (self.config.tx_bytes_max, self.config.tx_records_max);
+        self.spill_if_full(txn)?;
+        let limits = self.limits_of(txn);
         txn.writes
             .put(table, key.clone(), Write::Put { row, new: false }, limits)?;
         self.put_entries(txn, entries)

@@ -128,7 +128,7 @@ impl<V: Volume> Engine<V> {
         table: &Table,
         key: &[u8],
     ) -> Attempt<RowWriter> {
-        if txn.writes.get(table, key).is_some() {
+        if txn.writes.get(table, key)?.is_some() {
             return Ok(RowWriter::Own);
         }
         let name = writers_name(table.id);

@@ -74,7 +74,7 @@ impl Cluster {
     #[pyo3(signature = (
         path, *, create=true, read_only=false, takeover=false, region=None, cache_bytes=None, scan_cache_bytes=None, disk_cache_bytes=None,
         page_bytes=None, segment_bytes=None, window_s=None, nodes=None, background_bytes_per_s=None, repair_bytes_per_s=None, replicas=0, detection_s=None,
-        conflict_bytes=None, volume_bytes_max=None, clone_of=None, clone_at=None, backup=None, backup_off=false, restore_from=None,
+        conflict_bytes=None, transaction_spill_bytes=None, volume_bytes_max=None, clone_of=None, clone_at=None, backup=None, backup_off=false, restore_from=None,
         restore_at=None, restore_report=None, restore_at_once=false, restore_rest=None, restore_bytes_per_s=None,
         tails=None, repair_across_zones=false, private=true, shared_wal=None, salvage=false, shared=None, timeout_s=None, repack=true,
         remote=None, replace_after_s=None, narrow_after_s=None, recovery_wait_s=None, memory_bytes=None
@@ -98,6 +98,7 @@ impl Cluster {
         replicas: usize,
         detection_s: Option<f64>,
         conflict_bytes: Option<u64>,
+        transaction_spill_bytes: Option<u64>,
         volume_bytes_max: Option<u64>,
         clone_of: Option<&Bound<'_, Cluster>>,
         clone_at: Option<&Bound<'_, PyAny>>,
@@ -183,6 +184,9 @@ impl Cluster {
         options.scan_cache_bytes = scan_cache_bytes;
         let budget = Budget::apply(py, &mut options, memory_bytes, cache_bytes)?;
         options.conflict_bytes = conflict_bytes.unwrap_or(options.conflict_bytes);
+        options
+            .set_transaction_spill_bytes(transaction_spill_bytes)
+            .map_err(|error| raise(py, error))?;
         options.repair_bytes_per_s = repair_bytes_per_s.unwrap_or(options.repair_bytes_per_s);
         options.background_bytes_per_s =
             background_bytes_per_s.unwrap_or(options.background_bytes_per_s);

@@ -164,6 +164,8 @@ pub fn raise_engine(py: Python<'_>, error: &EngineError) -> PyErr {
             E::ReadOnlyCluster { reason } => ReadOnlyCluster { reason },
             E::UnknownSavepoint { name } => UnknownSavepoint { name },
             E::TransactionTooLarge { what, limit, got } => TransactionTooLarge { what, limit, got },
+            E::TemporaryFile { is_full: true, .. } => DiskFull {},
+            E::TemporaryFile { .. } => DiskFailed {},
             E::ReadOnlyTransaction { .. } => ReadOnlyTransaction {},
             E::TransactionClosed { .. } => TransactionClosed {},
             E::Token { limit, got } =>

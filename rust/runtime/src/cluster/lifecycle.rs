@@ -135,6 +135,7 @@ impl Cluster {
             cache_bytes: cache_bytes(&first.class, options.cache_bytes)
                 .min(options.cache_bytes_max()),
             conflict_bytes: options.conflict_bytes,
+            tx_spill_bytes: options.transaction_spill_bytes,
             last_time_us,
             replication: true,
             free_memory: aurora_memory::free_for_commit,
@@ -180,6 +181,7 @@ impl Cluster {
             abandoned_blobs: AbandonedBlobs::default(),
         });
         storage.resize_disk_cache();
+        writer.set_spill_store(Arc::new(storage.temp_location()));
         let instances = Arc::new(Instances::new(storage.clone(), writer, registry));
         let parts = Parts::new(storage, instances, opened.jobs, opened.parent_links, backup);
         parts.backups.store_setting()?;

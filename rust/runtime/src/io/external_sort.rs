@@ -11,10 +11,10 @@
 use std::cmp::Ordering;
 use std::sync::Arc;
 
+use aurora_engine::{MERGED_RUNS_MAX, RunMerge, SortedRun};
 use aurora_page::KeyBuf;
 
 use crate::error::{Error, Result};
-use crate::io::run_merge::{MERGED_RUNS_MAX, RunMerge, SortedRun};
 use crate::io::temp_file::{TempBlock, TempFile, TempLocation};
 
 const BLOCK_BYTES_MIN: usize = 4 << 10;
@@ -160,7 +160,7 @@ impl Sorter {
     /// Replaces all runs with one.
     fn merge_runs(&mut self) -> Result<()> {
         let mut merged = RunWriter::create(self)?;
-        let mut rows = Merge::new(self.run_cursors())?;
+        let mut rows = RunMerge::new(self.run_cursors())?;
         while let Some(cursor) = rows.peek() {
             merged.push(&cursor.entry, cursor.bytes())?;
             rows.advance()?;
@@ -179,7 +179,7 @@ impl Sorter {
         self.sort();
         let mut cursors = self.run_cursors();
         cursors.push(Cursor::new(Source::Arena(self)));
-        Merge::new(cursors)
+        RunMerge::new(cursors).map(Merge)
     }
 
     /// Reads all rows in order, after spilling the arena to free its memory.
@@ -187,7 +187,7 @@ impl Sorter {
         if !self.entries.is_empty() {
             self.spill()?;
         }
-        Merge::new(self.run_cursors())
+        RunMerge::new(self.run_cursors()).map(Merge)
     }
 }
 
@@ -332,16 +332,16 @@ impl SortedRun for Cursor<'_> {
 }
 
 /// The output of a [`Sorter`].
-pub(crate) type Merge<'s> = RunMerge<Cursor<'s>>;
+pub(crate) struct Merge<'s>(RunMerge<Cursor<'s>>);
 
 impl Merge<'_> {
     pub(crate) fn next(&mut self) -> Result<Option<SortedRow>> {
-        let row = self.peek().map(|cursor| SortedRow {
+        let row = self.0.peek().map(|cursor| SortedRow {
             key: KeyBuf::from_slice(cursor.entry.key(cursor.bytes())),
             row: cursor.entry.row(cursor.bytes()).to_vec(),
             input_index: cursor.entry.input_index,
         });
-        self.advance()?;
+        self.0.advance()?;
         Ok(row)
     }
 }

@@ -15,7 +15,7 @@ pub(crate) mod parallel;
 pub(crate) mod permissions;
 pub(crate) mod priority;
 pub(crate) mod readonly_disk;
-pub(crate) mod run_merge;
+mod spill_store;
 pub(crate) mod temp_file;
 pub(crate) mod throttle;
 pub(crate) mod unlink_watch;

@@ -1,4 +1,4 @@
-//! The temporary files to which queries, loads and SQL operators spill.
+//! The temporary files to which transactions, queries, loads and SQL operators spill.
 //!
 //! A file has no name, so the operating system frees it however the process ends. It holds blocks of bytes. Their
 //! positions and checksums stay in memory, which lets many sequences of blocks share one file.
@@ -12,7 +12,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use aurora_page::crc32c;
 use aurora_store::{Disk, is_full};
 use parking_lot::Mutex;
-use rustix::fs::{Mode, OFlags};
+use rustix::fs::{FallocateFlags, Mode, OFlags};
 
 use crate::error::{AtPath, Error, Result};
 use crate::io::permissions::{FileMode, ModeDisk};
@@ -68,14 +68,7 @@ impl From<TempFileError> for Error {
 }
 
 /// Identifies a block in its [`TempFile`].
-#[derive(Clone, Copy)]
-pub struct TempBlock {
-    /// The offset in a file, or the block's index in memory.
-    position: u64,
-    /// The block's size.
-    pub bytes: usize,
-    crc: u32,
-}
+pub type TempBlock = aurora_engine::SpillBlock;
 
 enum Backing {
     Disk { file: File, end: AtomicU64 },
@@ -84,6 +77,8 @@ enum Backing {
 
 /// An append-only file of checksummed blocks, which threads can share.
 pub struct TempFile {
+    /// The process that created the file.
+    creator: u32,
     dir: PathBuf,
     backing: Backing,
 }
@@ -99,6 +94,7 @@ impl TempFile {
                 .or_else(|error| TempFile::new(&TempLocation::System).map_err(|_| error)),
             (None, TempLocation::System) => TempFile::in_dir(std::env::temp_dir(), None),
             (None, TempLocation::Memory) => Ok(TempFile {
+                creator: std::process::id(),
                 dir: "memory".into(),
                 backing: Backing::Memory(Mutex::default()),
             }),
@@ -112,7 +108,11 @@ impl TempFile {
         });
         let end = AtomicU64::new(0);
         match created.map(|file| Backing::Disk { file, end }) {
-            Ok(backing) => Ok(TempFile { dir, backing }),
+            Ok(backing) => Ok(TempFile {
+                creator: std::process::id(),
+                dir,
+                backing,
+            }),
             Err(source) => Err(TempFileError { dir, source }),
         }
     }
@@ -155,6 +155,23 @@ impl TempFile {
             return Err(self.failed(io::Error::new(ErrorKind::InvalidData, fault)));
         }
         Ok(())
+    }
+
+    /// Frees the blocks from `first` to `last`, which must not be read again.
+    pub(crate) fn free(&self, first: TempBlock, last: TempBlock) {
+        match &self.backing {
+            // A forked child shares the file with its parent, which still needs the blocks.
+            Backing::Disk { .. } if self.creator != std::process::id() => {}
+            Backing::Disk { file, .. } => {
+                let flags = FallocateFlags::PUNCH_HOLE | FallocateFlags::KEEP_SIZE;
+                let bytes = last.position + last.bytes as u64 - first.position;
+                // A file system that cannot punch holes frees the space when the file is closed.
+                let _ = rustix::fs::fallocate(file, flags, first.position, bytes);
+            }
+            Backing::Memory(blocks) => {
+                blocks.lock()[first.position as usize..=last.position as usize].fill_with(Vec::new);
+            }
+        }
     }
 
     fn failed(&self, source: io::Error) -> TempFileError {

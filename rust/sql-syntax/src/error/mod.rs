@@ -147,6 +147,8 @@ fn engine_state(error: &EngineError) -> SqlState {
         E::SqlCall { state, .. } => interned_state(state),
         E::AutoIncrementEnd { .. } => SqlState::SEQUENCE_GENERATOR_LIMIT_EXCEEDED,
         E::TransactionTooLarge { what, .. } if *what == E::FREE_MEMORY => SqlState::OUT_OF_MEMORY,
+        E::TemporaryFile { is_full: true, .. } => SqlState::DISK_FULL,
+        E::TemporaryFile { .. } => SqlState::IO_ERROR,
         E::ValueTooLarge { .. }
         | E::RowTooLarge { .. }
         | E::TransactionTooLarge { .. }

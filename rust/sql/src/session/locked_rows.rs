@@ -95,9 +95,13 @@ impl LockedRows {
         }
         let note = |_: &Engine, txn: &mut Txn| {
             let entry = |(key, table): (&Option<KeyBuf>, &Arc<SqlTable>)| {
-                (key.as_ref()).map(|key| (key.clone(), txn.change_of(table.table(), key)))
+                let Some(key) = key else { return Ok(None) };
+                Attempt::Ok(Some((key.clone(), txn.change_of(table.table(), key)?)))
             };
-            Attempt::Ok(keys.iter().zip(tables.iter().cycle()).map(entry).collect())
+            keys.iter()
+                .zip(tables.iter().cycle())
+                .map(entry)
+                .collect::<Attempt<Vec<_>>>()
         };
         let rows = txn.later_step(Via(host), note).or_sql()?;
         outcome.narrow_to(statement.clone());
@@ -132,10 +136,14 @@ impl LockedRows {
         };
         let entries = &self.rows[index * self.tables.len()..];
         let compare = |_: &Engine, txn: &mut Txn| {
-            Attempt::Ok(self.tables.iter().zip(entries).any(|(table, entry)| {
-                (entry.as_ref())
-                    .is_some_and(|(key, then)| txn.change_of(table.table(), key) != *then)
-            }))
+            for (table, entry) in self.tables.iter().zip(entries) {
+                if let Some((key, then)) = entry
+                    && txn.change_of(table.table(), key)? != *then
+                {
+                    return Ok(true);
+                }
+            }
+            Attempt::Ok(false)
         };
         txn.later_step(Via(host), compare).or_sql()
     }

@@ -206,6 +206,7 @@ impl Member {
         let config = EngineConfig {
             cache_bytes: owner_finder.options.member_cache_bytes(false),
             conflict_bytes: owner_finder.options.conflict_bytes,
+            tx_spill_bytes: owner_finder.options.transaction_spill_bytes,
             replication: true,
             free_memory: aurora_memory::free_for_commit,
             ..EngineConfig::default()
@@ -272,6 +273,10 @@ impl Member {
             core,
             thread: Mutex::new(Some(thread)),
         };
+        member
+            .core
+            .instance
+            .set_spill_store(Arc::new(member.temp_location()));
         if member.is_distributed() && member.core.owner_finder.member().direct_commits {
             member.core.start_commit_courier()?;
         }

@@ -4,8 +4,8 @@ use std::cmp::Ordering;
 use std::sync::Arc;
 
 use aurora_datum::{Datum, Result};
+use aurora_engine::{MERGED_RUNS_MAX, RunMerge, SortedRun};
 use aurora_memory::Spilling;
-use aurora_runtime::{MERGED_RUNS_MAX, RunMerge, SortedRun};
 
 use crate::execute::env::Run;
 use crate::execute::host::Timed;

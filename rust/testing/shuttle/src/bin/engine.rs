@@ -45,6 +45,8 @@ mod pool;
 mod read;
 #[path = "../../../../engine/src/schema/mod.rs"]
 mod schema;
+#[path = "../../../../engine/src/spill/mod.rs"]
+mod spill;
 #[path = "../../../../engine/src/storage/mod.rs"]
 mod storage;
 #[path = "../../../../engine/src/txn/mod.rs"]
