@@ -62,6 +62,13 @@ pub fn watching<T>(check: &dyn Fn() -> Result<()>, work: impl FnOnce() -> T) -> 
     work()
 }
 
+/// As [`watching`], but `check` replaces the checks that are in force. So they do not pile up in a deep recursion.
+#[inline]
+pub fn watching_only<T>(check: &dyn Fn() -> Result<()>, work: impl FnOnce() -> T) -> T {
+    let _outer = Replaced::by(None);
+    watching(check, work)
+}
+
 /// Does `work` to its end, for a caller that cannot fail. Its only errors must be those of [`spend`].
 pub(crate) fn unwatched<T>(work: impl FnOnce() -> Result<T>) -> T {
     let (_outer, left) = (Replaced::by(None), LEFT.get());

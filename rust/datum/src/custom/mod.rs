@@ -12,6 +12,7 @@ mod mac;
 mod money;
 mod network;
 mod range;
+mod refcursor;
 mod system;
 mod timetz;
 mod xid8;
@@ -20,6 +21,7 @@ pub use bits::{BIT, VARBIT};
 pub use lsn::LogPosition;
 pub use network::{CIDR, INET};
 pub use range::{RANGES, RangeFamily};
+pub use refcursor::REFCURSOR;
 pub use system::{TID, Tid, XID, Xid};
 pub use timetz::TIMETZ;
 pub use xid8::FullXid;
@@ -49,6 +51,7 @@ pub(crate) static TYPES: &[Type] = &[
     RANGES[4].multirange.ty(),
     RANGES[5].range.ty(),
     RANGES[5].multirange.ty(),
+    REFCURSOR.ty(),
     TID.ty(),
     TIMETZ.ty(),
     VARBIT.ty(),

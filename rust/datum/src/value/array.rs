@@ -73,6 +73,29 @@ impl Array {
         array
     }
 
+    /// In an array of one dimension, replaces an element or adds one after the last, without copying the others. No
+    /// subscript means after the last. Returns false, and changes nothing, for any other array or subscript.
+    pub fn set_in_place(&mut self, subscript: Option<i64>, value: &Datum) -> Result<bool> {
+        let [only] = &mut self.dimensions[..] else {
+            return Ok(false);
+        };
+        let next = only.upper() + 1;
+        match subscript.unwrap_or(next) {
+            at if (only.lower..next).contains(&at) => {
+                self.items[(at - only.lower) as usize] = value.clone()
+            }
+            at if at == next && at < i32::MAX.into() => {
+                if self.items.len() == self.items.capacity() {
+                    check_size(size_of_val(&self.items[..]))?;
+                }
+                self.items.push(value.clone());
+                only.length += 1;
+            }
+            _ => return Ok(false),
+        }
+        Ok(true)
+    }
+
     /// The product of the dimensions' lengths must be the number of items.
     pub(crate) fn shaped(dimensions: Vec<Dimension>, items: Vec<Datum>) -> Result<Array> {
         check_dimension_count(dimensions.len())?;

@@ -62,6 +62,7 @@ pub use roles::{
     may_hold_password,
 };
 pub use schema_elements::SchemaElement;
+pub(crate) use script::token_length;
 pub use script::{first_word, highest_placeholder, split, statements};
 pub use stored::{
     called_function, parenthesized, relation_oids, unparenthesized, with_column_ids,
@@ -181,6 +182,14 @@ pub fn parse_query(text: &str) -> Result<Box<ast::Query>> {
     parse_all(text, tokens::of_statement(text)?, |parser| {
         parser.parse_query()
     })
+}
+
+/// The value of a string literal.
+pub(crate) fn parse_string(text: &str) -> Result<String> {
+    let tokens = tokens::of_statement(text)?;
+    let mut reader = reader::Reader::new(text, &tokens);
+    let value = reader.value()?;
+    reader.check_finished().map(|()| value)
 }
 
 /// Parses the name of a type.

@@ -89,7 +89,7 @@ pub fn first_word(text: &str) -> &str {
 }
 
 /// The length of the first string, comment, word or other byte. `None` if the text ends before it does.
-pub(super) fn token_length(bytes: &[u8]) -> Option<usize> {
+pub(crate) fn token_length(bytes: &[u8]) -> Option<usize> {
     let is_letter = |byte: &u8| byte.is_ascii_alphabetic() || *byte == b'_' || !byte.is_ascii();
     let is_in_name = |byte: &u8| is_letter(byte) || byte.is_ascii_digit();
     match bytes {
