@@ -191,6 +191,7 @@ pub use storage::extents::Run;
 pub use storage::overflow::{OverflowReader, VALUE_BYTES_MAX};
 pub use storage::row::RowView;
 pub use txn::savepoint::Savepoint;
+pub use txn::suspended::SuspendedStatement;
 pub use txn::{Commit, Frozen, Isolation, Mode, OwnChange, Snapshot, Txn};
 pub use write::actions::Atomic;
 pub use write::batch::NewRows;

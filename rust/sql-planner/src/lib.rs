@@ -13,4 +13,4 @@ pub mod bind;
 pub mod optimize;
 
 use aurora_sql_execute::{catalog, collation, execute, lower, plan, stored, system};
-use aurora_sql_syntax::{error, recurse, syntax};
+use aurora_sql_syntax::{error, program, recurse, syntax};

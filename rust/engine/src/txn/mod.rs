@@ -13,6 +13,7 @@ mod runs;
 pub(crate) mod savepoint;
 mod shareable;
 mod spill;
+pub(crate) mod suspended;
 mod undo;
 pub(crate) mod unreconciled;
 mod writes;

@@ -264,9 +264,7 @@ impl Connection<'_> {
         });
         self.peer.out().encoding = self.session.encoding();
         for notice in self.session.take_notices() {
-            self.peer
-                .out()
-                .notice(notice.severity, notice.state, &notice.message);
+            self.peer.out().notice(&notice);
         }
         result
     }

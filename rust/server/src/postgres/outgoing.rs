@@ -1,7 +1,7 @@
 //! The server's messages. They are written straight into the send buffer, so that a row costs no allocation.
 
 use aurora_datum::{Context, Datum, Encoding, Error, Field, Result, SqlState, Type};
-use aurora_sql::{Notification, OutputColumn, RESULT_CHANGED, TransactionStatus};
+use aurora_sql::{Notice, Notification, OutputColumn, RESULT_CHANGED, TransactionStatus};
 use bytes::BufMut;
 
 /// The messages without a body, by their type.
@@ -205,12 +205,16 @@ impl Outgoing {
         })
     }
 
-    pub fn notice(&mut self, severity: &str, state: SqlState, message: &str) {
-        self.report(b'N', severity, state, &[(b'M', Some(message))]);
+    pub fn notice(&mut self, notice: &Notice) {
+        self.report_fields(b'N', notice.severity, &notice.report, 0);
     }
 
     /// `offset` is the number of characters before the statement in the client's text.
     pub fn error(&mut self, severity: &str, error: &Error, offset: usize) {
+        self.report_fields(b'E', severity, error, offset);
+    }
+
+    fn report_fields(&mut self, kind: u8, severity: &str, error: &Error, offset: usize) {
         let (message, position) = (
             error.message(),
             error
@@ -226,7 +230,7 @@ impl Outgoing {
         ];
         let others = error.fields().filter(|(field, _)| *field != Field::Message);
         fields.extend(others.map(|(field, text)| (field as u8, Some(text))));
-        self.report(b'E', severity, error.state(), &fields);
+        self.report(kind, severity, error.state(), &fields);
     }
 
     fn report(&mut self, kind: u8, severity: &str, state: SqlState, fields: &[(u8, Option<&str>)]) {

@@ -2,7 +2,7 @@
 
 use aurora_datum::{Context, Datum, Error, Result, SqlState};
 use aurora_session::{Awaited, Waiting};
-use aurora_sql::{Client, OutputColumn};
+use aurora_sql::{Client, Notice, OutputColumn};
 use bytes::BytesMut;
 
 use super::outgoing::{Bare, Outgoing};
@@ -46,6 +46,11 @@ impl Client for Peer {
     ) -> Result<()> {
         self.out().row(row, columns, binary, context)?;
         self.flush_if_full()
+    }
+
+    fn notice(&self, notice: &Notice) -> Result<()> {
+        self.out().notice(notice);
+        self.flush()
     }
 
     fn begin_copy_in(&self, columns: usize, is_binary: bool) -> Result<()> {

@@ -15,6 +15,8 @@ pub struct Identity {
     pub session: User,
     /// What SET ROLE has chosen.
     pub role: Option<User>,
+    /// The owner of the SECURITY DEFINER routine that is running.
+    pub definer: Option<User>,
     pub is_remote: bool,
     /// The OID of the database that it was allowed to connect to. Another may get that name.
     pub database: Option<u32>,
@@ -32,7 +34,10 @@ impl Identity {
     /// The role whose privileges count.
     #[inline]
     pub fn current(&self) -> &User {
-        self.role.as_ref().unwrap_or(&self.session)
+        self.definer
+            .as_ref()
+            .or(self.role.as_ref())
+            .unwrap_or(&self.session)
     }
 
     pub fn session_user(&self) -> &str {

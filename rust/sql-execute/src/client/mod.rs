@@ -18,11 +18,12 @@ mod exports;
 mod mysql;
 mod outbox;
 
+use std::any::Any;
 use std::collections::VecDeque;
 use std::ops::Range;
 use std::sync::{Arc, OnceLock, Weak};
 
-use aurora_datum::{Context, Datum, Result, SeededRandom, SqlState, Type};
+use aurora_datum::{Context, Datum, Error, Result, SeededRandom, Type};
 use aurora_session::Backend;
 use parking_lot::Mutex;
 use rustc_hash::FxHashMap;
@@ -38,8 +39,10 @@ pub use outbox::{CHANNEL_BYTES_MAX, ChannelRequest, Notification, Outbox};
 use crate::plan::OutputColumn;
 use crate::syntax::CursorOptions;
 
-/// The most notices that one request gets.
-const NOTICES_MAX: usize = 1000;
+/// Notices wait for the end of their statement. Once they have so many bytes, further ones are dropped.
+const NOTICE_BYTES_MAX: usize = 8 << 20;
+/// The memory of a notice besides its texts.
+const NOTICE_BYTES: usize = 256;
 
 /// Whether this process only reads: it is a replica, or has opened the cluster read-only.
 #[inline]
@@ -64,6 +67,9 @@ pub trait Client {
         context: &Context,
     ) -> Result<()>;
 
+    /// Sends a notice at once.
+    fn notice(&self, notice: &Notice) -> Result<()>;
+
     /// Asks for the data of a `COPY FROM STDIN`.
     fn begin_copy_in(&self, columns: usize, is_binary: bool) -> Result<()>;
 
@@ -83,22 +89,22 @@ pub trait Client {
 /// A message that does not stop a statement.
 #[derive(Debug)]
 pub struct Notice {
-    /// `NOTICE` or `WARNING`.
+    /// Such as `NOTICE` or `WARNING`.
     pub severity: &'static str,
-    /// Its code.
-    pub state: SqlState,
-    /// Its text.
-    pub message: String,
+    /// Its code, its text and its other fields.
+    pub report: Error,
 }
 
-/// A call of `set_config`. It takes effect when its statement ends.
-#[derive(Debug)]
+/// A call of `set_config`, or a `SET` in a function. It takes effect when its statement ends.
+#[derive(Clone, Debug)]
 pub struct Assignment {
     pub name: String,
     pub value: Option<String>,
     /// The value as SHOW will give it.
     pub shown: String,
     pub is_local: bool,
+    /// Whether the privilege to make it has been checked, as that of a function's owner may have been.
+    pub is_permitted: bool,
 }
 
 /// A prepared statement, as the catalog shows it.
@@ -178,7 +184,10 @@ pub struct SessionState {
     pub cursors: Mutex<FxHashMap<String, Weak<CurrentRows>>>,
     pub random: Arc<SeededRandom>,
     pub mysql: Mutex<MySqlState>,
-    notices: Mutex<Vec<Notice>>,
+    /// What the session shares with its routines. A higher layer knows the type.
+    pub routines: OnceLock<Arc<dyn Any + Send + Sync>>,
+    /// With their size.
+    notices: Mutex<(Vec<Notice>, usize)>,
 }
 
 impl SessionState {
@@ -192,8 +201,10 @@ impl SessionState {
 
     /// Only a client on the network gets notices.
     pub fn notify(&self, notice: Notice) {
-        let mut notices = self.notices.lock();
-        if self.activity.get().is_some() && notices.len() < NOTICES_MAX {
+        let (notices, bytes) = &mut *self.notices.lock();
+        if self.activity.get().is_some() && *bytes < NOTICE_BYTES_MAX {
+            let fields = notice.report.fields().map(|(_, text)| text.len());
+            *bytes += NOTICE_BYTES + notice.report.message().len() + fields.sum::<usize>();
             notices.push(notice);
         }
     }
@@ -207,6 +218,6 @@ impl SessionState {
     }
 
     pub fn take_notices(&self) -> Vec<Notice> {
-        std::mem::take(&mut self.notices.lock())
+        std::mem::take(&mut *self.notices.lock()).0
     }
 }

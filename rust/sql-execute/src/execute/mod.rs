@@ -56,7 +56,11 @@ pub use change::write::{stored_value, with_row_if_readable};
 pub(crate) use change::writer_context::writer_context;
 pub use change::writer_context::writing_in;
 pub use explain::{Explain, ExplainFormat, Explained};
-pub use expression::standalone::{display_alone, evaluate_alone, within_limit};
+pub use expression::invocation::{
+    Invocation, Returned, RoutineRunner, TriggerData, check_routine_depth, in_routine,
+    install_detached_runner, routine_depth, trigger_depth,
+};
+pub use expression::standalone::{Evaluator, display_alone, evaluate_alone, within_limit};
 pub use external::{resolve_external, session_functions, target_of, with_present_names};
 pub use host::{Host, Timed, Via};
 pub use scan::key_ranges::intervals;

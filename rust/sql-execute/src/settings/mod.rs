@@ -6,6 +6,7 @@ mod monitoring;
 mod mysql;
 mod values;
 
+use std::any::Any;
 use std::collections::BTreeMap;
 use std::sync::{Arc, LazyLock};
 use std::time::Duration;
@@ -84,6 +85,8 @@ pub struct Settings {
     /// The text of each setting that was set and that no other field shows. An application's own have a dot in their names.
     pub others: Arc<BTreeMap<String, String>>,
     pub mysql: MySqlSettings,
+    /// What runs the bodies of routines. It is a `Box<dyn RoutineRunner>` of the executor, which lies above the settings.
+    pub runner: Option<Arc<dyn Any + Send + Sync>>,
 }
 
 /// The isolation level and access mode of a transaction.
@@ -139,6 +142,7 @@ impl Default for Settings {
             least_severity: severity_rank("notice").unwrap_or(0),
             others: NO_OTHERS.clone(),
             mysql: MySqlSettings::default(),
+            runner: None,
         }
     }
 }
@@ -173,16 +177,22 @@ impl Settings {
 
     /// Tells the client something, unless `client_min_messages` is above the severity.
     pub fn notify(&self, severity: &'static str, state: SqlState, message: impl Into<String>) {
-        if let Some(session) = &self.session
-            && !self.is_mysql()
-            && severity_rank(severity) >= Some(self.least_severity)
-        {
+        if let Some(session) = self.session.as_ref().filter(|_| self.reports(severity)) {
             session.notify(Notice {
                 severity,
-                state,
-                message: message.into(),
+                report: Error::new(state, message),
             });
         }
+    }
+
+    /// Whether the client gets notices of a severity.
+    pub fn reports(&self, severity: &str) -> bool {
+        let rank = severity_rank(if severity == "DEBUG" {
+            "debug1"
+        } else {
+            severity
+        });
+        !self.is_mysql() && (severity == "INFO" || rank >= Some(self.least_severity))
     }
 
     /// Tells the client that `IF EXISTS` or `IF NOT EXISTS` has taken effect.

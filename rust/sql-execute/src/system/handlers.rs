@@ -103,7 +103,7 @@ pub(super) static HANDLERS: LazyLock<Vec<Handler>> = LazyLock::new(|| {
         let takes_modifier = ty == Type::Record || MODIFIERS.iter().any(|of| of.0 == ty);
         add_conversions((ty.oid(), &ty.to_string()), stem, oids, volatility, if takes_modifier { &[OID, INTEGER] } else { &[] });
     }
-    for of in CustomType::all().filter(|of| of.ty().category_letter() != "R") {
+    for of in CustomType::all().filter(|of| of.ty().category_letter() != "R" && of.handlers.0 != "text") {
         add_conversions((of.ty().oid(), &of.ty().to_string()), of.handlers.0, of.handlers.1, if of.has_immutable_text { "iiii" } else { "siii" }, &[]);
     }
     add_conversions((2277, "anyarray"), "array_", [750, 751, 2400, 2401], "ssss", &[OID, INTEGER]);

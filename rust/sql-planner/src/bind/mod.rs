@@ -12,6 +12,7 @@
 //! | `query` | SELECT, its other clauses, and set operations |
 //! | `changing` | INSERT, UPDATE, DELETE and MERGE |
 //! | `user_types` | domains, composite types and ranges |
+//! | `variables` | the variables of routines |
 //! | `mysql` | the rules that differ in MySQL |
 
 mod changing;
@@ -28,6 +29,7 @@ mod query;
 mod scope;
 mod system_columns;
 mod user_types;
+mod variables;
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
@@ -79,6 +81,8 @@ struct Binder<'a> {
     /// False in the expressions of a table's definition, which have no subqueries or parameters.
     is_statement: bool,
     parameters: Vec<Type>,
+    /// Set in a statement of a routine.
+    variables: Option<Arc<ParameterNames>>,
     slot_names: Vec<String>,
     shared: Vec<Query>,
     changes: BTreeMap<usize, Change>,
@@ -136,6 +140,9 @@ pub use names::Namespace;
 pub use partial_index::{conjuncts, stored_form, unproven_parts};
 pub use query::column_name::name_for;
 pub use user_types::{DomainRule, bind_domain_check, bind_domain_default, bind_domain_rules};
+pub use variables::{
+    Meaning, ParameterNames, ValueType, bind_conversion, bind_named, bind_variable_types,
+};
 
 /// Binds a query, an insert, an update or a delete. A parameter of unknown type takes the type of its first use.
 pub fn bind(

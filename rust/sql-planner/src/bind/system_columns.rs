@@ -181,10 +181,13 @@ impl Binder<'_> {
             return self.where_clause(tree);
         };
         refuse(&[(self.changed_view.is_some(), "WHERE CURRENT OF on a view")])?;
-        let arguments = vec![
-            text_constant(&name_of(cursor)),
-            text_constant(target.table.name()),
-        ];
+        let name = match self.variable(&[name_of(cursor)]) {
+            Some(Ok(variable)) if variable.ty == aurora_datum::custom::REFCURSOR.ty() => {
+                self.cast(variable, Type::Text)?
+            }
+            _ => text_constant(&name_of(cursor)),
+        };
+        let arguments = vec![name, text_constant(target.table.name())];
         let row = self.call("aurora_cursor_row", arguments)?;
         Ok(vec![self.compare(
             Comparison::Eq,

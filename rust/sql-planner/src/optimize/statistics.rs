@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use aurora_datum::{Result, Type};
+use aurora_datum::{Error, Result, Type};
 use aurora_engine::Table;
 use aurora_page::ObjectId;
 use aurora_session::Database;
@@ -68,18 +68,24 @@ impl SampleCache {
 /// What the optimizer knows about tables.
 #[derive(Clone, Copy)]
 pub struct Statistics<'a> {
-    pub db: &'a Database,
+    /// `None` where a statement can name no table.
+    pub db: Option<&'a Database>,
     pub waiter: Via<'a>,
     pub samples: &'a SampleCache,
 }
 
-impl Statistics<'_> {
+impl<'a> Statistics<'a> {
+    pub fn db(&self) -> Result<&'a Database> {
+        self.db
+            .ok_or_else(|| Error::unsupported("reading a table in this place"))
+    }
+
     /// About how many rows a table has.
     pub fn rows(&self, table: &SqlTable) -> Result<f64> {
         if let Some(rows) = self.rows_between(table.table(), &[], None)? {
             return Ok(rows);
         }
-        let size = self.db.step(self.waiter, |engine| {
+        let size = self.db()?.step(self.waiter, |engine| {
             engine.table_size(table.table(), engine.readable())
         });
         let size = size.or_sql()?;
@@ -94,7 +100,7 @@ impl Statistics<'_> {
         high: Option<&[u8]>,
     ) -> Result<Option<f64>> {
         let rows = self
-            .db
+            .db()?
             .step(self.waiter, |engine| engine.estimate_rows(tree, low, high));
         unless_unreadable(rows.or_sql())
     }
@@ -114,7 +120,8 @@ impl Statistics<'_> {
         {
             return Ok(Some(entry.sample.clone()));
         }
-        let Some(sample) = unless_unreadable(Sample::read(self.db, self.waiter, table).or_sql())?
+        let Some(sample) =
+            unless_unreadable(Sample::read(self.db()?, self.waiter, table).or_sql())?
         else {
             return Ok(None);
         };

@@ -206,7 +206,7 @@ impl Ddl<'_> {
         record: Option<&mut Record>,
     ) -> Result<()> {
         let statistics = Statistics {
-            db: self.txn.database(),
+            db: Some(self.txn.database()),
             waiter: self.waiter,
             samples: &SampleCache::default(),
         };

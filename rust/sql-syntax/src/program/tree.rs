@@ -5,7 +5,7 @@ use aurora_datum::{Field, Result, SqlState, Type};
 use crate::error::fail;
 use crate::syntax::{Direction, check_syntax};
 
-/// The function that stands for an assignment to a part of a value. `a[1] := 2` becomes `a := f(a[1], 2)`.
+/// The function that stands for an assignment to a part of a value. `a[1] := 2` becomes `a := f(a, (a)[1], 2)`.
 pub const ASSIGNED_PART: &str = "aurora_assigned_part";
 
 /// An index into [`Program::variables`].
@@ -103,7 +103,7 @@ pub enum VariableType {
     BuiltIn(Type),
     /// The name of a type, or that of a relation before `%ROWTYPE`.
     Written(String),
-    /// `%TYPE` of a variable, of its field or of a column.
+    /// `%TYPE` of a variable or of a column.
     Like(Reference),
     /// The type of whatever is assigned to it.
     Any,

@@ -107,6 +107,11 @@ impl SqlDatabase {
         host: &dyn Host,
     ) -> Result<Identity> {
         let (old, is_role) = (&settings.identity, setting == "role");
+        if old.definer.is_some() {
+            let message =
+                format!("cannot set parameter \"{setting}\" within security-definer function");
+            return fail(SqlState::INSUFFICIENT_PRIVILEGE, message);
+        }
         let mut new = Identity {
             role: None,
             home: Some(self.db.clone()),

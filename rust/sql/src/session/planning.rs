@@ -106,7 +106,7 @@ impl SqlDatabase {
 
     fn statistics<'a>(&'a self, host: &'a dyn Host) -> Statistics<'a> {
         Statistics {
-            db: &self.db,
+            db: Some(&self.db),
             waiter: Via(host),
             samples: &self.samples,
         }

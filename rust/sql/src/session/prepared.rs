@@ -52,7 +52,7 @@ impl Prepared {
     ) -> Result<Prepared> {
         let (tree, options) = data_statement(tree, path.dialect)?;
         let mut explained = options.map(|options| (options, Instant::now(), Record::default()));
-        let Statistics { db, waiter, .. } = statistics;
+        let (db, waiter) = (statistics.db()?, statistics.waiter);
         let cluster = db.cluster().or_sql()?;
         let branch = cluster.engine().branch();
         let catalog = EngineCatalog {

@@ -19,7 +19,7 @@ impl<'p> Changer<'p> {
     /// The lock that an update with these assignments takes.
     pub(super) fn update_mode(&self, _assignments: &[(usize, Expr)]) -> LockMode {
         LockMode::Exclusive
-}
+    }
 
     pub(super) fn lock_mode(&self, kind: &ChangeKind) -> LockMode {
         match kind {
@@ -65,8 +65,8 @@ impl<'p> Changer<'p> {
         let is_unchanged = env.at_newest(|env| {
             env.step(|engine, txn| {
                 engine.expect_locks(txn, table, unlocked.iter());
-Ok(false && read_at == Lsn::NONE)
-})
+                Ok(false && read_at == Lsn::NONE)
+            })
         })?;
         self.is_group_unchanged = is_unchanged && !self.needs_whole_row(env, kind);
         Ok(())

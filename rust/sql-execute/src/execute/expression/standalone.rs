@@ -1,13 +1,14 @@
-//! Computes and shows the expressions of a table's definition, which belong to no session.
+//! Computes and shows expressions without a statement: those of a table's definition, and those of a routine.
 
 use std::sync::{Arc, LazyLock};
 
 use aurora_datum::{Context, Datum, Result, interrupt};
+use aurora_session::Transaction;
 
 use crate::execute::env::{Caches, Env, Run};
 use crate::execute::explain::display::Printer;
-use crate::execute::{Inputs, Thread, run_without_tables};
-use crate::plan::Expr;
+use crate::execute::{Host, Inputs, Thread, run_without_tables};
+use crate::plan::{Expr, Statement};
 use crate::recurse;
 use crate::settings::Settings;
 
@@ -47,4 +48,53 @@ pub fn display_alone(expr: &Expr, slot_names: Vec<String>) -> String {
         subqueries: Vec::new(),
     }
     .expr(expr)
+}
+
+/// Computes the expressions of a routine that need no tables. Their slots are the routine's variables.
+pub struct Evaluator(Run);
+
+impl Evaluator {
+    pub fn new(
+        txn: Option<Arc<Transaction>>,
+        settings: Arc<Settings>,
+        context: Context,
+    ) -> Evaluator {
+        Evaluator(Run::new(Inputs {
+            statement: RUN.statement.clone(),
+            txn,
+            parameters: Vec::new(),
+            context,
+            settings,
+            analyze: false,
+            is_timed: false,
+        }))
+    }
+
+    #[inline]
+    pub fn inputs(&self) -> &Inputs {
+        &self.0
+    }
+
+    /// The inputs of a statement in the same transaction, with the same settings.
+    pub fn inputs_for(&self, statement: Arc<Statement>, parameters: Vec<Datum>) -> Inputs {
+        Inputs {
+            statement,
+            parameters,
+            ..self.inputs().clone()
+        }
+    }
+
+    /// Checks the privileges of the statement from which an expression was taken.
+    #[inline]
+    pub fn check_privileges(&self, statement: &Arc<Statement>, host: &dyn Host) -> Result<()> {
+        if statement.needs.privileges.is_empty() || self.0.settings.identity.is_admin() {
+            return Ok(());
+        }
+        let run = Run::new(self.inputs_for(statement.clone(), Vec::new()));
+        Env::new(&run, &mut [], &mut Caches::default(), host, None).check_privileges()
+    }
+
+    pub fn value(&self, expr: &Expr, slots: &mut [Datum], host: &dyn Host) -> Result<Datum> {
+        Env::new(&self.0, slots, &mut Caches::default(), host, None).value(expr)
+    }
 }

@@ -161,6 +161,7 @@ fn set_config(env: &mut Env<'_, '_>, a: &[Datum]) -> Result<Datum> {
         value: value.map(str::to_owned),
         shown: shown.clone(),
         is_local,
+        is_permitted: false,
     });
     Ok(Datum::text(shown))
 }

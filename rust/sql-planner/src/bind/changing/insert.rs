@@ -239,7 +239,8 @@ impl Binder<'_> {
         if let (ast::SetExpr::Values(values), None, true) =
             (&*query.body, &query.with, Tail::of(query)?.is_empty())
         {
-            let rows = self.rows_of(values)?;
+            let expanded = self.with_variables_expanded(values);
+            let rows = self.rows_of(expanded.as_ref().unwrap_or(values))?;
             let width = rows.first().map_or(0, |row| row.content.len());
             check_width(width, columns.len(), is_listed)?;
             let clause = if rows.len() == 1 {

@@ -2,7 +2,7 @@
 
 use std::borrow::Cow;
 
-use aurora_datum::{Implied, Result, SqlState, Type};
+use aurora_datum::{Coercion, Implied, Modifier, Result, SqlState, Type, coercion};
 use sqlparser::ast::{self, AccessExpr, Subscript};
 
 use crate::bind::expr::literal::integer_constant;
@@ -13,6 +13,8 @@ use crate::bind::{Binder, syntax_error, unsupported};
 use crate::catalog::{SqlColumn, SqlTable};
 use crate::error::fail;
 use crate::plan::{Expr, ExprKind};
+use crate::program::ASSIGNED_PART;
+use crate::syntax::overloads::arguments_of;
 use crate::syntax::queries::plain_arguments;
 use crate::syntax::{name_of, name_parts};
 
@@ -38,20 +40,24 @@ impl<'t> Part<'t> {
         if let Some(ast::Expr::CompoundFieldAccess { root, access_chain }) = written
             && let ast::Expr::Identifier(column) = &**root
         {
-            let (mut steps, mut last) = (Vec::new(), (name_of(column), Vec::new()));
-            for step in access_chain {
-                match step {
-                    AccessExpr::Subscript(subscript) => last.1.push(subscript),
-                    AccessExpr::Dot(ast::Expr::Identifier(field)) => {
-                        steps.push(std::mem::replace(&mut last, (name_of(field), Vec::new())))
-                    }
-                    AccessExpr::Dot(_) => return syntax_error("a field must be a name"),
-                }
-            }
-            steps.push(last);
-            return Part::nested(steps);
+            return Part::of_chain(name_of(column), access_chain);
         }
         syntax_error("the target of an assignment must be a column")
+    }
+
+    fn of_chain(column: String, chain: &'t [AccessExpr]) -> Result<Part<'t>> {
+        let (mut steps, mut last) = (Vec::new(), (column, Vec::new()));
+        for step in chain {
+            match step {
+                AccessExpr::Subscript(subscript) => last.1.push(subscript),
+                AccessExpr::Dot(ast::Expr::Identifier(field)) => {
+                    steps.push(std::mem::replace(&mut last, (name_of(field), Vec::new())))
+                }
+                AccessExpr::Dot(_) => return syntax_error("a field must be a name"),
+            }
+        }
+        steps.push(last);
+        Part::nested(steps)
     }
 
     /// Each step has a name and the subscripts after it.
@@ -148,6 +154,35 @@ impl Binder<'_> {
         };
         let value = self.assign(value, &*part.typed(column)?)?;
         self.replaced(whole, part, value)
+    }
+
+    /// The new value of a routine's variable after an assignment to a part of it. See [`ASSIGNED_PART`].
+    pub(in crate::bind) fn assigned_part(&mut self, call: &ast::Expr) -> Result<Expr> {
+        let arguments = arguments_of(call, ASSIGNED_PART);
+        let Some(
+            [
+                whole,
+                ast::Expr::CompoundFieldAccess { access_chain, .. },
+                value,
+            ],
+        ) = arguments.as_deref()
+        else {
+            return syntax_error("an assignment needs one target and one value");
+        };
+        let (whole, part) = (
+            self.expr(whole)?,
+            Part::of_chain(String::new(), access_chain)?,
+        );
+        let column = SqlColumn::new(String::new(), whole.ty, Modifier::None)?;
+        let (mut value, ty) = (self.expr(value)?, part.typed(&column)?.ty);
+        // A variable takes any value whose text its type can read.
+        if value.ty != Type::Record
+            && coercion(value.ty, ty).is_none_or(|needed| needed > Coercion::Assignment)
+        {
+            let text = self.cast(value, Type::Text)?;
+            value = self.cast(text, ty)?;
+        }
+        self.with_part(&column, whole, &part, Some(value))
     }
 
     fn replaced(&mut self, whole: Expr, part: &Part<'_>, value: Expr) -> Result<Expr> {

@@ -82,7 +82,11 @@ impl Binder<'_> {
                 "syntax error at or near \"{name}\": write parameters as $1, $2 and so on"
             ));
         };
-        if !(1..=PARAMETERS_MAX).contains(&number) || !self.is_statement {
+        if let Some(variable) = self.variable(&[name.to_owned()]) {
+            return variable;
+        }
+        if !(1..=PARAMETERS_MAX).contains(&number) || !self.is_statement || self.variables.is_some()
+        {
             return fail(
                 SqlState::UNDEFINED_PARAMETER,
                 format!("there is no parameter {name}"),

@@ -17,6 +17,7 @@ use crate::bind::scope::{Clause, Column};
 use crate::bind::{Binder, syntax_error, unsupported};
 use crate::error::fail;
 use crate::plan::{Comparison, Derivation, Expr, ExprKind, Quantifier, Shape};
+use crate::program::ASSIGNED_PART;
 use crate::recurse;
 use crate::syntax::overloads::{marked, symbol_of, written_fields};
 use crate::syntax::{name_of, name_parts, refuse};
@@ -56,7 +57,9 @@ impl Binder<'_> {
     /// The columns that `t.*` stands for in a list, if the tree is that.
     pub(super) fn starred(&self, tree: &ast::Expr) -> Result<Option<&[Column]>> {
         match without_parentheses(tree) {
-            ast::Expr::QualifiedWildcard(name, _) if !self.keeps_rows_whole => {
+            ast::Expr::QualifiedWildcard(name, _)
+                if !self.keeps_rows_whole && self.variable_fields(name).is_none() =>
+            {
                 Ok(Some(&self.relation(&name_parts(name)?)?.columns))
             }
             _ => Ok(None),
@@ -93,10 +96,10 @@ impl Binder<'_> {
         match tree {
             Tree::Identifier(name) => match self.keyword_value(name)? {
                 Some(value) => Ok(value),
-                None => self.column_reference(std::slice::from_ref(name)),
+                None => self.column_or_variable(std::slice::from_ref(name)),
             },
-            Tree::CompoundIdentifier(path) => self.column_reference(path),
-            Tree::QualifiedWildcard(name, _) => self.relation(&name_parts(name)?)?.whole_row(),
+            Tree::CompoundIdentifier(path) => self.column_or_variable(path),
+            Tree::QualifiedWildcard(name, _) => self.starred_row(name),
             Tree::CompoundFieldAccess { root, access_chain } => self.access(root, access_chain),
             Tree::Nested(inner) => self.expr(inner),
             Tree::Value(value) => self.literal(&value.value),
@@ -155,6 +158,11 @@ impl Binder<'_> {
                 end_token: _,
             } => self.case(operand.as_deref(), conditions, else_result.as_deref()),
             Tree::Collate { expr, collation } => self.collate(expr, collation),
+            Tree::Function(function)
+                if self.variables.is_some() && function.name.to_string() == ASSIGNED_PART =>
+            {
+                self.assigned_part(tree)
+            }
             Tree::Function(function) => match marked(function) {
                 Some(inner) => self.expr(inner),
                 None => self.function(function),
@@ -417,7 +425,7 @@ impl Binder<'_> {
                     path.push(name.clone());
                     chain = rest;
                 }
-                self.column_reference(&path)?
+                self.column_or_variable(&path)?
             }
             _ => self.expr(root)?,
         };
@@ -449,6 +457,7 @@ impl Binder<'_> {
             ExprKind::Case(cases) if cases.len() == 3 && cases[1] == Expr::null(Type::Record) => {
                 self.fields_of(&cases[2])
             }
+            ExprKind::Parameter(index) => self.parameter_fields(*index),
             _ => self.records.get(&value.as_slot()?).cloned(),
         }
     }

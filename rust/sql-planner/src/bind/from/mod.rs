@@ -405,6 +405,13 @@ impl Binder<'_> {
             source.scope.relations[0].unlisted = self.traversal_columns_of(only);
             return Ok(self.with_origins(source, None));
         }
+        if let Some(rows) = self.table_variable(&parts) {
+            let mut source = self.functions("unnest".into(), vec![rows], false, alias)?;
+            if alias.is_none() {
+                source.scope.relations[0].name = parts.concat();
+            }
+            return Ok(source);
+        }
         let shown = alias.map_or_else(
             || parts.last().cloned().unwrap_or_default(),
             |alias| name_of(&alias.name),

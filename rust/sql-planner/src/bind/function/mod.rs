@@ -170,7 +170,7 @@ impl Binder<'_> {
         let bind = |argument: &FunctionArg| match argument {
             FunctionArg::Unnamed(FunctionArgExpr::Expr(tree)) => self.expr(tree),
             FunctionArg::Unnamed(FunctionArgExpr::QualifiedWildcard(name)) => {
-                self.relation(&name_parts(name)?)?.whole_row()
+                self.starred_row(name)
             }
             FunctionArg::Unnamed(_) => syntax_error("syntax error at or near \"*\""),
             _ => unsupported("a named argument"),
@@ -186,6 +186,10 @@ impl Binder<'_> {
                 FunctionArg::Unnamed(FunctionArgExpr::QualifiedWildcard(name))
                     if !self.keeps_rows_whole =>
                 {
+                    if let Some(all) = self.variable_fields(name) {
+                        fields.extend(all.into_iter().map(|(_, field)| field));
+                        continue;
+                    }
                     let columns = &self.relation(&name_parts(name)?)?.columns;
                     fields.extend(columns.iter().map(Column::expr));
                 }

@@ -263,9 +263,15 @@ impl Binder<'_> {
                 outputs.extend(columns.iter().map(Output::of));
                 continue;
             }
-            if let ast::SelectItem::UnnamedExpr(tree) = item
-                && let Some(fields) = self.all_fields(tree)?
-            {
+            let fields = match item {
+                ast::SelectItem::UnnamedExpr(tree) => self.all_fields(tree)?,
+                ast::SelectItem::QualifiedWildcard(
+                    ast::SelectItemQualifiedWildcardKind::ObjectName(name),
+                    _,
+                ) => self.variable_fields(name),
+                _ => None,
+            };
+            if let Some(fields) = fields {
                 for (name, value) in fields {
                     let value = self.typed(value)?;
                     outputs.push(Output {

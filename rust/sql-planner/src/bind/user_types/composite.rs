@@ -155,6 +155,9 @@ impl Binder<'_> {
         &mut self,
         tree: &ast::Expr,
     ) -> Result<Option<Vec<(String, Expr)>>> {
+        if let ast::Expr::QualifiedWildcard(name, _) = without_parentheses(tree) {
+            return Ok(self.variable_fields(name));
+        }
         let ast::Expr::CompoundFieldAccess { root, access_chain } = without_parentheses(tree)
         else {
             return Ok(None);

@@ -130,7 +130,7 @@ impl Ddl<'_> {
             Settings::clone(self.settings),
             self.settings.identity.clone(),
         );
-        identity.role = Some(owner.clone());
+        identity.definer = Some(owner.clone());
         settings.set_identity(identity);
         Arc::make_mut(&mut settings.path)
             .schemas

@@ -92,14 +92,15 @@ impl Parser<'_> {
     fn assignment(&mut self) -> Result<Action> {
         let all = self.rest;
         let target = self.target()?;
-        let is_whole = self.until(&[":=", "="])?.is_empty();
-        let written = self.text_of(&all[..all.len() - self.rest.len()]);
+        let whole = self.text_of(&all[..all.len() - self.rest.len()]);
+        let part = self.until(&[":=", "="])?;
+        let part = self.text_of(part);
         self.expect_assignment_sign()?;
         let value = match self.text_until(&[";"])? {
-            value if is_whole => self.builder.add_expression(value)?,
-            value => self
-                .builder
-                .add_expression(&format!("{ASSIGNED_PART}({written}, {value})"))?,
+            value if part.is_empty() => self.builder.add_expression(value)?,
+            value => self.builder.add_expression(&format!(
+                "{ASSIGNED_PART}({whole}, ({whole}){part}, {value})"
+            ))?,
         };
         Ok(Action::Assign(target, value))
     }

@@ -1,0 +1,149 @@
+//! How the executor runs the body of a routine.
+//!
+//! A body needs the parser, the planner and a session, which all lie above the executor. So the settings of a statement
+//! carry a [`RoutineRunner`] down to it.
+
+use std::cell::Cell;
+
+use std::sync::{Arc, OnceLock};
+
+use aurora_datum::{Context, Datum, Error, Result, RowIter, SqlState, Type};
+use aurora_session::Transaction;
+
+use crate::execute::Host;
+use crate::plan::RoutineCall;
+use crate::recurse;
+use crate::settings::Settings;
+
+/// The most routines that can run within each other.
+const DEPTH_MAX: usize = 2000;
+
+/// Runs the routines of checks and indexes, which have no transaction.
+static DETACHED_RUNNER: OnceLock<&'static dyn RoutineRunner> = OnceLock::new();
+
+thread_local! {
+    /// The routines that are running on this thread, and how many of them are triggers.
+    static DEPTHS: Cell<(usize, usize)> = const { Cell::new((0, 0)) };
+}
+
+pub trait RoutineRunner: Send + Sync {
+    /// `arguments` has a value for each input parameter.
+    fn run(&self, invocation: Invocation<'_>, arguments: Vec<Datum>) -> Result<Returned>;
+}
+
+/// The result of a routine.
+pub enum Returned {
+    Value(Datum),
+    /// Each row has one value, which may be a record.
+    Set(RowIter),
+}
+
+/// Why a trigger function is called.
+pub struct TriggerData<'a> {
+    pub name: &'a str,
+    /// `BEFORE`, `AFTER` or `INSTEAD OF`.
+    pub when: &'a str,
+    /// `ROW` or `STATEMENT`.
+    pub level: &'a str,
+    pub operation: &'a str,
+    pub relation_oid: u32,
+    pub schema: &'a str,
+    pub relation: &'a str,
+    pub arguments: &'a [String],
+    /// The composite type of the relation's rows, and so of the function's result.
+    pub row_type: Type,
+    pub old: Datum,
+    pub new: Datum,
+    /// Each has a name and an array of rows.
+    pub transition_tables: &'a [(String, Datum)],
+}
+
+/// One run of a routine, within a statement.
+#[derive(Clone, Copy)]
+pub struct Invocation<'a> {
+    pub call: &'a Arc<RoutineCall>,
+    pub trigger: Option<&'a TriggerData<'a>>,
+    pub txn: Option<&'a Arc<Transaction>>,
+    pub settings: &'a Arc<Settings>,
+    pub context: &'a Context,
+    pub host: &'a dyn Host,
+}
+
+impl Invocation<'_> {
+    /// Runs a routine that returns no set.
+    pub fn value(self, arguments: Vec<Datum>) -> Result<Datum> {
+        match self.run(arguments)? {
+            Returned::Value(value) => Ok(value),
+            Returned::Set(_) => Err(Error::unsupported("a set-returning function in this place")),
+        }
+    }
+
+    pub fn rows(self, arguments: Vec<Datum>) -> Result<RowIter> {
+        Ok(match self.run(arguments)? {
+            Returned::Value(value) => Box::new(std::iter::once(Ok(vec![value]))),
+            Returned::Set(rows) => rows,
+        })
+    }
+
+    fn run(self, arguments: Vec<Datum>) -> Result<Returned> {
+        let runner = match self.txn.is_some() && self.call.embedded.is_none() {
+            true => (self.settings.runner.as_deref())
+                .and_then(|any| any.downcast_ref::<Box<dyn RoutineRunner>>())
+                .map(|runner| &**runner),
+            false => DETACHED_RUNNER.get().copied(),
+        };
+        let runner = runner.ok_or_else(|| self.misplaced())?;
+        in_routine(self.trigger.is_some(), || runner.run(self, arguments))
+    }
+
+    /// The error for a call from a place that lacks what the routine needs.
+    pub fn misplaced(self) -> Error {
+        Error::unsupported(format_args!(
+            "a call of {} in this place",
+            self.call.object.signature()
+        ))
+    }
+}
+
+pub fn install_detached_runner(runner: &'static dyn RoutineRunner) {
+    DETACHED_RUNNER.get_or_init(|| runner);
+}
+
+/// Runs the body of a routine, on a stack with enough room, unless too many are running.
+pub fn in_routine<T>(is_trigger: bool, body: impl FnOnce() -> Result<T>) -> Result<T> {
+    struct Restore((usize, usize));
+    impl Drop for Restore {
+        fn drop(&mut self) {
+            DEPTHS.set(self.0);
+        }
+    }
+    check_routine_depth(DEPTH_MAX)?;
+    let (routines, triggers) = DEPTHS.get();
+    let _restore = Restore(DEPTHS.replace((routines + 1, triggers + usize::from(is_trigger))));
+    recurse(body)
+}
+
+/// Fails if so many routines are running.
+pub fn check_routine_depth(depth_max: usize) -> Result<()> {
+    if routine_depth() < depth_max {
+        return Ok(());
+    }
+    let hint = format!(
+        "routines can call each other {depth_max} levels deep; look for an endless recursion"
+    );
+    Err(Error::new(
+        SqlState::STATEMENT_TOO_COMPLEX,
+        "stack depth limit exceeded",
+    )
+    .with_hint(hint))
+}
+
+/// The number of routines that are running on this thread.
+pub fn routine_depth() -> usize {
+    DEPTHS.get().0
+}
+
+/// The number of triggers among them.
+pub fn trigger_depth() -> usize {
+    DEPTHS.get().1
+}

@@ -1,0 +1,102 @@
+//! The declared types of variables, and the conversions to them that need the catalog.
+
+use aurora_datum::{Error, Result, SqlState, Type};
+
+use super::ValueType;
+use crate::bind::{Binder, Namespace};
+use crate::error::{fail, syntax_error};
+use crate::plan::{Action, Expr, ExprKind, Plan, Query, Statement};
+use crate::program::{Program, Reference, TriggerVariable, VariableType};
+use crate::syntax::parse_type;
+
+/// The type of each variable. `result` is that of the routine, or of a trigger's rows.
+///
+/// The statement has no effect. The types are right for as long as it is valid.
+pub fn bind_variable_types(
+    names: &Namespace<'_>,
+    program: &Program,
+    (parameters, result): (&[Type], Type),
+) -> Result<(Vec<ValueType>, Statement)> {
+    let (mut binder, mut types) = (
+        Binder::of_statement("", names, &[]),
+        Vec::<ValueType>::new(),
+    );
+    for variable in &program.variables {
+        types.push(match &variable.ty {
+            VariableType::Parameter => parameters[types.len()].into(),
+            VariableType::Result => result.into(),
+            VariableType::Trigger(which) => trigger_type(*which, result).into(),
+            VariableType::BuiltIn(ty) => (*ty).into(),
+            VariableType::Any => Type::Unknown.into(),
+            VariableType::Like(reference) => binder.type_like(reference, &types)?,
+            VariableType::Written(text) => {
+                let declared = parse_type(text).and_then(|tree| binder.declared_type(&tree));
+                match declared.map_err(Error::without_position)? {
+                    (ty @ (Type::Unknown | Type::Array(Type::Record)), _) => {
+                        let message =
+                            format!("variable \"{}\" has pseudo-type {ty}", variable.name);
+                        return fail(SqlState::FEATURE_NOT_SUPPORTED, message);
+                    }
+                    declared => ValueType::new(declared),
+                }
+            }
+        });
+    }
+    let nothing = Action::Query(Query::new(Plan::one_row(), Vec::new()));
+    Ok((types, binder.finish(nothing, None)))
+}
+
+fn trigger_type(variable: TriggerVariable, row: Type) -> Type {
+    use TriggerVariable as V;
+    match variable {
+        V::New | V::Old => row,
+        V::Name | V::Relation | V::Schema => Type::Name,
+        V::When | V::Level | V::Operation => Type::Text,
+        V::RelationOid => Type::Oid,
+        V::ArgumentCount => Type::Int4,
+        V::Arguments => Type::Array(&Type::Text),
+    }
+}
+
+/// A query that casts its parameter to a type like `regclass`, or tests it against the constraints of a domain.
+pub fn bind_conversion(names: &Namespace<'_>, from: Type, to: Type) -> Result<Statement> {
+    let mut binder = Binder::of_statement("", names, &[]);
+    binder.parameters = vec![from];
+    let value = binder.cast(Expr::new(ExprKind::Parameter(0), from), to.base())?;
+    let (value, slot) = (binder.constrained(value, to)?, binder.new_slot("value"));
+    let query = Query::new(Plan::one_row().computing(vec![(slot, value)]), vec![slot]);
+    Ok(binder.finish(Action::Query(query), None))
+}
+
+impl Binder<'_> {
+    /// `name%TYPE`, given the types of the earlier variables.
+    fn type_like(
+        &mut self,
+        Reference { path, candidates }: &Reference,
+        earlier: &[ValueType],
+    ) -> Result<ValueType> {
+        if let Some((variable, _)) = candidates.iter().find(|(_, parts)| *parts == path.len()) {
+            return Ok(earlier[*variable].clone());
+        }
+        if let [relation @ .., column] = &path[..]
+            && !relation.is_empty()
+        {
+            let composite = self.names.and_then(|names| {
+                names
+                    .objects
+                    .find_type(names.path, relation)
+                    .ok()??
+                    .as_type()
+            });
+            let row = self.row_type(relation).ok().flatten().or(composite);
+            let fields = row.and_then(Type::fields).unwrap_or_default();
+            if let Some(field) = fields.iter().find(|field| field.name == *column) {
+                return Ok(field.into());
+            }
+        }
+        syntax_error(format!(
+            "invalid type name \"{}%TYPE\": no variable or column has that name",
+            path.join(".")
+        ))
+    }
+}
