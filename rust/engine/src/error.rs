@@ -58,6 +58,13 @@ pub enum Stop {
     WaitLsn(Lsn),
     /// A large commit blocks this step. Call again once `Engine::wait_for_large_commit` returns `None`.
     WaitCommit,
+    /// The spilled commit with this id blocks this step. Call again once `Engine::is_committing` returns false.
+    WaitSpilledCommit(u64),
+    /// The spilled commit with this id has built its pages. Raise the volume's feature level, store the parts of
+    /// `Engine::upload_of`, call again.
+    StoreBlobs(u64),
+    /// A long operation has done a part of its work. Call again, unless the caller wants to cancel it.
+    Yield,
     /// Another transaction holds the lock: wait to be woken, call again. The transaction stays queued until then, or
     /// until `Engine::cancel_lock_wait`.
     WaitLock(LockWait),

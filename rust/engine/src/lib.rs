@@ -59,9 +59,10 @@
 //!
 //! 1. [`Stop::NeedPage`]: fetch the page as of that LSN and [`Engine::install`] it.
 //! 2. [`Stop::NeedSegment`]: grow the volume. [`Stop::NeedFeatureLevel`]: try to raise its feature level, and pass the
-//!    outcome to [`Engine::allow_combined_records`].
+//!    outcome to [`Engine::allow_combined_records`]. [`Stop::StoreBlobs`]: store the parts of the [`Upload`].
 //! 3. [`Stop::WaitLsn`]: wait for the VDL. [`Stop::WaitLock`]: wait until the [`LockWaker`] wakes the transaction, or
 //!    cancel the wait with [`Engine::cancel_lock_wait`]. [`Stop::WaitCommit`]: poll [`Engine::wait_for_large_commit`].
+//!    [`Stop::WaitSpilledCommit`]: poll [`Engine::is_committing`]. [`Stop::Yield`]: check for an interrupt.
 //! 4. Acknowledge a commit only after the VDL has reached [`Commit::lsn`]. Report an error only after the VDL has
 //!    reached [`EngineError::depends_on_lsn`].
 //! 5. Keep the GC horizon at or below [`Engine::oldest_read_point`]. Call [`Engine::sweep`], [`Engine::purge_tokens`]
@@ -145,13 +146,14 @@ pub use ddl::{AnnotationChange, EncodedRows, RowScan, SchemaChange, UncheckedWri
 pub use engine::counters::{Range as NumberRange, UnusedAutoValues};
 pub use engine::feed::{BranchUpdate, MtrUpdate, Subscriber, Update};
 pub use engine::replica::{HandOver, Role};
+pub use engine::upload::Upload;
 pub use engine::{Engine, EngineConfig, Prefetch};
 pub use error::{Attempt, DisplayCell, EngineError, ErrorClass, EvalFault, Stop};
 pub use failover::{InstanceSet, OldWriter, WriterFailover};
 pub use index::build::{BuildProgress, IndexBuild};
 pub use index::cursor::IndexCursor;
 pub use index::intersection::RowSet;
-pub use load::{Load, LoadEntry, LoadPart, Repack};
+pub use load::{Load, LoadEntry, Repack};
 pub use lock_wait::{LockName, LockWait, TxnId, WaitsFor};
 pub use locks::remote::{
     DirectRequest, HeldLocks, LockChannel, LockReply, LockRequest, RemoteLocks,
@@ -189,6 +191,7 @@ pub use spill::run_merge::{MERGED_RUNS_MAX, RunMerge, SortedRun};
 pub use spill::store::{MemorySpillStore, SpillBlock, SpillFile, SpillStore};
 pub use storage::extents::Run;
 pub use storage::overflow::{OverflowReader, VALUE_BYTES_MAX};
+pub use storage::parts::LoadPart;
 pub use storage::row::RowView;
 pub use txn::savepoint::Savepoint;
 pub use txn::suspended::SuspendedStatement;

@@ -25,6 +25,9 @@ use crate::storage::deferred::{Claimant, Reservation};
 use crate::storage::edit::Edit;
 use crate::txn::Txn;
 
+/// The id under which the large commit reserves extents. No spilled commit has it.
+const LARGE_COMMIT: u64 = 0;
+
 /// The claims of the large commit.
 pub(crate) struct Claimed {
     /// The pages that the large commit has read.
@@ -76,7 +79,7 @@ impl MtrConcurrency {
 }
 
 impl CommitState {
-    /// Ends the claims of a large commit that has been completed or dropped.
+    /// Ends the claims of each large or spilled commit that has been completed or dropped.
     #[inline]
     pub fn end_lapsed_claims(&mut self, geometry: &Geometry) {
         if self
@@ -85,6 +88,9 @@ impl CommitState {
             .is_some_and(|it| it.holder.strong_count() == 0)
         {
             self.end_claims(geometry);
+        }
+        if !self.spilled.is_empty() {
+            self.spilled.end_lapsed(&mut self.space, geometry);
         }
     }
 
@@ -96,7 +102,7 @@ impl CommitState {
     /// Ends the claims and reservations of the large commit, if there is one.
     pub fn end_claims(&mut self, geometry: &Geometry) {
         self.claimed = None;
-        self.space.end_reservations(geometry);
+        self.space.end_reservations(LARGE_COMMIT, geometry);
     }
 }
 
@@ -122,7 +128,7 @@ impl<V: Volume> Claimant for Claims<'_, V> {
     }
 
     fn reserve(&self, object: ObjectId, near: PageId) -> Attempt<Reservation> {
-        let reserve = |edit: &mut Edit<'_>, _: &_| edit.reserve_extent(object, near);
+        let reserve = |edit: &mut Edit<'_>, _: &_| edit.reserve_extent(object, near, LARGE_COMMIT);
         let reserved =
             (self.engine).mutate(MtrConcurrency::Large, self.now_us, reserve, |_, _, _| {});
         Ok(reserved?.0)
@@ -135,6 +141,7 @@ impl<V: Volume> Engine<V> {
     #[inline]
     pub fn is_large(&self, txn: &Txn) -> bool {
         (txn.changes() as u64).max(txn.bytes() >> 10) >= self.config.large_changes
+            || txn.commits_in_batches()
     }
 
     /// Answers [`Stop::WaitCommit`]. It waits for another thread's computation, never for I/O.

@@ -5,7 +5,9 @@ pub(crate) mod counters;
 pub(crate) mod feed;
 pub(crate) mod log_head;
 pub(crate) mod replica;
+pub(crate) mod spilled_claims;
 mod spilling;
+pub(crate) mod upload;
 
 use std::sync::{Arc, OnceLock};
 
@@ -18,6 +20,7 @@ use crate::engine::counters::{RowCounts, Sequences};
 use crate::engine::feed::{BranchUpdate, Feed};
 use crate::engine::log_head::LogHead;
 use crate::engine::replica::{Role, RoleCell};
+use crate::engine::spilled_claims::SpilledClaims;
 use crate::error::{Attempt, EngineError, Stop};
 use crate::locks::remote::RemoteLocks;
 use crate::locks::{Locks, TxnLockSet};
@@ -106,6 +109,7 @@ pub(crate) struct CommitState {
     pub branch: u64,
     /// The pages that other commits must not change. Set while a large commit is being built or staged.
     pub claimed: Option<Claimed>,
+    pub spilled: SpilledClaims,
     /// The cached state of the change log. `None` until it is read from the volume.
     pub log: Option<LogHead>,
 }
@@ -123,6 +127,7 @@ impl CommitState {
             sweep_from: KeyBuf::new(),
             branch,
             claimed: None,
+            spilled: SpilledClaims::default(),
             log: (!config.replication).then(LogHead::default),
         }
     }
@@ -573,6 +578,7 @@ impl<V: Volume> Engine<V> {
             branch,
             counts,
             claimed,
+            spilled,
             log,
             ..
         } = &mut *committing;
@@ -587,6 +593,9 @@ impl<V: Volume> Engine<V> {
             };
             edit.effects.policy.clone_from(&head.policy);
             let made = make(edit, conflicts)?;
+            if !spilled.is_empty() || edit.effects.footprint.claims.is_some() {
+                spilled.admit(edit)?;
+            }
             writers = edit.effects.policy.writers.take();
             Ok((made, edit.log_effects(head)?))
         });

@@ -178,6 +178,8 @@ impl<V: Volume> Engine<V> {
     pub fn retire(&self, role: Role) -> HandOver {
         let mut committing = self.committing.lock();
         committing.end_claims(&self.geometry);
+        let CommitState { spilled, space, .. } = &mut *committing;
+        spilled.end_all(space, &self.geometry);
         let mut crashed = false;
         skip_if_bug!(RetiredWrites, crashed = self.role.set(role));
         let newest = self.volume.last_assigned_lsn();

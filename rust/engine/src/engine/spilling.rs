@@ -75,6 +75,15 @@ impl<V: Volume> Engine<V> {
         }
     }
 
+    /// Spills a transaction if the `needed` bytes for committing it from memory are not free.
+    pub fn spill_unless_free(&self, txn: &mut Txn, needed: usize) -> Result<(), EngineError> {
+        let is_short = txn.bytes() >= CROWDING_BYTES_MIN && needed > (self.config.free_memory)();
+        match is_short && self.spill_store.get().is_some() {
+            true => self.spill_writes(txn),
+            false => Ok(()),
+        }
+    }
+
     /// Moves all changes that are in memory to the runs.
     #[inline(never)]
     pub(crate) fn spill_writes(&self, txn: &mut Txn) -> Result<(), EngineError> {

@@ -39,13 +39,13 @@ pub(crate) struct RowEntries {
 /// The index changes and foreign key checks that result from a commit's row changes.
 #[derive(Default)]
 pub(crate) struct IndexChanges<'t> {
-    removed: Vec<(&'t Index, KeyBuf)>,
-    added: Vec<(&'t Table, &'t Index, Entry)>,
+    pub removed: Vec<(&'t Index, KeyBuf)>,
+    pub added: Vec<(&'t Table, &'t Index, Entry)>,
     /// The key values of newly referenced parent rows.
-    parents: Vec<(&'t Reference, Vec<Value>)>,
+    pub parents: Vec<(&'t Reference, Vec<Value>)>,
     /// Key values removed from a referenced table, as (table, unique index or `None` for the primary key, values). No
     /// child row may still reference them.
-    removed_parent_keys: Vec<(&'t Arc<Table>, Option<&'t str>, Vec<Value>)>,
+    pub removed_parent_keys: Vec<(&'t Arc<Table>, Option<&'t str>, Vec<Value>)>,
     /// Indexes that this transaction created. The commit takes their entries from the write buffer instead.
     skipped: Vec<ObjectId>,
     /// Tables whose foreign keys were already checked before the commit (`ddl::settle`).
@@ -182,7 +182,8 @@ impl<'t> IndexChanges<'t> {
             (index.tree.id, &entry.key)
         });
         for (index, key) in &self.removed {
-            edit.remove_entry(index, key)?;
+            let found = edit.find(&index.tree, key)?;
+            edit.remove_entry_at(index, key, &found)?;
             noted.push_entry(index.tree.id, key);
         }
         for (table, index, entry) in &self.added {
@@ -275,14 +276,15 @@ impl Edit<'_> {
     }
 
     /// Checks that the parent row still exists. The transaction saw it, so its absence is a write conflict.
-    fn check_parent(
-        &self,
+    pub fn check_parent(
+        &mut self,
         reference: &Reference,
         parent: &Arc<Table>,
         values: &[Value],
         snapshot: Lsn,
     ) -> Attempt<()> {
         let tree = reference.target(parent)?;
+        self.effects.footprint.note_check(tree.id);
         let key = tree.key(values)?;
         let found = self.find(tree, &key)?;
         if found.rank.is_ok()
@@ -298,8 +300,8 @@ impl Edit<'_> {
 
     /// Checks that no row references the removed values. The transaction saw no such row, so finding one is a write
     /// conflict.
-    fn check_unreferenced(
-        &self,
+    pub fn check_unreferenced(
+        &mut self,
         (parent, index): (&Arc<Table>, Option<&str>),
         values: &[Value],
         snapshot: Lsn,
@@ -309,6 +311,7 @@ impl Edit<'_> {
             let child = heads(self, name)?;
             for reference in references_to(&child, parent, index) {
                 let tree = &child.indexes[reference.index].tree;
+                self.effects.footprint.note_check(tree.id);
                 if let Some((found, seen)) = first_with(self, tree, values)?
                     // Another row may have taken the values of a unique index.
                     && (index.is_none() || first_with(self, reference.target(parent)?, values)?.is_none())
@@ -360,10 +363,10 @@ impl Edit<'_> {
         }
     }
 
-    fn remove_entry(&mut self, index: &Index, key: &[u8]) -> Attempt<()> {
-        let found = self.find(&index.tree, key)?;
+    /// Removes the entry that [`Edit::find`] has looked for.
+    pub fn remove_entry_at(&mut self, index: &Index, key: &[u8], found: &Found) -> Attempt<()> {
         match found.rank {
-            Ok(rank) => self.delete_at(&index.tree, &found, rank),
+            Ok(rank) => self.delete_at(&index.tree, found, rank),
             // The index build has not reached this row yet.
             Err(_) if !index.is_ready() => Ok(()),
             Err(_) => Err(self.inconsistent(index, key, found.leaf, "is missing")),
@@ -373,13 +376,21 @@ impl Edit<'_> {
     /// Adds an entry, unless an index that is being built has it already.
     pub fn add_entry(&mut self, index: &Index, entry: &Entry) -> Attempt<()> {
         let found = self.find(&index.tree, &entry.key)?;
+        let row = encode_row(&index.tree.schema, &entry.values);
+        self.add_entry_at(index, (&entry.key, &row), &found)
+    }
+
+    /// As [`Edit::add_entry`], for an encoded entry that [`Edit::find`] has looked for.
+    pub fn add_entry_at(
+        &mut self,
+        index: &Index,
+        (key, row): (&[u8], &[u8]),
+        found: &Found,
+    ) -> Attempt<()> {
         match found.rank {
-            Err(rank) => {
-                let row = encode_row(&index.tree.schema, &entry.values);
-                self.insert_at(&index.tree, &entry.key, &found, rank, &row)
-            }
+            Err(rank) => self.insert_at(&index.tree, key, found, rank, row),
             Ok(_) if !index.is_ready() => Ok(()),
-            Ok(_) => Err(self.inconsistent(index, &entry.key, found.leaf, "already exists")),
+            Ok(_) => Err(self.inconsistent(index, key, found.leaf, "already exists")),
         }
     }
 

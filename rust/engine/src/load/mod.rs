@@ -20,7 +20,6 @@ mod link;
 mod logging;
 mod merge;
 mod parents;
-mod parts;
 mod repack;
 mod tree;
 
@@ -31,7 +30,6 @@ use aurora_proto::Volume;
 use aurora_redo::{BlobId, Op};
 use merge::MergeState;
 use parents::Parents;
-use parts::Parts;
 use tree::Tree;
 
 use crate::changes::append::rejection_error;
@@ -45,9 +43,9 @@ use crate::storage::btree::{Pages, is_empty_leaf};
 use crate::storage::edit::Edit;
 use crate::storage::extents::Run;
 use crate::storage::overflow::{spill, var_bytes};
+use crate::storage::parts::{LoadPart, Parts};
 use crate::txn::Commit;
 
-pub use parts::LoadPart;
 pub use repack::Repack;
 pub use tree::LoadEntry;
 
@@ -199,9 +197,10 @@ fn check_same_constraints(head: &Table, table: &Table) -> Result<(), EngineError
 }
 
 impl<V: Volume> Engine<V> {
-    /// Whether a bulk load is running, so that stored blobs may still be waiting for their reference records.
+    /// Whether a bulk load or a spilled commit is running, so that stored blobs may still be waiting for their
+    /// reference records.
     pub fn is_loading(&self) -> bool {
-        !self.names.read().loads.is_empty()
+        self.has_spilled_commit() || !self.names.read().loads.is_empty()
     }
 
     /// Whether the rows must be written by an ordinary transaction, because a bulk load cannot check foreign keys that

@@ -8,10 +8,10 @@ use aurora_page::{Lsn, Page, PageId, VolumeId, plan_blocks};
 use aurora_proto::Volume;
 use aurora_redo::{BlobId, Op};
 
-use super::parts::{LoadPart, Parts};
 use crate::engine::Engine;
 use crate::error::Attempt;
 use crate::storage::edit::Edit;
+use crate::storage::parts::{LoadPart, Parts};
 
 /// A repack in progress.
 pub struct Repack {

@@ -48,6 +48,8 @@ pub(super) struct Shard {
     /// Pages whose latest version bypassed the pool, with its LSN. Once that is durable, the entry is folded into
     /// `floor`.
     superseded: FxHashMap<PageId, Lsn>,
+    /// The lowest LSN in `superseded`, or a lower one.
+    superseded_from: Lsn,
     /// The engine's count of timeline switches. Pages fetched under another count are discarded.
     branch: u64,
     /// The current timeline, if the pool has ever switched. Read points outside it are rejected.
@@ -148,6 +150,7 @@ impl Shard {
         if branch != self.branch {
             return;
         }
+        self.fold_superseded(at.min(vdl));
         let floor = self
             .superseded
             .get(&page)
@@ -188,15 +191,21 @@ impl Shard {
         if let Some(&at) = self.index.get(&page) {
             self.remove(at);
         }
-        let floor = &mut self.floor;
-        self.superseded.retain(|_, lsn| {
-            let durable = *lsn <= vdl;
-            if durable {
-                *floor = (*floor).max(*lsn);
-            }
-            !durable
-        });
+        self.fold_superseded(vdl);
         self.superseded.insert(page, lsn);
+        self.superseded_from = self.superseded_from.min(lsn);
+    }
+
+    /// Folds the durable entries of `superseded` into the floor. One MTR can add millions, so they are visited only if
+    /// one is durable.
+    fn fold_superseded(&mut self, vdl: Lsn) {
+        if vdl < self.superseded_from {
+            return;
+        }
+        let durable = self.superseded.extract_if(|_, lsn| *lsn <= vdl);
+        self.floor = durable.map(|(_, lsn)| lsn).fold(self.floor, Lsn::max);
+        self.superseded.shrink_to_fit();
+        self.superseded_from = self.superseded.values().copied().min().unwrap_or(Lsn::MAX);
     }
 
     /// The LSN of the page's latest version, if that bypassed the pool and may not be durable yet.

@@ -236,6 +236,26 @@ impl<V: Volume> Engine<V> {
         Ok(())
     }
 
+    /// If a spilled commit has stopped for a page, prefetches the leaves of its next keys.
+    pub(crate) fn prefetch_keys(
+        &self,
+        stop: &Stop,
+        tree: &Table,
+        keys: &mut dyn Iterator<Item = &[u8]>,
+    ) {
+        let Stop::NeedPage { page: fetched, .. } = stop else {
+            return;
+        };
+        let mut search = self.search();
+        while search.missing.len() < COMMIT_AHEAD
+            && let Some(key) = keys.next()
+        {
+            search.visit_key(tree, key);
+        }
+        search.missing.retain(|page| page != fetched);
+        self.prefetch_at(Lsn::MAX, search.missing.into());
+    }
+
     /// Rejects a commit whose pages do not fit in memory. Scattered rows may need far more than their own size: each
     /// page stays pinned, beyond the pool's budget if need be, and is also copied for modification.
     fn check_memory(&self, pinned: usize, commit_fetch: &CommitFetch) -> Attempt<()> {

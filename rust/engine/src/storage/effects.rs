@@ -2,8 +2,9 @@
 
 use std::sync::Arc;
 
-use aurora_page::ObjectId;
+use aurora_page::{ObjectId, PageId};
 use rustc_hash::FxHashMap;
+use smallvec::SmallVec;
 
 use crate::schema::table::Table;
 
@@ -41,11 +42,31 @@ pub(crate) struct Spooled {
     pub is_difference: bool,
 }
 
-/// The effects of one MTR. Unless the change log is on or the cluster is read-only, only `is_applied` and
-/// `changes_policy` are tracked.
+/// What decides, besides its changed pages, whether an MTR must wait for a spilled commit (`engine::spilled_claims`).
+#[derive(Default)]
+pub(crate) struct Footprint {
+    /// The leaves that the MTR has split. An append narrows the key range of a full leaf without changing that page.
+    pub split_leaves: SmallVec<[PageId; 2]>,
+    /// The trees that its foreign key checks have read.
+    pub checked_trees: SmallVec<[ObjectId; 2]>,
+    /// For the last MTR of a spilled commit, the id of its own claims.
+    pub claims: Option<u64>,
+}
+
+impl Footprint {
+    pub fn note_check(&mut self, tree: ObjectId) {
+        if !self.checked_trees.contains(&tree) {
+            self.checked_trees.push(tree);
+        }
+    }
+}
+
+/// The effects of one MTR. Unless the change log is on or the cluster is read-only, only `footprint`, `is_applied`
+/// and `changes_policy` are tracked.
 #[derive(Default)]
 pub(crate) struct Effects {
     pub policy: Policy,
+    pub footprint: Footprint,
     /// Whether the MTR replays another cluster's change log.
     pub is_applied: bool,
     /// Whether the MTR changes the policy.

@@ -91,10 +91,15 @@ impl Edit<'_> {
         Ok(page)
     }
 
-    /// Reserves the extent that [`Edit::allocate`] would use.
-    pub fn reserve_extent(&mut self, object: ObjectId, near: PageId) -> Attempt<Reservation> {
+    /// Reserves the extent that [`Edit::allocate`] would use, for the commit with these claims.
+    pub fn reserve_extent(
+        &mut self,
+        object: ObjectId,
+        near: PageId,
+        claims: u64,
+    ) -> Attempt<Reservation> {
         let (extent, used) = self.extent_with_free_page(object, near)?;
-        self.space.reserve(object, extent);
+        self.space.reserve(object, extent, claims);
         Ok(Reservation {
             object,
             extent,
@@ -117,8 +122,18 @@ impl Edit<'_> {
             self.mark_all_used(extent, reservation.taken & !reservation.staged)?;
             self.space.set_current_extent(object, extent);
         }
-        let mut freed = deferred.freed.into_iter();
-        freed.try_for_each(|page| self.release(page))
+        let geometry = self.geometry;
+        for pages in
+            (deferred.freed).chunk_by(|a, b| geometry.extent_of(*a) == geometry.extent_of(*b))
+        {
+            let (extent, _) = self.extent_position_of(pages[0])?;
+            let entry = self.extent(extent)?;
+            match entry.used.count_ones() as usize == pages.len() {
+                true => self.release_extent(entry.owner, extent)?,
+                false => pages.iter().try_for_each(|page| self.release(*page))?,
+            }
+        }
+        Ok(())
     }
 
     /// Reformats the extent maps of a reserved extent's segment if they are gone. That happens if another commit
@@ -273,10 +288,15 @@ impl Edit<'_> {
             self.space.set_current_extent(entry.owner, extent);
             return Ok(());
         }
-        self.space.discard_current_hints(entry.owner);
-        self.space.forget_gap(entry.owner, extent);
+        self.release_extent(entry.owner, extent)
+    }
+
+    /// Marks an extent and all its pages as free.
+    fn release_extent(&mut self, owner: ObjectId, extent: u64) -> Attempt<()> {
+        self.space.discard_current_hints(owner);
+        self.space.forget_gap(owner, extent);
         self.set_run(Run::linked(extent, 1), ObjectId(0), ExtentState::Free)?;
-        self.unlist_extent(entry.owner, extent)
+        self.unlist_extent(owner, extent)
     }
 
     /// Reads an extent's entry in the extent map.

@@ -54,8 +54,9 @@ pub(crate) struct FreeSpace {
     /// Each object's most recently allocated run, as (first extent, count).
     runs: FxHashMap<ObjectId, (u64, u64)>,
     gaps: FxHashMap<ObjectId, Gaps>,
-    /// The extents reserved for a large commit that is being built without the commit lock, each with its object.
-    reserved: BTreeMap<u64, ObjectId>,
+    /// The extents reserved for commits that are being built without the commit lock, each with its object and the id
+    /// of the commit's claims.
+    reserved: BTreeMap<u64, (ObjectId, u64)>,
 }
 
 impl FreeSpace {
@@ -199,9 +200,9 @@ impl FreeSpace {
         self.runs.insert(object, (first, count));
     }
 
-    /// Reserves an extent for the large commit, so that no other MTR allocates in it.
-    pub fn reserve(&mut self, object: ObjectId, extent: u64) {
-        self.reserved.insert(extent, object);
+    /// Reserves an extent for the commit with these claims, so that no other MTR allocates in it.
+    pub fn reserve(&mut self, object: ObjectId, extent: u64, claims: u64) {
+        self.reserved.insert(extent, (object, claims));
     }
 
     pub fn is_reserved(&self, extent: u64) -> bool {
@@ -209,9 +210,14 @@ impl FreeSpace {
         self.reserved.contains_key(&extent)
     }
 
-    /// Ends all reservations. Searches treated those extents as full, so they are offered again.
-    pub fn end_reservations(&mut self, geometry: &Geometry) {
-        for (extent, object) in std::mem::take(&mut self.reserved) {
+    /// Ends a commit's reservations. Searches treated those extents as full, so they are offered again.
+    pub fn end_reservations(&mut self, claims: u64, geometry: &Geometry) {
+        let mut ended = Vec::new();
+        self.reserved.retain(|extent, (object, of)| {
+            ended.extend((*of == claims).then_some((*extent, *object)));
+            *of != claims
+        });
+        for (extent, object) in ended {
             self.note_gap(object, extent);
             self.restore_free_hint(geometry.segment_of(geometry.map_position(extent).0), 0);
         }

@@ -9,5 +9,6 @@ pub(crate) mod extents;
 pub(crate) mod free_space;
 pub(crate) mod mtr;
 pub(crate) mod overflow;
+pub(crate) mod parts;
 pub(crate) mod row;
 pub(crate) mod staging;

@@ -7,7 +7,9 @@ use std::cell::RefCell;
 use std::ops::Deref;
 use std::sync::Arc;
 
-use aurora_page::{Geometry, LeafRef, Lsn, ObjectId, Page, PageId, PageKind, VolumeId};
+use aurora_page::{
+    Geometry, LeafRef, Lsn, ObjectId, Page, PageId, PageKind, VolumeId, skip_if_bug,
+};
 use aurora_proto::{AssignedLsns, Refused, Volume};
 use aurora_redo::{Mtr, MtrRecord, Op, Prev, Record, RowsRef, apply_op};
 use rustc_hash::FxHashMap;
@@ -107,6 +109,10 @@ impl BuiltMtr {
         self.drafts.values().map(|draft| &draft.page)
     }
 
+    pub fn into_pages(self) -> impl Iterator<Item = Page> {
+        self.drafts.into_values().map(|draft| draft.page)
+    }
+
     /// The kind of a changed page; `None` for any other page.
     pub fn kind_of(&self, page: PageId) -> Option<PageKind> {
         self.drafts.get(&page).map(|draft| draft.page.kind())
@@ -152,6 +158,8 @@ pub(crate) struct LastLeaf {
 pub(crate) struct MtrBuilder<'p> {
     pool: &'p Pool,
     claimant: Option<&'p dyn Claimant>,
+    /// False if only the drafts are wanted, and no records.
+    is_logged: bool,
     vdl: Lsn,
     origin: VolumeId,
     page_bytes: usize,
@@ -169,6 +177,7 @@ impl<'p> MtrBuilder<'p> {
         MtrBuilder {
             pool,
             claimant: None,
+            is_logged: true,
             vdl,
             origin,
             page_bytes,
@@ -182,6 +191,11 @@ impl<'p> MtrBuilder<'p> {
     /// Lets the MTR be built without the commit lock, by claiming each page through `claimant`.
     pub fn detach(&mut self, claimant: &'p dyn Claimant) {
         self.claimant = Some(claimant);
+    }
+
+    /// As [`MtrBuilder::detach`], for changes that are never logged. The pages of `claimant` need not be in the pool.
+    pub fn detach_unlogged(&mut self, claimant: &'p dyn Claimant) {
+        (self.claimant, self.is_logged) = (Some(claimant), false);
     }
 
     /// Returns the source of page claims, if the MTR is being built without the commit lock.
@@ -231,10 +245,10 @@ impl<'p> MtrBuilder<'p> {
     /// Changes a page.
     pub fn change(&mut self, id: PageId, op: &Op<'_>) -> Attempt<()> {
         if !self.drafts.contains_key(&id) {
-            if let Some(claimant) = self.claimant {
-                claimant.claim(id)?;
-            }
-            let (before, page) = self.pool.draft(id, self.vdl)?;
+            let (before, page) = match self.claimant.map(|it| it.claim(id)).transpose()? {
+                Some(private) if !self.is_logged => (private.clone(), Page::clone(&private)),
+                _ => self.pool.draft(id, self.vdl)?,
+            };
             let before = Some(before);
             self.drafts.insert(id, Draft { page, before });
         }
@@ -267,6 +281,9 @@ impl<'p> MtrBuilder<'p> {
         let Some(draft) = self.drafts.get_mut(&id) else {
             return Err(EngineError::inconsistent(id, self.vdl, "it has no draft"));
         };
+        if !self.is_logged {
+            return Ok(apply_op(&mut draft.page, op)?);
+        }
         let prev = match draft.page.lsn().0.checked_sub(PROVISIONAL_LSN_BASE) {
             _ if op.initializes_page() => Prev::Lsn(Lsn::NONE),
             Some(index) => Prev::InMtr(index as u32),
@@ -387,6 +404,11 @@ impl<'p> MtrBuilder<'p> {
         self.records.len()
     }
 
+    /// The number of changed pages.
+    pub fn draft_count(&self) -> usize {
+        self.drafts.len()
+    }
+
     /// The page of each record.
     pub fn pages(&self) -> impl Iterator<Item = PageId> {
         self.records.iter().map(|record| record.page)
@@ -417,7 +439,7 @@ impl<'p> MtrBuilder<'p> {
     ) -> Attempt<(AssignedLsns, Offered)> {
         let numbered = volume
             .append(self.mtr(time_us)?)
-            .map_err(|refused| rejection_error(refused, volume))?;
+            .map_err(|refused| rejection_error(refused, volume, self.records.len() as u64))?;
         Ok((
             numbered,
             self.publish(numbered, volume.vdl(), time_us, offers),
@@ -463,7 +485,12 @@ impl<'p> MtrBuilder<'p> {
                 }
                 // A page that now points to a blob, or was freed unread, has no new version in memory. Invalidate its
                 // cached one.
-                None => self.pool.supersede(id, numbered.last, vdl),
+                None => {
+                    skip_if_bug!(
+                        ReplacedPageStaysCached,
+                        self.pool.supersede(id, numbered.last, vdl)
+                    );
+                }
             }
         }
         offered
@@ -488,12 +515,16 @@ fn comes_last(leaf: &Page, op: &Op<'_>) -> bool {
     LeafRef::new(leaf).is_ok_and(|leaf| leaf.len() == usize::from(*rank))
 }
 
-fn rejection_error<V: Volume + ?Sized>(refused: Refused, volume: &V) -> Stop {
+fn rejection_error<V: Volume + ?Sized>(refused: Refused, volume: &V, records: u64) -> Stop {
     match refused {
         Refused::NeedSegment => Stop::NeedSegment,
         // Waiting helps only while other MTRs are in flight. Otherwise this MTR itself is too large.
         Refused::BackPressure { vdl, .. } if vdl < volume.last_assigned_lsn() => {
             Stop::WaitLsn(vdl.next())
+        }
+        Refused::BackPressure { vdl, lal } if lal > volume.spent() && records > lal.0 - vdl.0 => {
+            let (what, limit, got) = ("redo records", lal.0 - vdl.0, records);
+            EngineError::TransactionTooLarge { what, limit, got }.into()
         }
         refused => Stop::Failed(EngineError::Volume(refused)),
     }

@@ -49,6 +49,15 @@ impl ChangedKeys {
         self.push(index, false, key);
     }
 
+    /// Records that the commit changes keys of this tree that are too many to list.
+    pub fn push_unlisted(&mut self, tree: ObjectId) {
+        self.runs.push(Run {
+            tree,
+            has_rows: false,
+            count: 0,
+        });
+    }
+
     fn push(&mut self, tree: ObjectId, has_rows: bool, key: &[u8]) {
         if self.bytes.is_empty() {
             self.bytes.reserve(FIRST_BYTES);

@@ -44,7 +44,7 @@ pub use frozen::Frozen;
 pub(crate) use runs::WriteCursor;
 pub use writes::OwnChange;
 pub(crate) use writes::{
-    EntryWrites, Row, SharedRows, Write, Writes, Written, check_limits, value_weight,
+    EntryWrites, Row, SharedRows, Write, Writes, Written, check_limits, value_weight, weight,
 };
 
 /// A transaction's access mode and read point.
@@ -130,6 +130,10 @@ pub struct Txn {
     pub(crate) spools: Option<Box<dyn Any + Send + Sync>>,
     /// The built pages of a large commit, kept between retries while it waits for storage.
     pub(crate) prepared: Option<Box<Prepared>>,
+    /// The progress of a spilled commit. Type-erased, because `write::spilled` is a higher layer.
+    pub(crate) spilled_commit: Option<Box<dyn Any + Send + Sync>>,
+    /// Whether a commit attempt has found that its pages or its redo do not fit in memory or in one MTR.
+    pub(crate) has_oversized_commit: bool,
     /// The number of times that the commit has started to log new pages in advance (`storage::staging`).
     pub(crate) stagings: u8,
     pub(crate) deferred: Deferred,
@@ -180,6 +184,8 @@ impl Txn {
             applied: None,
             spools: None,
             prepared: None,
+            spilled_commit: None,
+            has_oversized_commit: false,
             stagings: 0,
             number: None,
             lacks_number: AtomicBool::new(false),
@@ -284,6 +290,21 @@ impl Txn {
         }
     }
 
+    /// The LSN up to which the constraint checks of a commit at `latest` count other commits as seen. At READ COMMITTED,
+    /// a duplicate from a later commit is a duplicate key error, not a write conflict.
+    pub(crate) fn seen_at_commit(&self, latest: Lsn) -> Lsn {
+        match self.isolation {
+            Isolation::ReadCommitted => latest,
+            Isolation::Snapshot | Isolation::Serializable => self.snapshot(),
+        }
+    }
+
+    /// Whether the commit builds its pages in a temporary file, a batch at a time (`write::spilled`).
+    #[inline]
+    pub fn commits_in_batches(&self) -> bool {
+        self.has_oversized_commit || self.is_spilled()
+    }
+
     /// The LSN of the transaction's snapshot.
     pub fn snapshot(&self) -> Lsn {
         self.point.at
@@ -369,6 +390,7 @@ impl Txn {
         self.spares = None;
         self.spools = None;
         self.prepared = None;
+        self.spilled_commit = None;
         self.pins.release();
         self.locks.release();
     }

@@ -235,7 +235,7 @@ impl Write {
 /// The overhead in bytes of a buffered change, excluding its key and content.
 const CHANGE_BYTES: usize = 64;
 
-fn weight(key: &KeyBuf, write: &Write) -> u64 {
+pub(crate) fn weight(key: &KeyBuf, write: &Write) -> u64 {
     (CHANGE_BYTES + key.len() + write.weight()) as u64
 }
 

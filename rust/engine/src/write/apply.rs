@@ -19,7 +19,7 @@ use crate::storage::btree::{Found, Pages};
 use crate::storage::edit::Edit;
 use crate::storage::overflow::{Chains, var_bytes};
 use crate::txn::changed_keys::ChangedKeys;
-use crate::txn::{Isolation, Row, Txn, Write};
+use crate::txn::{Row, Txn, Write};
 use crate::write::publish::Published;
 
 /// The newest definitions of the tables that a transaction has written.
@@ -34,7 +34,6 @@ impl<V: Volume> Engine<V> {
         heads: &Definitions,
         published: &Published,
     ) -> Attempt<ChangedKeys> {
-        txn.writes.check_in_memory()?;
         edit.require_number(txn)?;
         let (writes, since) = (&txn.writes, txn.loads_since());
         let mut noted = ChangedKeys::default();
@@ -66,57 +65,21 @@ impl<V: Volume> Engine<V> {
                     continue;
                 }
             }
-            let has_indexes_or_constraints = !matches!(write, Write::Update { .. })
-                || head.indexes.iter().any(|index| write.may_change(index));
-            let before = has_indexes_or_constraints.then(|| match write {
-                Write::Delete => edit.row_entries_for_delete(head, &found),
-                _ => edit.row_entries_at(head, &found, false),
-            });
-            let before = before.transpose()?;
-            let old = is_logged.then(|| edit.image(table, &found, Some(chains)));
-            let note_miss = |_: &_| txn.has_before_image_miss.store(true, Ordering::Relaxed);
-            let old = old.transpose().inspect_err(note_miss)?;
             let mut change = Change {
                 edit: &mut *edit,
                 table,
                 key,
                 chains: &mut *chains,
             };
-            change.apply(found, write, since)?;
-            if let Some(old) = old {
-                let new = match (write, new_row(write)) {
-                    (Write::Delete, _) => None,
-                    (_, Some(row)) => Some(Cow::Borrowed(row)),
-                    _ => edit
-                        .image(table, &edit.find(table, key)?, None)?
-                        .map(Cow::Owned),
-                };
-                edit.log_row(head, (old.as_deref(), new.as_deref()), log_bytes_max)?;
-            }
+            let outputs = (&mut derived, is_logged.then_some(log_bytes_max));
+            change.apply_with_effects((txn, since), head, (found, write), outputs)?;
             noted.push_row(object, key);
-            if let Some(before) = before {
-                let after = match write {
-                    Write::Delete => RowEntries::default(),
-                    _ => edit.row_entries(head, key, true)?,
-                };
-                derived.note(head, key, before, after)?;
-            }
         }
         if txn.deferred.has_ignored_foreign_keys {
             derived.ignore_foreign_keys();
         }
-        // At READ COMMITTED, a duplicate from a later commit is a duplicate key error, not a write conflict.
-        let seen = match txn.isolation {
-            Isolation::ReadCommitted => edit.at,
-            Isolation::Snapshot | Isolation::Serializable => txn.snapshot(),
-        };
-        let head_of = |edit: &Edit<'_>, name: &str| {
-            let new = published.tables().find(|table| table.name == name);
-            new.map_or_else(
-                || self.latest_table_locked(edit, name),
-                |new| Ok(new.clone()),
-            )
-        };
+        let seen = txn.seen_at_commit(edit.at);
+        let head_of = |edit: &Edit<'_>, name: &str| self.committed_table(edit, published, name);
         inject_bug!(IndexNotMaintained => return Ok(noted));
         let applied = derived.apply(edit, seen, &mut noted, &head_of);
         if let Err(Stop::NeedPage { .. }) = applied {
@@ -128,6 +91,19 @@ impl<V: Volume> Engine<V> {
             edit.record_writer(txn, number)?;
         }
         Ok(noted)
+    }
+
+    /// The definition that a table has once this MTR commits.
+    pub(super) fn committed_table(
+        &self,
+        edit: &Edit<'_>,
+        published: &Published,
+        name: &str,
+    ) -> Attempt<Arc<Table>> {
+        match published.tables().find(|table| table.name == name) {
+            Some(new) => Ok(new.clone()),
+            None => self.latest_table_locked(edit, name),
+        }
     }
 }
 
@@ -151,6 +127,49 @@ pub(crate) struct Change<'c, 'e> {
 }
 
 impl Change<'_, '_> {
+    /// Applies the change, and adds its consequences for the indexes and foreign keys of `head` to `derived`. With a
+    /// limit on the bytes of the change log, also logs the row's images.
+    #[inline]
+    pub(super) fn apply_with_effects<'t>(
+        &mut self,
+        (txn, since): (&Txn, Lsn),
+        head: &'t Arc<Table>,
+        (found, write): (Found, &Write),
+        (derived, log_bytes_max): (&mut IndexChanges<'t>, Option<u64>),
+    ) -> Attempt<()> {
+        let (table, key) = (self.table, self.key);
+        let has_indexes_or_constraints = !matches!(write, Write::Update { .. })
+            || head.indexes.iter().any(|index| write.may_change(index));
+        let before = has_indexes_or_constraints.then(|| match write {
+            Write::Delete => self.edit.row_entries_for_delete(head, &found),
+            _ => self.edit.row_entries_at(head, &found, false),
+        });
+        let before = before.transpose()?;
+        let old = log_bytes_max.map(|_| self.edit.image(table, &found, Some(&mut *self.chains)));
+        let note_miss = |_: &_| txn.has_before_image_miss.store(true, Ordering::Relaxed);
+        let old = old.transpose().inspect_err(note_miss)?;
+        self.apply(found, write, since)?;
+        let edit = &mut *self.edit;
+        if let Some((old, log_bytes_max)) = old.zip(log_bytes_max) {
+            let new = match (write, new_row(write)) {
+                (Write::Delete, _) => None,
+                (_, Some(row)) => Some(Cow::Borrowed(row)),
+                _ => edit
+                    .image(table, &edit.find(table, key)?, None)?
+                    .map(Cow::Owned),
+            };
+            edit.log_row(head, (old.as_deref(), new.as_deref()), log_bytes_max)?;
+        }
+        let Some(before) = before else {
+            return Ok(());
+        };
+        let after = match write {
+            Write::Delete => RowEntries::default(),
+            _ => edit.row_entries(head, key, true)?,
+        };
+        derived.note(head, key, before, after)
+    }
+
     fn apply(&mut self, found: Found, write: &Write, since: Lsn) -> Attempt<()> {
         let found = self
             .edit

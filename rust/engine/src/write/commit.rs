@@ -17,7 +17,8 @@
 //!
 //! A commit with schema changes rewrites the catalog first (`publish`).
 //!
-//! A large commit builds its pages before it takes the lock (`write::large`).
+//! A large commit builds its pages before it takes the lock (`write::large`). One that does not fit in memory builds
+//! them in a temporary file (`write::spilled`).
 //!
 //! A missing page stops the attempt without any effect. The page is fetched and stays pinned until the commit
 //! completes. Before the retry, all other needed pages are fetched outside the lock (`read::prefetch`), because one
@@ -56,6 +57,15 @@ pub(super) struct Request<'r> {
     pub token: Option<&'r str>,
 }
 
+/// How the MTR of a transaction relates to another's large commit.
+#[inline]
+pub(super) fn concurrency_of(txn: &Txn) -> MtrConcurrency {
+    match txn.has_drafts() {
+        true => MtrConcurrency::Serial,
+        false => MtrConcurrency::Concurrent,
+    }
+}
+
 impl<V: Volume> Engine<V> {
     /// Commits a transaction. Do not acknowledge it until [`Commit::lsn`] is durable. With a token, the commit happens
     /// at most once however often it is retried, and `token_status` can report its outcome later.
@@ -67,36 +77,32 @@ impl<V: Volume> Engine<V> {
         if txn.commits_nothing(token) {
             return Ok(self.close_unchanged(txn, now_us));
         }
-        if txn.prepared.is_none() {
+        if txn.prepared.is_none() && txn.spilled_commit.is_none() {
             self.check_deferred(txn)?;
         }
         if txn.forwarded.is_none() {
             txn.pass_commit_gate(LockWaitPolicy::Wait)?;
         }
-        if txn.commit_fetch.is_some() {
-            self.fetch_commit_pages(txn)?;
-        }
         self.spool_drafts(txn, now_us)?;
-        let mut chains = std::mem::take(&mut txn.chains);
-        let mut attempt = Ok(None);
-        if self.is_large(txn) && !txn.has_drafts() {
-            attempt = self.commit_large((txn, &mut chains), now_us, token);
-        }
-        if let Ok(None) = attempt {
-            attempt = self.try_commit(Request { txn, now_us, token }, &mut chains);
-        }
-        txn.chains = chains;
+        let attempt = match txn.commits_in_batches() {
+            true => self.commit_spilled(txn, now_us, token),
+            false => self.commit_in_memory(txn, now_us, token),
+        };
         match attempt {
             Err(_) if txn.lacks_number.load(Ordering::Relaxed) => {
                 txn.lacks_number.store(false, Ordering::Relaxed);
                 self.supply_number(txn, now_us)?;
                 self.commit(txn, now_us, token)
             }
+            Err(Stop::Failed(EngineError::TransactionTooLarge { .. }))
+                if !txn.commits_in_batches() && self.spill_store.get().is_some() =>
+            {
+                (txn.has_oversized_commit, txn.commit_fetch) = (true, None);
+                txn.pins.release();
+                Err(Stop::Yield)
+            }
             Err(stop) => {
                 self.pin_missing_page(txn, &stop);
-                // One cache miss suggests more, so fetch all needed pages before the retry.
-                let is_cold = matches!(stop, Stop::NeedPage { .. }) && txn.prepared.is_none();
-                txn.commit_fetch = is_cold.then(Box::default);
                 Err(stop)
             }
             Ok(None) => Ok(self.close_unchanged(txn, now_us)),
@@ -106,6 +112,31 @@ impl<V: Volume> Engine<V> {
                 Ok(Commit { after, ..commit })
             }
         }
+    }
+
+    fn commit_in_memory(
+        &self,
+        txn: &mut Txn,
+        now_us: i64,
+        token: Option<&str>,
+    ) -> Attempt<Option<Commit>> {
+        if txn.commit_fetch.is_some() {
+            self.fetch_commit_pages(txn)?;
+        }
+        let mut chains = std::mem::take(&mut txn.chains);
+        let mut attempt = Ok(None);
+        if self.is_large(txn) && !txn.has_drafts() {
+            attempt = self.commit_large((txn, &mut chains), now_us, token);
+        }
+        if let Ok(None) = attempt {
+            attempt = self.try_commit(Request { txn, now_us, token }, &mut chains);
+        }
+        txn.chains = chains;
+        // One cache miss suggests more, so fetch all needed pages before the retry.
+        if matches!(attempt, Err(Stop::NeedPage { .. })) && txn.prepared.is_none() {
+            txn.commit_fetch = Some(Box::default());
+        }
+        attempt
     }
 
     fn close_unchanged(&self, txn: &mut Txn, now_us: i64) -> Commit {
@@ -121,22 +152,29 @@ impl<V: Volume> Engine<V> {
 
     fn try_commit(&self, request: Request<'_>, chains: &mut Chains) -> Attempt<Option<Commit>> {
         let txn = request.txn;
-        if txn.has_drafts() {
-            return self.commit_with(MtrConcurrency::Serial, request, |edit, conflicts, heads| {
-                let published = self.publish_drafts(edit, (&txn.writes, chains), conflicts)?;
-                heads.extend(published.tables().map(|table| (table.id, table.clone())));
-                edit.log_draft_spools(txn, published.tables())?;
-                let keys = self.apply_writes(edit, (txn, chains), heads, &published)?;
-                Ok((keys, published))
-            });
-        }
-        self.commit_with(MtrConcurrency::Concurrent, request, |edit, _, heads| {
-            let nothing = Published::default();
-            Ok((
-                self.apply_writes(edit, (txn, chains), heads, &nothing)?,
-                nothing,
-            ))
+        self.commit_with(concurrency_of(txn), request, |edit, conflicts, heads| {
+            let published = self.commit_drafts(edit, (txn, chains), conflicts, heads)?;
+            let keys = self.apply_writes(edit, (txn, chains), heads, &published)?;
+            Ok((keys, published))
         })
+    }
+
+    /// Writes the transaction's schema changes to the MTR, and adds the new definitions to `heads`.
+    #[inline]
+    pub(super) fn commit_drafts(
+        &self,
+        edit: &mut Edit<'_>,
+        (txn, chains): (&Txn, &mut Chains),
+        conflicts: &Conflicts,
+        heads: &mut Definitions,
+    ) -> Attempt<Published> {
+        if !txn.has_drafts() {
+            return Ok(Published::default());
+        }
+        let published = self.publish_drafts(edit, (&txn.writes, chains), conflicts)?;
+        heads.extend(published.tables().map(|table| (table.id, table.clone())));
+        edit.log_draft_spools(txn, published.tables())?;
+        Ok(published)
     }
 
     /// Runs the part of a commit that holds the commit lock. `change` puts the transaction's writes into the MTR.

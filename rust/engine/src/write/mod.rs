@@ -13,6 +13,7 @@ pub(crate) mod publish;
 mod repeatable;
 mod respelled;
 pub(crate) mod row_writers;
+mod spilled;
 pub(crate) mod tokens;
 
 use std::sync::Arc;

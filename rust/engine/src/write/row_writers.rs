@@ -242,7 +242,7 @@ impl Edit<'_> {
         Ok(())
     }
 
-    fn record_row(
+    pub(super) fn record_row(
         &mut self,
         writers: &Table,
         key: &[u8],

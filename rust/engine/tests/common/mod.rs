@@ -144,6 +144,10 @@ impl MemVolume {
         }
     }
 
+    pub fn blob_count(&self) -> usize {
+        self.state.lock().blobs.len()
+    }
+
     pub fn record_count(&self) -> usize {
         self.state.lock().records.len()
     }
@@ -331,6 +335,23 @@ impl Db {
             }
             Stop::WaitCommit => {
                 self.engine.wait_for_large_commit();
+                Ok(())
+            }
+            Stop::Yield | Stop::WaitSpilledCommit(_) => Ok(()),
+            Stop::StoreBlobs(id) => {
+                let (upload, volume) = (self.engine.upload_of(id).unwrap(), self.volume.clone());
+                let discard = move |blobs: Vec<BlobId>| {
+                    volume
+                        .state
+                        .lock()
+                        .blobs
+                        .retain(|id, _| !blobs.contains(id));
+                };
+                upload.begin(self.random.lock().below(u64::MAX), Box::new(discard));
+                while let Some(part) = upload.take_part()? {
+                    self.volume.add_to_blob(part.blob, part.seal());
+                }
+                upload.finish();
                 Ok(())
             }
             Stop::NeedAutoValues { .. } => unreachable!("only a follower asks for numbers"),

@@ -110,6 +110,18 @@ impl Instances {
                 Ok(())
             }
             Stop::WaitCommit => wait_for_large_commit(instance, interrupt),
+            Stop::WaitSpilledCommit(id) => {
+                // A commit on a crashed or demoted writer holds up nobody.
+                while instance.is_writer() && instance.is_committing(id) {
+                    check_interrupt(interrupt)?;
+                    std::thread::sleep(PRESSURE_WAIT);
+                }
+                Ok(())
+            }
+            Stop::StoreBlobs(id) => (instance.upload_of(id)).map_or(Ok(()), |upload| {
+                self.storage.store_commit_pages(&upload, interrupt)
+            }),
+            Stop::Yield => check_interrupt(interrupt),
             Stop::NeedAutoValues { .. } => {
                 Err(Error::corrupt("the owner's engine acted as a follower"))
             }

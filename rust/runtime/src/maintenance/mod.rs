@@ -370,9 +370,10 @@ impl Maintenance {
     }
 
     /// Whether housekeeping must wait for a later round. It must not block behind a large commit that has begun to
-    /// write (stage) its pages, because that commit may itself be waiting for this thread to flush.
+    /// write (stage) its pages, or behind a spilled one, because either may be waiting for this thread to flush.
     fn must_postpone_upkeep(&self) -> bool {
-        self.must_not_commit() || self.instances.writer().is_staging()
+        let writer = self.instances.writer();
+        self.must_not_commit() || writer.is_staging() || writer.has_spilled_commit()
     }
 
     /// Purges old commit tokens and change log entries, and frees unused extents. Returns whether more work is left.

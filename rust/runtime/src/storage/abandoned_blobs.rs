@@ -1,4 +1,4 @@
-//! Removes the blobs (files of pages) that an aborted bulk load has stored, and that no log record refers to.
+//! Removes the blobs (files of pages) that an aborted load or commit has stored, and that no log record refers to.
 //!
 //! A node cannot tell these blobs from those of a running load, so its own garbage collection keeps them until the next
 //! epoch.
@@ -23,9 +23,14 @@ impl Storage {
     pub(crate) fn abandon_blobs(&self, blobs: Vec<BlobId>) {
         if !blobs.is_empty() {
             self.discard(&blobs);
-            let now = Instant::now();
-            (self.abandoned_blobs.0.lock()).extend(blobs.into_iter().map(|blob| (blob, now)));
+            self.abandon_blobs_later(blobs);
         }
+    }
+
+    /// Leaves the removal of these blobs to the maintenance thread.
+    pub(crate) fn abandon_blobs_later(&self, blobs: Vec<BlobId>) {
+        let now = Instant::now();
+        (self.abandoned_blobs.0.lock()).extend(blobs.into_iter().map(|blob| (blob, now)));
     }
 
     /// Repeats the removals that a node may have missed.

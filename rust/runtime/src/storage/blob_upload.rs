@@ -1,4 +1,4 @@
-//! Uploads the blobs (files of pages) of a bulk load or a repack to the copies, part by part.
+//! Uploads the blobs (files of pages) of a bulk load, a repack or a spilled commit to the copies, part by part.
 //!
 //! ```text
 //!   part 0 ── seal ──▶ write to every copy ──▶ BlobUpload
@@ -9,9 +9,10 @@
 //! the pages are written in order.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
 
-use aurora_engine::LoadPart;
+use aurora_engine::{LoadPart, Upload};
 use aurora_proto::Manifest;
 use aurora_redo::{BlobId, PgId};
 use bytes::Bytes;
@@ -19,6 +20,12 @@ use bytes::Bytes;
 use crate::error::{Error, Result};
 use crate::link::blob::{BlobUpload, LastPart};
 use crate::storage::Storage;
+use crate::util::pipeline::Parts;
+use crate::util::random::random_u64;
+
+/// The threads that help a spilled commit to compress and store its parts, and the most parts in memory.
+const COMMIT_HELPERS: usize = 2;
+const COMMIT_PARTS_AHEAD: usize = COMMIT_HELPERS + 2;
 
 /// Only this many blobs of a load stay in the OS page cache. Six copies of a large load would evict everything else.
 const CACHED_BLOBS: usize = 4;
@@ -83,6 +90,40 @@ impl Storage {
             self.remote.iter().for_each(|remote| remote.adopt(&next));
         }
         Ok(())
+    }
+
+    /// Stores the pages of a spilled commit on a write quorum.
+    pub(crate) fn store_commit_pages(
+        self: &Arc<Self>,
+        upload: &Upload,
+        interrupt: &dyn Fn() -> bool,
+    ) -> Result<()> {
+        self.allow_column_runs()?;
+        self.record_feature(Manifest::SPILLED_COMMITS_KEY)?;
+        let (storage, if_open) = (self.clone(), Arc::downgrade(self));
+        let discard = move |blobs| {
+            if let Some(storage) = if_open.upgrade() {
+                storage.abandon_blobs_later(blobs);
+            }
+        };
+        upload.begin(random_u64()?, Box::new(discard));
+        let parts = Parts::new(move |part, _: &dyn Fn() -> bool| storage.store_part(part));
+        let mut blobs = OpenBlobs::default();
+        loop {
+            while parts.len() < COMMIT_PARTS_AHEAD
+                && let Some(part) = upload.take_part()?
+            {
+                parts.push(blobs.join(part));
+                parts.help(COMMIT_HELPERS);
+            }
+            if self.is_closed() {
+                return Err(Error::Closed);
+            }
+            if parts.next(interrupt)?.transpose()?.is_none() {
+                upload.finish();
+                return Ok(());
+            }
+        }
     }
 
     /// Compresses a part, waits for the previous part, and writes it to the nodes. After the last part, returns the id

@@ -11,12 +11,14 @@ use crate::transaction::{State, Transaction};
 const BUFFER_FACTOR: usize = 2;
 /// A commit needs about so many times those bytes, for its message, its pages and its redo.
 const COMMIT_FACTOR: usize = 7;
+/// A spilled commit needs about this much for its batches and its upload. Its sorts adapt to the memory that is free.
+const SPILLED_COMMIT_BYTES: usize = 16 << 20;
 /// A commit of fewer bytes asks for no memory.
 const CLAIMED_BYTES_MIN: usize = 256 << 10;
 
 fn written_bytes(state: &State) -> usize {
     match state {
-        State::Open(txn) => Txn::bytes(txn) as usize,
+        State::Open(txn) => Txn::memory_bytes(txn) as usize,
         State::New | State::Ended => 0,
     }
 }
@@ -24,7 +26,7 @@ fn written_bytes(state: &State) -> usize {
 /// Whether the commit must call [`Transaction::claim_commit_memory`], which may block.
 #[inline]
 pub(super) fn has_large_commit(state: &State) -> bool {
-    written_bytes(state) >= CLAIMED_BYTES_MIN
+    matches!(state, State::Open(txn) if txn.bytes() as usize >= CLAIMED_BYTES_MIN)
 }
 
 impl Transaction {
@@ -41,9 +43,19 @@ impl Transaction {
 
     /// A commit cannot stop half-way, so it gets its memory first. Without that, the transaction ends.
     pub(super) fn claim_commit_memory(&self, waiter: impl Waiter, state: &mut State) -> Result<()> {
-        let bytes = written_bytes(state);
-        let (held, needed) = (BUFFER_FACTOR * bytes, COMMIT_FACTOR * bytes);
-        let claim = waiter.block(|interrupt| Ok(Claim::new(held, needed, interrupt)));
+        let (engine, txn) = (self.db.cluster()?.engine(), state.open(&self.db)?);
+        let claim = waiter.block(|interrupt| {
+            let mut needed = COMMIT_FACTOR * txn.bytes() as usize;
+            engine.spill_unless_free(txn, needed)?;
+            if txn.is_spilled() {
+                needed = needed.min(SPILLED_COMMIT_BYTES);
+            }
+            Ok(Claim::new(
+                BUFFER_FACTOR * txn.memory_bytes() as usize,
+                needed,
+                interrupt,
+            ))
+        });
         let claim = claim.and_then(|claim| Ok(claim?));
         *self.commit_memory.lock() = Some(claim.inspect_err(|_| *state = State::Ended)?);
         Ok(())

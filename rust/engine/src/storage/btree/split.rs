@@ -55,6 +55,7 @@ impl Edit<'_> {
         rank: usize,
         row: &[u8],
     ) -> Attempt<()> {
+        self.effects.footprint.split_leaves.push(found.leaf);
         let is_last = LeafRef::new(&*self.page(found.leaf)?)?.len() == rank;
         let rightmost = is_last && self.is_rightmost(found)?;
         if rightmost && found.leaf != table.root && rank > 0 {

@@ -393,9 +393,12 @@ impl Member {
             }
             Stop::WaitLsn(lsn) => self.wait_durable(lsn, interrupt),
             Stop::WaitLock(wait) => self.wait_lock(&wait, Some(LOCK_TIMEOUT_DEFAULT), interrupt),
-            Stop::NeedSegment | Stop::NeedFeatureLevel | Stop::WaitCommit => {
-                Err(Error::corrupt("a member's engine acted as the owner"))
-            }
+            Stop::Yield => crate::util::interrupt::check_interrupt(interrupt),
+            Stop::NeedSegment
+            | Stop::NeedFeatureLevel
+            | Stop::WaitCommit
+            | Stop::WaitSpilledCommit(_)
+            | Stop::StoreBlobs(_) => Err(Error::corrupt("a member's engine acted as the owner")),
             Stop::Failed(error) => {
                 self.wait_durable(error.depends_on_lsn(), interrupt)?;
                 Err(error.into())

@@ -1,4 +1,5 @@
-//! Groups a load's finished pages into blobs. A blob is sent to storage in parts, so it is never in memory as a whole.
+//! Groups the finished pages of a load or a spilled commit into blobs. A blob is sent to storage in parts, so it is
+//! never in memory as a whole.
 //!
 //! ```text
 //!   held         pages are buffered by segment until there are more than one part's worth
@@ -51,7 +52,7 @@ impl LoadPart {
 }
 
 /// A page of a blob, its owning object, and the index of its block.
-pub(super) type BlobPage = (PageId, ObjectId, u32);
+pub(crate) type BlobPage = (PageId, ObjectId, u32);
 
 /// A blob of which parts are still to come.
 struct OpenBlob {
@@ -67,7 +68,7 @@ struct CompleteBlob {
 }
 
 /// The finished pages of a load.
-pub(super) struct Parts {
+pub(crate) struct Parts {
     geometry: Geometry,
     /// An LSN that is unique to this load. It forms the high half of each blob id.
     serial: u64,
@@ -101,6 +102,14 @@ impl Parts {
     pub fn of_repack(serial: u64, random: u64, geometry: Geometry) -> Parts {
         Parts {
             begun: BlobId::REPACK | random >> 2,
+            ..Parts::new(serial, geometry)
+        }
+    }
+
+    /// Creates the state for a spilled commit. Its `serial` may repeat too.
+    pub fn of_commit(serial: u64, random: u64, geometry: Geometry) -> Parts {
+        Parts {
+            begun: BlobId::COMMIT | random >> 3,
             ..Parts::new(serial, geometry)
         }
     }
@@ -211,6 +220,12 @@ impl Parts {
         } = self.waiting.get(&blob)?;
         let end = blob_pages.len().min(referred + REFERENCES_MAX);
         Some(&blob_pages[*referred..end])
+    }
+
+    /// All pages of the complete blobs that are not fully referenced.
+    pub fn waiting_pages(&self) -> impl Iterator<Item = (BlobId, BlobPage)> {
+        let blobs = self.waiting.iter();
+        blobs.flat_map(|(id, blob)| blob.blob_pages.iter().map(move |page| (*id, *page)))
     }
 
     /// The complete blobs that have no referenced page.
