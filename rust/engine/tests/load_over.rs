@@ -27,7 +27,7 @@ pub fn row(id: i64, version: i64) -> Vec<Value> {
 }
 
 /// The rows that a transaction sees, with their long values.
-fn read(db: &Db, txn: &Txn, table: &Arc<Table>) -> Model {
+pub fn read(db: &Db, txn: &Txn, table: &Arc<Table>) -> Model {
     let entry = |row: &RowView| (int_at(row, 0), db.text_values(row, txn.snapshot()));
     Model::from_iter(db.map_range(txn, table, RangeSpec::default(), entry))
 }

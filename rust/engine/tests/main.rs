@@ -21,6 +21,7 @@ mod repack;
 mod replica;
 mod rules;
 mod space;
+mod spilled_commits;
 mod staging;
 mod threads;
 mod transactions;
