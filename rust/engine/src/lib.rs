@@ -170,6 +170,7 @@ pub use remote::admission::{Admission, FeedStart, LockClaims};
 pub use remote::follower::OldestReadPoints;
 pub use remote::forwarder::{CommitChannel, CommitReply, CommitRequest, Forwarder};
 pub use remote::publisher::Publisher;
+pub use remote::row_stream::RowBatch;
 pub use remote::sequencer::{Guest, Received, Violation};
 pub use remote::write_set::{CommitId, TableRef, WriteSet};
 pub use schema::constraints::{Check, CheckSpec, Reference, ReferenceSpec, can_refer};

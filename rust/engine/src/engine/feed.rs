@@ -56,6 +56,9 @@ pub struct MtrUpdate {
     /// Tables whose reserved auto-increment ranges followers must discard: the counter was set, or the sequencer itself
     /// wrote rows (as in a small load) whose values `auto_values` does not list.
     pub(crate) reset_counters: Vec<ObjectId>,
+    /// For a spilled commit, which lists no `auto_values`: its follower's id, and the tables whose reserved ranges all
+    /// other followers must discard.
+    pub(crate) unlisted_auto_values: Option<(u32, Vec<ObjectId>)>,
     /// The name of the follower that ran the transaction.
     pub(crate) writer: Option<String>,
 }
@@ -138,11 +141,12 @@ pub(crate) struct Feed {
 #[derive(Default)]
 struct State {
     subscriber: Option<Arc<dyn Subscriber>>,
-    /// This field and the next four accumulate for the MTR that is being built.
+    /// This field and the next five accumulate for the MTR that is being built.
     keys: ChangedKeys,
     catalog: Vec<CatalogChange>,
     auto_values: Vec<(ObjectId, i64)>,
     reset_counters: Vec<ObjectId>,
+    unlisted_auto_values: Option<(u32, Vec<ObjectId>)>,
     writer: Option<String>,
     /// The last MTR with a [`CatalogChange`], or the start of the feed.
     catalog_changed: Lsn,
@@ -160,12 +164,17 @@ impl Feed {
         if self.is_on() {
             let mut state = self.state.lock();
             state.keys = keys;
+            let with_counters = writes
+                .tables()
+                .filter(|table| table.auto.is_some())
+                .map(|table| table.id);
             if let Some(forwarded) = forwarded {
                 state.writer = Some(forwarded.writer.clone());
                 state.auto_values.clone_from(&forwarded.auto_values);
+                state.unlisted_auto_values =
+                    forwarded.spilled_by.map(|by| (by, with_counters.collect()));
             } else {
-                let numbered = writes.tables().filter(|table| table.auto.is_some());
-                state.reset_counters = numbered.map(|table| table.id).collect();
+                state.reset_counters = with_counters.collect();
             }
         }
     }
@@ -212,6 +221,7 @@ impl Feed {
             catalog: std::mem::take(&mut state.catalog),
             auto_values: std::mem::take(&mut state.auto_values),
             reset_counters: std::mem::take(&mut state.reset_counters),
+            unlisted_auto_values: state.unlisted_auto_values.take(),
             writer: state.writer.take(),
         };
         let subscriber = state.subscriber.clone();

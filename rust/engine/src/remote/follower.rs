@@ -58,6 +58,11 @@ impl<V: Volume> Engine<V> {
         for (id, number) in update.auto_values {
             self.advance_within_reserved_range(id, number);
         }
+        if let Some((by, tables)) = update.unlisted_auto_values
+            && self.remote_locks().is_none_or(|own| own.follower != by)
+        {
+            update.reset_counters.extend(tables);
+        }
         for id in &update.reset_counters {
             self.sequences.lock().remove(id);
         }
@@ -138,7 +143,6 @@ impl<V: Volume> Engine<V> {
 
     fn validate(&self, txn: &Txn) -> Attempt<WriteSet> {
         txn.check_open("commit")?;
-        txn.writes.check_in_memory()?;
         let committing = self.committing.lock();
         let (at, conflicts) = (self.published(), &committing.conflicts);
         if txn.branch != committing.branch {
@@ -150,6 +154,15 @@ impl<V: Volume> Engine<V> {
             let load = conflicts.load_since(id, since);
             if load.is_none() && conflicts.tree_since(id, txn.snapshot()) == Verdict::Unchanged {
                 continue;
+            }
+            if txn.is_spilled() {
+                // Its locks protect its rows from everything but a load, and reading them here would stall the feed.
+                match load.zip(txn.writes.key_bounds(id)) {
+                    Some((by, (key, _))) => {
+                        return Err(head.write_conflict(&key, since, by).into());
+                    }
+                    None => continue,
+                }
             }
             for (key, _) in txn.writes.of(id) {
                 let changed = match conflicts.since(key_hash(id, key), txn.snapshot()) {

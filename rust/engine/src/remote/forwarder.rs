@@ -12,7 +12,7 @@
 
 use std::collections::BTreeMap;
 
-use aurora_page::inject_bug;
+use aurora_page::{inject_bug, skip_if_bug};
 use aurora_proto::Volume;
 use serde::{Deserialize, Serialize};
 
@@ -20,6 +20,7 @@ use crate::engine::Engine;
 use crate::error::{EngineError, Stop};
 use crate::lock_wait::LockWait;
 use crate::locks::{COMMIT_GATE, LockWaitPolicy};
+use crate::remote::row_stream::{RowBatch, RowStream};
 use crate::remote::write_set::{CommitId, WriteSet};
 use crate::txn::{Commit, Txn};
 
@@ -46,6 +47,10 @@ pub enum CommitRequest {
     },
     /// Asks whether a commit that was sent on an earlier link has happened.
     Resolve(CommitId),
+    /// The next rows of the spilled commit in this slot; see [`Forwarder::send_rows`].
+    Rows(u32, RowBatch),
+    /// Aborts the spilled commit in this slot, unless it has its LSN. Only the commit gets a reply.
+    Cancel(u32),
 }
 
 /// The sequencer's reply to a [`CommitRequest`].
@@ -53,7 +58,7 @@ pub enum CommitRequest {
 pub enum CommitReply<E> {
     /// The commit is durable.
     Committed(Commit),
-    /// The commit of a [`CommitRequest::Resolve`] has not happened, and never will.
+    /// The commit has not happened, and never will: it was canceled, or lost with an earlier link.
     NotCommitted,
     /// The sequencer's engine rejected the commit.
     Refused(EngineError),
@@ -80,7 +85,7 @@ pub trait CommitChannel {
     fn finish(&self, caller: Self::Caller, outcome: Result<Commit, Self::Error>);
 }
 
-struct InFlight<Caller> {
+struct InFlight<C: CommitChannel> {
     /// The transaction, which keeps its locks and is validated again before each send.
     txn: Txn,
     token: Option<String>,
@@ -90,7 +95,10 @@ struct InFlight<Caller> {
     is_in_doubt: bool,
     /// Whether the commit request went to the current sequencer, which then releases the locks when it commits.
     is_at_sequencer: bool,
-    caller: Caller,
+    rows: RowStream,
+    /// Set once the commit is canceled: the error that its caller gets instead of another attempt.
+    cancellation: Option<C::Error>,
+    caller: C::Caller,
 }
 
 /// The commits that a follower has in flight.
@@ -98,7 +106,7 @@ pub struct Forwarder<C: CommitChannel> {
     session: u64,
     /// The sequencer's id for the current timeline; `None` while disconnected.
     branch: Option<u64>,
-    in_flight: BTreeMap<u32, InFlight<C::Caller>>,
+    in_flight: BTreeMap<u32, InFlight<C>>,
     /// The slots whose commits wait for the commit gate.
     at_gate: Vec<u32>,
     /// The free slots, each with the time of its last commit. A slot whose commit has an unknown outcome is never
@@ -152,6 +160,8 @@ impl<C: CommitChannel> Forwarder<C> {
             sends: 0,
             is_in_doubt: false,
             is_at_sequencer: false,
+            rows: RowStream::default(),
+            cancellation: None,
             caller,
         };
         self.request(channel, commit)
@@ -188,6 +198,35 @@ impl<C: CommitChannel> Forwarder<C> {
             CommitReply::Failed(error) | CommitReply::Unknown(error) => Err(error),
         };
         self.finish(channel, commit, outcome);
+    }
+
+    /// Answers the sequencer's request for the next rows of the spilled commit in `slot`.
+    pub fn send_rows(&mut self, channel: &C, slot: u32) {
+        let spill_bytes = channel.engine().config.tx_spill_bytes;
+        let batch = self.in_flight.get_mut(&slot).and_then(|commit| {
+            let batch = commit.rows.next_batch(&commit.txn, spill_bytes);
+            batch
+                .map_err(|error| commit.cancellation = Some(error.into()))
+                .ok()
+        });
+        channel.send(batch.map_or(CommitRequest::Cancel(slot), |batch| {
+            CommitRequest::Rows(slot, batch)
+        }));
+    }
+
+    /// Asks the sequencer to abort a caller's commit, if it is a spilled one. The caller gets `error`, unless the commit
+    /// happens first.
+    pub fn cancel_spilled(
+        &mut self,
+        channel: &C,
+        is_caller: impl Fn(&C::Caller) -> bool,
+        error: C::Error,
+    ) {
+        let mut commits = self.in_flight.values_mut();
+        if let Some(commit) = commits.find(|it| it.txn.is_spilled() && is_caller(&it.caller)) {
+            commit.cancellation = Some(error);
+            channel.send(CommitRequest::Cancel(commit.id.slot));
+        }
     }
 
     /// Whether a commit waits for the commit gate. If so, call [`Forwarder::continue_at_gate`] after each reply about a
@@ -229,11 +268,11 @@ impl<C: CommitChannel> Forwarder<C> {
         }
     }
 
-    fn commits_at_gate(&self) -> impl Iterator<Item = &InFlight<C::Caller>> {
+    fn commits_at_gate(&self) -> impl Iterator<Item = &InFlight<C>> {
         (self.at_gate.iter()).filter_map(|slot| self.in_flight.get(slot))
     }
 
-    fn pass_gate(&mut self, channel: &C, mut commit: InFlight<C::Caller>) {
+    fn pass_gate(&mut self, channel: &C, mut commit: InFlight<C>) {
         match commit.txn.pass_commit_gate(LockWaitPolicy::Wait) {
             Ok(()) => self.send(channel, commit),
             Err(Stop::Failed(error)) => self.finish(channel, commit, Err(error.into())),
@@ -291,7 +330,7 @@ impl<C: CommitChannel> Forwarder<C> {
         (self.in_flight.values()).any(|commit| commit.token.as_deref() == Some(token))
     }
 
-    fn send(&mut self, channel: &C, commit: InFlight<C::Caller>) {
+    fn send(&mut self, channel: &C, commit: InFlight<C>) {
         if let Some(request) = self.request(channel, commit) {
             channel.send(request);
         }
@@ -299,7 +338,11 @@ impl<C: CommitChannel> Forwarder<C> {
 
     /// Validates a commit, marks it as sent and returns its request. Returns `None` if validation fails or there is no
     /// connection.
-    fn request(&mut self, channel: &C, mut commit: InFlight<C::Caller>) -> Option<CommitRequest> {
+    fn request(&mut self, channel: &C, mut commit: InFlight<C>) -> Option<CommitRequest> {
+        if let Some(error) = commit.cancellation.take() {
+            self.finish(channel, commit, Err(error));
+            return None;
+        }
         let mut request = None;
         if let Some(branch) = self.branch {
             let set = match channel.engine().write_set(&commit.txn) {
@@ -316,6 +359,7 @@ impl<C: CommitChannel> Forwarder<C> {
                 token,
                 set,
             });
+            skip_if_bug!(RowStreamNotRestarted, commit.rows = RowStream::default());
             commit.sends += 1;
             (commit.is_in_doubt, commit.is_at_sequencer) = (true, true);
         }
@@ -323,12 +367,7 @@ impl<C: CommitChannel> Forwarder<C> {
         request
     }
 
-    fn finish(
-        &mut self,
-        channel: &C,
-        commit: InFlight<C::Caller>,
-        outcome: Result<Commit, C::Error>,
-    ) {
+    fn finish(&mut self, channel: &C, commit: InFlight<C>, outcome: Result<Commit, C::Error>) {
         // Release the locks first, before the caller can begin its next transaction.
         drop(commit.txn);
         let is_known = !commit.is_in_doubt;

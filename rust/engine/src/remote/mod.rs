@@ -17,5 +17,6 @@ pub(crate) mod admission;
 pub(crate) mod follower;
 pub(crate) mod forwarder;
 pub(crate) mod publisher;
+pub(crate) mod row_stream;
 pub(crate) mod sequencer;
 pub(crate) mod write_set;

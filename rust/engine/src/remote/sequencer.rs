@@ -25,13 +25,16 @@ use crate::locks::{
 use crate::naming::{SCRATCH_PREFIX, check_draft_name};
 use crate::pool::read_points::{ReadPoint, ReadPoints};
 use crate::remote::follower::OldestReadPoints;
-use crate::remote::write_set::{CommitId, RowChange, RowWrite, SetRows, TableRef, WriteSet};
+use crate::remote::row_stream::RowBatch;
+use crate::remote::write_set::{
+    CommitId, ListedTable, RowChange, RowWrite, SetRows, TableRef, WriteSet,
+};
 use crate::schema::table::Table;
 use crate::storage::overflow::Spill;
 use crate::sync::Mutex;
 use crate::txn::changed_keys::key_hash;
 use crate::txn::conflicts::Watch;
-use crate::txn::{Commit, Forwarded, Row, Txn, Write, check_limits};
+use crate::txn::{Commit, Forwarded, Row, SharedRows, Txn, Write, check_limits};
 use crate::write::{buffered_row, check_outside_key, check_values_of, check_whole_row};
 
 /// A protocol violation by a follower.
@@ -164,6 +167,14 @@ impl Guest {
 pub struct Received {
     txn: Txn,
     follower_txn: TxnId,
+    lacks_rows: bool,
+}
+
+impl Received {
+    /// Whether the driver must first ask the follower for more rows, and pass them to [`Engine::receive_rows`].
+    pub fn lacks_rows(&self) -> bool {
+        self.lacks_rows
+    }
 }
 
 impl<V: Volume> Engine<V> {
@@ -238,7 +249,7 @@ impl<V: Volume> Engine<V> {
         if set.snapshot > set.validated || set.validated > self.volume.last_assigned_lsn() {
             return Ok(Err(Violation("an LSN that was not assigned")));
         }
-        if self.feed.catalog_changed() > set.validated {
+        if (set.has_reads() || !set.is_spilled) && self.feed.catalog_changed() > set.validated {
             let (snapshot, floor) = (set.validated, at);
             return Err(EngineError::SnapshotTooOld { snapshot, floor }.into());
         }
@@ -269,11 +280,17 @@ impl<V: Volume> Engine<V> {
             }
             txn.writes.drafts.push(draft);
         }
-        if let Err(violation) = self.buffer_rows(&mut txn, &set.rows)? {
-            return Ok(Err(violation));
+        match &set.rows {
+            SetRows::Shared(tables, rows) => self.adopt_rows(&mut txn, tables, rows)?,
+            SetRows::Listed(tables) => {
+                if let Err(violation) = self.buffer_rows(&mut txn, tables)? {
+                    return Ok(Err(violation));
+                }
+            }
         }
-        let (mut keys, mut auto_values) = (Vec::with_capacity(txn.changes()), Vec::new());
-        for table in txn.writes.tables() {
+        let listed = if set.is_spilled { 0 } else { txn.changes() };
+        let (mut keys, mut auto_values) = (Vec::with_capacity(listed), Vec::new());
+        for table in txn.writes.tables().filter(|_| !set.is_spilled) {
             let needs_locks = !txn.has_drafted(table);
             for (key, write) in txn.writes.of(table.id) {
                 keys.extend(needs_locks.then(|| key_hash(table.id, key)));
@@ -295,6 +312,8 @@ impl<V: Volume> Engine<V> {
         let ranges = set.read_ranges.iter();
         txn.forwarded = Some(Box::new(Forwarded {
             validated: set.validated,
+            has_reads: set.has_reads(),
+            spilled_by: set.is_spilled.then_some(guest.follower),
             keys,
             ranges: ranges
                 .map(|(tree, low, high)| (*tree, bound(low), bound(high)))
@@ -303,28 +322,59 @@ impl<V: Volume> Engine<V> {
             writer: guest.name.clone(),
             auto_values,
         }));
-        let follower_txn = set.txn;
-        Ok(Ok(Received { txn, follower_txn }))
+        Ok(Ok(Received {
+            txn,
+            follower_txn: set.txn,
+            lacks_rows: set.is_spilled && matches!(set.rows, SetRows::Listed(_)),
+        }))
     }
 
-    /// Puts a follower's rows into the write buffer of `txn`, which must already contain the follower's schema changes.
-    fn buffer_rows(&self, txn: &mut Txn, rows: &SetRows) -> Attempt<Result<(), Violation>> {
-        let resolve = |txn: &Txn, table: &TableRef| match txn.writes.drafted_tree(table.id) {
+    /// Checks the next rows of a spilled transaction, and adds them to its write buffer.
+    pub fn receive_rows(
+        &self,
+        received: &mut Received,
+        batch: &RowBatch,
+    ) -> Attempt<Result<(), Violation>> {
+        let txn = &mut received.txn;
+        if let Err(violation) = self.buffer_rows(txn, &batch.tables)? {
+            return Ok(Err(violation));
+        }
+        match batch.is_last() {
+            // Always spill, because the rows alone may fit in memory although their index entries do not.
+            true => self.spill_writes(txn)?,
+            false => self.spill_if_full(txn)?,
+        }
+        received.lacks_rows = !batch.is_last();
+        Ok(Ok(()))
+    }
+
+    /// Returns the definition of a written table. `txn` must already contain the follower's schema changes.
+    fn resolve_written(&self, txn: &Txn, table: &TableRef) -> Attempt<Arc<Table>> {
+        match txn.writes.drafted_tree(table.id) {
             Some(tree) => Ok(tree.clone()),
             None => self.resolve(table),
-        };
-        let tables = match rows {
-            SetRows::Listed(tables) => tables,
-            SetRows::Shared(tables, rows) => {
-                let tables = tables.iter().map(|table| resolve(txn, table));
-                let mut tables = tables.collect::<Attempt<Vec<_>>>()?;
-                tables.retain(|table| rows.of(table.id).next().is_some());
-                txn.writes.adopt(rows, &tables);
-                return Ok(Ok(()));
-            }
-        };
+        }
+    }
+
+    /// Gives `txn` the write buffer of a follower in this process, without a copy.
+    fn adopt_rows(&self, txn: &mut Txn, tables: &[TableRef], rows: &SharedRows) -> Attempt<()> {
+        let mut changed = Vec::with_capacity(tables.len());
+        for table in tables {
+            let table = self.resolve_written(txn, table)?;
+            let has_rows = match rows.is_spilled() {
+                true => rows.cursor(table.id, &[])?.peek().is_some(),
+                false => rows.of(table.id).next().is_some(),
+            };
+            changed.extend(has_rows.then_some(table));
+        }
+        txn.writes.adopt(rows, &changed);
+        Ok(())
+    }
+
+    /// Checks rows from another process, and puts them into the write buffer of `txn`.
+    fn buffer_rows(&self, txn: &mut Txn, tables: &[ListedTable]) -> Attempt<Result<(), Violation>> {
         for (table, rows) in tables {
-            let table = resolve(txn, table)?;
+            let table = self.resolve_written(txn, table)?;
             if !rows.is_sorted_by(|a, b| a.key < b.key) {
                 return Ok(Err(Violation("rows that are not in key order")));
             }
@@ -383,6 +433,7 @@ impl<V: Volume> Engine<V> {
         now_us: i64,
         token: Option<&str>,
     ) -> Attempt<Commit> {
+        assert!(!received.lacks_rows, "a commit began before its last rows");
         // The commit gate is a lock that a session can take to block all commits. `received.txn` has its own id, so its
         // request fails whenever such a session is queued. Ignore that failure if the follower's transaction already
         // holds the gate's lock.

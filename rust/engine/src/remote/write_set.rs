@@ -81,6 +81,8 @@ pub struct WriteSet {
     /// The follower has validated the transaction against every commit up to this LSN.
     pub(crate) validated: Lsn,
     pub(crate) rows: SetRows,
+    /// Whether the rows are in temporary files. They are then shared or streamed, and never listed.
+    pub(crate) is_spilled: bool,
     pub(crate) drafts: Vec<Draft<StoredTable>>,
     pub(crate) scratch: Vec<String>,
     pub(crate) applied: Option<Box<Applied>>,
@@ -90,7 +92,7 @@ pub struct WriteSet {
     pub(crate) number: Option<i64>,
 }
 
-type ListedTable = (TableRef, Vec<RowWrite>);
+pub(super) type ListedTable = (TableRef, Vec<RowWrite>);
 
 /// The rows of a write set. Both variants serialize identically, and deserialize as `Listed`.
 #[derive(Clone, Debug, Deserialize)]
@@ -113,6 +115,9 @@ impl Serialize for SetRows {
     fn serialize<S: Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
         match self {
             SetRows::Listed(tables) => tables.serialize(to),
+            SetRows::Shared(_, rows) if rows.is_spilled() => {
+                Vec::<ListedTable>::new().serialize(to)
+            }
             SetRows::Shared(tables, rows) => to.collect_seq(
                 tables
                     .iter()
@@ -129,6 +134,7 @@ impl SetRows {
         let tables = txn.writes.applied_tables().map(|table| TableRef::of(table));
         match txn.writes.shared() {
             Some(rows) => SetRows::Shared(tables.collect(), rows),
+            None if txn.is_spilled() => SetRows::Listed(Vec::new()),
             None => SetRows::Listed(
                 tables
                     .map(|table| list(txn.writes.of(table.id), table))
@@ -141,7 +147,7 @@ impl SetRows {
 fn list<'w>(rows: impl Iterator<Item = (&'w KeyBuf, &'w Write)>, table: TableRef) -> ListedTable {
     let row = |(key, write): (&KeyBuf, &Write)| RowWrite {
         key: KeyBuf::from_slice(key),
-        change: RowChange::of(write),
+        change: RowChange::of(write.clone()),
     };
     (table, rows.map(row).collect())
 }
@@ -186,9 +192,19 @@ impl WriteSet {
         !self.drafts.is_empty()
     }
 
-    /// Whether the write set has at least `size` rows, or at least `size` KiB.
+    /// Whether the transaction has spilled its rows to temporary files.
+    pub fn is_spilled(&self) -> bool {
+        self.is_spilled
+    }
+
+    pub(crate) fn has_reads(&self) -> bool {
+        !self.read_keys.is_empty() || !self.read_ranges.is_empty()
+    }
+
+    /// Whether the write set is spilled, or has at least `size` rows or at least `size` KiB.
     pub fn reaches(&self, size: usize) -> bool {
         let tables = match &self.rows {
+            _ if self.is_spilled => return true,
             SetRows::Listed(tables) => tables,
             SetRows::Shared(_, rows) => return rows.size() >= size,
         };
@@ -217,6 +233,7 @@ impl WriteSet {
             snapshot: txn.snapshot(),
             validated,
             rows: SetRows::of(txn),
+            is_spilled: txn.is_spilled(),
             drafts: txn.writes.drafts.iter().map(stored).collect(),
             scratch: txn.writes.scratch.clone(),
             applied: txn.applied.clone(),
@@ -231,7 +248,7 @@ impl WriteSet {
 }
 
 impl RowChange {
-    fn bytes(&self) -> usize {
+    pub fn bytes(&self) -> usize {
         match self {
             RowChange::PutEncoded { row, .. } => row.len(),
             RowChange::Put { values, .. } => values.iter().map(value_weight).sum(),
@@ -242,8 +259,8 @@ impl RowChange {
         }
     }
 
-    fn of(write: &Write) -> RowChange {
-        match write.clone() {
+    pub fn of(write: Write) -> RowChange {
+        match write {
             Write::Put {
                 row: Row::Inline(row),
                 new,

@@ -275,11 +275,6 @@ impl Writes {
         self.runs.is_some()
     }
 
-    /// Fails if the buffer has spilled, for code that reads only the changes in memory.
-    pub fn check_in_memory(&self) -> Result<(), EngineError> {
-        check_limits(self.total_bytes(), 0, (self.bytes, 0))
-    }
-
     /// The size of the changes and undo logs in memory.
     #[inline]
     pub fn memory_bytes(&self) -> u64 {

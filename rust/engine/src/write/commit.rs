@@ -235,7 +235,11 @@ impl<V: Volume> Engine<V> {
         conflicts: &Conflicts,
         at: Lsn,
     ) -> Attempt<Definitions> {
-        if let Some(forwarded) = &txn.forwarded {
+        // A commit in batches takes too long to be sent back for an unrelated change. Like a local commit, it relies on
+        // its locks and on the checks below. Only the follower can validate a read set, because it knows the tables.
+        if let Some(forwarded) = &txn.forwarded
+            && (forwarded.has_reads || !txn.commits_in_batches())
+        {
             skip_if_bug!(
                 ForwardedNotValidated,
                 self.check_forwarded(forwarded, conflicts, at)?

@@ -108,7 +108,7 @@ pub(super) enum ToMember {
     Unconfirmed(u64, Error),
     Lock(LockReply),
     /// The outcome of a commit. `slot` identifies it among the member's commits in flight. `Ok(None)` answers a
-    /// [`CommitRequest::Resolve`], and means that the transaction did not commit.
+    /// [`CommitRequest::Resolve`] or a canceled commit, and means that the transaction did not commit.
     Committed {
         slot: u32,
         outcome: Result<Option<Commit>>,
@@ -127,6 +127,10 @@ pub(super) enum ToMember {
     CancelFragment(u64),
     /// Tells the member in the owner's process to check its in-memory queue, through which all further messages arrive.
     CheckLocalQueue,
+    /// Asks for the next rows of the spilled commit in `slot`.
+    SendRows {
+        slot: u32,
+    },
 }
 
 /// A request on a connection for calls.

@@ -143,7 +143,7 @@ impl Member {
         let (mut commits, mut held) = (core.commits.lock(), None);
         let checked = self.check_writable();
         let checked = checked.and_then(|()| core.check_owner(&core.link.lock()));
-        let is_large = core.instance.is_large(&txn) && !txn.has_drafts();
+        let is_large = txn.is_spilled() || core.instance.is_large(&txn) && !txn.has_drafts();
         let rows = Mutex::new(is_large.then(|| txn.keep_writes()));
         match (checked, core.sender.direct_route(is_large)) {
             (Ok(()), Some(route)) => {
@@ -168,7 +168,7 @@ impl Member {
     /// Waits until a commit's outcome is known.
     ///
     /// # Errors
-    /// [`Error::Interrupted`]. A commit that waits for the gate is then rolled back, and any other one continues.
+    /// [`Error::Interrupted`]. The commit is then treated as by [`Member::cancel_forwarded`].
     pub fn wait_forwarded(
         &self,
         commit: &ForwardedCommit,
@@ -188,12 +188,15 @@ impl Member {
         self.wait_durable(cause, interrupt)
     }
 
-    /// Rolls a commit back if it waits for the commit gate, now or later. Any other commit continues.
+    /// Rolls a commit back if it waits for the commit gate, now or later, or if it is spilled and has no LSN yet. Any
+    /// other commit continues.
     pub fn cancel_forwarded(&self, commit: &ForwardedCommit) {
         commit.progress.lock().is_canceled = true;
         let core = &*self.core;
         let is_caller = |caller: &Arc<Mutex<Progress>>| Arc::ptr_eq(caller, &commit.progress);
-        (core.commits.lock()).cancel_at_gate(core, is_caller, Error::Interrupted);
+        let mut commits = core.commits.lock();
+        commits.cancel_at_gate(core, is_caller, Error::Interrupted);
+        commits.cancel_spilled(core, is_caller, Error::Interrupted);
     }
 
     /// Waits until no commit with this idempotency token is in flight. A caller that was interrupted may have left one.

@@ -190,6 +190,7 @@ impl Core {
                 self.continue_at_gate();
             }
             ToMember::Committed { slot, outcome } => self.note_outcome(slot, outcome),
+            ToMember::SendRows { slot } => self.commits.lock().send_rows(self, slot),
             ToMember::Rank(rank) => self.rank.store(rank, Ordering::Release),
             ToMember::CheckLocalQueue => return Err(malformed("a notice among diverted messages")),
             ToMember::RunFragment { ticket, request } => self

@@ -15,6 +15,7 @@ use crate::faults::RemoteReplicas;
 use crate::options::MemberRole;
 use crate::shared::message::{Report, ToMember};
 use crate::shared::owner::Server;
+use crate::shared::owner::detached::DetachedCommits;
 use crate::shared::presence::Presence;
 use crate::shared::socket::{Frame, Outbox, frame_of};
 
@@ -41,6 +42,7 @@ pub(super) struct Peer {
     pub takes_locks: RwLock<bool>,
     /// The number of lock requests and commits from the socket that have been served.
     pub served: AtomicU64,
+    pub detached: DetachedCommits,
     /// The feed position last sent to the member. The position is a counter that rises before commits are acknowledged.
     pub sent_position: AtomicU64,
     /// Set during an injected replica failure. It is locked only under the feed's lock.

@@ -1,12 +1,14 @@
 //! Serves one member's long-lived connection (its link): lock requests, commits and status reports.
 //!
 //! The link's thread assigns LSNs to the commits that have arrived, and [`Replies`] answers them once they are durable.
-//! Commits that take long go to [`SlowCommits`].
+//! Commits that take long go to [`SlowCommits`], and spilled ones get a thread each (`detached`).
 
+use std::cell::Cell;
+use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::{io, thread};
 
-use aurora_engine::{Commit, CommitId, CommitRequest, WriteSet};
+use aurora_engine::{Commit, CommitId, CommitRequest, LockRequest, WriteSet};
 use aurora_proto::Volume;
 
 use crate::error::{Error, Result};
@@ -15,7 +17,9 @@ use crate::shared::message::{ToMember, ToOwner};
 use crate::shared::owner::Server;
 use crate::shared::owner::hub::Peer;
 use crate::shared::owner::replies::{Batch, Replies};
-use crate::shared::owner::slow::{Forwarded, HandsOffAt, NEVER, SlowCommits, is_long_wait};
+use crate::shared::owner::slow::{
+    Forwarded, HandsOffAt, NEVER, SlowCommits, is_long_wait, is_unbounded_wait,
+};
 use crate::shared::socket::{Inbox, POLL, malformed};
 use crate::util::clock::wall_us;
 
@@ -27,7 +31,11 @@ struct Helpers<'scope, 'env> {
 
 impl Server {
     /// Serves the link until it closes, the member violates the protocol, or the member's lease expires.
-    pub(super) fn serve_link(&self, peer: &Peer, inbox: &mut Inbox) -> io::Result<()> {
+    pub(super) fn serve_link(
+        self: &Arc<Self>,
+        peer: &Arc<Peer>,
+        inbox: &mut Inbox,
+    ) -> io::Result<()> {
         self.gate.pass();
         *peer.takes_locks.write() = true;
         thread::scope(|scope| {
@@ -40,8 +48,8 @@ impl Server {
     }
 
     fn read_link(
-        &self,
-        peer: &Peer,
+        self: &Arc<Self>,
+        peer: &Arc<Peer>,
         inbox: &mut Inbox,
         mut helpers: Helpers<'_, '_>,
     ) -> io::Result<()> {
@@ -70,8 +78,8 @@ impl Server {
     /// Serves a message on the link's thread, or queues it as a slow commit. A slow commit counts as served only when
     /// it has finished.
     fn dispatch(
-        &self,
-        peer: &Peer,
+        self: &Arc<Self>,
+        peer: &Arc<Peer>,
         message: ToOwner,
         batch: &mut Batch,
         Helpers { replies, slow }: &mut Helpers<'_, '_>,
@@ -92,7 +100,9 @@ impl Server {
                 set,
             }) if peer.role != MemberRole::Reader => {
                 let mut commit = self.forwarded((id, branch), token, set);
-                if slow.takes(&commit.set)
+                if commit.set.is_spilled() {
+                    self.detach(peer, commit);
+                } else if slow.takes(&commit.set)
                     || !self.commit(peer, &mut commit, is_long_wait, batch)?
                 {
                     // Discard the partial work: the commit must not block other commits while it queues behind them.
@@ -132,24 +142,17 @@ impl Server {
                 return Err(malformed("a reader tried to write"));
             }
             ToOwner::Lock(request) => {
-                let reply = self.cluster.engine().serve_lock(&peer.guest, request);
-                if let Some(reply) = reply.map_err(malformed)? {
-                    peer.send(&ToMember::Lock(reply));
+                if let Some(request) = peer.detached.postpone(request) {
+                    self.serve_lock(peer, request)?;
                 }
             }
-            ToOwner::Commit(CommitRequest::Commit {
-                id,
-                branch,
-                token,
-                set,
-            }) => {
-                self.commit(
-                    peer,
-                    &mut self.forwarded((id, branch), token, set),
-                    NEVER,
-                    batch,
-                )?;
+            ToOwner::Commit(CommitRequest::Commit { .. }) => {
+                unreachable!("the caller chooses the thread of a commit")
             }
+            ToOwner::Commit(CommitRequest::Rows(slot, rows)) => {
+                peer.detached.deliver(slot, rows)?
+            }
+            ToOwner::Commit(CommitRequest::Cancel(slot)) => peer.detached.cancel(slot),
             ToOwner::Commit(CommitRequest::Resolve(id)) => {
                 // If the lookup fails, report the outcome as unknown, because the commit may still have happened.
                 let outcome = self.resolve(id).map_err(|error| match error {
@@ -158,6 +161,14 @@ impl Server {
                 });
                 batch.commits.push((id.slot, outcome));
             }
+        }
+        Ok(())
+    }
+
+    pub(super) fn serve_lock(&self, peer: &Peer, request: LockRequest) -> io::Result<()> {
+        let reply = self.cluster.engine().serve_lock(&peer.guest, request);
+        if let Some(reply) = reply.map_err(malformed)? {
+            peer.send(&ToMember::Lock(reply));
         }
         Ok(())
     }
@@ -174,6 +185,7 @@ impl Server {
             token,
             set,
             received: None,
+            mailbox: None,
         }
     }
 
@@ -187,11 +199,18 @@ impl Server {
             token,
             set,
             received: kept,
+            mailbox,
         }: &mut Forwarded,
         hands_off_at: HandsOffAt,
         batch: &mut Batch,
     ) -> io::Result<bool> {
-        let (cluster, should_abort) = (&self.cluster, || self.is_overdue());
+        let (cluster, slot) = (&self.cluster, id_and_branch.0.slot);
+        let is_unbounded = Cell::new(set.is_spilled());
+        let is_canceled = || mailbox.as_ref().is_some_and(|it| it.is_canceled());
+        let should_abort = || {
+            self.is_overdue()
+                || is_unbounded.get() && (is_canceled() || peer.detached.has_link_ended())
+        };
         let parts = cluster.parts();
         let remote = parts.storage.remote.as_ref();
         let remote = remote.map(|remote| (remote, parts.volume.last_assigned_lsn()));
@@ -201,7 +220,16 @@ impl Server {
                 engine.receive(&peer.guest, *id_and_branch, set)
             }),
         };
-        let outcome = match cluster.check_writable().and_then(|()| receive()) {
+        let received = match (
+            cluster.check_writable().and_then(|()| receive()),
+            mailbox.as_deref(),
+        ) {
+            (Ok(Ok(received)), Some(mailbox)) if received.lacks_rows() => {
+                self.fetch_rows(peer, (slot, mailbox), received, &should_abort)
+            }
+            (received, _) => received,
+        };
+        let mut outcome = match received {
             Ok(received) => {
                 let mut received = received.map_err(malformed)?;
                 let outcome = cluster.run(&should_abort, |engine| {
@@ -209,6 +237,9 @@ impl Server {
                         let token = token.as_deref();
                         engine.commit_received(&peer.guest, &mut received, wall_us(), token)
                     });
+                    if commit.as_ref().is_err_and(is_unbounded_wait) {
+                        is_unbounded.set(true);
+                    }
                     match commit {
                         Err(stop) if hands_off_at(&stop, set) => Ok(None),
                         commit => commit.map(Some),
@@ -221,12 +252,13 @@ impl Server {
         };
         match (&outcome, remote) {
             (Ok(None), _) => return Ok(false),
+            (Err(Error::Interrupted), _) if is_canceled() => outcome = Ok(None),
             (Ok(Some(commit)), Some((remote, before))) => {
                 (remote.couriers).note_commit(peer.session, (before, commit.lsn));
             }
             _ => {}
         }
-        batch.commits.push((id_and_branch.0.slot, outcome));
+        batch.commits.push((slot, outcome));
         Ok(true)
     }
 

@@ -2,6 +2,7 @@
 //! need the GIL.
 
 pub(crate) mod call;
+mod detached;
 mod gate;
 mod hub;
 mod link;
@@ -370,6 +371,7 @@ impl Server {
                         let serving = peer.serving.lock();
                         let _ =
                             catch_unwind(AssertUnwindSafe(|| self.serve_link(&peer, &mut inbox)));
+                        peer.detached.end_link();
                         *peer.takes_locks.write() = false;
                         drop(serving);
                         // Keep the member registered: the hand-over records its locks, and still sends it messages.

@@ -19,7 +19,7 @@ use crate::shared::message::{ToMember, ToOwner};
 use crate::shared::owner::Server;
 use crate::shared::owner::hub::Peer;
 use crate::shared::owner::replies::{Batch, Replier};
-use crate::shared::owner::slow::{Forwarded, NEVER, is_long_wait};
+use crate::shared::owner::slow::is_long_wait;
 use crate::shared::socket::{Outbox, frame_of, without_wakeup};
 use crate::util::clock::wall_us;
 use crate::util::interrupt::Interrupt;
@@ -103,7 +103,7 @@ impl OwnLink {
     /// Runs a lock request on the calling thread. [`OwnLink::is_direct`] must have returned true.
     pub fn serve_lock(&self, request: LockRequest) {
         if let Some((server, peer)) = self.server.upgrade().zip(self.peer.upgrade()) {
-            serve_own(&peer, |batch| {
+            serve_apart(&peer, |batch| {
                 server.serve_message(&peer, ToOwner::Lock(request), batch)
             });
         }
@@ -173,7 +173,7 @@ impl OwnLink {
             }
             Ok(())
         };
-        let batch = without_wakeup(|| serve_own(&peer, attempt));
+        let batch = without_wakeup(|| serve_apart(&peer, attempt));
         if !(self.follow)(Effort::Brief) {
             // Wake the member's thread to apply the queue instead.
             peer.outbox.flush();
@@ -198,19 +198,20 @@ impl OwnLink {
                 set,
             } => {
                 let mut commit = server.forwarded((id, branch), token, set);
-                let has_outcome = server.commit(&peer, &mut commit, waits_for_storage, batch)?;
+                let has_outcome = !commit.set.is_spilled()
+                    && server.commit(&peer, &mut commit, waits_for_storage, batch)?;
                 waiting = (!has_outcome).then_some(commit);
                 Ok(())
             }
-            request @ CommitRequest::Resolve(_) => {
-                server.serve_message(&peer, ToOwner::Commit(request), batch)
-            }
+            request => server.serve_message(&peer, ToOwner::Commit(request), batch),
         };
-        let batch = without_wakeup(|| serve_own(&peer, serve));
+        let batch = without_wakeup(|| serve_apart(&peer, serve));
         // Apply the feed now, so that transactions waiting for this commit's locks need not wait for its fsync.
         (self.follow)(Effort::Unlimited);
         if let Some(commit) = waiting {
-            server.continue_own(peer, commit);
+            // The caller must be interruptible, but must not look for signals within `serve_apart`: a handler that
+            // closes the cluster would wait for its own thread.
+            server.detach(&peer, commit);
             return None;
         }
         batch
@@ -230,7 +231,7 @@ impl OwnLink {
             self.answer_later(batch);
             return Err(Error::Interrupted);
         }
-        without_wakeup(|| server.reply_to_own(&peer, batch));
+        without_wakeup(|| server.reply_apart(&peer, batch));
         (self.follow)(Effort::Unlimited);
         Ok(())
     }
@@ -242,7 +243,7 @@ impl OwnLink {
             let follow = self.follow.clone();
             Replier::start(move |batch| {
                 if let Some((server, peer)) = server.upgrade().zip(peer.upgrade()) {
-                    without_wakeup(|| server.reply_to_own(&peer, batch));
+                    without_wakeup(|| server.reply_apart(&peer, batch));
                     follow(Effort::Unlimited);
                 }
             })
@@ -269,7 +270,10 @@ fn waits_for_storage(stop: &Stop, set: &WriteSet) -> bool {
 
 /// Serves a request on the calling thread, in place of the link's thread. Returns `None` if the link is closing. The
 /// member then repeats the request on its next link.
-fn serve_own(peer: &Peer, serve: impl FnOnce(&mut Batch) -> io::Result<()>) -> Option<Batch> {
+pub(super) fn serve_apart(
+    peer: &Peer,
+    serve: impl FnOnce(&mut Batch) -> io::Result<()>,
+) -> Option<Batch> {
     // Hold this guard, so that a hand-over or a reconnection of the member waits until the request is done.
     let _serving = peer.takes_locks.try_read().filter(|takes| **takes)?;
     let mut batch = Batch::default();
@@ -284,23 +288,8 @@ fn serve_own(peer: &Peer, serve: impl FnOnce(&mut Batch) -> io::Result<()>) -> O
 }
 
 impl Server {
-    /// Continues a commit on another thread, so that its caller can be interrupted. The caller must not look for
-    /// signals within [`serve_own`]: a handler that closes the cluster would wait for its own thread.
-    fn continue_own(self: &Arc<Self>, peer: Arc<Peer>, mut commit: Forwarded) {
-        let outbox = peer.outbox.clone();
-        let finish = move |server: &Arc<Server>| {
-            let serve =
-                |batch: &mut Batch| server.commit(&peer, &mut commit, NEVER, batch).map(|_| ());
-            if let Some(batch) = serve_own(&peer, serve) {
-                server.reply_to_own(&peer, batch);
-            }
-        };
-        if self.spawn("aurora-commit", finish).is_err() {
-            outbox.close();
-        }
-    }
-
-    fn reply_to_own(&self, peer: &Peer, batch: Batch) {
+    /// Sends replies from a thread other than the link's.
+    pub(super) fn reply_apart(&self, peer: &Peer, batch: Batch) {
         if catch_unwind(AssertUnwindSafe(|| self.reply(peer, batch))).is_err() {
             peer.outbox.close();
         }

@@ -14,6 +14,7 @@ use crate::instance::set::{CLASS_DEFAULT, TIER_DEFAULT};
 use crate::options::{MemberRole, REPLICAS_MAX};
 use crate::remote::registry::own_process;
 use crate::shared::message::{Hello, ToMember, Welcome};
+use crate::shared::owner::detached::DetachedCommits;
 use crate::shared::owner::hub::Peer;
 use crate::shared::owner::{Server, Stage, wait_until};
 use crate::shared::socket::Outbox;
@@ -165,6 +166,7 @@ impl Server {
             report: Mutex::default(),
             serving: Mutex::default(),
             takes_locks: RwLock::new(false),
+            detached: DetachedCommits::default(),
             served: AtomicU64::new(0),
             sent_position: AtomicU64::new(0),
             withheld: Mutex::default(),

@@ -15,6 +15,7 @@ use rustc_hash::FxHashSet;
 
 use crate::error::Error;
 use crate::shared::owner::Server;
+use crate::shared::owner::detached::Mailbox;
 use crate::shared::owner::hub::Peer;
 use crate::shared::owner::replies::{Batch, Replier, Replies};
 
@@ -31,6 +32,8 @@ pub(super) struct Forwarded {
     pub set: WriteSet,
     /// The partial work of a commit that was suspended at a wait.
     pub received: Option<Box<Received>>,
+    /// Set once the commit has a thread of its own.
+    pub mailbox: Option<Arc<Mailbox>>,
 }
 
 /// Selects the waits at which a thread hands a commit to another thread instead of blocking.
@@ -44,14 +47,22 @@ pub(super) fn is_long_wait(stop: &Stop, set: &WriteSet) -> bool {
     match stop {
         Stop::WaitCommit | Stop::NeedFeatureLevel => true,
         Stop::NeedPage { .. } => set.reaches(SLOW_COLD_SIZE),
-        _ => false,
+        _ => is_unbounded_wait(stop),
     }
+}
+
+/// Whether the commit builds its pages in batches, or waits for one that does. That may take hours.
+pub(super) fn is_unbounded_wait(stop: &Stop) -> bool {
+    matches!(
+        stop,
+        Stop::Yield | Stop::StoreBlobs(_) | Stop::WaitSpilledCommit(_)
+    )
 }
 
 /// The slow commits of one link. After a drop, their thread finishes its queue and exits.
 pub(super) struct SlowCommits<'scope, 'env> {
-    server: &'env Server,
-    peer: &'env Peer,
+    server: &'env Arc<Server>,
+    peer: &'env Arc<Peer>,
     scope: &'scope Scope<'scope, 'env>,
     thread: Option<(Sender<Forwarded>, ScopedJoinHandle<'scope, ()>)>,
     /// The transactions whose commits have no outcome yet.
@@ -59,7 +70,11 @@ pub(super) struct SlowCommits<'scope, 'env> {
 }
 
 impl<'scope, 'env> SlowCommits<'scope, 'env> {
-    pub fn new(server: &'env Server, peer: &'env Peer, scope: &'scope Scope<'scope, 'env>) -> Self {
+    pub fn new(
+        server: &'env Arc<Server>,
+        peer: &'env Arc<Peer>,
+        scope: &'scope Scope<'scope, 'env>,
+    ) -> Self {
         SlowCommits {
             server,
             peer,
@@ -119,28 +134,34 @@ impl<'scope, 'env> SlowCommits<'scope, 'env> {
 
 impl Server {
     fn commit_all(
-        &self,
-        peer: &Peer,
+        self: &Arc<Self>,
+        peer: &Arc<Peer>,
         queued: &Receiver<Forwarded>,
         open: &Mutex<FxHashSet<TxnId>>,
         replier: &Replier,
     ) -> std::io::Result<()> {
-        let run = |commit: &mut Forwarded, batch: &mut Batch| {
-            self.commit(peer, commit, NEVER, batch)?;
-            open.lock().remove(&commit.set.txn());
+        let is_unbounded: HandsOffAt = |stop, _| is_unbounded_wait(stop);
+        // Returns a finished commit, so that its rows can be freed after the reply.
+        let run = |mut commit: Forwarded, batch: &mut Batch| {
+            let (txn, mut finished) = (commit.set.txn(), None);
+            match self.commit(peer, &mut commit, is_unbounded, batch)? {
+                true => finished = Some(commit),
+                false => self.detach(peer, commit),
+            }
+            open.lock().remove(&txn);
             peer.served.fetch_add(1, Ordering::AcqRel);
-            std::io::Result::Ok(())
+            std::io::Result::Ok(finished)
         };
-        for mut commit in queued {
+        for commit in queued {
             let mut batch = Batch::default();
-            run(&mut commit, &mut batch)?;
+            let finished = run(commit, &mut batch)?;
             // After `SnapshotTooOld`, the member revalidates the commit and resends it. Run the queued commits before
             // replying, because a schema change among them would make the resent commit fail in the same way.
             if let [(_, Err(Error::Engine(EngineError::SnapshotTooOld { .. })))] = batch.commits[..]
             {
-                drop(commit);
-                for mut later in Vec::from_iter(queued.try_iter()) {
-                    run(&mut later, &mut batch)?;
+                drop(finished);
+                for later in Vec::from_iter(queued.try_iter()) {
+                    run(later, &mut batch)?;
                 }
             }
             replier.send(batch);

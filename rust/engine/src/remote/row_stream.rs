@@ -1,0 +1,71 @@
+//! Sends the rows of a spilled transaction from a follower to a sequencer in another process.
+//!
+//! The rows do not fit in one message, so the write set arrives without them. The sequencer then asks for one batch at a
+//! time, which bounds the memory of both sides and lets other messages use the link in between.
+//!
+//! ```text
+//!   follower                      sequencer
+//!   Commit (no rows)      ──>
+//!                         <──     asks for rows
+//!   Rows                  ──>     checks the batch, and spills it to its own temporary file
+//!                         <──     asks for rows
+//!   Rows (the last)       ──>     commits
+//! ```
+//! The follower keeps its runs until it knows the outcome. After a failover it sends them again from the start.
+
+use aurora_page::{KeyBuf, ObjectId};
+use serde::{Deserialize, Serialize};
+
+use crate::error::EngineError;
+use crate::remote::write_set::{ListedTable, RowChange, RowWrite, TableRef};
+use crate::txn::Txn;
+
+/// A batch ends with the row that exceeds this many bytes. The follower applies no feed while it reads a batch.
+const BATCH_BYTES: u64 = 256 << 10;
+
+/// Consecutive rows of a spilled transaction, in the order of table ids and keys.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct RowBatch {
+    pub(super) tables: Vec<ListedTable>,
+    is_last: bool,
+}
+
+impl RowBatch {
+    /// Whether the transaction has no further rows.
+    pub fn is_last(&self) -> bool {
+        self.is_last
+    }
+}
+
+/// A position in a transaction's rows: the table and key of the first row that was not sent. `None` is the start.
+#[derive(Default)]
+pub(super) struct RowStream(Option<(ObjectId, KeyBuf)>);
+
+impl RowStream {
+    /// Reads the next batch. It is no larger than the spill threshold `spill_bytes`, apart from its last row.
+    pub fn next_batch(&mut self, txn: &Txn, spill_bytes: u64) -> Result<RowBatch, EngineError> {
+        let mut unsent = Vec::from_iter(txn.writes.applied_tables());
+        unsent.retain(|table| self.0.as_ref().is_none_or(|(id, _)| table.id >= *id));
+        unsent.sort_unstable_by_key(|table| table.id);
+        let (mut tables, mut bytes) = (Vec::new(), 0);
+        for table in unsent {
+            let from = self.0.take().map(|(_, key)| key).unwrap_or_default();
+            let (mut cursor, mut rows) = (txn.writes.cursor(table.id, &from)?, Vec::new());
+            while let Some((key, write)) = cursor.next()? {
+                if bytes > BATCH_BYTES.min(spill_bytes) {
+                    self.0 = Some((table.id, key));
+                    break;
+                }
+                let change = RowChange::of(write);
+                bytes += (size_of::<RowWrite>() + key.len() + change.bytes()) as u64;
+                rows.push(RowWrite { key, change });
+            }
+            tables.push((TableRef::of(table), rows));
+            if self.0.is_some() {
+                break;
+            }
+        }
+        let is_last = self.0.is_none();
+        Ok(RowBatch { tables, is_last })
+    }
+}
