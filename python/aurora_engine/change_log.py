@@ -105,7 +105,7 @@ class LoggedCommit:
 
     @property
     def is_load(self) -> bool:
-        """Whether it has a bulk load, whose rows are fetched as you iterate and need not fit in memory."""
+        """Whether its rows are fetched as you iterate, as those of a bulk load or a very large transaction are."""
         return any(isinstance(event, _engine.LoggedLoad) for event in self._events)
 
     def __iter__(self) -> Iterator[RowChange | TableChange]:

@@ -23,7 +23,7 @@ const BEHIND_SINCE: &str = "behind since";
 const BATCH_BYTES: u64 = 2 << 20;
 /// A reader may hold a table's lock for long. The applier's caller must then get to show the lag.
 const LOCK_WAIT: Duration = Duration::from_secs(1);
-/// A load of more replies than this builds its table again, as it did at the source.
+/// An attachment of more replies than this may be applied as a bulk load.
 const LOAD_REPLIES_MAX: usize = 8;
 
 /// Follows a reader into a cluster. After an error, make a new one from the stored position.
@@ -141,6 +141,8 @@ impl Applier {
         editor.mirror_indexes(&redefinitions)
     }
 
+    /// Applies the rows of a bulk load or a spilled commit. Many inserts into a small table rebuild it, which is faster.
+    /// All other changes go through the write buffer, so that their cost does not depend on the table's size.
     fn load(
         &mut self,
         txn: &Transaction,
@@ -155,13 +157,22 @@ impl Applier {
                 None => return write_rows(txn, table, first, waiter),
             }
         }
+        let own = own_table(txn, table, waiter)?;
+        let existing = txn.later_step(waiter, |engine, _| engine.estimate_rows(&own, &[], None))?;
+        let rebuilds =
+            existing <= first.len() as f64 && first.iter().all(|row| row.before.is_none());
         let mut first = Some(first);
         let mut more = || match first.take() {
             None => self.reader.read_load(&mut cursor, waiter.0),
             first => Ok(first),
         };
-        let own = own_table(txn, table, waiter)?;
-        txn.schema(waiter).mirror_load(&own, &mut more)
+        if rebuilds {
+            return txn.schema(waiter).mirror_load(&own, &mut more);
+        }
+        while let Some(rows) = more()? {
+            write_rows(txn, table, rows, waiter)?;
+        }
+        Ok(())
     }
 }
 

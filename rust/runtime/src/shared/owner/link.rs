@@ -253,7 +253,8 @@ impl Server {
         match (&outcome, remote) {
             (Ok(None), _) => return Ok(false),
             (Err(Error::Interrupted), _) if is_canceled() => outcome = Ok(None),
-            (Ok(Some(commit)), Some((remote, before))) => {
+            // The LSNs since `before` are mostly those of other sessions if the commit took long.
+            (Ok(Some(commit)), Some((remote, before))) if !is_unbounded.get() => {
                 (remote.couriers).note_commit(peer.session, (before, commit.lsn));
             }
             _ => {}
