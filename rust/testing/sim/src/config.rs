@@ -52,6 +52,10 @@ pub enum Scenario {
     Outages,
     /// `Pages` or `Wide`, where the manifest is occasionally lost and rebuilt from the nodes.
     LostManifest,
+    /// Each scenario that has a workload in turn, with a threshold at which most transactions spill.
+    Spilled,
+    /// `Shared` with such a threshold.
+    SpilledShared,
 }
 
 impl Scenario {
@@ -79,6 +83,8 @@ impl Scenario {
             Scenario::Servers,
             Scenario::Outages,
             Scenario::LostManifest,
+            Scenario::Spilled,
+            Scenario::SpilledShared,
         ])
     }
 
@@ -160,7 +166,9 @@ impl Scenario {
 pub struct Config {
     /// The seed from which the parameters were drawn.
     pub seed: u64,
-    /// The scenario.
+    /// The scenario that was asked for, which replays the run.
+    pub requested: Scenario,
+    /// The scenario that runs. It differs from `requested` only if that adds spilling to another scenario.
     pub kind: Scenario,
     /// Storage nodes, in three zones.
     pub nodes: u16,
@@ -193,6 +201,8 @@ pub struct Config {
     pub cache_bytes: u64,
     /// The size of an engine's index of recently changed keys, which detects conflicts.
     pub conflict_bytes: u64,
+    /// The size at which a write buffer spills. `None` if it never does.
+    pub spill_bytes: Option<u64>,
     /// The network.
     pub net: NetConfig,
     /// The typical interval between faults.
@@ -218,6 +228,7 @@ impl Config {
         let mut rng = Rng::new(seed ^ 0x5eed);
         Config {
             seed,
+            requested: Scenario::Pages,
             kind: Scenario::Pages,
             nodes: NODES,
             tails: false,
@@ -234,6 +245,7 @@ impl Config {
             repair_bytes: 0,
             cache_bytes: 0,
             conflict_bytes: 0,
+            spill_bytes: None,
             net: NetConfig {
                 delay_us_min: 50,
                 delay_us_max: *rng.pick(&[200, 1000, 3000]),
@@ -253,7 +265,9 @@ impl Config {
     pub fn database(seed: u64, workload: Workload) -> Config {
         let mut rng = Rng::new(seed ^ 0xda7a);
         Config {
+            requested: Scenario::Database(workload),
             kind: Scenario::Database(workload),
+            spill_bytes: (workload == Workload::Bulk).then_some(1 << (10 + seed % 3)),
             page_bytes: *rng.pick(&[1024, 2048, 4096]),
             segment_pages: *rng.pick(&[64, 64, 128]),
             segments: 1,
@@ -281,6 +295,12 @@ impl Config {
     /// Draws the parameters of any scenario.
     pub fn of(seed: u64, kind: Scenario) -> Config {
         let drawn = match kind {
+            Scenario::Spilled => {
+                let bases =
+                    Vec::from_iter(Scenario::all().filter(|base| base.workload().is_some()));
+                return Config::of(seed, bases[seed as usize % bases.len()]).spilling(kind);
+            }
+            Scenario::SpilledShared => return Config::of(seed, Scenario::Shared).spilling(kind),
             Scenario::ZoneWals => Config {
                 machines: 1,
                 fault_interval_us: 20_000,
@@ -348,7 +368,21 @@ impl Config {
                 ..Config::of(seed, Scenario::Loading)
             },
         };
-        Config { kind, ..drawn }
+        Config {
+            requested: kind,
+            kind,
+            ..drawn
+        }
+    }
+
+    /// Makes transactions spill from their first, second or third change on.
+    fn spilling(self, requested: Scenario) -> Config {
+        let spill_bytes = Some(*Rng::new(self.seed ^ 0x5b11).pick(&[1, 64, 200]));
+        Config {
+            requested,
+            spill_bytes,
+            ..self
+        }
     }
 
     /// Spreads the run over 6 to 12 nodes and enables membership changes.

@@ -214,6 +214,14 @@ impl InjectedBug {
                 | Bug::AcknowledgedBeforePublished
                 | Bug::ReadPointsNotAwaited,
             ) => Some(Scenario::Shared),
+            InjectedBug::In(
+                Bug::OlderRunWins
+                | Bug::ReplacedPageStaysCached
+                | Bug::ReplicaKeepsReplacedPage
+                | Bug::SpilledKeysNotNoted
+                | Bug::SpilledClaimIgnored,
+            ) => Some(Scenario::Database(Workload::Bulk)),
+            InjectedBug::In(Bug::RowStreamNotRestarted) => Some(Scenario::SpilledShared),
             _ => None,
         }
     }

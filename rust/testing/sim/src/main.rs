@@ -126,7 +126,7 @@ fn bug(name: &str) -> Result<InjectedBug, String> {
 fn command(config: &Config) -> String {
     let mut out = format!(
         "cargo run --locked --release -p aurora-sim -- --kind {} --seeds {} --trace",
-        config.kind.name(),
+        config.requested.name(),
         config.seed
     );
     if let Some(bug) = config.bug {
@@ -135,7 +135,7 @@ fn command(config: &Config) -> String {
     if config.faults_max != u64::MAX {
         out += &format!(" --faults {}", config.faults_max);
     }
-    if config.end_us != Config::of(config.seed, config.kind).end_us {
+    if config.end_us != Config::of(config.seed, config.requested).end_us {
         out += &format!(" --end {}", config.end_us);
     }
     if config.beyond {
@@ -166,7 +166,7 @@ fn line(config: &Config, report: &Report) -> String {
     };
     format!(
         "{} {}: {hash:016x} ({events} lines of {handled} events, {faults} faults, {acknowledged}/{numbered} MTRs, {commits} commits, {in_doubt} in doubt, {reads} reads, {waited} locks waited for, {lock_failures} given up, {opened} recoveries, {boots} starts, {compared} pages compared, {transferred} given){stopped}",
-        config.kind.name(),
+        config.requested.name(),
         config.seed
     )
 }
@@ -313,7 +313,7 @@ fn mutations(arguments: &Arguments, jobs: usize) -> bool {
                 println!(
                     "| `{name}` | {} | {}: {} |",
                     config.seed - arguments.seeds.start + 1,
-                    config.kind.name(),
+                    config.requested.name(),
                     description.replace('|', "/")
                 );
             }

@@ -25,7 +25,7 @@ fn run(config: Config) -> Report {
         let what = traced.failure.unwrap_or_default();
         let lines: Vec<&str> = traced.trace.lines().collect();
         let tail = lines[lines.len().saturating_sub(60)..].join("\n");
-        let (kind, seed) = (config.kind.name(), config.seed);
+        let (kind, seed) = (config.requested.name(), config.seed);
         panic!(
             "{tail}\n{kind} {seed}: {what}\n(cargo run --locked --release -p aurora-sim -- --kind {kind} --seeds {seed} --trace shows all of it)"
         );
@@ -270,6 +270,29 @@ fn large_commits_stage_their_pages_under_faults() {
         Scenario::Database(Workload::Large),
         300..304,
         &[Occurrence::StagingAwaited, Occurrence::RecordsCombined],
+    );
+}
+
+#[test]
+fn spilled_commits_are_atomic_under_faults() {
+    let expected = [
+        Occurrence::SpilledPagesStored,
+        Occurrence::SpilledCommitAwaited,
+    ];
+    occur(Scenario::Database(Workload::Bulk), 0..1, &expected);
+}
+
+#[test]
+fn members_stream_and_cancel_spilled_commits_under_faults() {
+    occur(
+        Scenario::SpilledShared,
+        0..4,
+        &[
+            Occurrence::SpilledPagesStored,
+            Occurrence::SpilledCommitCanceled,
+            Occurrence::RowsStreamed,
+            Occurrence::CommitInDoubtNotFound,
+        ],
     );
 }
 

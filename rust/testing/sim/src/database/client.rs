@@ -210,6 +210,23 @@ impl Client {
                     }
                     continue;
                 }
+                Stop::Yield => Request::Sleep(self.between(0, 2_000)),
+                Stop::WaitSpilledCommit(_) => {
+                    self.count(Occurrence::SpilledCommitAwaited);
+                    Request::Sleep(self.between(1_000, 20_000))
+                }
+                Stop::StoreBlobs(id) => {
+                    let Some(upload) = member.upload_of(id) else {
+                        continue;
+                    };
+                    upload.begin(self.context.rng.borrow_mut().bits(), Box::new(drop));
+                    while let Some(part) = upload.take_part().map_err(Fail::Refused)? {
+                        self.store(&part).await?;
+                    }
+                    upload.finish();
+                    self.count(Occurrence::SpilledPagesStored);
+                    continue;
+                }
                 Stop::NeedAutoValues { .. } => unreachable!("only a follower asks for numbers"),
                 Stop::WaitLsn(lsn) => Request::Durable(self.session.clone(), lsn),
                 Stop::WaitLock(wait) => {

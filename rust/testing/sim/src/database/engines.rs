@@ -4,7 +4,7 @@ use std::cell::Cell;
 use std::rc::Rc;
 use std::sync::Arc;
 
-use aurora_engine::{Engine, EngineConfig};
+use aurora_engine::{Engine, EngineConfig, MemorySpillStore};
 
 use crate::database::client::{Actor, Client};
 use crate::database::failover::switch_writers;
@@ -46,12 +46,17 @@ impl Simulation {
             large_changes: if stages { 1 } else { 12 },
             staged_bytes: if stages { 1 } else { u64::MAX },
             combined_records: if combines { 1 } else { usize::MAX },
+            tx_spill_bytes: self
+                .config
+                .spill_bytes
+                .unwrap_or(EngineConfig::default().tx_spill_bytes),
             ..EngineConfig::default()
         };
         let engine = match Engine::new(writing.volume.clone(), config) {
             Ok(engine) => engine,
             Err(error) => return self.fail(format!("an engine cannot begin: {error}")),
         };
+        engine.set_spill_store(Arc::new(MemorySpillStore::default()));
         let granted = Arc::new(Granted::default());
         engine.set_lock_waker(granted.clone());
         let epoch = writing.writer().epoch();

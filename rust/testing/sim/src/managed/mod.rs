@@ -164,6 +164,14 @@ pub enum Occurrence {
     StagingAwaited,
     /// An engine combined several changes to a leaf into one log record for the first time.
     RecordsCombined,
+    /// A spilled commit stored its pages as blobs.
+    SpilledPagesStored,
+    /// An MTR waited for a spilled commit.
+    SpilledCommitAwaited,
+    /// A spilled commit was canceled before it had its LSN.
+    SpilledCommitCanceled,
+    /// A member sent the rows of a spilled commit in more than one batch.
+    RowsStreamed,
 }
 
 /// The state of the drivers and their checkers. It outlives writers.

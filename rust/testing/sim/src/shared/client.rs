@@ -79,6 +79,7 @@ pub(super) async fn run(member: Rc<Member>) {
         }
         match outcome {
             Err(Failed::Unknown) => cluster.report.borrow_mut().clients[1] += 1,
+            Err(Failed::Canceled) => {}
             Ok(()) => cluster.report.borrow_mut().clients[0] += 1,
             Err(Failed::Read(error @ EngineError::SnapshotTooOld { .. })) => {
                 if !is_lapsed && lapses == member.lapses() {
@@ -105,6 +106,7 @@ pub(super) async fn run(member: Rc<Member>) {
 enum Failed {
     Read(EngineError),
     Write(EngineError),
+    Canceled,
     Unknown,
 }
 
@@ -171,7 +173,7 @@ impl Client<'_> {
         self.record(|noted| noted.committed = None);
         // For about half of the commits, pass the write buffer to the sequencer directly, as a member in the owner's
         // own process does.
-        if txn.changes().is_multiple_of(2) {
+        if txn.changes().is_multiple_of(2) != (txn.is_spilled() && cluster.chance(500)) {
             txn.share_writes();
         }
         member
@@ -180,6 +182,7 @@ impl Client<'_> {
             .map(drop)
             .map_err(|error| match error {
                 CommitError::Refused(error) => Failed::Write(error),
+                CommitError::Canceled => Failed::Canceled,
                 CommitError::Unknown => Failed::Unknown,
             })
     }

@@ -43,6 +43,7 @@ pub(super) enum ToMember {
         ticket: u64,
     },
     Lock(LockReply),
+    SendRows(u32),
     Committed(u32, CommitReply<CommitError>),
 }
 
@@ -50,6 +51,7 @@ pub(super) enum ToMember {
 #[derive(Debug)]
 pub(super) enum CommitError {
     Refused(EngineError),
+    Canceled,
     Unknown,
 }
 

@@ -248,10 +248,12 @@ impl Member {
         let sender = Arc::<Sender>::default();
         let volume = FollowedVolume::new(cluster.volume.geometry(), start.durable, start.at);
         let locks = RemoteLocks::new(number, sender.clone());
+        let engine = Engine::follower(Arc::new(volume), cluster.engine_config(), locks, 0)?;
+        engine.set_spill_store(cluster.spill_store.clone());
         Ok(Member {
             cluster: cluster.clone(),
             number,
-            engine: Engine::follower(Arc::new(volume), cluster.engine_config(), locks, 0)?,
+            engine,
             sender,
             commits: RefCell::new(Forwarder::new(number.into())),
             history: RefCell::new(start.history.clone()),
@@ -314,6 +316,7 @@ impl Member {
                 self.tickets.set((sent, answered.max(ticket)));
             }
             ToMember::Lock(reply) => self.engine.receive_lock(reply),
+            ToMember::SendRows(slot) => self.commits.borrow_mut().send_rows(self, slot),
             ToMember::Committed(slot, reply) => {
                 self.commits.borrow_mut().receive(self, slot, reply)
             }
@@ -425,9 +428,17 @@ impl Member {
     /// Commits a transaction that has changes.
     pub async fn forward(&self, txn: Txn) -> Result<Commit, CommitError> {
         let outcome = Outcome::default();
+        let cancels = txn.is_spilled() && self.cluster.chance(100);
         self.commits
             .borrow_mut()
             .forward(self, txn, None, outcome.clone());
+        if cancels {
+            self.pause(0, 3_000).await;
+            let is_caller = |caller: &Outcome| Rc::ptr_eq(caller, &outcome);
+            self.commits
+                .borrow_mut()
+                .cancel_spilled(self, is_caller, CommitError::Canceled);
+        }
         until(|| outcome.take()).await
     }
 }

@@ -8,10 +8,12 @@
 //! | `volume` | the log, of which a recovery keeps at least the durable part |
 //! | `link` | ordered streams over the simulated network, and their messages |
 //! | `owner` | the sequencer's process |
+//! | `commits` | the commits that the owner is running |
 //! | `member` | a follower's process |
 //! | `client` | transactions that append to lists |
 
 mod client;
+mod commits;
 mod link;
 mod member;
 mod owner;
@@ -23,7 +25,7 @@ use std::rc::Rc;
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
 
-use aurora_engine::EngineConfig;
+use aurora_engine::{EngineConfig, MemorySpillStore};
 use aurora_page::Geometry;
 
 use crate::config::Config;
@@ -54,6 +56,8 @@ struct Cluster {
     rng: RefCell<Rng>,
     net: RefCell<Net>,
     volume: Arc<ModelVolume>,
+    /// The temporary files of all processes.
+    spill_store: Arc<MemorySpillStore>,
     owner: RefCell<Option<Owner>>,
     /// The highest member id assigned so far.
     members: Cell<u32>,
@@ -79,6 +83,7 @@ pub(crate) fn run(config: Config, trace: Trace) -> Report {
         net: RefCell::new(Net::new(rng.fork(), config.net)),
         rng: RefCell::new(rng.fork()),
         volume: Arc::new(ModelVolume::new(geometry)),
+        spill_store: Arc::default(),
         owner: RefCell::default(),
         members: Cell::new(0),
         position: Arc::default(),
@@ -141,6 +146,7 @@ fn play(cluster: &Rc<Cluster>, mut fault_rng: Rng) -> Result<(), String> {
         }
         if cluster.is_ending()
             && processes.iter().all(Process::is_done)
+            && cluster.spill_store.bytes() == 0
             && let Some(owner) = cluster
                 .owner
                 .borrow()
@@ -150,7 +156,9 @@ fn play(cluster: &Rc<Cluster>, mut fault_rng: Rng) -> Result<(), String> {
             return cluster.lists.borrow_mut().check(owner);
         }
         if now_us > config.end_us + QUIESCE_US {
-            return Err("[14] shared: transactions or their locks do not end".into());
+            return Err(
+                "[14] shared: transactions, their locks or their temporary files remain".into(),
+            );
         }
     }
     Ok(())
@@ -170,6 +178,10 @@ impl Cluster {
             cache_bytes: self.config.cache_bytes,
             conflict_bytes: self.config.conflict_bytes,
             last_time_us: self.volume.last_time_us(),
+            tx_spill_bytes: self
+                .config
+                .spill_bytes
+                .unwrap_or(EngineConfig::default().tx_spill_bytes),
             ..EngineConfig::default()
         }
     }

@@ -7,8 +7,8 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use aurora_engine::{
-    Attempt, CommitReply, CommitRequest, Engine, EngineError, Guest, LockClaims, LockWaker,
-    Publisher, Subscriber, TxnId, Update, Violation,
+    Attempt, CommitId, CommitReply, CommitRequest, Engine, EngineError, Guest, LockClaims,
+    LockRequest, LockWaker, Publisher, Subscriber, TxnId, Update, Violation,
 };
 use aurora_page::{Lsn, Page, PageId};
 use aurora_proto::Volume;
@@ -16,6 +16,7 @@ use parking_lot::Mutex;
 
 use crate::managed::Occurrence;
 use crate::shared::client::create_lists;
+use crate::shared::commits::{Outcome, RunningCommit};
 use crate::shared::link::{CommitError, Hello, Link, ToMember, ToOwner};
 use crate::shared::volume::ModelVolume;
 use crate::shared::{Cluster, LEASE_US};
@@ -54,6 +55,7 @@ struct Peer {
     guest: Arc<Guest>,
     link: Rc<Link>,
     last_heartbeat_us: u64,
+    running: Vec<RunningCommit>,
     /// Pending commit replies: the LSN that must be durable before sending, the slot number by which the member
     /// identifies the commit, and the reply.
     replies: Vec<(Lsn, u32, CommitReply<CommitError>)>,
@@ -95,6 +97,7 @@ impl Owner {
         cluster.volume.recover();
         let engine = Engine::new(cluster.volume.clone(), cluster.engine_config());
         let engine = engine.map_err(|error| format!("an engine cannot begin: {error}"))?;
+        engine.set_spill_store(cluster.spill_store.clone());
         let events = Arc::new(Events::default());
         engine.subscribe(Some(events.clone()));
         engine.set_guest_waker(events.clone());
@@ -240,6 +243,7 @@ impl Owner {
             guest: Arc::new(guest),
             link,
             last_heartbeat_us: cluster.now_us.get(),
+            running: Vec::new(),
             replies: Vec::new(),
             syncs: Vec::new(),
         });
@@ -264,6 +268,9 @@ impl Owner {
                     cluster.fail(format!("[16] {violation}"));
                 }
                 self.send_events(cluster);
+            }
+            if let Err(violation) = self.advance_commits(cluster, index) {
+                cluster.fail(format!("[16] {violation}"));
             }
             let peer = &self.peers[index];
             let has_expired = now_us - peer.last_heartbeat_us > LEASE_US;
@@ -293,59 +300,115 @@ impl Owner {
                 let durable = durable.min(self.engine.published());
                 self.peers[index].syncs.push((durable, ticket));
             }
-            ToOwner::Lock(request) => {
-                if let Some(reply) = self.engine.serve_lock(&peer.guest, request)? {
-                    peer.link.to_member.put(ToMember::Lock(reply));
-                    peer.link.to_member.flush(cluster);
-                }
-            }
+            ToOwner::Lock(request) => self.serve_lock(cluster, index, request)?,
             ToOwner::Commit(request) => {
-                let (slot, reply) = self.commit(cluster, &peer.guest, request)?;
-                let depends_on_lsn = match &reply {
-                    CommitReply::Committed(commit) => commit.lsn.max(commit.after),
-                    _ => Lsn::NONE,
-                };
-                self.peers[index]
-                    .replies
-                    .push((depends_on_lsn, slot, reply));
+                self.serve_commit(cluster, index, request)?;
+                self.advance_commits(cluster, index)?;
             }
         }
         Ok(())
     }
 
-    fn commit(
-        &self,
+    fn serve_lock(
+        &mut self,
         cluster: &Cluster,
-        guest: &Guest,
+        index: usize,
+        request: LockRequest,
+    ) -> Result<(), Violation> {
+        let peer = &mut self.peers[index];
+        if let Some(commit) = peer.running.iter_mut().find(|it| it.txn == request.txn()) {
+            commit.postponed.push(request);
+        } else if let Some(reply) = self.engine.serve_lock(&peer.guest, request)? {
+            peer.link.to_member.put(ToMember::Lock(reply));
+            peer.link.to_member.flush(cluster);
+        }
+        Ok(())
+    }
+
+    fn serve_commit(
+        &mut self,
+        cluster: &Cluster,
+        index: usize,
         request: CommitRequest,
-    ) -> Result<(u32, CommitReply<CommitError>), Violation> {
-        let (id, outcome) = match request {
+    ) -> Result<(), Violation> {
+        let (volume, engine, peer) = (&cluster.volume, &self.engine, &mut self.peers[index]);
+        let link = peer.link.clone();
+        let ask_for_rows = |commit: &RunningCommit| {
+            if commit.received.lacks_rows() {
+                link.to_member.put(ToMember::SendRows(commit.id.slot));
+                link.to_member.flush(cluster);
+            }
+        };
+        match request {
             CommitRequest::Resolve(id) => {
-                let found = self.run(|engine| engine.commit_of(id));
+                let found = volume.run(engine, |engine| engine.commit_of(id));
                 cluster.count(match found {
                     Ok(Some(_)) => Occurrence::CommitInDoubtFound,
                     _ => Occurrence::CommitInDoubtNotFound,
                 });
-                (id, found)
+                self.queue_reply(cluster, index, id, found);
             }
             CommitRequest::Commit {
                 id, branch, set, ..
             } => {
-                let (named, now_us) = (
-                    (id, branch.wrapping_sub(self.branch)),
-                    cluster.now_us.get() as i64,
-                );
-                let committed = match self.run(|engine| engine.receive(guest, named, &set)) {
+                let named = (id, branch.wrapping_sub(self.branch));
+                match volume.run(engine, |engine| engine.receive(&peer.guest, named, &set)) {
                     Ok(received) => {
-                        let mut received = received?;
-                        self.run(|engine| {
-                            engine.commit_received(guest, &mut received, now_us, None)
-                        })
+                        let commit = RunningCommit {
+                            id,
+                            txn: set.txn(),
+                            received: received?,
+                            is_canceled: false,
+                            postponed: Vec::new(),
+                        };
+                        ask_for_rows(&commit);
+                        peer.running.push(commit);
                     }
-                    Err(error) => Err(error),
-                };
-                (id, committed.map(Some))
+                    Err(error) => self.queue_reply(cluster, index, id, Err(error)),
+                }
             }
+            CommitRequest::Rows(slot, rows) => {
+                if let Some(commit) = peer.running.iter_mut().find(|it| it.id.slot == slot) {
+                    let checked = volume.run(engine, |engine| {
+                        engine.receive_rows(&mut commit.received, &rows)
+                    });
+                    checked.expect("these runs have no schema change and no full disk")?;
+                    ask_for_rows(commit);
+                }
+                if !rows.is_last() {
+                    cluster.count(Occurrence::RowsStreamed);
+                }
+            }
+            CommitRequest::Cancel(slot) => {
+                peer.running
+                    .iter_mut()
+                    .for_each(|it| it.is_canceled |= it.id.slot == slot);
+            }
+        }
+        Ok(())
+    }
+
+    fn advance_commits(&mut self, cluster: &Cluster, index: usize) -> Result<(), Violation> {
+        for mut commit in std::mem::take(&mut self.peers[index].running) {
+            let Some(outcome) = commit.advance(cluster, &self.engine, &self.peers[index].guest)
+            else {
+                self.peers[index].running.push(commit);
+                continue;
+            };
+            self.queue_reply(cluster, index, commit.id, outcome);
+            self.send_events(cluster);
+            for request in commit.postponed {
+                self.serve_lock(cluster, index, request)?;
+            }
+        }
+        self.send_events(cluster);
+        Ok(())
+    }
+
+    fn queue_reply(&mut self, cluster: &Cluster, index: usize, id: CommitId, outcome: Outcome) {
+        let depends_on_lsn = match &outcome {
+            Ok(Some(commit)) => commit.lsn.max(commit.after),
+            _ => Lsn::NONE,
         };
         let reply = match outcome {
             Ok(Some(commit)) => CommitReply::Committed(commit),
@@ -359,7 +422,9 @@ impl Owner {
         ) {
             cluster.count(Occurrence::ValidationTooOld);
         }
-        Ok((id.slot, reply))
+        self.peers[index]
+            .replies
+            .push((depends_on_lsn, id.slot, reply));
     }
 
     /// Forwards the engine's events to the members. Lock grants are sent at once. Redo is only queued, and goes out

@@ -2,10 +2,12 @@
 
 use std::collections::BTreeMap;
 
-use aurora_engine::{Attempt, Engine, EngineError, Stop};
-use aurora_page::{Geometry, Lsn, Page, PageId, VolumeId};
+use aurora_engine::{Attempt, Engine, EngineError, LoadPart, Stop};
+use aurora_node::reference;
+use aurora_page::{Geometry, Lsn, Page, PageId, VolumeId, unseal};
 use aurora_proto::{AssignedLsns, NodeSet, Refused, Volume};
-use aurora_redo::{History, Mtr, apply};
+use aurora_redo::{BlobId, History, Mtr, apply, apply_reference};
+use bytes::Bytes;
 use parking_lot::Mutex;
 
 use crate::simulation::ORIGIN;
@@ -24,6 +26,8 @@ struct Log {
     versions: BTreeMap<PageId, Vec<Page>>,
     /// The last LSN and the time of each MTR.
     mtrs: Vec<(Lsn, i64)>,
+    /// The sealed pages of each blob.
+    blobs: BTreeMap<BlobId, Vec<Bytes>>,
     history: History,
     vdl: Lsn,
     floor: Lsn,
@@ -42,6 +46,7 @@ impl ModelVolume {
         let log = Mutex::new(Log {
             versions: BTreeMap::new(),
             mtrs: Vec::new(),
+            blobs: BTreeMap::new(),
             history: History::new(ORIGIN),
             vdl: Lsn::NONE,
             floor: Lsn::NONE,
@@ -83,6 +88,17 @@ impl ModelVolume {
         let mut versions = log.versions.get(&page).into_iter().flatten().rev();
         let found = versions.find(|version| version.lsn() <= at).cloned();
         Ok(found.unwrap_or_else(|| Page::empty(page, self.geometry.page_bytes)))
+    }
+
+    /// Appends pages to a blob.
+    pub(super) fn store(&self, part: &LoadPart) {
+        let pages = part.seal().into_iter().map(Bytes::from);
+        self.log
+            .lock()
+            .blobs
+            .entry(part.blob)
+            .or_default()
+            .extend(pages);
     }
 
     /// Makes up to `mtrs` more MTRs durable.
@@ -160,13 +176,25 @@ impl Volume for ModelVolume {
         let last = base.offset(mtr.len() as u64 - 1);
         let redo = aurora_proto::Redo::new(AssignedLsns { base, last }, ORIGIN, mtr.clone());
         for record in redo.records() {
+            let page_bytes = self.geometry.page_bytes;
+            let replacement = reference(&record).map(|(blob, index)| {
+                let content = unseal(&log.blobs[&blob][index], record.page, page_bytes);
+                apply_reference(
+                    &record,
+                    content.expect("a blob has sealed pages"),
+                    page_bytes,
+                )
+            });
             let versions = log.versions.entry(record.page).or_default();
             let mut page = match versions.pop_if(|version| version.lsn() >= base) {
                 Some(of_this_mtr) => of_this_mtr,
                 None => (versions.last().cloned())
                     .unwrap_or_else(|| Page::empty(record.page, self.geometry.page_bytes)),
             };
-            apply(&mut page, &record).expect("[5] a record continues its page");
+            match replacement {
+                Some(new) => page = new.expect("a reference matches its blob's page"),
+                None => apply(&mut page, &record).expect("[5] a record continues its page"),
+            }
             versions.push(page);
         }
         log.mtrs.push((last, mtr.time_us));

@@ -5,6 +5,7 @@
 
 pub(crate) mod append;
 mod bank;
+mod bulk;
 mod ddl;
 mod endpoints;
 mod followed;
@@ -66,11 +67,13 @@ pub enum Workload {
     Scans,
     /// Sessions at the reader endpoint, and a journal that fills segments.
     Endpoints,
+    /// Spilled transactions that change ranges of rows, with replicas and failovers.
+    Bulk,
 }
 
 impl Workload {
     /// All workloads.
-    pub const ALL: [Workload; 14] = [
+    pub const ALL: [Workload; 15] = [
         Workload::Ring,
         Workload::Bank,
         Workload::Append,
@@ -85,13 +88,14 @@ impl Workload {
         Workload::Scans,
         Workload::Followed,
         Workload::Endpoints,
+        Workload::Bulk,
     ];
 
     /// Whether the workload has replicas and failovers.
     pub(crate) fn has_replicas(self) -> bool {
         matches!(
             self,
-            Workload::Replicas | Workload::Followed | Workload::Endpoints
+            Workload::Replicas | Workload::Followed | Workload::Endpoints | Workload::Bulk
         )
     }
 
@@ -112,6 +116,7 @@ impl Workload {
             Workload::Scans => scans::start(context),
             Workload::Followed => followed::start(context),
             Workload::Endpoints => endpoints::start(context),
+            Workload::Bulk => bulk::start(context),
         }
     }
 }
