@@ -205,7 +205,7 @@ pub(super) fn read_only(what: &str) -> Error {
     Error::new(SqlState::READ_ONLY_SQL_TRANSACTION, message).mysql(1792)
 }
 
-/// Commits. An interrupt can end the wait, but not take the commit back, so it is not reported as a cancellation.
+/// Commits. An interrupt that ends the wait is reported as a cancellation only if the commit was rolled back.
 pub(super) fn commit(txn: &Transaction, host: &dyn Host, settings: &Settings) -> Result<()> {
     // A commit may wait for MySQL's global read lock.
     let host = &Timed {
@@ -214,8 +214,9 @@ pub(super) fn commit(txn: &Transaction, host: &dyn Host, settings: &Settings) ->
         lock_timeout: settings.lock_timeout,
     };
     let submitted = txn.submit(Via(host)).or_sql()?;
+    let forwarded = submitted.forwarded().and_then(|commit| commit.upgrade());
     txn.wait_committed(Via(host), submitted).or_sql().map(drop).map_err(|error| match error.state() {
-        SqlState::QUERY_CANCELED => Error::new(
+        SqlState::QUERY_CANCELED if forwarded.is_none_or(|commit| !commit.is_rolled_back()) => Error::new(
             SqlState::TRANSACTION_RESOLUTION_UNKNOWN,
             "the wait for the commit was canceled, and the commit may still take effect; check before you repeat it",
         ),

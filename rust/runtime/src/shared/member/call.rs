@@ -26,8 +26,8 @@ use crate::util::interrupt::check_interrupt;
 /// The maximum number of idle connections kept for later calls.
 const IDLE_MAX: usize = 4;
 
-/// How long the caller of a cancelled call waits for the owner to clean up.
-const CANCEL_MAX: Duration = Duration::from_secs(5);
+/// How long the caller of a cancelled call or spilled commit waits for the owner to clean up.
+pub(super) const CANCEL_MAX: Duration = Duration::from_secs(5);
 
 /// A message from the owner during a call.
 pub enum CallEvent<T> {

@@ -11,6 +11,7 @@ use parking_lot::Mutex;
 use crate::error::{Error, Result};
 use crate::instance::lock_wait::Waiter;
 use crate::instance::volume::InstanceVolume;
+use crate::shared::member::call::CANCEL_MAX;
 use crate::shared::member::join::RETRY;
 use crate::shared::member::sender::Route;
 use crate::shared::member::{Core, Member};
@@ -32,6 +33,7 @@ pub struct ForwardedCommit {
     /// The rows of a large commit. Freeing them takes long, so the waiting thread does it, outside of the forwarder's
     /// lock.
     rows: Mutex<Option<Box<dyn Send>>>,
+    is_spilled: bool,
 }
 
 #[derive(Default)]
@@ -109,6 +111,11 @@ impl ForwardedCommit {
         self.progress.lock().outcome.take()
     }
 
+    /// Whether the commit was canceled, and is known not to have happened.
+    pub fn is_rolled_back(&self) -> bool {
+        matches!(self.progress.lock().outcome, Some(Err(Error::Interrupted)))
+    }
+
     /// Leaves the commit to the owner's threads, for a caller that will not block.
     pub fn send(&self) {
         *self.rows.lock() = None;
@@ -143,7 +150,8 @@ impl Member {
         let (mut commits, mut held) = (core.commits.lock(), None);
         let checked = self.check_writable();
         let checked = checked.and_then(|()| core.check_owner(&core.link.lock()));
-        let is_large = txn.is_spilled() || core.instance.is_large(&txn) && !txn.has_drafts();
+        let is_spilled = txn.is_spilled();
+        let is_large = is_spilled || core.instance.is_large(&txn) && !txn.has_drafts();
         let rows = Mutex::new(is_large.then(|| txn.keep_writes()));
         match (checked, core.sender.direct_route(is_large)) {
             (Ok(()), Some(route)) => {
@@ -162,6 +170,7 @@ impl Member {
             progress,
             held,
             rows,
+            is_spilled,
         }
     }
 
@@ -181,6 +190,13 @@ impl Member {
         while !commit.wake_later(Waiter::Thread(parker.clone())) {
             if !parker.park(POLL) && interrupt() {
                 self.cancel_forwarded(commit);
+                let deadline = Instant::now() + CANCEL_MAX;
+                while commit.is_spilled
+                    && Instant::now() < deadline
+                    && !commit.wake_later(Waiter::Thread(parker.clone()))
+                {
+                    parker.park(POLL);
+                }
                 return Err(Error::Interrupted);
             }
         }
