@@ -1,0 +1,89 @@
+"""A spilled commit is one commit for the change stream, the binary log and a region replica."""
+
+import pytest
+from pymysqlreplication.event import XidEvent
+from pymysqlreplication.row_event import DeleteRowsEvent, RowsEvent
+
+import aurora_engine as au
+from tests.binlog.peers import read_events
+from tests.changes.workload import Workload, catch_up, contents, rows_of
+from tests.mysql.servers import serving
+from tests.spilling import AFTER, BEFORE, SPILLING, begin_change, change, fill, pairs
+from tests.support import eventually, size
+
+
+@pytest.fixture(params=["exclusive", "shared"])
+def source(tmp_path, monkeypatch, request):
+    # The variable also applies to the replica.
+    monkeypatch.setenv("AURORA_TRANSACTION_SPILL_BYTES", str(SPILLING["transaction_spill_bytes"]))
+    with au.open(tmp_path / "us", region="us", shared=request.param == "shared") as db:
+        fill(db)
+        db.enable_change_log()
+        yield db
+
+
+def test_the_change_stream_has_both_images_of_each_row(source):
+    source.sql("CREATE TABLE other (id int PRIMARY KEY)")
+    position = source.change_log().position
+    with begin_change(source) as session:
+        session.sql("INSERT INTO other VALUES (1)")
+        session.sql("COMMIT")
+    (commit,) = source.change_stream(position, timeout=0)
+    assert commit.is_load
+    tables = {"pairs": dict(BEFORE), "other": {}}
+    for row in commit:
+        if row.before:
+            assert tables[row.table].pop(row.before["id"]) == row.before["v"]
+        if row.after:
+            tables[row.table][row.after["id"]] = row.after.get("v")
+    assert tables == {"pairs": dict(AFTER), "other": {1: None}}
+
+
+def test_the_binary_log_has_one_transaction(source):
+    change(source)
+    with serving(source) as server:
+        events = read_events(server)
+    assert sum(isinstance(event, XidEvent) for event in events) == 1
+    rows = dict(BEFORE)
+    for event in events:
+        for row in event.rows if isinstance(event, RowsEvent) else ():
+            values = row.get("after_values") or row["values"]
+            if isinstance(event, DeleteRowsEvent):
+                del rows[values["id"]]
+            else:
+                rows[values["id"]] = values["v"]
+    assert rows == dict(AFTER)
+
+
+def test_a_region_replica_applies_it_atomically(source, tmp_path):
+    def has_arrived():
+        with replica.view() as view:
+            rows = pairs(view)
+        assert rows in (BEFORE, AFTER)
+        return rows == AFTER
+
+    with source.create_region_replica(tmp_path / "eu", region="eu") as replica:
+        change(source)
+        assert eventually(has_arrived)
+
+
+def test_a_region_replica_applies_a_backfill_of_many_megabytes(source, tmp_path):
+    with source.create_region_replica(tmp_path / "eu", region="eu") as replica, begin_change(source) as session:
+        session.sql("ALTER TABLE pairs ADD COLUMN body text")
+        session.sql(f"UPDATE pairs SET body = lpad(id::text, {(10 << 20) // len(AFTER)}, 'x')")
+        session.sql("ALTER TABLE pairs ALTER body SET NOT NULL")
+        session.sql("CREATE INDEX ON pairs (v, id)")
+        session.sql("COMMIT")
+        catch_up(replica, source)
+        assert pairs(replica) == AFTER
+        assert rows_of(replica, "SELECT * FROM pairs") == rows_of(source, "SELECT * FROM pairs")
+
+
+def test_a_region_replica_follows_a_random_workload_in_which_everything_spills(tmp_path, monkeypatch):
+    monkeypatch.setenv("AURORA_TRANSACTION_SPILL_BYTES", "256")
+    with au.open(tmp_path / "us", region="us") as db, db.create_region_replica(tmp_path / "eu", region="eu") as replica:
+        workload = Workload(1)
+        for _ in range(size(quick=40, full=200)):
+            workload.step(db)
+        catch_up(replica, db)
+        assert contents(replica) == contents(db)
