@@ -158,7 +158,9 @@ pub use lock_wait::{LockName, LockWait, TxnId, WaitsFor};
 pub use locks::remote::{
     DirectRequest, HeldLocks, LockChannel, LockReply, LockRequest, RemoteLocks,
 };
-pub use locks::{COMMIT_GATE, LockEntry, LockMode, LockWaitPolicy, LockWaker, WRITERS_GATE};
+pub use locks::{
+    ADVISORY_PREFIX, COMMIT_GATE, LockEntry, LockMode, LockWaitPolicy, LockWaker, WRITERS_GATE,
+};
 pub use naming::{
     INTERNAL_PREFIX, INTERNAL_TEMPORARY_PREFIX, LOG_STATE, QUALIFIED_PREFIX, TABLE_NAME_BYTES_MAX,
     TEMPORARY_PREFIX, TRANSACTION_COUNTER, check_new_name, temporary_owner,
@@ -194,6 +196,7 @@ pub use storage::extents::Run;
 pub use storage::overflow::{OverflowReader, VALUE_BYTES_MAX};
 pub use storage::parts::LoadPart;
 pub use storage::row::RowView;
+pub use txn::lock_scopes::LockMark;
 pub use txn::savepoint::Savepoint;
 pub use txn::suspended::SuspendedStatement;
 pub use txn::{Commit, Frozen, Isolation, Mode, OwnChange, Snapshot, Txn};

@@ -23,7 +23,7 @@ use crate::engine::replica::{Role, RoleCell};
 use crate::engine::spilled_claims::SpilledClaims;
 use crate::error::{Attempt, EngineError, Stop};
 use crate::locks::remote::RemoteLocks;
-use crate::locks::{Locks, TxnLockSet};
+use crate::locks::{Locks, PackingLimits, TxnLockSet};
 use crate::pool::read_points::{ReadPoint, ReadPoints};
 use crate::pool::{CacheStats, Pins, Pool};
 use crate::schema::cache::DefinitionCache;
@@ -90,6 +90,20 @@ impl Default for EngineConfig {
             last_time_us: 0,
             replication: false,
             free_memory: || usize::MAX,
+        }
+    }
+}
+
+impl EngineConfig {
+    /// A transaction's row locks get about as much memory as its write buffer.
+    fn packing_limits(&self) -> PackingLimits {
+        const BITMAP_BYTES: u64 = 16;
+        const BITMAPS_MIN: usize = 4096;
+        let most = PackingLimits::default();
+        PackingLimits {
+            grants: (self.large_changes as usize).clamp(1, most.grants),
+            bitmaps: ((self.tx_spill_bytes / BITMAP_BYTES) as usize)
+                .clamp(BITMAPS_MIN, most.bitmaps),
         }
     }
 }
@@ -194,7 +208,10 @@ impl<V: Volume> Engine<V> {
     /// Creates the only writer of a volume. Reads nothing: pages are fetched on demand.
     pub fn new(volume: Arc<V>, config: EngineConfig) -> Result<Engine<V>, EngineError> {
         let (vdl, numbered) = (volume.vdl(), volume.last_assigned_lsn());
-        let shared = SharedState::default();
+        let shared = SharedState {
+            locks: Arc::new(Locks::local(config.packing_limits())),
+            ..SharedState::default()
+        };
         Engine::with(volume, config, Role::Writer, shared, (vdl, numbered))
     }
 
@@ -210,7 +227,7 @@ impl<V: Volume> Engine<V> {
         let known = SharedState {
             names: Arc::new(RwLock::new(DefinitionCache::after_branches(branch, at))),
             branch: Arc::new(AtomicU64::new(branch)),
-            locks: Arc::new(Locks::remote(locks)),
+            locks: Arc::new(Locks::remote(locks, config.packing_limits())),
             ..SharedState::default()
         };
         let made = Engine::with(volume, config, Role::Writer, known, (at, at))?;

@@ -126,45 +126,6 @@ impl<V: Volume> Engine<V> {
         Ok(entries)
     }
 
-    /// At READ COMMITTED, locks the unique values that a write adds. A second writer then waits for the first to end,
-    /// and gets the duplicate error at once. At other levels, the commit reports a conflict instead.
-    #[inline(never)]
-    pub(crate) fn lock_uniques(
-        &self,
-        txn: &mut Txn,
-        table: &Arc<Table>,
-        key: &[u8],
-        write: &Write,
-    ) -> Attempt<()> {
-        let is_unique = |index: &&Arc<Index>| index.def.unique;
-        if txn.isolation != Isolation::ReadCommitted || !table.indexes.iter().any(|i| i.def.unique)
-        {
-            return Ok(());
-        }
-        let Some(after) = self.written(txn, table, key, write)? else {
-            return Ok(());
-        };
-        let before = self.current(txn, table, key)?;
-        for index in table.indexes.iter().filter(is_unique) {
-            let added = self.entry_of(txn, table, index, &after)?;
-            let Some(prefix) = added.as_ref().and_then(Entry::unique_prefix) else {
-                continue;
-            };
-            let had = match &before {
-                // A row that predates the index and cannot be indexed holds no unique value.
-                Some(row) => self.entry_of(txn, table, index, row).ok().flatten(),
-                None => None,
-            };
-            if had.as_ref().and_then(Entry::unique_prefix) != Some(prefix) {
-                self.lock(txn, &index.tree, prefix, LockWaitPolicy::Wait)?;
-                // The lock may have been granted during a wait, and the retry's request for the row's lock may have
-                // consumed the notice of that grant. So always refresh the snapshot.
-                self.refresh_snapshot(txn);
-            }
-        }
-        Ok(())
-    }
-
     /// At READ COMMITTED, waits for whoever is writing a value of a unique index, and keeps others from writing it.
     pub fn lock_unique_value(&self, txn: &mut Txn, index: &Index, value: &[u8]) -> Attempt<()> {
         if txn.isolation == Isolation::ReadCommitted {

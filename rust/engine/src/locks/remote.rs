@@ -14,7 +14,10 @@ use smallvec::SmallVec;
 
 use crate::error::{EngineError, Stop};
 use crate::lock_wait::{LockName, LockWait, TxnId};
-use crate::locks::{Acquisition, LockId, LockMode, LockSpec, LockWaitPolicy};
+use crate::locks::grant_cache::{GrantCache, TxnGrants};
+use crate::locks::packed::PackingLimits;
+use crate::locks::spec::{Grant, LockId, RequestContext, Target};
+use crate::locks::{Acquisition, LockSpec, LockWaitPolicy};
 use crate::sync::Mutex;
 
 /// The most locks that one request acquires in advance.
@@ -35,6 +38,7 @@ pub trait LockChannel: Send + Sync {
 /// A lock request made by a function call, to a sequencer in the same process.
 pub struct DirectRequest {
     pub(crate) txn: TxnId,
+    pub(crate) context: RequestContext,
     pub(crate) specs: SmallVec<[LockSpec; 2]>,
 }
 
@@ -57,6 +61,12 @@ pub(crate) enum LockAction {
     Take(Take),
     /// Cancels the wait, unless the lock was already granted. Holds the milliseconds waited, for the timeout error.
     CancelWait(u64),
+    /// Records a write to a row that the transaction has locked for one. Nobody can be in the way, so there is no reply.
+    MarkWritten(RequestContext, LockSpec),
+    JoinGroup(TxnId),
+    Unlock(Vec<Grant>),
+    /// Releases the locks that were taken since this savepoint.
+    ReleaseSince(u64),
     Release,
 }
 
@@ -64,14 +74,15 @@ pub(crate) enum LockAction {
 pub(crate) struct Take {
     /// A sequence number that matches the reply to this request.
     pub number: u64,
-    /// The lock of the row's table. It is taken first, and the reply is [`Outcome::TableBusy`] if that would need a
+    pub context: RequestContext,
+    /// The lock of the row's table. It is taken first, and the reply is [`Outcome::AskAgain`] if that would need a
     /// wait.
     pub table: Option<LockSpec>,
     pub spec: LockSpec,
     pub waiting: LockWaitPolicy,
     pub name: LockName,
     /// Locks that the statement needs next. They are taken in order for as long as they are free.
-    pub ahead: Vec<LockId>,
+    pub ahead: Vec<LockSpec>,
 }
 
 /// The sequencer's reply to a request for a lock.
@@ -88,13 +99,13 @@ pub(crate) enum Outcome {
     Granted(usize),
     Skipped,
     /// The follower must ask again: the table's lock needs a wait, or the commit gate has opened.
-    TableBusy,
+    AskAgain,
     Failed(Box<EngineError>),
 }
 
 /// The locks that a follower's transactions hold, which it reclaims from a new sequencer after a handover.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
-pub struct HeldLocks(pub(crate) Vec<(TxnId, Vec<LockSpec>)>);
+pub struct HeldLocks(pub(crate) Vec<(TxnId, TxnGrants)>);
 
 impl HeldLocks {
     /// Whether no transaction holds a lock.
@@ -105,38 +116,40 @@ impl HeldLocks {
 
 #[derive(Default)]
 struct TxnLocks {
-    granted: FxHashMap<LockId, LockMode>,
+    granted: GrantCache,
     /// Locks that the statement will need soon. The next row lock request carries them as [`Take::ahead`].
-    expected: Vec<LockId>,
+    expected: Vec<LockSpec>,
     /// Whether a lock was granted and the snapshot has not been refreshed since.
     has_new_grant: bool,
     requests: u64,
+    /// No lock that the sequencer may hold for the transaction has a later scope.
+    scope_max: u64,
+    /// Whether the release of some locks may still be on its way. A direct request would overtake it and lose its lock,
+    /// so there is none until the next reply.
+    is_releasing: bool,
+    /// The scope of such a [`LockAction::ReleaseSince`], which is sent again after a reconnect.
+    unconfirmed_release: Option<u64>,
     open: Option<OpenRequest>,
 }
 
 impl TxnLocks {
+    #[inline]
     fn has(&self, spec: LockSpec) -> bool {
-        self.granted
-            .get(&spec.lock_id)
-            .is_some_and(|mode| mode.includes(spec.mode))
+        self.granted.modes(spec.lock_id).includes(spec.mode)
     }
-}
-
-fn note_granted(granted: &mut FxHashMap<LockId, LockMode>, LockSpec { lock_id, mode }: LockSpec) {
-    let held = granted.entry(lock_id).or_insert(mode);
-    *held = held.with(mode);
 }
 
 struct OpenRequest {
     take: Take,
     /// Set once the wait has timed out: the milliseconds waited.
-    left: Option<u64>,
+    timed_out_after_ms: Option<u64>,
     outcome: Option<Outcome>,
 }
 
 /// The locks of a follower's transactions. Requests are sent under its mutex, which keeps them in order.
 pub struct RemoteLocks {
     pub(crate) follower: u32,
+    pub(super) limits: PackingLimits,
     channel: Arc<dyn LockChannel>,
     txns: Mutex<FxHashMap<TxnId, TxnLocks>>,
 }
@@ -147,6 +160,7 @@ impl RemoteLocks {
     pub fn new(follower: u32, channel: Arc<dyn LockChannel>) -> RemoteLocks {
         RemoteLocks {
             follower,
+            limits: PackingLimits::default(),
             channel,
             txns: Mutex::default(),
         }
@@ -158,12 +172,12 @@ impl RemoteLocks {
 
     pub(crate) fn take(
         &self,
-        txn: TxnId,
-        asked: (LockSpec, LockWaitPolicy),
-        name: impl Fn() -> LockName,
+        requester: (TxnId, RequestContext),
+        wanted: (LockSpec, LockWaitPolicy),
+        name: &dyn Fn() -> LockName,
     ) -> Result<Acquisition, Stop> {
         loop {
-            if let Some(taken) = self.request(txn, None, asked, &name)? {
+            if let Some(taken) = self.request(requester, None, wanted, name)? {
                 return Ok(taken);
             }
         }
@@ -172,31 +186,31 @@ impl RemoteLocks {
     /// Takes a row's lock together with its table's. Returns `None` if the table's lock needs a request of its own.
     pub(crate) fn take_with_table(
         &self,
-        txn: TxnId,
+        (txn, context): (TxnId, RequestContext),
         table: LockSpec,
-        asked: (LockSpec, LockWaitPolicy),
-        name: impl Fn() -> LockName,
+        wanted: (LockSpec, LockWaitPolicy),
+        name: &dyn Fn() -> LockName,
     ) -> Result<Option<Acquisition>, Stop> {
         let needs_own_request = self.txns.lock().get(&txn).is_some_and(|locks| {
             let is_open = locks
                 .open
                 .as_ref()
                 .is_some_and(|open| open.take.spec == table);
-            is_open || locks.has(asked.0) && !locks.has(table)
+            is_open || locks.has(wanted.0) && !locks.has(table)
         });
         if needs_own_request {
             return Ok(None);
         }
-        self.request(txn, Some(table), asked, name)
+        self.request((txn, context), Some(table), wanted, name)
     }
 
     /// Sends a request, or consumes its reply. Returns `None` if the table was busy.
     fn request(
         &self,
-        txn: TxnId,
+        (txn, context): (TxnId, RequestContext),
         table: Option<LockSpec>,
         (spec, waiting): (LockSpec, LockWaitPolicy),
-        name: impl Fn() -> LockName,
+        name: &dyn Fn() -> LockName,
     ) -> Result<Option<Acquisition>, Stop> {
         let mut txns = self.txns.lock();
         let locks = txns.entry(txn).or_default();
@@ -210,46 +224,48 @@ impl RemoteLocks {
             return match outcome {
                 Outcome::Granted(_) => Ok(Some(Acquisition::Acquired)),
                 Outcome::Skipped => Ok(Some(Acquisition::Skipped)),
-                Outcome::TableBusy => Ok(None),
+                Outcome::AskAgain => Ok(None),
                 Outcome::Failed(error) => Err(Stop::Failed(*error)),
             };
         }
-        if locks.has(spec) {
+        let held = locks.granted.modes(spec.lock_id);
+        if held.includes(spec.mode) {
             return Ok(Some(Acquisition::AlreadyHeld));
         }
         locks.requests += 1;
-        let is_next = |first: &LockId| *first == spec.lock_id;
-        if locks.open.is_none() && locks.expected.first().is_none_or(is_next) {
-            let ahead = locks
-                .expected
-                .iter()
-                .skip(1)
-                .copied()
-                .map(LockSpec::exclusive);
-            let specs = table.into_iter().chain([spec]).chain(ahead).collect();
-            let direct = DirectRequest { txn, specs };
+        locks.scope_max = context.scope;
+        // Attach the expected row locks only to a row request, because rows must not be locked before their table.
+        let mut ahead = match spec.target {
+            Target::Key(..) => std::mem::take(&mut locks.expected),
+            _ => Vec::new(),
+        };
+        ahead.retain(|other| *other != spec);
+        if locks.open.is_none() && !locks.is_releasing {
+            let specs = table
+                .into_iter()
+                .chain([spec])
+                .chain(ahead.iter().copied())
+                .collect();
+            let direct = DirectRequest {
+                txn,
+                context,
+                specs,
+            };
             if self.channel.take_directly(&direct) {
-                locks.granted.reserve(direct.specs.len());
-                direct
-                    .specs
-                    .iter()
-                    .for_each(|spec| note_granted(&mut locks.granted, *spec));
-                locks.expected.clear();
+                locks.granted.record(&direct.specs, context, self.limits);
                 locks.has_new_grant = true;
                 return Ok(Some(Acquisition::Acquired));
             }
+            if held.reserves(spec.mode) && table.is_none() && ahead.is_empty() {
+                self.send(txn, LockAction::MarkWritten(context, spec));
+                locks.granted.record(&[spec], context, self.limits);
+                return Ok(Some(Acquisition::AlreadyHeld));
+            }
         }
         let name = name();
-        // Attach the expected row locks only to a row request, because rows must not be locked before their table.
-        let is_row = !name.key.is_empty();
-        let mut ahead = if is_row {
-            std::mem::take(&mut locks.expected)
-        } else {
-            Vec::new()
-        };
-        ahead.retain(|other| *other != spec.lock_id);
         let take = Take {
             number: locks.requests,
+            context,
             table,
             spec,
             waiting,
@@ -259,28 +275,27 @@ impl RemoteLocks {
         self.send(txn, LockAction::Take(take.clone()));
         locks.open = Some(OpenRequest {
             take,
-            left: None,
+            timed_out_after_ms: None,
             outcome: None,
         });
         Err(Stop::WaitLock(LockWait { txn }))
     }
 
-    /// Returns the length of the prefix of `lock_ids` that the transaction holds. Its next request asks for the rest in
+    /// Returns the length of the prefix of `specs` that the transaction holds. Its next request asks for the rest in
     /// advance.
-    pub(crate) fn expect(&self, txn: TxnId, lock_ids: impl Iterator<Item = LockId>) -> usize {
+    pub(crate) fn expect(&self, txn: TxnId, specs: &mut dyn Iterator<Item = LockSpec>) -> usize {
         let mut txns = self.txns.lock();
         let locks = txns.entry(txn).or_default();
         // Do not count the lock of the open request as held, even if it was granted: the retried step must still
         // consume that reply.
         let open = locks.open.as_ref().map(|open| open.take.spec.lock_id);
-        let has =
-            |lock_id: &LockId| Some(*lock_id) != open && locks.has(LockSpec::exclusive(*lock_id));
-        let (mut lock_ids, mut held) = (lock_ids.peekable(), 0);
-        while lock_ids.next_if(has).is_some() {
+        let has = |spec: &LockSpec| Some(spec.lock_id) != open && locks.has(*spec);
+        let (mut specs, mut held) = (specs.peekable(), 0);
+        while specs.next_if(has).is_some() {
             held += 1;
         }
-        locks.expected = lock_ids
-            .filter(|lock_id| !has(lock_id))
+        locks.expected = specs
+            .filter(|spec| !has(spec))
             .take(ADVANCE_LOCKS_MAX)
             .collect();
         held
@@ -293,6 +308,8 @@ impl RemoteLocks {
             granted,
             open,
             has_new_grant,
+            is_releasing,
+            unconfirmed_release,
             ..
         }) = txns.get_mut(&reply.txn)
         else {
@@ -303,19 +320,16 @@ impl RemoteLocks {
         let Some(open) = open.as_mut().filter(is_awaited) else {
             return false;
         };
-        granted.reserve(open.take.ahead.len());
-        let mut note = |spec| note_granted(granted, spec);
+        (*is_releasing, *unconfirmed_release) = (false, None);
         let take = &open.take;
+        let mut record = |specs: &[LockSpec]| granted.record(specs, take.context, self.limits);
         if let Outcome::Granted(_) | Outcome::Skipped = reply.outcome {
-            take.table.into_iter().for_each(&mut note);
+            record(take.table.as_slice());
         }
         if let Outcome::Granted(ahead) = reply.outcome {
             *has_new_grant = true;
-            note(take.spec);
-            take.ahead
-                .iter()
-                .take(ahead)
-                .for_each(|lock_id| note(LockSpec::exclusive(*lock_id)));
+            record(&[take.spec]);
+            record(&take.ahead[..ahead.min(take.ahead.len())]);
         }
         open.outcome = Some(reply.outcome);
         true
@@ -341,8 +355,10 @@ impl RemoteLocks {
         let open = txns
             .get_mut(&wait.txn)
             .and_then(|locks| locks.open.as_mut());
-        if let Some(open) = open.filter(|open| open.outcome.is_none() && open.left.is_none()) {
-            open.left = Some(waited_ms);
+        if let Some(open) =
+            open.filter(|open| open.outcome.is_none() && open.timed_out_after_ms.is_none())
+        {
+            open.timed_out_after_ms = Some(waited_ms);
             self.send(wait.txn, LockAction::CancelWait(waited_ms));
         }
     }
@@ -355,6 +371,49 @@ impl RemoteLocks {
         };
         if locks.open.take().is_some() {
             self.send(wait.txn, LockAction::CancelWait(0));
+        }
+    }
+
+    /// Reports a new lock group, if the sequencer knows the transaction. Otherwise its first request does.
+    pub(super) fn join_group(&self, txn: TxnId, group: TxnId) {
+        if let Some(locks) = self.txns.lock().get_mut(&txn) {
+            locks.granted.held.context.group = Some(group);
+            self.send(txn, LockAction::JoinGroup(group));
+        }
+    }
+
+    pub(super) fn grant_count(&self, txn: TxnId) -> usize {
+        let txns = self.txns.lock();
+        txns.get(&txn)
+            .map_or(0, |locks| locks.granted.held.grants.0.len())
+    }
+
+    pub(super) fn unlock_keys(&self, txn: TxnId, from: usize, only: Option<LockId>) {
+        let mut txns = self.txns.lock();
+        let Some(locks) = txns.get_mut(&txn) else {
+            return;
+        };
+        let released = locks.granted.held.grants.remove_keys(from, only);
+        if !released.is_empty() {
+            locks.granted.unlist(&released);
+            (locks.is_releasing, locks.open) = (true, None);
+            self.send(txn, LockAction::Unlock(released));
+        }
+    }
+
+    /// Releases the locks that were taken since the savepoint `scope`. Sends nothing if there was no request since.
+    pub(super) fn release_since(&self, txn: TxnId, scope: u64) {
+        let mut txns = self.txns.lock();
+        let Some(locks) = txns.get_mut(&txn) else {
+            return;
+        };
+        locks.expected.clear();
+        if locks.scope_max >= scope {
+            (locks.scope_max, locks.open) = (scope.saturating_sub(1), None);
+            locks.granted.release_since(scope);
+            locks.is_releasing = true;
+            locks.unconfirmed_release = Some(scope.min(locks.unconfirmed_release.unwrap_or(scope)));
+            self.send(txn, LockAction::ReleaseSince(scope));
         }
     }
 
@@ -373,14 +432,10 @@ impl RemoteLocks {
     /// The locks to claim from the next sequencer.
     pub fn held(&self) -> HeldLocks {
         let txns = self.txns.lock();
-        let holders = txns.iter().filter(|(_, locks)| !locks.granted.is_empty());
-        let spec = |(lock_id, mode): (&LockId, &LockMode)| LockSpec {
-            lock_id: *lock_id,
-            mode: *mode,
-        };
-        let specs =
-            |(txn, locks): (&TxnId, &TxnLocks)| (*txn, locks.granted.iter().map(spec).collect());
-        HeldLocks(holders.map(specs).collect())
+        let all = txns
+            .iter()
+            .map(|(txn, locks)| (*txn, locks.granted.held.clone()));
+        HeldLocks(all.filter(|(_, held)| !held.grants.0.is_empty()).collect())
     }
 
     /// After a reconnect, repeats the messages that may have been lost: releases for the transactions in `claimed` that
@@ -391,9 +446,12 @@ impl RemoteLocks {
             self.send(*txn, LockAction::Release);
         }
         for (txn, locks) in txns.iter() {
+            if let Some(scope) = locks.unconfirmed_release {
+                self.send(*txn, LockAction::ReleaseSince(scope));
+            }
             if let Some(open) = locks.open.as_ref().filter(|open| open.outcome.is_none()) {
                 self.send(*txn, LockAction::Take(open.take.clone()));
-                if let Some(waited_ms) = open.left {
+                if let Some(waited_ms) = open.timed_out_after_ms {
                     self.send(*txn, LockAction::CancelWait(waited_ms));
                 }
             }
@@ -416,6 +474,7 @@ impl RemoteLocks {
     /// Forgets all granted locks, because the sequencer no longer holds them for this follower.
     pub(crate) fn lose_all(&self) {
         let mut txns = self.txns.lock();
-        txns.values_mut().for_each(|locks| locks.granted.clear());
+        txns.values_mut()
+            .for_each(|locks| locks.granted = GrantCache::default());
     }
 }

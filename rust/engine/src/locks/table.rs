@@ -1,68 +1,20 @@
-//! The lock table: holders, wait queues and deadlock detection, as a state machine without a clock or threads.
+//! The lock table: holders and wait queues, as a state machine without a clock or threads.
+//!
+//! A request waits for the holders whose modes conflict with it, and for the conflicting requests that are ahead of it
+//! in the queue. Methods that can end other transactions' waits add those transactions to their `woken` argument.
 
-use std::collections::VecDeque;
 use std::collections::hash_map::Entry;
 
 use aurora_page::Lsn;
-use rustc_hash::{FxHashMap, FxHashSet};
+use rustc_hash::FxHashMap;
 use serde::{Deserialize, Serialize};
-use smallvec::{SmallVec, smallvec};
+use smallvec::SmallVec;
 
+use super::mode::{LockMode, ModeSet};
+use super::packed::PackedLocks;
+use super::releases::ReleaseLsns;
+use super::spec::{Grant, LockId, LockSpec, Target};
 use crate::lock_wait::{LockName, TxnId, WaitsFor};
-
-/// Identifies a lock: the hash of a row's key or of a table's name. A collision only causes a needless wait.
-pub(crate) type LockId = u64;
-
-/// The lock id of [`super::WRITERS_GATE`]. While it is held, transactions that hold no locks wait before they write.
-pub(super) const WRITERS_GATE_ID: LockId = LockId::MAX;
-/// The lock id of [`super::COMMIT_GATE`]. While it is held in share mode, the gate is *closed*: new write locks and
-/// commits to replicated tables wait.
-pub(super) const COMMIT_GATE_ID: LockId = LockId::MAX - 1;
-
-/// How a row or a table is locked. No mode blocks a plain read.
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
-pub enum LockMode {
-    /// Compatible only with other `Share` locks, so it keeps writers out.
-    Share,
-    /// An intention lock, compatible only with other `Write` locks. A transaction that locks a row holds its table in
-    /// this mode.
-    Write,
-    /// Compatible with no other lock.
-    Exclusive,
-}
-
-impl LockMode {
-    fn admits(self, other: LockMode) -> bool {
-        self == other && self != LockMode::Exclusive
-    }
-
-    /// The weakest mode that includes both.
-    pub(crate) fn with(self, other: LockMode) -> LockMode {
-        if self == other {
-            self
-        } else {
-            LockMode::Exclusive
-        }
-    }
-
-    pub(crate) fn includes(self, other: LockMode) -> bool {
-        self.with(other) == self
-    }
-}
-
-/// A lock id and the requested mode.
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
-pub(crate) struct LockSpec {
-    pub lock_id: LockId,
-    pub mode: LockMode,
-}
-
-impl LockSpec {
-    pub fn exclusive(lock_id: LockId) -> LockSpec {
-        let mode = LockMode::Exclusive;
-        LockSpec { lock_id, mode }
-    }
-}
 
 /// A lock that a transaction holds or waits for, as monitoring shows it.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -82,6 +34,8 @@ pub struct LockEntry {
 pub(crate) enum RequestOutcome {
     /// The transaction now holds the lock.
     Granted,
+    /// The transaction held the lock before, in this mode or a stronger one.
+    AlreadyHeld,
     /// This other transaction holds the lock or is ahead in its queue. The request was not queued.
     Busy(TxnId),
     /// The request waits in the queue.
@@ -90,102 +44,61 @@ pub(crate) enum RequestOutcome {
     Deadlock(Vec<WaitsFor>),
 }
 
-struct Lock {
-    /// The transactions that hold the lock, all in `mode`. Never empty.
-    holders: SmallVec<[TxnId; 2]>,
-    mode: LockMode,
-    /// The waiters in FIFO order. A holder that upgrades its mode goes to the front.
-    queue: VecDeque<(TxnId, LockMode)>,
+#[derive(Clone, Copy)]
+pub(super) struct Holder {
+    pub txn: TxnId,
+    pub modes: ModeSet,
+}
+
+#[derive(Clone, Copy)]
+pub(super) struct Waiter {
+    pub txn: TxnId,
+    pub mode: LockMode,
+    /// Set if waiting for the requests ahead would be a deadlock. The request then waits only for holders.
+    pub skips_queue: bool,
+}
+
+/// A lock that has holders or waiters. Transactions that hold it among their packed locks are not listed.
+#[derive(Default)]
+pub(super) struct Lock {
+    pub holders: SmallVec<[Holder; 2]>,
+    pub queue: Vec<Waiter>,
 }
 
 impl Lock {
-    fn new(holder: TxnId, mode: LockMode) -> Lock {
-        Lock {
-            holders: smallvec![holder],
-            mode,
-            queue: VecDeque::new(),
-        }
-    }
-
-    /// The holders that keep `txn` from having `mode`.
-    fn conflicts(&self, txn: TxnId, mode: LockMode) -> impl Iterator<Item = TxnId> + '_ {
-        let holders = if self.mode.admits(mode) {
-            &[]
-        } else {
-            &self.holders[..]
-        };
-        holders.iter().copied().filter(move |holder| *holder != txn)
-    }
-
-    /// The conflicting holders, followed by the first `ahead` waiters.
-    fn blockers(
-        &self,
-        txn: TxnId,
-        mode: LockMode,
-        ahead: usize,
-    ) -> impl Iterator<Item = TxnId> + '_ {
-        let waiters = self.queue.iter().take(ahead).map(|(waiter, _)| *waiter);
-        self.conflicts(txn, mode).chain(waiters)
-    }
-
-    /// The blockers of a transaction in the queue.
-    fn blockers_of(&self, txn: TxnId) -> impl Iterator<Item = TxnId> + '_ {
-        let found = self.queue.iter().position(|(waiter, _)| *waiter == txn);
-        (found.into_iter()).flat_map(move |at| self.blockers(txn, self.queue[at].1, at))
-    }
-
-    fn grant(&mut self, txn: TxnId, mode: LockMode) {
-        self.mode = mode;
-        if !self.holders.contains(&txn) {
-            self.holders.push(txn);
-        }
-    }
-}
-
-struct Wait {
-    lock_id: LockId,
-    name: LockName,
-}
-
-/// The number of hash slots in [`Releases`].
-const RELEASE_SLOTS: usize = 1024;
-
-/// The LSN of the latest commit at the time of each lock's last release. Locks share slots, so this is an upper bound.
-struct Releases {
-    /// Each slot has two LSNs: that of the last release in any mode, and that of the last release in a mode other than
-    /// [`LockMode::Write`].
-    slots: Box<[(Lsn, Lsn); RELEASE_SLOTS]>,
-}
-
-impl Default for Releases {
-    fn default() -> Releases {
-        let slots = Box::new([(Lsn::NONE, Lsn::NONE); RELEASE_SLOTS]);
-        Releases { slots }
-    }
-}
-
-impl Releases {
     #[inline]
-    fn note(&mut self, LockSpec { lock_id, mode }: LockSpec, newest: Lsn) {
-        let slot = &mut self.slots[lock_id as usize % RELEASE_SLOTS];
-        slot.0 = slot.0.max(newest);
-        if mode != LockMode::Write {
-            slot.1 = slot.1.max(newest);
+    fn grant(&mut self, txn: TxnId, mode: LockMode) {
+        match self.holders.iter_mut().find(|holder| holder.txn == txn) {
+            Some(holder) => holder.modes = holder.modes | mode.into(),
+            None => self.holders.push(Holder {
+                txn,
+                modes: mode.into(),
+            }),
         }
     }
+}
+
+/// The request that a transaction waits for.
+pub(super) struct Wait {
+    pub spec: LockSpec,
+    pub name: LockName,
+    /// The gate at which the request waits, if it is not in its lock's queue yet.
+    pub gate: Option<LockId>,
 }
 
 /// The locks of rows and tables. The wait-for graph never has a cycle: a request that would close one is rejected.
 #[derive(Default)]
 pub(crate) struct LockTable {
-    locks: FxHashMap<LockId, Lock>,
+    pub(super) locks: FxHashMap<LockId, Lock>,
+    /// The row locks of the large transactions.
+    packed: Vec<(TxnId, PackedLocks)>,
     /// A transaction waits for one lock at a time.
-    waits: FxHashMap<TxnId, Wait>,
-    /// The transactions that wait at the writers' gate, each with the lock that it will then request.
-    at_gate: Vec<(TxnId, LockSpec)>,
-    /// The writers that wait for the commit gate to open. They are woken without a lock, and ask again.
-    stopped: Vec<TxnId>,
-    releases: Releases,
+    pub(super) waits: FxHashMap<TxnId, Wait>,
+    /// The transactions that wait at a gate, in the order of their arrival.
+    pub(super) gate_waiters: Vec<TxnId>,
+    /// The lock group of each transaction that has one.
+    pub(super) groups: FxHashMap<TxnId, TxnId>,
+    releases: ReleaseLsns,
 }
 
 impl LockTable {
@@ -196,196 +109,257 @@ impl LockTable {
         txn: TxnId,
         spec: LockSpec,
         name: Option<&dyn Fn() -> LockName>,
+        woken: &mut Vec<TxnId>,
     ) -> RequestOutcome {
-        let lock = match self.locks.entry(spec.lock_id) {
-            Entry::Occupied(lock) => lock.into_mut(),
-            Entry::Vacant(free) => {
-                free.insert(Lock::new(txn, spec.mode));
+        if self.packed.is_empty()
+            && let Entry::Vacant(free) = self.locks.entry(spec.lock_id)
+        {
+            free.insert(Lock::default()).grant(txn, spec.mode);
+            return RequestOutcome::Granted;
+        }
+        if self.holds(txn, spec) {
+            return RequestOutcome::AlreadyHeld;
+        }
+        if self.is_waiting(txn) {
+            return RequestOutcome::Queued;
+        }
+        let (mode, place) = (spec.mode, self.place_in_queue(txn, spec));
+        let ahead = if mode.passes_waiters() { 0 } else { place };
+        let blocker = (self.blocking_holders(txn, spec).next())
+            .or_else(|| Some(self.blocking_waiters(spec, ahead).next()?.txn));
+        let name = match (blocker, name) {
+            (None, _) => {
+                self.locks.entry(spec.lock_id).or_default().grant(txn, mode);
                 return RequestOutcome::Granted;
             }
+            (Some(blocker), None) => return RequestOutcome::Busy(blocker),
+            (Some(_), Some(name)) => name(),
         };
-        let (mode, ahead) = match lock.holders.contains(&txn) {
-            true if lock.mode.includes(spec.mode) => return RequestOutcome::Granted,
-            true => (LockMode::Exclusive, 0),
-            false => (spec.mode, lock.queue.len()),
+        let waiter = Waiter {
+            txn,
+            mode,
+            skips_queue: false,
         };
-        let Some(blocker) = lock.blockers(txn, mode, ahead).next() else {
-            lock.grant(txn, mode);
-            return RequestOutcome::Granted;
-        };
-        let Some(name) = name else {
-            return RequestOutcome::Busy(blocker);
-        };
-        if self.waits.contains_key(&txn) {
+        self.locks
+            .entry(spec.lock_id)
+            .or_default()
+            .queue
+            .insert(place, waiter);
+        self.waits.insert(
+            txn,
+            Wait {
+                spec,
+                name,
+                gate: None,
+            },
+        );
+        if let Err(cycle) = self.resolve_cycles(txn, woken) {
+            self.cancel_wait(txn, woken);
+            return RequestOutcome::Deadlock(cycle);
+        }
+        if self.is_waiting(txn) {
             return RequestOutcome::Queued;
         }
-        lock.queue.insert(ahead, (txn, mode));
-        let (lock_id, name) = (spec.lock_id, name());
-        self.waits.insert(txn, Wait { lock_id, name });
-        let Some(cycle) = self.cycle(txn) else {
-            return RequestOutcome::Queued;
-        };
-        self.waits.remove(&txn);
-        if let Some(lock) = self.locks.get_mut(&lock_id) {
-            lock.queue.remove(ahead);
-        }
-        RequestOutcome::Deadlock(cycle)
+        woken.retain(|other| *other != txn);
+        RequestOutcome::Granted
     }
 
-    /// Whether the writers' gate blocks this request from a transaction that holds no other lock.
-    #[inline]
-    pub fn is_gated(&self, txn: TxnId, spec: LockSpec) -> bool {
-        spec.mode == LockMode::Write
-            && spec.lock_id != COMMIT_GATE_ID
-            && self.is_held(WRITERS_GATE_ID)
-            && !self.holds(txn, spec)
-            && self
-                .waits
-                .get(&txn)
-                .is_none_or(|wait| wait.lock_id == WRITERS_GATE_ID)
-    }
-
-    /// Queues a request that the writers' gate blocks, or reports it as busy if `name` is `None`. The transaction holds
-    /// no locks, so this cannot deadlock.
-    pub fn wait_at_gate(
+    /// Adds a row lock to the transaction's packed locks, and returns whether it is new. Returns `None` if the lock
+    /// needs [`LockTable::request`], because it is no row's, or is busy, or has waiters.
+    pub(super) fn try_pack(
         &mut self,
         txn: TxnId,
         spec: LockSpec,
-        name: Option<&dyn Fn() -> LockName>,
-    ) -> RequestOutcome {
-        let Some(name) = name else {
-            return RequestOutcome::Busy(self.gate_holder(WRITERS_GATE_ID).unwrap_or(txn));
-        };
-        if let Entry::Vacant(new) = self.waits.entry(txn) {
-            let (lock_id, name) = (WRITERS_GATE_ID, name());
-            new.insert(Wait { lock_id, name });
-            self.at_gate.push((txn, spec));
+        scope: u64,
+        bitmaps_max: usize,
+    ) -> Option<bool> {
+        if self.holds(txn, spec) {
+            return Some(false);
         }
-        RequestOutcome::Queued
-    }
-
-    /// Whether the commit gate is closed.
-    #[inline]
-    pub fn stops_commits(&self) -> bool {
-        self.locks
-            .get(&COMMIT_GATE_ID)
-            .is_some_and(|gate| gate.mode == LockMode::Share)
-    }
-
-    /// Whether this is a writer's new request while the commit gate is closed.
-    #[inline]
-    pub fn is_stopped(&self, txn: TxnId, spec: LockSpec) -> bool {
-        self.stops_commits()
-            && spec.mode != LockMode::Share
-            && !self.holds(txn, spec)
-            && self
-                .waits
-                .get(&txn)
-                .is_none_or(|wait| wait.lock_id == COMMIT_GATE_ID)
-    }
-
-    /// Queues a writer until the commit gate opens. The gate's holder waits for no lock, so this cannot deadlock.
-    pub fn wait_for_commits(&mut self, txn: TxnId, name: LockName) -> RequestOutcome {
-        if let Entry::Vacant(new) = self.waits.entry(txn) {
-            new.insert(Wait {
-                lock_id: COMMIT_GATE_ID,
-                name,
-            });
-            self.stopped.push(txn);
-        }
-        RequestOutcome::Queued
-    }
-
-    fn gate_holder(&self, gate: LockId) -> Option<TxnId> {
-        self.locks.get(&gate).map(|lock| lock.holders[0])
-    }
-
-    /// Submits the requests that were waiting at the writers' gate.
-    fn open_gate(&mut self, granted: &mut Vec<TxnId>) {
-        for (txn, spec) in std::mem::take(&mut self.at_gate) {
-            if let Some(wait) = self.waits.remove(&txn)
-                && self.request(txn, spec, Some(&|| wait.name.clone())) == RequestOutcome::Granted
-            {
-                granted.push(txn);
-            }
-        }
-    }
-
-    /// Tries to take a lock without waiting. Returns `None` if it is busy, and otherwise whether it was newly acquired.
-    pub fn try_acquire(&mut self, txn: TxnId, spec: LockSpec) -> Option<bool> {
-        if let Entry::Vacant(free) = self.locks.entry(spec.lock_id) {
-            free.insert(Lock::new(txn, spec.mode));
-            return Some(true);
-        }
-        let is_new = !self.holds(txn, spec);
-        (self.request(txn, spec, None) == RequestOutcome::Granted).then_some(is_new)
-    }
-
-    /// Reserves capacity for `locks` more locks.
-    pub fn reserve(&mut self, locks: usize) {
-        self.locks.reserve(locks);
-    }
-
-    fn blockers_of(&self, txn: TxnId) -> impl Iterator<Item = TxnId> + '_ {
-        let lock = self
-            .waits
-            .get(&txn)
-            .and_then(|wait| self.locks.get(&wait.lock_id));
-        lock.into_iter().flat_map(move |lock| lock.blockers_of(txn))
-    }
-
-    /// The shortest wait-for cycle through `start`, by breadth-first search. The graph was acyclic before `start` was
-    /// queued, so any new cycle includes it.
-    ///
-    /// ```text
-    ///   T1 holds a and waits for b; T2 holds b and waits for c; T3 holds c and now requests a
-    ///   the search from T3 reaches T1, then T2, then T3: the request of T3 is a deadlock
-    /// ```
-    fn cycle(&self, start: TxnId) -> Option<Vec<WaitsFor>> {
-        // Fast path for the common case: there is no cycle unless one of the blockers is itself waiting.
-        if !self
-            .blockers_of(start)
-            .any(|blocker| self.is_waiting(blocker))
+        if !matches!(spec.target, Target::Key(..))
+            || !self.queue_of(spec.lock_id).is_empty()
+            || self.blocking_holders(txn, spec).next().is_some()
         {
             return None;
         }
-        let (mut reached_from, mut next) = (FxHashMap::default(), VecDeque::from([start]));
-        // Skip a lock once the search has reached all its holders. Its waiters wait only for each other and for those
-        // holders, so they lead nowhere new.
-        let mut exhausted = FxHashSet::default();
-        while !reached_from.contains_key(&start) {
-            let txn = next.pop_front()?;
-            let Some(wait) = self
-                .waits
-                .get(&txn)
-                .filter(|wait| !exhausted.contains(&wait.lock_id))
-            else {
-                continue;
-            };
-            let lock = self.locks.get(&wait.lock_id)?;
-            for blocker in lock.blockers_of(txn) {
-                if let Entry::Vacant(new) = reached_from.entry(blocker) {
-                    new.insert(txn);
-                    next.push_back(blocker);
-                }
-            }
-            if lock
-                .holders
+        let known = self.packed.iter().position(|(holder, _)| *holder == txn);
+        let at = known.unwrap_or_else(|| {
+            self.packed.push((txn, PackedLocks::default()));
+            self.packed.len() - 1
+        });
+        self.packed[at].1.insert(&spec, scope, bitmaps_max);
+        Some(true)
+    }
+
+    /// Restores the locks that a transaction held in the previous sequencer's table. Returns false, and restores none,
+    /// if another transaction has got one of them.
+    pub(super) fn restore(&mut self, txn: TxnId, grants: &[Grant], packed: &PackedLocks) -> bool {
+        let has_rival = |lock_id: LockId, own: ModeSet| {
+            let packed = self
+                .packed
                 .iter()
-                .all(|holder| reached_from.contains_key(holder))
-            {
-                exhausted.insert(wait.lock_id);
-            }
+                .map(|(holder, locks)| (*holder, locks.certain_modes(lock_id)));
+            (self
+                .holders_of(lock_id)
+                .iter()
+                .map(|holder| (holder.txn, holder.modes))
+                .chain(packed))
+            .any(|(holder, modes)| !self.are_grouped(txn, holder) && modes.excludes(own))
+        };
+        let is_lost = grants
+            .iter()
+            .any(|grant| has_rival(grant.lock_id, grant.mode.into()))
+            || !packed.is_empty()
+                && self
+                    .locks
+                    .keys()
+                    .any(|id| has_rival(*id, packed.certain_modes(*id)))
+            || self
+                .packed
+                .iter()
+                .any(|(holder, other)| *holder != txn && other.excludes(packed));
+        if is_lost {
+            return false;
         }
-        let (mut edges, mut holder) = (Vec::new(), start);
-        while edges.is_empty() || holder != start {
-            let txn = reached_from[&holder];
-            let lock = self.waits[&txn].name.clone();
-            edges.push(WaitsFor { txn, lock, holder });
-            holder = txn;
+        for grant in grants {
+            self.locks
+                .entry(grant.lock_id)
+                .or_default()
+                .grant(txn, grant.mode);
         }
-        edges.reverse();
-        Some(edges)
+        self.packed.retain(|(holder, _)| *holder != txn);
+        self.packed
+            .extend((!packed.is_empty()).then(|| (txn, packed.clone())));
+        true
+    }
+
+    #[inline]
+    fn holders_of(&self, lock_id: LockId) -> &[Holder] {
+        self.locks
+            .get(&lock_id)
+            .map_or(&[], |lock| &lock.holders[..])
+    }
+
+    #[inline]
+    fn queue_of(&self, lock_id: LockId) -> &[Waiter] {
+        self.locks.get(&lock_id).map_or(&[], |lock| &lock.queue[..])
+    }
+
+    /// All transactions that may hold the lock. One may appear twice.
+    #[inline]
+    pub(super) fn possible_holders(&self, spec: LockSpec) -> impl Iterator<Item = Holder> + '_ {
+        let packed = (self.packed.iter()).map(move |(txn, locks)| Holder {
+            txn: *txn,
+            modes: locks.possible_modes(&spec),
+        });
+        self.holders_of(spec.lock_id).iter().copied().chain(packed)
+    }
+
+    /// Whether the two are one transaction, or belong to one lock group.
+    pub(super) fn are_grouped(&self, txn: TxnId, other: TxnId) -> bool {
+        txn == other
+            || self
+                .groups
+                .get(&txn)
+                .is_some_and(|group| self.groups.get(&other) == Some(group))
+    }
+
+    /// Whether a lock of `holder` counts as the requester's own.
+    #[inline]
+    fn is_own(&self, txn: TxnId, target: Target, holder: TxnId) -> bool {
+        txn == holder || matches!(target, Target::Advisory) && self.are_grouped(txn, holder)
+    }
+
+    #[inline]
+    pub(super) fn blocking_holders(
+        &self,
+        txn: TxnId,
+        spec: LockSpec,
+    ) -> impl Iterator<Item = TxnId> + '_ {
+        let blocking = spec.mode.waits_for();
+        self.possible_holders(spec)
+            .filter(move |holder| {
+                holder.modes.intersects(blocking) && !self.is_own(txn, spec.target, holder.txn)
+            })
+            .map(|holder| holder.txn)
+    }
+
+    /// The conflicting requests among the first `ahead` of the queue.
+    fn blocking_waiters(&self, spec: LockSpec, ahead: usize) -> impl Iterator<Item = &Waiter> {
+        let waiters = self.queue_of(spec.lock_id).iter().take(ahead);
+        waiters.filter(move |waiter| spec.mode.waits_for().contains(waiter.mode))
+    }
+
+    /// The requests that must be served before that of a queued transaction.
+    pub(super) fn waiters_ahead(
+        &self,
+        txn: TxnId,
+        spec: LockSpec,
+    ) -> impl Iterator<Item = &Waiter> {
+        let place = (self.queue_of(spec.lock_id).iter())
+            .position(|waiter| waiter.txn == txn && !waiter.skips_queue);
+        self.blocking_waiters(spec, place.unwrap_or(0))
+    }
+
+    /// A new request goes to the end of the queue, but before any request that waits for the requester itself.
+    fn place_in_queue(&self, txn: TxnId, spec: LockSpec) -> usize {
+        let queue = self.queue_of(spec.lock_id);
+        if queue.is_empty() {
+            return 0;
+        }
+        let own = self
+            .possible_holders(spec)
+            .filter(|holder| self.is_own(txn, spec.target, holder.txn));
+        let held = own.fold(ModeSet::default(), |modes, holder| modes | holder.modes);
+        queue
+            .iter()
+            .position(|waiter| held.blocks(waiter.mode))
+            .unwrap_or(queue.len())
+    }
+
+    /// Up to `most` transactions that a waiting one waits for.
+    fn blockers(&self, txn: TxnId, wait: &Wait, most: usize) -> Vec<TxnId> {
+        if let Some(gate) = wait.gate {
+            return Vec::from_iter(self.gate_holder(gate));
+        }
+        let ahead = self.waiters_ahead(txn, wait.spec).map(|waiter| waiter.txn);
+        self.blocking_holders(txn, wait.spec)
+            .chain(ahead)
+            .take(most)
+            .collect()
+    }
+
+    /// Grants the lock, in the order of its queue, to each waiter that nothing blocks any more.
+    pub(super) fn serve_queue(&mut self, lock_id: LockId, woken: &mut Vec<TxnId>) {
+        let Some(lock) = self.locks.get_mut(&lock_id) else {
+            return;
+        };
+        let (mut queue, mut ahead) = (std::mem::take(&mut lock.queue), ModeSet::default());
+        queue.retain(
+            |&Waiter {
+                 txn,
+                 mode,
+                 skips_queue,
+             }| {
+                let is_blocked = !skips_queue && ahead.blocks(mode)
+                    || self
+                        .blocking_holders(txn, self.waits[&txn].spec)
+                        .next()
+                        .is_some();
+                if is_blocked {
+                    ahead = ahead | mode.into();
+                } else {
+                    self.locks.entry(lock_id).or_default().grant(txn, mode);
+                    self.waits.remove(&txn);
+                    woken.push(txn);
+                }
+                is_blocked
+            },
+        );
+        match self.locks.get_mut(&lock_id) {
+            Some(lock) if !(queue.is_empty() && lock.holders.is_empty()) => lock.queue = queue,
+            _ => drop(self.locks.remove(&lock_id)),
+        }
     }
 
     /// Whether the transaction is waiting for a lock.
@@ -394,74 +368,111 @@ impl LockTable {
     }
 
     /// Cancels the transaction's wait, and returns the lock's name and a blocker. Returns `None` if it is not waiting,
-    /// because the lock was granted. Waiters that this unblocks are added to `granted`.
-    pub fn leave(&mut self, txn: TxnId, granted: &mut Vec<TxnId>) -> Option<(LockName, TxnId)> {
-        let lock_id = self.waits.get(&txn)?.lock_id;
-        let blocker = self
-            .blockers_of(txn)
-            .next()
-            .or_else(|| self.gate_holder(lock_id));
-        self.stopped.retain(|waiter| *waiter != txn);
-        self.at_gate.retain(|(waiter, _)| *waiter != txn);
+    /// because the lock was granted.
+    pub fn cancel_wait(&mut self, txn: TxnId, woken: &mut Vec<TxnId>) -> Option<(LockName, TxnId)> {
         let wait = self.waits.remove(&txn)?;
-        let lock = self.locks.get_mut(&wait.lock_id)?;
-        lock.queue.retain(|(waiter, _)| *waiter != txn);
-        grant_to_waiters(lock, &mut self.waits, granted);
-        Some((wait.name, blocker?))
+        let blocker = self.blockers(txn, &wait, 1).pop();
+        self.gate_waiters.retain(|waiter| *waiter != txn);
+        if let Some(lock) = self.locks.get_mut(&wait.spec.lock_id) {
+            lock.queue.retain(|waiter| waiter.txn != txn);
+        }
+        self.serve_queue(wait.spec.lock_id, woken);
+        Some((wait.name, blocker.unwrap_or(txn)))
     }
 
-    /// Whether the transaction holds the lock in this mode or a stronger one.
+    #[inline]
+    fn packed_of(&self, txn: TxnId) -> Option<&PackedLocks> {
+        self.packed
+            .iter()
+            .find(|(holder, _)| *holder == txn)
+            .map(|(_, locks)| locks)
+    }
+
+    #[inline]
+    fn certain_modes(&self, txn: TxnId, lock_id: LockId) -> ModeSet {
+        let listed = self
+            .holders_of(lock_id)
+            .iter()
+            .find(|holder| holder.txn == txn);
+        let packed = self
+            .packed_of(txn)
+            .map(|locks| locks.certain_modes(lock_id));
+        listed.map(|holder| holder.modes).unwrap_or_default() | packed.unwrap_or_default()
+    }
+
+    /// Whether the transaction certainly holds the lock in this mode or a stronger one.
+    #[inline]
     pub fn holds(&self, txn: TxnId, spec: LockSpec) -> bool {
-        let lock = self.locks.get(&spec.lock_id);
-        lock.is_some_and(|lock| lock.mode.includes(spec.mode) && lock.holders.contains(&txn))
+        self.certain_modes(txn, spec.lock_id).includes(spec.mode)
     }
 
-    /// Whether anybody holds the lock.
+    /// Whether the transaction may have locked the row for a write.
+    pub(super) fn may_write(&self, txn: TxnId, row: LockId) -> bool {
+        self.certain_modes(txn, row)
+            .intersects(ModeSet::SOLE_WRITER)
+            || self
+                .packed_of(txn)
+                .is_some_and(|locks| locks.has_overflowed)
+    }
+
+    /// Whether anybody holds this lock of a table.
     pub fn is_held(&self, lock_id: LockId) -> bool {
         self.locks.contains_key(&lock_id)
     }
 
-    /// Releases the transaction's locks among `lock_ids`, and adds the unblocked waiters to `granted`. `newest` is the
-    /// LSN of the latest commit.
-    pub fn release(
-        &mut self,
-        (txn, newest): (TxnId, Lsn),
-        lock_ids: impl Iterator<Item = LockId>,
-        granted: &mut Vec<TxnId>,
-    ) {
-        for lock_id in lock_ids {
+    /// Releases grants of the transaction. `newest` is the LSN of the latest commit.
+    pub fn release(&mut self, txn: TxnId, grants: &[Grant], newest: Lsn, woken: &mut Vec<TxnId>) {
+        // From the newest on, so that a row is released before its table.
+        for &Grant { lock_id, mode, .. } in grants.iter().rev() {
             let Entry::Occupied(mut entry) = self.locks.entry(lock_id) else {
                 continue;
             };
+            self.releases.record(lock_id, mode, newest);
             let lock = entry.get_mut();
-            self.releases.note(
-                LockSpec {
-                    lock_id,
-                    mode: lock.mode,
-                },
-                newest,
-            );
-            lock.holders.retain(|holder| *holder != txn);
-            grant_to_waiters(lock, &mut self.waits, granted);
-            if lock.holders.is_empty() {
-                entry.remove();
-                if lock_id == WRITERS_GATE_ID {
-                    self.open_gate(granted);
+            if let Some(at) = lock.holders.iter().position(|holder| holder.txn == txn) {
+                lock.holders[at].modes = lock.holders[at].modes.without(mode.into());
+                if lock.holders[at].modes.is_empty() {
+                    lock.holders.remove(at);
                 }
             }
-        }
-        if !self.stopped.is_empty() && !self.stops_commits() {
-            for txn in self.stopped.drain(..) {
-                self.waits.remove(&txn);
-                granted.push(txn);
+            if !lock.queue.is_empty() {
+                self.serve_queue(lock_id, woken);
+            } else if lock.holders.is_empty() {
+                entry.remove();
             }
+        }
+        if !self.gate_waiters.is_empty() {
+            self.admit_gate_waiters(woken);
         }
     }
 
-    /// Returns an upper bound on the commit LSNs of the lock's earlier holders whose modes conflict with `mode`.
-    pub fn released_at(&self, LockSpec { lock_id, mode }: LockSpec) -> Lsn {
-        let (any, others) = self.releases.slots[lock_id as usize % RELEASE_SLOTS];
-        if mode == LockMode::Write { others } else { any }
+    /// Releases the packed locks that the transaction has taken since the savepoint `scope`.
+    pub(super) fn release_packed(
+        &mut self,
+        txn: TxnId,
+        scope: u64,
+        newest: Lsn,
+        woken: &mut Vec<TxnId>,
+    ) {
+        self.packed.retain_mut(|(holder, locks)| {
+            if *holder == txn {
+                locks.release_since(scope);
+            }
+            !locks.is_empty()
+        });
+        self.releases.record_packed(newest);
+        let mut awaited: Vec<LockId> = self.waits.values().map(|wait| wait.spec.lock_id).collect();
+        awaited.sort_unstable();
+        awaited.dedup();
+        for lock_id in awaited {
+            self.serve_queue(lock_id, woken);
+        }
+    }
+
+    /// Returns an upper bound on the commit LSNs of the lock's earlier holders that would have blocked the request.
+    #[inline]
+    pub fn released_at(&self, spec: &LockSpec) -> Lsn {
+        self.releases.of(spec)
     }
 
     /// Lists the holders of these tables' locks, and all waiting transactions, for monitoring. The caller supplies the
@@ -471,54 +482,32 @@ impl LockTable {
         const BLOCKERS_MAX: usize = 256;
         let mut entries = Vec::new();
         for (lock_id, table) in tables {
-            let Some(lock) = self.locks.get(lock_id) else {
-                continue;
-            };
-            entries.extend(lock.holders.iter().map(|holder| LockEntry {
-                txn: *holder,
-                name: LockName {
-                    table: (*table).to_owned(),
-                    key: String::new(),
-                },
-                mode: lock.mode,
-                blockers: Vec::new(),
-            }));
+            for holder in self.holders_of(*lock_id) {
+                let modes = LockMode::OF_TABLES
+                    .into_iter()
+                    .filter(|mode| holder.modes.contains(*mode));
+                entries.extend(modes.map(|mode| LockEntry {
+                    txn: holder.txn,
+                    name: LockName {
+                        table: (*table).to_owned(),
+                        key: String::new(),
+                    },
+                    mode,
+                    blockers: Vec::new(),
+                }));
+            }
         }
-        for (&txn, wait) in &self.waits {
-            let lock = self.locks.get(&wait.lock_id);
-            let queued = lock.and_then(|lock| lock.queue.iter().find(|of| of.0 == txn));
-            let (mode, blockers) = match queued {
-                Some((_, mode)) => (*mode, self.blockers_of(txn).take(BLOCKERS_MAX).collect()),
-                None => (
-                    LockMode::Write,
-                    Vec::from_iter(self.gate_holder(wait.lock_id)),
-                ),
-            };
-            entries.push(LockEntry {
-                txn,
-                name: wait.name.clone(),
-                mode,
-                blockers,
-            });
-        }
+        entries.extend(self.waits.iter().map(|(&txn, wait)| LockEntry {
+            txn,
+            name: wait.name.clone(),
+            mode: wait.gate.map_or(wait.spec.mode, |_| LockMode::Write),
+            blockers: self.blockers(txn, wait, BLOCKERS_MAX),
+        }));
         entries
     }
 
-    /// The number of locks that are held.
+    /// The number of locks that are held. The packed locks of a transaction count as one.
     pub fn len(&self) -> usize {
-        self.locks.len()
-    }
-}
-
-/// Grants the lock to the front of its queue, for as long as no holder is in the way.
-#[inline]
-fn grant_to_waiters(lock: &mut Lock, waits: &mut FxHashMap<TxnId, Wait>, granted: &mut Vec<TxnId>) {
-    while let Some(&(next, mode)) = lock.queue.front()
-        && lock.conflicts(next, mode).next().is_none()
-    {
-        lock.queue.pop_front();
-        lock.grant(next, mode);
-        waits.remove(&next);
-        granted.push(next);
+        self.locks.len() + self.packed.len()
     }
 }

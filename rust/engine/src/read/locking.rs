@@ -9,7 +9,7 @@ use crate::engine::Engine;
 use crate::error::{Attempt, EngineError};
 use crate::lock_wait::{LockName, LockWait};
 use crate::locks::{
-    Acquisition, LockEntry, LockMode, LockSpec, LockWaitPolicy, LockWaker, table_lock,
+    Acquisition, LockEntry, LockMode, LockSpec, LockWaitPolicy, LockWaker, key_lock, table_lock,
 };
 use crate::read::merged;
 use crate::schema::table::Table;
@@ -17,6 +17,7 @@ use crate::storage::btree::descend;
 use crate::storage::row::RowView;
 use crate::txn::changed_keys::key_hash;
 use crate::txn::conflicts::Verdict;
+use crate::txn::read_set::ReadRange;
 use crate::txn::{Isolation, Txn, Write};
 
 /// Builds the lock request for a row, and a closure that formats its name for error messages.
@@ -26,12 +27,11 @@ fn row_lock<'a>(
     key: &'a [u8],
     mode: LockMode,
 ) -> (LockSpec, impl Fn() -> LockName + 'a) {
-    let lock_id = key_hash(table.id, key);
     let name = || LockName {
         table: table.name.clone(),
         key: table.show_key(key),
     };
-    (LockSpec { lock_id, mode }, name)
+    (key_lock(table.id, key, mode), name)
 }
 
 impl<V: Volume> Engine<V> {
@@ -67,7 +67,69 @@ impl<V: Volume> Engine<V> {
         if self.lock_as(txn, table, key, how)? == Acquisition::Skipped {
             return Ok(None);
         }
+        if how.0 == LockMode::KeyShare && self.keeps_keys(txn, table, key)? {
+            return self.get(txn, table, key);
+        }
         self.current(txn, table, key)
+    }
+
+    /// Whether a row of an older snapshot still exists, with the same unique values.
+    pub(crate) fn keeps_keys(&self, txn: &Txn, table: &Table, key: &[u8]) -> Attempt<bool> {
+        if txn.reads_newest() {
+            return Ok(false);
+        }
+        let newest = RowView::find(&self.view(self.locked_at(txn, table)?), table, key)?;
+        let (Some(old), Some(new)) = (self.look_up(txn, table, key)?, newest) else {
+            return Ok(false);
+        };
+        let is_unique = |column| {
+            table
+                .indexes
+                .iter()
+                .any(|index| index.def.unique && index.reads(column))
+        };
+        let mut pairs = old.values()?.into_iter().zip(new.values()?).enumerate();
+        Ok(pairs.all(|(column, (old, new))| old == new || !is_unique(column)))
+    }
+
+    /// Locks many keys of a table. Advances `keys` past each one, so that a retry resumes with the next.
+    pub fn lock_rows(
+        &self,
+        txn: &mut Txn,
+        table: &Arc<Table>,
+        keys: &mut &[KeyBuf],
+        mode: LockMode,
+    ) -> Attempt<()> {
+        self.prepare(txn, table, "get for update")?;
+        self.lock_keys(txn, table, keys, mode)
+    }
+
+    /// As [`Engine::lock_rows`], for the keys of any tree.
+    pub(crate) fn lock_keys(
+        &self,
+        txn: &mut Txn,
+        tree: &Table,
+        keys: &mut &[KeyBuf],
+        mode: LockMode,
+    ) -> Attempt<()> {
+        while !keys.is_empty() {
+            *keys = &keys[self.lock_uncontended(txn, tree, keys.iter(), mode)..];
+            if let [key, rest @ ..] = *keys {
+                self.lock_as(txn, tree, key, (mode, LockWaitPolicy::Wait))?;
+                *keys = rest;
+            }
+        }
+        Ok(())
+    }
+
+    /// Whether the rows that the transaction read at `since`, and has locked afterwards, are known to be the latest
+    /// committed versions.
+    pub fn is_table_unchanged(&self, txn: &Txn, table: &Table, since: Lsn) -> bool {
+        self.locked_at(txn, table).is_ok_and(|at| {
+            at == since
+                || self.committing.lock().conflicts.tree_since(table.id, since)
+                    == Verdict::Unchanged
+        })
     }
 
     /// Takes a shared lock on a row, and returns whether it is new. Takes no intention lock on the table, so a shared
@@ -148,17 +210,14 @@ impl<V: Volume> Engine<V> {
             return Ok(Acquisition::AlreadyHeld);
         }
         let (row, name) = row_lock(table, key, mode);
-        // An index entry needs no table lock, because locking its row has already taken one.
-        let has_table =
-            txn.locks.has_table((table.id, table.since)) || txn.borrowed.contains(&table.name);
-        let taken = match table.index_of.is_some() || has_table {
+        let taken = match txn.may_lock_keys_of(table, mode) {
             true => txn.locks.take(row, waiting, name)?,
             false => {
                 let whole = (
                     (table.id, table.since),
-                    table_lock(&table.name, LockMode::Write),
+                    table_lock(&table.name, mode.intention()),
                 );
-                txn.locks.take_with_table(whole, row, waiting, name)?
+                txn.locks.take_with_table(whole, row, waiting, &name)?
             }
         };
         self.refresh_after_lock(txn, taken);
@@ -191,23 +250,24 @@ impl<V: Volume> Engine<V> {
         txn: &mut Txn,
         table: &Table,
         keys: impl ExactSizeIterator<Item = &'k KeyBuf>,
+        mode: LockMode,
     ) -> usize {
         if txn.has_drafted(table) {
             return keys.len();
         }
-        let lock_ids = keys.map(|key| key_hash(table.id, key));
-        if !txn.locks.has_table((table.id, table.since)) {
-            txn.locks.expect(lock_ids);
+        let specs = keys.map(|key| key_lock(table.id, key, mode));
+        if !txn.may_lock_keys_of(table, mode) {
+            txn.locks.expect(specs);
             return 0;
         }
-        let (locked, is_new) = txn.locks.try_acquire(lock_ids.map(LockSpec::exclusive));
+        let (locked, is_new) = txn.locks.try_acquire(specs);
         if is_new && txn.reads_newest() {
             self.refresh_snapshot(txn);
         }
         locked
     }
 
-    /// Announces the rows that the transaction is about to lock exclusively, in this order. A follower's request for
+    /// Announces the rows that the transaction is about to lock in `mode`, in this order. A follower's request for
     /// the first lock then also takes the following ones, for as long as they are free. That saves a round trip for
     /// each.
     pub fn expect_locks<'k>(
@@ -215,9 +275,11 @@ impl<V: Volume> Engine<V> {
         txn: &mut Txn,
         table: &Table,
         keys: impl Iterator<Item = &'k KeyBuf>,
+        mode: LockMode,
     ) {
         if !txn.has_drafted(table) {
-            txn.locks.expect(keys.map(|key| key_hash(table.id, key)));
+            txn.locks
+                .expect(keys.map(|key| key_lock(table.id, key, mode)));
         }
     }
 
@@ -302,27 +364,64 @@ impl<V: Volume> Engine<V> {
     }
 
     /// First committer wins: nobody may have changed the row since the snapshot.
-    fn check_unchanged(&self, txn: &Txn, table: &Table, key: &[u8], newest: Lsn) -> Attempt<()> {
+    fn check_unchanged(
+        &self,
+        txn: &Txn,
+        table: &Arc<Table>,
+        key: &[u8],
+        newest: Lsn,
+    ) -> Attempt<()> {
         let snapshot = txn.snapshot();
         let committing = self.committing.lock();
-        let conflicts = &committing.conflicts;
-        let changed = match conflicts.load_since(table.id, snapshot) {
+        let verdict = match committing.conflicts.load_since(table.id, snapshot) {
             Some(by) => Verdict::Changed(by),
-            None => conflicts.since(key_hash(table.id, key), snapshot),
+            None => committing
+                .conflicts
+                .key_since(table.id, key_hash(table.id, key), snapshot),
         };
+        drop(committing);
         inject_bug!(FirstCommitterIgnored => return Ok(()));
-        match changed {
-            Verdict::Unchanged => Ok(()),
-            Verdict::Changed(by) => {
-                txn.point.note(newest);
-                Err(conflicts
-                    .with_writer(table.write_conflict(key, snapshot, by))
-                    .into())
-            }
-            Verdict::Unknown(floor) => {
+        let changed_by = match verdict {
+            Verdict::Unchanged => None,
+            Verdict::Changed(by) => Some(by),
+            Verdict::Unknown(_) => {
                 inject_bug!(ConflictFloorIgnored => return Ok(()));
-                Err(EngineError::SnapshotTooOld { snapshot, floor }.into())
+                let present = self.points.open(true, || self.published());
+                self.find_difference(&mut ReadRange::of_key(table, key), &txn.point, &present)?
             }
+        };
+        let Some(by) = changed_by else { return Ok(()) };
+        txn.point.note(newest);
+        let conflict = table.write_conflict(key, snapshot, by);
+        Err(self
+            .committing
+            .lock()
+            .conflicts
+            .with_writer(conflict)
+            .into())
+    }
+}
+
+impl Txn {
+    /// Whether the transaction has the table lock that it needs to lock keys of `tree` in `mode`. An index needs none,
+    /// because locking the entry's row has already taken one.
+    #[inline]
+    fn may_lock_keys_of(&self, tree: &Table, mode: LockMode) -> bool {
+        tree.index_of.is_some()
+            || self
+                .locks
+                .has_intention((tree.id, tree.since), mode.intention())
+            || self.borrowed.contains(&tree.name)
+    }
+}
+
+impl Table {
+    /// The mode in which to lock a row before an update of these columns. The update itself strengthens the lock if it
+    /// changes a unique value.
+    pub fn update_lock_mode(&self, mut columns: impl Iterator<Item = u16>) -> LockMode {
+        match columns.any(|column| self.is_key(column)) {
+            true => LockMode::Exclusive,
+            false => LockMode::Update,
         }
     }
 }
@@ -345,7 +444,7 @@ impl<V: Volume> Engine<V> {
     /// Cancels a lock wait, and returns the timeout error. Returns `None` if the lock was granted after all.
     pub fn cancel_lock_wait(&self, wait: &LockWait, waited_ms: u64) -> Option<EngineError> {
         let mut granted = Vec::new();
-        let left = self.locks.table.lock().leave(wait.txn, &mut granted);
+        let left = self.locks.table.lock().cancel_wait(wait.txn, &mut granted);
         self.locks.wake(&granted);
         let (LockName { table, key }, holder) = left?;
         Some(EngineError::LockTimeout {

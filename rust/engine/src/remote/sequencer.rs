@@ -14,7 +14,7 @@ use crate::catalog::table_of;
 use crate::engine::Engine;
 use crate::error::{Attempt, EngineError, Stop};
 use crate::lock_wait::{LockWait, TxnId};
-use crate::locks::commit_gate::COMMIT_GATE_LOCK;
+use crate::locks::COMMIT_GATE_LOCK;
 use crate::locks::remote::{
     DirectRequest, HeldLocks, LockAction, LockReply, LockRequest, Outcome, Take,
 };
@@ -69,13 +69,11 @@ impl Guest {
     /// Reacquires the locks that the follower held under the previous sequencer. If any is unavailable, acquires none
     /// and returns false.
     pub(super) fn claim(&self, held: &HeldLocks) -> bool {
-        let claim = |(txn, specs): &(TxnId, Vec<LockSpec>)| {
-            let mut held = TxnLockSet::of(&self.locks, *txn);
-            let has_all = txn.follower() == self.follower
-                && held.take_admitted(specs.iter().copied()) == specs.len();
-            has_all.then_some((*txn, held))
-        };
-        let claimed: Option<_> = held.0.iter().map(claim).collect();
+        let claims = held.0.iter().map(|(txn, grants)| {
+            let txn = Some(*txn).filter(|txn| txn.follower() == self.follower)?;
+            Some((txn, TxnLockSet::restore(&self.locks, txn, grants)?))
+        });
+        let claimed: Option<_> = claims.collect();
         claimed.map(|claimed| *self.txns.lock() = claimed).is_some()
     }
 
@@ -101,7 +99,7 @@ impl Guest {
             queued.remove(&txn);
             let outcome = match table.holds(txn, spec) {
                 true => Outcome::Granted(0),
-                false => Outcome::TableBusy,
+                false => Outcome::AskAgain,
             };
             LockReply {
                 txn,
@@ -120,10 +118,11 @@ impl Guest {
         let held = txns
             .entry(txn)
             .or_insert_with(|| TxnLockSet::of(&self.locks, txn));
+        held.set_context(request.context);
         let has_all = held.try_acquire(specs.iter().copied()).0 == specs.len();
         // Check after acquiring: once the locks are held, no conflicting holder can still release them.
         let table = self.locks.table.lock();
-        has_all && specs.iter().all(|spec| table.released_at(*spec) <= applied)
+        has_all && specs.iter().all(|spec| table.released_at(spec) <= applied)
     }
 
     fn take(&self, txn: TxnId, take: Take) -> Option<LockReply> {
@@ -133,16 +132,15 @@ impl Guest {
         let held = txns
             .entry(txn)
             .or_insert_with(|| TxnLockSet::of(&self.locks, txn));
+        held.set_context(take.context);
         let name = || take.name.clone();
         let has_table = (take.table).is_none_or(|table| {
             held.take(table, LockWaitPolicy::Skip, name) != Ok(Acquisition::Skipped)
         });
         let outcome = match has_table.then(|| held.take(take.spec, take.waiting, name)) {
-            None => Outcome::TableBusy,
+            None => Outcome::AskAgain,
             Some(Ok(Acquisition::Skipped)) => Outcome::Skipped,
-            Some(Ok(_)) => Outcome::Granted(
-                held.take_admitted(take.ahead.iter().copied().map(LockSpec::exclusive)),
-            ),
+            Some(Ok(_)) => Outcome::Granted(held.try_acquire_past_gate(&take.ahead)),
             Some(Err(Stop::Failed(error))) => Outcome::Failed(Box::new(error)),
             Some(Err(_)) => {
                 self.queued.lock().insert(txn, (number, take.spec));
@@ -154,6 +152,13 @@ impl Guest {
             number,
             outcome,
         })
+    }
+
+    /// Serves a request that has no reply, unless its transaction has ended. The follower has abandoned any wait.
+    fn update(&self, txn: TxnId, change: impl FnOnce(&mut TxnLockSet)) -> Option<LockReply> {
+        self.queued.lock().remove(&txn);
+        change(self.txns.lock().get_mut(&txn)?);
+        None
     }
 
     fn release(&self, txn: TxnId) {
@@ -227,6 +232,13 @@ impl<V: Volume> Engine<V> {
                     })
                 })
             }
+            LockAction::MarkWritten(context, spec) => guest.update(txn, |held| {
+                held.set_context(context);
+                held.try_acquire_past_gate(&[spec]);
+            }),
+            LockAction::JoinGroup(group) => guest.update(txn, |held| held.join_group(group)),
+            LockAction::Unlock(grants) => guest.update(txn, |held| held.unlock(&grants)),
+            LockAction::ReleaseSince(scope) => guest.update(txn, |held| held.release_since(scope)),
             LockAction::Release => {
                 guest.release(txn);
                 None
@@ -298,8 +310,8 @@ impl<V: Volume> Engine<V> {
             }
         }
         let is_own = set.txn.follower() == guest.follower;
-        let rows = keys.iter().copied().map(LockSpec::exclusive);
-        if !is_own || !self.locks.holds_all(set.txn, rows.chain(specs)) {
+
+        if !is_own || !self.locks.holds_all(set.txn, &keys, &specs) {
             return Ok(Err(Violation("a row that it has not locked")));
         }
         if !set.read_ranges.is_empty() {

@@ -8,12 +8,14 @@ use aurora_redo::RowsRef;
 use rustc_hash::FxHasher;
 use serde::{Deserialize, Serialize};
 
-/// Hashes a key together with its table or index, for conflict detection and row locks.
+/// Hashes a key together with its table or index, for conflict detection and row locks. The last byte
+/// changes only the lowest byte of the hash, so that the locks of adjacent keys pack into one bitmap.
 pub(crate) fn key_hash(object: ObjectId, key: &[u8]) -> u64 {
+    let (last, rest) = key.split_last().unwrap_or((&0, &[]));
     let mut hasher = FxHasher::default();
     object.hash(&mut hasher);
-    key.hash(&mut hasher);
-    hasher.finish()
+    rest.hash(&mut hasher);
+    hasher.finish() ^ u64::from(*last)
 }
 
 /// The initial capacity of the key buffer, enough for a typical small commit.
@@ -35,6 +37,8 @@ pub(crate) struct ChangedKeys {
     #[serde(with = "wire::bytes")]
     bytes: Vec<u8>,
     runs: Vec<Run>,
+    /// The trees in which the commit changes too many keys to list.
+    unlisted: Vec<ObjectId>,
     /// The sorted hashes of the row keys. Built only for a large commit, by [`ChangedKeys::index_if_many`].
     #[serde(skip)]
     index: Option<Arc<[u64]>>,
@@ -49,13 +53,13 @@ impl ChangedKeys {
         self.push(index, false, key);
     }
 
-    /// Records that the commit changes keys of this tree that are too many to list.
+    /// Records that the commit changes keys of a table or an index that it does not list.
     pub fn push_unlisted(&mut self, tree: ObjectId) {
-        self.runs.push(Run {
-            tree,
-            has_rows: false,
-            count: 0,
-        });
+        self.unlisted.push(tree);
+    }
+
+    pub fn unlisted(&self) -> &[ObjectId] {
+        &self.unlisted
     }
 
     fn push(&mut self, tree: ObjectId, has_rows: bool, key: &[u8]) {
@@ -84,7 +88,10 @@ impl ChangedKeys {
 
     /// The ids of the changed tables and indexes, possibly with repeats.
     pub fn trees(&self) -> impl Iterator<Item = ObjectId> {
-        self.runs.iter().map(|run| run.tree)
+        self.runs
+            .iter()
+            .map(|run| run.tree)
+            .chain(self.unlisted.iter().copied())
     }
 
     fn with_runs(&self) -> impl Iterator<Item = (&Run, &[u8])> {

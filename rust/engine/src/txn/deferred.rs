@@ -106,6 +106,8 @@ pub(crate) struct Deferred {
     pub has_ignored_foreign_keys: bool,
     /// Whether single-row writes take shared locks on the rows that their foreign key checks depend on.
     pub waits_for_foreign_keys: bool,
+    /// Set by [`Txn::wait_for_constraints`].
+    pub waits_for_constraints: bool,
 }
 
 impl Deferred {
@@ -156,7 +158,7 @@ impl Txn {
     }
 
     /// From now on, at READ COMMITTED, a single-row write takes shared locks on the rows that its foreign key checks
-    /// depend on. A concurrent change of those rows then causes a wait instead of a conflict at commit.
+    /// depend on, as InnoDB does. Unlike the usual key-share locks, these block every update of those rows.
     pub fn wait_for_foreign_keys(&mut self) {
         self.deferred.waits_for_foreign_keys = self.isolation == Isolation::ReadCommitted;
     }

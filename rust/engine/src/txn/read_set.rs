@@ -2,10 +2,11 @@
 
 use std::sync::Arc;
 
-use aurora_page::KeyBuf;
+use aurora_page::{KeyBuf, Lsn};
 use rustc_hash::FxHashMap;
 
 use crate::error::EngineError;
+use crate::pool::read_points::ReadPoint;
 use crate::schema::table::Table;
 use crate::sync::Mutex;
 use crate::txn::changed_keys::key_hash;
@@ -27,11 +28,20 @@ struct ReadSetEntries {
     keys: FxHashMap<u64, (Arc<Table>, KeyBuf)>,
     ranges: Vec<ReadRange>,
     bytes: u64,
+    /// The reads are known to be unchanged from the snapshot up to this LSN.
+    valid_at: Option<Lsn>,
+}
+
+/// A running comparison of reads with the state at `point` (`read::versions`).
+pub(crate) struct Verification {
+    pub point: Arc<ReadPoint>,
+    pub undecided: Vec<ReadRange>,
 }
 
 /// The keys and ranges that a transaction has read, within a budget. Shared with its cursors.
 pub(crate) struct Reads {
     noted: Mutex<ReadSetEntries>,
+    pub verification: Mutex<Option<Verification>>,
     bytes_max: u64,
     /// Makes the conflict index keep the ordered keys that the ranges are validated against.
     _watch: Watch,
@@ -41,14 +51,28 @@ impl Reads {
     pub fn new(bytes_max: u64, watch: Watch) -> Reads {
         Reads {
             noted: Mutex::default(),
+            verification: Mutex::default(),
             bytes_max,
             _watch: watch,
         }
     }
 
+    /// The latest LSN at which all reads are known to be as they were at `snapshot`.
+    pub fn valid_at(&self, snapshot: Lsn) -> Lsn {
+        self.noted
+            .lock()
+            .valid_at
+            .map_or(snapshot, |at| at.max(snapshot))
+    }
+
+    pub fn set_valid_at(&self, at: Lsn) {
+        self.noted.lock().valid_at = Some(at);
+    }
+
     /// Records a point read.
     pub fn note_key(&self, table: &Arc<Table>, key: &[u8]) -> Result<(), EngineError> {
         let mut noted = self.noted.lock();
+        noted.valid_at = None;
         let hash = key_hash(table.id, key);
         if noted.keys.contains_key(&hash) {
             return Ok(());
@@ -62,6 +86,7 @@ impl Reads {
     /// Records a range read, merging it with the previous range if they are adjacent.
     pub fn note_range(&self, range: ReadRange) -> Result<(), EngineError> {
         let mut noted = self.noted.lock();
+        noted.valid_at = None;
         if let Some(last) = noted.ranges.last_mut()
             && last.table.id == range.table.id
         {
@@ -103,7 +128,7 @@ impl Reads {
     /// Calls `key` for every key and then `range` for every range, stopping at the first error.
     pub fn check<E>(
         &self,
-        key: impl Fn(u64, &Table, &KeyBuf) -> Result<(), E>,
+        key: impl Fn(u64, &Arc<Table>, &KeyBuf) -> Result<(), E>,
         range: impl Fn(&ReadRange) -> Result<(), E>,
     ) -> Result<(), E> {
         let noted = self.noted.lock();
@@ -116,8 +141,34 @@ impl Reads {
 }
 
 impl ReadRange {
-    /// Formats the range for an error message.
-    pub fn show(&self) -> String {
+    /// The range that has just this key.
+    pub fn of_key(table: &Arc<Table>, key: &[u8]) -> ReadRange {
+        let low = KeyBuf::from_slice(key);
+        let mut high = low.clone();
+        high.push(0);
+        ReadRange {
+            table: table.clone(),
+            low: Some(low),
+            high: Some(high),
+        }
+    }
+
+    /// The error for a range that was read at `snapshot` and changed at `by`.
+    pub fn serialization_failure(&self, snapshot: Lsn, by: Lsn) -> EngineError {
+        EngineError::SerializationFailure {
+            table: self.table.name.clone(),
+            what: self.show(),
+            snapshot,
+            by,
+        }
+    }
+
+    fn show(&self) -> String {
+        if let (Some(low), Some(high)) = (&self.low, &self.high)
+            && high.strip_suffix(&[0]) == Some(&low[..])
+        {
+            return format!("key {}", self.table.show_key(low));
+        }
         let show = |key: &Option<KeyBuf>, end: &str| {
             let shown = key.as_ref().map(|key| self.table.show_key(key));
             shown.unwrap_or_else(|| end.to_owned())

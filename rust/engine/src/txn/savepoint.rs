@@ -18,6 +18,8 @@ pub(crate) struct SavepointState {
     id: u64,
     name: Option<String>,
     choices: ConstraintModes,
+    /// Set if a rollback releases locks: the trees that the transaction had written to before the savepoint.
+    locked_trees: Option<Vec<ObjectId>>,
     attached: Attached,
     /// The table definitions to restore on rollback. Saved at the first schema change after the savepoint.
     pub schema: Option<(Vec<Draft>, FxHashMap<ObjectId, Written>)>,
@@ -42,9 +44,23 @@ impl Txn {
             name,
             choices: self.deferred.choices.clone(),
             attached: self.attached.clone(),
+            locked_trees: None,
             schema: None,
         });
         Ok(Savepoint(id))
+    }
+
+    /// Makes a rollback to this savepoint, which must have just been created, release the locks that were taken since.
+    pub fn scope_locks(&mut self, savepoint: Savepoint) {
+        if let Some(newest) = self
+            .writes
+            .savepoint_stack
+            .last_mut()
+            .filter(|mark| mark.id == savepoint.0)
+        {
+            newest.locked_trees = Some(self.writes.tables.keys().copied().collect());
+            self.locks.begin_scope(savepoint.0);
+        }
     }
 
     /// The newest savepoint of this name.
@@ -59,8 +75,8 @@ impl Txn {
             .ok_or_else(|| unknown(&format!("{name:?}")))
     }
 
-    /// Undoes every change since the savepoint, and discards later savepoints. The savepoint itself, the locks and the
-    /// read set stay.
+    /// Undoes every change since the savepoint, and discards later savepoints. The savepoint itself and the read set
+    /// stay. So do the locks, except after [`Txn::scope_locks`].
     pub fn rollback_to(&mut self, savepoint: Savepoint) -> Result<(), EngineError> {
         self.check_open("rollback to a savepoint")?;
         let at = self.writes.mark(savepoint)?;
@@ -72,6 +88,11 @@ impl Txn {
             }
         }
         self.writes.savepoint_stack.truncate(at + 1);
+        if let Some(trees) = &self.writes.savepoint_stack[at].locked_trees {
+            // Others may now alter the remaining tables, which must not fail this transaction's commit.
+            self.writes.tables.retain(|id, _| trees.contains(id));
+            self.locks.release_since(savepoint.0);
+        }
         for running_actions in [
             &mut self.deferred.waiting,
             &mut self.deferred.running_actions,

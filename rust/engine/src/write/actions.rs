@@ -20,7 +20,7 @@ use aurora_proto::Volume;
 use crate::engine::Engine;
 use crate::error::{Attempt, EngineError, Stop};
 use crate::index::maintain::long_value;
-use crate::locks::LockWaitPolicy;
+use crate::locks::{LockMode, LockWaitPolicy};
 use crate::schema::constraints::as_referring;
 use crate::schema::definition::ReferenceAction;
 use crate::schema::spelling::Spellings;
@@ -216,7 +216,12 @@ impl<V: Volume> Engine<V> {
             return Ok(());
         };
         if action.done.is_multiple_of(LOCKS_AHEAD) {
-            self.expect_locks(txn, child, rest.iter().take(LOCKS_AHEAD));
+            self.expect_locks(
+                txn,
+                child,
+                rest.iter().take(LOCKS_AHEAD),
+                action.parent_change.child_lock_mode(),
+            );
         }
         let action_row_count = self.act(txn, action, key);
         match &action_row_count {
@@ -238,15 +243,15 @@ impl<V: Volume> Engine<V> {
         };
         let (link, old) = (&parent_change.link, &parent_change.old);
         let spellings = self.spellings(txn, link, old)?;
-        if txn.deferred.waits_for_foreign_keys && parent_change.only_checks() {
-            let first = |txn: &Txn| {
-                Ok(self
-                    .child_keys(txn, (link, spellings.as_ref()), old, 1)?
-                    .pop())
-            };
-            self.share_lock_found(txn, &link.child, first)?;
+        // `NO ACTION` takes this lock when its postponed check is due, except in MySQL's dialect, which postpones nothing.
+        let checks_now = txn.deferred.waits_for_foreign_keys
+            || parent_change.action().0 == ReferenceAction::Restrict;
+        if checks_now && parent_change.only_checks() && txn.waits_for_constraints() {
+            self.lock_a_child(txn, link, old)?;
         }
-        let keys = self.affected(txn, &parent_change, spellings.as_ref())?;
+        let keys = self.check_at_newest(txn, |txn| {
+            self.affected(txn, &parent_change, spellings.as_ref())
+        })?;
         if keys.is_empty() {
             txn.deferred.running_actions.pop_front();
             return Ok(None);
@@ -300,7 +305,12 @@ impl<V: Volume> Engine<V> {
     fn act(&self, txn: &mut Txn, action: &ActionProgress, key: &[u8]) -> Attempt<()> {
         let (parent_change, spellings) = (&action.parent_change, action.spellings.as_ref());
         let (child, reference) = (&parent_change.link.child, parent_change.link.reference());
-        self.lock(txn, child, key, LockWaitPolicy::Wait)?;
+        self.lock_as(
+            txn,
+            child,
+            key,
+            (parent_change.child_lock_mode(), LockWaitPolicy::Wait),
+        )?;
         // The previous lock holder may have deleted the row, or given it another parent.
         let Some(row) = self.current(txn, child, key)? else {
             return Ok(());
@@ -357,7 +367,8 @@ impl<V: Volume> Engine<V> {
         key: &[u8],
         mut changes: Vec<(u16, Value)>,
     ) -> Attempt<bool> {
-        self.lock(txn, table, key, LockWaitPolicy::Wait)?;
+        let mode = txn.update_mode(table, &changes);
+        self.lock_as(txn, table, key, (mode, LockWaitPolicy::Wait))?;
         let Some(before) = self.current(txn, table, key)? else {
             return Ok(false);
         };
@@ -450,6 +461,13 @@ impl ParentChange {
             .map(|((value, referred), own)| as_referring(value, referred, *own))
             .collect::<Option<_>>()
             .ok_or_else(|| self.link.violation(parent, new, Cause::Child))
+    }
+
+    fn child_lock_mode(&self) -> LockMode {
+        match (self.action().0, &self.new) {
+            (ReferenceAction::Cascade, None) => LockMode::Exclusive,
+            _ => LockMode::Update,
+        }
     }
 
     fn only_checks(&self) -> bool {

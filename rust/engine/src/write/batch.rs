@@ -29,14 +29,14 @@ use crate::engine::Engine;
 use crate::error::{Attempt, EngineError, Stop};
 use crate::index::buffered::UniqueCollisions;
 use crate::lock_wait::TxnId;
-use crate::locks::LockWaitPolicy;
+use crate::locks::{LockMode, LockWaitPolicy};
 use crate::read::row_values;
 use crate::schema::table::Table;
 use crate::storage::btree::descend_with;
 use crate::storage::overflow::{spill, var_bytes};
 use crate::storage::row::RowView;
-use crate::txn::changed_keys::key_hash;
-use crate::txn::{EntryWrites, Isolation, Row, Txn, Write, check_limits};
+use crate::txn::{EntryWrites, Row, Txn, Write, check_limits};
+use crate::write::constraint_locks::WantedLocks;
 
 /// The most pages that a batch keeps pinned, so that its commit need not fetch them again.
 const PINS_FOR_COMMIT_MAX: usize = 2048;
@@ -75,6 +75,9 @@ struct Progress {
     is_last: Vec<bool>,
     /// The length of the prefix of `order` that is locked.
     locked: usize,
+    /// The number of rows whose constraint locks are taken, or are in `wanted_locks`.
+    rows_with_locks: usize,
+    wanted_locks: Vec<WantedLocks>,
     /// For each entry of `order` looked up so far, whether a row with its key exists.
     stored: Vec<bool>,
     /// The length of the prefix of `order` whose leaves were prefetched.
@@ -277,7 +280,8 @@ impl<V: Volume> Engine<V> {
         if let Some(position) = rows.progress.first_duplicate {
             return Err(self.duplicate_row(txn, rows, position).into());
         }
-        self.lock_and_look_up(txn, &table, rows)?;
+        let mode = txn.insert_mode(rows.len());
+        self.lock_and_look_up(txn, &table, rows, mode)?;
         let mut new = vec![true; rows.len()];
         let mut taken = Vec::new();
         for (position, stored) in rows.progress.order.iter().zip(&rows.progress.stored) {
@@ -299,7 +303,7 @@ impl<V: Volume> Engine<V> {
     pub fn upsert_many(&self, txn: &mut Txn, rows: &mut NewRows) -> Attempt<()> {
         let table = self.prepare(txn, &rows.table, "upsert_many")?;
         rows.begin(txn.id());
-        self.lock_and_look_up(txn, &table, rows)?;
+        self.lock_and_look_up(txn, &table, rows, LockMode::Exclusive)?;
         if self.is_referred_by_index(txn, &table)? {
             return self.upsert_each(txn, &table, rows);
         }
@@ -338,6 +342,7 @@ impl<V: Volume> Engine<V> {
         txn: &mut Txn,
         table: &Arc<Table>,
         rows: &mut NewRows,
+        mode: LockMode,
     ) -> Attempt<()> {
         if rows.len() > ROWS_AHEAD {
             txn.spares.get_or_insert_default();
@@ -345,10 +350,15 @@ impl<V: Volume> Engine<V> {
         while rows.progress.locked < rows.len() {
             let keys = rows.progress.order[rows.progress.locked..].iter();
             let keys = keys.map(|position| &rows.rows[*position as usize].key);
-            rows.progress.locked += self.lock_uncontended(txn, table, keys);
+            rows.progress.locked += self.lock_uncontended(txn, table, keys, mode);
             // The next key needs the slow path, which may wait.
             if let Some(position) = rows.progress.order.get(rows.progress.locked) {
-                self.lock(txn, table, rows.key(*position), LockWaitPolicy::Wait)?;
+                self.lock_as(
+                    txn,
+                    table,
+                    rows.key(*position),
+                    (mode, LockWaitPolicy::Wait),
+                )?;
                 rows.progress.locked += 1;
             }
         }
@@ -484,9 +494,7 @@ impl<V: Volume> Engine<V> {
             }
             return Ok(());
         }
-        if self.locks.remote.is_some() && txn.isolation == Isolation::ReadCommitted {
-            self.expect_uniques(txn, table, rows);
-        }
+        self.lock_constraints(txn, table, rows)?;
         let mark = txn.writes.begin_undo();
         let done = self.put_checked(txn, table, rows, new);
         let undone = done.is_err().then(|| txn.writes.undo_to(mark));
@@ -506,19 +514,32 @@ impl<V: Volume> Engine<V> {
         Ok(())
     }
 
-    /// Adds the locks that [`Engine::lock_uniques`] will need to a follower's next lock request. Otherwise each lock
-    /// would cost a round trip and restart the batch.
-    fn expect_uniques(&self, txn: &mut Txn, table: &Table, rows: &NewRows) {
-        let mut positions = Vec::new();
-        for index in table.indexes.iter().filter(|index| index.def.unique) {
-            let lock_id_of = |new: &NewRow| {
-                let row = RowView::own(row_values(table, &new.row).ok()?);
-                let entry = self.entry_of(txn, table, index, &row).ok()??;
-                Some(key_hash(index.tree.id, entry.unique_prefix()?))
-            };
-            positions.extend(rows.rows.iter().filter_map(lock_id_of));
+    /// Locks the unique values and the parents of all rows, many with one request. A retry resumes where it stopped.
+    fn lock_constraints(
+        &self,
+        txn: &mut Txn,
+        table: &Arc<Table>,
+        rows: &mut NewRows,
+    ) -> Attempt<()> {
+        const ROWS_AT_ONCE: usize = 4096;
+        let has_keys =
+            !table.references.is_empty() || table.indexes.iter().any(|index| index.def.unique);
+        if !has_keys || !txn.waits_for_constraints() {
+            return Ok(());
         }
-        txn.locks.expect(positions.into_iter());
+        let (mode, progress) = (txn.insert_mode(rows.len()), &mut rows.progress);
+        while let Some(NewRow { row, .. }) = rows.rows.get(progress.rows_with_locks) {
+            if progress.rows_with_locks.is_multiple_of(ROWS_AT_ONCE) {
+                self.take_wanted_locks(txn, &mut progress.wanted_locks)?;
+            }
+            let row = RowView::own(row_values(table, row)?);
+            match self.want_constraint_locks(txn, table, (&row, mode), &mut progress.wanted_locks) {
+                // Buffering the row reports its error, after those of earlier rows.
+                Ok(()) | Err(Stop::Failed(_)) => progress.rows_with_locks += 1,
+                Err(stop) => return Err(stop),
+            }
+        }
+        self.take_wanted_locks(txn, &mut progress.wanted_locks)
     }
 
     /// Buffers the rows and checks their constraints.
@@ -545,6 +566,7 @@ impl<V: Volume> Engine<V> {
         }
         for ((index, entry), position) in collisions.iter().zip(contestants) {
             rows.progress.checked = position;
+            self.await_duplicates(txn, table, index, entry)?;
             self.recheck_collisions(txn, table, index, entry)?;
         }
         self.check_all_parents(txn, table, rows)
@@ -578,7 +600,6 @@ impl<V: Volume> Engine<V> {
         self.spill_if_full(txn)?;
         let limits = self.limits_of(txn);
         let entries = if table.has_indexes_or_constraints() {
-            self.lock_uniques(txn, table, key, &write)?;
             self.derive_entry_writes_with(txn, table, key, &write, false, Some(collisions))?
         } else {
             EntryWrites::default()

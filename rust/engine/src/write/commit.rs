@@ -24,7 +24,7 @@
 //! completes. Before the retry, all other needed pages are fetched outside the lock (`read::prefetch`), because one
 //! attempt per page would take quadratic time.
 
-use std::cell::Cell;
+use std::cell::{Cell, RefCell};
 use std::sync::Arc;
 
 use aurora_page::{KeyBuf, Lsn, ObjectId, inject_bug, skip_if_bug};
@@ -34,7 +34,7 @@ use crate::engine::Engine;
 use crate::engine::claims::MtrConcurrency;
 use crate::error::{Attempt, EngineError, Stop};
 use crate::lock_wait::LockName;
-use crate::locks::commit_gate::COMMIT_GATE_LOCK;
+use crate::locks::COMMIT_GATE_LOCK;
 use crate::locks::{COMMIT_GATE, LockWaitPolicy};
 use crate::naming::is_replicated;
 use crate::schema::table::{Table, same_definition};
@@ -43,8 +43,8 @@ use crate::storage::overflow::Chains;
 use crate::sync::atomic::Ordering;
 use crate::txn::changed_keys::ChangedKeys;
 use crate::txn::conflicts::{Conflicts, Verdict};
-use crate::txn::read_set::Reads;
-use crate::txn::{Commit, Forwarded, Txn, Writes};
+use crate::txn::read_set::{ReadRange, Reads};
+use crate::txn::{Commit, Forwarded, Isolation, Txn, Writes};
 use crate::write::apply::Definitions;
 use crate::write::publish::Published;
 use crate::write::tokens;
@@ -82,6 +82,7 @@ impl<V: Volume> Engine<V> {
         }
         if txn.forwarded.is_none() {
             txn.pass_commit_gate(LockWaitPolicy::Wait)?;
+            self.verify_reads(txn)?;
         }
         self.spool_drafts(txn, now_us)?;
         let attempt = match txn.commits_in_batches() {
@@ -242,7 +243,7 @@ impl<V: Volume> Engine<V> {
         {
             skip_if_bug!(
                 ForwardedNotValidated,
-                self.check_forwarded(forwarded, conflicts, at)?
+                self.check_forwarded(forwarded, txn.isolation, conflicts, at)?
             );
         }
         let heads = self.latest_definitions(&txn.writes, at)?;
@@ -279,6 +280,7 @@ impl<V: Volume> Engine<V> {
     fn check_forwarded(
         &self,
         forwarded: &Forwarded,
+        isolation: Isolation,
         conflicts: &Conflicts,
         at: Lsn,
     ) -> Attempt<()> {
@@ -288,6 +290,7 @@ impl<V: Volume> Engine<V> {
         };
         let mut verdicts = forwarded.ranges.iter().map(range);
         let is_valid = conflicts.covers(snapshot)
+            && !(isolation == Isolation::Serializable && conflicts.has_unlisted_since(snapshot))
             && self.feed.catalog_changed() <= snapshot
             && (snapshot >= at
                 || conflicts.are_unchanged(&forwarded.keys, snapshot)
@@ -311,8 +314,28 @@ impl<V: Volume> Engine<V> {
         conflicts: &Conflicts,
         at: Lsn,
     ) -> Attempt<()> {
+        if self.undecided_reads(txn, reads, conflicts, at)?.is_empty() {
+            return Ok(());
+        }
         let snapshot = txn.snapshot();
-        let judge = |table: &Table, verdict: Verdict, what: &dyn Fn() -> String| {
+        Err(EngineError::SnapshotTooOld {
+            snapshot,
+            floor: at,
+        }
+        .into())
+    }
+
+    /// Fails if the conflict index has a change to the read set. Returns the reads about which it knows too little.
+    pub(crate) fn undecided_reads(
+        &self,
+        txn: &Txn,
+        reads: &Reads,
+        conflicts: &Conflicts,
+        at: Lsn,
+    ) -> Attempt<Vec<ReadRange>> {
+        let (snapshot, undecided) = (txn.snapshot(), RefCell::new(Vec::new()));
+        let since = reads.valid_at(snapshot);
+        let judge = |table: &Table, verdict: Verdict, read: &dyn Fn() -> ReadRange| {
             // Skip a table that is locked for a schema change. It was verified to be unchanged when the transaction
             // locked it.
             if txn.has_drafted(table) {
@@ -332,29 +355,26 @@ impl<V: Volume> Engine<V> {
                 None => verdict,
             };
             match changed {
-                Verdict::Unchanged => Ok(()),
-                Verdict::Unknown(floor) => {
-                    Err(EngineError::SnapshotTooOld { snapshot, floor }.into())
+                Verdict::Unchanged => {}
+                Verdict::Unknown(_) => undecided.borrow_mut().push(read()),
+                Verdict::Changed(by) => {
+                    return Err(Stop::Failed(read().serialization_failure(snapshot, by)));
                 }
-                Verdict::Changed(by) => Err(Stop::Failed(EngineError::SerializationFailure {
-                    table: table.name.clone(),
-                    what: what(),
-                    snapshot,
-                    by,
-                })),
             }
+            Ok(())
         };
         reads.check(
             |hash, table, key| {
-                let what = || format!("key {}", table.show_key(key));
-                judge(table, conflicts.since(hash, snapshot), &what)
+                let verdict = conflicts.key_since(table.id, hash, since);
+                judge(table, verdict, &|| ReadRange::of_key(table, key))
             },
             |read| {
                 let (low, high) = (read.low.as_ref(), read.high.as_ref());
-                let verdict = conflicts.range_since(read.table.id, low, high, snapshot);
-                judge(&read.table, verdict, &|| read.show())
+                let verdict = conflicts.range_since(read.table.id, low, high, since);
+                judge(&read.table, verdict, &|| read.clone())
             },
-        )
+        )?;
+        Ok(undecided.into_inner())
     }
 }
 

@@ -13,7 +13,7 @@ use crate::schema::spelling::Spellings;
 use crate::schema::table::Table;
 use crate::storage::row::RowView;
 use crate::txn::deferred::{Cause, Link, Pending, Violation};
-use crate::txn::{Isolation, Txn, Write};
+use crate::txn::{Isolation, Txn};
 
 impl Link {
     pub fn reference(&self) -> &Reference {
@@ -88,54 +88,10 @@ impl<V: Volume> Engine<V> {
         Ok(())
     }
 
-    /// Takes shared locks on the parent rows that a write newly references.
-    pub(crate) fn lock_parents(
-        &self,
-        txn: &mut Txn,
-        table: &Arc<Table>,
-        key: &[u8],
-        write: &Write,
-    ) -> Attempt<()> {
-        if !txn.locks_parents_of(table) {
-            return Ok(());
-        }
-        let Some(after) = self.written(txn, table, key, write)? else {
-            return Ok(());
-        };
-        let before = self.current(txn, table, key)?;
-        for reference in &table.references {
-            if let Some(values) =
-                self.changed_foreign_key_values(txn, table, reference, before.as_ref(), &after)?
-            {
-                let parent = self.latest_linked_table(txn, table, &reference.def.parent)?;
-                self.share_lock_found(txn, &parent, |txn| {
-                    self.parent_key(txn, reference, &parent, &values)
-                })?;
-            }
-        }
-        Ok(())
-    }
-
-    /// Share-locks the row that `find` returns, and repeats until it returns a row that was already locked, or none.
-    pub(crate) fn share_lock_found(
-        &self,
-        txn: &mut Txn,
-        table: &Table,
-        find: impl Fn(&Txn) -> Attempt<Option<KeyBuf>>,
-    ) -> Attempt<()> {
-        while let Some(key) = find(txn)?
-            && self.share_row(txn, table, &key)?
-        {}
-        // Always refresh the snapshot. A retried step locks its own row first, which may have consumed the notice that
-        // this lock was granted.
-        self.refresh_snapshot(txn);
-        Ok(())
-    }
-
     /// Returns the primary key of the parent row for these foreign key values. Through a unique index, that takes a
     /// lookup. Otherwise the values are only encoded, and the row may not exist.
     #[inline(never)]
-    fn parent_key(
+    pub(super) fn parent_key(
         &self,
         txn: &Txn,
         reference: &Reference,
@@ -222,11 +178,24 @@ impl<V: Volume> Engine<V> {
         parent: &Arc<Table>,
         values: &[Value],
     ) -> Attempt<bool> {
+        Ok(self
+            .stored_parent_key(txn, reference, parent, values)?
+            .is_some())
+    }
+
+    /// Returns the primary key of the parent row for these foreign key values, if that row exists.
+    pub(super) fn stored_parent_key(
+        &self,
+        txn: &Txn,
+        reference: &Reference,
+        parent: &Arc<Table>,
+        values: &[Value],
+    ) -> Attempt<Option<KeyBuf>> {
         match self.parent_key(txn, reference, parent, values)? {
             Some(key) if reference.def.parent_index.is_none() => {
-                Ok(self.get(txn, parent, &key)?.is_some())
+                Ok(self.get(txn, parent, &key)?.map(|_| key))
             }
-            found => Ok(found.is_some()),
+            found => Ok(found),
         }
     }
 
@@ -291,7 +260,12 @@ impl<V: Volume> Engine<V> {
     }
 
     /// Returns the primary key of a child row that references `values` in any spelling.
-    fn first_child(&self, txn: &Txn, link: &Link, values: &[Value]) -> Attempt<Option<KeyBuf>> {
+    pub(super) fn first_child(
+        &self,
+        txn: &Txn,
+        link: &Link,
+        values: &[Value],
+    ) -> Attempt<Option<KeyBuf>> {
         let spellings = self.spellings(txn, link, values)?;
         Ok(self
             .child_keys(txn, (link, spellings.as_ref()), values, 1)?
@@ -402,7 +376,7 @@ impl<V: Volume> Engine<V> {
 
     /// Fails if a postponed violation still exists. A dropped constraint counts as satisfied.
     #[inline(never)]
-    fn check_again(&self, txn: &Txn, pending: &Pending) -> Attempt<()> {
+    fn check_again(&self, txn: &mut Txn, pending: &Pending) -> Attempt<()> {
         let Some(table) = txn.draft_of(&pending.table).unwrap_or(Some(&pending.table)) else {
             return Ok(());
         };
@@ -411,6 +385,17 @@ impl<V: Volume> Engine<V> {
         if table.is_draft() && txn.draft_of(table).is_none() {
             return Ok(());
         }
+        let table = table.clone();
+        self.lock_for_recheck(txn, &table, pending)?;
+        let check = |txn: &Txn| self.check_resolved(txn, &table, pending);
+        match pending.violation {
+            // As in PostgreSQL, a parent that is newer than the snapshot does not count.
+            Violation::Orphans(_, Cause::Child) => check(txn),
+            _ => self.check_at_newest(txn, check),
+        }
+    }
+
+    fn check_resolved(&self, txn: &Txn, table: &Arc<Table>, pending: &Pending) -> Attempt<()> {
         match &pending.violation {
             Violation::Duplicate(entry) => {
                 let (Some(index), Some(prefix)) =

@@ -4,6 +4,7 @@ pub(crate) mod actions;
 pub(crate) mod apply;
 pub(crate) mod batch;
 pub(crate) mod commit;
+mod constraint_locks;
 mod delete_locked;
 pub(crate) mod for_update;
 pub(crate) mod foreign_keys;
@@ -76,15 +77,7 @@ impl<V: Volume> Engine<V> {
         let table = &self.prepare(txn, table, "insert")?;
         table.generate(&mut row)?;
         let key = self.check_row(table, &row)?;
-        self.lock(txn, table, &key, LockWaitPolicy::Wait)?;
-        let new = match txn.writes.get(table, &key)?.as_deref() {
-            Some(Write::Delete) => false,
-            Some(_) => return Err(duplicate(txn, table, &key).into()),
-            None if self.locked_row(txn, table, &key)?.is_some() => {
-                return Err(duplicate(txn, table, &key).into());
-            }
-            None => true,
-        };
+        let new = self.lock_new_key(txn, table, &key)?;
         self.put_row(txn, table, key, row, new)
     }
 
@@ -153,7 +146,8 @@ impl<V: Volume> Engine<V> {
             return Ok(changes);
         }
         check_values_of(table, &changes)?;
-        self.lock(txn, table, key, LockWaitPolicy::Wait)?;
+        let mode = txn.update_mode(table, &changes);
+        self.lock_as(txn, table, key, (mode, LockWaitPolicy::Wait))?;
         if let Some(row) = self.current(txn, table, key)? {
             let (mut row, view) = (row.values()?, self.view_of(&txn.point));
             apply(&mut row, &changes);
@@ -173,7 +167,8 @@ impl<V: Volume> Engine<V> {
         key: &[u8],
         changes: Vec<(u16, Value)>,
     ) -> Attempt<bool> {
-        self.lock(txn, table, key, LockWaitPolicy::Wait)?;
+        let mode = txn.update_mode(table, &changes);
+        self.lock_as(txn, table, key, (mode, LockWaitPolicy::Wait))?;
         match txn.writes.get(table, key)?.as_deref() {
             Some(Write::Delete) => Ok(false),
             Some(Write::Put { row, new }) => {
@@ -339,9 +334,7 @@ impl<V: Volume> Engine<V> {
         if !table.has_indexes_or_constraints() {
             return Ok(txn.writes.put(table, key, write, limits)?);
         }
-        self.lock_uniques(txn, table, &key, &write)?;
-        self.lock_parents(txn, table, &key, &write)?;
-        let entries = self.derive_entry_writes(txn, table, &key, &write)?;
+        let entries = self.lock_and_check(txn, table, &key, &write)?;
         txn.writes
             .check_change_fits(table, &key, &write, &entries, limits)?;
         txn.writes.put(table, key, write, limits)?;

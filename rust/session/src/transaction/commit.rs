@@ -3,7 +3,7 @@
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
-use aurora_engine::Txn;
+use aurora_engine::{Isolation, Txn};
 use aurora_page::Lsn;
 use aurora_runtime::ForwardedCommit;
 
@@ -131,7 +131,7 @@ impl Transaction {
         if has_large_commit(&state)
             || self.has_stages()
             || self.lacks_feature_level(&state)
-            || matches!(&*state, State::Open(txn) if txn.has_pending_checks())
+            || matches!(&*state, State::Open(txn) if self.needs_checks(txn))
         {
             return Ok(Progress::Blocked);
         }
@@ -160,15 +160,30 @@ impl Transaction {
         matches!(state, State::Open(txn) if txn.has_infinity()) && !self.db.takes_infinity()
     }
 
-    /// A member must check deferred constraints before it sends its commit. A violation ends the transaction.
+    /// Whether the commit begins with checks that may read pages: of deferred constraints, or of old serializable reads.
+    #[inline]
+    fn needs_checks(&self, txn: &Txn) -> bool {
+        txn.has_pending_checks()
+            || txn.isolation() == Isolation::Serializable
+                && (self.db.cluster())
+                    .is_ok_and(|cluster| cluster.engine().has_unverified_reads(txn))
+    }
+
+    /// A member must run those checks before it sends its commit. A failure ends the transaction.
     #[inline]
     fn check_deferred(&self, waiter: impl Waiter) -> Result<()> {
         if !self.db.is_member()
-            || !matches!(&*waiter.lock(&self.state), State::Open(txn) if txn.has_pending_checks())
+            || !matches!(&*waiter.lock(&self.state), State::Open(txn) if self.needs_checks(txn))
         {
             return Ok(());
         }
-        let checked = self.step(waiter, |engine, txn| engine.check_deferred(txn));
+        let checked = self.step(waiter, |engine, txn| {
+            engine.check_deferred(txn)?;
+            match txn.commits_nothing(self.token.as_deref()) {
+                true => Ok(()),
+                false => engine.verify_reads(txn),
+            }
+        });
         checked.inspect_err(|_| self.rollback(waiter))
     }
 

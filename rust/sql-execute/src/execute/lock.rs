@@ -42,12 +42,15 @@ pub(super) fn lock_row(
     key: &[u8],
     how: (LockMode, LockWaitPolicy),
 ) -> Result<Option<Lsn>> {
+    // InnoDB keeps the lock of a row that is gone. PostgreSQL has none, and lets others insert its key.
+    let unlocks = how.1 == LockWaitPolicy::Wait && !env.run.settings.is_mysql();
     let (row, at) = env.at_newest(|env| {
         env.step(|engine, txn| {
-            Ok((
-                engine.get_locked(txn, table.table(), key, how)?,
-                txn.snapshot(),
-            ))
+            let row = engine.get_locked(txn, table.table(), key, how)?;
+            if row.is_none() && unlocks {
+                txn.unlock_missing_row(table.table(), key);
+            }
+            Ok((row, txn.snapshot()))
         })
     })?;
     let Some(row) = row else { return Ok(None) };

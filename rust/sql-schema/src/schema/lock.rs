@@ -9,8 +9,6 @@ use crate::error::fail;
 use crate::syntax::Privileges;
 
 impl Ddl<'_> {
-    /// The engine has three modes. Each of PostgreSQL's gets the weakest that excludes all the writers which it
-    /// excludes.
     pub(super) fn lock_tables(&self, lock: &ast::Lock) -> Result<()> {
         use LockTableMode::{AccessShare, RowExclusive, RowShare, Share};
         let ast::Lock {
@@ -25,9 +23,14 @@ impl Ddl<'_> {
             );
         }
         let mode = match lock_mode {
-            Some(AccessShare | RowShare | RowExclusive) => LockMode::Write,
+            Some(AccessShare) => LockMode::AccessShare,
+            Some(RowShare) => LockMode::RowShare,
+            Some(RowExclusive) => LockMode::Write,
+            Some(LockTableMode::ShareUpdateExclusive) => LockMode::ShareUpdateExclusive,
             Some(Share) => LockMode::Share,
-            _ => LockMode::Exclusive,
+            Some(LockTableMode::ShareRowExclusive) => LockMode::ShareRowExclusive,
+            Some(LockTableMode::Exclusive) => LockMode::ExclusiveButReads,
+            Some(LockTableMode::AccessExclusive) | None => LockMode::Exclusive,
         };
         let waiting = if *nowait {
             LockWaitPolicy::NoWait

@@ -11,6 +11,9 @@
 //!   b since snapshot 11   Unchanged
 //!   b since snapshot  9   Unknown(10): a change at LSN 10 may have been evicted
 //! ```
+//!
+//! A spilled commit lists no keys, so every key of its trees is `Unknown` to older snapshots. `read::versions` decides
+//! what is unknown here, by comparing rows.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::ops::Range;
@@ -86,6 +89,8 @@ pub(crate) struct Conflicts {
     /// created.
     trees: FxHashMap<ObjectId, Lsn>,
     began: Lsn,
+    /// The LSN of each tree's latest commit whose keys are not listed.
+    unlisted: FxHashMap<ObjectId, Lsn>,
     /// The changed keys in key order, kept only while serializable transactions are open.
     ordered: Option<Ordered>,
     /// Each open serializable transaction holds a clone, so the reference count shows whether `ordered` is still
@@ -177,20 +182,52 @@ impl Conflicts {
         snapshot: Lsn,
     ) -> Verdict {
         let Some(ordered) = &self.ordered else {
-            return Verdict::Unknown(snapshot.next());
+            return self.refine(Verdict::Unknown(snapshot.next()), object, snapshot);
         };
         let Some(keys) = keys_of(object, low, high) else {
             return Verdict::Unchanged;
         };
         let found = ordered.keys.range(keys);
-        match found.map(|(_, lsn)| *lsn).find(|lsn| *lsn > snapshot) {
+        let listed = match found.map(|(_, lsn)| *lsn).find(|lsn| *lsn > snapshot) {
             Some(lsn) => Verdict::Changed(lsn),
             None if ordered.floor > snapshot => Verdict::Unknown(ordered.floor),
             None => Verdict::Unchanged,
+        };
+        self.refine(listed, object, snapshot)
+    }
+
+    /// Whether the key of `tree` with this hash was changed after `snapshot`.
+    pub fn key_since(&self, tree: ObjectId, hash: u64, snapshot: Lsn) -> Verdict {
+        self.refine(self.since(hash, snapshot), tree, snapshot)
+    }
+
+    /// Corrects a verdict from the listed keys with what is known of their tree.
+    fn refine(&self, listed: Verdict, tree: ObjectId, snapshot: Lsn) -> Verdict {
+        match listed {
+            Verdict::Unchanged => (self.unlisted.get(&tree).filter(|lsn| **lsn > snapshot))
+                .map_or(listed, |lsn| Verdict::Unknown(*lsn)),
+            Verdict::Unknown(_) if self.tree_since(tree, snapshot) == Verdict::Unchanged => {
+                Verdict::Unchanged
+            }
+            _ => listed,
         }
     }
 
-    /// Whether the key was changed after `snapshot`.
+    /// Whether a commit after `snapshot` has changed keys that it did not list.
+    pub fn has_unlisted_since(&self, snapshot: Lsn) -> bool {
+        self.unlisted.values().any(|lsn| *lsn > snapshot)
+    }
+
+    /// Whether no verdict on a key or a range since `snapshot` is [`Verdict::Unknown`].
+    pub fn lists_all_since(&self, snapshot: Lsn) -> bool {
+        let has_ranges = self
+            .ordered
+            .as_ref()
+            .is_some_and(|ordered| ordered.floor <= snapshot);
+        has_ranges && self.floor <= snapshot && !self.has_unlisted_since(snapshot)
+    }
+
+    /// Whether a commit after `snapshot` has listed the key.
     pub fn since(&self, hash: u64, snapshot: Lsn) -> Verdict {
         let has_key = |note: &&LargeCommitKeys| note.sorted_hashes.binary_search(&hash).is_ok();
         let large = self
@@ -293,6 +330,9 @@ impl Conflicts {
 
     fn note_for_loads(&mut self, changed: &ChangedKeys) {
         for watch in &mut self.load_watches {
+            if changed.unlisted().contains(&watch.object) {
+                watch.keys = None;
+            }
             if let Some(keys) = &mut watch.keys
                 && changed.trees().any(|tree| tree == watch.object)
             {
@@ -346,6 +386,8 @@ impl Conflicts {
     /// Records that the commit at `lsn` changed these keys.
     pub fn note(&mut self, keys: &ChangedKeys, lsn: Lsn) {
         self.trees.extend(keys.trees().map(|tree| (tree, lsn)));
+        self.unlisted
+            .extend(keys.unlisted().iter().map(|tree| (*tree, lsn)));
         self.note_in_order(keys, lsn);
         self.note_for_loads(keys);
         if let Some(sorted_hashes) = keys.index().cloned() {

@@ -17,8 +17,9 @@ const GROUP_ROWS: usize = 1024;
 
 impl<'p> Changer<'p> {
     /// The lock that an update with these assignments takes.
-    pub(super) fn update_mode(&self, _assignments: &[(usize, Expr)]) -> LockMode {
-        LockMode::Exclusive
+    pub(super) fn update_mode(&self, assignments: &[(usize, Expr)]) -> LockMode {
+        let columns = assignments.iter().map(|(position, _)| *position as u16);
+        self.table.table().update_lock_mode(columns)
     }
 
     pub(super) fn lock_mode(&self, kind: &ChangeKind) -> LockMode {
@@ -61,11 +62,11 @@ impl<'p> Changer<'p> {
             restore(env.slots, &self.change.source.slots, rows.row(next)?);
             keys.extend(key_in_slots(env, self.table, self.slots)?);
         }
-        let (table, _mode, unlocked) = (self.table.table(), self.lock_mode(kind), &keys[..]);
+        let (table, mode, mut unlocked) = (self.table.table(), self.lock_mode(kind), &keys[..]);
         let is_unchanged = env.at_newest(|env| {
             env.step(|engine, txn| {
-                engine.expect_locks(txn, table, unlocked.iter());
-                Ok(false && read_at == Lsn::NONE)
+                engine.lock_rows(txn, table, &mut unlocked, mode)?;
+                Ok(engine.is_table_unchanged(txn, table, read_at))
             })
         })?;
         self.is_group_unchanged = is_unchanged && !self.needs_whole_row(env, kind);

@@ -130,7 +130,12 @@ fn target(d: &Directory, locks: &Locks, entry: &LockEntry) -> Vec<Datum> {
     let mode = match entry.mode {
         LockMode::Share => "ShareLock",
         LockMode::Write => "RowExclusiveLock",
-        LockMode::Exclusive => "AccessExclusiveLock",
+        LockMode::AccessShare => "AccessShareLock",
+        LockMode::RowShare => "RowShareLock",
+        LockMode::ShareUpdateExclusive => "ShareUpdateExclusiveLock",
+        LockMode::ShareRowExclusive => "ShareRowExclusiveLock",
+        LockMode::ExclusiveButReads => "ExclusiveLock",
+        _ => "AccessExclusiveLock",
     };
     let database = d.database_oid(&FullName::of_stored(&entry.name.table).database);
     row!["relation", database, table.map(|of| of.head().oid), (), (), (), (), mode]

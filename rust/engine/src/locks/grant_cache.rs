@@ -1,0 +1,90 @@
+//! A follower's copy of the locks that one of its transactions holds. It answers a repeated request without a round
+//! trip, and lets the follower claim the locks from the next sequencer.
+
+use rustc_hash::FxHashMap;
+use serde::{Deserialize, Serialize};
+
+use super::mode::ModeSet;
+use super::packed::{PackedLocks, PackingLimits};
+use super::spec::{Grant, Grants, LockId, LockSpec, RequestContext, Target};
+
+/// The size of one generation of [`GrantCache::recent`]. It exceeds the locks of several batches of rows.
+const RECENT_MAX: usize = 100_000;
+
+/// All locks of a transaction.
+#[derive(Clone, Default, Debug, Serialize, Deserialize)]
+pub(crate) struct TxnGrants {
+    pub(super) context: RequestContext,
+    pub(super) grants: Grants,
+    pub(super) packed: PackedLocks,
+}
+
+#[derive(Default)]
+pub(super) struct GrantCache {
+    pub held: TxnGrants,
+    /// An index of `held.grants`.
+    listed: FxHashMap<LockId, ModeSet>,
+    /// The latest locks that no bitmap of `held.packed` has, in a newer and an older generation. A key range does not
+    /// prove that a lock is held, and a retried step must find the locks that it has just been granted.
+    recent: [FxHashMap<LockId, ModeSet>; 2],
+}
+
+impl GrantCache {
+    /// The modes in which the lock is certainly held.
+    #[inline]
+    pub fn modes(&self, lock_id: LockId) -> ModeSet {
+        let modes_in =
+            |map: &FxHashMap<LockId, ModeSet>| map.get(&lock_id).copied().unwrap_or_default();
+        modes_in(&self.listed)
+            | self.held.packed.certain_modes(lock_id)
+            | modes_in(&self.recent[0])
+            | modes_in(&self.recent[1])
+    }
+
+    pub fn record(&mut self, specs: &[LockSpec], context: RequestContext, limits: PackingLimits) {
+        self.held.context = context;
+        for spec in specs {
+            if self.modes(spec.lock_id).includes(spec.mode) {
+                continue;
+            }
+            let is_packed = matches!(spec.target, Target::Key(..))
+                && self.held.grants.is_full(context.scope, limits.grants);
+            let map = if !is_packed {
+                self.held.grants.push(*spec, context.scope);
+                &mut self.listed
+            } else if self.held.packed.insert(spec, context.scope, limits.bitmaps) {
+                continue;
+            } else {
+                if self.recent[0].len() >= RECENT_MAX {
+                    self.recent.swap(0, 1);
+                    self.recent[0].clear();
+                }
+                &mut self.recent[0]
+            };
+            let modes = map.entry(spec.lock_id).or_default();
+            *modes = *modes | spec.mode.into();
+        }
+    }
+
+    /// Forgets the locks that were taken since the savepoint `scope`.
+    pub fn release_since(&mut self, scope: u64) {
+        let released = self.held.grants.split_off(scope);
+        self.unlist(&released);
+        self.held.packed.release_since(scope);
+        self.recent = Default::default();
+    }
+
+    /// Updates the index after these grants were removed from `held`.
+    pub fn unlist(&mut self, released: &[Grant]) {
+        for grant in released {
+            let modes = self
+                .listed
+                .remove(&grant.lock_id)
+                .unwrap_or_default()
+                .without(grant.mode.into());
+            if !modes.is_empty() {
+                self.listed.insert(grant.lock_id, modes);
+            }
+        }
+    }
+}

@@ -1,0 +1,203 @@
+//! Lock modes, and which of them conflict. No mode blocks a plain read.
+//!
+//! Tables have PostgreSQL's eight modes. Rows have its four strengths (`x`: the request waits):
+//!
+//! ```text
+//!                        held:   KeyShare  ForShare  ForNoKeyUpdate  Update  ForUpdate  Exclusive, Insert
+//!   KeyShare                                                                    x          x
+//!   ForShare, Share                                        x           x        x          x
+//!   ForNoKeyUpdate, Update                    x            x           x        x          x
+//!   ForUpdate, Exclusive, Insert    x         x            x           x        x          x
+//!   AwaitWriter                                                        x                   x
+//! ```
+
+use std::ops::BitOr;
+
+use serde::{Deserialize, Serialize};
+
+/// How a row or a table is locked.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub enum LockMode {
+    /// Keeps writers out of a row or a table.
+    Share,
+    /// The intention lock on a table whose rows the transaction changes: `ROW EXCLUSIVE`.
+    Write,
+    /// Excludes every other lock. A transaction needs it to alter a table, to delete a row, or to change a row's keys.
+    Exclusive,
+    /// The table mode `ACCESS SHARE`.
+    AccessShare,
+    /// The intention lock on a table whose rows the transaction shares: `ROW SHARE`.
+    RowShare,
+    /// The table mode `SHARE UPDATE EXCLUSIVE`, which admits writers.
+    ShareUpdateExclusive,
+    /// The table mode `SHARE ROW EXCLUSIVE`.
+    ShareRowExclusive,
+    /// The table mode `EXCLUSIVE`, which admits only `ACCESS SHARE`.
+    ExclusiveButReads,
+    /// Keeps a row and its keys in place: `FOR KEY SHARE`, and a child row's lock on its parent.
+    KeyShare,
+    /// PostgreSQL's `FOR SHARE`. Unlike `Share`, it joins other sharers even while a writer waits.
+    ForShare,
+    /// PostgreSQL's `FOR NO KEY UPDATE`.
+    ForNoKeyUpdate,
+    /// PostgreSQL's `FOR UPDATE`.
+    ForUpdate,
+    /// The lock of an update that leaves the row's keys unchanged.
+    Update,
+    /// A large transaction's lock on a new key. It is not kept once the transaction's memory for locks is used up.
+    Insert,
+    /// Waits for a transaction that has changed the row, and blocks nobody. A duplicate key check uses it.
+    AwaitWriter,
+}
+
+/// A set of lock modes.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+pub(crate) struct ModeSet(u16);
+
+macro_rules! modes {
+    ($($mode:ident)|+) => { const { ModeSet::of(&[$(LockMode::$mode),+]) } };
+}
+
+impl ModeSet {
+    /// The modes that keep every other writer away from a row.
+    pub const SOLE_WRITER: ModeSet =
+        modes!(ForNoKeyUpdate | Update | ForUpdate | Insert | Exclusive);
+
+    const fn of(modes: &[LockMode]) -> ModeSet {
+        match modes {
+            [] => ModeSet(0),
+            [first, rest @ ..] => ModeSet((1 << *first as u16) | ModeSet::of(rest).0),
+        }
+    }
+
+    pub fn is_empty(self) -> bool {
+        self.0 == 0
+    }
+
+    pub fn intersects(self, other: ModeSet) -> bool {
+        self.0 & other.0 != 0
+    }
+
+    pub fn without(self, other: ModeSet) -> ModeSet {
+        ModeSet(self.0 & !other.0)
+    }
+
+    pub fn contains(self, mode: LockMode) -> bool {
+        self.intersects(mode.into())
+    }
+
+    /// Whether a request for `mode` waits for another transaction that holds these modes.
+    #[inline]
+    pub fn blocks(self, mode: LockMode) -> bool {
+        self.intersects(mode.waits_for())
+    }
+
+    /// Whether two transactions cannot hold these two sets at the same time.
+    pub fn excludes(self, other: ModeSet) -> bool {
+        let mut all = LockMode::OF_TABLES.into_iter().chain(LockMode::OF_ROWS);
+        all.any(|mode| other.contains(mode) && self.blocks(mode))
+    }
+
+    /// Whether the holder of these modes has no need to ask for `mode`.
+    #[inline]
+    pub fn includes(self, mode: LockMode) -> bool {
+        let keeps_row = modes!(Share | ForShare | ForNoKeyUpdate | Update | ForUpdate);
+        let stronger = match mode {
+            LockMode::RowShare => modes!(Write),
+            LockMode::KeyShare | LockMode::ForShare | LockMode::AwaitWriter => keeps_row,
+            LockMode::ForNoKeyUpdate => modes!(Update | ForUpdate),
+            _ => ModeSet::default(),
+        };
+        self.intersects(stronger | modes!(Exclusive) | mode.into())
+    }
+
+    /// Whether these modes of a row already exclude everybody whom the write mode `mode` would wait for.
+    pub fn reserves(self, mode: LockMode) -> bool {
+        match mode {
+            LockMode::Update => self.intersects(modes!(ForNoKeyUpdate | ForUpdate)),
+            LockMode::Exclusive => self.contains(LockMode::ForUpdate),
+            _ => false,
+        }
+    }
+}
+
+impl From<LockMode> for ModeSet {
+    fn from(mode: LockMode) -> ModeSet {
+        ModeSet(1 << mode as u16)
+    }
+}
+
+impl BitOr for ModeSet {
+    type Output = ModeSet;
+
+    fn bitor(self, other: ModeSet) -> ModeSet {
+        ModeSet(self.0 | other.0)
+    }
+}
+
+impl LockMode {
+    /// The modes of a table, from the weakest to the strongest.
+    pub(crate) const OF_TABLES: [LockMode; 8] = [
+        LockMode::AccessShare,
+        LockMode::RowShare,
+        LockMode::Write,
+        LockMode::ShareUpdateExclusive,
+        LockMode::Share,
+        LockMode::ShareRowExclusive,
+        LockMode::ExclusiveButReads,
+        LockMode::Exclusive,
+    ];
+
+    /// The modes that only rows have, and that block others.
+    pub(crate) const OF_ROWS: [LockMode; 6] = [
+        LockMode::KeyShare,
+        LockMode::ForShare,
+        LockMode::ForNoKeyUpdate,
+        LockMode::Update,
+        LockMode::ForUpdate,
+        LockMode::Insert,
+    ];
+
+    /// The modes of other transactions that block a request for this one.
+    #[inline]
+    pub(crate) fn waits_for(self) -> ModeSet {
+        let table = modes!(ShareRowExclusive | ExclusiveButReads | Exclusive);
+        let row = ModeSet::SOLE_WRITER;
+        match self {
+            Self::AccessShare => modes!(Exclusive),
+            Self::RowShare => modes!(ExclusiveButReads | Exclusive),
+            Self::Write => table | modes!(Share),
+            Self::ShareUpdateExclusive => table | modes!(ShareUpdateExclusive | Share),
+            Self::Share => row | table | modes!(Write | ShareUpdateExclusive),
+            Self::ShareRowExclusive => table | modes!(Write | ShareUpdateExclusive | Share),
+            Self::ExclusiveButReads => {
+                table | modes!(RowShare | Write | ShareUpdateExclusive | Share)
+            }
+            Self::Exclusive => ModeSet(u16::MAX).without(modes!(AwaitWriter)),
+            Self::KeyShare => modes!(ForUpdate | Insert | Exclusive),
+            Self::ForShare => row,
+            Self::ForNoKeyUpdate | Self::Update => row | modes!(ForShare | Share),
+            Self::ForUpdate | Self::Insert => row | modes!(KeyShare | ForShare | Share),
+            Self::AwaitWriter => modes!(Update | Insert | Exclusive),
+        }
+    }
+
+    /// Whether a new request that no holder blocks is granted although others wait. PostgreSQL's row locks are.
+    pub(crate) fn passes_waiters(self) -> bool {
+        modes!(KeyShare | ForShare | ForNoKeyUpdate | Update | AwaitWriter).contains(self)
+    }
+
+    /// Whether the mode announces no change.
+    pub(crate) fn only_reads(self) -> bool {
+        modes!(Share | AccessShare | RowShare | KeyShare | ForShare | AwaitWriter).contains(self)
+    }
+
+    /// The mode in which a transaction must hold a table to lock one of its rows in this mode.
+    #[inline]
+    pub(crate) fn intention(self) -> LockMode {
+        match self {
+            Self::KeyShare | Self::ForShare => Self::RowShare,
+            _ => Self::Write,
+        }
+    }
+}

@@ -1,0 +1,414 @@
+//! The locks of one transaction. In a follower, each call goes on to the sequencer's table through `remote`.
+
+use std::sync::Arc;
+
+use aurora_page::{Lsn, ObjectId, inject_bug};
+use smallvec::SmallVec;
+
+use super::gates::{COMMIT_GATE_ID, WRITERS_GATE_ID, is_behind_commit_gate};
+use super::grant_cache::TxnGrants;
+use super::mode::{LockMode, ModeSet};
+use super::spec::{Grant, Grants, LockId, LockSpec, RequestContext};
+use super::table::{LockTable, RequestOutcome};
+use super::{Acquisition, LOCK_BATCH_MAX, LockWaitPolicy, Locks};
+use crate::error::{EngineError, Stop};
+use crate::lock_wait::{LockName, LockWait, TxnId};
+use crate::sync::atomic::Ordering;
+
+/// A table's id with `Table::since`. A rename changes that LSN, and needs a new lock.
+type TableVersion = (ObjectId, Lsn);
+
+/// An intention lock, which lets the transaction lock the table's rows.
+struct Intention {
+    table: TableVersion,
+    mode: LockMode,
+    scope: u64,
+}
+
+/// The locks of one transaction, which are released on drop.
+pub(crate) struct TxnLockSet {
+    locks: Arc<Locks>,
+    txn: TxnId,
+    context: RequestContext,
+    grants: Grants,
+    has_packed: bool,
+    intentions: SmallVec<[Intention; 4]>,
+    /// The request that the transaction has queued, with its scope. It may have been granted since the last attempt.
+    awaited: Option<(LockSpec, u64)>,
+    /// Whether an awaited lock was granted and the snapshot has not been refreshed since.
+    has_new_grant: bool,
+    /// Whether the transaction has state in [`Locks::remote`], which must be released too.
+    is_remote: bool,
+}
+
+impl TxnLockSet {
+    pub fn new(locks: &Arc<Locks>) -> TxnLockSet {
+        TxnLockSet::of(
+            locks,
+            TxnId(1 + locks.last_txn_id.fetch_add(1, Ordering::Relaxed)),
+        )
+    }
+
+    /// Creates an empty lock set for an existing transaction id.
+    pub fn of(locks: &Arc<Locks>, txn: TxnId) -> TxnLockSet {
+        TxnLockSet {
+            txn,
+            locks: locks.clone(),
+            context: RequestContext::default(),
+            grants: Grants::default(),
+            has_packed: false,
+            intentions: SmallVec::new(),
+            awaited: None,
+            has_new_grant: false,
+            is_remote: false,
+        }
+    }
+
+    /// Restores the locks that a follower's transaction held under the previous sequencer, unless one is taken.
+    pub fn restore(locks: &Arc<Locks>, txn: TxnId, held: &TxnGrants) -> Option<TxnLockSet> {
+        let mut set = TxnLockSet::of(locks, txn);
+        set.set_context(held.context);
+        let is_restored = locks
+            .table
+            .lock()
+            .restore(txn, &held.grants.0, &held.packed);
+        is_restored.then(|| {
+            (set.grants, set.has_packed) = (held.grants.clone(), !held.packed.is_empty());
+            set
+        })
+    }
+
+    pub fn txn(&self) -> TxnId {
+        self.txn
+    }
+
+    /// Makes [`TxnLockSet::release_since`] with this savepoint number release the locks that are taken from now on.
+    pub fn begin_scope(&mut self, scope: u64) {
+        self.context.scope = self.context.scope.max(scope);
+    }
+
+    /// Adds the transaction to a lock group.
+    pub fn join_group(&mut self, group: TxnId) {
+        if self.context.group.replace(group) != Some(group) {
+            match &self.locks.remote {
+                Some(remote) => remote.join_group(self.txn, group),
+                None => _ = self.locks.table.lock().groups.insert(self.txn, group),
+            }
+        }
+    }
+
+    /// In the sequencer: adopts the context that came with a follower's request.
+    #[inline]
+    pub fn set_context(&mut self, context: RequestContext) {
+        self.begin_scope(context.scope);
+        if let Some(group) = context.group {
+            self.join_group(group);
+        }
+    }
+
+    /// Returns and clears the flag that an awaited lock was granted and the snapshot has not been refreshed since.
+    pub fn take_new_grant(&mut self) -> bool {
+        match &self.locks.remote {
+            Some(remote) => remote.take_new_grant(self.txn),
+            None => std::mem::take(&mut self.has_new_grant),
+        }
+    }
+
+    /// Whether the transaction holds the intention lock that lets it change rows of this table.
+    #[inline]
+    pub fn has_table(&self, table: TableVersion) -> bool {
+        self.has_intention(table, LockMode::Write)
+    }
+
+    #[inline]
+    pub fn has_intention(&self, table: TableVersion, mode: LockMode) -> bool {
+        (self.intentions.iter())
+            .any(|held| held.table == table && ModeSet::from(held.mode).includes(mode))
+    }
+
+    /// Takes a table's lock and then that of one of its rows. A follower asks for both in one request.
+    pub fn take_with_table(
+        &mut self,
+        (version, table): (TableVersion, LockSpec),
+        row: LockSpec,
+        policy: LockWaitPolicy,
+        name: &dyn Fn() -> LockName,
+    ) -> Result<Acquisition, Stop> {
+        let intention = Intention {
+            table: version,
+            mode: table.mode,
+            scope: self.context.scope,
+        };
+        if let Some(remote) = &self.locks.remote {
+            self.is_remote = true;
+            if let Some(taken) =
+                remote.take_with_table((self.txn, self.context), table, (row, policy), name)?
+            {
+                self.intentions.push(intention);
+                return Ok(taken);
+            }
+        }
+        // `SKIP LOCKED` applies only to rows. In PostgreSQL's modes, so does `NOWAIT`.
+        let table_policy = match (policy, row.mode) {
+            (LockWaitPolicy::NoWait, LockMode::Share | LockMode::Exclusive) => policy,
+            _ => LockWaitPolicy::Wait,
+        };
+        let table_name = || LockName {
+            key: String::new(),
+            ..name()
+        };
+        self.take_named(table, table_policy, &table_name)?;
+        self.intentions.push(intention);
+        self.take_named(row, policy, name)
+    }
+
+    /// Takes a lock, or joins its queue.
+    #[inline]
+    pub fn take(
+        &mut self,
+        spec: LockSpec,
+        policy: LockWaitPolicy,
+        name: impl Fn() -> LockName,
+    ) -> Result<Acquisition, Stop> {
+        self.take_named(spec, policy, &name)
+    }
+
+    fn take_named(
+        &mut self,
+        spec: LockSpec,
+        policy: LockWaitPolicy,
+        name: &dyn Fn() -> LockName,
+    ) -> Result<Acquisition, Stop> {
+        if let Some(remote) = &self.locks.remote {
+            self.is_remote = true;
+            return remote.take((self.txn, self.context), (spec, policy), name);
+        }
+        inject_bug!(LockReleasedEarly => {
+            let grants = std::mem::take(&mut self.grants.0);
+            self.release_grants(&grants);
+        });
+        if self
+            .awaited
+            .is_some_and(|(earlier, _)| earlier != spec || policy != LockWaitPolicy::Wait)
+        {
+            self.end_wait();
+        }
+        let (txn, scope, limits) = (self.txn, self.context.scope, self.locks.limits);
+        let (mut table, mut woken) = (self.locks.table.lock(), Vec::new());
+        let queue_as = (policy == LockWaitPolicy::Wait).then_some(name);
+        let has_waited = self.awaited.take().is_some();
+        let outcome = if queue_as.is_some()
+            && table.commit_gate_blocks(txn, spec)
+            && is_behind_commit_gate(&name())
+        {
+            table.wait_at_gate(COMMIT_GATE_ID, txn, spec, queue_as)
+        } else if self.grants.0.is_empty() && table.writers_gate_blocks(txn, spec) {
+            table.wait_at_gate(WRITERS_GATE_ID, txn, spec, queue_as)
+        } else if !has_waited
+            && self.grants.is_full(scope, limits.grants)
+            && let Some(is_new) = table.try_pack(txn, spec, scope, limits.bitmaps)
+        {
+            self.has_packed |= is_new;
+            return Ok(if is_new {
+                Acquisition::Acquired
+            } else {
+                Acquisition::AlreadyHeld
+            });
+        } else {
+            table.request(txn, spec, queue_as, &mut woken)
+        };
+        drop(table);
+        self.locks.wake(&woken);
+        match outcome {
+            RequestOutcome::AlreadyHeld if !has_waited => Ok(Acquisition::AlreadyHeld),
+            RequestOutcome::AlreadyHeld | RequestOutcome::Granted => {
+                self.grants.push(spec, scope);
+                Ok(Acquisition::Acquired)
+            }
+            RequestOutcome::Queued => {
+                self.awaited = Some((spec, scope));
+                Err(Stop::WaitLock(LockWait { txn }))
+            }
+            RequestOutcome::Busy(_) if policy == LockWaitPolicy::Skip => Ok(Acquisition::Skipped),
+            RequestOutcome::Busy(holder) => {
+                let LockName { table, key } = name();
+                Err(EngineError::LockNotAvailable { table, key, holder }.into())
+            }
+            RequestOutcome::Deadlock(cycle) => Err(EngineError::Deadlock { cycle }.into()),
+        }
+    }
+
+    /// Leaves the queue of the awaited lock, if any. Keeps the lock if it was granted meanwhile.
+    #[inline]
+    fn end_wait(&mut self) {
+        let Some((spec, scope)) = self.awaited.take() else {
+            return;
+        };
+        let (mut table, mut woken) = (self.locks.table.lock(), Vec::new());
+        table.cancel_wait(self.txn, &mut woken);
+        if table.holds(self.txn, spec) {
+            self.grants.push(spec, scope);
+            self.has_new_grant = true;
+        }
+        drop(table);
+        self.locks.wake(&woken);
+    }
+
+    /// Takes locks in order until one is busy. Returns how many of `specs` are now held, and whether any is new. Takes
+    /// none while the transaction waits for a lock or the commit gate is closed.
+    pub fn try_acquire(&mut self, mut specs: impl Iterator<Item = LockSpec>) -> (usize, bool) {
+        self.try_acquire_unless(&mut specs, LockTable::is_commit_gate_closed)
+    }
+
+    /// As [`TxnLockSet::try_acquire`], for locks that the commit gate has already let through.
+    pub fn try_acquire_past_gate(&mut self, specs: &[LockSpec]) -> usize {
+        self.try_acquire_unless(&mut specs.iter().copied(), |_| false)
+            .0
+    }
+
+    fn try_acquire_unless(
+        &mut self,
+        specs: &mut dyn Iterator<Item = LockSpec>,
+        is_closed: fn(&LockTable) -> bool,
+    ) -> (usize, bool) {
+        if self.locks.remote.is_some() {
+            return (self.expect(specs), self.take_new_grant());
+        }
+        inject_bug!(LockReleasedEarly => return (0, false));
+        let (txn, scope, limits) = (self.txn, self.context.scope, self.locks.limits);
+        if self.awaited.is_some() && self.locks.table.lock().is_waiting(txn) {
+            return (0, false);
+        }
+        self.end_wait();
+        let (mut held, mut has_new) = (0, self.take_new_grant());
+        loop {
+            let mut table = self.locks.table.lock();
+            if is_closed(&table) {
+                return (held, has_new);
+            }
+            for _ in 0..LOCK_BATCH_MAX {
+                let is_gated = |spec: &LockSpec| {
+                    self.grants.0.is_empty() && table.writers_gate_blocks(txn, *spec)
+                };
+                let Some(spec) = specs.next().filter(|spec| !is_gated(spec)) else {
+                    return (held, has_new);
+                };
+                if self.grants.is_full(scope, limits.grants)
+                    && let Some(is_new) = table.try_pack(txn, spec, scope, limits.bitmaps)
+                {
+                    self.has_packed |= is_new;
+                    has_new |= is_new;
+                } else {
+                    match table.request(txn, spec, None, &mut Vec::new()) {
+                        RequestOutcome::AlreadyHeld => {}
+                        RequestOutcome::Granted => {
+                            self.grants.push(spec, scope);
+                            has_new = true;
+                        }
+                        _ => return (held, has_new),
+                    }
+                }
+                held += 1;
+            }
+        }
+    }
+
+    /// In a follower, adds these row locks to the next request, which saves a round trip for each. Returns the length
+    /// of the prefix of `specs` that is already held.
+    pub fn expect(&mut self, mut specs: impl Iterator<Item = LockSpec>) -> usize {
+        let Some(remote) = &self.locks.remote else {
+            return 0;
+        };
+        self.is_remote = true;
+        remote.expect(self.txn, &mut specs)
+    }
+
+    /// Releases the locks that were taken since [`TxnLockSet::begin_scope`] was called with `scope`. A lock that was
+    /// strengthened since returns to its earlier mode.
+    pub fn release_since(&mut self, scope: u64) {
+        self.intentions.retain(|held| held.scope < scope);
+        if let Some(remote) = &self.locks.remote {
+            return remote.release_since(self.txn, scope);
+        }
+        self.end_wait();
+        self.release_packed(scope);
+        let released = self.grants.split_off(scope);
+        self.release_grants(&released);
+    }
+
+    /// The number of grants, apart from packed locks.
+    pub fn grant_count(&self) -> usize {
+        (self.locks.remote.as_ref())
+            .map_or(self.grants.0.len(), |remote| remote.grant_count(self.txn))
+    }
+
+    /// Releases the grants on keys from position `from` on: those of one lock, or all.
+    pub fn unlock_keys(&mut self, from: usize, only: Option<LockId>) {
+        if let Some(remote) = &self.locks.remote {
+            return remote.unlock_keys(self.txn, from, only);
+        }
+        self.end_wait();
+        let released = self.grants.remove_keys(from, only);
+        self.release_grants(&released);
+    }
+
+    /// In the sequencer: releases the grants that a follower has given up.
+    pub fn unlock(&mut self, grants: &[Grant]) {
+        self.end_wait();
+        let released: Vec<_> = grants
+            .iter()
+            .filter_map(|grant| self.grants.remove(grant))
+            .collect();
+        self.release_grants(&released);
+    }
+
+    /// Releases all locks.
+    pub fn release(&mut self) {
+        self.intentions.clear();
+        if let Some(remote) = &self.locks.remote {
+            if std::mem::take(&mut self.is_remote) {
+                remote.release(self.txn);
+            }
+            return;
+        }
+        self.end_wait();
+        self.release_packed(0);
+        self.release_grants(&self.grants.0);
+        self.grants.0.clear();
+        self.has_packed = false;
+        if self.context.group.take().is_some() {
+            self.locks.table.lock().groups.remove(&self.txn);
+        }
+    }
+
+    fn release_packed(&self, scope: u64) {
+        if self.has_packed {
+            self.release_with(|table, newest, woken| {
+                table.release_packed(self.txn, scope, newest, woken)
+            });
+        }
+    }
+
+    fn release_grants(&self, grants: &[Grant]) {
+        for batch in grants.rchunks(LOCK_BATCH_MAX) {
+            self.release_with(|table, newest, woken| table.release(self.txn, batch, newest, woken));
+        }
+    }
+
+    fn release_with(&self, release: impl FnOnce(&mut LockTable, Lsn, &mut Vec<TxnId>)) {
+        let (mut table, mut woken) = (self.locks.table.lock(), Vec::new());
+        release(
+            &mut table,
+            Lsn(self.locks.newest.load(Ordering::Acquire)),
+            &mut woken,
+        );
+        drop(table);
+        self.locks.wake(&woken);
+    }
+}
+
+impl Drop for TxnLockSet {
+    fn drop(&mut self) {
+        self.release();
+    }
+}

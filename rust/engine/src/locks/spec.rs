@@ -1,0 +1,162 @@
+//! What a lock request names, and a transaction's record of the locks that it was granted.
+
+use std::hash::BuildHasher;
+
+use aurora_page::ObjectId;
+use rustc_hash::FxBuildHasher;
+use serde::{Deserialize, Serialize};
+
+use super::gates::{COMMIT_GATE, COMMIT_GATE_ID, WRITERS_GATE, WRITERS_GATE_ID};
+use super::mode::LockMode;
+use crate::lock_wait::TxnId;
+use crate::txn::changed_keys::key_hash;
+
+/// The prefix of the names of advisory locks. The transactions of one lock group do not block each other on these.
+pub const ADVISORY_PREFIX: &str = "aurora.internal.advisory.";
+
+/// Identifies a lock: the hash of a row's key or of a table's name. A collision only causes a needless wait.
+pub(crate) type LockId = u64;
+
+/// The first bytes of a key, padded with zeros. Prefixes sort as their keys do.
+pub(crate) type KeyPrefix = [u8; 16];
+
+/// The kind of thing that is locked.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub(crate) enum Target {
+    /// A table, or anything else that has a name.
+    Table,
+    /// A scratch table. Its lock survives a rollback to a savepoint, because the commit still has to drop the table.
+    Scratch,
+    Advisory,
+    /// A row of a table, or a value of a unique index.
+    Key(ObjectId, KeyPrefix),
+}
+
+/// A lock and the requested mode.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub(crate) struct LockSpec {
+    pub lock_id: LockId,
+    pub mode: LockMode,
+    pub target: Target,
+}
+
+/// Builds the lock request for a table. The lock id derives from the name, so it also covers a table that does not
+/// exist yet.
+pub(crate) fn table_lock(name: &str, mode: LockMode) -> LockSpec {
+    let lock_id = match name {
+        WRITERS_GATE => WRITERS_GATE_ID,
+        COMMIT_GATE => COMMIT_GATE_ID,
+        _ => FxBuildHasher.hash_one(name),
+    };
+    let target = match name.starts_with(ADVISORY_PREFIX) {
+        true => Target::Advisory,
+        false => Target::Table,
+    };
+    LockSpec {
+        lock_id,
+        mode,
+        target,
+    }
+}
+
+/// Builds the request for the lock that stops the sweep from dropping a scratch table, a hidden table that DDL is
+/// filling.
+pub(crate) fn scratch_lock(name: &str) -> LockSpec {
+    LockSpec {
+        target: Target::Scratch,
+        ..table_lock(name, LockMode::Write)
+    }
+}
+
+/// Builds the lock request for a key of a table or an index.
+#[inline]
+pub(crate) fn key_lock(tree: ObjectId, key: &[u8], mode: LockMode) -> LockSpec {
+    let mut prefix = KeyPrefix::default();
+    let length = key.len().min(prefix.len());
+    prefix[..length].copy_from_slice(&key[..length]);
+    LockSpec {
+        lock_id: key_hash(tree, key),
+        mode,
+        target: Target::Key(tree, prefix),
+    }
+}
+
+/// The state of a transaction that applies to each of its requests.
+#[derive(Clone, Copy, Default, Debug, Serialize, Deserialize)]
+pub(crate) struct RequestContext {
+    /// The number of the latest savepoint that releases locks; 0 before the first. It never decreases, so a rollback to
+    /// savepoint `n` releases exactly the locks whose scope is at least `n`.
+    pub scope: u64,
+    /// The transaction's *lock group*: the transactions of one session, which all stand still while one of them waits.
+    pub group: Option<TxnId>,
+}
+
+/// One mode of one lock that has an entry of its own in the lock table.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub(crate) struct Grant {
+    pub lock_id: LockId,
+    pub mode: LockMode,
+    scope: u64,
+    is_key: bool,
+    survives_rollback: bool,
+}
+
+/// A transaction's grants, from the oldest to the newest.
+#[derive(Clone, Default, Debug, Serialize, Deserialize)]
+pub(crate) struct Grants(pub Vec<Grant>);
+
+impl Grants {
+    #[inline]
+    pub fn push(
+        &mut self,
+        LockSpec {
+            lock_id,
+            mode,
+            target,
+        }: LockSpec,
+        scope: u64,
+    ) {
+        let survives_rollback = matches!(target, Target::Scratch);
+        self.0.push(Grant {
+            lock_id,
+            mode,
+            scope,
+            is_key: matches!(target, Target::Key(..)),
+            survives_rollback,
+        });
+    }
+
+    /// Whether further row locks of this scope are packed: it has `scope_max` grants, or all scopes together have 64
+    /// times as many.
+    #[inline]
+    pub fn is_full(&self, scope: u64, scope_max: usize) -> bool {
+        let count = self.0.len();
+        count >= scope_max && (self.0[count - scope_max].scope == scope || count >= 64 * scope_max)
+    }
+
+    /// Removes and returns the grants on keys from position `from` on: those of one lock, or all.
+    pub fn remove_keys(&mut self, from: usize, only: Option<LockId>) -> Vec<Grant> {
+        let is_meant =
+            |grant: &mut Grant| grant.is_key && only.is_none_or(|id| id == grant.lock_id);
+        let from = from.min(self.0.len());
+        self.0.extract_if(from.., is_meant).collect()
+    }
+
+    /// Removes the grant with the lock and the mode of `other`.
+    pub fn remove(&mut self, other: &Grant) -> Option<Grant> {
+        let is_meant = |grant: &Grant| (grant.lock_id, grant.mode) == (other.lock_id, other.mode);
+        let at = self.0.iter().rposition(is_meant)?;
+        Some(self.0.remove(at))
+    }
+
+    /// Removes and returns the grants that a rollback to the savepoint `scope` releases.
+    pub fn split_off(&mut self, scope: u64) -> Vec<Grant> {
+        let mut released = self
+            .0
+            .split_off(self.0.partition_point(|grant| grant.scope < scope));
+        self.0
+            .extend(released.iter().filter(|grant| grant.survives_rollback));
+        released.retain(|grant| !grant.survives_rollback);
+        released
+    }
+}
