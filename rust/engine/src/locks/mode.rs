@@ -16,7 +16,7 @@ use std::ops::BitOr;
 use serde::{Deserialize, Serialize};
 
 /// How a row or a table is locked.
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum LockMode {
     /// Keeps writers out of a row or a table.
     Share,

@@ -2,36 +2,15 @@
 
 use std::sync::Arc;
 
-use aurora_page::{KeyBuf, Lsn};
+use aurora_page::KeyBuf;
 use aurora_proto::Volume;
 
 use crate::engine::Engine;
 use crate::error::Attempt;
-use crate::locks::LockWaitPolicy;
 use crate::schema::table::Table;
 use crate::txn::{Txn, Write};
 
 impl<V: Volume> Engine<V> {
-    /// Locks a row that the transaction read at LSN `seen`. Returns true if the row is known to be unchanged since, so
-    /// that it need not be read again.
-    pub fn lock_seen(
-        &self,
-        txn: &mut Txn,
-        table: &Arc<Table>,
-        key: &[u8],
-        seen: Lsn,
-    ) -> Attempt<bool> {
-        self.prepare(txn, table, "get for update")?;
-        self.lock(txn, table, key, LockWaitPolicy::Wait)?;
-        let is_unchanged = txn.snapshot() == seen
-            && txn.writes.table(table.id).is_none()
-            && self.locked_at(txn, table)? == seen;
-        if is_unchanged {
-            txn.freeze_snapshot();
-        }
-        Ok(is_unchanged)
-    }
-
     /// As [`Engine::delete`], for rows that the transaction has locked and knows to exist. Advances `keys` past each
     /// deleted row, so that a retry resumes with the next.
     pub fn delete_locked(

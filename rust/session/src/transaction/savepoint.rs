@@ -1,4 +1,4 @@
-//! Savepoints: partial rollback of a transaction. Row locks stay after a rollback to a savepoint.
+//! Savepoints: partial rollback of a transaction.
 
 use aurora_engine::{EngineError, Savepoint, Txn};
 
@@ -7,7 +7,18 @@ use crate::step::Waiter;
 use crate::transaction::Transaction;
 
 impl Transaction {
-    /// Sets a savepoint.
+    /// Sets a savepoint without a name. If it `releases_locks`, a rollback to it releases the locks taken since.
+    pub fn sql_savepoint(&self, waiter: impl Waiter, releases_locks: bool) -> Result<Savepoint> {
+        self.edit(waiter, |txn| {
+            let savepoint = txn.savepoint(None)?;
+            if releases_locks {
+                txn.scope_locks(savepoint);
+            }
+            Ok(savepoint)
+        })
+    }
+
+    /// Sets a savepoint. Locks stay after a rollback to it.
     pub fn savepoint(&self, waiter: impl Waiter, name: Option<String>) -> Result<Savepoint> {
         self.edit(waiter, |txn| txn.savepoint(name))
     }

@@ -1,28 +1,27 @@
 //! Advisory locks. They are the engine's locks on names that no table has, so all writers of a cluster respect them.
 //!
-//! A lock of a transaction belongs to that transaction. A lock of a session has a transaction of its own.
+//! A lock of a transaction belongs to that transaction. A lock of a session has a transaction of its own. These
+//! and the session's ordinary transactions form a lock group, so that the engine finds deadlocks through any of them.
 
 use std::fmt;
 
-use aurora_datum::{Error, Result};
-use aurora_engine::{Attempt, LockMode, LockWaitPolicy};
+use aurora_datum::Result;
+use aurora_engine::{ADVISORY_PREFIX, Attempt, LockMode, LockWaitPolicy, TxnId};
 use aurora_session::{Database, Thread, Transaction, Waiter};
 use rustc_hash::FxHashMap;
 
 use super::claims::{Claim, Claimant};
 use crate::error::{OrSql, cluster_cause};
 
-const NAME_PREFIX: &str = "aurora.internal.advisory.";
-
 /// The name of the lock with a key.
 pub fn lock_name(database: &str, key: &[i64]) -> String {
-    format!("{NAME_PREFIX}{database}{key:?}")
+    format!("{ADVISORY_PREFIX}{database}{key:?}")
 }
 
 /// The reverse of [`lock_name`]. The key has at least one number.
 pub fn lock_key(name: &str) -> Option<(&str, Vec<i64>)> {
     let (database, key) = name
-        .strip_prefix(NAME_PREFIX)?
+        .strip_prefix(ADVISORY_PREFIX)?
         .strip_suffix(']')?
         .rsplit_once('[')?;
     let numbers = key.split(", ").map(|number| number.parse().ok());
@@ -32,17 +31,14 @@ pub fn lock_key(name: &str) -> Option<(&str, Vec<i64>)> {
 struct Held {
     _claim: Claim,
     holder: Transaction,
-    mode: LockMode,
     /// The unlocks that it waits for.
     count: u64,
-    /// Whether the current transaction has asked for it too.
-    is_pinned: bool,
 }
 
 /// The advisory locks of a session.
 #[derive(Default)]
 pub struct AdvisoryLocks {
-    of_session: FxHashMap<String, Held>,
+    of_session: FxHashMap<(String, LockMode), Held>,
     of_transaction: FxHashMap<String, Claim>,
     claimant: Claimant,
     /// Set from the first lock on.
@@ -88,56 +84,44 @@ impl AdvisoryLocks {
         self.claimant.session
     }
 
-    /// As [`take`], for a lock that the session does not hold. It refuses a wait that would never end.
-    fn take_new(
-        &self,
-        txn: &Transaction,
-        waiter: impl Waiter,
-        name: &str,
-        how: (LockMode, LockWaitPolicy),
-    ) -> Result<Option<Claim>> {
-        let id = txn.step(waiter, |_, txn| Attempt::Ok(txn.id())).or_sql()?;
-        let holds_others = !(self.of_session.is_empty() && self.of_transaction.is_empty());
-        let claim = self.claimant.claim(name, id, how, holds_others).or_sql()?;
-        Ok(take(txn, waiter, name, how)?
-            .then_some(claim)
-            .inspect(Claim::grant))
-    }
-
-    /// Takes a lock until it is unlocked as often as it was taken.
+    /// Takes a lock until it is unlocked as often as it was taken. Without a `group`, deadlock detection does not
+    /// connect the lock with the session's other waits.
     pub fn lock(
         &mut self,
-        db: &Database,
+        (db, group): (&Database, Option<TxnId>),
         waiter: impl Waiter,
         name: String,
         how: (LockMode, LockWaitPolicy),
     ) -> Result<bool> {
         self.db.get_or_insert_with(|| db.clone());
-        if self.of_transaction.contains_key(&name) {
-            return Err(Error::unsupported(
-                "locking a key for the session after locking it for the transaction",
-            ));
-        }
-        if let Some(held) = self.held(&name, how.0)? {
+        let key = (name, how.0);
+        if let Some(held) = self.of_session.get_mut(&key) {
             held.count += 1;
             return Ok(true);
         }
         let holder = Transaction::read_committed(db, waiter, None).or_sql()?;
-        let Some(claim) = self.take_new(&holder, waiter, &name, how)? else {
-            return Ok(false);
-        };
-        let held = Held {
-            _claim: claim,
-            holder,
-            mode: how.0,
-            count: 1,
-            is_pinned: false,
-        };
-        self.of_session.insert(name, held);
-        Ok(true)
+        let id = holder.later_step(waiter, |_, txn| {
+            if let Some(group) = group {
+                txn.join_lock_group(group);
+            }
+            Attempt::Ok(txn.id())
+        });
+        let claim = self.claimant.claim(&key.0, id.or_sql()?);
+        let is_taken = take(&holder, waiter, &key.0, how)?;
+        if is_taken {
+            self.of_session.insert(
+                key,
+                Held {
+                    _claim: claim,
+                    holder,
+                    count: 1,
+                },
+            );
+        }
+        Ok(is_taken)
     }
 
-    /// Takes a lock until the transaction ends.
+    /// Takes a lock until the transaction ends, or rolls back to an earlier savepoint.
     pub fn lock_in(
         &mut self,
         txn: &Transaction,
@@ -146,36 +130,20 @@ impl AdvisoryLocks {
         how: (LockMode, LockWaitPolicy),
     ) -> Result<bool> {
         self.db.get_or_insert_with(|| txn.database().clone());
-        if let Some(held) = self.held(&name, how.0)? {
-            held.is_pinned = true;
-            return Ok(true);
-        }
-        if self.of_transaction.contains_key(&name) {
-            return take(txn, waiter, &name, how);
-        }
-        let Some(claim) = self.take_new(txn, waiter, &name, how)? else {
-            return Ok(false);
-        };
-        self.of_transaction.insert(name, claim);
-        Ok(true)
-    }
-
-    fn held(&mut self, name: &str, mode: LockMode) -> Result<Option<&mut Held>> {
-        match self.of_session.get_mut(name) {
-            Some(held) if held.mode != mode => Err(Error::unsupported(
-                "a session's advisory lock in both modes",
-            )),
-            held => Ok(held),
-        }
+        let id = txn
+            .later_step(waiter, |_, txn| Attempt::Ok(txn.id()))
+            .or_sql()?;
+        let claim =
+            (!self.of_transaction.contains_key(&name)).then(|| self.claimant.claim(&name, id));
+        let is_taken = take(txn, waiter, &name, how)?;
+        self.of_transaction
+            .extend(claim.filter(|_| is_taken).map(|claim| (name, claim)));
+        Ok(is_taken)
     }
 
     /// Returns false if the session does not hold the lock.
     pub fn unlock(&mut self, name: &str, mode: LockMode) -> bool {
-        let Some(held) = self
-            .of_session
-            .get_mut(name)
-            .filter(|held| held.mode == mode && held.count > 0)
-        else {
+        let Some(held) = self.of_session.get_mut(&(name.to_owned(), mode)) else {
             return false;
         };
         held.count -= 1;
@@ -188,14 +156,14 @@ impl AdvisoryLocks {
         let meant = self
             .of_session
             .iter_mut()
-            .filter(|(name, _)| is_meant(name));
+            .filter(|((name, _), _)| is_meant(name));
         let count = meant.map(|(_, held)| std::mem::take(&mut held.count)).sum();
         self.release_unused(false);
         count
     }
 
     pub fn holds(&self, name: &str) -> bool {
-        self.of_session.contains_key(name)
+        self.of_session.keys().any(|(held, _)| held == name)
     }
 
     pub fn unlock_all(&mut self) {
@@ -206,9 +174,6 @@ impl AdvisoryLocks {
     #[inline]
     pub fn end_transaction(&mut self) {
         if self.db.is_some() {
-            self.of_session
-                .values_mut()
-                .for_each(|held| held.is_pinned = false);
             let has_released = !std::mem::take(&mut self.of_transaction).is_empty();
             self.release_unused(has_released);
         }
@@ -216,8 +181,7 @@ impl AdvisoryLocks {
 
     fn release_unused(&mut self, has_released: bool) {
         let before = self.of_session.len();
-        self.of_session
-            .retain(|_, held| held.count > 0 || held.is_pinned);
+        self.of_session.retain(|_, held| held.count > 0);
         if let Some(db) = self
             .db
             .as_ref()
@@ -231,10 +195,10 @@ impl AdvisoryLocks {
     /// Lets the holders give up their old snapshots. Fails if a failover has taken a lock away.
     #[inline]
     pub fn confirm(&mut self, waiter: impl Waiter) -> Result<()> {
-        self.of_session.iter().try_for_each(|(name, held)| {
+        self.of_session.iter().try_for_each(|((name, mode), held)| {
             let confirm = |engine: &aurora_session::Engine, txn: &mut _| {
                 engine.begin_statement(txn);
-                engine.lock_table(txn, name, held.mode, LockWaitPolicy::NoWait)
+                engine.lock_table(txn, name, *mode, LockWaitPolicy::NoWait)
             };
             held.holder.step(waiter, confirm).or_sql()
         })

@@ -171,6 +171,8 @@ pub struct SessionState {
     pub activity: OnceLock<Arc<Activity>>,
     pub assignments: Mutex<Vec<Assignment>>,
     pub advisory_locks: Mutex<AdvisoryLocks>,
+    /// The lock group of its transactions. Set by its first advisory lock that outlives a transaction.
+    pub lock_group: OnceLock<aurora_engine::TxnId>,
     /// The prepared statements that have a name.
     pub prepared: Mutex<FxHashMap<String, ListedStatement>>,
     pub outbox: Mutex<Outbox>,

@@ -61,32 +61,6 @@ pub(super) fn lock_row(
     Ok(Some(at))
 }
 
-/// As [`lock_row`] for update, but `slots` stay as they are if the read point is still the one at which the row was
-/// `seen`.
-pub(super) fn lock_seen_row(
-    env: &mut Env<'_, '_>,
-    target: (&SqlTable, &[Slot]),
-    key: &[u8],
-    seen: Lsn,
-) -> Result<Option<Lsn>> {
-    let (table, how) = (
-        target.0.table(),
-        (LockMode::Exclusive, LockWaitPolicy::Wait),
-    );
-    let is_present = env.at_newest(|env| {
-        env.step(|engine, txn| {
-            Ok(engine.lock_seen(txn, table, key, seen)?
-                || txn.snapshot() == seen
-                    && engine.get_locked(txn, table, key, how)?.is_some()
-                    && txn.snapshot() == seen)
-        })
-    })?;
-    match is_present {
-        true => Ok(Some(seen)),
-        false => lock_row(env, target, key, how),
-    }
-}
-
 /// Whether a locked row still meets the conditions. `read` has the slots and the values with which it met them.
 pub(super) fn still_passes<'p>(
     env: &mut Env<'_, 'p>,

@@ -243,9 +243,9 @@ pub(super) fn respelled(mut tokens: Vec<TokenWithSpan>) -> Vec<TokenWithSpan> {
         } else if !is_word(&rest[0], "for") {
             None
         } else if begins_with(rest, "for no key update") {
-            Some((3, vec![word("FOR")]))
+            Some(weak_lock("UPDATE", 4, rest))
         } else {
-            begins_with(rest, "for key share").then(|| (2, vec![word("FOR")]))
+            begins_with(rest, "for key share").then(|| weak_lock("SHARE", 3, rest))
         }
     };
     if (0..tokens.len()).all(|index| replacement(&tokens, index).is_none()) {
@@ -262,6 +262,16 @@ pub(super) fn respelled(mut tokens: Vec<TokenWithSpan>) -> Vec<TokenWithSpan> {
         index += taken;
     }
     respelled
+}
+
+/// The replacement for a locking clause of `length` words that the parser lacks. See [`super::queries::WEAK_LOCK`].
+fn weak_lock(strength: &str, length: usize, tokens: &[TokenWithSpan]) -> (usize, Vec<Token>) {
+    let names_table = tokens.get(length).is_some_and(|next| is_word(next, "of"));
+    let mut new = ["FOR", strength, "OF", super::queries::WEAK_LOCK]
+        .map(Token::make_keyword)
+        .to_vec();
+    new.extend(names_table.then_some(Token::Period));
+    (length + usize::from(names_table), new)
 }
 
 /// `*=` or an operator like it, if the tokens begin with its two halves.

@@ -214,6 +214,12 @@ impl Session {
             // Nothing can be saved, so others need not wait for the locks.
             block.txn = None;
             self.portals.close_from(block.first_portal);
+        } else if let (Some(txn), Some(mark)) = (&block.txn, block.marks.last())
+            && let Some(savepoint) = mark.savepoint
+        {
+            // Nor can the work since the last savepoint. If this fails, the client's ROLLBACK TO reports it.
+            self.portals.close_from(mark.first_portal);
+            let _ = txn.rollback_to(aurora_session::Thread, savepoint);
         }
     }
 
@@ -446,7 +452,10 @@ impl Session {
                     begun => begun?,
                 };
                 for mark in &mut block.marks {
-                    mark.savepoint = Some(txn.savepoint(Via(host), None).or_sql()?);
+                    mark.savepoint = Some(
+                        txn.sql_savepoint(Via(host), !self.settings.is_mysql())
+                            .or_sql()?,
+                    );
                 }
                 block.txn.insert(txn)
             }

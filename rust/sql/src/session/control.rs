@@ -81,7 +81,7 @@ impl Session {
                 let savepoint = block
                     .txn
                     .as_ref()
-                    .map(|txn| txn.savepoint(Via(host), None))
+                    .map(|txn| txn.sql_savepoint(Via(host), !self.settings.is_mysql()))
                     .transpose()
                     .or_sql()?;
                 let (settings, after_commit) = (self.settings.clone(), block.after_commit.clone());

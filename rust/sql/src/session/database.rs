@@ -189,6 +189,20 @@ impl SqlDatabase {
         if !read_only && let Some((activity, id)) = settings.activity().zip(txn.id()) {
             activity.begin_writing(id);
         }
+        let group = settings.session.as_ref().and_then(|of| of.lock_group.get());
+        // READ COMMITTED waits for constraints in any case.
+        if !read_only
+            && (group.is_some() || options.isolation != aurora_engine::Isolation::ReadCommitted)
+        {
+            let prepared = txn.later_step(Via(host), |_, txn| {
+                txn.wait_for_constraints();
+                if let Some(group) = group {
+                    txn.join_lock_group(*group);
+                }
+                aurora_engine::Attempt::Ok(())
+            });
+            prepared.or_sql()?;
+        }
         if let Some(locks) = settings.mysql.locked_tables.as_ref().filter(|_| !read_only) {
             let borrowed = txn.later_step(Via(host), |_, txn| {
                 txn.borrow_tables(locks.iter().map(|lock| lock.table.clone()));

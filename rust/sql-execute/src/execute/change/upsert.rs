@@ -21,6 +21,14 @@ impl<'p> Changer<'p> {
         let Write::Insert(row) = &insert else {
             unreachable!("it was just made");
         };
+        // A failed attempt keeps no lock. Otherwise an upsert of one row could hold one row while it waits for another.
+        let mark = env.step(|_, txn| Ok(txn.mark_locks()))?;
+        let unlock = |env: &Env<'_, 'p>| {
+            env.step(|_, txn| {
+                txn.unlock_keys_since(mark);
+                Ok(())
+            })
+        };
         loop {
             let Some(key) = self.insert_or_find(env, keys, &insert)? else {
                 // This is how `xmax` tells that the row was inserted.
@@ -29,6 +37,7 @@ impl<'p> Changer<'p> {
                 }
                 return self.report(env);
             };
+            unlock(env)?;
             check_row(self.table, row).map_err(|error| {
                 with_failing_row(error, env, self.table, Some(self.row_in_slots(env)))
             })?;
@@ -38,7 +47,15 @@ impl<'p> Changer<'p> {
                 condition,
             } = &on_conflict.action
             else {
-                return Ok(());
+                // Whoever is changing the row may delete it, or take the conflicting values away.
+                let table = self.table.table();
+                if env.at_newest(|env| {
+                    env.step(|engine, txn| engine.await_writer(txn, table, &key))
+                })? && self.find_conflict(env, keys, row)?.as_ref() == Some(&key)
+                {
+                    return Ok(());
+                }
+                continue;
             };
             if self.has_touched(&key)? {
                 let message = "ON CONFLICT DO UPDATE command cannot affect row a second time";
@@ -57,6 +74,7 @@ impl<'p> Changer<'p> {
                     false => Ok(()),
                 };
             }
+            unlock(env)?;
             for (own, other) in self.target.slots.iter().zip(excluded) {
                 env.slots.swap(*own, *other);
             }
@@ -93,7 +111,8 @@ impl<'p> Changer<'p> {
         }
     }
 
-    /// The primary key of a row that has the same values as `row` in one of the unique keys.
+    /// The primary key of a row that has the same values as `row` in one of the unique keys. The row may be newer than
+    /// the snapshot of REPEATABLE READ, and locking it then fails.
     pub(super) fn find_conflict(
         &self,
         env: &mut Env<'_, 'p>,
@@ -106,12 +125,15 @@ impl<'p> Changer<'p> {
                 UniqueKey::Primary => {
                     let key = table.key_of(row).or_sql()?;
                     Ok(env
-                        .step(|engine, txn| engine.get(txn, table, &key))?
+                        .step(|engine, txn| {
+                            engine.check_at_newest(txn, |txn| engine.get(txn, table, &key))
+                        })?
                         .map(|_| key))
                 }
-                UniqueKey::Index(index) => {
-                    env.step(|engine, txn| engine.conflicting_row(txn, table, index, row))
-                }
+                UniqueKey::Index(index) => env.step(|engine, txn| {
+                    engine
+                        .check_at_newest(txn, |txn| engine.conflicting_row(txn, table, index, row))
+                }),
             })?;
             if found.is_some() {
                 return Ok(found);

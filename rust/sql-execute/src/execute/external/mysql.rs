@@ -97,7 +97,7 @@ fn take_lock(env: &Env<'_, '_>, name: String, seconds: f64) -> Result<bool> {
     };
     let mut locks = session(env, "GET_LOCK()")?.advisory_locks.lock();
     match locks.lock(
-        env.catalog()?.db,
+        (env.catalog()?.db, Some(super::session::lock_group(env)?)),
         waiter,
         name,
         (LockMode::Exclusive, waiting),

@@ -268,11 +268,26 @@ fn lock_result(env: &Env<'_, '_>, taken: Result<bool>, waiting: LockWaitPolicy) 
     })
 }
 
+/// Returns the session's lock group, after adding the present transaction to it. Later ones join when they begin.
+pub(super) fn lock_group(env: &Env<'_, '_>) -> Result<aurora_engine::TxnId> {
+    let known = &session(env, "this advisory lock")?.lock_group;
+    env.step(|_, txn| {
+        let group = *known.get_or_init(|| txn.id());
+        txn.join_lock_group(group);
+        Ok(group)
+    })
+}
+
 fn lock(env: &Env<'_, '_>, key: &[Datum], how: (LockMode, LockWaitPolicy)) -> Result<Datum> {
     let mut locks = session(env, "this advisory lock")?.advisory_locks.lock();
     lock_result(
         env,
-        locks.lock(env.catalog()?.db, env.waiter, name_of(env, key), how),
+        locks.lock(
+            (env.catalog()?.db, Some(lock_group(env)?)),
+            env.waiter,
+            name_of(env, key),
+            how,
+        ),
         how.1,
     )
 }

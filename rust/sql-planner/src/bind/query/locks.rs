@@ -14,6 +14,7 @@ use crate::bind::{Binder, unsupported};
 use crate::catalog::Guarded;
 use crate::error::fail;
 use crate::plan::{Plan, RowLock};
+use crate::syntax::queries::lock_marker_and_table;
 use crate::syntax::{Privileges, Securable, name_parts, refuse};
 
 /// A view or a subquery in the FROM clause of a query that locks rows.
@@ -34,24 +35,26 @@ impl Derived {
 }
 
 /// Of several clauses for one table, the strongest counts.
-fn strongest(clauses: &[&ast::LockClause]) -> (LockMode, LockWaitPolicy) {
+fn strongest(clauses: &[&ast::LockClause], is_mysql: bool) -> (LockMode, LockWaitPolicy) {
     let has = |option| clauses.iter().any(|clause| clause.nonblock == Some(option));
-    let is_exclusive = clauses
-        .iter()
-        .any(|clause| clause.lock_type == ast::LockType::Update);
+    let strength = |clause: &&ast::LockClause| {
+        let is_full = lock_marker_and_table(clause).0.is_none();
+        (clause.lock_type == ast::LockType::Update, is_full)
+    };
+    let mode = match clauses.iter().map(strength).max().unwrap_or_default() {
+        (true, _) if is_mysql => LockMode::Exclusive,
+        (false, _) if is_mysql => LockMode::Share,
+        (true, true) => LockMode::ForUpdate,
+        (true, false) => LockMode::ForNoKeyUpdate,
+        (false, true) => LockMode::ForShare,
+        (false, false) => LockMode::KeyShare,
+    };
     let waiting = match (has(ast::NonBlock::Nowait), has(ast::NonBlock::SkipLocked)) {
         (true, _) => LockWaitPolicy::NoWait,
         (_, true) => LockWaitPolicy::Skip,
         _ => LockWaitPolicy::Wait,
     };
-    (
-        if is_exclusive {
-            LockMode::Exclusive
-        } else {
-            LockMode::Share
-        },
-        waiting,
-    )
+    (mode, waiting)
 }
 
 /// Whether a relation is on the nullable side of an outer join that no condition has reduced.
@@ -74,9 +77,11 @@ impl Binder<'_> {
             .level
             .locks
             .iter()
-            .filter(|clause| !self.is_mysql() && clause.of.as_ref().is_none_or(is_own))
+            .filter(|clause| {
+                !self.is_mysql() && lock_marker_and_table(clause).1.as_ref().is_none_or(is_own)
+            })
             .map(|clause| ast::LockClause {
-                of: None,
+                of: lock_marker_and_table(clause).0,
                 ..clause.clone()
             })
             .collect();
@@ -119,7 +124,7 @@ impl Binder<'_> {
         let relations = &self.level.scope.relations;
         let mut applied = vec![Vec::new(); relations.len()];
         for clause in clauses {
-            let Some(name) = &clause.of else {
+            let Some(name) = &lock_marker_and_table(clause).1 else {
                 applied.iter_mut().for_each(|own| own.push(clause));
                 continue;
             };
@@ -164,7 +169,7 @@ impl Binder<'_> {
                 !self.is_mysql() && is_nullable(&relation, from),
                 "FOR UPDATE on the nullable side of an outer join",
             )])?;
-            let (mode, waiting) = strongest(&clauses);
+            let (mode, waiting) = strongest(&clauses, self.is_mysql());
             if let Some((table, slots)) = relation.table {
                 if !self.is_mysql() || mode != LockMode::Share {
                     self.need(Guarded::Table(table.table().clone()), Privileges::UPDATE);

@@ -41,6 +41,23 @@ pub const OVERRIDING: [&str; 2] = ["OVERRIDING SYSTEM VALUE", "OVERRIDING USER V
 /// The first key of a window's PARTITION BY.
 pub const EXCLUSIONS: [&str; 3] = ["EXCLUDE CURRENT ROW", "EXCLUDE GROUP", "EXCLUDE TIES"];
 
+/// The first part of the name after OF in a locking clause. `FOR KEY SHARE OF t` is `FOR SHARE OF WEAK LOCK.t`, and
+/// `FOR NO KEY UPDATE` is `FOR UPDATE OF WEAK LOCK`.
+pub const WEAK_LOCK: &str = "WEAK LOCK";
+
+/// Splits the name in a locking clause into the marker [`WEAK_LOCK`] and the table. Either may be absent.
+pub fn lock_marker_and_table(
+    clause: &ast::LockClause,
+) -> (Option<ast::ObjectName>, Option<ast::ObjectName>) {
+    let parts = clause.of.as_ref().map_or(&[][..], |name| &name.0[..]);
+    let is_weak = matches!(parts, [ast::ObjectNamePart::Identifier(first), ..] if is_marker(first, WEAK_LOCK));
+    let (marker, table) = parts.split_at(usize::from(is_weak));
+    let name = |parts: &[ast::ObjectNamePart]| {
+        (!parts.is_empty()).then(|| ast::ObjectName(parts.to_vec()))
+    };
+    (name(marker), name(table))
+}
+
 pub fn is_marker(name: &ast::Ident, marker: &str) -> bool {
     name.quote_style.is_none() && name.value.eq_ignore_ascii_case(marker)
 }
@@ -129,6 +146,18 @@ pub fn query_text(query: &impl std::fmt::Display) -> String {
             Token::RParen => return Some((1, format!(" {})", open.pop()??))),
             _ if has(at, "from") && has(at + 1, traversal::PREFIX) => {
                 return Some((3, String::new()));
+            }
+            _ if has(at, "for") && has(at + 2, "of") && has(at + 3, WEAK_LOCK) => {
+                let strength = if has(at + 1, "share") {
+                    "KEY SHARE"
+                } else {
+                    "NO KEY UPDATE"
+                };
+                let table = pieces.get(at + 6).filter(|_| has(at + 5, "."));
+                return Some(match table {
+                    Some(table) => (7, format!("FOR {strength} OF {}", table.text.trim_end())),
+                    None => (5, format!("FOR {strength}")),
+                });
             }
             _ if has(at, "partition by") => {
                 let exclusion = EXCLUSIONS.into_iter().find(|words| has(at + 2, words))?;

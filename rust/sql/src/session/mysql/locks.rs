@@ -214,7 +214,12 @@ impl Session {
             Some(_) => LockWaitPolicy::Wait,
         };
         let mut held = self.state.advisory_locks.lock();
-        match held.lock(&self.database.db, waiter, name.to_owned(), (mode, waiting)) {
+        match held.lock(
+            (&self.database.db, None),
+            waiter,
+            name.to_owned(),
+            (mode, waiting),
+        ) {
             Err(error) if error.state() == SqlState::LOCK_NOT_AVAILABLE => Ok(false),
             taken => taken,
         }
