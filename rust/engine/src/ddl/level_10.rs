@@ -11,14 +11,19 @@ use crate::schema::evolve::NewConstraint;
 use crate::schema::index::{IndexOn, IndexSpec};
 use crate::txn::Txn;
 
-fn mark() -> (Subject, String) {
-    (Subject::Table, "feature level 10".to_owned())
+fn mark(level: u8) -> (Subject, String) {
+    (Subject::Table, format!("feature level {level}"))
 }
 
 impl Txn {
     /// Annotates every table that the transaction redefines from now on as needing level 10.
     pub fn require_level_10(&mut self) {
         self.needs_level_10 = true;
+    }
+
+    /// The same for level 13, which routines, triggers and policies need.
+    pub fn require_level_13(&mut self) {
+        self.needs_level_13 = true;
     }
 
     /// Whether the transaction has written an infinite date or timestamp. If so, the feature level must be raised
@@ -29,7 +34,8 @@ impl Txn {
 
     /// Adds the annotation for the level that the transaction needs, if any.
     pub fn mark_level(&self, annotations: &mut Annotations) {
-        annotations.extend(self.needs_level_10.then(|| (mark(), String::new())));
+        annotations.extend(self.needs_level_10.then(|| (mark(10), String::new())));
+        annotations.extend(self.needs_level_13.then(|| (mark(13), String::new())));
     }
 }
 
@@ -55,9 +61,14 @@ impl NewConstraint {
 }
 
 impl TableSpec {
+    /// Whether a transaction has annotated the table as needing feature level 13.
+    pub fn needs_level_13(&self) -> bool {
+        self.annotations.contains_key(&mark(13))
+    }
+
     /// Whether storing the table definition needs feature level 10.
     pub fn needs_level_10(&self) -> bool {
-        self.annotations.contains_key(&mark())
+        self.annotations.contains_key(&mark(10))
             || self.declarations.iter().any(|(_, of)| of.is_extended())
             || self
                 .checks

@@ -146,6 +146,7 @@ pub struct Txn {
     /// Whether to mark each table definition that the transaction changes as needing version 10 of the stored format
     /// (`ddl::level_10`). The mark tells a replica in another region to raise its own feature level.
     pub(crate) needs_level_10: bool,
+    pub(crate) needs_level_13: bool,
     attached: attached::Attached,
     /// The tables read without locks. A schema change may advance the snapshot only if none of them has changed.
     pub(crate) tables_read: Mutex<SmallVec<[ObjectId; 4]>>,
@@ -192,6 +193,7 @@ impl Txn {
             lacks_number: AtomicBool::new(false),
             deferred: Deferred::default(),
             needs_level_10: false,
+            needs_level_13: false,
             attached: Vec::new(),
             tables_read: Mutex::default(),
             last_table_read: AtomicU64::new(0),

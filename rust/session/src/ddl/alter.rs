@@ -238,6 +238,11 @@ impl Database {
         self.call(waiter, calls::AllowFormat10 {})
     }
 
+    /// The same for level 13.
+    pub fn allow_format_13(&self, waiter: impl Waiter) -> Result<()> {
+        self.call(waiter, calls::AllowFormat13 {})
+    }
+
     fn head_ref(&self, waiter: impl Waiter, table: &TableHandle) -> Result<TableRef> {
         self.writable(table)?;
         Ok(TableRef::of(&*self.latest_definition(waiter, table)?))

@@ -315,6 +315,15 @@ impl<'t, W: Waiter> SchemaEditor<'t, W> {
         })
     }
 
+    /// The same for level 13.
+    pub fn allow_format_13(self) -> Result<()> {
+        self.txn.database().allow_format_13(self.waiter)?;
+        self.step(|_, txn| {
+            txn.require_level_13();
+            Ok(())
+        })
+    }
+
     /// Checks that the cluster takes schema changes, and raises its feature level for them.
     pub fn begin_changes(self) -> Result<()> {
         let db = self.txn.database();

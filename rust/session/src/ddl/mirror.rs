@@ -99,6 +99,9 @@ impl SchemaEditor<'_, Interruptible<'_>> {
             if TableSpec::of(after).needs_level_10() {
                 self.txn.database().allow_format_10(self.waiter)?;
             }
+            if TableSpec::of(after).needs_level_13() {
+                self.txn.database().allow_format_13(self.waiter)?;
+            }
             match own
                 .as_ref()
                 .zip(change.before.as_ref())

@@ -58,7 +58,10 @@ impl fmt::Display for Guarded {
                 let name = Serial::of(table).map(|serial| serial.name);
                 write!(f, "sequence {}", name.unwrap_or_default())
             }
-            Guarded::Object(object) => write!(f, "{} {}", object.kind(), object.name.last()),
+            Guarded::Object(object) => match object.as_routine() {
+                Some(routine) => write!(f, "{} {}", routine.kind, object.name.name),
+                None => write!(f, "{} {}", object.kind(), object.name.last()),
+            },
         }
     }
 }

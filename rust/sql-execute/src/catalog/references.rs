@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use aurora_datum::{Declared, Type};
+use aurora_datum::Type;
 use aurora_engine::Table;
 
 use super::column::SqlColumn;
@@ -11,6 +11,7 @@ use super::objects::{Object, ObjectBody, Use, Used, View};
 use super::rights::{EVERYONE, Rights};
 use super::routines::Routine;
 use super::storage::declared_type;
+use crate::syntax::routines::marked_routines;
 use crate::syntax::{marked_types, relation_oids};
 
 #[derive(Default)]
@@ -32,6 +33,7 @@ impl References {
     fn add_text(&mut self, text: &str) {
         self.0.extend(relation_oids(text));
         self.0.extend(marked_types(text));
+        self.0.extend(marked_routines(text));
     }
 
     fn add_rights(&mut self, rights: &Rights) {
@@ -54,17 +56,9 @@ impl References {
     }
 
     fn add_routine(&mut self, routine: &Routine) {
-        for declared in routine
-            .parameters
-            .iter()
-            .map(|of| &of.ty)
-            .chain([&routine.result])
-        {
-            if let Declared::Exact(ty) = declared {
-                self.add_type(*ty);
-            }
-        }
-        self.add_uses(&routine.uses);
+        routine.types().for_each(|ty| self.add_type(ty));
+        self.0.extend(routine.callees());
+        self.0.extend(&routine.uses);
     }
 
     fn add_uses(&mut self, uses: &[Use]) {
@@ -122,6 +116,12 @@ pub fn table_references(table: &Table) -> BTreeSet<u32> {
     for position in 0..table.schema.columns().len() {
         if let Ok(column) = SqlColumn::of(table, position) {
             all.add_type(column.declared().0);
+        }
+        if let Some(default) = table
+            .declaration(position)
+            .and_then(|of| of.default.as_ref())
+        {
+            all.0.extend(marked_routines(default));
         }
         if let Some(generation) = table
             .declaration(position)

@@ -343,6 +343,7 @@ impl Expr {
             let reads_literal =
                 matches!(&part.kind, ExprKind::Cast(literal) if literal.ty == Type::Unknown);
             part.own_volatility() != Volatility::Immutable && !reads_literal
+                || matches!(part.kind, ExprKind::Routine(..))
         })
     }
 

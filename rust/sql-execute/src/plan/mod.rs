@@ -36,7 +36,7 @@ pub use operator::{
     JoinKind, Lookup, LookupTest, Plan, RowLock, Scan, SetCall, SetKind, SortKey, Window,
     WindowCall, WindowFunction,
 };
-pub use routine::RoutineCall;
+pub use routine::{Fold, RoutineCall};
 pub use shape::{FieldType, Firmness, MySqlField, Shape};
 pub use slots::{Slot, SlotSet};
 

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use aurora_datum::{CompositeField, Declared, Type};
 
 use crate::catalog::{Object, Objects, Routine};
+use crate::plan::{Expr, ExprKind, Slot};
 
 /// A routine with the types that it has in one call.
 #[derive(Clone, Debug)]
@@ -16,8 +17,36 @@ pub struct RoutineCall {
     pub result: Type,
     /// The fields of a result that is a row, if they are known.
     pub columns: Vec<CompositeField>,
-    /// Set in a check or an index, where no session exists: all the objects that the routine can name.
+    /// Set if a check or an index may store the call: all the objects that the routine can name there, without a session.
     pub embedded: Option<Arc<Objects>>,
+    /// Set for an aggregate.
+    pub fold: Option<Box<Fold>>,
+}
+
+/// How a user's aggregate is computed.
+///
+/// Its call is planned as `array_agg(call)`, where the inner call packs the arguments into a record. So ORDER BY, DISTINCT,
+/// FILTER, frames and spilling work as for any aggregate. The executor then folds those records instead of collecting them.
+#[derive(Clone, Debug)]
+pub struct Fold {
+    pub state: Slot,
+    pub arguments: Vec<Slot>,
+    pub initial: Expr,
+    /// The next state, from the slots above.
+    pub step: Expr,
+    /// Whether rows with a null are skipped. Without an initial state, the first value then becomes the state.
+    pub is_strict: bool,
+    pub result: Expr,
+}
+
+impl Fold {
+    /// The fold that an aggregate with these arguments stands for.
+    pub fn of(arguments: &[Expr]) -> Option<&Fold> {
+        match &arguments.first()?.kind {
+            ExprKind::Routine(call, _) => call.fold.as_deref(),
+            _ => None,
+        }
+    }
 }
 
 impl RoutineCall {
@@ -32,6 +61,7 @@ impl RoutineCall {
             result: if is_trigger { Type::Record } else { Type::Text },
             columns: Vec::new(),
             embedded: None,
+            fold: None,
         }
     }
 

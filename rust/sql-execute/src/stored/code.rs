@@ -1,13 +1,18 @@
 //! The code of a SQL call, as a table's definition stores it: JSON, with the operations in postfix order.
 
 use std::cmp::Ordering;
+use std::sync::Arc;
 
-use aurora_datum::{Body, Coercion, Context, Datum, Function, Modifier, Type, built_in_functions};
+use aurora_datum::{
+    Body, Coercion, CompositeField, Context, Datum, Function, Modifier, Type, built_in_functions,
+};
 use serde::{Deserialize, Serialize};
 
-use crate::catalog::{declared_type, type_declaration};
+use crate::catalog::{Object, Objects, declared_type, type_declaration};
 use crate::execute::session_functions;
-use crate::plan::{CASE_FUNCTIONS, Comparison, Expr, ExprKind, KEY_FUNCTIONS, Quantifier, Slot};
+use crate::plan::{
+    CASE_FUNCTIONS, Comparison, Expr, ExprKind, KEY_FUNCTIONS, Quantifier, RoutineCall, Slot,
+};
 
 /// An index holds the results of its functions. So a release that changes the result of an immutable function, a cast or
 /// a sort key must write a new version, and compute code of the older ones as before.
@@ -75,6 +80,14 @@ enum Step {
     Record(Vec<String>),
     Field(usize),
     Setting,
+    /// A user's function, with copies of the objects that it needs.
+    Routine {
+        oid: u32,
+        parameters: Vec<String>,
+        result: String,
+        columns: Vec<(String, String)>,
+        objects: Vec<Object>,
+    },
 }
 
 /// The declared types of the parameters that a call with so many arguments uses.
@@ -223,6 +236,27 @@ impl Step {
             ExprKind::Record(names, _) => Step::Record(names.to_vec()),
             ExprKind::Field(_, position) => Step::Field(*position),
             ExprKind::Setting(_) => Step::Setting,
+            ExprKind::Routine(call, _) => Step::Routine {
+                oid: call.object.oid,
+                parameters: call
+                    .parameters
+                    .iter()
+                    .map(|ty| type_declaration(*ty, Modifier::None))
+                    .collect(),
+                result: type_declaration(call.result, Modifier::None),
+                columns: call
+                    .columns
+                    .iter()
+                    .map(|of| (of.name.clone(), type_declaration(of.ty, of.modifier)))
+                    .collect(),
+                objects: call
+                    .embedded
+                    .as_ref()?
+                    .all()
+                    .filter(|of| of.as_role().is_none())
+                    .map(|of| Object::clone(of))
+                    .collect(),
+            },
             _ => return None,
         })
     }
@@ -289,6 +323,33 @@ impl Step {
             Step::Record(names) => ExprKind::Record(names.into(), operands),
             Step::Field(position) => ExprKind::Field(next()?, position),
             Step::Setting => ExprKind::Setting(next()?),
+            Step::Routine {
+                oid,
+                parameters,
+                result,
+                columns,
+                objects,
+            } => {
+                let objects = Arc::new(Objects::of_copies(objects));
+                let call = RoutineCall {
+                    object: objects
+                        .get(oid)
+                        .filter(|of| of.as_routine().is_some())?
+                        .clone(),
+                    parameters: parameters
+                        .iter()
+                        .map(|ty| Some(declared_type(ty)?.0))
+                        .collect::<Option<_>>()?,
+                    result: declared_type(&result)?.0,
+                    columns: columns
+                        .into_iter()
+                        .map(|(name, ty)| Some(CompositeField::new(name, declared_type(&ty)?)))
+                        .collect::<Option<_>>()?,
+                    embedded: Some(objects),
+                    fold: None,
+                };
+                ExprKind::Routine(Arc::new(call), operands)
+            }
         })
     }
 }

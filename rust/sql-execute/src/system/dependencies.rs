@@ -1,17 +1,19 @@
 //! `pg_depend`, from which `pg_dump` takes the order of a restore.
 
-use aurora_datum::Type;
+use aurora_datum::{Declared, Type};
 
 use super::collations::PG_COLLATION;
 use super::directory::{ConstraintKind, Directory, Relation, RelationKind};
 use super::extensions::{
-    PG_EXTENSION, PG_LANGUAGE, PG_TS_DICT, PG_TS_TEMPLATE, PLPGSQL_EXTENSION, PLPGSQL_LANGUAGE,
-    UNACCENT,
+    PG_EXTENSION, PG_LANGUAGE, PG_PROC, PG_TS_DICT, PG_TS_TEMPLATE, PLPGSQL_EXTENSION,
+    PLPGSQL_LANGUAGE, UNACCENT,
 };
 use super::oids::{PG_ATTRDEF, PG_CLASS, PG_CONSTRAINT, PG_NAMESPACE, PG_REWRITE, PG_TYPE};
+use super::procedures::Defined;
 use super::rows::{Rows, row};
 use super::view_text::present_name;
 use crate::catalog::{FullName, Used, View};
+use crate::syntax::routines::marked_routines;
 use crate::syntax::{Mentions, marked_types, relation_oids};
 
 /// The relation of the catalog that lists an object, the object's OID, and the number of its column or 0.
@@ -49,6 +51,7 @@ pub(super) fn dependencies(directory: &Directory) -> Rows {
         .relations()
         .for_each(|relation| all.add_relation(relation));
     all.add_constraints();
+    directory.routines().for_each(|of| all.add_routine(of));
     all.add_extensions();
     all.found.sort_unstable();
     all.found.dedup();
@@ -75,6 +78,7 @@ impl Dependencies<'_> {
 
     /// The relations that a stored text has the OIDs of.
     fn add_named(&mut self, own: Address, text: &str) {
+        self.add_calls(own, marked_routines(text));
         for oid in relation_oids(text) {
             self.add(own, (PG_CLASS, oid, 0), NORMAL);
         }
@@ -82,8 +86,39 @@ impl Dependencies<'_> {
 
     /// The types that an expression of a table names.
     fn add_marked(&mut self, own: Address, text: &str) {
+        self.add_calls(own, marked_routines(text));
         for oid in marked_types(text) {
             self.add(own, (PG_TYPE, oid, 0), NORMAL);
+        }
+    }
+
+    fn add_calls(&mut self, own: Address, routines: Vec<u32>) {
+        for oid in routines {
+            self.add(own, (PG_PROC, oid, 0), NORMAL);
+        }
+    }
+
+    fn add_routine(&mut self, of: Defined<'_>) {
+        let own = (PG_PROC, of.object.oid, 0);
+        self.add_schema(own, &of.object.name);
+        self.add_calls(own, of.routine.callees());
+        if of.language().0 == PLPGSQL_LANGUAGE {
+            self.add(own, (PG_LANGUAGE, PLPGSQL_LANGUAGE, 0), NORMAL);
+        }
+        for ty in of
+            .routine
+            .types()
+            .filter(|ty| ty.is_defined() || ty.extension().is_some())
+        {
+            self.add(own, (PG_TYPE, of.type_oid(Declared::Exact(ty)), 0), NORMAL);
+        }
+        for oid in &of.routine.uses {
+            let class = if of.d.type_with(*oid).is_some() {
+                PG_TYPE
+            } else {
+                PG_CLASS
+            };
+            self.add(own, (class, *oid, 0), NORMAL);
         }
     }
 

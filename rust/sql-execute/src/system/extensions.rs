@@ -64,6 +64,7 @@ fn installed(d: &Directory) -> Rows {
 /// The extension that a call is written for.
 fn called(parts: &[String]) -> Option<&'static str> {
     match parts {
+        _ if crate::syntax::routines::marked_routine(parts).is_some() => None,
         [name] => Extension::needed_for(name),
         [.., schema, name] if schema != PG_CATALOG => Extension::with_function(name),
         _ => None,
@@ -83,10 +84,10 @@ impl Directory {
 
     /// A stored text in which the operators, functions and types of extensions have the schema that the search needs.
     pub(super) fn with_extension_names(&self, text: &str) -> String {
-        match self.objects.extensions(self.database()).next() {
+        self.with_present_routines(&match self.objects.extensions(self.database()).next() {
             Some(_) => self.requalified(text, &|_| {}),
             None => text.to_owned(),
-        }
+        })
     }
 
     /// Whether a stored text names a function or the type of an extension.

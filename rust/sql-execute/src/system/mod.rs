@@ -63,12 +63,12 @@ pub use lookup::{KeyKind, Sought, key_kind, relation_number, rows_per_table};
 pub use monitoring::{Locks, table_usage};
 pub use oids::{BTREE, DEFAULT_TABLESPACE};
 pub use operators::OPERATORS;
-pub use procedures::{Procedure, procedures};
+pub use procedures::{Defined, Procedure, procedures};
 pub use row_types::find_types;
 pub use rows::Rows;
 pub use settings::settings as setting_rows;
 pub use shared::has_passwords;
-pub use standard::{call_rows, routine_rows};
+pub use standard::{call_rows, defined_routine_rows, routine_rows};
 pub use types::default_class_name;
 pub use violations::{
     HIDDEN, about_table, check_violation, contains_nulls, failing_row, in_postgres_words,

@@ -60,7 +60,7 @@ pub(super) const RELATIONS: &[Declaration] = &[
          aggmfinalfn:regproc aggfinalextra:bool aggmfinalextra:bool aggfinalmodify:\"char\" aggmfinalmodify:\"char\" \
          aggsortop:oid aggtranstype:oid aggtransspace:int4 aggmtranstype:oid aggmtransspace:int4 agginitval:text \
          aggminitval:text",
-        |_| Vec::new()).filling("aggfnoid aggkind aggnumdirectargs"),
+        |_| Vec::new()),
 ];
 
 pub struct Operator {

@@ -21,6 +21,7 @@ use super::oids::{
     index_method,
 };
 use super::operators::equality;
+use super::procedures::SQL_LANGUAGE;
 use super::row_types::{pseudo_types, row_types};
 use super::rows::{Cell, Declaration, Rows, relation, row};
 use super::settings::settings;
@@ -75,17 +76,18 @@ pub(super) const RELATIONS: &[Declaration] = &[
     relation(PG_REWRITE, "pg_rewrite",
         "oid:oid rulename:name ev_class:oid ev_type:\"char\" ev_enabled:\"char\" is_instead:bool ev_qual:text ev_action:text",
         |d| d.relations().filter_map(|of| Some(row![of.oid, "_RETURN", of.oid, "1", "O", true, "<>", of.as_view()?.query])).collect()),
-    // The executor has the rows, because it has some of the functions.
+    // The executor adds the built-in functions, because it has some of them.
     relation(1255, "pg_proc",
         "oid:oid proname:name pronamespace:oid proowner:oid prolang:oid procost:float4 prorows:float4 provariadic:oid \
          prosupport:regproc prokind:\"char\" prosecdef:bool proleakproof:bool proisstrict:bool proretset:bool \
          provolatile:\"char\" proparallel:\"char\" pronargs:int2 pronargdefaults:int2 prorettype:oid proargtypes:oidvector \
          proallargtypes:oid[] proargmodes:\"char\"[] proargnames:text[] proargdefaults:text protrftypes:oid[] prosrc:text \
          probin:text prosqlbody:text proconfig:text[] proacl:text[]",
-        |_| Vec::new()),
+        |d| d.routines().map(|of| of.row()).collect()),
     relation(2612, "pg_language",
         "oid:oid lanname:name lanowner:oid lanispl:bool lanpltrusted:bool lanplcallfoid:oid laninline:oid lanvalidator:oid lanacl:text[]",
         |_| vec![row![INTERNAL_LANGUAGE, "internal", OWNER, false, false, 0, 0, handler_oid("fmgr_internal_validator"), ()],
+            row![SQL_LANGUAGE, "sql", OWNER, false, true, 0, 0, 0, ()],
             row![PLPGSQL_LANGUAGE, "plpgsql", OWNER, true, true, 0, 0, 0, ()]]),
     relation(2610, "pg_index",
         "indexrelid:oid indrelid:oid indnatts:int2 indnkeyatts:int2 indisunique:bool indnullsnotdistinct:bool \

@@ -8,6 +8,7 @@
 //! |---|---|
 //! | `expr` | operators, literals, casts, collations and subqueries |
 //! | `function` | calls of scalar, aggregate and window functions |
+//! | `routine` | calls of the functions that users define |
 //! | `from` | the tables, functions and joins of FROM |
 //! | `query` | SELECT, its other clauses, and set operations |
 //! | `changing` | INSERT, UPDATE, DELETE and MERGE |
@@ -26,6 +27,7 @@ mod names;
 mod needs;
 mod partial_index;
 mod query;
+mod routine;
 mod scope;
 mod system_columns;
 mod user_types;
@@ -121,6 +123,7 @@ struct Binder<'a> {
     /// The column names of the scalar subqueries, by the address of their trees.
     subquery_names: FxHashMap<usize, String>,
     in_domain: user_types::InDomain,
+    routines: routine::Routines<'a>,
     /// That of the column whose default is being bound.
     own_range: Option<OwnRange>,
     /// The OIDs of the domains, and the types built from them, to which an expression on a row casts a column.
@@ -139,6 +142,10 @@ pub use function::overloads::{marked_on_row, marked_query};
 pub use names::Namespace;
 pub use partial_index::{conjuncts, stored_form, unproven_parts};
 pub use query::column_name::name_for;
+pub use routine::{
+    BodyStatement, Support, bind_body_statement, bind_parameter_default, bind_row_type,
+    bind_support,
+};
 pub use user_types::{DomainRule, bind_domain_check, bind_domain_default, bind_domain_rules};
 pub use variables::{
     Meaning, ParameterNames, ValueType, bind_conversion, bind_named, bind_variable_types,
@@ -194,13 +201,35 @@ pub fn bind_default(text: &str, expr: &ast::Expr, column: &SqlColumn) -> Result<
     bind_new_default((text, None), expr, column)
 }
 
+/// The same for a default that may call a user's function.
+pub fn bind_stored_default(
+    names: &Namespace<'_>,
+    text: &str,
+    column: &SqlColumn,
+) -> Result<(Expr, usize)> {
+    // Only a default that calls a routine may name a user's type, which then has its schema.
+    let has_routine = !crate::syntax::routines::marked_routines(text).is_empty();
+    let mut binder = Binder::new(text, has_routine.then_some(names));
+    (binder.dialect, binder.is_statement) = (Dialect::Postgres, has_routine);
+    binder.routines.names = Some(names);
+    default_for(binder, &crate::syntax::parse_expr(text)?, column)
+}
+
 /// The same for a default that is being declared, and may name a type.
 pub fn bind_new_default(
     (text, names): Written<'_>,
     expr: &ast::Expr,
     column: &SqlColumn,
 ) -> Result<(Expr, usize)> {
-    let mut binder = Binder::new(text, names);
+    default_for(Binder::new(text, names), expr, column)
+}
+
+fn default_for(
+    mut binder: Binder<'_>,
+    expr: &ast::Expr,
+    column: &SqlColumn,
+) -> Result<(Expr, usize)> {
+    let text = binder.text;
     binder.in_domain.stored = column
         .domain_default()
         .filter(|default| default.text == text);
@@ -323,6 +352,7 @@ impl<'a> Binder<'a> {
         Binder {
             text,
             dialect: names.map_or(Dialect::Postgres, |names| names.path.dialect),
+            routines: routine::Routines::new(names),
             names,
             ..Binder::default()
         }

@@ -13,12 +13,12 @@ use super::foreign_keys::{check_column, check_default, is_stored_alike};
 use super::keys::generation_of;
 use super::names::check_new_column;
 use super::recompute::has_expression_on;
-use crate::bind::{bind_assigned, bind_default};
+use crate::bind::bind_assigned;
 use crate::catalog::{ColumnDefault, OwnRange, SqlColumn, included_columns, visible_column};
 use crate::error::{cluster_cause, fail};
 use crate::plan::Expr;
+use crate::syntax::name_of;
 use crate::syntax::tables::Clauses;
-use crate::syntax::{name_of, parse_expr};
 
 impl Alteration<'_> {
     pub fn add_column(&mut self, def: &ast::ColumnDef, clauses: &Clauses) -> Result<()> {
@@ -396,7 +396,7 @@ false => this.retype(visible_column(&this.table.columns, &old.name).unwrap_or(po
                     return Err(Error::new(SqlState::DATATYPE_MISMATCH, message)
                         .with_hint("drop the default first"));
                 }
-                bind_default(text, &parse_expr(text)?, new)?;
+                self.ddl.bound_default(text, new)?;
             }
             ColumnDefault::Auto { .. } | ColumnDefault::None => {}
         }

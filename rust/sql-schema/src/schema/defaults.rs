@@ -12,7 +12,9 @@ use aurora_session::{Database, Transaction};
 use sqlparser::ast;
 
 use super::Ddl;
-use crate::bind::{bind_assigned, bind_default, bind_new_default, marked_on_row};
+use crate::bind::{
+    bind_assigned, bind_default, bind_new_default, bind_stored_default, marked_on_row,
+};
 use crate::catalog::{
     ColumnDefault, FullName, OwnRange, SqlColumn, column_subject, note, visible_column,
 };
@@ -20,6 +22,7 @@ use crate::error::OrSql;
 use crate::execute::{Host, Via, evaluate_constant, evaluating};
 use crate::plan::{Expr, ExprKind};
 use crate::settings::Settings;
+use crate::syntax::routines::marked_routines;
 use crate::syntax::{name_of, parse_expr, refuse, with_large_stack};
 
 /// A column's default expression, for inserts that do not come through SQL.
@@ -113,6 +116,14 @@ impl Ddl<'_> {
         let (bound, slots) =
             self.binding(|names| bind_new_default((self.text, Some(names)), expr, column))?;
         refuse(&[(bound.has_subquery(), "a subquery in a default")])?;
+        let marked = self.binding(|names| marked_on_row(names, expr, "", &[]))?;
+        let text = marked.as_ref().unwrap_or(expr).to_string();
+        if !marked_routines(&text).is_empty() {
+            self.share_routines(&text)?;
+            return self
+                .with_oids(&self.with_qualified_types(&text)?)
+                .map(ColumnDefault::Expression);
+        }
         if bound.is_fixed() {
             match evaluate_constant(&bound, slots, self.context)? {
                 // It overrides the default of the domain.
@@ -149,7 +160,6 @@ impl Ddl<'_> {
             is_ambiguous,
             "a literal that depends on DateStyle or IntervalStyle in a computed default",
         )])?;
-        let marked = self.binding(|names| marked_on_row(names, expr, "", &[]))?;
         let mut text =
             self.with_own_range(marked.map_or(text, |marked| marked.to_string()), column)?;
         if column.ty == Type::RegClass
@@ -160,6 +170,11 @@ impl Ddl<'_> {
             text += "::regclass";
         }
         self.with_oids(&text).map(ColumnDefault::Expression)
+    }
+
+    /// Binds the stored default of a column. Returns it with the number of slots that it needs.
+    pub(super) fn bound_default(&self, text: &str, column: &SqlColumn) -> Result<(Expr, usize)> {
+        self.binding(|names| bind_stored_default(names, text, column))
     }
 
     fn with_own_range(&self, text: String, column: &SqlColumn) -> Result<String> {
@@ -239,7 +254,7 @@ impl Ddl<'_> {
             ColumnDefault::Value(value) => value.clone(),
             ColumnDefault::Auto { .. } => return Ok(None),
             ColumnDefault::Expression(text) => {
-                let (bound, slots) = bind_default(text, &parse_expr(text)?, column)?;
+                let (bound, slots) = self.bound_default(text, column)?;
                 if bound.is_volatile() {
                     return Ok(None);
                 }

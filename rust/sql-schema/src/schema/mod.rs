@@ -190,7 +190,9 @@ impl<'a> Ddl<'a> {
     fn stored_text(&self, table: &constraints::Target<'_>, expr: &ast::Expr) -> Result<String> {
         let marked = self
             .binding(|names| crate::bind::marked_on_row(names, expr, table.name, table.columns))?;
-        self.mark_types(table, expr, table.text_of(marked.as_ref().unwrap_or(expr)))
+        let text = table.text_of(marked.as_ref().unwrap_or(expr));
+        self.share_routines(&text)?;
+        self.mark_types(table, expr, text)
     }
 
     /// Binds a check, an index expression or a conversion. The slot of a column is its position.
@@ -265,6 +267,11 @@ impl<'a> Ddl<'a> {
     /// Raises the volume's feature level. Call it before you store something that earlier releases would misread.
     pub fn allow_format_10(&self) -> Result<()> {
         self.edit().allow_format_10().or_sql()
+    }
+
+    /// The same for routines, triggers, policies and partitions.
+    pub fn allow_format_13(&self) -> Result<()> {
+        self.edit().allow_format_13().or_sql()
     }
 
     fn db(&self) -> &'a Database {

@@ -9,12 +9,10 @@ use aurora_page::{Schema, Value};
 use super::Ddl;
 use super::create::spec_with_ids;
 use super::keys::refresh_types;
-use crate::bind::bind_default;
 use crate::catalog::{ColumnDefault, SqlColumn, SqlTable, has_key};
 use crate::error::OrSql;
 use crate::execute::with_present_names;
 use crate::plan::Expr;
-use crate::syntax::parse_expr;
 use crate::system::contains_nulls;
 
 /// Where the values of a column come from.
@@ -27,6 +25,8 @@ pub(super) enum Source {
     Constant(Value),
     /// A number for each row, in the order of the old key.
     Listed(Vec<i64>),
+    /// A stored default, which is bound when the rows are copied.
+    Default(String),
 }
 
 impl Source {
@@ -34,9 +34,7 @@ impl Source {
         Ok(match &column.effective_default() {
             ColumnDefault::None | ColumnDefault::Auto { .. } => Source::Constant(Value::Null),
             ColumnDefault::Value(value) => Source::Constant(column.to_value(value)?),
-            ColumnDefault::Expression(text) => {
-                Source::Computed(bind_default(text, &parse_expr(text)?, column)?)
-            }
+            ColumnDefault::Expression(text) => Source::Default(text.clone()),
         })
     }
 }
@@ -240,6 +238,11 @@ pub(super) fn copy_rows(
             .map(Source::default_of)
             .transpose()?,
     );
+    for (source, column) in sources.iter_mut().zip(columns) {
+        if let Source::Default(text) = source {
+            *source = Source::Computed(ddl.bound_default(text, column)?);
+        }
+    }
     let computed = || {
         sources.iter().filter_map(|source| {
             if let Source::Computed(bound) = source {
@@ -290,6 +293,7 @@ pub(super) fn copy_rows(
                     Source::Stored(position) => std::mem::replace(&mut old[*position], Value::Null),
                     Source::Computed((expr, _)) => column.to_value(&evaluate(expr, &data)?)?,
                     Source::Constant(value) => value.clone(),
+                    Source::Default(_) => unreachable!("the defaults were bound above"),
                     Source::Listed(numbers) => Value::Int(numbers[count - 1]),
                 };
                 if value.is_null() && !column.nullable && !matches!(source, Source::Constant(_)) {

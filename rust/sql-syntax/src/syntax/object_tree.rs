@@ -8,6 +8,7 @@ use sqlparser::ast::DataType;
 use super::databases::DatabaseOptions;
 use super::keys::CollationSource;
 use super::roles::{RoleName, RoleStatement};
+use super::routines::RoutineStatement;
 use super::tables::{Maintenance, Persistence, Tuning};
 use super::user_types::{DomainAction, FieldAction, RangeOptions};
 
@@ -85,6 +86,7 @@ pub enum ObjectStatement {
     },
     Maintenance(Maintenance),
     Role(RoleStatement),
+    Routine(RoutineStatement),
 }
 
 #[derive(Debug)]
@@ -172,6 +174,7 @@ impl ObjectStatement {
             ObjectStatement::Drop { kind, .. } => ("drop", *kind),
             ObjectStatement::Comment { .. } => return "COMMENT".to_owned(),
             ObjectStatement::Maintenance(statement) => return statement.tag.to_owned(),
+            ObjectStatement::Routine(statement) => return statement.tag(),
             ObjectStatement::Role(statement) => return statement.tag().to_owned(),
         };
         format!("{verb} {kind}").to_ascii_uppercase()

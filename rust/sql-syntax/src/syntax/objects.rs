@@ -19,7 +19,9 @@ use crate::error::{fail, syntax_error};
 /// Returns `None` for any other kind of statement.
 pub(super) fn parse(text: &str, tokens: &[TokenWithSpan]) -> Result<Option<ObjectStatement>> {
     let mut reader = Reader::new(text, tokens);
-    let statement = if let Some(statement) = reader.role_statement()? {
+    let statement = if let Some(statement) = reader.routine_statement()? {
+        Some(ObjectStatement::Routine(statement))
+    } else if let Some(statement) = reader.role_statement()? {
         Some(ObjectStatement::Role(statement))
     } else if reader.take("create extension") {
         Some(reader.create_extension()?)
@@ -383,14 +385,20 @@ impl Reader<'_> {
                 self.name()?.to_ascii_uppercase()
             )));
         };
-        self.expect_word("is")?;
-        let text = self.read_unless("null", Self::string)?;
         Ok(ObjectStatement::Comment {
             kind,
             name,
             part,
-            text: text.filter(|text| !text.is_empty()),
+            text: self.comment_text()?,
         })
+    }
+
+    /// The end of COMMENT ON. An empty text removes the comment, as NULL does.
+    pub(super) fn comment_text(&mut self) -> Result<Option<String>> {
+        self.expect_word("is")?;
+        Ok(self
+            .read_unless("null", Self::string)?
+            .filter(|text| !text.is_empty()))
     }
 
     pub(super) fn name_of(&mut self, kind: ObjectKind) -> Result<Path> {

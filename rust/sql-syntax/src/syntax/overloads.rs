@@ -127,7 +127,7 @@ pub fn marked(call: &ast::Function) -> Option<&Tree> {
 
 /// A stored text as it was written.
 pub fn without_marks(text: &str) -> String {
-    with_overload_schemas(text, &|_| None)
+    super::routines::without_routine_marks(&with_overload_schemas(text, &|_| None))
 }
 
 /// Removes the marks. `schema_of` gives the quoted schema of an extension whose overloads need it.

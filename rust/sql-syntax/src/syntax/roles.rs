@@ -357,13 +357,7 @@ impl Reader<'_> {
             return Err(Error::unsupported("a privilege on a column"));
         }
         self.expect_word("on")?;
-        self.refuse(&[
-            "function",
-            "procedure",
-            "routine",
-            "large object",
-            "foreign",
-        ])?;
+        self.refuse(&["large object", "foreign"])?;
         let mut listed = Privileges::NONE;
         for name in names {
             let Some(privilege) = Privileges::named(&name) else {
@@ -389,9 +383,6 @@ impl Reader<'_> {
         let forms = [
             ("all tables in schema", Securable::Table, true),
             ("all sequences in schema", Securable::Sequence, true),
-            ("all functions in schema", Securable::Function, true),
-            ("all procedures in schema", Securable::Function, true),
-            ("all routines in schema", Securable::Function, true),
             ("type", Securable::Type, false),
             ("domain", Securable::Type, false),
             ("database", Securable::Database, false),

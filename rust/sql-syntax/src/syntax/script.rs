@@ -9,12 +9,40 @@ pub fn split(text: &str) -> (Vec<&str>, &str) {
     )
 }
 
+/// Follows `BEGIN ATOMIC ... END`, within which a semicolon does not end the statement.
+#[derive(Default)]
+struct AtomicBody {
+    is_routine: bool,
+    follows_begin: bool,
+    /// CASE has an END too.
+    depth: usize,
+}
+
+impl AtomicBody {
+    fn is_open_after(&mut self, token: &[u8]) -> bool {
+        let is = |word: &str| token.eq_ignore_ascii_case(word.as_bytes());
+        if !self.is_routine {
+            self.is_routine = is("function") || is("procedure");
+            return false;
+        }
+        if self.follows_begin && is("atomic") || self.depth > 0 && is("case") {
+            self.depth += 1;
+        } else if is("end") {
+            self.depth = self.depth.saturating_sub(1);
+        }
+        self.follows_begin = is("begin") || self.follows_begin && is_blank(token);
+        self.depth > 0
+    }
+}
+
 fn take_complete<'a>(text: &mut &'a str) -> Option<&'a str> {
     let (bytes, mut at) = (text.as_bytes(), 0);
+    let mut body = AtomicBody::default();
     loop {
         let length = token_length(&bytes[at..])?;
         at += length;
-        if bytes[at - length] == b';' {
+        let is_in_body = body.is_open_after(&bytes[at - length..at]);
+        if bytes[at - length] == b';' && !is_in_body {
             let statement;
             (statement, *text) = text.split_at(at);
             return Some(statement);

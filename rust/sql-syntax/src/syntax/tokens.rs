@@ -1,5 +1,7 @@
 //! Splits a statement into tokens, and checks and adjusts them before they are parsed.
 
+use std::cell::LazyCell;
+
 use aurora_datum::{Error, Result, SqlState};
 use sqlparser::tokenizer::{Span, Token, TokenWithSpan, Tokenizer};
 
@@ -14,8 +16,8 @@ const PARSED: &str = "select insert update delete with values table explain crea
 const REFUSED: &str = "call do import load refresh security";
 
 /// What PostgreSQL can create, alter or drop, and this engine cannot.
-const REFUSED_OBJECTS: &str = "access aggregate cast conversion default event \
-    foreign function group language large materialized operator policy procedure publication routine rule \
+const REFUSED_OBJECTS: &str = "access cast conversion default event \
+    foreign group language large materialized operator policy publication rule \
     server subscription system tablespace text transform trigger";
 
 /// The words that may stand between CREATE and the kind of object.
@@ -68,6 +70,9 @@ pub(super) fn of_statement(text: &str) -> Result<Vec<TokenWithSpan>> {
     let is_end = |token: &TokenWithSpan| token.token == Token::SemiColon;
     while tokens.pop_if(|last| is_end(last)).is_some() {}
     tokens.drain(..tokens.iter().take_while(|token| is_end(token)).count());
+    let is_create = begins_with(&tokens, "create");
+    // BEGIN ATOMIC has semicolons within a statement.
+    let is_one_statement = LazyCell::new(|| is_create && super::statements(text).count() == 1);
     for (index, token) in tokens.iter().enumerate() {
         let touches_word = || {
             let next = tokens
@@ -78,8 +83,9 @@ pub(super) fn of_statement(text: &str) -> Result<Vec<TokenWithSpan>> {
             )
         };
         let fault = match &token.token {
+            Token::SemiColon if *is_one_statement => continue,
             Token::SemiColon => {
-                // The body of a function may contain semicolons.
+                // The actions of a rule may contain semicolons.
                 check_kind_is_supported(&tokens)?;
                 "the text has several statements; run them one at a time"
             }

@@ -261,7 +261,7 @@ impl Reader<'_> {
     }
 
     /// Takes tokens up to a comma, a closing parenthesis or one of some words that is not nested and not the first.
-    fn tokens_before(&mut self, words: &[&str]) -> Vec<TokenWithSpan> {
+    pub(super) fn tokens_before(&mut self, words: &[&str]) -> Vec<TokenWithSpan> {
         let (all, mut depth) = (self.rest, 0);
         let is_end = |at: &usize| {
             let (token, is) = (&all[*at].token, |words: &str| {

@@ -19,6 +19,7 @@ use crate::error::{OrSql, fail};
 use crate::execute::{Host, Timed, Via};
 use crate::schema::Ddl;
 use crate::settings::Settings;
+use crate::syntax::routines::RoutineAction;
 use crate::syntax::tables::{Persistence, TableStatement};
 use crate::syntax::{Creation, ObjectStatement, name_parts, with_large_stack};
 
@@ -50,6 +51,9 @@ fn needs_schema(change: &SchemaChange, path: &SearchPath) -> bool {
             _ => false,
         }),
         SchemaChange::Object(statement) => match &**statement {
+            ObjectStatement::Routine(of) => {
+                matches!(&of.action, RoutineAction::Create(new) if leads_there(&new.name))
+            }
             ObjectStatement::Create {
                 name,
                 what: Creation::Sequence(options),

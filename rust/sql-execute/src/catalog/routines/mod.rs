@@ -1,16 +1,18 @@
 //! Routines: the functions, procedures and aggregates that users define.
 
+mod embedded;
 mod stored;
 
 use std::sync::Arc;
 
-use aurora_datum::{Declared, Result, SqlState, Volatility};
+use aurora_datum::{Declared, Result, SqlState, Type, Volatility};
 use serde::{Deserialize, Serialize};
 
 use super::names::SearchPath;
-use super::objects::{Object, ObjectBody, Objects, Use};
+use super::objects::{Object, ObjectBody, Objects};
 use crate::error::fail;
-pub use crate::syntax::routines::{ParameterMode, RoutineKind};
+pub use crate::syntax::routines::{BodyForm, ParameterMode, RoutineKind};
+use crate::syntax::routines::{marked_routine, marked_routines};
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub enum Language {
@@ -33,12 +35,25 @@ pub struct Parameter {
     pub default: Option<String>,
 }
 
-/// How the body of a routine was written.
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
-pub enum BodyForm {
-    Quoted,
-    Return,
-    Atomic,
+/// An aggregate starts with a state, and computes the next state from each row.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Aggregation {
+    #[serde(with = "stored")]
+    pub state: Declared,
+    pub initial: Option<String>,
+    pub transition: Callee,
+    pub finish: Option<Callee>,
+    /// FINALFUNC_EXTRA: the final function also gets a null for each argument.
+    pub finish_takes_arguments: bool,
+    /// Only the catalog reads it, because one thread computes each group.
+    pub combine: Option<Callee>,
+}
+
+/// A function that an aggregate is made from.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub enum Callee {
+    BuiltIn(String),
+    Routine(u32),
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -52,8 +67,8 @@ pub struct Routine {
     /// The statements of the body. `RETURN x` is stored as `SELECT x`.
     pub source: String,
     pub form: BodyForm,
-    /// The relations and types that the body names, unless it is quoted.
-    pub uses: Vec<Use>,
+    /// The OIDs of the relations and types that the body names, unless it is quoted.
+    pub uses: Vec<u32>,
     #[serde(with = "stored::StoredVolatility")]
     pub volatility: Volatility,
     pub is_strict: bool,
@@ -65,6 +80,7 @@ pub struct Routine {
     pub parallel: char,
     pub cost: Option<f32>,
     pub rows: Option<f32>,
+    pub aggregation: Option<Aggregation>,
 }
 
 impl Routine {
@@ -87,6 +103,7 @@ impl Routine {
             parallel: 'u',
             cost: None,
             rows: None,
+            aggregation: None,
         }
     }
 
@@ -96,6 +113,44 @@ impl Routine {
 
     pub fn outputs(&self) -> impl Iterator<Item = &Parameter> {
         self.parameters.iter().filter(|of| of.mode.is_output())
+    }
+
+    /// The types of its parameters, its result and its state, without pseudo-types.
+    pub fn types(&self) -> impl Iterator<Item = Type> {
+        let state = self.aggregation.iter().map(|of| of.state);
+        self.parameters
+            .iter()
+            .map(|of| of.ty)
+            .chain([self.result])
+            .chain(state)
+            .filter_map(Declared::exact)
+    }
+
+    /// Its defaults, and its body unless that is quoted. These texts have marks.
+    pub fn stored_texts(&self) -> impl Iterator<Item = &String> {
+        let body = (self.form != BodyForm::Quoted).then_some(&self.source);
+        self.parameters
+            .iter()
+            .flat_map(|of| &of.default)
+            .chain(body)
+    }
+
+    /// The OIDs of the routines that it depends on. As in PostgreSQL, the calls in a quoted body do not count.
+    pub fn callees(&self) -> Vec<u32> {
+        let mut oids = Vec::from_iter(self.stored_texts().flat_map(|text| marked_routines(text)));
+        if let Some(parts) = &self.aggregation {
+            for callee in parts
+                .finish
+                .iter()
+                .chain(&parts.combine)
+                .chain([&parts.transition])
+            {
+                if let Callee::Routine(oid) = callee {
+                    oids.push(*oid);
+                }
+            }
+        }
+        oids
     }
 
     /// The OIDs of the input types, which distinguish it from the other overloads of its name.
@@ -127,6 +182,13 @@ impl Object {
 impl Objects {
     /// The routines that a name may stand for, in the order of the search. Only a qualified name finds a temporary one.
     pub fn routines(&self, path: &SearchPath, parts: &[String]) -> Result<Vec<Arc<Object>>> {
+        if let Some(oid) = marked_routine(parts) {
+            return Ok(Vec::from_iter(
+                self.get(oid)
+                    .filter(|of| of.as_routine().is_some())
+                    .cloned(),
+            ));
+        }
         let mut names = self.candidates(path, parts)?;
         names.retain(|name| parts.len() > 1 || !name.is_temporary());
         let found = Vec::from_iter(names.iter().flat_map(|name| self.routines_at(name)));

@@ -6,6 +6,7 @@
 
 use aurora_datum::{Accumulator, Body, Datum, Function, Result};
 
+use super::running::Running;
 use crate::execute::env::{Env, Run, internal};
 use crate::execute::host::Timed;
 use crate::execute::rows::{KeySet, Reservation, bytes_of};
@@ -120,10 +121,11 @@ impl<'p> CallState<'p> {
 
     /// The groups must be asked for in their order, once each.
     pub fn result(&mut self, env: &mut Env<'_, 'p>, group: usize) -> Result<Datum> {
-        let (call, context) = (self.call, &self.run.context);
-        let mut state = self.accumulators[group]
+        let call = self.call;
+        let state = self.accumulators[group]
             .take()
             .ok_or_else(already_written)?;
+        let mut state = Running::new(env, state, &call.arguments)?;
         let (mut collected, mut last) = (Reservation::new(&self.run.memory), Vec::new());
         while let Some(rows) = &mut self.sorted
             && let Some(row) = rows.peek().filter(|row| row[0] == Datum::Int(group as i64))
@@ -134,14 +136,14 @@ impl<'p> CallState<'p> {
                 if call.distinct {
                     arguments.clone_into(&mut last);
                 }
-                if self.collects {
+                if self.collects && matches!(state, Running::BuiltIn(_)) {
                     collected.grow(bytes_of(arguments))?;
                 }
-                state.add(context, arguments)?;
+                state.add(env, arguments)?;
             }
             rows.advance()?;
         }
-        state.result(context)
+        state.result(env)
     }
 }
 

@@ -9,10 +9,12 @@
 mod call;
 mod groups;
 mod layout;
+mod running;
 
 use aurora_datum::Result;
 
 pub(super) use call::{accumulator, skips};
+pub(super) use running::Running;
 
 use super::chunks::{Chunk, Shape, read_chunks};
 use super::env::{Env, Run};

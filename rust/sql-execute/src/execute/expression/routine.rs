@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use aurora_datum::{Datum, Declared, Result, RowIter};
+use aurora_datum::{Datum, Declared, Record, Result, RowIter};
 
 use crate::catalog::Language;
 use crate::execute::env::Env;
@@ -29,6 +29,12 @@ impl<'p> Env<'_, 'p> {
         let Some(values) = self.routine_arguments(call, arguments)? else {
             return Ok(Datum::Null);
         };
+        if call.fold.is_some() {
+            return Ok(Datum::Record(Arc::new(Record {
+                names: values.iter().map(|_| String::new()).collect(),
+                values,
+            })));
+        }
         let value = self.run_routine(call, values)?;
         // PostgreSQL gives null for a SQL function that returns void, and the empty value for others.
         Ok(match (call.routine().result, call.routine().language) {

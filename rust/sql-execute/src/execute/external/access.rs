@@ -114,10 +114,10 @@ fn holds(env: &mut Env<'_, '_>, a: &[Datum], object: u32, privilege: &str) -> Re
 
 fn on_named(env: &mut Env<'_, '_>, a: &[Datum], ty: Type, privilege: &str) -> Result<Datum> {
     let object = oid(&convert(env, &a[a.len() - 2], ty)?);
-    if ty == Type::RegType && env.objects()?.get(object).is_some() {
+    if let Some(kind) = env.objects()?.get(object).map(|of| of.securable()) {
         let mut by_oid = a.to_vec();
         by_oid[a.len() - 2] = Datum::Int(object.into());
-        return has_privilege(env, Securable::Type, &by_oid);
+        return has_privilege(env, kind, &by_oid);
     }
     match name_of(env, object, ty)? {
         Some(_) if object != 0 => holds(env, a, object, privilege),

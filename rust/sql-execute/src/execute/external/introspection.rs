@@ -45,7 +45,6 @@ pub(super) const FUNCTIONS: &[(&str, Scalar)] = &[
         Ok(found.map_or(Datum::Null, |of| Datum::Bool(d.searches(&of.name.schema))))
     }),
     // No function is written in SQL, and the built-in tablespaces have no location of their own.
-    ("pg_get_function_sqlbody(oid) text stable", |_, _| Ok(Datum::Null)),
     ("pg_tablespace_location(oid) text stable", |_, _| Ok(Datum::text(""))),
 ];
 

@@ -160,6 +160,9 @@ fn candidates(d: &Directory, ty: Type) -> Vec<Candidate<'_>> {
     match ty {
         Type::RegProc | Type::RegProcedure => procedures::ALL.iter().filter_map(|of| Some(Candidate {
             oid: of.oid, schema: of.schema(d)?, name: of.name.into(), arguments: of.parameters.iter().map(|ty| ty.0).collect(),
+        })).chain(d.routines().map(|of| Candidate {
+            oid: of.object.oid, schema: &of.object.name.schema, name: of.object.name.name.clone().into(),
+            arguments: of.routine.inputs().map(|input| of.type_oid(input.ty)).collect(),
         })).collect(),
         Type::RegOper | Type::RegOperator => OPERATORS.iter().map(|of| Candidate {
             oid: of.oid, schema: PG_CATALOG, name: of.name.into(), arguments: SmallVec::from_slice(&of.operands),
@@ -184,6 +187,7 @@ impl Candidate<'_> {
         let is_found = |of: &&Candidate<'_>| {
             of.name == self.name
                 && d.searches(of.schema)
+                && d.routine(of.oid).is_none_or(|own| own.is_visible())
                 && (!has_arguments(ty) || of.arguments == self.arguments)
         };
         let mut text = if has_dash(ty) {
@@ -223,6 +227,10 @@ fn search(env: &mut Env<'_, '_>, written: &str, ty: Type) -> Result<u32> {
         [schema, name] => of.name == name.as_str() && of.schema == schema.as_str(),
         _ => false,
     });
+    // Of several routines with one signature, the search finds the first.
+    if parts.len() == 1 {
+        found.retain(|of| d.routine(of.oid).is_none_or(|own| own.is_visible()));
+    }
     let (kind, state) = match ty {
         Type::RegProc | Type::RegProcedure => ("function", SqlState::UNDEFINED_FUNCTION),
         Type::RegOper | Type::RegOperator => ("operator", SqlState::UNDEFINED_FUNCTION),

@@ -177,7 +177,7 @@ fn rights_on(
     object: &Datum,
 ) -> Result<Option<(Securable, Rights)>> {
     let (directory, is_name) = (env.directory()?, matches!(object, Datum::Text(_)));
-    if kind == Securable::Type {
+    if let Securable::Type | Securable::Function = kind {
         return Ok(directory.guarded(oid(object)).map(|of| (kind, of.rights())));
     }
     if let Securable::Table | Securable::Sequence = kind {

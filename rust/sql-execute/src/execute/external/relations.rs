@@ -136,6 +136,11 @@ fn computed(env: &mut Env<'_, '_>, number: usize, directory: &Directory) -> Resu
             "routines" | "parameters" | "routine_privileges" | "role_routine_grants" => {
                 let all = procedures::installed(directory);
                 rows.extend(all.flat_map(|of| system::routine_rows(directory, relation, of)));
+                rows.extend(
+                    directory
+                        .routines()
+                        .flat_map(|of| system::defined_routine_rows(relation, of)),
+                );
             }
             _ => {}
         }

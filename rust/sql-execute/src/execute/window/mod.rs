@@ -8,7 +8,7 @@ use std::ops::Range;
 
 use aurora_datum::{Datum, Error, Function, Result, SqlState};
 
-use super::aggregate::{accumulator, skips};
+use super::aggregate::{Running, accumulator, skips};
 use super::env::{Env, Run};
 use super::expression::integer_of;
 use super::operator::{Node, Operator};
@@ -251,25 +251,27 @@ impl<'p> Calculation<'_, 'p> {
     /// The accumulator is carried over from row to row while the frame only grows at its end.
     fn aggregate(&self, env: &mut Env<'_, 'p>, function: &Function) -> Result<Rows<'p>> {
         let (arguments, counted) = self.aggregate_inputs(env, function)?;
-        let (context, mut results) = (&env.run.context, Rows::new(&env.run.memory, 1));
-        let (mut state, mut added, mut result) = (accumulator(function)?, 0..0, None);
+        let (call, mut results) = (self.call, Rows::new(&env.run.memory, 1));
+        let start =
+            |env: &mut Env<'_, 'p>| Running::new(env, accumulator(function)?, &call.arguments);
+        let (mut state, mut added, mut result) = (start(env)?, 0..0, None);
         let mut has_gap = false;
         for row in 0..self.partition.len() {
             env.tick()?;
             let [frame, own, after] = self.frame(env, row)?;
             let had_gap = std::mem::replace(&mut has_gap, !(own.is_empty() && after.is_empty()));
             if had_gap || frame.start != added.start || frame.end < added.end {
-                (state, added, result) = (accumulator(function)?, frame.start..frame.start, None);
+                (state, added, result) = (start(env)?, frame.start..frame.start, None);
             }
             for part in [added.end..frame.end, own, after] {
                 for number in counted[part.start]..counted[part.end] {
                     env.tick()?;
-                    state.add(context, arguments.row(number))?;
+                    state.add(env, arguments.row(number))?;
                     result = None;
                 }
             }
             added = frame;
-            let value = result.map_or_else(|| state.result(context), Ok)?;
+            let value = result.map_or_else(|| state.result(env), Ok)?;
             results.push([value.clone()])?;
             result = Some(value);
         }

@@ -17,7 +17,7 @@ mod routines;
 mod usage;
 
 pub use calls::call_rows;
-pub use routines::routine_rows;
+pub use routines::{defined_routine_rows, routine_rows};
 
 use super::rows::Declaration;
 

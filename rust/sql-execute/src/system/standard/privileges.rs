@@ -90,7 +90,7 @@ impl Granted {
     }
 }
 
-fn granted(
+pub(super) fn granted(
     d: &Directory,
     (kind, rights): (Securable, Rights),
     among: Privileges,

@@ -1,14 +1,15 @@
 //! Functions and their parameters. The executor has the list of functions, so it calls [`routine_rows`].
 
-use aurora_datum::Datum;
+use aurora_datum::{Datum, Declared, Volatility};
 
-use super::privileges::open_to_all;
-use crate::catalog::PG_CATALOG;
+use super::privileges::{granted, open_to_all};
+use crate::catalog::{Language, PG_CATALOG, RoutineKind};
+use crate::syntax::{Privileges, Securable};
 use crate::system::directory::{Directory, FIRST_VIEW};
 use crate::system::handlers::Described;
 use crate::system::information_schema::yes;
 use crate::system::oids::OWNER;
-use crate::system::procedures::Procedure;
+use crate::system::procedures::{Defined, Procedure};
 use crate::system::rows::{Declaration, Rows, empty, row};
 
 const FIRST: u32 = FIRST_VIEW + 1420;
@@ -54,7 +55,7 @@ pub(super) const RELATIONS: &[Declaration] = &[
          interval_precision:int4 udt_catalog:name udt_schema:name udt_name:name scope_catalog:name scope_schema:name \
          scope_name:name maximum_cardinality:int4 dtd_identifier:name parameter_default:varchar",
     ).filling("specific_catalog specific_schema specific_name data_type udt_catalog udt_schema udt_name ordinal_position \
-        parameter_mode is_result as_locator dtd_identifier"),
+        parameter_mode is_result as_locator dtd_identifier parameter_name parameter_default"),
     empty(FIRST + 2, "routine_privileges", ON_ROUTINES).live(),
     empty(FIRST + 3, "role_routine_grants", ON_ROUTINES).live(),
 ];
@@ -69,10 +70,45 @@ pub fn routine_rows(d: &Directory, view: &str, of: &Procedure) -> Rows {
             d.database(), schema, of.name, (!of.is_aggregate()).then_some("FUNCTION"), "0", "EXTERNAL", of.name, "INTERNAL", "GENERAL",
             yes(of.volatility == "i"), "MODIFIES", yes(of.is_strict()), "YES", 0, "INVOKER", "NO", "NO",
         ])],
-        "parameters" => (1_usize..).zip(&of.parameters).map(|(number, ty)| typed(ty, row![number, "IN", "NO", "NO", number.to_string()])).collect(),
+        "parameters" => (1_usize..).zip(&of.parameters).map(|(number, ty)| typed(ty, row![number, "IN", "NO", "NO", number.to_string(), (), ()])).collect(),
         _ => {
             let grants = open_to_all(d, OWNER, "EXECUTE", view == "routine_privileges");
             grants.iter().map(|one| one.row(d, row![schema, specific, d.database(), schema, of.name])).collect()
+        }
+    }
+}
+
+/// The same for a user's routine. A role sees those that it may call, and the source of its own.
+#[rustfmt::skip]
+pub fn defined_routine_rows(view: &str, of: Defined<'_>) -> Rows {
+    let (Defined { d, object, routine }, role) = (of, of.d.settings.identity.current().oid);
+    let (schema, name, specific) = (&object.name.schema, &object.name.name, format!("{}_{}", object.name.name, object.oid));
+    let is_owner = d.objects.has_privileges_in(role, object.rights.owner, d.database());
+    let is_hidden = !is_owner && object.rights.held(Securable::Function, &d.objects.inherited_in(role, d.database())).is_empty();
+    let typed = |ty: Option<Declared>, rest: Vec<Datum>| {
+        let columns = match ty {
+            Some(Declared::Exact(ty)) if ty.is_row_type() => row![ty.element().map_or("USER-DEFINED", |_| "ARRAY"), d.database(), d.type_name(ty).schema, ty.name()],
+            Some(ty) => type_columns(d, &ty.described()),
+            None => vec![Datum::Null; 4],
+        };
+        [row![d.database(), schema, specific], columns, rest].concat()
+    };
+    let has_result = routine.kind != RoutineKind::Procedure;
+    match view {
+        "routines" | "parameters" if is_hidden => Rows::new(),
+        "routines" => vec![typed(has_result.then_some(routine.result), row![
+            d.database(), schema, name, routine.aggregation.is_none().then(|| routine.kind.to_string().to_ascii_uppercase()),
+            has_result.then_some("0"), if routine.language == Language::Sql { "SQL" } else { "EXTERNAL" }, is_owner.then(|| of.quoted_body()),
+            of.language().1.to_ascii_uppercase(), "GENERAL", yes(routine.volatility == Volatility::Immutable), "MODIFIES",
+            has_result.then(|| yes(routine.is_strict)), "YES", 0, if routine.is_security_definer { "DEFINER" } else { "INVOKER" }, "NO", "NO",
+        ])],
+        "parameters" => (1_usize..).zip(&routine.parameters).map(|(number, own)| typed(Some(own.ty), row![
+            number, if !own.mode.is_output() { "IN" } else if own.mode.is_input() { "INOUT" } else { "OUT" }, "NO", "NO", number.to_string(),
+            Some(&own.name).filter(|name| !name.is_empty()), of.default_text(own).filter(|_| is_owner),
+        ])).collect(),
+        _ => {
+            let grants = granted(d, (Securable::Function, object.rights.clone()), Privileges::EXECUTE, view == "routine_privileges");
+            grants.iter().map(|one| one.row(d, row![schema, specific, d.database(), schema, name])).collect()
         }
     }
 }

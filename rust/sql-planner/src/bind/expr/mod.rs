@@ -453,6 +453,12 @@ impl Binder<'_> {
                     .unwrap_or_else(|| names.to_vec());
                 Some(names.into_iter().zip(types).collect())
             }
+            ExprKind::Routine(call, _) if !call.columns.is_empty() => Some(
+                call.columns
+                    .iter()
+                    .map(|of| (of.name.clone(), of.ty.base()))
+                    .collect(),
+            ),
             // The row of a table in an outer join.
             ExprKind::Case(cases) if cases.len() == 3 && cases[1] == Expr::null(Type::Record) => {
                 self.fields_of(&cases[2])

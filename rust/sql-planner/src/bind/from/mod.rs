@@ -313,6 +313,11 @@ impl Binder<'_> {
                 with_ordinality,
                 lateral: _,
             } => {
+                if let Some(source) =
+                    self.routine_source(name, args, *with_ordinality, alias.as_ref())?
+                {
+                    return Ok(source);
+                }
                 let (written, mut name) = (name, self.function_name(name)?);
                 let arguments = self.in_clause(Clause::Plain("functions in FROM"), |binder| {
                     binder.call_arguments(&mut name, args)

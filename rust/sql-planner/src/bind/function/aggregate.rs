@@ -10,7 +10,7 @@ use crate::bind::query::group::Groups;
 use crate::bind::scope::Clause;
 use crate::bind::{Binder, unsupported};
 use crate::error::{fail, not_an_aggregate};
-use crate::plan::{AggregateCall, Expr, SlotSet, SortKey};
+use crate::plan::{AggregateCall, Expr, ExprKind, SlotSet, SortKey};
 
 /// The aggregates that take WITHIN GROUP.
 const ORDERED_SET: [&str; 3] = ["percentile_cont", "percentile_disc", "mode"];
@@ -142,6 +142,10 @@ impl Binder<'_> {
             return not_an_aggregate(name);
         }
         if call.distinct {
+            let arguments = match arguments.first().map(|of| &of.kind) {
+                Some(ExprKind::Routine(defined, own)) if defined.fold.is_some() => own,
+                _ => &arguments,
+            };
             arguments
                 .iter()
                 .try_for_each(|argument| check_comparable(argument.ty))?;

@@ -47,7 +47,7 @@ impl Call<'_> {
         )
     }
 
-    fn has_aggregate_syntax(&self) -> bool {
+    pub fn has_aggregate_syntax(&self) -> bool {
         self.distinct
             || self.filter.is_some()
             || !self.order.is_empty()
@@ -83,9 +83,8 @@ impl Binder<'_> {
         if let Some(range) = self.range_constructor(function)? {
             return Ok(range);
         }
-        let name = self.function_name(name)?;
         let mut call = Call {
-            name,
+            name: String::new(),
             arguments: &[],
             distinct: false,
             order: &[],
@@ -94,7 +93,7 @@ impl Binder<'_> {
         };
         match args {
             FunctionArguments::None => {}
-            FunctionArguments::Subquery(query) if call.name == "array" => {
+            FunctionArguments::Subquery(query) if self.function_name(name)? == "array" => {
                 return self.array_subquery(query);
             }
             FunctionArguments::Subquery(_) => {
@@ -116,6 +115,10 @@ impl Binder<'_> {
                 }
             }
         }
+        if let Some(value) = self.routine_value(function, &call)? {
+            return Ok(value);
+        }
+        call.name = self.function_name(name)?;
         match over {
             Some(window) => self.window_call(&call, window),
             None => self.plain_call(&mut call),
@@ -164,6 +167,11 @@ impl Binder<'_> {
     }
 
     pub(super) fn written_arguments(&mut self, arguments: &[FunctionArg]) -> Result<Vec<Expr>> {
+        if let Some((address, values)) = self.routines.bound.take()
+            && (address, values.len()) == (arguments.as_ptr().addr(), arguments.len())
+        {
+            return Ok(values);
+        }
         if let [FunctionArg::Unnamed(FunctionArgExpr::Wildcard)] = arguments {
             return Ok(Vec::new());
         }

@@ -9,7 +9,10 @@ use crate::bind::function::resolve;
 use crate::bind::{Binder, Namespace, on_row};
 use crate::catalog::SqlColumn;
 use crate::plan::Expr;
-use crate::syntax::overloads::{BUILT_IN, Overload, compared_pairs, with_marks, without_marks};
+use crate::syntax::overloads::{
+    BUILT_IN, Overload, compared_pairs, with_marks, with_overload_schemas,
+};
+use crate::syntax::routines::{called_names, routine_mark};
 use crate::syntax::{name_parts, parse_expr, parse_query, query_text};
 
 #[derive(Default)]
@@ -90,6 +93,21 @@ impl Binder<'_> {
         }
     }
 
+    /// Notes the name of a user's routine, which gets the mark of its OID.
+    pub(crate) fn note_routine(&mut self, written: &ast::ObjectName, oid: u32) {
+        if let (Some(overloads), Some(first)) = (
+            &mut self.overloads,
+            written.0.first().and_then(|part| part.as_ident()),
+        ) {
+            overloads.found.extend(Overload::of_function(
+                self.text,
+                first,
+                BUILT_IN,
+                routine_mark(oid),
+            ));
+        }
+    }
+
     /// What the FROM clause of a subquery has used says nothing about the operator before it.
     pub(crate) fn forget_overload(&mut self) {
         if let Some(overloads) = &mut self.overloads {
@@ -139,12 +157,19 @@ pub(crate) fn marked_text(
     bind: impl FnOnce(&mut Binder<'_>) -> Result<()>,
 ) -> Result<Option<String>> {
     let mut installed = names.objects.extensions(&names.path.database);
-    if !installed.any(|of| of.as_type().is_some())
+    let text = with_overload_schemas(&query_text(tree), &|_| None);
+    let is_routine = |name: &Vec<String>| {
+        names
+            .objects
+            .routines(names.path, name)
+            .is_ok_and(|of| !of.is_empty())
+    };
+    if !installed.any(|of| of.as_type().is_some()) && !called_names(&text).iter().any(is_routine)
         || names.path.dialect != crate::syntax::Dialect::Postgres
     {
         return Ok(None);
     }
-    let text = without_marks(&query_text(tree));
+
     let mut binder = Binder::new(&text, Some(names));
     binder.overloads = Some(Overloads::default());
     bind(&mut binder)?;

@@ -11,7 +11,7 @@ use crate::bind::expr::without_parentheses;
 use crate::bind::scope::Column;
 use crate::bind::{Binder, Rows};
 use crate::error::fail;
-use crate::plan::{Expr, ExprKind, Shape};
+use crate::plan::{Expr, ExprKind, Shape, Slot};
 use crate::syntax::ALL_FIELDS;
 
 /// A field of a composite value.
@@ -262,24 +262,35 @@ impl Binder<'_> {
                 columns.push(column);
                 continue;
             };
-            for (position, field) in fields.iter().enumerate() {
-                let (slot, value) = (
-                    self.new_slot(&field.name),
-                    field_at(&column.expr(), position, field),
-                );
-                let (ty, modifier) = field.ty.base_with(field.modifier);
-                columns.push(Column {
-                    name: field.name.clone(),
-                    slot,
-                    ty,
-                    modifier,
-                    base: None,
-                    shape: value.shape,
-                });
-                values.push((slot, value));
-            }
+            let (own, computed) = self.columns_of_fields(&column, fields);
+            columns.extend(own);
+            values.extend(computed);
         }
         Rows::new(rows.plan.computing(values), columns)
+    }
+
+    /// A column for each field of a row, and the values of those columns.
+    pub(in crate::bind) fn columns_of_fields(
+        &mut self,
+        row: &Column,
+        fields: &[CompositeField],
+    ) -> (Vec<Column>, Vec<(Slot, Expr)>) {
+        let column = |(position, field): (usize, &CompositeField)| {
+            let (slot, value) = (
+                self.new_slot(&field.name),
+                field_at(&row.expr(), position, field),
+            );
+            let (ty, modifier) = field.ty.base_with(field.modifier);
+            (
+                Column {
+                    modifier,
+                    shape: value.shape,
+                    ..Column::new(&field.name, slot, ty)
+                },
+                (slot, value),
+            )
+        };
+        fields.iter().enumerate().map(column).unzip()
     }
 }
 

@@ -89,6 +89,9 @@ pub fn bind_domain_default(
     text: String,
     base: &SqlColumn,
 ) -> Result<DomainExpr> {
+    let marked =
+        parse_expr(&text).and_then(|tree| crate::bind::marked_on_row(names, &tree, "", &[]));
+    let text = marked.ok().flatten().map_or(text, |tree| tree.to_string());
     new_expr(names, text, |binder, tree| {
         let value = binder.expr_in(Clause::Default, tree)?;
         binder.assign(value, base)

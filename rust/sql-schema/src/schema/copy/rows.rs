@@ -8,12 +8,12 @@ use sqlparser::ast;
 
 use super::faults;
 use super::format::Record;
-use crate::bind::{DomainRule, bind_default, bind_domain_rules};
+use crate::bind::{DomainRule, bind_domain_rules};
 use crate::catalog::{ColumnDefault, SqlColumn, SqlTable};
 use crate::execute::{Evaluate, resolve_external, stored_value};
 use crate::plan::{Expr, ExprKind};
 use crate::schema::Ddl;
-use crate::syntax::{parse_expr, refuse};
+use crate::syntax::refuse;
 
 /// Where the values of a column come from.
 enum Source {
@@ -62,7 +62,7 @@ impl Ddl<'_> {
                         Source::Default(Expr::constant(value.clone(), column.ty))
                     }
                     (None, ColumnDefault::Expression(text)) => {
-                        let (expr, needed) = bind_default(text, &parse_expr(text)?, column)?;
+                        let (expr, needed) = self.bound_default(text, column)?;
                         slots = needed.max(slots);
                         Source::Default(expr)
                     }

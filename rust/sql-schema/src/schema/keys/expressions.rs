@@ -78,7 +78,7 @@ fn needs_session(part: &Expr) -> bool {
                 !matches!(function.body, Body::Scalar(_))
                     && session_functions().all(|known| known != *function)
             }
-            ExprKind::Setting(_) => false,
+            ExprKind::Routine(..) | ExprKind::Setting(_) => false,
             _ => true,
         }
 }

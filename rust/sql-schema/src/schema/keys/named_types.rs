@@ -18,6 +18,7 @@ use crate::schema::alter::Alteration;
 use crate::schema::constraints::Target;
 use crate::schema::recompute::Member;
 use crate::settings::Settings;
+use crate::syntax::routines::marked_routines;
 use crate::syntax::{marked_types, with_type_marks};
 
 /// The parts of a table that name certain types.
@@ -29,12 +30,17 @@ pub(in crate::schema) struct TypeUsers {
     pub columns: Vec<usize>,
 }
 
-/// The names and the positions for [`TypeUsers`]. `is_wanted` gets the OID of a type.
+/// The names and the positions for [`TypeUsers`]. `is_wanted` gets the OID of a type or a routine.
 pub(in crate::schema) fn parts_naming(
     table: &Table,
     is_wanted: &dyn Fn(u32) -> bool,
 ) -> (Vec<String>, Vec<usize>) {
-    let names_it = |text: &str| marked_types(text).into_iter().any(is_wanted);
+    let names_it = |text: &str| {
+        marked_types(text)
+            .into_iter()
+            .chain(marked_routines(text))
+            .any(is_wanted)
+    };
     let mut members = Vec::new();
     for ((subject, label), text) in &table.definition.annotations {
         if let Subject::Member(name) = subject
@@ -127,7 +133,14 @@ impl Ddl<'_> {
     /// Locks the tables whose expressions name the type with an OID, or one that is built from it.
     pub(in crate::schema) fn lock_type_users(&self, oid: u32) -> Result<Vec<TypeUsers>> {
         let objects = self.objects()?;
-        let is_wanted = |named| objects.type_with(named).is_some_and(|ty| ty.uses(oid));
+        let is_wanted = |named| {
+            named == oid
+                || objects
+                    .get(named)
+                    .and_then(|of| of.as_routine())
+                    .is_some_and(|of| of.types().any(|ty| ty.uses(oid)))
+                || objects.type_with(named).is_some_and(|ty| ty.uses(oid))
+        };
         let mut tables: Vec<Arc<Table>> = Vec::new();
         for named in objects.with_referring(oid).filter(|of| is_wanted(of.oid)) {
             tables.extend(self.lock_mentioning(named.oid, |table| {
@@ -147,7 +160,7 @@ impl Ddl<'_> {
         Ok(users.collect())
     }
 
-    /// Declares the expressions that name a type again, after it has changed.
+    /// Declares the expressions that name a type or a routine again, after it has changed.
     pub(in crate::schema) fn follow_named_type(&self, oid: u32) -> Result<()> {
         // The owner of a type need not own the tables that use it.
         let mut settings = Settings::clone(self.settings);

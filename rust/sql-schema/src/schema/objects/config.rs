@@ -170,7 +170,7 @@ impl Ddl<'_> {
         })
     }
 
-    fn check_setting(&self, name: &str, value: Option<&str>) -> Result<()> {
+    pub(super) fn check_setting(&self, name: &str, value: Option<&str>) -> Result<()> {
         let mut tried = Settings::default();
         // Each session checks for itself that it may take the role.
         if name != "role" {

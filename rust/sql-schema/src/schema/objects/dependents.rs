@@ -6,6 +6,7 @@ use aurora_datum::{Definition, DomainExpr, Error, Field, Modifier, Result, SqlSt
 use aurora_engine::Table;
 
 use super::find::{Found, Wanted};
+use super::routines::{callers, routines_using};
 use super::types::{is_row_type_used, row_oid};
 use crate::catalog::{
     ColumnDefault, DEFAULT_DATABASE, FullName, Object, ObjectBody, Serial, Use, Used, View,
@@ -91,6 +92,7 @@ impl Item {
                 let name = match (of.kind(), of.as_type()) {
                     (ObjectKind::Type, Some(ty)) => d.type_text(ty, Modifier::None),
                     (ObjectKind::View | ObjectKind::Sequence, _) => d.relation_text(*oid),
+                    (ObjectKind::Function, _) => of.signature(),
                     _ => of.name.last().to_owned(),
                 };
                 format!("{} {name}", of.kind())
@@ -114,7 +116,7 @@ impl Item {
     }
 }
 
-fn tables(directory: &Directory) -> impl Iterator<Item = (&Relation, &Arc<Table>)> {
+pub(super) fn tables(directory: &Directory) -> impl Iterator<Item = (&Relation, &Arc<Table>)> {
     directory
         .relations()
         .filter_map(|relation| Some((relation, relation.as_table()?)))
@@ -284,6 +286,7 @@ fn dependents(directory: &Directory, item: &Item) -> (Vec<Item>, Vec<Item>) {
             others.extend(views_using(directory, Used::Table(table.stable_id().0)));
             others.extend(naming(directory, relation.oid));
             others.extend(typed);
+            others.extend(routines_using(directory, relation.oid));
         }
     }
     let is_owned = |object: &&Arc<Object>| matches!(object.body, ObjectBody::Sequence(_, Some((owner, own))) if owner == table.stable_id().0 && id.is_none_or(|id| id == own));
@@ -308,7 +311,7 @@ fn of_object(directory: &Directory, object: &Object) -> (Vec<Item>, Vec<Item>) {
             .chain(others.map(|other| Item::Object(other.oid)))
             .collect()
     };
-    let others = match object.body {
+    let mut others: Vec<Item> = match object.body {
         ObjectBody::Database => return (contents(), Vec::new()),
         ObjectBody::Schema => contents(),
         ObjectBody::Extension => super::extensions::dependents(directory, object),
@@ -317,7 +320,7 @@ fn of_object(directory: &Directory, object: &Object) -> (Vec<Item>, Vec<Item>) {
             .chain(views_using(directory, Used::Collation(object.oid)))
             .collect(),
         ObjectBody::Role(_) => Vec::new(),
-        ObjectBody::Routine(_) => Vec::new(),
+        ObjectBody::Routine(_) => callers(directory, object.oid),
         ObjectBody::View(_) | ObjectBody::Sequence(..) => naming(directory, object.oid),
         ObjectBody::Enum(_) | ObjectBody::Type(_) => {
             let directory = &directory.mentioning(object.oid);
@@ -336,6 +339,7 @@ fn of_object(directory: &Directory, object: &Object) -> (Vec<Item>, Vec<Item>) {
                 .collect()
         }
     };
+    others.extend(routines_using(directory, object.oid));
     let owned = match &object.body {
         ObjectBody::Type(Definition::Range(range)) => vec![Item::Object(range.multirange_oid)],
         // It may be dropped with its schema or its owner's objects, and its range type cannot stay without it.
@@ -346,7 +350,7 @@ fn of_object(directory: &Directory, object: &Object) -> (Vec<Item>, Vec<Item>) {
 }
 
 /// The checks, indexes and generated columns of a table that name the type with an OID.
-fn expressions_with(table: &Table, oid: u32) -> Vec<Item> {
+pub(super) fn expressions_with(table: &Table, oid: u32) -> Vec<Item> {
     let (members, columns) = parts_naming(table, &|named| named == oid);
     let column =
         |at: usize| Item::Column(table.name.clone(), table.schema.columns()[at].name.clone());

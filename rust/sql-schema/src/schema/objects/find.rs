@@ -12,6 +12,7 @@ use crate::catalog::{
 use crate::error::{OrSql, fail, part_of_catalog};
 use crate::schema::Ddl;
 use crate::syntax::ObjectKind;
+use crate::syntax::routines::marked_routine;
 use crate::system::{Directory, Relation, RelationKind};
 
 #[derive(Clone)]
@@ -155,6 +156,7 @@ impl Ddl<'_> {
                 Some(found) if found.is_predefined() => return Err(part_of_catalog(&found.name)),
                 found => found.and_then(|found| objects.get(found.oid)),
             },
+            ObjectKind::Function => marked_routine(name).and_then(|oid| objects.get(oid)),
             ObjectKind::Role => objects.named(&FullName::of_role(&name[0])),
             ObjectKind::Type | ObjectKind::Domain => objects.find_type(path, name)?,
             _ => {

@@ -10,7 +10,7 @@ use super::find::{Found, Wanted};
 use super::roles::INVALID_GRANT;
 use crate::catalog::{
     EVERYONE, FullName, Grant, Guarded, Object, ObjectBody, PUBLIC, Rights, Serial, User, denied,
-    is_system_schema, note,
+    note,
 };
 use crate::error::fail;
 use crate::schema::Ddl;
@@ -60,7 +60,7 @@ impl Ddl<'_> {
     ) -> Result<()> {
         let grantees = self.grantees(how)?;
         let kind = match target.kind {
-            Securable::Function => return self.change_function_privileges(listed, target, how),
+            Securable::Function => ObjectKind::Function,
             Securable::Database => ObjectKind::Database,
             Securable::Schema => ObjectKind::Schema,
             Securable::Sequence => ObjectKind::Sequence,
@@ -114,24 +114,6 @@ impl Ddl<'_> {
             name => self.hold_role(&self.user(name)?),
         };
         how.grantees.iter().map(grantee).collect()
-    }
-
-    /// All functions are built in, and everyone may call them. So there is nothing to store.
-    fn change_function_privileges(
-        &self,
-        listed: Option<Privileges>,
-        target: &GrantTarget,
-        how: &Granting,
-    ) -> Result<()> {
-        applicable(listed, Securable::Function, &"a function")?;
-        for schema in target.names.iter().flatten() {
-            if !is_system_schema(schema) {
-                self.container(&self.path().name(schema, ""))?;
-            } else if how.is_revoke {
-                return Err(Error::unsupported("revoking a built-in function"));
-            }
-        }
-        Ok(())
     }
 
     /// Checks that a new column may have a type, and keeps that from changing.

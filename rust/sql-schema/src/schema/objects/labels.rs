@@ -8,7 +8,7 @@ use aurora_datum::{
 };
 use aurora_engine::Table;
 
-use crate::bind::{bind_default, bind_domain_rules};
+use crate::bind::bind_domain_rules;
 use crate::catalog::{ColumnDefault, Object, ObjectBody, SqlColumn, View, internal_name};
 use crate::error::OrSql;
 use crate::schema::Ddl;
@@ -191,7 +191,7 @@ impl Ddl<'_> {
         let mut column = alteration.table.columns[position].clone();
         if !old.is_generated {
             let text = relabelled(&old.column, &old.text, labels, |text| {
-                Ok(bind_default(text, &parse_expr(text)?, &column).is_ok())
+                Ok(self.bound_default(text, &column).is_ok())
             })?;
             return alteration.set_default(position, ColumnDefault::Expression(text));
         }
@@ -296,7 +296,7 @@ impl Ddl<'_> {
     fn bind_domain(&self, domain: Type) -> Result<()> {
         let column = SqlColumn::new(String::new(), domain, Modifier::None)?;
         if let Some(default) = column.domain_default() {
-            bind_default(&default.text, &parse_expr(&default.text)?, &column)?;
+            self.bound_default(&default.text, &column)?;
         }
         self.binding(|names| bind_domain_rules(names, &column, 0, &mut 1))
             .map(drop)

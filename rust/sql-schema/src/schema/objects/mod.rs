@@ -19,6 +19,7 @@ mod owned;
 mod rename;
 mod renumber;
 mod roles;
+mod routines;
 mod sequences;
 mod store;
 mod types;
@@ -91,6 +92,7 @@ impl Ddl<'_> {
                 text,
             } => self.comment(*kind, name, part.as_ref(), text.clone()),
             ObjectStatement::Maintenance(statement) => self.maintain(&statement.work),
+            ObjectStatement::Routine(statement) => self.run_on_routines(statement),
             ObjectStatement::Role(statement) => self.run_on_roles(statement),
         }?;
         Ok(statement.tag())

@@ -83,6 +83,9 @@ impl Ddl<'_> {
             }
             return self.store_type(&moved, false);
         }
+        if object.as_routine().is_some() {
+            return self.move_routine(&moved);
+        }
         if let ObjectBody::Collation(_) = object.body {
             return self.move_collation(object, &moved);
         }

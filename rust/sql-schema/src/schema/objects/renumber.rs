@@ -1,14 +1,18 @@
 //! Gives stored definitions other OIDs and ids for what they refer to.
 
-use aurora_datum::{Definition, Domain, EnumType, Result, Type, UserType};
+use std::sync::Arc;
+
+use aurora_datum::{Declared, Definition, Domain, EnumType, Result, Type, UserType};
 use aurora_engine::{Table, TableSpec};
 use rustc_hash::FxHashMap;
 
+use crate::catalog::routines::{Callee, Routine};
 use crate::catalog::{
     Object, ObjectBody, TextCollation, Used, declared_type, note, type_declaration,
 };
 use crate::schema::Ddl;
 use crate::schema::keys::replace_types;
+use crate::syntax::routines::renumber_routine_marks;
 use crate::syntax::{relation_oids, renumber_type_marks, with_relations};
 
 /// New numbers by old ones. What it does not list keeps its number.
@@ -28,8 +32,9 @@ impl Renumbering {
         self.tables.get(&old).copied().unwrap_or(old)
     }
 
-    /// Changes the `regclass` literals of a stored text.
+    /// Changes the `regclass` literals and the calls of a stored text.
     fn text(&self, text: &str) -> String {
+        let text = &*renumber_routine_marks(text, &|oid| self.oid(oid));
         if relation_oids(text)
             .iter()
             .all(|oid| !self.oids.contains_key(oid))
@@ -68,11 +73,12 @@ impl Renumbering {
             range.multirange_oid = self.oid(range.multirange_oid);
         }
         if let Definition::Domain(Domain {
-            default: Some(default),
-            ..
+            default, checks, ..
         }) = &mut new
         {
-            default.text = self.text(&default.text);
+            for expr in checks.iter_mut().map(|of| &mut of.condition).chain(default) {
+                expr.text = self.text(&expr.text);
+            }
         }
         new
     }
@@ -101,13 +107,46 @@ impl Renumbering {
             self.declaration(&mut column.collation);
             if let Some(generation) = &mut column.generation {
                 renumber_type_marks(&mut generation.text, &|oid| self.oid(oid));
+                generation.text = renumber_routine_marks(&generation.text, &|oid| self.oid(oid));
             }
         }
         for ((_, label), text) in &mut spec.annotations {
+            *text = renumber_routine_marks(text, &|oid| self.oid(oid));
             if label.starts_with(note::COLLATION) || label.starts_with(note::PART_TYPE) {
                 self.declaration(text);
             } else if note::has_expression(label) {
                 renumber_type_marks(text, &|oid| self.oid(oid));
+            }
+        }
+    }
+
+    fn routine(&self, routine: &mut Routine) {
+        let retype = |declared: &mut Declared| {
+            if let Declared::Exact(ty) = declared {
+                *ty = self.ty(*ty);
+            }
+        };
+        for parameter in &mut routine.parameters {
+            retype(&mut parameter.ty);
+            parameter.default = parameter.default.as_ref().map(|text| self.text(text));
+        }
+        retype(&mut routine.result);
+        routine.source = renumber_routine_marks(&routine.source, &|oid| self.oid(oid));
+        routine
+            .uses
+            .iter_mut()
+            .for_each(|oid| *oid = self.oid(*oid));
+        if let Some(parts) = &mut routine.aggregation {
+            retype(&mut parts.state);
+            for callee in parts
+                .finish
+                .iter_mut()
+                .chain(&mut parts.combine)
+                .chain([&mut parts.transition])
+            {
+                if let Callee::Routine(oid) = callee {
+                    *oid = self.oid(*oid);
+                }
             }
         }
     }
@@ -120,6 +159,7 @@ impl Renumbering {
         match &mut new.body {
             ObjectBody::Sequence(_, Some((owner, _))) => *owner = self.table(*owner),
             ObjectBody::Type(definition) => *definition = self.definition(definition),
+            ObjectBody::Routine(routine) => self.routine(Arc::make_mut(routine)),
             ObjectBody::View(view) => {
                 view.query = self.text(&view.query);
                 view.columns

@@ -147,7 +147,11 @@ impl Ddl<'_> {
         if object.rights.grants.is_none()
             && matches!(
                 object.kind(),
-                ObjectKind::Schema | ObjectKind::View | ObjectKind::Sequence | ObjectKind::Type
+                ObjectKind::Schema
+                    | ObjectKind::View
+                    | ObjectKind::Sequence
+                    | ObjectKind::Type
+                    | ObjectKind::Function
             )
         {
             object.rights =

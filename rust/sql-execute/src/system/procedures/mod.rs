@@ -1,6 +1,11 @@
-//! The built-in functions as `pg_proc` lists them.
+//! Functions as `pg_proc` lists them. This file has the built-in ones.
+
+mod defined;
 
 use aurora_datum::{Array, Body, Datum, Function, Type, Volatility, quoted};
+
+pub use defined::Defined;
+pub(super) use defined::SQL_LANGUAGE;
 
 use super::directory::Directory;
 use super::extensions::{PG_EXTENSION, PG_PROC};

@@ -1,0 +1,84 @@
+//! The copies of functions that checks, indexes and generated columns hold.
+//!
+//! The engine computes those expressions for every interface, without a session or a catalog. So a stored call carries the
+//! function, and each object whose name appears in its body. The planner finds an index by comparing stored calls, so the
+//! copies depend on no session and have no comments or grants.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use aurora_datum::Extension;
+
+use crate::catalog::names::{PUBLIC, SearchPath};
+use crate::catalog::{Object, Objects};
+use crate::syntax::routines::all_names;
+
+impl Object {
+    /// Where a function finds names if no session calls it.
+    pub fn embedded_path(&self) -> SearchPath {
+        let path = SearchPath {
+            database: self.name.database.clone(),
+            schemas: vec![self.name.schema.clone(), PUBLIC.to_owned()],
+            ..SearchPath::default()
+        };
+        let own = self.as_routine().and_then(|of| {
+            of.settings
+                .iter()
+                .find(|setting| setting.0 == "search_path")
+        });
+        own.and_then(|(_, text)| path.with_text(text))
+            .unwrap_or(path)
+    }
+}
+
+impl Objects {
+    pub fn of_copies(copies: Vec<Object>) -> Objects {
+        Objects::new(copies)
+    }
+
+    /// A function with all the objects that it may need.
+    pub fn embedded_for(&self, function: &Arc<Object>) -> Objects {
+        let (mut pending, mut copies) = (vec![function.clone()], BTreeMap::new());
+        while let Some(object) = pending.pop() {
+            if copies.contains_key(&object.oid) {
+                continue;
+            }
+            copies.insert(
+                object.oid,
+                Object::new(object.oid, object.name.clone(), object.body.clone()),
+            );
+            let database = &object.name.database;
+            pending.extend(
+                ["", &object.name.schema]
+                    .into_iter()
+                    .filter_map(|schema| self.schema(database, schema))
+                    .cloned(),
+            );
+            let Some(routine) = object.as_routine() else {
+                continue;
+            };
+            let named = routine
+                .types()
+                .filter_map(|ty| ty.defined_oid())
+                .chain(routine.callees());
+            pending.extend(
+                named
+                    .filter_map(|oid| self.get(oid))
+                    .filter(|of| of.as_view().is_none())
+                    .cloned(),
+            );
+            let path = object.embedded_path();
+            for parts in all_names(&routine.source) {
+                pending.extend(self.routines(&path, &parts).unwrap_or_default());
+                pending.extend(self.find_type(&path, &parts).ok().flatten().cloned());
+                let extension = parts.last().and_then(|name| Extension::needed_for(name));
+                pending.extend(
+                    extension
+                        .and_then(|name| self.extension(database, name))
+                        .cloned(),
+                );
+            }
+        }
+        Objects::new(copies.into_values().collect())
+    }
+}

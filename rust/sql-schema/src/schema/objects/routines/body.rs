@@ -1,0 +1,156 @@
+//! Checks the body of a new routine.
+
+use aurora_datum::{Coercion, Declared, Error, Result, Type, coercion, quoted};
+
+use super::{INVALID_DEFINITION, invalid};
+use crate::bind::{BodyStatement, Namespace, bind_body_statement};
+use crate::catalog::{FullName, Language, Object, Routine, Used};
+use crate::schema::{Ddl, is_schema_change};
+use crate::syntax::routines::with_changed_tables;
+use crate::syntax::{self, Parsed, statements, with_from_items, with_types};
+
+fn qualified(name: &FullName) -> String {
+    format!("{}.{}", quoted(&name.schema), quoted(&name.name))
+}
+
+/// `columns` has the types that the last statement returns.
+fn check_result(routine: &Routine, columns: Option<&[Type]>) -> Result<()> {
+    let Declared::Exact(result) = routine.result else {
+        return Ok(());
+    };
+    let fits = |from: Type, to: Type| {
+        coercion(from, to.base()).is_some_and(|needed| needed <= Coercion::Assignment)
+    };
+    let wanted: Vec<Type> = match result.base().fields() {
+        Some(fields) => fields.iter().map(|of| of.ty).collect(),
+        None if result == Type::Record => {
+            routine.outputs().filter_map(|of| of.ty.exact()).collect()
+        }
+        None => vec![result],
+    };
+    let detail = match columns {
+        None => "The last statement must be a query, or have RETURNING.".to_owned(),
+        Some([only]) if fits(*only, result) => return Ok(()),
+        Some(_) if wanted.is_empty() => return Ok(()),
+        Some(given) if given.len() != wanted.len() => format!(
+            "The last statement returns {} columns instead of {}.",
+            given.len(),
+            wanted.len()
+        ),
+        Some(given) => match given
+            .iter()
+            .zip(&wanted)
+            .find(|(from, to)| !fits(**from, **to))
+        {
+            Some((from, to)) => format!("The last statement returns {from} instead of {to}."),
+            None => return Ok(()),
+        },
+    };
+    Err(Error::new(
+        INVALID_DEFINITION,
+        format!("return type mismatch in function declared to return {result}"),
+    )
+    .with_detail(detail))
+}
+
+impl Ddl<'_> {
+    /// Checks a quoted body. `object` has no OID yet.
+    pub(super) fn check_body(&self, object: &Object, routine: &Routine) -> Result<()> {
+        match routine.language {
+            Language::Sql => self
+                .bind_body(&object.name.name, routine)
+                .map(drop)
+                .map_err(Error::without_position),
+            _ => Ok(()),
+        }
+    }
+
+    /// Binds the statements of a SQL body. The others, and all those of a polymorphic routine, are only parsed and give `None`.
+    fn bind_body(&self, name: &str, routine: &Routine) -> Result<Vec<Option<BodyStatement>>> {
+        let arguments: Option<Vec<_>> = routine
+            .inputs()
+            .map(|of| Some((of.name.clone(), of.ty.exact()?)))
+            .collect();
+        let own_path = routine
+            .settings
+            .iter()
+            .find(|of| of.0 == "search_path")
+            .and_then(|of| self.path().with_text(&of.1));
+        let catalog = self.catalog()?;
+        let names = Namespace::new(&catalog, own_path.as_ref().unwrap_or(self.path()))?;
+        let mut bound = Vec::new();
+        for text in statements(&routine.source) {
+            bound.push(match (syntax::parse(text)?, &arguments) {
+                (Parsed::Sql(tree), Some(arguments))
+                    if !is_schema_change(&tree)
+                        && !syntax::first_word(text).eq_ignore_ascii_case("call") =>
+                {
+                    Some(bind_body_statement(&names, &tree, name, arguments)?)
+                }
+                _ => None,
+            });
+        }
+        if arguments.is_some() {
+            check_result(
+                routine,
+                bound
+                    .last()
+                    .and_then(|last| last.as_ref()?.columns.as_deref()),
+            )?;
+        }
+        Ok(bound)
+    }
+
+    /// Makes the names in an unquoted body independent of the caller's search path, and records what they stand for.
+    pub(super) fn pin_names(&self, name: &str, routine: &mut Routine) -> Result<()> {
+        if routine.inputs().any(|of| of.ty.is_polymorphic()) {
+            return invalid(
+                "SQL function with unquoted function body cannot have polymorphic arguments",
+            );
+        }
+        let (directory, mut texts) = (self.directory()?, Vec::new());
+        for statement in self.bind_body(name, routine)? {
+            let BodyStatement { text, uses, .. } = statement
+                .ok_or_else(|| Error::unsupported("this statement in an unquoted function body"))?;
+            let named = std::cell::RefCell::new(Vec::new());
+            let relation = |parts: &[String]| {
+                let found = directory.find(parts).ok()??;
+                named.borrow_mut().push(found.oid);
+                Some(qualified(&found.name))
+            };
+            // Any other item of FROM is a WITH query.
+            let text = with_from_items(&text, &|parts, _| {
+                uses.iter()
+                    .any(|of| of.written == parts)
+                    .then(|| relation(parts))?
+            });
+            texts.push(self.with_qualified_types(&with_changed_tables(&text, &relation))?);
+            routine.uses.extend(named.take());
+            routine
+                .uses
+                .extend(uses.iter().filter_map(|of| match of.target {
+                    Used::Type(oid) => Some(oid),
+                    _ => None,
+                }));
+        }
+        routine.source = texts.join(";\n");
+        Ok(())
+    }
+
+    /// Adds their schemas to the names of users' types.
+    pub(in crate::schema) fn with_qualified_types(&self, text: &str) -> Result<String> {
+        let objects = self.objects()?;
+        let defined = |parts: &[String]| {
+            Ok(objects
+                .find_type(self.path(), parts)?
+                .and_then(|of| of.as_type()))
+        };
+        Ok(with_types(text, &|written, _| {
+            let (ty, _) = syntax::type_of(written, &defined).ok()?;
+            Some(
+                qualified(&objects.get(ty.defined_oid()?)?.name)
+                    + ty.element().map_or("", |_| "[]"),
+            )
+        }))
+    }
+}

@@ -1,0 +1,96 @@
+//! What depends on a routine, and which routines depend on something else.
+
+use aurora_datum::Result;
+
+use crate::catalog::{Guarded, Object};
+use crate::schema::Ddl;
+use crate::schema::objects::dependents::{Item, expressions_with, tables, types_that};
+use crate::syntax::routines::marked_routines;
+use crate::syntax::{ObjectKind, Privileges};
+use crate::system::Directory;
+
+/// The routines that name the type, the relation or the routine with an OID.
+pub(in crate::schema) fn routines_using(directory: &Directory, oid: u32) -> Vec<Item> {
+    let users = directory.objects.referring(oid).filter(|of| {
+        of.as_routine().is_some_and(|of| {
+            of.uses.contains(&oid)
+                || of.callees().contains(&oid)
+                || of.types().any(|ty| ty.defined_oid() == Some(oid))
+        })
+    });
+    users.map(|of| Item::Object(of.oid)).collect()
+}
+
+/// The views, domains and parts of tables that call the routine with an OID.
+pub(in crate::schema) fn callers(directory: &Directory, oid: u32) -> Vec<Item> {
+    let (directory, calls_it) = (&directory.mentioning(oid), |text: &str| {
+        marked_routines(text).contains(&oid)
+    });
+    let mut items = types_that(directory.objects.referring(oid), &|_| false, &|of| {
+        calls_it(&of.text)
+    });
+    let views = directory
+        .relations()
+        .filter(|of| of.as_view().is_some_and(|view| calls_it(&view.query)));
+    items.extend(views.map(|of| Item::Object(of.oid)));
+    for (relation, table) in tables(directory) {
+        items.extend(expressions_with(table, oid));
+        let columns = relation
+            .attributes
+            .iter()
+            .filter(|of| of.generated_in.is_none() && of.default.as_deref().is_some_and(calls_it));
+        items.extend(columns.map(|of| Item::Default(table.name.clone(), of.name.clone())));
+    }
+    items
+}
+
+impl Ddl<'_> {
+    /// Keeps the routines that a new stored text calls from being dropped. Python's writes run them without a role, so the
+    /// session needs the right to call them.
+    pub(in crate::schema) fn share_routines(&self, text: &str) -> Result<()> {
+        for oid in marked_routines(text) {
+            let Some(object) = self.objects()?.get(oid).cloned() else {
+                continue;
+            };
+            self.authority()?.require(
+                Guarded::Object(self.share_object(&object)?),
+                Privileges::EXECUTE,
+            )?;
+        }
+        Ok(())
+    }
+
+    /// Stores a new version of a routine. Checks, indexes and generated columns hold copies of the functions that they call,
+    /// so they are declared again.
+    pub(super) fn store_routine(&self, object: &Object) -> Result<()> {
+        let before = self.objects()?;
+        self.store(object)?;
+        // A migration often repeats a definition, which must not rebuild an index.
+        if before
+            .get(object.oid)
+            .is_some_and(|old| old.row() == object.row())
+        {
+            return Ok(());
+        }
+        let (objects, inventory) = (self.objects()?, self.inventory()?);
+        for caller in objects
+            .of_kind(ObjectKind::Function)
+            .filter(|_| !object.name.is_temporary())
+        {
+            let domains = Vec::from_iter(
+                objects
+                    .referring(caller.oid)
+                    .filter(|of| of.as_domain().is_some()),
+            );
+            let is_stored =
+                !domains.is_empty() || !inventory.tables_mentioning(caller.oid).is_empty();
+            if is_stored && objects.embedded_for(caller).get(object.oid).is_some() {
+                self.follow_named_type(caller.oid)?;
+                domains
+                    .iter()
+                    .try_for_each(|domain| self.store_type(domain, false))?;
+            }
+        }
+        Ok(())
+    }
+}
