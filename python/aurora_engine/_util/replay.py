@@ -17,18 +17,26 @@ class _SourceError(Exception):
 
 
 class _Replay:
-    """Reads rows on demand and remembers them, so that the transaction's limits stop an endless iterator."""
+    """Reads rows on demand and remembers them, until they are too many for memory."""
 
     def __init__(self, rows: Iterable[Any]) -> None:
         self._unread = iter(rows)
-        self._read: list[Any] = []
+        self._read: list[Any] | None = []
+
+    def _aurora_stop_recording(self) -> None:
+        """The write calls this when its rows spill to a temporary file."""
+        self._read = None
 
     def __iter__(self) -> Iterator[Any]:
+        if self._read is None:
+            fault = "the write met a conflict, and its rows were too many to keep for a retry"
+            raise _SourceError(Retryable(f"{fault}; call it again with a new iterator"))
         yield from self._read
         try:
             for row in self._unread:
-                # An iterator may fill the same dict or list again for its next row.
-                self._read.append(row.copy() if type(row) in (dict, list) else row)
+                if self._read is not None:
+                    # An iterator may fill the same dict or list again for its next row.
+                    self._read.append(row.copy() if type(row) in (dict, list) else row)
                 yield row
         except Retryable as error:
             raise _SourceError(error) from None

@@ -203,5 +203,6 @@ pub use txn::{Commit, Frozen, Isolation, Mode, OwnChange, Snapshot, Txn};
 pub use write::actions::Atomic;
 pub use write::batch::NewRows;
 pub use write::for_update::LockingCursor;
+pub use write::queued_rows::QueuedRows;
 pub use write::row_writers::RowWriter;
 pub use write::tokens::{Purged, TOKEN_BYTES_MAX};

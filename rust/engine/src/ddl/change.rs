@@ -13,7 +13,6 @@ use crate::schema::definition::{Definition, Subject, Timing};
 use crate::schema::evolve::{Alter, NewConstraint};
 use crate::schema::table::Table;
 use crate::txn::Txn;
-use crate::txn::deferred::Pending;
 
 /// A change of one table within a transaction.
 #[derive(Clone, PartialEq, Debug)]
@@ -42,12 +41,11 @@ impl<V: Volume> Engine<V> {
         let SchemaChange::DropConstraint(constraint) = change else {
             return self.apply_change(txn, name, change);
         };
-        // Set the constraint's deferred violations aside, so that they do not block its drop. Restore them afterwards,
-        // because a rollback to a savepoint may bring the constraint back.
-        let is_own = |of: &mut Pending| of.table.name == name && of.constraint == *constraint;
-        let own: Vec<_> = txn.deferred.pending.lock().extract_if(.., is_own).collect();
+        // The constraint's deferred violations must not block its drop. They stay, because a rollback to a savepoint may
+        // bring the constraint back.
+        txn.deferred.dropping = Some((name.to_owned(), constraint.clone()));
         let changed = self.apply_change(txn, name, change);
-        txn.deferred.pending.lock().extend(own);
+        txn.deferred.dropping = None;
         changed
     }
 

@@ -368,7 +368,7 @@ impl<V: Volume> Engine<V> {
     fn begin_serializable(&self) -> Txn {
         let watch = self.committing.lock().conflicts.watch(self.published());
         let mut txn = self.begin_txn(Isolation::Serializable, true, || self.published());
-        txn.reads = Some(Arc::new(Reads::new(self.config.tx_bytes_max, watch)));
+        txn.reads = Some(Arc::new(Reads::new(self.read_set_bytes_max(), watch)));
         txn
     }
 

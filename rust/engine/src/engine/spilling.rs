@@ -6,11 +6,16 @@ use aurora_proto::Volume;
 
 use crate::engine::Engine;
 use crate::error::EngineError;
-use crate::spill::{Sorter, SpillSpace, SpillStore};
+use crate::spill::{Sorter, SpillQueue, SpillSpace, SpillStore, Spillable};
 use crate::txn::Txn;
 
 /// A smaller buffer stays in memory even when memory is short, because a spilled commit needs more than this.
 const CROWDING_BYTES_MIN: u64 = 512 << 10;
+/// A queue spills as a write buffer would with this many bytes for each item. That is about eight times an item's size,
+/// so the queues together stay well below the threshold.
+const QUEUE_ITEM_WEIGHT: u64 = 2048;
+/// A queue never spills fewer items.
+const QUEUE_ITEMS_MIN: u64 = 8;
 
 impl<V: Volume> Engine<V> {
     /// Lets transactions outgrow memory, here and in the replicas that are created from this engine later. Only the
@@ -21,6 +26,12 @@ impl<V: Volume> Engine<V> {
 
     pub(crate) fn spill_threshold(&self) -> u64 {
         self.config.tx_spill_bytes.min(self.config.tx_bytes_max)
+    }
+
+    /// The size at which the read set of a new serializable transaction becomes coarser.
+    pub(super) fn read_set_bytes_max(&self) -> u64 {
+        let share = (self.config.free_memory)() as u64 / 64;
+        self.spill_threshold().min(share).max(CROWDING_BYTES_MIN)
     }
 
     /// Creates a temporary file.
@@ -57,9 +68,30 @@ impl<V: Volume> Engine<V> {
     /// Spills the write buffer if it is full. Call it before a write, so that a full disk fails the write without effect.
     #[inline]
     pub(crate) fn spill_if_full(&self, txn: &mut Txn) -> Result<(), EngineError> {
+        self.spill_queues_if_full(txn)?;
         let factor = 1 + u64::from(txn.writes.spills_early);
         match self.must_spill(factor * txn.memory_bytes()) {
             true => self.spill_writes(txn),
+            false => Ok(()),
+        }
+    }
+
+    /// Spills the queued foreign key actions and the postponed violations, if they are many.
+    #[inline]
+    pub(crate) fn spill_queues_if_full(&self, txn: &mut Txn) -> Result<(), EngineError> {
+        self.spill_queue_if_full(&mut txn.deferred.waiting)?;
+        self.spill_queue_if_full(&mut txn.deferred.running_actions)?;
+        self.spill_queue_if_full(&mut *txn.deferred.pending.lock())
+    }
+
+    #[inline]
+    fn spill_queue_if_full(
+        &self,
+        queue: &mut SpillQueue<impl Spillable>,
+    ) -> Result<(), EngineError> {
+        let items = queue.unspilled_len() as u64;
+        match items >= QUEUE_ITEMS_MIN && self.must_spill(items * QUEUE_ITEM_WEIGHT) {
+            true => queue.spill(&|| self.spill_space()),
             false => Ok(()),
         }
     }

@@ -7,6 +7,7 @@
 //! large `DELETE`. So a reader of an index checks each entry against its row, if the transaction has changed that row.
 //! The exception is a table that the transaction has locked for schema changes: there, removals are always buffered.
 
+use std::ops::Bound;
 use std::sync::Arc;
 
 use aurora_page::{KeyBuf, Value, ValueRef, encode_row};
@@ -22,6 +23,9 @@ use crate::schema::table::Table;
 use crate::storage::row::RowView;
 use crate::txn::deferred::Violation;
 use crate::txn::{EntryWrites, Isolation, Row, Txn, Write};
+
+/// The number of index entries that a long search reads in one batch.
+pub(crate) const ENTRIES_AT_ONCE: usize = 4096;
 
 /// Unique index entries that collided with another row when they were added. The rows of a batch may swap values, so
 /// these are checked again at the end of the batch.
@@ -239,29 +243,52 @@ impl<V: Volume> Engine<V> {
         range: &RangeSpec,
         most: usize,
     ) -> Attempt<Vec<KeyBuf>> {
-        let mut limit = most;
+        let (mut keys, mut after, mut limit) = (Vec::new(), None, most);
         loop {
-            let spec = RangeSpec {
-                limit: Some(limit),
-                ..range.clone()
-            };
-            let mut cursor = self.range(txn, &index.tree, spec)?;
-            let (mut keys, mut read) = (Vec::new(), 0);
-            while let Some(block) = cursor.next_block(self)? {
-                read += block.len();
-                for entry in block.rows()? {
-                    let key = index.row_key(table, |at| entry.value(at))?;
-                    if self.is_current(txn, (table, index), &key, &entry)? {
-                        keys.push(key);
-                    }
-                }
-            }
-            if read < limit || keys.len() >= most {
+            after = self.append_rows_in(
+                txn,
+                (table, index),
+                (range, after.as_ref()),
+                limit,
+                &mut keys,
+            )?;
+            if after.is_none() || keys.len() >= most {
                 keys.truncate(most);
                 return Ok(keys);
             }
-            limit = limit.saturating_mul(4);
+            limit = limit.saturating_mul(4).min(ENTRIES_AT_ONCE);
         }
+    }
+
+    /// Reads up to `limit` entries of an ascending range that follow the entry `after`, and appends the primary keys of
+    /// those that are current. Returns the last entry if it has reached the limit.
+    pub(crate) fn append_rows_in(
+        &self,
+        txn: &Txn,
+        (table, index): (&Table, &Index),
+        (range, after): (&RangeSpec, Option<&KeyBuf>),
+        mut limit: usize,
+        keys: &mut Vec<KeyBuf>,
+    ) -> Attempt<Option<KeyBuf>> {
+        let low = after.map_or_else(|| range.low.clone(), |key| Bound::Excluded(key.clone()));
+        let spec = RangeSpec {
+            limit: Some(limit),
+            ..RangeSpec::between([low, range.high.clone()])
+        };
+        let mut cursor = self.range(txn, &index.tree, spec)?;
+        while let Some(block) = cursor.next_block(self)? {
+            for entry in block.rows()? {
+                let key = index.row_key(table, |at| entry.value(at))?;
+                if self.is_current(txn, (table, index), &key, &entry)? {
+                    keys.push(key);
+                }
+                limit -= 1;
+                if limit == 0 {
+                    return Ok(Some(index.tree.key_of(&entry.values()?)?));
+                }
+            }
+        }
+        Ok(None)
     }
 
     /// Whether the index entry still matches the row with primary key `key`, after the transaction's own changes.

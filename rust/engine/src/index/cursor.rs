@@ -11,10 +11,11 @@ use crate::engine::Engine;
 use crate::error::{Attempt, EngineError, Stop};
 use crate::index::intersection::RowSet;
 use crate::read::cursor::{Block, Cursor, RangeSpec};
+use crate::read::merged;
 use crate::schema::index::Index;
 use crate::schema::table::{Table, schema_changed};
 use crate::storage::row::RowView;
-use crate::txn::Txn;
+use crate::txn::{TableChanges, Txn};
 
 /// The cursor looks up rows in batches, called rounds. This is the maximum size of a round.
 const ROUND: usize = 64;
@@ -41,6 +42,9 @@ pub struct IndexCursor {
     /// The keys of changed rows that were already returned. Such a row may revert to its stored entry further along the
     /// range, and must not be returned twice.
     returned_keys: FxHashSet<KeyBuf>,
+    /// The table's changes at the moment when `returned_keys` became too large to grow further. From then on, a row is
+    /// returned only at the entry that it had at that moment.
+    baseline: Option<Box<TableChanges>>,
     /// If set, only rows in this set are looked up, because the caller's filter would discard all others anyway.
     row_filter: Option<Arc<RowSet>>,
 }
@@ -127,6 +131,7 @@ impl<V: Volume> Engine<V> {
             pending: Pending::Rows(VecDeque::new()),
             had_writes_at_open: !txn.writes.is_empty(),
             returned_keys: FxHashSet::default(),
+            baseline: None,
             row_filter: None,
             round: Vec::new(),
             sources: Vec::new(),
@@ -270,7 +275,9 @@ impl IndexCursor {
             looked_up?;
             let (mut rows, mut changed) = (Vec::with_capacity(self.found.len()), Vec::new());
             for ((row, key), entry) in self.found.iter().zip(keys).zip(&self.sources) {
-                if self.returned_keys.contains(key) {
+                if self.returned_keys.contains(key)
+                    || !self.matches_baseline(engine, txn, key, entry)?
+                {
                     continue;
                 }
                 rows.extend(match (txn.writes.get(&self.table, key)?.as_deref(), row) {
@@ -289,7 +296,15 @@ impl IndexCursor {
                 });
             }
             // Record the returned keys last, because a cache miss above makes the retry repeat the whole round.
-            self.returned_keys.extend(changed);
+            if self.baseline.is_none() && !changed.is_empty() {
+                self.returned_keys.extend(changed);
+                if txn.is_spilled()
+                    && engine
+                        .must_spill((2 * size_of::<KeyBuf>() * self.returned_keys.len()) as u64)
+                {
+                    self.baseline = Some(Box::new(txn.writes.copy_of(self.table.id)));
+                }
+            }
             self.found.clear();
             self.round.clear();
             self.sources.clear();
@@ -299,6 +314,24 @@ impl IndexCursor {
             }
         }
         Ok(None)
+    }
+
+    /// Whether the row had this entry in the baseline, if there is one.
+    fn matches_baseline<V: Volume>(
+        &self,
+        engine: &Engine<V>,
+        txn: &Txn,
+        key: &KeyBuf,
+        entry: &RowView,
+    ) -> Attempt<bool> {
+        let Some(baseline) = &self.baseline else {
+            return Ok(true);
+        };
+        let mut row = engine.look_up_at(self.entries.point(), &self.table, key)?;
+        if let Some(write) = baseline.get(key)? {
+            row = merged(&self.table, row, &write)?;
+        }
+        Ok(self.check(engine, txn, row, entry)?.is_some())
     }
 
     /// Returns the row if it still matches the index entry.

@@ -355,7 +355,7 @@ impl Cursor {
                 self.narrow(read, &rows)?;
             }
             if let (Some(reads), Some(read)) = (&self.reads, read) {
-                reads.note_range(read)?;
+                reads.note_range(read);
             }
             self.left -= rows.len();
             self.ahead.expected = self.ahead.expected.saturating_sub(rows.len());

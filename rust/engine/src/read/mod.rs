@@ -82,7 +82,7 @@ impl<V: Volume> Engine<V> {
         self.check_definition_in(txn, table)?;
         let keys = keys.get(found.len()..).unwrap_or_default();
         if let Some(reads) = &txn.reads {
-            keys.iter().try_for_each(|key| reads.note_key(table, key))?;
+            keys.iter().for_each(|key| reads.note_key(table, key));
         }
         if txn.writes.table(table.id).is_some() {
             for key in keys {
@@ -116,7 +116,7 @@ impl<V: Volume> Engine<V> {
     #[inline]
     fn stored(&self, txn: &Txn, table: &Arc<Table>, key: &[u8]) -> Attempt<Option<RowView>> {
         if let Some(reads) = &txn.reads {
-            reads.note_key(table, key)?;
+            reads.note_key(table, key);
         }
         self.look_up(txn, table, key)
     }

@@ -12,10 +12,12 @@
 //! | `run_merge`, `cursor` | reading several runs in key order |
 //! | `tiers` | keeping the number of runs small |
 //! | `sorter` | an external sort |
+//! | `queue` | a queue of unsorted items |
 
 mod block;
 mod cursor;
 mod filter;
+mod queue;
 mod run;
 pub(crate) mod run_merge;
 mod sorter;
@@ -24,6 +26,7 @@ pub(crate) mod store;
 mod tiers;
 
 pub(crate) use cursor::{KeyRange, RecordCursor};
+pub(crate) use queue::{SpillQueue, Spillable};
 pub(crate) use run::{Run, RunWriter};
 pub(crate) use sorter::{Sorted, Sorter};
 pub(crate) use space::SpillSpace;

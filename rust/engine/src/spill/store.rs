@@ -15,6 +15,9 @@ pub trait SpillStore: Send + Sync {
 
     /// Whether memory is so short that a buffer of this size should spill before it reaches its threshold.
     fn is_crowded_by(&self, bytes: usize) -> bool;
+
+    /// Whether the files take memory themselves.
+    fn is_in_memory(&self) -> bool;
 }
 
 /// An append-only temporary file of blocks.
@@ -99,6 +102,10 @@ impl SpillStore for MemorySpillStore {
     fn create(&self) -> Result<Box<dyn SpillFile>, EngineError> {
         let (store, blocks) = (self.clone(), Mutex::default());
         Ok(Box::new(MemoryFile { store, blocks }))
+    }
+
+    fn is_in_memory(&self) -> bool {
+        true
     }
 
     fn is_crowded_by(&self, _bytes: usize) -> bool {

@@ -1,16 +1,17 @@
 //! Deferred constraint state: violations that a transaction may still repair, queued foreign key actions, and its `SET
 //! CONSTRAINTS` choices.
 
-use std::collections::VecDeque;
 use std::sync::Arc;
 
 use aurora_page::{KeyBuf, Value};
 use rustc_hash::FxHashMap;
+use serde::{Deserialize, Serialize};
 
 use crate::schema::definition::Timing;
 use crate::schema::index::Entry;
 use crate::schema::spelling::Spellings;
 use crate::schema::table::Table;
+use crate::spill::{SpillQueue, Spillable};
 use crate::sync::Mutex;
 use crate::txn::{Isolation, Txn};
 
@@ -34,8 +35,49 @@ pub(crate) enum Violation {
     Duplicate(Entry),
 }
 
+/// A [`Violation`] in a temporary file.
+#[derive(Serialize, Deserialize)]
+pub(crate) enum StoredViolation {
+    Orphans(Vec<Value>, Cause),
+    Duplicate(Vec<u8>, Vec<Value>, Option<usize>),
+}
+
+impl Spillable for Pending {
+    type Stored = (usize, String, Timing, StoredViolation, u64);
+
+    fn store(&self, number_of: &mut dyn FnMut(&Arc<Table>) -> usize) -> Self::Stored {
+        let violation = match self.violation.clone() {
+            Violation::Orphans(values, cause) => StoredViolation::Orphans(values, cause),
+            Violation::Duplicate(it) => {
+                StoredViolation::Duplicate(it.key.into_vec(), it.values, it.unique)
+            }
+        };
+        let (table, constraint) = (number_of(&self.table), self.constraint.clone());
+        (table, constraint, self.timing, violation, self.savepoints)
+    }
+
+    fn load(stored: Self::Stored, tables: &[Arc<Table>]) -> Pending {
+        let (table, constraint, timing, violation, savepoints) = stored;
+        let violation = match violation {
+            StoredViolation::Orphans(values, cause) => Violation::Orphans(values, cause),
+            StoredViolation::Duplicate(key, values, unique) => Violation::Duplicate(Entry {
+                key: key.into(),
+                values,
+                unique,
+            }),
+        };
+        Pending {
+            table: tables[table].clone(),
+            constraint,
+            timing,
+            violation,
+            savepoints,
+        }
+    }
+}
+
 /// Which write has left rows without a parent.
-#[derive(Clone, Copy, PartialEq, Eq)]
+#[derive(Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Cause {
     Child,
     ParentDeleted,
@@ -61,15 +103,55 @@ pub(crate) struct ParentChange {
     pub respelled: Vec<KeyBuf>,
 }
 
+/// An action, with the number of savepoints created before it.
+pub(crate) type QueuedAction = (ParentChange, u64);
+
+impl Spillable for QueuedAction {
+    type Stored = (
+        [usize; 3],
+        Vec<Value>,
+        Option<Vec<Value>>,
+        Vec<Vec<u8>>,
+        u64,
+    );
+
+    fn store(&self, number_of: &mut dyn FnMut(&Arc<Table>) -> usize) -> Self::Stored {
+        let (change, savepoints) = self.clone();
+        let (parent, child) = (number_of(&change.parent), number_of(&change.link.child));
+        let respelled = change.respelled.into_iter().map(KeyBuf::into_vec).collect();
+        let link = [parent, child, change.link.position];
+        (link, change.old, change.new, respelled, savepoints)
+    }
+
+    fn load(stored: Self::Stored, tables: &[Arc<Table>]) -> QueuedAction {
+        let ([parent, child, position], old, new, respelled, savepoints) = stored;
+        let (parent, child) = (tables[parent].clone(), tables[child].clone());
+        let respelled = respelled.into_iter().map(KeyBuf::from_vec).collect();
+        let link = Link { child, position };
+        (
+            ParentChange {
+                parent,
+                link,
+                old,
+                new,
+                respelled,
+            },
+            savepoints,
+        )
+    }
+}
+
 /// The progress of one foreign key action.
 pub(crate) struct ActionProgress {
     pub parent_change: ParentChange,
     pub spellings: Option<Spellings>,
-    /// The keys of the child rows that referenced the old values.
+    /// One batch of the keys of the child rows that referenced the old values.
     pub keys: Vec<KeyBuf>,
+    /// The index entry after which the next batch begins. `None` if this batch is the last.
+    pub next_after: Option<KeyBuf>,
     /// The number of `keys` already processed.
     pub done: usize,
-    /// Whether the action has waited for a lock since it read `keys`.
+    /// Whether the action has waited for a lock since it read its first batch.
     pub has_waited: bool,
 }
 
@@ -84,10 +166,10 @@ pub(crate) struct ConstraintModes {
 pub(crate) struct Deferred {
     /// Whether foreign key actions wait for the end of the statement, whose later writes still use the old values.
     pub actions_wait: bool,
-    /// The postponed actions, each with the number of savepoints created before it.
-    pub waiting: VecDeque<(ParentChange, u64)>,
+    /// The postponed actions.
+    pub waiting: SpillQueue<QueuedAction>,
     /// The running actions: those of one write, and those that they cascade to.
-    pub running_actions: VecDeque<(ParentChange, u64)>,
+    pub running_actions: SpillQueue<QueuedAction>,
     /// The progress of the first running action. If `None`, its child rows are looked up again.
     pub action_progress: Option<Box<ActionProgress>>,
     /// The number of child rows that actions have found since `running_actions` was last empty.
@@ -96,8 +178,12 @@ pub(crate) struct Deferred {
     pub action_counts: FxHashMap<(u64, bool), u64>,
     /// Foreign keys and deferrable unique indexes are checked at the end of the present statement.
     pub until_statement_ends: bool,
+    /// While `until_statement_ends` is set, it applies to all unique indexes.
+    pub uniques_wait: bool,
+    /// The table and the name of a constraint that is being dropped, whose violations are not due meanwhile.
+    pub dropping: Option<(String, String)>,
     pub choices: ConstraintModes,
-    pub pending: Mutex<Vec<Pending>>,
+    pub pending: Mutex<SpillQueue<Pending>>,
     /// The number of entries in `pending` that the last check left for the commit.
     pub seen: usize,
     /// Writes neither check foreign keys nor run their actions.
@@ -184,11 +270,13 @@ impl Txn {
         (constraint, timing): (&str, Timing),
         violation: Violation,
     ) -> bool {
-        let may_wait = timing != Timing::Immediate || matches!(violation, Violation::Orphans(..));
+        let may_wait = self.deferred.uniques_wait
+            || timing != Timing::Immediate
+            || matches!(violation, Violation::Orphans(..));
         let waits = may_wait && self.deferred.until_statement_ends
             || self.deferred.defers(constraint, timing);
         if waits {
-            self.deferred.pending.lock().push(Pending {
+            self.deferred.pending.lock().push_back(Pending {
                 table: table.clone(),
                 constraint: constraint.to_owned(),
                 timing,

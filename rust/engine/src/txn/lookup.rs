@@ -50,7 +50,36 @@ pub(super) fn cursor_from(
     WriteCursor::open(memory.unwrap_or_default(), runs, (tree, range), &|_| true)
 }
 
+/// The changes of one table at one moment.
+pub(crate) struct TableChanges {
+    table: ObjectId,
+    memory: Vec<(KeyBuf, Slot)>,
+    runs: Option<Arc<Runs>>,
+}
+
+impl TableChanges {
+    pub fn get(&self, key: &KeyBuf) -> Result<Option<Write>, EngineError> {
+        match (
+            self.memory.binary_search_by(|(own, _)| own.cmp(key)),
+            &self.runs,
+        ) {
+            (Ok(index), _) => Ok(self.memory[index].1.clone()),
+            (Err(_), Some(runs)) => runs.get(self.table, key),
+            (Err(_), None) => Ok(None),
+        }
+    }
+}
+
 impl Writes {
+    /// Copies the table's changes in memory, and shares its runs.
+    pub fn copy_of(&self, table: ObjectId) -> TableChanges {
+        TableChanges {
+            table,
+            memory: self.memory_range(table, KeyRange::default(), usize::MAX),
+            runs: self.visible_runs().cloned(),
+        }
+    }
+
     /// The change of a table's row.
     #[inline]
     pub fn get(&self, table: &Table, key: &[u8]) -> Result<Option<Cow<'_, Write>>, EngineError> {

@@ -42,6 +42,7 @@ use crate::txn::prepared::Prepared;
 use crate::txn::read_set::Reads;
 
 pub use frozen::Frozen;
+pub(crate) use lookup::TableChanges;
 pub(crate) use runs::WriteCursor;
 pub use writes::OwnChange;
 pub(crate) use writes::{

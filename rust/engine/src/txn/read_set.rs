@@ -14,6 +14,8 @@ use crate::txn::conflicts::Watch;
 
 /// The overhead in bytes of a read set entry, excluding its key.
 const ENTRY_OVERHEAD_BYTES: u64 = 96;
+/// The number of neighboring reads that one coarsening merges.
+const MERGED_READS: usize = 8;
 
 /// A key range that was read: `low` inclusive, `high` exclusive. `None` is unbounded.
 #[derive(Clone)]
@@ -28,8 +30,42 @@ struct ReadSetEntries {
     keys: FxHashMap<u64, (Arc<Table>, KeyBuf)>,
     ranges: Vec<ReadRange>,
     bytes: u64,
+    /// The size after the last coarsening, which cannot go below one range for each tree.
+    coarsened_bytes: u64,
     /// The reads are known to be unchanged from the snapshot up to this LSN.
     valid_at: Option<Lsn>,
+}
+
+impl ReadSetEntries {
+    /// Merges neighboring reads into ranges. The commit then also fails for a change between them, which is safe.
+    #[cold]
+    fn coarsen(&mut self) {
+        let mut reads = std::mem::take(&mut self.ranges);
+        reads.extend(
+            self.keys
+                .drain()
+                .map(|(_, (table, key))| ReadRange::of_key(&table, &key)),
+        );
+        let tree = |read: &ReadRange| (read.table.id, read.table.since);
+        reads.sort_by(|a, b| (tree(a), &a.low).cmp(&(tree(b), &b.low)));
+        let trees = reads.chunk_by(|a, b| tree(a) == tree(b));
+        for group in trees.flat_map(|reads| reads.chunks(MERGED_READS)) {
+            let highest = group
+                .iter()
+                .map(|read| &read.high)
+                .max_by_key(|high| (high.is_none(), *high));
+            self.ranges.push(ReadRange {
+                high: highest.cloned().flatten(),
+                ..group[0].clone()
+            });
+        }
+        self.bytes = self
+            .ranges
+            .iter()
+            .map(|read| ENTRY_OVERHEAD_BYTES + read.key_bytes() as u64)
+            .sum();
+        self.coarsened_bytes = self.bytes;
+    }
 }
 
 /// A running comparison of reads with the state at `point` (`read::versions`).
@@ -70,21 +106,20 @@ impl Reads {
     }
 
     /// Records a point read.
-    pub fn note_key(&self, table: &Arc<Table>, key: &[u8]) -> Result<(), EngineError> {
+    pub fn note_key(&self, table: &Arc<Table>, key: &[u8]) {
         let mut noted = self.noted.lock();
         noted.valid_at = None;
         let hash = key_hash(table.id, key);
         if noted.keys.contains_key(&hash) {
-            return Ok(());
+            return;
         }
-        self.charge(&mut noted, key.len())?;
+        self.charge(&mut noted, key.len());
         let key = KeyBuf::from_slice(key);
         noted.keys.insert(hash, (table.clone(), key));
-        Ok(())
     }
 
     /// Records a range read, merging it with the previous range if they are adjacent.
-    pub fn note_range(&self, range: ReadRange) -> Result<(), EngineError> {
+    pub fn note_range(&self, range: ReadRange) {
         let mut noted = self.noted.lock();
         noted.valid_at = None;
         if let Some(last) = noted.ranges.last_mut()
@@ -92,31 +127,22 @@ impl Reads {
         {
             if last.high.is_some() && last.high == range.low {
                 last.high = range.high;
-                return Ok(());
+                return;
             }
             if last.low.is_some() && last.low == range.high {
                 last.low = range.low;
-                return Ok(());
+                return;
             }
         }
-        let bytes = [&range.low, &range.high];
-        let bytes = bytes.into_iter().flatten().map(|key| key.len()).sum();
-        self.charge(&mut noted, bytes)?;
+        self.charge(&mut noted, range.key_bytes());
         noted.ranges.push(range);
-        Ok(())
     }
 
-    fn charge(&self, noted: &mut ReadSetEntries, key_bytes: usize) -> Result<(), EngineError> {
-        let got = noted.bytes + ENTRY_OVERHEAD_BYTES + key_bytes as u64;
-        if got > self.bytes_max {
-            return Err(EngineError::TransactionTooLarge {
-                what: "bytes of keys in the read set of a serializable transaction",
-                limit: self.bytes_max,
-                got,
-            });
+    fn charge(&self, noted: &mut ReadSetEntries, key_bytes: usize) {
+        if noted.bytes > self.bytes_max.max(2 * noted.coarsened_bytes) {
+            noted.coarsen();
         }
-        noted.bytes = got;
-        Ok(())
+        noted.bytes += ENTRY_OVERHEAD_BYTES + key_bytes as u64;
     }
 
     /// Returns the hashes of the keys read, and the ranges read.
@@ -151,6 +177,10 @@ impl ReadRange {
             low: Some(low),
             high: Some(high),
         }
+    }
+
+    fn key_bytes(&self) -> usize {
+        self.low.iter().chain(&self.high).map(|key| key.len()).sum()
     }
 
     /// The error for a range that was read at `snapshot` and changed at `by`.

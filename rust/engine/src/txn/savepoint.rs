@@ -5,7 +5,7 @@ use rustc_hash::FxHashMap;
 
 use crate::error::EngineError;
 use crate::txn::attached::Attached;
-use crate::txn::deferred::ConstraintModes;
+use crate::txn::deferred::{ConstraintModes, QueuedAction};
 use crate::txn::drafts::Draft;
 use crate::txn::{Txn, Writes, Written};
 
@@ -81,7 +81,11 @@ impl Txn {
         self.check_open("rollback to a savepoint")?;
         let at = self.writes.mark(savepoint)?;
         // If the temporary file is unreadable, end the transaction, so that it cannot commit the unwanted changes.
-        self.writes.undo_to(at).inspect_err(|_| self.close())?;
+        let is_older = |(_, savepoints): &QueuedAction| *savepoints < savepoint.0;
+        (self.writes.undo_to(at))
+            .and_then(|()| self.deferred.waiting.truncate_to_last(is_older))
+            .and_then(|()| self.deferred.running_actions.truncate_to_last(is_older))
+            .inspect_err(|_| self.close())?;
         for mark in self.writes.savepoint_stack[at..].iter_mut().rev() {
             if let Some(schema) = mark.schema.take() {
                 (self.writes.drafts, self.writes.tables) = schema;
@@ -92,14 +96,6 @@ impl Txn {
             // Others may now alter the remaining tables, which must not fail this transaction's commit.
             self.writes.tables.retain(|id, _| trees.contains(id));
             self.locks.release_since(savepoint.0);
-        }
-        for running_actions in [
-            &mut self.deferred.waiting,
-            &mut self.deferred.running_actions,
-        ] {
-            running_actions.truncate(
-                running_actions.partition_point(|(_, savepoints)| *savepoints < savepoint.0),
-            );
         }
         self.deferred.action_progress = None;
         self.attached

@@ -37,6 +37,8 @@ const LOCKS_AHEAD: usize = 4096;
 const ROWS_AHEAD: usize = 32;
 /// The most rows that actions process per call, so that the caller can check for an interrupt.
 const ROWS_AT_ONCE: usize = 256;
+/// How often a long cascade may visit a row on average.
+const VISITS_PER_CHANGE_MAX: u64 = 8;
 
 /// Writes that happen together or not at all. They may violate foreign keys in between.
 pub struct Atomic {
@@ -54,6 +56,11 @@ impl Txn {
         let atomic = self.open_atomic()?;
         self.deferred.actions_wait = true;
         Ok(atomic)
+    }
+
+    /// Lets rows share unique values until the outermost [`Atomic`] ends, so that its batches can swap them.
+    pub fn postpone_unique_checks(&mut self) {
+        self.deferred.uniques_wait = true;
     }
 
     /// Reports and resets the counts of rows changed by foreign key actions. Calls `report(table's stable id,
@@ -85,6 +92,7 @@ impl Txn {
     /// Keeps the writes, or undoes them if they have failed.
     pub fn end_atomic(&mut self, atomic: &Atomic, has_failed: bool) -> Result<(), EngineError> {
         self.deferred.until_statement_ends = atomic.is_nested;
+        self.deferred.uniques_wait &= atomic.is_nested;
         self.deferred.actions_wait = atomic.actions_waited;
         if has_failed {
             self.rollback_to(atomic.before)?;
@@ -159,7 +167,7 @@ impl<V: Volume> Engine<V> {
         txn.deferred.actions_wait = false;
         for _ in 0..ROWS_AT_ONCE {
             if txn.deferred.running_actions.is_empty() {
-                let Some(next) = txn.deferred.waiting.pop_front() else {
+                let Some(next) = txn.deferred.waiting.pop_front()? else {
                     return Ok(true);
                 };
                 txn.deferred.running_actions.push_back(next);
@@ -198,10 +206,21 @@ impl<V: Volume> Engine<V> {
         txn: &mut Txn,
         action_progress: &mut Option<Box<ActionProgress>>,
     ) -> Attempt<()> {
+        self.spill_queues_if_full(txn)?;
         let Some(action) = action_progress else {
             *action_progress = self.begin_action(txn)?;
             return Ok(());
         };
+        if action.done == action.keys.len()
+            && let Some(after) = &action.next_after
+        {
+            let (change, spellings) = (&action.parent_change, action.spellings.as_ref());
+            (action.keys, action.next_after) = self.check_at_newest(txn, |txn| {
+                self.affected(txn, change, spellings, Some(after))
+            })?;
+            action.done = 0;
+            return self.count_action_rows(txn, action.keys.len());
+        }
         let (child, rest) = (
             &action.parent_change.link.child,
             &action.keys[action.done..],
@@ -210,7 +229,7 @@ impl<V: Volume> Engine<V> {
             // After a lock wait, the previous holder may have changed which rows reference the parent, so look them up
             // again.
             if !action.has_waited {
-                txn.deferred.running_actions.pop_front();
+                txn.deferred.running_actions.pop_front()?;
             }
             *action_progress = None;
             return Ok(());
@@ -238,7 +257,7 @@ impl<V: Volume> Engine<V> {
 
     /// Finds the child rows of the first queued action. If there are none, dequeues it.
     fn begin_action(&self, txn: &mut Txn) -> Attempt<Option<Box<ActionProgress>>> {
-        let Some((parent_change, _)) = txn.deferred.running_actions.front().cloned() else {
+        let Some((parent_change, _)) = txn.deferred.running_actions.front()?.cloned() else {
             return Ok(None);
         };
         let (link, old) = (&parent_change.link, &parent_change.old);
@@ -249,46 +268,61 @@ impl<V: Volume> Engine<V> {
         if checks_now && parent_change.only_checks() && txn.waits_for_constraints() {
             self.lock_a_child(txn, link, old)?;
         }
-        let keys = self.check_at_newest(txn, |txn| {
-            self.affected(txn, &parent_change, spellings.as_ref())
+        let (keys, next_after) = self.check_at_newest(txn, |txn| {
+            self.affected(txn, &parent_change, spellings.as_ref(), None)
         })?;
-        if keys.is_empty() {
-            txn.deferred.running_actions.pop_front();
+        if keys.is_empty() && next_after.is_none() {
+            txn.deferred.running_actions.pop_front()?;
             return Ok(None);
         }
-        // Limit the total rows of a cascade, which also terminates a cycle of cascading updates.
-        txn.deferred.action_row_count += keys.len() as u64;
-        let limits = (u64::MAX, self.config.tx_records_max);
-        check_limits(0, txn.deferred.action_row_count, limits)?;
+        self.count_action_rows(txn, keys.len())?;
         Ok(Some(Box::new(ActionProgress {
             parent_change,
             spellings,
             keys,
+            next_after,
             done: 0,
             has_waited: false,
         })))
     }
 
-    /// The keys of the rows that an action changes. `RESTRICT` and `NO ACTION` change none, and are checked here.
+    /// Ends a cycle of cascading updates, which visits far more rows than it changes.
+    fn count_action_rows(&self, txn: &mut Txn, rows: usize) -> Attempt<()> {
+        txn.deferred.action_row_count += rows as u64;
+        let limit = (self.config.tx_records_max).max(VISITS_PER_CHANGE_MAX * txn.changes() as u64);
+        Ok(check_limits(
+            0,
+            txn.deferred.action_row_count,
+            (u64::MAX, limit),
+        )?)
+    }
+
+    /// One batch of the rows that an action changes ([`Engine::child_key_batch`]). `RESTRICT` and `NO ACTION` change
+    /// none, and are checked here.
     fn affected(
         &self,
         txn: &Txn,
         parent_change: &ParentChange,
         spellings: Option<&Spellings>,
-    ) -> Attempt<Vec<KeyBuf>> {
+        after: Option<&KeyBuf>,
+    ) -> Attempt<(Vec<KeyBuf>, Option<KeyBuf>)> {
         use ReferenceAction::{NoAction, Restrict, SetDefault};
         let ParentChange {
             parent, link, old, ..
         } = parent_change;
         let (action, cause) = parent_change.action();
         let only_checks = parent_change.only_checks();
-        let most = if only_checks { 1 } else { usize::MAX };
-        let mut keys = self.child_keys(txn, (link, spellings), old, most)?;
+        let (mut keys, last) = match only_checks {
+            true => (self.child_keys(txn, (link, spellings), old, 1)?, None),
+            false => self.child_key_batch(txn, (link, spellings), old, after)?,
+        };
         let respelled = &parent_change.respelled;
         // The `respelled` rows already match the parent's new key, so a postponed check would pass. Fail now instead,
         // as InnoDB does.
         let is_final = action == NoAction && !respelled.is_empty();
-        keys.extend_from_slice(respelled);
+        if last.is_none() {
+            keys.extend_from_slice(respelled);
+        }
         match action {
             _ if keys.is_empty() => {}
             // The default may itself be the removed parent key, so `SET DEFAULT` is checked too.
@@ -299,7 +333,7 @@ impl<V: Volume> Engine<V> {
             }
             _ => {}
         }
-        Ok(if only_checks { Vec::new() } else { keys })
+        Ok((if only_checks { Vec::new() } else { keys }, last))
     }
 
     fn act(&self, txn: &mut Txn, action: &ActionProgress, key: &[u8]) -> Attempt<()> {

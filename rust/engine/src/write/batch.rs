@@ -18,8 +18,8 @@
 use std::sync::Arc;
 
 use aurora_page::{
-    KeyBuf, LeafRef, Lsn, PageError, PageId, Value, ValueRef, encode_key_from, encode_row_from,
-    read_row,
+    KeyBuf, LeafRef, Lsn, PageError, PageId, Value, ValueRef, decode_row, encode_key_from,
+    encode_row_from, read_row,
 };
 use aurora_proto::Volume;
 use aurora_scan::infinity::is_infinite;
@@ -128,7 +128,7 @@ impl NewRows {
     /// Adds a row; its values are checked.
     ///
     /// # Errors
-    /// Fails for an invalid value, for a key or row that is too long, or if the batch exceeds the transaction limits.
+    /// Fails for an invalid value, for a key or row that is too long, or if the batch exceeds its limits.
     pub fn push(&mut self, values: Vec<Value>) -> Result<(), EngineError> {
         let values: SmallVec<[ValueRef<'_>; 16]> = values.iter().map(Value::as_ref).collect();
         self.push_values(&values)
@@ -205,12 +205,28 @@ impl NewRows {
         Ok(())
     }
 
-    /// Checks that `count` rows of `bytes` in total fit in a transaction.
+    /// Checks that `count` rows of `bytes` in total fit in one batch.
     ///
     /// # Errors
     /// [`EngineError::TransactionTooLarge`].
     pub fn check_size(&self, count: u64, bytes: u64) -> Result<(), EngineError> {
         check_limits(bytes, count, self.limits)
+    }
+
+    pub(super) fn bytes(&self) -> usize {
+        self.bytes as usize
+    }
+
+    /// Removes the rows, and returns their values.
+    pub(super) fn take_values(
+        &mut self,
+    ) -> impl Iterator<Item = Result<Vec<Value>, EngineError>> + use<> {
+        let (table, page) = (self.table.clone(), self.table.root);
+        self.take().into_iter().map(move |new| match new.row {
+            Row::Spilled { values, .. } => Ok(values),
+            Row::Inline(bytes) => decode_row(&table.schema, &bytes)
+                .map_err(|source| EngineError::Page(PageError::Row { page, source })),
+        })
     }
 
     fn take(&mut self) -> Vec<NewRow> {

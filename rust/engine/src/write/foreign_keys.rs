@@ -7,6 +7,8 @@ use aurora_proto::Volume;
 
 use crate::engine::Engine;
 use crate::error::{Attempt, EngineError};
+use crate::index::buffered::ENTRIES_AT_ONCE;
+use crate::read::cursor::RangeSpec;
 use crate::schema::constraints::Reference;
 use crate::schema::index::{Entry, Index};
 use crate::schema::spelling::Spellings;
@@ -259,6 +261,35 @@ impl<V: Volume> Engine<V> {
         Ok(keys)
     }
 
+    /// As [`Engine::child_keys`], for the next batch of index entries after `after`. Also returns the entry after which
+    /// to continue, unless this batch is the last.
+    pub(super) fn child_key_batch(
+        &self,
+        txn: &Txn,
+        (link, spellings): (&Link, Option<&Spellings>),
+        values: &[Value],
+        after: Option<&KeyBuf>,
+    ) -> Attempt<(Vec<KeyBuf>, Option<KeyBuf>)> {
+        let index = &link.child.indexes[link.reference().index];
+        self.check_readable(txn, &link.child, index)?;
+        let (mut keys, mut last) = (Vec::new(), None);
+        if let Ok(prefix) = index.tree.key(values) {
+            let range = (&RangeSpec::prefix(prefix), after);
+            last =
+                self.append_rows_in(txn, (&link.child, index), range, ENTRIES_AT_ONCE, &mut keys)?;
+        }
+        if let Some(spellings) = spellings.filter(|_| last.is_none()) {
+            keys.extend(self.respelled_children(
+                txn,
+                (link, spellings),
+                values,
+                &keys,
+                usize::MAX,
+            )?);
+        }
+        Ok((keys, last))
+    }
+
     /// Returns the primary key of a child row that references `values` in any spelling.
     pub(super) fn first_child(
         &self,
@@ -347,29 +378,19 @@ impl<V: Volume> Engine<V> {
         is_due: impl Fn(&Txn, &Pending) -> bool,
     ) -> Attempt<()> {
         let mut all = std::mem::take(&mut *txn.deferred.pending.lock());
-        let (mut kept, mut next, mut checked) = (from.min(all.len()), from.min(all.len()), Ok(()));
-        while let Some(pending) = all.get(next) {
-            let is_due = is_due(txn, pending);
-            if is_due {
-                checked = self.check_again(txn, pending);
-                if checked.is_err() {
-                    break;
-                }
+        let from = from.min(all.len());
+        let checked = all.retain_from(from, &mut |pending| {
+            let is_dropped = (txn.deferred.dropping.as_ref()).is_some_and(|(table, name)| {
+                pending.table.name == *table && pending.constraint == *name
+            });
+            if is_dropped || !is_due(txn, pending) {
+                return Ok(true);
             }
-            if !is_due
-                || txn
-                    .writes
-                    .savepoint_stack
-                    .last()
-                    .is_some_and(|mark| mark.is_after(pending.savepoints))
-            {
-                all.swap(kept, next);
-                kept += 1;
-            }
-            next += 1;
-        }
-        all.drain(kept..next);
-        txn.deferred.seen = txn.deferred.seen.min(kept).min(from);
+            self.check_again(txn, pending)?;
+            let newest = txn.writes.savepoint_stack.last();
+            Ok(newest.is_some_and(|mark| mark.is_after(pending.savepoints)))
+        });
+        txn.deferred.seen = txn.deferred.seen.min(from);
         *txn.deferred.pending.lock() = all;
         checked
     }

@@ -11,6 +11,7 @@ pub(crate) mod foreign_keys;
 mod large;
 pub(crate) mod marks;
 pub(crate) mod publish;
+pub(crate) mod queued_rows;
 mod repeatable;
 mod respelled;
 pub(crate) mod row_writers;

@@ -185,7 +185,7 @@ impl<V: Volume> Engine<V> {
             && !self.exact_child_keys(txn, link, new, 1)?.is_empty()
             && let Some(spellings) = self.spellings(txn, link, old)?
             && spellings.are_equal(new, old)
-            && !txn.deferred.pending.lock().iter().any(is_ahead)
+            && !txn.deferred.pending.lock().any(is_ahead)?
         {
             return self.exact_child_keys(txn, link, new, usize::MAX);
         }

@@ -2,6 +2,7 @@
 
 use aurora_scan::infinity::has_infinity;
 use aurora_scan::{BatchRows, FromArrowError};
+use aurora_session::{Engine, Statement};
 use pyo3::prelude::*;
 use pyo3::types::{PyDict, PyString};
 
@@ -12,6 +13,9 @@ use crate::statement::ops::Write;
 use crate::table::arrow_rows::LeftOut;
 use crate::table::handle::PyTable;
 use crate::table::input::{kept_columns, push_row, row_values};
+
+/// A method of the iterable in `aurora_engine._util.replay`.
+const STOP_RECORDING: &str = "_aurora_stop_recording";
 
 pub type WriteMany = Write<aurora_session::WriteMany>;
 
@@ -40,14 +44,15 @@ impl WriteMany {
                 None
             });
         match stream(this, objects)? {
-            Some(batches) => take_stream(py, &mut rows, this, batches)?,
-            None => take_objects(&mut rows, this, objects)?,
+            Some(batches) => take_stream(py, &engine, &mut rows, this, batches)?,
+            None => take_objects(&engine, &mut rows, this, objects)?,
         }
         Ok(Write::of(table, rows))
     }
 }
 
 fn take_objects(
+    engine: &Engine,
     write: &mut aurora_session::WriteMany,
     table: &PyTable,
     objects: &Bound<'_, PyAny>,
@@ -76,12 +81,19 @@ fn take_objects(
         pushed
             .map_err(at)?
             .map_err(|error| at(raise_engine(py, &error)))?;
+        let was_spilled = write.writes_in_steps();
+        spill_if_full(py, engine, write)?;
+        // `Cluster.insert_many` keeps the rows for a retry, which would take the memory that the spill has saved.
+        if !was_spilled && write.writes_in_steps() && objects.hasattr(STOP_RECORDING)? {
+            objects.call_method0(STOP_RECORDING)?;
+        }
     }
     Ok(())
 }
 
 fn take_stream(
     py: Python<'_>,
+    engine: &Engine,
     write: &mut aurora_session::WriteMany,
     table: &PyTable,
     batches: Stream,
@@ -104,27 +116,48 @@ fn take_stream(
         let added = (0..table.columns().len())
             .filter(|index| table.place_of(*index) >= Some(table.known_columns()));
         let kept: Vec<u16> = added.filter(is_kept).map(|index| index as u16).collect();
+        let mut taken = 0;
         if left_out.is_nothing() && kept.is_empty() && write.takes_encoded() {
             write.encoded().has_infinity |= batch.columns().iter().any(|of| has_infinity(&**of));
-            for (index, row) in rows.iter().enumerate() {
+            for row in rows.iter() {
                 let row = row.map_err(unfit)?;
                 write
                     .encoded()
                     .push_encoded(row.key, row.row)
-                    .map_err(at(index))?;
+                    .map_err(at(taken))?;
+                taken += 1;
+                spill_if_full(py, engine, write)?;
+                if write.writes_in_steps() {
+                    break;
+                }
             }
-        } else {
-            for index in 0..rows.len() {
-                let mut values = rows.values(index).map_err(unfit)?;
-                left_out.fill(py, &mut values, first + index as u64)?;
-                write
-                    .push_keeping(values, kept.clone())
-                    .map_err(at(index))?;
-            }
+        }
+        for index in taken..rows.len() {
+            let mut values = rows.values(index).map_err(unfit)?;
+            left_out.fill(py, &mut values, first + index as u64)?;
+            write
+                .push_keeping(values, kept.clone())
+                .map_err(at(index))?;
+            spill_if_full(py, engine, write)?;
         }
         first += rows.len() as u64;
     }
     Ok(())
+}
+
+#[inline]
+fn spill_if_full(
+    py: Python<'_>,
+    engine: &Engine,
+    write: &mut aurora_session::WriteMany,
+) -> PyResult<()> {
+    // Only a full disk ends an endless iterator now, so Ctrl-C must work.
+    if write.writes_in_steps() {
+        py.check_signals()?;
+    }
+    write
+        .spill_if_full(engine)
+        .map_err(|error| raise_engine(py, &error))
 }
 
 fn no_rows(table: &PyTable, objects: &Bound<'_, PyAny>) -> PyErr {

@@ -31,6 +31,11 @@ pub trait Operation: Send + 'static {
         false
     }
 
+    /// See [`Statement::writes_in_steps`].
+    fn writes_in_steps(&self) -> bool {
+        false
+    }
+
     /// See [`Statement::attempt`].
     fn attempt<'py>(
         &mut self,
@@ -199,6 +204,10 @@ impl<S: Statement<Output: Written> + Send + 'static> Operation for Write<S> {
 
     fn may_cascade(&self) -> bool {
         self.statement.may_cascade()
+    }
+
+    fn writes_in_steps(&self) -> bool {
+        self.statement.writes_in_steps()
     }
 
     fn attempt<'py>(

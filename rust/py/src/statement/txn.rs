@@ -132,6 +132,10 @@ impl<'py> Statement for Attached<'_, 'py> {
         self.1.may_cascade()
     }
 
+    fn writes_in_steps(&self) -> bool {
+        self.1.writes_in_steps()
+    }
+
     #[inline]
     fn attempt(
         &mut self,

@@ -3,11 +3,15 @@
 use aurora_engine::{EngineError, SpillBlock, SpillFile, SpillStore};
 use aurora_store::is_full;
 
-use crate::io::temp_file::{TempFile, TempFileError, TempLocation};
+use crate::io::temp_file::{TempFile, TempFileError, TempLocation, configured_dir};
 
 impl SpillStore for TempLocation {
     fn create(&self) -> Result<Box<dyn SpillFile>, EngineError> {
         Ok(Box::new(TempFile::new(self).map_err(failed)?))
+    }
+
+    fn is_in_memory(&self) -> bool {
+        matches!(self, TempLocation::Memory) && configured_dir().is_none()
     }
 
     fn is_crowded_by(&self, bytes: usize) -> bool {
@@ -17,6 +21,12 @@ impl SpillStore for TempLocation {
 
 impl SpillFile for TempFile {
     fn append(&self, block: &[u8]) -> Result<SpillBlock, EngineError> {
+        if self.is_in_memory() && aurora_memory::is_short() {
+            return Err(EngineError::TemporaryFile {
+fault: "the cluster is in memory, and memory is short; raise memory_bytes, or set AURORA_TEMP_DIR".to_owned(),
+is_full: true,
+});
+        }
         TempFile::append(self, block).map_err(failed)
     }
 

@@ -157,6 +157,10 @@ impl TempFile {
         Ok(())
     }
 
+    pub(crate) fn is_in_memory(&self) -> bool {
+        matches!(self.backing, Backing::Memory(_))
+    }
+
     /// Frees the blocks from `first` to `last`, which must not be read again.
     pub(crate) fn free(&self, first: TempBlock, last: TempBlock) {
         match &self.backing {

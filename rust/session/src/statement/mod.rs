@@ -27,6 +27,11 @@ pub trait Statement {
         false
     }
 
+    /// Whether a halted attempt leaves some of its writes behind. It then runs to its end under a savepoint.
+    fn writes_in_steps(&self) -> bool {
+        false
+    }
+
     /// Tries it once. After a halt it is tried again, so it keeps its progress in `self`.
     fn attempt(&mut self, db: &Database, engine: &Engine, txn: &mut Txn) -> Tried<Self::Output>;
 }

@@ -107,6 +107,11 @@ impl RowIds {
         })
     }
 
+    /// Call it once the earlier rows are written, so that the index finds them.
+    pub(super) fn forget_earlier(&mut self) {
+        self.earlier.clear();
+    }
+
     /// Whether the current row has passed its checks, so that an error is no fault of its values.
     pub(super) fn is_searching(&self) -> bool {
         self.search.is_some()

@@ -1,9 +1,8 @@
 //! Writes many rows as one statement: all of them or none.
 
-use std::collections::VecDeque;
 use std::sync::Arc;
 
-use aurora_engine::{EngineError, Index, NewRows, Stop, Table, Txn};
+use aurora_engine::{EngineError, Index, NewRows, QueuedRows, Stop, Table, Txn};
 use aurora_page::Value;
 
 use crate::database::Database;
@@ -18,14 +17,15 @@ pub struct WriteMany {
     table: Arc<Table>,
     rows: NewRows,
     /// Rows that wait for auto-increment or for stored values, each with the columns that it keeps. They follow `rows`.
-    incomplete: VecDeque<(Vec<Value>, Vec<u16>)>,
+    /// Once the rows have spilled, they all wait here.
+    incomplete: QueuedRows,
     /// The bytes of their strings, bytes and JSON.
     incomplete_bytes: usize,
     long: LongValues,
     upsert: bool,
     row_ids: Option<Box<RowIds>>,
-    /// Set by the first attempt.
-    count: Option<usize>,
+    /// The number of rows in the batches that are written.
+    written: usize,
 }
 
 impl WriteMany {
@@ -34,12 +34,12 @@ impl WriteMany {
         WriteMany {
             rows: engine.new_rows(&table),
             table,
-            incomplete: VecDeque::new(),
+            incomplete: QueuedRows::default(),
             long: LongValues::default(),
             incomplete_bytes: 0,
             upsert,
             row_ids: None,
-            count: None,
+            written: 0,
         }
     }
 
@@ -59,12 +59,20 @@ impl WriteMany {
         if kept.is_empty() && self.takes_encoded() {
             return self.rows.push(row);
         }
-        // Checked now, because the caller's rows may never end.
-        self.incomplete_bytes += row.iter().map(Value::heap_bytes).sum::<usize>();
-        let count = self.incomplete.len() + 1;
-        (self.rows).check_size(count as u64, self.incomplete_bytes as u64)?;
-        self.incomplete.push_back((row, kept));
+        if !self.incomplete.is_spilled() {
+            // Checked now, because the caller's rows may never end.
+            self.incomplete_bytes += row.iter().map(Value::heap_bytes).sum::<usize>();
+            let count = self.incomplete.len() + 1;
+            (self.rows).check_size(count as u64, self.incomplete_bytes as u64)?;
+        }
+        self.incomplete.push((row, kept));
         Ok(())
+    }
+
+    /// Moves the rows to a temporary file if they are too many for one batch. Call it after adding each row.
+    #[inline]
+    pub fn spill_if_full(&mut self, engine: &Engine) -> Result<(), EngineError> {
+        engine.spill_rows_if_full(&mut self.rows, &mut self.incomplete)
     }
 
     /// Whether the next row may be added through [`WriteMany::encoded`].
@@ -88,11 +96,18 @@ impl WriteMany {
 impl Statement for WriteMany {
     type Output = usize;
 
+    fn writes_in_steps(&self) -> bool {
+        self.incomplete.is_spilled()
+    }
+
     fn attempt(&mut self, db: &Database, engine: &Engine, txn: &mut Txn) -> Tried<usize> {
-        let given = self.rows.len() + self.incomplete.len();
-        let count = *self.count.get_or_insert(given);
-        while let Some((values, kept)) = self.incomplete.front_mut() {
-            let row = self.rows.len() as u64;
+        if self.upsert && self.writes_in_steps() {
+            txn.postpone_unique_checks();
+        }
+        while !self.incomplete.has_filled(&self.rows)
+            && let Some((values, kept)) = self.incomplete.front().map_err(Stop::Failed)?
+        {
+            let row = (self.written + self.rows.len()) as u64;
             let at_row = |error| {
                 let source = Box::new(error);
                 Stop::Failed(EngineError::LoadRow { row, source })
@@ -110,17 +125,35 @@ impl Statement for WriteMany {
                 self.table.key_of(values).map_err(at_row)?;
                 keep_stored(engine, txn, &self.table, (values, kept), &mut self.long)?;
             }
-            let (values, _) = self.incomplete.pop_front().unwrap_or_default();
+            let (values, _) = self
+                .incomplete
+                .pop_front()
+                .map_err(Stop::Failed)?
+                .unwrap_or_default();
             self.rows.push(values).map_err(at_row)?;
         }
+        let count = self.rows.len();
         let written = match self.upsert {
             true => engine.upsert_many(txn, &mut self.rows),
             false => engine.insert_many(txn, &mut self.rows),
         };
         written.map_err(|stop| match stop {
-            Stop::Failed(error) => Stop::Failed(self.rows.with_row(error)),
+            Stop::Failed(error) => {
+                let mut error = self.rows.with_row(error);
+                if let EngineError::LoadRow { row, .. } = &mut error {
+                    *row += self.written as u64;
+                }
+                Stop::Failed(error)
+            }
             stop => stop,
         })?;
-        Ok(count)
+        self.written += count;
+        if let Some(row_ids) = &mut self.row_ids {
+            row_ids.forget_earlier();
+        }
+        match self.incomplete.is_empty() {
+            true => Ok(self.written),
+            false => Err(Stop::Yield.into()),
+        }
     }
 }

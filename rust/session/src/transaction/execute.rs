@@ -28,18 +28,26 @@ impl Transaction {
         if statement.writes() {
             self.check_memory(waiter)?;
         }
-        if statement.may_cascade() {
-            self.step(waiter, |engine, txn| {
-                engine.begin_statement(txn);
-                Attempt::Ok(())
-            })?;
-            return self.cascading_step(waiter, |engine, txn| {
-                statement.attempt(&self.db, engine, txn)
-            });
+        if statement.may_cascade() || statement.writes_in_steps() {
+            return self.execute_atomically(waiter, &mut statement);
         }
         let mut call = Call::default();
         self.step(waiter, |engine, txn| {
             self.attempt(&mut call, &mut statement, engine, txn)
+        })
+    }
+
+    fn execute_atomically<S: Statement>(
+        &self,
+        waiter: impl Waiter,
+        statement: &mut S,
+    ) -> Result<S::Output> {
+        self.step(waiter, |engine, txn| {
+            engine.begin_statement(txn);
+            Attempt::Ok(())
+        })?;
+        self.cascading_step(waiter, |engine, txn| {
+            statement.attempt(&self.db, engine, txn)
         })
     }
 
@@ -52,7 +60,7 @@ impl Transaction {
     ) -> Result<Progress<S::Output>> {
         let cluster = self.db.cluster()?;
         self.admit(statement)?;
-        if statement.writes() && aurora_memory::is_short() {
+        if statement.writes() && aurora_memory::is_short() || statement.writes_in_steps() {
             return Ok(Progress::Blocked);
         }
         let is_behind = !call.begun && self.reads_newest() && !cluster.is_current();
@@ -73,7 +81,7 @@ impl Transaction {
     /// Continues a statement for which [`Transaction::poll`] returned [`Progress::Blocked`].
     ///
     /// It does not block for row locks or for other commits, so that those waits cannot exhaust a thread pool.
-    /// It never returns `Blocked`.
+    /// The exception is a statement that [`Statement::writes_in_steps`]. It never returns `Blocked`.
     pub fn resume<S: Statement>(
         &self,
         waiter: impl Waiter,
@@ -82,6 +90,11 @@ impl Transaction {
     ) -> Result<Progress<S::Output>> {
         if statement.writes() && !call.begun {
             self.check_memory(waiter)?;
+        }
+        if statement.writes_in_steps() {
+            return self
+                .execute_atomically(waiter, statement)
+                .map(Progress::Done);
         }
         let mut state = waiter.lock(&self.state);
         let txn = state.open(&self.db)?;
