@@ -1,143 +1,136 @@
-//! Tests the lock table against a simple reference model.
+//! Tests the invariants of the lock table under random requests, and the packed locks of large transactions.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
+use aurora_page::ObjectId;
 use proptest::prelude::*;
 
-use super::table::{LockId, LockMode, LockSpec, LockTable, RequestOutcome};
-use crate::lock_wait::{LockName, TxnId};
+use super::mode::ModeSet;
+use super::packed::PackedLocks;
+use super::{
+    Acquisition, LockMode, LockSpec, LockWaitPolicy, Locks, PackingLimits, TxnLockSet, key_lock,
+    table_lock,
+};
+use crate::error::{Attempt, EngineError, Stop};
+use crate::lock_wait::LockName;
 
-const MODES: [LockMode; 3] = [LockMode::Share, LockMode::Write, LockMode::Exclusive];
+const TXNS: usize = 5;
 
-fn name(lock_id: LockId) -> LockName {
-    LockName {
+fn row(key: u64, mode: LockMode) -> LockSpec {
+    key_lock(ObjectId(1), &key.to_be_bytes(), mode)
+}
+
+fn take(set: &mut TxnLockSet, spec: LockSpec, key: &str) -> Attempt<Acquisition> {
+    set.take(spec, LockWaitPolicy::Wait, || LockName {
         table: "t".into(),
-        key: format!("({lock_id})"),
+        key: key.into(),
+    })
+}
+
+fn must_wait(set: &mut TxnLockSet, spec: LockSpec) -> bool {
+    match take(set, spec, "") {
+        Ok(_) => false,
+        Err(Stop::WaitLock(_)) => true,
+        Err(other) => panic!("{other:?}"),
     }
+}
+
+fn transactions<const N: usize>(limits: PackingLimits) -> (Arc<Locks>, [TxnLockSet; N]) {
+    let locks = Arc::new(Locks::local(limits));
+    (
+        locks.clone(),
+        std::array::from_fn(|_| TxnLockSet::new(&locks)),
+    )
 }
 
 #[derive(Clone, Debug)]
 enum Step {
-    Ask {
-        txn: u64,
-        spec: LockSpec,
-        waits: bool,
-    },
-    TakeFree {
-        txn: u64,
-        spec: LockSpec,
-    },
-    CancelWait {
-        txn: u64,
-    },
-    Release {
-        txn: u64,
-    },
+    Request(LockSpec),
+    Savepoint,
+    RollBackToSavepoint,
+    End,
 }
 
-fn steps() -> impl Strategy<Value = Vec<Step>> {
-    let spec = || {
-        (0..4u64, prop::sample::select(&MODES[..]))
-            .prop_map(|(lock_id, mode)| LockSpec { lock_id, mode })
-    };
+fn steps() -> impl Strategy<Value = Vec<(usize, Step)>> {
+    use LockMode::{Exclusive, ForNoKeyUpdate, ForShare, ForUpdate, KeyShare, Share, Update};
+    let row_modes = prop::sample::select(vec![
+        KeyShare,
+        ForShare,
+        Share,
+        ForNoKeyUpdate,
+        Update,
+        ForUpdate,
+        Exclusive,
+    ]);
+    let table_modes = prop::sample::select(LockMode::OF_TABLES.to_vec());
     let step = prop_oneof![
-        8 => (0..6u64, spec(), prop::bool::weighted(0.8)).prop_map(|(txn, spec, waits)| Step::Ask { txn, spec, waits }),
-        2 => (0..6u64, spec()).prop_map(|(txn, spec)| Step::TakeFree { txn, spec }),
-        1 => (0..6u64).prop_map(|txn| Step::CancelWait { txn }),
-        2 => (0..6u64).prop_map(|txn| Step::Release { txn }),
+        8 => (0..4u64, row_modes).prop_map(|(key, mode)| Step::Request(row(key * 40, mode))),
+        4 => (0..2u8, table_modes).prop_map(|(name, mode)| Step::Request(table_lock(&name.to_string(), mode))),
+        1 => Just(Step::Savepoint),
+        1 => Just(Step::RollBackToSavepoint),
+        1 => Just(Step::End),
     ];
-    prop::collection::vec(step, 1..80)
+    prop::collection::vec((0..TXNS, step), 1..80)
 }
 
-#[derive(Clone, Default)]
-struct Line {
-    holders: BTreeMap<u64, LockMode>,
-    queue: Vec<(u64, LockMode)>,
+/// What a transaction has been told.
+#[derive(Default)]
+struct Model {
+    held: Vec<(LockSpec, u64)>,
+    awaited: Option<LockSpec>,
+    scope: u64,
 }
 
-impl Line {
-    fn blockers(&self, at: usize) -> BTreeSet<u64> {
-        let (txn, mode) = self.queue[at];
-        let conflicts = |(holder, held): &(&u64, &LockMode)| {
-            **holder != txn && (**held != mode || mode == LockMode::Exclusive)
+/// The other transactions that hold a lock which conflicts with `spec`.
+fn rivals(models: &[Model], txn: usize, spec: LockSpec) -> Vec<usize> {
+    let blocks = |(held, _): &(LockSpec, u64)| {
+        held.lock_id == spec.lock_id && ModeSet::from(held.mode).blocks(spec.mode)
+    };
+    (0..TXNS)
+        .filter(|other| *other != txn && models[*other].held.iter().any(blocks))
+        .collect()
+}
+
+fn waits_for_itself(models: &[Model], txn: usize) -> bool {
+    let successors = |from: usize| {
+        models[from]
+            .awaited
+            .map_or(Vec::new(), |spec| rivals(models, from, spec))
+    };
+    let mut reached = successors(txn);
+    for _ in 0..TXNS {
+        reached.extend(reached.clone().into_iter().flat_map(successors));
+    }
+    reached.contains(&txn)
+}
+
+/// Repeats each open request, and checks its outcome. If the locks are not `exact`, a request may wait without need.
+fn retry_all(sets: &mut [TxnLockSet], models: &mut [Model], exact: bool) {
+    for txn in (0..TXNS).chain(0..TXNS) {
+        let Some(spec) = models[txn].awaited else {
+            continue;
         };
-        let holders = self
-            .holders
-            .iter()
-            .filter(conflicts)
-            .map(|(holder, _)| *holder);
-        holders
-            .chain(self.queue[..at].iter().map(|(waiter, _)| *waiter))
-            .collect()
-    }
-}
-
-#[derive(Clone, Default)]
-struct Model(BTreeMap<LockId, Line>);
-
-impl Model {
-    fn holds(&self, txn: u64, spec: LockSpec) -> bool {
-        let held = self
-            .0
-            .get(&spec.lock_id)
-            .and_then(|line| line.holders.get(&txn));
-        held.is_some_and(|held| *held == spec.mode || *held == LockMode::Exclusive)
-    }
-
-    /// The lock for which a transaction waits, and for whom.
-    fn wait_of(&self, txn: u64) -> Option<(LockId, BTreeSet<u64>)> {
-        self.0.iter().find_map(|(lock_id, line)| {
-            let at = line.queue.iter().position(|(waiter, _)| *waiter == txn)?;
-            Some((*lock_id, line.blockers(at)))
-        })
-    }
-
-    fn waits_for_itself(&self, txn: u64) -> bool {
-        let (mut found, mut next) = (BTreeSet::new(), vec![txn]);
-        while let Some(waiter) = next.pop() {
-            let blockers = self
-                .wait_of(waiter)
-                .into_iter()
-                .flat_map(|(_, blockers)| blockers);
-            next.extend(blockers.filter(|blocker| found.insert(*blocker)));
-        }
-        found.contains(&txn)
-    }
-
-    /// The state after the transaction has joined the queue.
-    fn asked(&self, txn: u64, spec: LockSpec) -> Model {
-        let mut after = self.clone();
-        if !self.holds(txn, spec) {
-            let line = after.0.entry(spec.lock_id).or_default();
-            match line.holders.contains_key(&txn) {
-                true => line.queue.insert(0, (txn, LockMode::Exclusive)),
-                false => line.queue.push((txn, spec.mode)),
+        match take(&mut sets[txn], spec, "") {
+            Ok(_) => {
+                assert!(rivals(models, txn, spec).is_empty());
+                let scope = models[txn].scope;
+                models[txn].held.push((spec, scope));
             }
-            after.settle();
+            Err(Stop::WaitLock(_)) => continue,
+            Err(_) => assert!(!exact || waits_for_itself(models, txn)),
         }
-        after
+        models[txn].awaited = None;
     }
-
-    fn settle(&mut self) -> BTreeSet<TxnId> {
-        let mut granted = BTreeSet::new();
-        for line in self.0.values_mut() {
-            while !line.queue.is_empty() && line.blockers(0).is_empty() {
-                let (txn, mode) = line.queue.remove(0);
-                line.holders.insert(txn, mode);
-                granted.insert(TxnId(txn));
-            }
-        }
-        self.0.retain(|_, line| !line.holders.is_empty());
-        granted
-    }
-
-    fn take_out(&mut self, txn: u64, holder_too: bool) -> BTreeSet<TxnId> {
-        for line in self.0.values_mut() {
-            line.queue.retain(|(waiter, _)| *waiter != txn);
-            line.holders
-                .retain(|holder, _| *holder != txn || !holder_too);
-        }
-        self.settle()
+    for spec in models.iter().filter_map(|model| model.awaited) {
+        let is_blocked = |txn: usize| {
+            (models[txn].awaited).is_some_and(|other| {
+                other.lock_id == spec.lock_id && !rivals(models, txn, other).is_empty()
+            })
+        };
+        assert!(
+            !exact || (0..TXNS).any(is_blocked),
+            "a queue waits for no holder"
+        );
     }
 }
 
@@ -145,96 +138,125 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 2000, failure_persistence: None, ..ProptestConfig::default() })]
 
     #[test]
-    fn lock_table_matches_the_model_and_has_no_cycles(steps in steps()) {
-        let (mut table, mut model) = (LockTable::default(), Model::default());
-        for step in steps {
-            let mut granted = Vec::new();
+    fn holders_never_conflict_and_every_wait_ends(steps in steps(), form in 0..3usize) {
+        let (grants, bitmaps) = [(100, 100), (1, 100), (1, 1)][form];
+        let (locks, mut sets) = transactions::<TXNS>(PackingLimits { grants, bitmaps });
+        let mut models: [Model; TXNS] = Default::default();
+        for (txn, step) in steps {
+            let (set, model) = (&mut sets[txn], &mut models[txn]);
             match step {
-                // A transaction that waits asks for nothing else.
-                Step::Ask { txn, .. } | Step::TakeFree { txn, .. } if model.wait_of(txn).is_some() => {}
-                Step::Ask { txn, spec, waits } => {
-                    let named = || name(spec.lock_id);
-                    let queue_as: Option<&dyn Fn() -> LockName> = waits.then_some(&named);
-                    let after = model.asked(txn, spec);
-                    match (table.request(TxnId(txn), spec, queue_as), after.wait_of(txn)) {
-                        (RequestOutcome::Granted, None) => model = after,
-                        (RequestOutcome::Busy(by), Some((_, blockers))) => prop_assert!(!waits && blockers.contains(&by.0)),
-                        (RequestOutcome::Queued, Some(_)) => {
-                            prop_assert!(waits && !after.waits_for_itself(txn));
-                            prop_assert_eq!(table.request(TxnId(txn), spec, queue_as), RequestOutcome::Queued);
-                            model = after;
-                        }
-                        (RequestOutcome::Deadlock(cycle), Some(_)) => {
-                            prop_assert!(waits && cycle[0].txn == TxnId(txn));
-                            for (edge, next) in cycle.iter().zip(cycle.iter().cycle().skip(1)) {
-                                let (lock_id, blockers) = after.wait_of(edge.txn.0).unwrap();
-                                prop_assert_eq!((&edge.lock, edge.holder), (&name(lock_id), next.txn));
-                                prop_assert!(blockers.contains(&edge.holder.0));
-                            }
-                        }
-                        (got, wait) => prop_assert!(false, "{got:?}, but the model waits for {wait:?}"),
-                    }
+                Step::Request(spec) => model.awaited = model.awaited.or(Some(spec)),
+                Step::Savepoint if model.awaited.is_none() => {
+                    model.scope += 1;
+                    set.begin_scope(model.scope);
                 }
-                Step::TakeFree { txn, spec } => {
-                    let after = model.asked(txn, spec);
-                    let is_free = after.wait_of(txn).is_none();
-                    prop_assert_eq!(table.try_acquire(TxnId(txn), spec), is_free.then_some(!model.holds(txn, spec)));
-                    if is_free {
-                        model = after;
-                    }
+                Step::Savepoint => {}
+                Step::RollBackToSavepoint => {
+                    set.release_since(model.scope);
+                    model.held.retain(|(_, scope)| *scope < model.scope);
+                    model.awaited = None;
                 }
-                Step::CancelWait { txn } => {
-                    match (table.leave(TxnId(txn), &mut granted), model.wait_of(txn)) {
-                        (Some((lock, by)), Some((lock_id, blockers))) => prop_assert!(lock == name(lock_id) && blockers.contains(&by.0)),
-                        (left, wait) => prop_assert!(left.is_none() && wait.is_none()),
-                    }
-                    prop_assert_eq!(BTreeSet::from_iter(granted), model.take_out(txn, false));
-                }
-                Step::Release { txn } => {
-                    table.leave(TxnId(txn), &mut granted);
-                    table.release((TxnId(txn), aurora_page::Lsn::NONE), 0..4, &mut granted);
-                    prop_assert_eq!(BTreeSet::from_iter(granted), model.take_out(txn, true));
-                }
+                Step::End => (*set, *model) = (TxnLockSet::new(&locks), Model::default()),
             }
-            prop_assert_eq!(table.len(), model.0.len());
-            for txn in 0..6 {
-                prop_assert!(!model.waits_for_itself(txn));
-                prop_assert_eq!(table.is_waiting(TxnId(txn)), model.wait_of(txn).is_some());
-                for spec in (0..4).flat_map(|lock_id| MODES.map(|mode| LockSpec { lock_id, mode })) {
-                    prop_assert_eq!(table.holds(TxnId(txn), spec), model.holds(txn, spec));
-                }
+            retry_all(&mut sets, &mut models, bitmaps > 1);
+        }
+        // If a cycle had been overlooked, ending the transactions that do not wait would leave some behind.
+        for txn in (0..TXNS).cycle().take(TXNS * TXNS) {
+            if models[txn].awaited.is_none() {
+                (sets[txn], models[txn]) = (TxnLockSet::new(&locks), Model::default());
+                retry_all(&mut sets, &mut models, bitmaps > 1);
             }
         }
+        prop_assert_eq!(locks.table.lock().len(), 0);
+    }
+}
+
+#[test]
+fn waiters_are_served_in_order() {
+    use LockMode::{Exclusive, Share, Update};
+    let (_, mut sets) = transactions::<5>(PackingLimits::default());
+    let specs = [Update, Share, Exclusive, Share, Update].map(|mode| row(1, mode));
+    for holder in 0..5 {
+        for txn in holder..5 {
+            assert_eq!(must_wait(&mut sets[txn], specs[txn]), txn != holder);
+        }
+        sets[holder].release();
     }
 }
 
 #[test]
 fn a_deadlock_of_three_names_each_edge() {
-    let mut table = LockTable::default();
-    for txn in 1..=3 {
-        assert_eq!(
-            table.request(TxnId(txn), LockSpec::exclusive(txn), None),
-            RequestOutcome::Granted
-        );
-    }
-    assert_eq!(
-        table.request(TxnId(1), LockSpec::exclusive(2), Some(&|| name(2))),
-        RequestOutcome::Queued
-    );
-    assert_eq!(
-        table.request(TxnId(2), LockSpec::exclusive(3), Some(&|| name(3))),
-        RequestOutcome::Queued
-    );
-    let RequestOutcome::Deadlock(circle) =
-        table.request(TxnId(3), LockSpec::exclusive(1), Some(&|| name(1)))
-    else {
+    let (_, mut sets) = transactions::<3>(PackingLimits::default());
+    let mut lock = |txn: usize, key: u64| {
+        take(
+            &mut sets[txn],
+            row(key, LockMode::Exclusive),
+            &format!("({key})"),
+        )
+    };
+    assert!(lock(0, 1).is_ok() && lock(1, 2).is_ok() && lock(2, 3).is_ok());
+    assert!(matches!(
+        (lock(0, 2), lock(1, 3)),
+        (Err(Stop::WaitLock(_)), Err(Stop::WaitLock(_)))
+    ));
+    let Err(Stop::Failed(EngineError::Deadlock { cycle })) = lock(2, 1) else {
         panic!("expected a deadlock");
     };
-    let text: Vec<String> = circle.iter().map(ToString::to_string).collect();
+    let text: Vec<String> = cycle.iter().map(ToString::to_string).collect();
     assert_eq!(
         text.join("; "),
         "transaction 3 waits for table \"t\", key (1), which transaction 1 holds; \
          transaction 1 waits for table \"t\", key (2), which transaction 2 holds; \
          transaction 2 waits for table \"t\", key (3), which transaction 3 holds"
     );
+}
+
+#[test]
+fn adjacent_keys_share_bitmaps_and_stay_exact() {
+    let (locks, [mut even, mut odd]) = transactions(PackingLimits {
+        grants: 10,
+        bitmaps: 1000,
+    });
+    let keys = |first| {
+        (first..64_000)
+            .step_by(2)
+            .map(|key| row(key, LockMode::Update))
+    };
+    assert_eq!(even.try_acquire(keys(0)), (32_000, true));
+    assert_eq!(odd.try_acquire(keys(1)), (32_000, true));
+    assert_eq!(locks.table.lock().len(), 22);
+    assert!(must_wait(&mut odd, row(5000, LockMode::Update)));
+    even.release();
+    assert!(!must_wait(&mut odd, row(5000, LockMode::Update)));
+}
+
+#[test]
+fn key_ranges_miss_no_lock_and_block_few_other_keys() {
+    let mut packed = PackedLocks::default();
+    let keys = |first| {
+        (first..6_000_000)
+            .step_by(1000)
+            .map(|key| row(key, LockMode::Update))
+    };
+    for spec in keys(0) {
+        packed.insert(&spec, 0, 1000);
+    }
+    let is_blocked = |spec: &LockSpec| !packed.possible_modes(spec).is_empty();
+    assert!(keys(0).all(|spec| is_blocked(&spec)));
+    assert!(keys(500).filter(is_blocked).count() < 200);
+    assert!(!(6_000_000..6_010_000).any(|key| is_blocked(&row(key, LockMode::Update))));
+}
+
+#[test]
+fn loads_beyond_the_budget_do_not_block_each_other() {
+    let (_, mut sets) = transactions::<2>(PackingLimits {
+        grants: 1,
+        bitmaps: 1,
+    });
+    for key in 0..2000 {
+        assert!(!must_wait(
+            &mut sets[key % 2],
+            row(key as u64 * 1000, LockMode::Insert)
+        ));
+    }
 }

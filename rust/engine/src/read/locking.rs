@@ -132,6 +132,14 @@ impl<V: Volume> Engine<V> {
         })
     }
 
+    /// Whether a row that has vanished since `since` may exist under another primary key.
+    pub fn may_have_moved_rows(&self, table: &Table, since: Lsn) -> bool {
+        self.committing
+            .lock()
+            .conflicts
+            .may_be_rekeyed_since(table.id, since)
+    }
+
     /// Takes a shared lock on a row, and returns whether it is new. Takes no intention lock on the table, so a shared
     /// table lock does not block it.
     pub fn share_row(&self, txn: &mut Txn, table: &Table, key: &[u8]) -> Attempt<bool> {
@@ -175,7 +183,9 @@ impl<V: Volume> Engine<V> {
         txn.check_writable("lock table")
             .map_err(|error| self.with_writer(error))?;
         self.check_keeps_locks(txn)?;
-        if mode == LockMode::Write && txn.borrowed.iter().any(|table| table == name) {
+        if matches!(mode, LockMode::Write | LockMode::RowShare)
+            && txn.borrowed.iter().any(|table| table == name)
+        {
             return Ok(Acquisition::AlreadyHeld);
         }
         let named = || LockName {

@@ -34,7 +34,7 @@ use crate::storage::overflow::Spill;
 use crate::sync::Mutex;
 use crate::txn::changed_keys::key_hash;
 use crate::txn::conflicts::Watch;
-use crate::txn::{Commit, Forwarded, Row, SharedRows, Txn, Write, check_limits};
+use crate::txn::{Commit, Forwarded, Isolation, Row, SharedRows, Txn, Write, check_limits};
 use crate::write::{buffered_row, check_outside_key, check_values_of, check_whole_row};
 
 /// A protocol violation by a follower.
@@ -261,7 +261,11 @@ impl<V: Volume> Engine<V> {
         if set.snapshot > set.validated || set.validated > self.volume.last_assigned_lsn() {
             return Ok(Err(Violation("an LSN that was not assigned")));
         }
-        if (set.has_reads() || !set.is_spilled) && self.feed.catalog_changed() > set.validated {
+        // At READ COMMITTED only the written tables matter, and `resolve` checks those. Otherwise a steady stream of
+        // unrelated schema changes could fail every attempt.
+        let needs_catalog =
+            set.isolation != Isolation::ReadCommitted && (set.has_reads() || !set.is_spilled);
+        if needs_catalog && self.feed.catalog_changed() > set.validated {
             let (snapshot, floor) = (set.validated, at);
             return Err(EngineError::SnapshotTooOld { snapshot, floor }.into());
         }
@@ -269,6 +273,7 @@ impl<V: Volume> Engine<V> {
         (txn.branch, txn.writes.since) = (branch, Some(set.validated));
         txn.applied.clone_from(&set.applied);
         txn.number = set.number;
+        txn.rekeyed.clone_from(&set.rekeyed);
         let mut specs: Vec<LockSpec> = set.scratch.iter().map(|name| scratch_lock(name)).collect();
         if !set
             .scratch

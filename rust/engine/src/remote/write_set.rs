@@ -90,6 +90,7 @@ pub struct WriteSet {
     pub(crate) read_ranges: Vec<ReadRange>,
     pub(crate) has_ignored_foreign_keys: bool,
     pub(crate) number: Option<i64>,
+    pub(crate) rekeyed: Vec<ObjectId>,
 }
 
 pub(super) type ListedTable = (TableRef, Vec<RowWrite>);
@@ -238,6 +239,7 @@ impl WriteSet {
             scratch: txn.writes.scratch.clone(),
             applied: txn.applied.clone(),
             number: txn.number,
+            rekeyed: txn.rekeyed.clone(),
             has_ignored_foreign_keys: txn.deferred.has_ignored_foreign_keys,
             read_keys,
             read_ranges: ranges

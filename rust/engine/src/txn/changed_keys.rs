@@ -39,6 +39,8 @@ pub(crate) struct ChangedKeys {
     runs: Vec<Run>,
     /// The trees in which the commit changes too many keys to list.
     unlisted: Vec<ObjectId>,
+    /// The tables in which an update changes a primary key.
+    pub rekeyed: Vec<ObjectId>,
     /// The sorted hashes of the row keys. Built only for a large commit, by [`ChangedKeys::index_if_many`].
     #[serde(skip)]
     index: Option<Arc<[u64]>>,

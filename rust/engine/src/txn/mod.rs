@@ -139,6 +139,8 @@ pub struct Txn {
     /// The number of times that the commit has started to log new pages in advance (`storage::staging`).
     pub(crate) stagings: u8,
     pub(crate) deferred: Deferred,
+    /// The tables in which an update has changed a primary key.
+    pub(crate) rekeyed: Vec<ObjectId>,
     /// The transaction number, which SQL shows as `xmin`. The commit stores it for each row that it writes in a table
     /// that tracks the last writer of its rows (`write::row_writers`).
     pub(crate) number: Option<i64>,
@@ -193,6 +195,7 @@ impl Txn {
             number: None,
             lacks_number: AtomicBool::new(false),
             deferred: Deferred::default(),
+            rekeyed: Vec::new(),
             needs_level_10: false,
             needs_level_13: false,
             attached: Vec::new(),

@@ -418,6 +418,9 @@ impl<V: Volume> Engine<V> {
                 *value = long_value(&self.view_of(&txn.point), table, column, *reference)?;
             }
         }
+        if !txn.rekeyed.contains(&table.id) {
+            txn.rekeyed.push(table.id);
+        }
         self.delete_row(txn, table, key)?;
         self.insert(txn, table, values).map(|()| true)
     }
@@ -431,6 +434,7 @@ impl<V: Volume> Engine<V> {
         if !txn.checks_foreign_keys() || !parent.enforces_foreign_keys {
             return Ok(());
         }
+        let mut changes = Vec::new();
         for link in self.links_to(txn, parent)? {
             let Some(old) = self.referenced_values(txn, parent, link.reference(), before)? else {
                 continue;
@@ -459,6 +463,9 @@ impl<V: Volume> Engine<V> {
                 Some(new) => *new != values_of(before)?,
             };
             if is_lost {
+                if !self.hold_child_table(txn, parent, &link.child)? {
+                    return self.queue_actions(txn, parent, (before, after));
+                }
                 let respelled = match &new {
                     Some(new) => self.children_in_new_spelling(txn, &link, &old, new)?,
                     None => Vec::new(),
@@ -470,12 +477,15 @@ impl<V: Volume> Engine<V> {
                     new,
                     respelled,
                 };
-                let queue = match txn.deferred.actions_wait {
-                    true => &mut txn.deferred.waiting,
-                    false => &mut txn.deferred.running_actions,
-                };
-                queue.push_back((parent_change, txn.writes.savepoints));
+                changes.push((parent_change, txn.writes.savepoints));
             }
+        }
+        let queue = match txn.deferred.actions_wait {
+            true => &mut txn.deferred.waiting,
+            false => &mut txn.deferred.running_actions,
+        };
+        for change in changes {
+            queue.push_back(change);
         }
         Ok(())
     }

@@ -198,7 +198,8 @@ impl<V: Volume> Engine<V> {
         let make = |edit: &mut Edit<'_>, conflicts: &Conflicts| {
             edit.check_branch(txn.branch)?;
             let mut heads = self.check_commit(txn, conflicts, edit.at)?;
-            let (keys, published) = change(edit, conflicts, &mut heads)?;
+            let (mut keys, published) = change(edit, conflicts, &mut heads)?;
+            keys.rekeyed.clone_from(&txn.rekeyed);
             changed.set(keys);
             inject_bug!(TokenNotWritten => let token = None);
             if let Some(token) = token {
@@ -291,7 +292,7 @@ impl<V: Volume> Engine<V> {
         let mut verdicts = forwarded.ranges.iter().map(range);
         let is_valid = conflicts.covers(snapshot)
             && !(isolation == Isolation::Serializable && conflicts.has_unlisted_since(snapshot))
-            && self.feed.catalog_changed() <= snapshot
+            && (isolation == Isolation::ReadCommitted || self.feed.catalog_changed() <= snapshot)
             && (snapshot >= at
                 || conflicts.are_unchanged(&forwarded.keys, snapshot)
                     && verdicts.all(|verdict| verdict == Verdict::Unchanged));

@@ -304,7 +304,7 @@ impl<V: Volume> Engine<V> {
         reference: &Reference,
         values: &[Value],
     ) -> Attempt<bool> {
-        let parent = self.latest_linked_table(txn, child, &reference.def.parent)?;
+        let parent = self.readable_parent(txn, child, reference)?;
         if txn.deferred.waits_for_foreign_keys {
             // InnoDB also waits for a parent that is being inserted.
             self.lock_found(txn, &parent, &|txn| {
@@ -314,7 +314,7 @@ impl<V: Volume> Engine<V> {
         }
         let found = self.lock_found(txn, &parent, &|txn| {
             // The lock may have waited for a schema change.
-            let parent = self.latest_linked_table(txn, child, &reference.def.parent)?;
+            let parent = self.readable_parent(txn, child, reference)?;
             self.stored_parent_key(txn, reference, &parent, values)
         })?;
         match found {
@@ -323,6 +323,36 @@ impl<V: Volume> Engine<V> {
             }
             found => Ok(found.is_some()),
         }
+    }
+
+    /// Returns the parent table. At READ COMMITTED, it moves the snapshot past a schema change of that table.
+    fn readable_parent(
+        &self,
+        txn: &mut Txn,
+        child: &Table,
+        reference: &Reference,
+    ) -> Attempt<Arc<Table>> {
+        let parent = self.latest_linked_table(txn, child, &reference.def.parent)?;
+        if parent.since > txn.snapshot() && txn.reads_newest() {
+            self.refresh_snapshot(txn);
+        }
+        Ok(parent)
+    }
+
+    /// Keeps schema changes away from a table that a foreign key action will read. Returns false if `child` is no
+    /// longer its definition.
+    pub(super) fn hold_child_table(
+        &self,
+        txn: &mut Txn,
+        parent: &Table,
+        child: &Table,
+    ) -> Attempt<bool> {
+        if !txn.waits_for_constraints() {
+            return Ok(true);
+        }
+        self.lock_table(txn, &child.name, LockMode::RowShare, LockWaitPolicy::Wait)?;
+        let latest = self.latest_linked_table(txn, parent, &child.name)?;
+        Ok((latest.id, latest.since) == (child.id, child.since))
     }
 
     /// Waits until some child row with these values is locked, or none is left.
@@ -399,7 +429,7 @@ impl<V: Volume> Engine<V> {
     /// Adds the locks that the constraints of a batch's row need to `wanted`. New unique values get `mode`.
     pub(super) fn want_constraint_locks(
         &self,
-        txn: &Txn,
+        txn: &mut Txn,
         table: &Arc<Table>,
         (row, mode): (&RowView, LockMode),
         wanted: &mut Vec<WantedLocks>,
@@ -425,12 +455,11 @@ impl<V: Volume> Engine<V> {
                 want(&index.tree, mode, KeyBuf::from_slice(value));
             }
         }
-        for reference in table
-            .references
-            .iter()
-            .filter(|_| txn.needs_parent_locks(table))
-        {
-            let parent = self.latest_linked_table(txn, table, &reference.def.parent)?;
+        if !txn.needs_parent_locks(table) {
+            return Ok(());
+        }
+        for reference in &table.references {
+            let parent = self.readable_parent(txn, table, reference)?;
             if let Some(values) = self.foreign_key_values(txn, table, reference, row)?
                 && let Some(key) = self.stored_parent_key(txn, reference, &parent, &values)?
             {

@@ -91,6 +91,8 @@ pub(crate) struct Conflicts {
     began: Lsn,
     /// The LSN of each tree's latest commit whose keys are not listed.
     unlisted: FxHashMap<ObjectId, Lsn>,
+    /// The LSN of the latest update of a primary key in each table.
+    rekeyed: FxHashMap<ObjectId, Lsn>,
     /// The changed keys in key order, kept only while serializable transactions are open.
     ordered: Option<Ordered>,
     /// Each open serializable transaction holds a clone, so the reference count shows whether `ordered` is still
@@ -216,6 +218,11 @@ impl Conflicts {
     /// Whether a commit after `snapshot` has changed keys that it did not list.
     pub fn has_unlisted_since(&self, snapshot: Lsn) -> bool {
         self.unlisted.values().any(|lsn| *lsn > snapshot)
+    }
+
+    /// Whether an update after `snapshot` may have changed a primary key of the table.
+    pub fn may_be_rekeyed_since(&self, table: ObjectId, snapshot: Lsn) -> bool {
+        *self.rekeyed.get(&table).unwrap_or(&self.began) > snapshot
     }
 
     /// Whether no verdict on a key or a range since `snapshot` is [`Verdict::Unknown`].
@@ -388,6 +395,8 @@ impl Conflicts {
         self.trees.extend(keys.trees().map(|tree| (tree, lsn)));
         self.unlisted
             .extend(keys.unlisted().iter().map(|tree| (*tree, lsn)));
+        self.rekeyed
+            .extend(keys.rekeyed.iter().map(|table| (*table, lsn)));
         self.note_in_order(keys, lsn);
         self.note_for_loads(keys);
         if let Some(sorted_hashes) = keys.index().cloned() {

@@ -43,7 +43,11 @@ impl<'p> Changer<'p> {
         let mut missed = std::mem::replace(&mut self.missed, new_queue());
         let newest = env.at_newest(|env| env.step(|_, txn| Ok(txn.hold_snapshot())))?;
         let mut candidates = new_queue();
-        if may_reread && self.may_find_moved_rows() {
+        let table = self.table.table();
+        if may_reread
+            && self.may_find_moved_rows()
+            && env.step(|engine, _| Ok(engine.may_have_moved_rows(table, first.at())))?
+        {
             env.advance_to(&newest)?;
             env.prepare_xmin()?;
             candidates = RowQueue::of_query(env, &change.source)?;
