@@ -182,7 +182,9 @@ pub use schema::definition::{
     Annotations, CheckDef, DefaultDef, Definition, IndexDef, IndexPart, IndexState,
     ReferenceAction, ReferenceDef, Subject, Timing,
 };
-pub use schema::enforcement::{DELETE_SETS, FOREIGN_KEYS_DISABLED, MATCH_FULL, NOT_VALID, VARYING};
+pub use schema::enforcement::{
+    DELETE_SETS, FOREIGN_KEYS_DISABLED, HAS_TRIGGERS, MATCH_FULL, NOT_VALID, VARYING,
+};
 pub use schema::evolve::{Alter, NewConstraint};
 pub use schema::generated::{Generated, Generation};
 pub use schema::index::{INDEX_NAME_BYTES_MAX, Index, IndexOn, IndexSource, IndexSpec};

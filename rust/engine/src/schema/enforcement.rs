@@ -14,6 +14,9 @@ pub const DELETE_SETS: &str = "delete sets";
 /// Marks a table whose writes neither check foreign keys nor run their actions.
 pub const FOREIGN_KEYS_DISABLED: &str = "foreign keys disabled";
 
+/// Marks a table whose writers must fire triggers, which only the SQL layer can run. It needs feature level 13.
+pub const HAS_TRIGGERS: &str = "has triggers";
+
 impl Definition {
     /// Looks up the annotation with this label on the index or constraint named `member`.
     pub fn member_annotation(&self, member: &str, label: &str) -> Option<&str> {

@@ -12,7 +12,7 @@ use crate::error::{Attempt, EngineError, Stop};
 use crate::schema::constraints::{Check, Reference};
 use crate::schema::counter::DraftCounter;
 use crate::schema::definition::{Definition, Subject};
-use crate::schema::enforcement::FOREIGN_KEYS_DISABLED;
+use crate::schema::enforcement::{FOREIGN_KEYS_DISABLED, HAS_TRIGGERS};
 use crate::schema::generated::Generated;
 use crate::schema::index::Index;
 use crate::sync::atomic::{AtomicU64, Ordering};
@@ -49,6 +49,8 @@ pub struct Table {
     pub generated: Vec<Generated>,
     /// Whether its writes check foreign keys and run their actions.
     pub enforces_foreign_keys: bool,
+    /// Whether its writers must fire triggers.
+    pub has_triggers: bool,
     /// The position of the auto-increment column.
     pub auto: Option<u16>,
     /// For an uncommitted rewrite of a table: the ids of the trees that it replaces. Their auto-increment counters
@@ -139,6 +141,7 @@ impl Table {
             references: Vec::new(),
             generated: Vec::new(),
             enforces_foreign_keys: true,
+            has_triggers: false,
             auto: None,
             index_of: None,
             dropped: DropMark::default(),
@@ -182,6 +185,9 @@ impl Table {
         Ok(Table {
             auto: auto.transpose()?,
             generated: definition.generated_columns(&table)?,
+            has_triggers: definition
+                .annotation(Subject::Table, HAS_TRIGGERS)
+                .is_some(),
             enforces_foreign_keys: definition
                 .annotation(Subject::Table, FOREIGN_KEYS_DISABLED)
                 .is_none(),

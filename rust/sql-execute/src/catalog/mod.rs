@@ -27,6 +27,7 @@ pub mod routines;
 mod sequence;
 mod storage;
 mod temporary;
+mod triggers;
 pub mod tuning;
 mod user_types;
 
@@ -71,6 +72,10 @@ pub use routines::{Language, Parameter, ParameterMode, Routine, RoutineKind};
 pub use sequence::Sequence;
 pub use storage::{declared_type, type_declaration};
 pub use temporary::{PG_TEMP, TemporarySchema};
+pub use triggers::{
+    SUPPRESS_REDUNDANT_UPDATES, TRIGGER_NOTE, Trigger, TriggerCondition, TriggerConstraint,
+    TriggerTarget,
+};
 pub use user_types::{DOMAIN_CHECK_PREFIX, is_domain_check};
 
 use crate::error::OrSql;

@@ -27,6 +27,7 @@ use super::role::Role;
 use super::routines::Routine;
 use super::sequence::Sequence;
 use super::temporary::{PG_TEMP, TemporarySchema};
+use super::triggers::Trigger;
 use crate::syntax::{Dialect, ObjectKind, Privileges, Securable};
 
 /// Its columns are the OID and the object as JSON. It is created with the first object.
@@ -45,6 +46,9 @@ pub struct Object {
     /// Of a database: the default for the tables that MySQL's dialect creates.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub collation: Option<Collation>,
+    /// Of a view, in the order of their names.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub triggers: Vec<Trigger>,
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -63,7 +67,7 @@ pub enum ObjectBody {
     Routine(#[serde(with = "super::routines")] Arc<Routine>),
 }
 
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct View {
     pub query: String,
     pub columns: Vec<ViewColumn>,
@@ -157,6 +161,7 @@ impl Object {
             rights: Rights::default(),
             config: Config::default(),
             collation: None,
+            triggers: Vec::new(),
         }
     }
 

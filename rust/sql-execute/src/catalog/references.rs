@@ -12,6 +12,7 @@ use super::rights::{EVERYONE, Rights};
 use super::routines::Routine;
 use super::storage::declared_type;
 use crate::syntax::routines::marked_routines;
+use super::triggers::Trigger;
 use crate::syntax::{marked_types, relation_oids};
 
 #[derive(Default)]
@@ -76,6 +77,20 @@ impl References {
     }
 }
 
+impl Trigger {
+    /// Its function, and what its other clauses name.
+    pub fn references(&self) -> BTreeSet<u32> {
+        let mut all = References(BTreeSet::from([self.function]));
+        all.0
+            .extend(self.constraint.as_ref().and_then(|of| of.from));
+        if let Some(condition) = &self.condition {
+            all.add_text(&condition.text);
+            all.add_uses(&condition.uses);
+        }
+        all.finish()
+    }
+}
+
 impl Object {
     /// The roles, types, relations and other objects that it names by their OIDs.
     pub fn references(&self) -> BTreeSet<u32> {
@@ -103,6 +118,8 @@ impl Object {
                 .chain(&domain.default)
                 .for_each(|expr| all.add_text(&expr.text));
         }
+        all.0
+            .extend(self.triggers.iter().flat_map(Trigger::references));
         all.0.remove(&self.oid);
         all.finish()
     }
@@ -113,6 +130,12 @@ pub fn table_references(table: &Table) -> BTreeSet<u32> {
     let mut all = References::default();
     all.add_rights(&Rights::of_table(table));
     all.add_rights(&Rights::of_serial(table));
+    all.0.extend(
+        Trigger::of_table(table)
+            .iter()
+            .flatten()
+            .flat_map(Trigger::references),
+    );
     for position in 0..table.schema.columns().len() {
         if let Ok(column) = SqlColumn::of(table, position) {
             all.add_type(column.declared().0);

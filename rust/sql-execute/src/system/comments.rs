@@ -5,7 +5,9 @@ use aurora_datum::Extension;
 use super::collations::PG_COLLATION;
 use super::directory::Directory;
 use super::extensions::{PG_EXTENSION, PG_PROC, PLPGSQL_EXTENSION};
-use super::oids::{PG_AUTHID, PG_CLASS, PG_CONSTRAINT, PG_DATABASE, PG_NAMESPACE, PG_TYPE};
+use super::oids::{
+    PG_AUTHID, PG_CLASS, PG_CONSTRAINT, PG_DATABASE, PG_NAMESPACE, PG_TRIGGER, PG_TYPE,
+};
 use crate::catalog::ObjectBody;
 
 /// A comment.
@@ -45,6 +47,10 @@ pub fn descriptions(d: &Directory) -> impl Iterator<Item = Described<'_>> {
         .chain(checks)
         .chain(relations)
         .chain(columns)
+        .chain(
+            d.triggers()
+                .map(|(_, of)| (of.oid, PG_TRIGGER, 0, &of.comment)),
+        )
         .chain(constraints);
     all.filter_map(|(oid, class, column, text)| {
         Some(Described {

@@ -171,7 +171,7 @@ impl Directory {
             .map(|(relation, _)| qualified(&relation.name))
     }
 
-    fn column_list(&self, table: u32, numbers: &[usize]) -> String {
+    pub(super) fn column_list(&self, table: u32, numbers: &[usize]) -> String {
         let names: Vec<String> = numbers
             .iter()
             .filter_map(|number| Some(quoted(&self.attribute(table, *number)?.name)))
@@ -213,6 +213,7 @@ pub fn constraint_definition(directory: &Directory, oid: u32, is_pretty: bool) -
     };
     let text = match &of.kind {
         ConstraintKind::PrimaryKey => format!("PRIMARY KEY ({columns}){included}"),
+        ConstraintKind::Trigger => "TRIGGER".to_owned(),
         ConstraintKind::Unique => format!("UNIQUE{nulls} ({columns}){included}"),
         ConstraintKind::Check(text) => {
             let text = directory.member_text(of.table, text);

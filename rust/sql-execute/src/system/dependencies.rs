@@ -8,7 +8,7 @@ use super::extensions::{
     PG_EXTENSION, PG_LANGUAGE, PG_PROC, PG_TS_DICT, PG_TS_TEMPLATE, PLPGSQL_EXTENSION,
     PLPGSQL_LANGUAGE, UNACCENT,
 };
-use super::oids::{PG_ATTRDEF, PG_CLASS, PG_CONSTRAINT, PG_NAMESPACE, PG_REWRITE, PG_TYPE};
+use super::oids::{PG_TRIGGER, PG_ATTRDEF, PG_CLASS, PG_CONSTRAINT, PG_NAMESPACE, PG_REWRITE, PG_TYPE};
 use super::procedures::Defined;
 use super::rows::{Rows, row};
 use super::view_text::present_name;
@@ -52,6 +52,7 @@ pub(super) fn dependencies(directory: &Directory) -> Rows {
         .for_each(|relation| all.add_relation(relation));
     all.add_constraints();
     directory.routines().for_each(|of| all.add_routine(of));
+    all.add_triggers();
     all.add_extensions();
     all.found.sort_unstable();
     all.found.dedup();
@@ -119,6 +120,31 @@ impl Dependencies<'_> {
                 PG_CLASS
             };
             self.add(own, (class, *oid, 0), NORMAL);
+        }
+    }
+
+    fn add_triggers(&mut self) {
+        let directory = self.directory;
+        for (on, trigger) in directory.triggers() {
+            let own = (PG_TRIGGER, trigger.oid, 0);
+            self.add(own, (PG_CLASS, on.oid, 0), AUTOMATIC);
+            for column in on.trigger_columns(trigger.named_columns()) {
+                self.add(own, (PG_CLASS, on.oid, column), NORMAL);
+            }
+            for needed in trigger
+                .references()
+                .into_iter()
+                .filter_map(|oid| directory.objects.get(oid))
+            {
+                if needed.as_routine().is_some() {
+                    self.add(own, (PG_PROC, needed.oid, 0), NORMAL);
+                } else if let Some(ty) = needed.as_type() {
+                    self.add(own, (PG_TYPE, ty.oid(), 0), NORMAL);
+                }
+            }
+            if let Some(constraint) = &trigger.constraint {
+                self.add((PG_CONSTRAINT, constraint.oid, 0), own, INTERNAL);
+            }
         }
     }
 

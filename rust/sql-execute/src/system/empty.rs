@@ -36,10 +36,6 @@ pub(super) const RELATIONS: &[Declaration] = &[
          subtwophasestate:\"char\" subdisableonerr:bool subconninfo:text subslotname:name subsynccommit:text \
          subpublications:text[]"),
     empty(3576, "pg_transform", "oid:oid trftype:oid trflang:oid trffromsql:regproc trftosql:regproc"),
-    empty(2620, "pg_trigger",
-        "oid:oid tgrelid:oid tgparentid:oid tgname:name tgfoid:oid tgtype:int2 tgenabled:\"char\" tgisinternal:bool \
-         tgconstrrelid:oid tgconstrindid:oid tgconstraint:oid tgdeferrable:bool tginitdeferred:bool tgnargs:int2 \
-         tgattr:int2vector tgargs:bytea tgqual:text tgoldtable:name tgnewtable:name"),
     empty(3602, "pg_ts_config", "oid:oid cfgname:name cfgnamespace:oid cfgowner:oid cfgparser:oid"),
     empty(3603, "pg_ts_config_map", "mapcfg:oid maptokentype:int4 mapseqno:int4 mapdict:oid"),
     empty(3601, "pg_ts_parser",

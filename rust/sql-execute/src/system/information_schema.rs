@@ -9,6 +9,7 @@ use super::directory::{
 };
 use super::rows::{Declaration, Rows, relation, row};
 use crate::catalog::FullName;
+use crate::syntax::tables::TriggerEvent::{Delete, Insert, Update};
 
 const FIRST: u32 = FIRST_VIEW + 1001;
 
@@ -50,7 +51,8 @@ pub(super) const RELATIONS: &[Declaration] = &[
          is_updatable:varchar is_insertable_into:varchar is_trigger_updatable:varchar is_trigger_deletable:varchar \
          is_trigger_insertable_into:varchar",
         |d| d.relations().filter(|of| of.letter() == "v")
-            .map(|of| of_relation(d, of, row![d.view_definition(of), check_option(of), yes(is_writable(of)), yes(is_writable(of)), "NO", "NO", "NO"])).collect()),
+            .map(|of| of_relation(d, of, row![d.view_definition(of), check_option(of), yes(is_writable(of)), yes(is_writable(of)),
+                yes(of.has_instead_trigger(Update)), yes(of.has_instead_trigger(Delete)), yes(of.has_instead_trigger(Insert))])).collect()),
     relation(FIRST + 4, "sequences",
         "sequence_catalog:name sequence_schema:name sequence_name:name data_type:varchar numeric_precision:int4 \
          numeric_precision_radix:int4 numeric_scale:int4 start_value:varchar minimum_value:varchar maximum_value:varchar \
@@ -271,10 +273,12 @@ fn column(d: &Directory, of: &Relation, number: usize, attribute: &Attribute) ->
 
 /// Each constraint with its full name and its table.
 fn constraints(d: &Directory) -> impl Iterator<Item = (FullName, &Relation, &Constraint)> {
-    d.constraints().filter_map(|of| {
-        d.relation(of.table)
-            .map(|table| (table.name.sibling(&of.name), table, of))
-    })
+    d.constraints()
+        .filter(|of| !matches!(of.kind, ConstraintKind::Trigger))
+        .filter_map(|of| {
+            d.relation(of.table)
+                .map(|table| (table.name.sibling(&of.name), table, of))
+        })
 }
 
 /// The standard counts NOT NULL as a check. Its name has the OIDs of the schema and the table, and the column's number.
@@ -305,6 +309,7 @@ fn kind_words(kind: &ConstraintKind) -> &'static str {
     match kind {
         ConstraintKind::PrimaryKey => "PRIMARY KEY",
         ConstraintKind::Unique => "UNIQUE",
+        ConstraintKind::Trigger => "TRIGGER",
         ConstraintKind::Check(_) => "CHECK",
         ConstraintKind::ForeignKey(..) => "FOREIGN KEY",
     }

@@ -24,7 +24,7 @@ pub enum KeyKind {
 }
 
 /// The relations that grow with the number of tables: their rows for each table, their own keys and their referring ones.
-const GROWING: [(&str, f64, &str, &str); 31] = [
+const GROWING: [(&str, f64, &str, &str); 32] = [
     ("pg_class", 4.0, "oid relname", ""),
     ("pg_attribute", 16.0, "attrelid", ""),
     ("pg_attrdef", 2.0, "oid adrelid", ""),
@@ -36,6 +36,7 @@ const GROWING: [(&str, f64, &str, &str); 31] = [
         "oid conname conrelid",
         "conindid confrelid contypid",
     ),
+    ("pg_trigger", 1.0, "oid tgrelid", ""),
     ("pg_sequence", 1.0, "seqrelid", ""),
     ("pg_description", 1.0, "objoid", ""),
     ("pg_depend", 10.0, "objid", "refobjid"),

@@ -90,6 +90,7 @@ fn declarations() -> impl Iterator<Item = (&'static str, &'static Declaration)> 
         .chain(roles::RELATIONS)
         .chain(user_types::RELATIONS)
         .chain(tuning::RELATIONS)
+        .chain(standard::triggers::CATALOG)
         .chain(extensions::RELATIONS)
         .chain(settings::RELATIONS)
         .chain(empty::RELATIONS)

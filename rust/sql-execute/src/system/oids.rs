@@ -25,3 +25,4 @@ pub(super) fn index_method(name: &str) -> u32 {
         _ => BTREE,
     }
 }
+pub(super) const PG_TRIGGER: u32 = 2620;

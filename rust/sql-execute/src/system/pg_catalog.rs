@@ -142,7 +142,7 @@ pub(super) const RELATIONS: &[Declaration] = &[
     relation(FIRST_VIEW + 1, "pg_tables",
         "schemaname:name tablename:name tableowner:name tablespace:name hasindexes:bool hasrules:bool hastriggers:bool rowsecurity:bool", |d| {
         let tables = d.relations().filter(|of| of.letter() == "r");
-        tables.map(|of| row![of.name.schema, of.name.name, d.role_name(d.owner(of.oid)), is_shared(of).then_some("pg_global"), of.is_indexed(), false, is_linked(of), false]).collect()
+        tables.map(|of| row![of.name.schema, of.name.name, d.role_name(d.owner(of.oid)), is_shared(of).then_some("pg_global"), of.is_indexed(), false, is_linked(of) || d.has_triggers(of), false]).collect()
     }),
     relation(FIRST_VIEW + 2, "pg_views", "schemaname:name viewname:name viewowner:name definition:text",
         |d| d.relations().filter(|of| of.letter() == "v").map(|of| row![of.name.schema, of.name.name, d.role_name(d.owner(of.oid)), d.view_definition(of)]).collect()),
@@ -240,7 +240,7 @@ fn classes(d: &Directory) -> Rows {
             of.attributes.len(),
             checks,
             of.letter() == "v",
-            is_linked(of),
+            is_linked(of) || d.has_triggers(of),
             false,
             false,
             false,
@@ -318,6 +318,7 @@ fn constraints(d: &Directory) -> Rows {
     let entries = d.constraints().map(|of| {
         let (letter, check) = match &of.kind {
             ConstraintKind::PrimaryKey => ("p", None),
+            ConstraintKind::Trigger => ("t", None),
             ConstraintKind::Unique => ("u", None),
             ConstraintKind::ForeignKey(..) => ("f", None),
             ConstraintKind::Check(text) => {

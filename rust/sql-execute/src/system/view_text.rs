@@ -24,6 +24,11 @@ impl Directory {
             ));
         }
         let text = with_large_stack(|| with_output_names(view, &relation.name.name))?;
+        Some(format!(" {};", self.with_present_names(view, text)))
+    }
+
+    /// The text of a view, with the names by which the search now finds all that it uses.
+    pub(super) fn with_present_names(&self, view: &View, text: String) -> String {
         let used = |written: &[String], is_type: bool| {
             let mut uses = view
                 .uses
@@ -62,10 +67,7 @@ impl Directory {
             .ok()?;
             Some(self.relation_text(relation.get()?.oid) + ty.element().map_or("", |_| "[]"))
         });
-        Some(format!(
-            " {};",
-            self.readable(&self.with_collation_names(&text))
-        ))
+        self.readable(&self.with_collation_names(&text))
     }
 
     /// The relation that a view uses.

@@ -137,6 +137,7 @@ struct Binder<'a> {
     common_tables: Vec<CommonTable>,
 }
 
+pub use changing::trigger_condition::{bind_new_trigger_condition, bind_trigger_condition};
 pub use changing::writable_columns;
 pub use function::overloads::{marked_on_row, marked_query};
 pub use names::Namespace;

@@ -99,8 +99,8 @@ impl Ddl<'_> {
             TableAction::DropExpression(column, if_exists) => {
                 alteration()?.drop_expression(column, *if_exists)
             }
-            TableAction::SwitchTriggers { which, enables } => {
-                alteration()?.switch_triggers(which, *enables)
+            TableAction::SwitchTriggers { which, mode } => {
+                alteration()?.switch_triggers(which, *mode)
             }
         })
     }

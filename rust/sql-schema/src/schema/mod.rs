@@ -119,6 +119,9 @@ impl<'a> Ddl<'a> {
             TableStatement::Statistics(statistics) => self
                 .run_on_statistics(statistics)
                 .map(|()| statement.tag().to_owned()),
+            TableStatement::Trigger(trigger) => self
+                .run_on_trigger(trigger)
+                .map(|()| statement.tag().to_owned()),
             TableStatement::Alter(alter) => {
                 self.alter_table(alter).map(|()| statement.tag().to_owned())
             }

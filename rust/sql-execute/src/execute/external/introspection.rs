@@ -37,7 +37,6 @@ pub(super) const FUNCTIONS: &[(&str, Scalar)] = &[
     ("pg_partition_root(regclass) regclass stable", |_, _| Ok(Datum::Null)),
     ("pg_get_partition_constraintdef(oid) text stable", |_, _| Ok(Datum::Null)),
     ("pg_ts_config_is_visible pg_ts_parser_is_visible(oid) bool stable", |_, _| Ok(Datum::Null)),
-    ("pg_get_triggerdef(oid, bool?) text stable", |_, _| Ok(Datum::Null)),
     ("pg_get_partkeydef(oid) text stable", |_, _| Ok(Datum::Null)),
     ("pg_ts_dict_is_visible pg_ts_template_is_visible(oid) bool stable", |env, a| {
         let d = env.directory()?;

@@ -50,6 +50,9 @@ pub(super) const FUNCTIONS: &[(&str, Scalar)] = &[
     ("pg_get_constraintdef(oid, bool?) text stable", |env, a| {
         Ok(optional(constraint_definition(&*env.directory()?, oid(&a[0]), flag(a.get(1)) == Some(true))))
     }),
+    ("pg_get_triggerdef(oid, bool?) text stable", |env, a| {
+        Ok(optional(env.directory()?.trigger_definition(oid(&a[0]), flag(a.get(1)) == Some(true))))
+    }),
     ("pg_get_indexdef(oid) text stable", |env, a| Ok(optional(index_definition(&*env.directory()?, oid(&a[0]), 0, false)))),
     ("pg_get_indexdef(oid, int4, bool) text stable", |env, a| {
         let part = usize::try_from(integer(&a[1])).unwrap_or(usize::MAX);

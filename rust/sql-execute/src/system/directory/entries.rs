@@ -173,6 +173,7 @@ pub struct ConstraintState {
 pub enum ConstraintKind {
     PrimaryKey,
     Unique,
+    Trigger,
     Check(String),
     ForeignKey(ReferenceDef),
 }

@@ -5,10 +5,10 @@ use std::sync::Arc;
 
 use aurora_engine::{Table, temporary_owner};
 
-use super::entries::{Constraint, Relation, RelationKind};
+use super::entries::{Constraint, ConstraintKind, ConstraintState, Relation, RelationKind};
 use crate::catalog::mysql::{member_name, notes};
 use crate::catalog::{
-    FullName, Object, ObjectBody, Used, hash_of, hashed_oid, is_system_schema, short_name,
+    FullName, Object, ObjectBody, Trigger, Used, hash_of, hashed_oid, is_system_schema, short_name,
     table_references,
 };
 use crate::syntax::relation_oids;
@@ -22,6 +22,7 @@ pub struct Family {
     /// The relation itself, then a table's sequence and indexes.
     pub(in crate::system) relations: Vec<Relation>,
     pub(in crate::system) constraints: Vec<Constraint>,
+    pub(in crate::system) triggers: Vec<Trigger>,
     /// The OID of the type of arrays of its rows, if it is a table or a view.
     pub(in crate::system) array_type: Option<u32>,
     pub(super) claims: Vec<Claim>,
@@ -96,6 +97,7 @@ impl Family {
             rank,
             relations: Vec::new(),
             constraints: Vec::new(),
+            triggers: Vec::new(),
             array_type: None,
             claims: Vec::new(),
             keys: Vec::new(),
@@ -145,10 +147,34 @@ impl Family {
         moved.map(|(at, claim)| (at, claim.oid)).collect()
     }
 
+    fn add_triggers(&mut self, add: &mut impl FnMut(Key<'_>)) {
+        let (target, table) = (self.head().as_trigger_target(), self.head().oid);
+        self.triggers = target.and_then(|of| of.triggers().ok()).unwrap_or_default();
+        for trigger in &self.triggers {
+            add(Key::Oid(trigger.oid));
+            let Some(constraint) = &trigger.constraint else {
+                continue;
+            };
+            add(Key::Oid(constraint.oid));
+            self.constraints.push(Constraint {
+                oid: constraint.oid,
+                name: trigger.name.clone(),
+                table,
+                kind: ConstraintKind::Trigger,
+                columns: Vec::new(),
+                index: 0,
+                timing: constraint.timing,
+                state: ConstraintState::default(),
+                comment: None,
+            });
+        }
+    }
+
     /// Completes a family that has all its parts. `object` is the view or the sequence that it stands for.
     pub(super) fn with_keys(mut self, object: Option<&Object>) -> Family {
         let mut keys = Vec::new();
         let add = &mut |key: Key<'_>| keys.push(hash_of(key));
+        self.add_triggers(add);
         self.names().for_each(|name| add(Key::Name(name)));
         let FullName {
             database, schema, ..

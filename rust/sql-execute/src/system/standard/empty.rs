@@ -62,15 +62,6 @@ pub(super) const RELATIONS: &[Declaration] = &[
     empty(FIRST + 21, "transforms",
         "udt_catalog:name udt_schema:name udt_name:name specific_catalog:name specific_schema:name specific_name:name \
          group_name:name transform_type:varchar"),
-    empty(FIRST + 22, "triggered_update_columns",
-        "trigger_catalog:name trigger_schema:name trigger_name:name event_object_catalog:name event_object_schema:name \
-         event_object_table:name event_object_column:name"),
-    empty(FIRST + 23, "triggers",
-        "trigger_catalog:name trigger_schema:name trigger_name:name event_manipulation:varchar \
-         event_object_catalog:name event_object_schema:name event_object_table:name action_order:int4 \
-         action_condition:varchar action_statement:varchar action_orientation:varchar action_timing:varchar \
-         action_reference_old_table:name action_reference_new_table:name action_reference_old_row:name \
-         action_reference_new_row:name created:timestamptz"),
     empty(FIRST + 24, "user_mapping_options",
         "authorization_identifier:name foreign_server_catalog:name foreign_server_name:name option_name:name \
          option_value:varchar"),

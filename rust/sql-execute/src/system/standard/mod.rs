@@ -7,6 +7,7 @@
 //! | `limits` | the choices and limits of the implementation |
 //! | `privileges` | roles and grants |
 //! | `routines` | functions and their parameters |
+//! | `triggers` | triggers, also for `pg_trigger` |
 //! | `usage` | which object uses which, character sets and collations |
 
 mod calls;
@@ -14,6 +15,7 @@ mod empty;
 mod limits;
 mod privileges;
 mod routines;
+pub(super) mod triggers;
 mod usage;
 
 pub use calls::call_rows;
@@ -21,10 +23,11 @@ pub use routines::{defined_routine_rows, routine_rows};
 
 use super::rows::Declaration;
 
-pub(super) const RELATIONS: [&[Declaration]; 6] = [
+pub(super) const RELATIONS: [&[Declaration]; 7] = [
     calls::RELATIONS,
     privileges::RELATIONS,
     routines::RELATIONS,
+    triggers::RELATIONS,
     usage::RELATIONS,
     limits::RELATIONS,
     empty::RELATIONS,

@@ -13,6 +13,7 @@ pub(super) mod conflict;
 pub(super) mod insert;
 mod merge;
 mod parts;
+pub(super) mod trigger_condition;
 mod view;
 
 pub(super) use parts::{Part, listed_parts};

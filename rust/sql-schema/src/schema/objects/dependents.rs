@@ -9,19 +9,22 @@ use super::find::{Found, Wanted};
 use super::routines::{callers, routines_using};
 use super::types::{is_row_type_used, row_oid};
 use crate::catalog::{
-    ColumnDefault, DEFAULT_DATABASE, FullName, Object, ObjectBody, Serial, Use, Used, View,
-    declared_type, internal_name, is_unique_constraint, short_name,
+    ColumnDefault, DEFAULT_DATABASE, FullName, Object, ObjectBody, Serial, TriggerTarget, Use,
+    Used, View, declared_type, internal_name, is_unique_constraint, short_name,
 };
 use crate::error::{OrSql, fail};
 use crate::schema::Ddl;
 use crate::schema::alter::Alteration;
 use crate::schema::keys::parts_naming;
+use crate::schema::tables::check_no_trigger_names;
 use crate::syntax::{Mentions, ObjectKind, relation_oids};
 use crate::system::{Directory, Relation};
 
 /// Something that can be dropped. A table has its name in the engine.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(in crate::schema) enum Item {
+    /// A trigger of a table or a view.
+    Trigger(Box<Item>, String),
     /// The default of a table's column. That of a serial column includes its sequence.
     Default(String, String),
     /// A check or an index of a table.
@@ -36,6 +39,7 @@ pub(in crate::schema) enum Item {
 impl Item {
     fn lock_name(&self) -> String {
         match self {
+            Item::Trigger(on, _) => on.lock_name(),
             Item::Default(table, _)
             | Item::Member(table, _)
             | Item::Column(table, _)
@@ -46,6 +50,7 @@ impl Item {
 
     fn describe(&self, directory: &Directory) -> String {
         match self {
+            Item::Trigger(on, name) => format!("trigger \"{name}\" of {}", on.describe(directory)),
             Item::Default(table, column) => format!(
                 "the default of column \"{column}\" of table \"{}\"",
                 short_name(table)
@@ -84,6 +89,7 @@ impl Item {
                 }
             }
             Item::Table(table) => table_text(table),
+            Item::Trigger(on, name) => format!("trigger {name} on {}", on.in_postgres_words(d)),
             Item::TypePart(oid, name) if d.relation(*oid).is_some() => {
                 format!("column {name} of composite type {}", d.relation_text(*oid))
             }
@@ -103,6 +109,7 @@ impl Item {
     /// Whether dropping `other` drops it too.
     fn is_part_of(&self, other: &Item) -> bool {
         match (self, other) {
+            (Item::Trigger(on, _), whole) if **on == *whole => true,
             (
                 Item::Default(table, _) | Item::Member(table, _) | Item::Column(table, _),
                 Item::Table(whole),
@@ -245,8 +252,59 @@ pub(super) fn naming(directory: &Directory, oid: u32) -> Vec<Item> {
     items
 }
 
+/// The triggers that name an item, each with whether it goes with the item even without CASCADE.
+fn triggers_naming(directory: &Directory, item: &Item) -> Option<Vec<(Item, bool)>> {
+    let (oid, column) = match item {
+        Item::Object(oid) => (*oid, None),
+        Item::Table(table) => (directory.table(table)?.0.oid, None),
+        Item::Column(table, column) => {
+            let (relation, table) = directory.table(table)?;
+            (
+                relation.oid,
+                Some(
+                    table
+                        .schema
+                        .columns()
+                        .iter()
+                        .find(|of| of.name == *column)?
+                        .id,
+                ),
+            )
+        }
+        _ => return None,
+    };
+    let near = column.map_or_else(|| directory.mentioning(oid), |_| directory.about(oid));
+    let triggers = near.triggers().filter(|(on, trigger)| match column {
+        Some(column) => on.oid == oid && trigger.named_columns().any(|id| id == column),
+        None => trigger.references().contains(&oid),
+    });
+    let items = triggers.map(|(on, trigger)| {
+        let on = on.as_table().map_or(Item::Object(on.oid), |table| {
+            Item::Table(table.name.clone())
+        });
+        let is_owned = column.is_none()
+            && trigger
+                .constraint
+                .as_ref()
+                .is_some_and(|of| of.from == Some(oid));
+        (Item::Trigger(Box::new(on), trigger.name.clone()), is_owned)
+    });
+    Some(items.collect())
+}
+
 /// What a table or a column owns, and what else depends on an item.
 fn dependents(directory: &Directory, item: &Item) -> (Vec<Item>, Vec<Item>) {
+    let (mut owned, mut others) = dependents_but_triggers(directory, item);
+    for (trigger, is_owned) in triggers_naming(directory, item).unwrap_or_default() {
+        match is_owned {
+            true => owned.push(trigger),
+            false => others.push(trigger),
+        }
+    }
+    (owned, others)
+}
+
+fn dependents_but_triggers(directory: &Directory, item: &Item) -> (Vec<Item>, Vec<Item>) {
     let (name, column) = match item {
         Item::Object(oid) => {
             return directory
@@ -255,7 +313,7 @@ fn dependents(directory: &Directory, item: &Item) -> (Vec<Item>, Vec<Item>) {
                 .map(|object| of_object(directory, object))
                 .unwrap_or_default();
         }
-        Item::Member(..) | Item::TypePart(..) => return Default::default(),
+        Item::Trigger(..) | Item::Member(..) | Item::TypePart(..) => return Default::default(),
         Item::Table(table) => (table, None),
         Item::Default(table, column) | Item::Column(table, column) => (table, Some(column)),
     };
@@ -565,6 +623,12 @@ impl Ddl<'_> {
                         cascade,
                     )
                 })?,
+                Item::Trigger(on, name) => match &**on {
+                    Item::Object(oid) => objects.get(*oid).map_or(Ok(()), |view| {
+                        self.set_trigger(&TriggerTarget::View(view.clone()), name, None)
+                    })?,
+                    table => self.set_table_trigger(&table.lock_name(), name, None)?,
+                },
                 Item::TypePart(oid, name) => self.drop_type_part(*oid, name.clone())?,
                 Item::Table(table) => tables.push(self.lock(table)?.table().clone()),
                 Item::Object(oid) => objects
@@ -651,6 +715,7 @@ impl Ddl<'_> {
         table: &Table,
         position: usize,
     ) -> Result<()> {
+        check_no_trigger_names(table, position)?;
         let (directory, column) = (self.directory()?, &table.schema.columns()[position]);
         let (views, name) = (views_reading(&directory, table, column.id), &column.name);
         let Some(view) = views.first() else {

@@ -27,7 +27,7 @@ pub(in crate::schema) enum Found {
 
 /// What a statement looks for.
 #[derive(Clone, Copy)]
-pub(super) struct Wanted {
+pub(in crate::schema) struct Wanted {
     pub kind: ObjectKind,
     /// It may be of another kind.
     pub is_any: bool,
@@ -194,7 +194,7 @@ impl Ddl<'_> {
     }
 
     /// The same for an object that passes a check, before the lock and after it.
-    pub(super) fn find_checked(
+    pub(in crate::schema) fn find_checked(
         &self,
         Wanted {
             kind,

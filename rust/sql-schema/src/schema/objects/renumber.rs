@@ -3,12 +3,13 @@
 use std::sync::Arc;
 
 use aurora_datum::{Declared, Definition, Domain, EnumType, Result, Type, UserType};
-use aurora_engine::{Table, TableSpec};
+use aurora_engine::{Subject, Table, TableSpec};
 use rustc_hash::FxHashMap;
 
 use crate::catalog::routines::{Callee, Routine};
 use crate::catalog::{
-    Object, ObjectBody, TextCollation, Used, declared_type, note, type_declaration,
+    Object, ObjectBody, TRIGGER_NOTE, TextCollation, Trigger, Use, Used, declared_type, note,
+    type_declaration,
 };
 use crate::schema::Ddl;
 use crate::schema::keys::replace_types;
@@ -151,11 +152,37 @@ impl Renumbering {
         }
     }
 
+    fn uses(&self, uses: &mut [Use]) {
+        for used in uses {
+            match &mut used.target {
+                Used::Table(id) => *id = self.table(*id),
+                Used::Relation(oid) | Used::Type(oid) | Used::Collation(oid) => {
+                    *oid = self.oid(*oid)
+                }
+                Used::System => {}
+            }
+        }
+    }
+
+    fn trigger(&self, trigger: &mut Trigger) {
+        trigger.function = self.oid(trigger.function);
+        if let Some(condition) = &mut trigger.condition {
+            condition.text = self.text(&condition.text);
+            self.uses(&mut condition.uses);
+        }
+        if let Some(constraint) = &mut trigger.constraint {
+            constraint.from = constraint.from.map(|table| self.oid(table));
+        }
+    }
+
     pub fn object(&self, old: &Object) -> Object {
         let mut new = Object {
             oid: self.oid(old.oid),
             ..old.clone()
         };
+        new.triggers
+            .iter_mut()
+            .for_each(|trigger| self.trigger(trigger));
         match &mut new.body {
             ObjectBody::Sequence(_, Some((owner, _))) => *owner = self.table(*owner),
             ObjectBody::Type(definition) => *definition = self.definition(definition),
@@ -165,15 +192,7 @@ impl Renumbering {
                 view.columns
                     .iter_mut()
                     .for_each(|column| self.declaration(&mut column.ty));
-                for used in &mut view.uses {
-                    match &mut used.target {
-                        Used::Table(id) => *id = self.table(*id),
-                        Used::Relation(oid) | Used::Type(oid) | Used::Collation(oid) => {
-                            *oid = self.oid(*oid)
-                        }
-                        Used::System => {}
-                    }
-                }
+                self.uses(&mut view.uses);
             }
             _ => {}
         }
@@ -182,8 +201,20 @@ impl Renumbering {
 }
 
 impl Ddl<'_> {
-    /// Changes the sequences that the defaults of a table call.
+    /// Changes the sequences that the defaults of a table call, and what its triggers name.
     pub(super) fn renumber_defaults(&self, table: &Table, numbers: &Renumbering) -> Result<()> {
+        for mut trigger in Trigger::of_table(table)? {
+            let old = trigger.note();
+            numbers.trigger(&mut trigger);
+            if trigger.note() != old {
+                self.annotate(
+                    &table.name,
+                    Subject::Table,
+                    &format!("{TRIGGER_NOTE}{}", trigger.name),
+                    Some(trigger.note()),
+                )?;
+            }
+        }
         for (position, column) in table.schema.columns().iter().enumerate() {
             let Some(old) = table
                 .declaration(position)

@@ -160,7 +160,7 @@ impl Ddl<'_> {
         self.store(&object)
     }
 
-    pub(super) fn new_oid(&self, name: &FullName) -> Result<u32> {
+    pub(in crate::schema) fn new_oid(&self, name: &FullName) -> Result<u32> {
         if let Some(schema) = self.temporary_schema_of(name) {
             let objects = self.objects()?;
             let message = "the session has too many temporary views and sequences; drop some";

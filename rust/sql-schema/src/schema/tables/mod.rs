@@ -7,6 +7,7 @@
 //! | `parameters`, `statistics`, `tuning` | what only tunes PostgreSQL, and is recorded for the catalog |
 //! | `states` | NOT VALID, USING INDEX, MATCH FULL, and the switches of foreign keys |
 //! | `temporary` | where temporary objects are created, and when they are dropped |
+//! | `triggers` | the statements on triggers |
 
 mod like;
 mod maintenance;
@@ -14,6 +15,8 @@ mod parameters;
 mod states;
 mod statistics;
 mod temporary;
+mod triggers;
 mod tuning;
 
 pub(super) use parameters::{Tuned, parameter_text};
+pub(super) use triggers::check_no_trigger_names;

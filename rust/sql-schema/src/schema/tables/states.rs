@@ -8,7 +8,9 @@ use aurora_engine::{
 use sqlparser::ast::{self, ConstraintReferenceMatchKind};
 
 use super::tuning::index_of;
-use crate::catalog::{has_foreign_key, is_unique_constraint, note, tuning, visible_column};
+use crate::catalog::{
+    TriggerTarget, has_foreign_key, is_unique_constraint, note, tuning, visible_column,
+};
 use crate::error::{OrSql, fail};
 use crate::schema::Ddl;
 use crate::schema::alter::{Alteration, no_constraint};
@@ -16,7 +18,7 @@ use crate::schema::constraints::{Constraint, Kind, Target, timing};
 use crate::schema::create::second_primary_key;
 use crate::schema::names::Names;
 use crate::schema::objects::no_column;
-use crate::syntax::tables::{Clauses, Triggers};
+use crate::syntax::tables::{Clauses, TriggerMode, Triggers};
 use crate::syntax::{name_of, refuse};
 
 impl Ddl<'_> {
@@ -172,25 +174,24 @@ impl Alteration<'_> {
         }
     }
 
-    /// PostgreSQL enforces foreign keys with triggers on both tables, and a table has no others here.
-    pub fn switch_triggers(&self, which: &Triggers, enables: bool) -> Result<()> {
+    /// PostgreSQL enforces foreign keys with triggers on both tables, so ALL switches those too.
+    pub fn switch_triggers(&self, which: &Triggers, mode: TriggerMode) -> Result<()> {
         let table = self.table.table();
         let is_linked = !table.references.is_empty() || !table.definition.referenced.is_empty();
+        let switch = |name| {
+            self.ddl
+                .set_trigger_mode(&TriggerTarget::Table(table.clone()), name, mode)
+        };
         match which {
-            Triggers::Named(name) => fail(
-                SqlState::UNDEFINED_OBJECT,
-                format!(
-                    "trigger \"{name}\" for table \"{}\" does not exist",
-                    self.table.short_name()
-                ),
-            ),
-            Triggers::User => Ok(()),
+            Triggers::Named(name) => switch(Some(name.as_str())),
+            Triggers::User => switch(None),
             Triggers::All => {
+                switch(None)?;
                 if is_linked {
                     self.ddl
                         .require_superuser("the system triggers of foreign keys")?;
                 }
-                let disables = is_linked && !enables;
+                let disables = is_linked && mode == TriggerMode::Disabled;
                 if disables {
                     self.ddl.allow_format_10()?;
                 }

@@ -5,6 +5,7 @@ use sqlparser::ast::AlterTableOperation;
 use sqlparser::tokenizer::Token;
 
 use super::tree::{AlterTable, Clauses, TableAction, Triggers};
+use super::triggers::TriggerMode;
 use crate::syntax::object_tree::ObjectAction;
 use crate::syntax::parse_all;
 use crate::syntax::reader::Reader;
@@ -76,15 +77,21 @@ impl Reader<'_> {
             return Ok(action);
         }
         let whole = self.rest;
-        let action = if self.take("enable trigger") || self.take("disable trigger") {
+        let action = if let Some(mode) = self.take_choice([
+            ("enable trigger", TriggerMode::Origin),
+            ("disable trigger", TriggerMode::Disabled),
+        ]) {
             TableAction::SwitchTriggers {
                 which: self.triggers()?,
-                enables: begins_with(whole, "enable"),
+                mode,
             }
-        } else if self.take("enable always trigger") || self.take("enable replica trigger") {
+        } else if let Some(mode) = self.take_choice([
+            ("enable always trigger", TriggerMode::Always),
+            ("enable replica trigger", TriggerMode::Replica),
+        ]) {
             TableAction::SwitchTriggers {
                 which: Triggers::Named(self.identifier()?),
-                enables: true,
+                mode,
             }
         } else if self.take("owner to") {
             TableAction::Object(Box::new(ObjectAction::SetOwner(self.role_name()?)))

@@ -9,6 +9,7 @@ mod elements;
 mod maintenance;
 mod statistics;
 mod tree;
+mod triggers;
 mod tuning;
 
 use aurora_datum::Result;
@@ -21,6 +22,10 @@ pub use tree::{
     AlterTable, Clauses, ColumnTuning, CreateTable, Element, OnCommit, ParameterChange,
     Persistence, StorageParameters, TableAction, TableSource, TableStatement, Triggers, Tuning,
 };
+pub use triggers::{
+    ConstraintClauses, CreateTrigger, TriggerAction, TriggerEvent, TriggerMode, TriggerStatement,
+    TriggerTiming, condition_with_ids,
+};
 pub(super) use tuning::respell_index;
 
 use super::reader::Reader;
@@ -30,6 +35,8 @@ pub(super) fn parse(text: &str, tokens: &[TokenWithSpan]) -> Result<Option<Table
     let mut reader = Reader::new(text, tokens);
     Ok(if let Some(statement) = reader.statistics_statement()? {
         Some(TableStatement::Statistics(statement))
+    } else if let Some(statement) = reader.trigger_statement()? {
+        Some(TableStatement::Trigger(statement))
     } else if reader.take("create") {
         reader.create_table()?.map(TableStatement::Create)
     } else if reader.take("alter table") {

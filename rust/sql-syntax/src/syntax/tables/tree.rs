@@ -3,6 +3,7 @@
 use sqlparser::ast;
 
 use super::statistics::StatisticsStatement;
+use super::triggers::{TriggerMode, TriggerStatement};
 use crate::syntax::object_tree::{ObjectAction, Path};
 
 /// It may contain expressions, so it must be dropped on a large stack.
@@ -10,6 +11,7 @@ use crate::syntax::object_tree::{ObjectAction, Path};
 pub enum TableStatement {
     Create(CreateTable),
     Alter(AlterTable),
+    Trigger(TriggerStatement),
     Statistics(StatisticsStatement),
 }
 
@@ -93,7 +95,7 @@ pub enum TableAction {
     /// ENABLE TRIGGER or DISABLE TRIGGER.
     SwitchTriggers {
         which: Triggers,
-        enables: bool,
+        mode: TriggerMode,
     },
 }
 
@@ -139,6 +141,7 @@ impl TableStatement {
         match self {
             TableStatement::Create(create) => create.tag(),
             TableStatement::Alter(_) => "ALTER TABLE",
+            TableStatement::Trigger(statement) => statement.tag(),
             TableStatement::Statistics(statement) => statement.tag,
         }
     }

@@ -1,0 +1,63 @@
+//! The WHEN condition of a trigger. Its slots are the columns of the old row, and then those of the new row.
+
+use std::sync::Arc;
+
+use aurora_datum::Result;
+use sqlparser::ast;
+
+use crate::bind::scope::{Clause, Relation, Scope};
+use crate::bind::{Binder, Namespace};
+use crate::catalog::{
+    Catalog, Object, ObjectBody, SearchPath, TriggerCondition, TriggerTarget, Use,
+};
+use crate::plan::Expr;
+use crate::syntax::{Dialect, parse_expr, with_large_stack};
+
+/// Binds the condition of a new trigger. Also returns the types and functions that it names.
+pub fn bind_new_trigger_condition(
+    text: &str,
+    names: &Namespace<'_>,
+    target: &TriggerTarget,
+    condition: &ast::Expr,
+) -> Result<(Expr, Vec<Use>)> {
+    let mut binder = Binder::new(text, Some(names));
+    binder.keeps_text = true;
+    let bound = binder.trigger_condition(target, condition)?;
+    Ok((
+        bound,
+        binder.uses.into_iter().map(|(used, _)| used).collect(),
+    ))
+}
+
+/// Binds a stored condition. Returns it with the number of slots that it needs.
+pub fn bind_trigger_condition(
+    catalog: &dyn Catalog,
+    path: &SearchPath,
+    target: &TriggerTarget,
+    condition: &TriggerCondition,
+) -> Result<(Expr, usize)> {
+    let (view, mut path) = (condition.as_view(target), path.clone());
+    (path.dialect, path.database) = (Dialect::Postgres, target.name().database);
+    let (text, names) = (view.query.clone(), Namespace::new(catalog, &path)?);
+    let mut binder = Binder::new(&text, Some(&names));
+    binder.views.push(Arc::new(Object::new(
+        target.oid(),
+        target.name(),
+        ObjectBody::View(view),
+    )));
+    let bound = with_large_stack(|| binder.trigger_condition(target, &parse_expr(&text)?))?;
+    Ok((bound, binder.slot_names.len()))
+}
+
+impl Binder<'_> {
+    fn trigger_condition(&mut self, target: &TriggerTarget, condition: &ast::Expr) -> Result<Expr> {
+        let columns = target.columns()?;
+        for row in ["old", "new"] {
+            let (visible, _) = self.table_columns(row, &columns);
+            self.level
+                .scope
+                .extend(Scope::of(Relation::new(row.to_owned(), visible)))?;
+        }
+        self.condition(Clause::Plain("trigger WHEN conditions"), condition)
+    }
+}
