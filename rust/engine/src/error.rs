@@ -735,6 +735,12 @@ pub enum EngineError {
     #[error("corrupt page or redo record: {0}")]
     #[serde(skip)]
     Redo(#[from] RedoError),
+    /// A write has reached a table with triggers, and its caller cannot fire them.
+    #[error("this write cannot fire the triggers of table {table:?}; make it in SQL")]
+    NeedsTriggers {
+        /// The table.
+        table: String,
+    },
 }
 
 /// Why the engine could not evaluate the expression of a check or an index.

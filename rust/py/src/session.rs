@@ -134,7 +134,10 @@ pub fn raise_session(py: Python<'_>, error: Error) -> PyErr {
             Error::Cluster(error) => raise(py, error),
             Error::Caller(error) => match error.downcast::<PyErr>() {
                 Ok(error) => *error,
-                Err(error) => PyRuntimeError::new_err(error.to_string()),
+                Err(error) => match error.downcast::<aurora_datum::Error>() {
+                    Ok(error) => raise_sql(py, *error),
+                    Err(error) => PyRuntimeError::new_err(error.to_string()),
+                },
             },
             Error::CommitUnknown { lsn, token, source } => commit_unknown(py, lsn, token.as_deref(), *source),
             Error::Assignment { table, key, column, expression, source } => {

@@ -107,6 +107,7 @@ pub use statement::Statement;
 pub use statement::long_values::LongValues;
 pub use statement::lookup::IndexLookup;
 pub use statement::read::{Get, GetMany};
+pub use statement::row_change::{ChangeList, RowChange, RowChanges};
 pub use statement::row_key::{RowKey, indexed_form};
 pub use statement::write::{Changes, Delete, Insert, Update, UpdateKey, Upsert};
 pub use statement::write_many::WriteMany;

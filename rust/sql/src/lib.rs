@@ -38,7 +38,7 @@ pub use client::{
     Activity, Client, Encryption, Notice, Notification, Signal, Transport, is_standby,
 };
 pub use error::{OrSql, mysql_code};
-pub use execute::Host;
+pub use execute::{Host, RowsWritten};
 pub use password::{MySqlVerifier, Verifier};
 pub use plan::{BaseColumn, ColumnOrigin, FieldType, MySqlField, OutputColumn};
 pub use schema::{

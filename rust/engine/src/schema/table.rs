@@ -119,6 +119,11 @@ impl PartialEq for DropMark {
 impl Eq for DropMark {}
 
 impl Table {
+    /// A definition that has no tree, and must never be read or written.
+    pub fn stand_in(name: String, schema: Schema) -> Table {
+        Table::plain(ObjectId(u64::MAX), name, schema, PageId(0), Lsn::NONE)
+    }
+
     /// Creates a table definition with only columns and a primary key.
     pub(crate) fn plain(
         id: ObjectId,

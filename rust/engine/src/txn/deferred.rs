@@ -155,6 +155,16 @@ pub(crate) struct ActionProgress {
     pub has_waited: bool,
 }
 
+/// The change that a foreign key's action asks of a table with triggers.
+pub struct TriggeredAction {
+    /// That table.
+    pub child: Arc<Table>,
+    /// The key of a locked row; `None` if the action has found no rows.
+    pub key: Option<KeyBuf>,
+    /// `None` for a delete.
+    pub assignments: Option<Vec<(u16, Value)>>,
+}
+
 /// The `SET CONSTRAINTS` state: a choice for all deferrable constraints, with overrides by name.
 #[derive(Clone, Default, PartialEq, Eq)]
 pub(crate) struct ConstraintModes {
@@ -172,6 +182,8 @@ pub(crate) struct Deferred {
     pub running_actions: SpillQueue<QueuedAction>,
     /// The progress of the first running action. If `None`, its child rows are looked up again.
     pub action_progress: Option<Box<ActionProgress>>,
+    /// What the last step of an action has left to the caller.
+    pub triggered: Option<Box<TriggeredAction>>,
     /// The number of child rows that actions have found since `running_actions` was last empty.
     pub action_row_count: u64,
     /// The number of rows that actions have changed, keyed by (table's stable id, whether they were deleted).

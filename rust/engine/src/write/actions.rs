@@ -29,6 +29,7 @@ use crate::storage::row::RowView;
 use crate::txn::deferred::{ActionProgress, Cause, ParentChange};
 use crate::txn::savepoint::Savepoint;
 use crate::txn::{Txn, check_limits};
+use crate::write::triggered::ActionStep;
 use crate::write::{apply, check_values_of};
 
 /// The number of child row locks that a follower requests from the sequencer in one batch.
@@ -164,12 +165,29 @@ impl<V: Volume> Engine<V> {
     /// Runs a batch of the actions that were postponed to the end of the statement. Returns true once none are left.
     /// After a failure, the caller must roll back the statement.
     pub(super) fn advance_actions(&self, txn: &mut Txn) -> Attempt<bool> {
+        match self.advance_waiting(txn, &mut 0, usize::MAX)? {
+            ActionStep::Triggered(action) => Err(action.refusal().into()),
+            step => Ok(matches!(step, ActionStep::Done)),
+        }
+    }
+
+    /// The same for a caller that fires triggers. `begun` counts the postponed actions, and stops at `count`.
+    pub fn advance_waiting(
+        &self,
+        txn: &mut Txn,
+        begun: &mut usize,
+        count: usize,
+    ) -> Attempt<ActionStep> {
         txn.deferred.actions_wait = false;
         for _ in 0..ROWS_AT_ONCE {
             if txn.deferred.running_actions.is_empty() {
+                if *begun >= count {
+                    return Ok(ActionStep::Done);
+                }
                 let Some(next) = txn.deferred.waiting.pop_front()? else {
-                    return Ok(true);
+                    return Ok(ActionStep::Done);
                 };
+                *begun += 1;
                 txn.deferred.running_actions.push_back(next);
                 txn.deferred.action_row_count = 0;
             }
@@ -177,9 +195,13 @@ impl<V: Volume> Engine<V> {
             let mut action_progress = txn.deferred.action_progress.take();
             let done = self.atomically(txn, |txn| self.next_action(txn, &mut action_progress));
             txn.deferred.action_progress = action_progress;
+            let triggered = txn.deferred.triggered.take();
             done?;
+            if let Some(action) = triggered {
+                return Ok(ActionStep::Triggered(action));
+            }
         }
-        Ok(false)
+        Ok(ActionStep::Progress)
     }
 
     fn with_actions(
@@ -194,6 +216,7 @@ impl<V: Volume> Engine<V> {
             let (is_found, mut action_progress) = (first(txn)?, None);
             while !txn.deferred.actions_wait && !txn.deferred.running_actions.is_empty() {
                 self.next_action(txn, &mut action_progress)?;
+                txn.check_none_handed_over()?;
             }
             Ok(is_found)
         })
@@ -272,6 +295,9 @@ impl<V: Volume> Engine<V> {
             self.affected(txn, &parent_change, spellings.as_ref(), None)
         })?;
         if keys.is_empty() && next_after.is_none() {
+            if txn.hands_over(&parent_change) {
+                txn.hand_over_empty(&parent_change);
+            }
             txn.deferred.running_actions.pop_front()?;
             return Ok(None);
         }
@@ -363,6 +389,10 @@ impl<V: Volume> Engine<V> {
             false => reference.columns.iter().copied(),
         };
         let changes: Vec<(u16, Value)> = match (parent_change.action().0, &parent_change.new) {
+            (ReferenceAction::Cascade, None) if txn.hands_over(parent_change) => {
+                txn.hand_over(parent_change, Some(key), None);
+                return Ok(());
+            }
             (ReferenceAction::Cascade, None) => {
                 return self
                     .delete_parent(txn, child, key, &row)
@@ -376,6 +406,10 @@ impl<V: Volume> Engine<V> {
                 .collect(),
             _ => columns.map(|column| (column, Value::Null)).collect(),
         };
+        if txn.hands_over(parent_change) {
+            txn.hand_over(parent_change, Some(key), Some(changes));
+            return Ok(());
+        }
         let changes = self.with_generated(txn, child, key, changes)?;
         check_values_of(child, &changes)?;
         self.update_parent(txn, child, key, changes)
@@ -514,14 +548,14 @@ impl ParentChange {
         }
     }
 
-    fn only_checks(&self) -> bool {
+    pub(super) fn only_checks(&self) -> bool {
         matches!(
             self.action().0,
             ReferenceAction::Restrict | ReferenceAction::NoAction
         )
     }
 
-    fn action(&self) -> (ReferenceAction, Cause) {
+    pub(super) fn action(&self) -> (ReferenceAction, Cause) {
         let def = &self.link.reference().def;
         match self.new {
             None => (def.on_delete, Cause::ParentDeleted),

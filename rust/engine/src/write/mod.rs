@@ -17,6 +17,7 @@ mod respelled;
 pub(crate) mod row_writers;
 mod spilled;
 pub(crate) mod tokens;
+pub(crate) mod triggered;
 
 use std::sync::Arc;
 

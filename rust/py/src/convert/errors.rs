@@ -182,6 +182,7 @@ pub fn raise_engine(py: Python<'_>, error: &EngineError) -> PyErr {
             E::TableExists { table } => TableExists { table },
             E::TableDiffers { table, difference } => SchemaMismatch { table, got: difference },
             E::TableName { expected, got } => InvalidOption { option: "name", expected, got },
+            E::NeedsTriggers { table } => SchemaError { table },
             E::TableReferenced { table, by } => TableReferenced { table, by },
 
             // Rows.

@@ -15,6 +15,7 @@ use crate::ddl::scope::Scope;
 use crate::exceptions::Raise;
 use crate::session::{Gil, OrRaise};
 use crate::sql::host::with_host;
+use crate::statement::txn::Core;
 use crate::table::arguments::{self, check_reachable};
 use crate::table::definition::check_owner;
 use crate::table::handle::PyTable;
@@ -218,6 +219,17 @@ pub fn truncate(py: Python<'_>, scope: Scope, mut tables: Vec<String>) -> PyResu
         .try_for_each(|table| check_reachable(py, table))?;
     tables.sort();
     tables.dedup();
+    let definitions = tables
+        .iter()
+        .map(|name| scope.definition(py, name))
+        .collect::<PyResult<Vec<_>>>()?;
+    if definitions.iter().any(|table| table.has_triggers) {
+        let truncate = |core: &Core| core.truncate_triggered(py, &tables);
+        return scope
+            .txn
+            .as_deref()
+            .map_or_else(|| Core::alone(py, &scope.db, truncate), truncate);
+    }
     match scope.editor(py) {
         Some(editor) => editor.truncate(
             &tables

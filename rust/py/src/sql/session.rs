@@ -39,8 +39,7 @@ impl SqlArgs<'_, '_> {
     }
 
     fn run_at(self, core: &Core, database: Option<&str>, dialect: Dialect) -> PyResult<SqlResult> {
-        let cluster = core.db.cluster(self.0.py())?;
-        let transaction_us = *core.first_sql_us.get_or_init(|| cluster.now_us());
+        let transaction_us = core.transaction_us(self.0.py())?;
         self.with_request(dialect, |request| {
             core.db.sql.run_in(
                 &core.txn,

@@ -9,7 +9,8 @@ use aurora_page::{KeyBuf, Value};
 use aurora_runtime::{Error, LoadOptions, LoadPhase, OnConflict};
 use aurora_scan::infinity::has_infinity;
 use aurora_scan::{BatchRows, FromArrowError};
-use aurora_session::Load;
+use aurora_session::{Load, RowChange};
+use aurora_sql::OrSql;
 use parking_lot::Mutex;
 use pyo3::intern;
 use pyo3::prelude::*;
@@ -24,6 +25,7 @@ use crate::interpreter::exit::detach;
 use crate::interpreter::hooks::hooks;
 use crate::interpreter::signals::signalled;
 use crate::session::{Gil, OrRaise};
+use crate::statement::txn::Core;
 use crate::table::arguments::wrong_type;
 use crate::table::arrow_rows::LeftOut;
 use crate::table::handle::PyTable;
@@ -104,6 +106,9 @@ pub fn load(
         ));
     }
     let (report, parts) = (report.clone().unbind(), parts.try_iter()?.unbind());
+    if table.table.has_triggers {
+        return load_triggered(py, table, &parts, &report, options.on_conflict);
+    }
     let pending = Mutex::new(None);
     let failed = Mutex::new(None);
     crate::interpreter::allocator::keep_a_while();
@@ -149,6 +154,51 @@ pub fn load(
         .map_err(|failure| raise_failure(py, &table.table.name, failure))
 }
 
+/// Loads the rows as one statement in a transaction, which fires the table's triggers.
+fn load_triggered(
+    py: Python<'_>,
+    table: &PyTable,
+    parts: &Py<PyIterator>,
+    report: &Py<PyAny>,
+    on_conflict: OnConflict,
+) -> PyResult<(u64, u64, u64)> {
+    let replaces = matches!(on_conflict, OnConflict::Replace);
+    let (mut part, mut count, mut rows) = (None::<Part>, 0, Vec::new().into_iter());
+    let mut next_row = || loop {
+        if let Some(row) = rows.next() {
+            count += 1;
+            return Ok(Some(row));
+        }
+        match part
+            .as_mut()
+            .map(|part| part.next_rows(table, replaces, count))
+            .transpose()?
+            .flatten()
+        {
+            Some(more) => rows = more.into_iter(),
+            None => attached(|py| Part::next(py, table, parts).map(|next| part = next))?,
+        }
+        call_report(report, LoadPhase::Reading, count, 0)?;
+        if part.is_none() {
+            return Ok::<_, Failure>(None);
+        }
+    };
+    let mut changes =
+        std::iter::from_fn(|| next_row().transpose()).map(|row| match (row, on_conflict) {
+            (Ok(row), OnConflict::Error) => Ok(RowChange::Insert(row)),
+            (Ok(row), OnConflict::Replace) => Ok(RowChange::Upsert(row, Vec::new())),
+            (Ok(row), OnConflict::Skip) => Ok(RowChange::InsertOrSkip(row)),
+            (Err(failure), _) => attached(|py| Err(raise_failure(py, &table.table.name, failure)))
+                .map_err(|error: PyErr| aurora_session::Error::Caller(Box::new(error)))
+                .or_sql(),
+        });
+    let written = Core::alone(py, &table.db, |core| {
+        core.write_changes(py, table, &mut changes)
+    })?
+    .count as u64;
+    Ok((written, 0, count - written))
+}
+
 /// A load replaces whole rows, so with an older row class it would erase the columns that were added since.
 fn would_erase(table: &PyTable, class: &Bound<'_, PyType>, column: usize) -> PyErr {
     let (name, column) = (&table.table.name, &table.columns()[column].name);
@@ -173,6 +223,36 @@ enum Part {
 }
 
 impl Part {
+    /// Its next rows, of which the first has this position in the load; `None` at its end.
+    fn next_rows(
+        &mut self,
+        table: &PyTable,
+        replaces: bool,
+        first: u64,
+    ) -> Result<Option<Vec<Vec<Value>>>, Failure> {
+        let mut some = Vec::new();
+        let batch = match self {
+            Part::Objects(objects) => {
+                attached(|py| read_some(py, (table, replaces), objects, first, &mut some))?;
+                return Ok((!some.is_empty()).then_some(some));
+            }
+            Part::Stream(stream) => stream.next().transpose().map_err(Failure::Stream)?,
+        };
+        let Some(batch) = batch else { return Ok(None) };
+        let left_out = LeftOut::of(table, &batch);
+        let schema = left_out.schema();
+        let rows = BatchRows::new(&schema, &batch, first)?;
+        for index in 0..rows.len() {
+            some.push(rows.values(index)?);
+        }
+        attached(|py| {
+            some.iter_mut()
+                .zip(first..)
+                .try_for_each(|(row, at)| left_out.fill(py, row, at))
+        })?;
+        Ok(Some(some))
+    }
+
     fn next(py: Python<'_>, table: &PyTable, parts: &Py<PyIterator>) -> PyResult<Option<Part>> {
         let Some(part) = parts.bind(py).clone().next().transpose()? else {
             return Ok(None);

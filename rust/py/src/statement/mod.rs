@@ -7,5 +7,6 @@ pub(crate) mod lookup;
 pub(crate) mod many;
 pub(crate) mod ops;
 pub(crate) mod range;
+pub(crate) mod triggered;
 pub(crate) mod txn;
 pub(crate) mod waiting;

@@ -4,7 +4,7 @@
 
 use aurora_engine::{EngineError, RowView, Stop, Txn};
 use aurora_page::{DataType, KeyBuf, Lsn, OverflowRef, ValueRef};
-use aurora_session::{Engine, IndexLookup, LongValues, RowKey, Statement};
+use aurora_session::{Engine, IndexLookup, LongValues, RowChanges, RowKey, Statement};
 use pyo3::IntoPyObjectExt;
 use pyo3::prelude::*;
 use pyo3::types::{PyBytes, PyDict, PyList, PyString, PyTuple};
@@ -14,7 +14,8 @@ use crate::convert::errors::raise_engine;
 use crate::convert::row_shape::RowShape;
 use crate::convert::to_py::{json_to_py, to_py};
 use crate::exceptions::in_table;
-use crate::session::{Halt, Tried};
+use crate::session::{Gil, Halt, OrRaise, Tried};
+use crate::statement::txn::Core;
 use crate::table::handle::{Part, PyTable};
 use crate::table::index::PyIndex;
 use crate::table::input::{kept_columns, row_values};
@@ -34,6 +35,11 @@ pub trait Operation: Send + 'static {
     /// See [`Statement::writes_in_steps`].
     fn writes_in_steps(&self) -> bool {
         false
+    }
+
+    /// Runs a write whose attempt has reached a table with triggers.
+    fn run_triggered<'py>(&mut self, _: Python<'py>, _: &Core) -> PyResult<Bound<'py, PyAny>> {
+        unreachable!("only a write reaches triggers")
     }
 
     /// See [`Statement::attempt`].
@@ -169,7 +175,14 @@ impl<S: Statement> Write<S> {
     }
 
     fn write(&mut self, py: Python<'_>, engine: &Engine, txn: &mut Txn) -> Tried<S::Output> {
-        let written = self.statement.attempt(&self.table.get().db, engine, txn);
+        let table = self.table.get();
+        if table.table.has_triggers {
+            return Err(Stop::Failed(EngineError::NeedsTriggers {
+                table: table.table.name.clone(),
+            })
+            .into());
+        }
+        let written = self.statement.attempt(&table.db, engine, txn);
         written.map_err(|halt| Halt::of(py, halt))
     }
 }
@@ -197,7 +210,15 @@ impl Written for usize {
     }
 }
 
-impl<S: Statement<Output: Written> + Send + 'static> Operation for Write<S> {
+impl<S: RowChanges<Output: Written> + Send + 'static> Operation for Write<S> {
+    fn run_triggered<'py>(&mut self, py: Python<'py>, core: &Core) -> PyResult<Bound<'py, PyAny>> {
+        S::output(
+            core.write_triggered(py, self.table.get(), &mut self.statement)?
+                .count,
+        )
+        .wrap(py)
+    }
+
     fn writes(&self) -> bool {
         true
     }
@@ -314,6 +335,18 @@ impl Insert {
 }
 
 impl Operation for Insert {
+    fn run_triggered<'py>(&mut self, py: Python<'py>, core: &Core) -> PyResult<Bound<'py, PyAny>> {
+        self.inserted = core
+            .write_triggered(py, self.insert.table.get(), &mut self.insert.statement)?
+            .last_key;
+        match self.inserted {
+            Some(_) => core
+                .step(Gil(py), |engine, txn| self.attempt(py, engine, txn))
+                .or_raise(py),
+            None => Ok(py.None().into_bound(py)),
+        }
+    }
+
     fn writes(&self) -> bool {
         true
     }

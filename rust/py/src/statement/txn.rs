@@ -14,6 +14,7 @@ use crate::interpreter::allocator::give_back_soon;
 use crate::session::{Gil, OrRaise};
 use crate::statement::commit::PyCommit;
 use crate::statement::ops::Operation;
+use crate::statement::triggered::{at_once, needs_triggers};
 use crate::table::definition::replace;
 use crate::table::handle::PyTable;
 use crate::table::named::{drafted_table, table_named};
@@ -82,7 +83,10 @@ impl Core {
     /// Runs an operation to its end.
     pub fn run<'py>(&self, py: Python<'py>, mut op: impl Operation) -> PyResult<Bound<'py, PyAny>> {
         let statement = Attached(py, &mut op);
-        self.txn.execute(Gil(py), statement).or_raise(py)
+        match self.txn.execute(Gil(py), statement) {
+            Err(error) if needs_triggers(&error) => op.run_triggered(py, self),
+            done => done.or_raise(py),
+        }
     }
 
     /// Commits and waits until the commit is durable.
@@ -143,7 +147,9 @@ impl<'py> Statement for Attached<'_, 'py> {
         engine: &Engine,
         txn: &mut Txn,
     ) -> aurora_session::Tried<Self::Output> {
-        Ok(self.1.attempt(self.0, engine, txn)?)
+        self.1
+            .attempt(self.0, engine, txn)
+            .map_err(|halt| at_once(halt.into()))
     }
 }
 
@@ -178,7 +184,10 @@ pub trait AnyCall: Send {
 impl<O: Operation> AnyCall for Call<O> {
     fn poll<'py>(&mut self, py: Python<'py>, core: &Core) -> PyResult<Progress<Bound<'py, PyAny>>> {
         let statement = &mut Attached(py, &mut self.op);
-        core.poll(&mut self.state, statement).or_raise(py)
+        match core.poll(&mut self.state, statement) {
+            Err(error) if needs_triggers(&error) => Ok(Progress::Blocked),
+            progress => progress.or_raise(py),
+        }
     }
 
     fn resume<'py>(
@@ -187,7 +196,11 @@ impl<O: Operation> AnyCall for Call<O> {
         core: &Core,
     ) -> PyResult<Progress<Bound<'py, PyAny>>> {
         let statement = &mut Attached(py, &mut self.op);
-        core.resume(Gil(py), &mut self.state, statement)
-            .or_raise(py)
+        match core.resume(Gil(py), &mut self.state, statement) {
+            Err(error) if needs_triggers(&error) => {
+                self.op.run_triggered(py, core).map(Progress::Done)
+            }
+            progress => progress.or_raise(py),
+        }
     }
 }

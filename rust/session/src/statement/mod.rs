@@ -3,6 +3,7 @@
 pub(crate) mod long_values;
 pub(crate) mod lookup;
 pub(crate) mod read;
+pub(crate) mod row_change;
 pub(crate) mod row_key;
 pub(crate) mod write;
 pub(crate) mod write_many;

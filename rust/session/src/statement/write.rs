@@ -2,14 +2,15 @@
 
 use std::sync::Arc;
 
-use aurora_engine::{Attempt, Index, LockWaitPolicy, RowView, Table, Txn};
-use aurora_page::{Lsn, Value};
+use aurora_engine::{Attempt, EngineError, Index, LockWaitPolicy, RowView, Table, Txn};
+use aurora_page::{KeyBuf, Lsn, Value};
 use aurora_scan::expr::BoundExpr;
 
 use crate::database::Database;
 use crate::error::Error;
 use crate::statement::Statement;
 use crate::statement::long_values::LongValues;
+use crate::statement::row_change::{ChangeList, RowChange, RowChanges};
 use crate::statement::row_key::{RowIds, RowKey};
 use crate::step::{Engine, Halt, Tried};
 
@@ -206,11 +207,7 @@ impl Statement for Update {
         let mut values = self.changes.values.clone();
         if !self.changes.expressions.is_empty() {
             // The lock keeps the row unchanged from this read until the commit.
-            let row = match self.key.stored(engine, txn, &self.table)? {
-                Some(key) => engine.get_for_update(txn, &self.table, key, LockWaitPolicy::Wait)?,
-                None => None,
-            };
-            let row = row.ok_or_else(|| not_found(&self.table, &self.key))?;
+            let (_, row) = lock_existing(engine, txn, &self.table, &mut self.key)?;
             self.evaluate(engine, txn.snapshot(), &row, &mut values)?;
         }
         match self.key.stored(engine, txn, &self.table)? {
@@ -283,5 +280,80 @@ impl Statement for Delete {
             Some(key) => Ok(engine.delete(txn, &self.table, key)?),
             None => Ok(false),
         }
+    }
+}
+
+impl RowChanges for Insert {
+    fn changes(&mut self, _: &Engine, _: &mut Txn) -> Tried<ChangeList> {
+        Ok(RowChange::Insert(self.row.clone()).alone())
+    }
+
+    fn output(_: usize) -> Option<i64> {
+        None
+    }
+}
+
+impl RowChanges for Upsert {
+    fn changes(&mut self, _: &Engine, _: &mut Txn) -> Tried<ChangeList> {
+        Ok(RowChange::Upsert(self.row.clone(), self.kept.clone()).alone())
+    }
+
+    fn output(_: usize) {}
+}
+
+/// Locks a row that must exist, and returns it with its stored key.
+fn lock_existing(
+    engine: &Engine,
+    txn: &mut Txn,
+    table: &Arc<Table>,
+    key: &mut RowKey,
+) -> Tried<(KeyBuf, RowView)> {
+    let stored = key.stored(engine, txn, table)?.map(KeyBuf::from);
+    let row = stored
+        .as_ref()
+        .map(|key| engine.get_for_update(txn, table, key, LockWaitPolicy::Wait));
+    let row = row.transpose()?.flatten();
+    stored.zip(row).ok_or_else(|| not_found(table, key))
+}
+
+impl RowChanges for Update {
+    fn changes(&mut self, engine: &Engine, txn: &mut Txn) -> Tried<ChangeList> {
+        let (key, row) = lock_existing(engine, txn, &self.table, &mut self.key)?;
+        let mut values = self.changes.values.clone();
+        self.evaluate(engine, txn.snapshot(), &row, &mut values)?;
+        if let Some((column, _)) = values.iter().find(|(column, _)| self.table.is_key(*column)) {
+            let (table, column) = (
+                self.table.name.clone(),
+                self.table.schema.columns()[usize::from(*column)]
+                    .name
+                    .clone(),
+            );
+            return Err(Halt::Failed(
+                EngineError::KeyColumn { table, column }.into(),
+            ));
+        }
+        Ok(RowChange::Update(Some(key), values).alone())
+    }
+
+    fn output(_: usize) {}
+}
+
+impl RowChanges for UpdateKey {
+    fn changes(&mut self, engine: &Engine, txn: &mut Txn) -> Tried<ChangeList> {
+        let (key, _) = lock_existing(engine, txn, &self.table, &mut self.key)?;
+        Ok(RowChange::Update(Some(key), self.to.clone()).alone())
+    }
+
+    fn output(_: usize) {}
+}
+
+impl RowChanges for Delete {
+    fn changes(&mut self, engine: &Engine, txn: &mut Txn) -> Tried<ChangeList> {
+        let key = self.key.stored(engine, txn, &self.table)?;
+        Ok(RowChange::Delete(key.map(KeyBuf::from)).alone())
+    }
+
+    fn output(written: usize) -> bool {
+        written > 0
     }
 }

@@ -8,6 +8,7 @@ use aurora_page::Value;
 use crate::database::Database;
 use crate::statement::Statement;
 use crate::statement::long_values::LongValues;
+use crate::statement::row_change::{ChangeList, RowChange, RowChanges};
 use crate::statement::row_key::RowIds;
 use crate::statement::write::{auto_increment, keep_stored};
 use crate::step::{Engine, Tried};
@@ -80,6 +81,7 @@ impl WriteMany {
         self.table.filled_columns().next().is_none()
             && self.incomplete.is_empty()
             && self.row_ids.is_none()
+            && !self.table.has_triggers
     }
 
     /// Whether its rows replace those with the same keys.
@@ -155,5 +157,29 @@ impl Statement for WriteMany {
             true => Ok(self.written),
             false => Err(Stop::Yield.into()),
         }
+    }
+}
+
+impl RowChanges for WriteMany {
+    fn changes(&mut self, _: &Engine, _: &mut Txn) -> Tried<ChangeList> {
+        // An attempt has encoded the rows before an action of theirs reached a trigger.
+        if self.written + self.rows.len() > 0 {
+            return Err(Stop::Failed(EngineError::NeedsTriggers {
+                table: self.table.name.clone(),
+            })
+            .into());
+        }
+        let (mut rows, upsert) = (std::mem::take(&mut self.incomplete), self.upsert);
+        let change = move |(row, kept)| match upsert {
+            true => RowChange::Upsert(row, kept),
+            false => RowChange::Insert(row),
+        };
+        Ok(Box::new(std::iter::from_fn(move || {
+            rows.pop_front().map(|row| row.map(change)).transpose()
+        })))
+    }
+
+    fn output(written: usize) -> usize {
+        written
     }
 }

@@ -31,8 +31,9 @@ mod triggers;
 pub mod tuning;
 mod user_types;
 
+use std::any::Any;
 use std::fmt;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use aurora_datum::Result;
 use aurora_engine::{Attempt, Table, TableList};
@@ -87,6 +88,10 @@ pub struct SqlTable {
     pub columns: Vec<SqlColumn>,
     /// The name of the primary key constraint.
     pub key_name: String,
+    /// Set if it only stands in for a view with INSTEAD OF triggers.
+    pub view: Option<Arc<Object>>,
+    /// Its triggers as the executor has prepared them.
+    pub(crate) trigger_set: OnceLock<Arc<dyn Any + Send + Sync>>,
 }
 
 impl SqlTable {
@@ -97,6 +102,8 @@ impl SqlTable {
         Ok(SqlTable {
             columns: columns.collect::<Result<_>>()?,
             key_name: key_name(table),
+            view: None,
+            trigger_set: OnceLock::new(),
             handle,
         })
     }

@@ -11,8 +11,8 @@ use super::objects::{Object, ObjectBody, Use, Used, View};
 use super::rights::{EVERYONE, Rights};
 use super::routines::Routine;
 use super::storage::declared_type;
-use crate::syntax::routines::marked_routines;
 use super::triggers::Trigger;
+use crate::syntax::routines::marked_routines;
 use crate::syntax::{marked_types, relation_oids};
 
 #[derive(Default)]

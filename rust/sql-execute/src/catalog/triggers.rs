@@ -4,8 +4,11 @@ use std::sync::Arc;
 
 use aurora_datum::{Error, Modifier, Result, SqlState, Type, quoted};
 use aurora_engine::{Subject, Table, Timing};
+use aurora_page::{Column, KeyPart, Schema};
+use aurora_session::{Database, TableHandle};
 use serde::{Deserialize, Serialize};
 
+use super::SqlTable;
 use super::column::SqlColumn;
 use super::guarded::Guarded;
 use super::members::hashed_oid;
@@ -193,5 +196,47 @@ impl Object {
         self.triggers
             .iter()
             .any(|of| of.timing == TriggerTiming::InsteadOf && of.events.contains(&event))
+    }
+}
+
+impl SqlTable {
+    #[inline]
+    pub fn has_triggers(&self) -> bool {
+        self.table().has_triggers || self.view.is_some()
+    }
+
+    /// A table that stands in for a view as the target of a change. A hidden key follows the view's columns.
+    pub fn of_view(db: &Database, view: &Arc<Object>) -> Result<SqlTable> {
+        let mut columns = TriggerTarget::View(view.clone()).columns()?;
+        let key = KeyPart {
+            column: columns.len() as u16,
+            descending: false,
+        };
+        columns.push(SqlColumn {
+            hidden: true,
+            nullable: false,
+            ..SqlColumn::new(String::new(), Type::Int8, Modifier::None)?
+        });
+        let stored = (0..).zip(&columns).map(|(id, of)| Column {
+            id,
+            name: format!("c{id}"),
+            data_type: of.stored,
+            nullable: of.nullable,
+        });
+        let schema = Schema::new(1, stored.collect(), vec![key])
+            .map_err(|_| Error::unsupported("changing a view with so many columns"))?;
+        let table = Arc::new(Table::stand_in(view.name.stored(), schema));
+        Ok(SqlTable {
+            columns,
+            view: Some(view.clone()),
+            ..SqlTable::new(TableHandle::new(db.clone(), table, 0))?
+        })
+    }
+
+    /// What has its privileges.
+    pub fn guarded(&self) -> Guarded {
+        self.view
+            .clone()
+            .map_or_else(|| Guarded::Table(self.table().clone()), Guarded::Object)
     }
 }

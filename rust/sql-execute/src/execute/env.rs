@@ -14,6 +14,7 @@ use rustc_hash::FxHashMap;
 
 use super::Inputs;
 use super::change::read_locks::ReadLocks;
+use super::change::triggers::Events;
 use super::change::{Compound, View};
 use super::expression::subquery::SubqueryState;
 use super::host::Timed;
@@ -116,6 +117,7 @@ pub(super) struct Caches<'p> {
     pub removed: u64,
     pub catalog: CatalogCaches,
     pub compound: Compound<'p>,
+    pub trigger_events: Option<Box<Events>>,
     /// Set while the transaction is held in the statement's view.
     pub view: Option<Box<View>>,
     /// The memory of [`Run::versions`].

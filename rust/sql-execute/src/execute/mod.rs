@@ -52,6 +52,9 @@ use std::time::{Duration, Instant};
 use aurora_datum::{Context, Datum, Result, interrupt};
 use aurora_session::{Thread, Transaction};
 
+pub use change::triggers::{
+    DeferredTriggers, Firing, RowsWritten, TriggerSupport, with_truncate_triggers, write_rows,
+};
 pub use change::write::{stored_value, with_row_if_readable};
 pub(crate) use change::writer_context::writer_context;
 pub use change::writer_context::writing_in;

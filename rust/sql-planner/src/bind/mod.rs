@@ -50,6 +50,7 @@ use crate::error::syntax_error;
 use crate::plan::{
     Action, Change, ColumnOrigin, Expr, OutputColumn, Plan, Query, Slot, SlotSet, Statement,
 };
+use crate::syntax::tables::TriggerEvent;
 use crate::syntax::{Dialect, position, refuse};
 
 /// A bound query with its named columns.
@@ -90,6 +91,8 @@ struct Binder<'a> {
     changes: BTreeMap<usize, Change>,
     /// Set while a change through a view is bound.
     changed_view: Option<changing::ChangedView>,
+    /// Set while a change looks for its target, through any views.
+    target_event: Option<TriggerEvent>,
     tables: Vec<Arc<SqlTable>>,
     assumed: Vec<(String, Option<Arc<Table>>)>,
     writes: bool,
@@ -137,7 +140,9 @@ struct Binder<'a> {
     common_tables: Vec<CommonTable>,
 }
 
-pub use changing::trigger_condition::{bind_new_trigger_condition, bind_trigger_condition};
+pub use changing::trigger_condition::{
+    bind_new_trigger_condition, bind_trigger_condition, marked_trigger_condition,
+};
 pub use changing::writable_columns;
 pub use function::overloads::{marked_on_row, marked_query};
 pub use names::Namespace;

@@ -287,9 +287,9 @@ impl<'a> Binder<'a> {
     pub(super) fn table(&mut self, name: &ast::ObjectName) -> Result<Arc<SqlTable>> {
         let table = match self.find(&name_parts(name)?) {
             Ok((_, Found::Table(table))) => Ok(table),
-            Ok((_, Found::Object(object))) if object.as_view().is_some() => {
-                self.change_through(&object)
-            }
+            Ok((_, Found::Object(object))) if object.as_view().is_some() => self
+                .stand_in(&object)?
+                .map_or_else(|| self.change_through(&object), Ok),
             Ok((name, Found::System(_))) => Err(part_of_catalog(&name.name)),
             Ok((name, _)) => fail(
                 SqlState::WRONG_OBJECT_TYPE,
@@ -297,6 +297,7 @@ impl<'a> Binder<'a> {
             ),
             Err(error) => Err(error),
         };
+        self.target_event = None;
         table.map_err(|error| self.locate(error, name))
     }
 
@@ -324,6 +325,7 @@ impl<'a> Binder<'a> {
         let (mut table, mut table_oid) = (None, None);
         let (mut rows, target) = match found {
             Found::Table(found) => {
+                self.target_event = None;
                 let (rows, slots) = self.table_rows(found.clone(), alias);
                 self.need_to_scan(&found, slots.clone());
                 let target = Used::Table(found.table().stable_id().0);
@@ -332,7 +334,10 @@ impl<'a> Binder<'a> {
             }
             Found::Object(object) => {
                 let rows = match object.as_view() {
-                    Some(view) => self.view_rows(&object, view)?,
+                    Some(view) => match self.stand_in(&object)? {
+                        Some(table) => self.table_rows(table, alias).0,
+                        None => self.view_rows(&object, view)?,
+                    },
                     None => self.sequence_rows(object.oid, alias)?,
                 };
                 (rows, Used::Relation(object.oid))

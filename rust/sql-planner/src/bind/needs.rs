@@ -1,5 +1,6 @@
 //! Notes the privileges that a statement needs.
 
+use aurora_datum::Volatility;
 use std::cell::RefCell;
 
 use crate::bind::Binder;
@@ -70,7 +71,7 @@ impl Binder<'_> {
     pub(super) fn need_on_target(&mut self, table: &SqlTable, any_of: Privileges) {
         match self.changed_view.as_ref().map(|view| view.needs.clone()) {
             Some(layers) => layers.for_each(|layer| self.need_also(layer, any_of)),
-            None => self.need(Guarded::Table(table.table().clone()), any_of),
+            None => self.need(table.guarded(), any_of),
         }
     }
 
@@ -98,6 +99,9 @@ impl Binder<'_> {
     pub(super) fn need_for_change(&mut self, change: &Change) {
         let read = slots_of_change(change);
         for (target, kind) in change.targets() {
+            if target.table.has_triggers() {
+                self.needs.routines = Some(Volatility::Volatile);
+            }
             let mut wanted = privileges_for(kind);
             let view = self.changed_view.as_ref();
             let is_read = target.slots.iter().any(|slot| read.contains(slot))

@@ -44,6 +44,9 @@ impl Ddl<'_> {
         else {
             return Ok(());
         };
+        if let Found::Table(table) = &found {
+            self.check_no_pending_events(&table.name, "ALTER TABLE")?;
+        }
         let alteration = || match &found {
             Found::Table(table) => self.lock(&table.name).map(|table| self.altering(table)),
             _ => fail(

@@ -10,8 +10,8 @@ use super::names::Names;
 use super::tables::{Tuned, parameter_text};
 use super::{Ddl, reject};
 use crate::catalog::{
-    FullName, NAMESAKE_SUFFIX, PG_TEMP, SqlColumn, SqlTable, constraint_name, note, tuning,
-    visible_column,
+    FullName, NAMESAKE_SUFFIX, PG_TEMP, SqlColumn, SqlTable, Trigger, constraint_name, note,
+    tuning, visible_column,
 };
 use crate::error::{OrSql, fail, syntax_error, undefined_object};
 use crate::execute::{Host, Via};
@@ -227,17 +227,25 @@ pub fn set_constraints(
                 own.schema == *schema || schema == PG_TEMP && own.is_temporary()
             });
         }
+        let triggers = tables
+            .iter()
+            .flat_map(|table| Trigger::of_table(table).unwrap_or_default());
+        let triggers =
+            Vec::from_iter(triggers.filter(|of| of.name == *name && of.constraint.is_some()));
         let definitions = || tables.iter().map(|table| &table.definition);
         let indexes = definitions()
             .flat_map(|of| &of.indexes)
             .map(|of| (&of.name, of.timing));
-        let mut timings = indexes.chain(
-            definitions()
-                .flat_map(|of| &of.references)
-                .map(|of| (&of.name, of.timing)),
-        );
-        if !definitions()
-            .any(|of| of.has_member(name) || of.has_member(&format!("{name}{NAMESAKE_SUFFIX}")))
+        let mut timings = indexes
+            .chain(triggers.iter().map(|of| (&of.name, of.constraint_timing())))
+            .chain(
+                definitions()
+                    .flat_map(|of| &of.references)
+                    .map(|of| (&of.name, of.timing)),
+            );
+        if triggers.is_empty()
+            && !definitions()
+                .any(|of| of.has_member(name) || of.has_member(&format!("{name}{NAMESAKE_SUFFIX}")))
             && !tables
                 .iter()
                 .any(|table| crate::catalog::key_name(table) == *name)

@@ -8,7 +8,6 @@ use sqlparser::ast;
 
 use super::{Ddl, reject};
 use crate::catalog::{Serial, short_name};
-use crate::error::OrSql;
 use crate::syntax::Privileges;
 
 impl Ddl<'_> {
@@ -19,9 +18,10 @@ impl Ddl<'_> {
             self.drop_dependent_keys((table, None), cascade, |child, _| !is_dropped(child))?;
             self.drop_dependent_keys((table, None), true, |child, _| child.name != table.name)?;
         }
-        tables
-            .iter()
-            .try_for_each(|table| self.change(&table.name, SchemaChange::Drop))
+        tables.iter().try_for_each(|table| {
+            self.check_no_pending_events(&table.name, "DROP TABLE")?;
+            self.change(&table.name, SchemaChange::Drop)
+        })
     }
 
     pub(super) fn truncate(&self, truncate: &ast::Truncate) -> Result<()> {
@@ -88,7 +88,7 @@ impl Ddl<'_> {
             .iter()
             .map(|table| (table.name.as_str(), first_number(table, restarts)))
             .collect();
-        self.edit().truncate(&tables).or_sql()
+        self.truncate_with_triggers(&tables)
     }
 }
 

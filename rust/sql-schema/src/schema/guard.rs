@@ -6,7 +6,7 @@
 use std::sync::Arc;
 
 use aurora_datum::{Result, SqlState};
-use aurora_engine::{Annotations, Subject, Table};
+use aurora_engine::{Annotations, LockMode, LockWaitPolicy, Subject, Table};
 use sqlparser::ast::{self, CopySource, CopyTarget};
 
 use super::Ddl;
@@ -84,7 +84,15 @@ impl<'a> Ddl<'a> {
     /// Keeps others from altering a table that the session owns, but not from writing to it.
     pub(super) fn lock_beside_writers(&self, name: &str) -> Result<Arc<SqlTable>> {
         self.check_table(name, |table| self.require_owner_of(table))?;
-        self.share(name)?;
+        self.step(|engine, txn| {
+            engine.lock_table(
+                txn,
+                name,
+                LockMode::ShareUpdateExclusive,
+                LockWaitPolicy::Wait,
+            )?;
+            engine.move_snapshot(txn)
+        })?;
         let table = self.table(name)?;
         self.require_owner_of(table.table()).map(|()| table)
     }

@@ -32,6 +32,14 @@ impl<T, E: Into<SessionError>> OrSql<T> for Result<T, E> {
 
 #[cold]
 fn from_session(error: SessionError) -> Error {
+    let error = match error {
+        // A deferred trigger has failed within a commit.
+        SessionError::Caller(inner) => match inner.downcast::<Error>() {
+            Ok(own) => return *own,
+            Err(other) => SessionError::Caller(other),
+        },
+        error => error,
+    };
     let message = match &error {
         SessionError::OutOfMemory(shortage) => return (*shortage).into(),
         // Formatting the caller's error would run the caller's code.
@@ -126,6 +134,7 @@ fn engine_state(error: &EngineError) -> SqlState {
             SqlState::READ_ONLY_SQL_TRANSACTION
         }
         E::TransactionClosed { .. } => SqlState::NO_ACTIVE_SQL_TRANSACTION,
+        E::NeedsTriggers { .. } => SqlState::FEATURE_NOT_SUPPORTED,
         E::UnknownSavepoint { .. } => SqlState::INVALID_SAVEPOINT_SPECIFICATION,
 
         E::DuplicateKey { .. } | E::LoadDuplicate { .. } | E::LoadRepeat { .. } => {

@@ -51,6 +51,7 @@ impl Session {
             Control::SetConstraints { names, deferred } => {
                 return set_constraints(
                     &self.transaction(host)?.0,
+                    &self.settings,
                     host,
                     names.as_deref(),
                     deferred,

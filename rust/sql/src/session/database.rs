@@ -44,6 +44,7 @@ pub struct SqlDatabase {
 impl SqlDatabase {
     /// The SQL interface of an open cluster.
     pub fn new(db: Database) -> SqlDatabase {
+        super::triggers::SUPPORT.install();
         let claims = Arc::<Claims>::default();
         let defaults = Arc::new(Settings {
             activities: Some(Arc::new(Activities::new(claims.clone()))),

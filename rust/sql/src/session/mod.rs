@@ -47,6 +47,7 @@ mod running;
 mod schema_change;
 mod statements;
 mod temporary;
+mod triggers;
 mod variables;
 mod violation;
 

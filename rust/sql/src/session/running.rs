@@ -16,6 +16,8 @@ use super::prepared::Prepared;
 use super::request::{Reading, Request};
 use super::retry::{RETRIES_MAX, retrying};
 use super::schema_change::change_schema;
+use super::triggers::fire_deferred;
+use crate::catalog::SearchPath;
 use crate::error::{OrSql, cluster_cause};
 use crate::execute::{self, Execution, Host, Inputs, Timed, Via};
 use crate::plan::Action;
@@ -58,32 +60,19 @@ impl SqlDatabase {
         database: Option<&str>,
         request: Request<'_>,
     ) -> Result<Outcome> {
-        let Options {
-            isolation,
-            read_only,
-            ..
-        } = txn.options;
-        let settings = Arc::new(Settings {
-            modes: Modes {
-                isolation,
-                is_uncommitted: false,
-                keeps_snapshot: false,
-                is_deferrable: false,
-                read_only,
-            },
-            parallel_query: txn.parallel_query(),
-            path: match database {
-                Some(database) => Settings::in_database(database).path,
-                None => self.defaults_for(request).path.clone(),
-            },
-            ..Settings::clone(&self.defaults)
-        });
+        let path = match database {
+            Some(database) => Settings::in_database(database).path,
+            None => self.defaults_for(request).path.clone(),
+        };
+        let (settings, read_only) = (self.settings_in(txn, path), txn.options.read_only);
         let waiter = Via(request.host);
         let context = self.context(&settings, Some(transaction_us))?;
         let command = match self.command(request, &settings.path)? {
             Command::Empty => return Ok(Outcome::command("")),
             Command::Control(Control::SetConstraints { names, deferred }) => {
-                return set_constraints(txn, request.host, names.as_deref(), deferred);
+                return with_own_outbox(txn, &settings, request.host, |settings| {
+                    set_constraints(txn, settings, request.host, names.as_deref(), deferred)
+                });
             }
             Command::Control(Control::Notify { channel, payload }) => {
                 return notify(request.host, &channel, payload, |query| {
@@ -106,6 +95,27 @@ impl SqlDatabase {
                 .or_sql()?;
         }
         outcome
+    }
+
+    /// The settings of a statement in a transaction that has no session.
+    pub(super) fn settings_in(&self, txn: &Transaction, path: Arc<SearchPath>) -> Arc<Settings> {
+        let Options {
+            isolation,
+            read_only,
+            ..
+        } = txn.options;
+        Arc::new(Settings {
+            modes: Modes {
+                isolation,
+                is_uncommitted: false,
+                keeps_snapshot: false,
+                is_deferrable: false,
+                read_only,
+            },
+            parallel_query: txn.parallel_query(),
+            path,
+            ..Settings::clone(&self.defaults)
+        })
     }
 
     /// Runs a query, a data change or a schema change to its end. The caller undoes it if it fails.
@@ -275,7 +285,7 @@ impl SqlDatabase {
         context: Context,
     ) -> Result<Outcome> {
         if prepared.statement.needs.outbox && settings.session.is_none() {
-            return with_own_outbox(txn, settings, request.host, &|own| {
+            return with_own_outbox(txn, settings, request.host, |own| {
                 self.run_whole(request, prepared, txn, own, context.clone())
             });
         }
@@ -371,12 +381,13 @@ impl SqlDatabase {
 
 pub(super) fn set_constraints(
     txn: &Transaction,
+    settings: &Arc<Settings>,
     host: &dyn Host,
     names: Option<&[Vec<String>]>,
     deferred: bool,
 ) -> Result<Outcome> {
-    schema::set_constraints(txn, host, names, deferred)
-        .map(|()| Outcome::command("SET CONSTRAINTS"))
+    schema::set_constraints(txn, host, names, deferred)?;
+    fire_deferred(txn, settings, host, false).map(|()| Outcome::command("SET CONSTRAINTS"))
 }
 
 pub(super) fn show(name: &str, settings: &Settings) -> Result<Outcome> {

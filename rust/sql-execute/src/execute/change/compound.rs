@@ -35,7 +35,7 @@ fn parts(run: &Run) -> impl Iterator<Item = &Change> {
 pub(in crate::execute) fn run_compound<'p>(env: &mut Env<'_, 'p>) -> Result<(u64, RowQueue<'p>)> {
     let run = env.run;
     // After a schema change the statement is planned again, which is possible only before its first write.
-    for part in parts(run) {
+    for part in parts(run).filter(|part| part.target.table.view.is_none()) {
         env.step(|engine, txn| engine.begin_writing(txn, part.target.table.table()))?;
     }
 
@@ -91,6 +91,7 @@ fn run_part<'p>(
     let changed = changer.change_all(env, &mut rows, &first);
     end_numbering(env, table, changed.is_ok().then_some(changer.count));
     changed?;
+    changer.queue_after_statement(env)?;
     if let Some(touched) = changer.touched.take().filter(|_| shares_table) {
         env.caches.compound.touched = touched;
     }

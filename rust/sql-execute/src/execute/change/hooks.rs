@@ -8,6 +8,7 @@ use super::Changer;
 use super::write::with_failing_row;
 use crate::execute::env::{Env, Run};
 use crate::plan::ChangeKind;
+use crate::syntax::tables::TriggerEvent;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum RowEvent {
@@ -16,32 +17,46 @@ pub(super) enum RowEvent {
     Delete,
 }
 
+impl From<RowEvent> for TriggerEvent {
+    fn from(event: RowEvent) -> TriggerEvent {
+        match event {
+            RowEvent::Insert => TriggerEvent::Insert,
+            RowEvent::Update => TriggerEvent::Update,
+            RowEvent::Delete => TriggerEvent::Delete,
+        }
+    }
+}
+
 impl<'p> Changer<'p> {
     /// Whether the hooks for rows are called at all. Rows are then read whole, and written one at a time.
     #[inline]
     pub(super) fn has_hooks(&self, run: &Run) -> bool {
         run.statement.needs.routines == Some(Volatility::Volatile)
+            || self.table.has_triggers()
             || !self.change.view_checks.is_empty()
     }
 
     /// Called once for each target, before the source is read.
     pub(super) fn before_statement(
         &mut self,
-        _env: &mut Env<'_, 'p>,
-        _kind: &'p ChangeKind,
+        env: &mut Env<'_, 'p>,
+        kind: &'p ChangeKind,
     ) -> Result<()> {
-        Ok(())
+        match self.table.has_triggers() {
+            true => self.fire_before_statement(env, kind),
+            false => Ok(()),
+        }
     }
 
     /// Called before generated columns and constraints, with the `old` row of an update. It may change the new row.
     /// Returns false if the row is to be skipped.
     pub(super) fn before_row(
         &mut self,
-        _env: &mut Env<'_, 'p>,
-        _event: RowEvent,
-        _old: Option<&[Datum]>,
+        env: &mut Env<'_, 'p>,
+        event: RowEvent,
+        old: Option<&[Datum]>,
     ) -> Result<bool> {
-        Ok(true)
+        Ok(!self.table.has_triggers() || self.fire_before_row(env, event.into(), old)?)
     }
 
     /// Called with the complete new row of an insert or an update, before it is written or found to conflict.
@@ -58,20 +73,18 @@ impl<'p> Changer<'p> {
         &mut self,
         env: &mut Env<'_, 'p>,
         event: RowEvent,
-        _old: Option<&[Datum]>,
+        old: Option<&[Datum]>,
     ) -> Result<()> {
+        if self.table.has_triggers() {
+            self.queue_after_row(env, event.into(), old)?;
+        }
         match event {
             RowEvent::Delete => Ok(()),
             RowEvent::Insert | RowEvent::Update => self.check_views(env),
         }
     }
 
-    /// Called once for each target, after all parts of the statement and the actions of foreign keys.
-    pub(super) fn after_statement(&mut self, _env: &mut Env<'_, 'p>) -> Result<()> {
-        Ok(())
-    }
-
-    fn check_views(&self, env: &mut Env<'_, 'p>) -> Result<()> {
+    pub(super) fn check_views(&self, env: &mut Env<'_, 'p>) -> Result<()> {
         for (view, condition) in &self.change.view_checks {
             if !env.passes([condition])? {
                 let message = format!("new row violates check option for view \"{view}\"");

@@ -7,7 +7,7 @@
 //! |---|---|
 //! | `locking`, `moved` | the lock of a target row, and what follows if another transaction has changed that row |
 //! | `row`, `generated`, `write` | the steps by which one row is inserted, updated or deleted |
-//! | `hooks` | triggers, policies and check options |
+//! | `hooks`, `triggers` | triggers, policies and check options |
 //! | `append`, `upsert`, `merge`, `compound` | INSERT ... SELECT, ON CONFLICT, MERGE and changes within WITH |
 //! | `in_turn`, `read_locks` | MySQL's rules |
 //! | `view` | what subqueries see meanwhile |
@@ -23,6 +23,7 @@ mod merge;
 mod moved;
 pub(super) mod read_locks;
 mod row;
+pub(super) mod triggers;
 mod upsert;
 mod view;
 pub(super) mod write;
@@ -58,6 +59,7 @@ struct Changer<'p> {
     deleted: Vec<KeyBuf>,
     /// Whether it is a part of a statement with changes within WITH.
     is_part: bool,
+    intent: triggers::Intent,
     count: u64,
     returned: RowQueue<'p>,
 }
@@ -82,15 +84,19 @@ pub(super) fn run<'p>(env: &mut Env<'_, 'p>, change: &'p Change) -> Result<(u64,
 
 /// Does what waits for the last row of a statement.
 fn end_statement<'p>(env: &mut Env<'_, 'p>, changers: &mut [Changer<'p>]) -> Result<()> {
+    if env.caches.trigger_events.is_some() {
+        changers
+            .iter_mut()
+            .try_for_each(|changer| changer.queue_after_statement(env))?;
+        return env.finish_triggers(None);
+    }
     if changers
         .iter()
         .any(|changer| changer.table.table().has_indexes_or_constraints())
     {
         check_constraints(env)?;
     }
-    changers
-        .iter_mut()
-        .try_for_each(|changer| changer.after_statement(env))
+    Ok(())
 }
 
 fn may_meet_a_row_twice(change: &Change) -> bool {
@@ -117,6 +123,7 @@ impl<'p> Changer<'p> {
             is_group_unchanged: false,
             deleted: Vec::new(),
             is_part: false,
+            intent: triggers::Intent::default(),
             count: 0,
             returned: RowQueue::new(run, change.returning.len()),
         }
@@ -143,6 +150,9 @@ impl<'p> Changer<'p> {
         rows: &mut RowQueue<'p>,
         read_at: Lsn,
     ) -> Result<()> {
+        if self.table.view.is_some() {
+            return self.change_instead(env, rows);
+        }
         let change = self.change;
         for number in 0..rows.len() {
             env.tick()?;

@@ -3,13 +3,14 @@
 //! SQL checks foreign keys and deferrable unique indexes at the end of a statement, so each write postpones them.
 
 use aurora_datum::{Context, Datum, Error, Result, SqlState};
-use aurora_engine::{Check, SHORT_RANGE_ROWS_MAX, Txn};
+use aurora_engine::{ActionStep, Check, EngineError, SHORT_RANGE_ROWS_MAX, Txn};
 use aurora_page::{KeyBuf, Value};
 use aurora_session::{Engine, LongValues, Waiter};
 
 use crate::catalog::{Authority, Guarded, SqlTable};
 use crate::client::{Counted, Event};
 use crate::execute::env::Env;
+use crate::settings::Settings;
 use crate::syntax::Privileges;
 use crate::system::{check_violation, failing_row, not_null_violation};
 
@@ -186,9 +187,13 @@ impl Write {
             };
         let was_there = match postpones || !may_cascade {
             true => env.step(write)?,
-            false => env
-                .waiter
-                .finish(env.run.transaction()?.cascading_step(env.waiter, write))?,
+            false => match env.run.transaction()?.cascading_step(env.waiter, write) {
+                // Only the end of a statement can run the actions that fire triggers.
+                Err(aurora_session::Error::Cluster(aurora_runtime::Error::Engine(
+                    EngineError::NeedsTriggers { .. },
+                ))) => return self.apply_with(env, table, true),
+                written => env.waiter.finish(written)?,
+            },
         };
         let event = match self {
             Write::Insert(_) => Event::Insert,
@@ -239,9 +244,28 @@ pub(super) fn delete_all(
 }
 
 /// Runs the actions of foreign keys, and checks the constraints that waited for the statement's end.
-pub(crate) fn check_constraints(env: &Env<'_, '_>) -> Result<()> {
-    let count = |table, is_delete, rows| {
-        if let Some(counters) = env.run.settings.counters() {
+pub(crate) fn check_constraints(env: &mut Env<'_, '_>) -> Result<()> {
+    loop {
+        let step = env.step(|engine, txn| {
+            let step = engine.advance_waiting(txn, &mut 0, usize::MAX)?;
+            count_actions(txn, &env.run.settings);
+            Ok(match step {
+                ActionStep::Done if !engine.advance_constraints(txn)? => ActionStep::Progress,
+                step => step,
+            })
+        })?;
+        match step {
+            ActionStep::Progress => env.check_interrupt()?,
+            ActionStep::Triggered(action) => return env.finish_triggers(Some(*action)),
+            ActionStep::Done => return Ok(()),
+        }
+    }
+}
+
+/// Adds the rows that actions have changed to the statistics.
+pub(super) fn count_actions(txn: &mut Txn, settings: &Settings) {
+    txn.take_action_counts(|table, is_delete, rows| {
+        if let Some(counters) = settings.counters() {
             let event = if is_delete {
                 Event::Delete
             } else {
@@ -249,13 +273,5 @@ pub(crate) fn check_constraints(env: &Env<'_, '_>) -> Result<()> {
             };
             counters.add(Counted::Table(table), &[(event, rows)]);
         }
-    };
-    while !env.step(|engine, txn| {
-        engine
-            .advance_constraints(txn)
-            .inspect(|_| txn.take_action_counts(count))
-    })? {
-        env.check_interrupt()?;
-    }
-    Ok(())
+    });
 }

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use aurora_datum::{Datum, Result, RowIter, Volatility};
 
-use super::invocation::{Invocation, TriggerData, routine_depth};
+use super::invocation::{Invocation, routine_depth};
 use crate::execute::env::Env;
 use crate::plan::RoutineCall;
 
@@ -14,7 +14,7 @@ impl Env<'_, '_> {
         call: &Arc<RoutineCall>,
         arguments: Vec<Datum>,
     ) -> Result<Datum> {
-        self.invoke(call, None, |invocation| invocation.value(arguments))
+        self.invoke(call, |invocation| invocation.value(arguments))
     }
 
     /// Each row has one value, of the call's result type.
@@ -23,31 +23,20 @@ impl Env<'_, '_> {
         call: &Arc<RoutineCall>,
         arguments: Vec<Datum>,
     ) -> Result<RowIter> {
-        self.invoke(call, None, |invocation| invocation.rows(arguments))
-    }
-
-    /// Returns null or a row of the trigger's relation.
-    pub(in crate::execute) fn run_trigger(
-        &mut self,
-        call: &Arc<RoutineCall>,
-        trigger: &TriggerData<'_>,
-    ) -> Result<Datum> {
-        self.invoke(call, Some(trigger), |invocation| {
-            invocation.value(Vec::new())
-        })
+        self.invoke(call, |invocation| invocation.rows(arguments))
     }
 
     /// A volatile routine sees the newest state. Any other sees what the calling statement does.
     fn invoke<T>(
         &mut self,
         call: &Arc<RoutineCall>,
-        trigger: Option<&TriggerData<'_>>,
+
         run: impl FnOnce(Invocation<'_>) -> Result<T>,
     ) -> Result<T> {
         let (inputs, waiter) = (self.run, self.waiter);
         let invocation = Invocation {
             call,
-            trigger,
+            trigger: None,
             txn: inputs.txn.as_ref(),
             settings: &inputs.settings,
             context: &inputs.context,

@@ -13,6 +13,7 @@ use crate::catalog::{ColumnDefault, OwnRange, Serial, SqlColumn, SqlTable, visib
 use crate::error::{fail, no_column_in};
 use crate::plan::{Action, Change, ChangeKind, Expr, JoinKind, OutputColumn, Plan, Query, Target};
 use crate::syntax::queries::arguments_of;
+use crate::syntax::tables::TriggerEvent;
 use crate::syntax::{parse_expr, refuse};
 
 pub(crate) fn is_default(tree: &ast::Expr) -> bool {
@@ -87,6 +88,7 @@ impl Binder<'_> {
                 return syntax_error("FROM must follow SET");
             }
         };
+        self.target_event = Some(TriggerEvent::Update);
         let (target, source) = self.changed_rows(&table.relation, from, selection.as_ref())?;
         let kind = ChangeKind::Update {
             assignments: self.assignments(&target.table, assignments)?,
@@ -125,6 +127,7 @@ impl Binder<'_> {
         if !order_by.is_empty() || limit.is_some() {
             return syntax_error("DELETE takes no ORDER BY or LIMIT: use a subquery");
         }
+        self.target_event = Some(TriggerEvent::Delete);
         let (target, source) = self.changed_rows(
             table,
             using.as_deref().unwrap_or_default(),
@@ -197,6 +200,7 @@ impl Binder<'_> {
         if let Some(view) = self.changed_view.take() {
             view.complete(&mut change)?;
         }
+        self.read_through_view(&mut change)?;
         Ok((Action::Change(Box::new(change)), columns))
     }
 

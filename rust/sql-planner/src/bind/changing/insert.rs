@@ -15,6 +15,7 @@ use crate::bind::{Binder, Bound, syntax_error, unsupported};
 use crate::catalog::{SqlColumn, SqlTable};
 use crate::error::repeated_column;
 use crate::plan::{ChangeKind, ConflictAction, Expr, OnConflict, Plan, Target, UniqueKey};
+use crate::syntax::tables::TriggerEvent;
 use crate::syntax::{Privileges, refuse};
 
 /// The source of an insert, and the value that it gives each listed column. `None` stands for the default.
@@ -132,6 +133,7 @@ impl Binder<'_> {
         let ast::TableObject::TableName(name) = &insert.table else {
             return unsupported("INSERT into anything but a table");
         };
+        self.target_event = Some(TriggerEvent::Insert);
         let table = self.table(name)?;
         let positions = self.listed_columns(&table, &insert.columns)?;
         let parts = listed_parts(&table, &insert.columns, &positions)?;

@@ -11,6 +11,7 @@
 pub(super) mod change;
 pub(super) mod conflict;
 pub(super) mod insert;
+mod instead;
 mod merge;
 mod parts;
 pub(super) mod trigger_condition;

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use aurora_datum::Result;
 use sqlparser::ast;
 
+use crate::bind::function::overloads::marked_text;
 use crate::bind::scope::{Clause, Relation, Scope};
 use crate::bind::{Binder, Namespace};
 use crate::catalog::{
@@ -13,7 +14,7 @@ use crate::catalog::{
 use crate::plan::Expr;
 use crate::syntax::{Dialect, parse_expr, with_large_stack};
 
-/// Binds the condition of a new trigger. Also returns the types and functions that it names.
+/// Binds the condition of a new trigger. Also returns the types that it names.
 pub fn bind_new_trigger_condition(
     text: &str,
     names: &Namespace<'_>,
@@ -27,6 +28,19 @@ pub fn bind_new_trigger_condition(
         bound,
         binder.uses.into_iter().map(|(used, _)| used).collect(),
     ))
+}
+
+/// The condition with marks on its calls of user-defined functions, if it has any.
+pub fn marked_trigger_condition(
+    names: &Namespace<'_>,
+    target: &TriggerTarget,
+    condition: &ast::Expr,
+) -> Result<Option<ast::Expr>> {
+    let text = marked_text(names, condition, |binder| {
+        let tree = parse_expr(binder.text)?;
+        binder.trigger_condition(target, &tree).map(drop)
+    })?;
+    text.as_deref().map(parse_expr).transpose()
 }
 
 /// Binds a stored condition. Returns it with the number of slots that it needs.

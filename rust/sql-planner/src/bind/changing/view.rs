@@ -140,7 +140,15 @@ impl Binder<'_> {
         let layers = self.needs.privileges[first_need..]
             .iter()
             .map_while(|need| match &need.on {
-                Guarded::Object(layer) => Some((layer, layer.as_view()?)),
+                Guarded::Object(layer)
+                    if flat.scans[0]
+                        .table
+                        .view
+                        .as_ref()
+                        .is_none_or(|target| target.oid != layer.oid) =>
+                {
+                    Some((layer, layer.as_view()?))
+                }
                 _ => None,
             });
         let (mut conditions, mut checks, mut is_cascaded) =

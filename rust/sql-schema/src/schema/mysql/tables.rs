@@ -196,7 +196,7 @@ impl Ddl<'_> {
                     ),
                 )
             }
-            _ => self.edit().truncate(&[(table.name(), Some(1))]).or_sql(),
+            _ => self.truncate_with_triggers(&[(table.name(), Some(1))]),
         }
     }
 

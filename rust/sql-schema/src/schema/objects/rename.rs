@@ -96,6 +96,7 @@ impl Ddl<'_> {
 
     /// Its indexes and sequences keep their names, and follow it to another schema.
     pub(in crate::schema) fn move_table(&self, table: &Table, to: &FullName) -> Result<()> {
+        self.check_no_pending_events(&table.name, "ALTER TABLE")?;
         let mut names = self.lock_name(to)?;
         names.claim_relation(&to.name)?;
         if FullName::of_stored(&table.name).schema != to.schema {

@@ -22,6 +22,7 @@ use super::connection::Session;
 use super::database::SqlDatabase;
 use super::outcome::Outcome;
 use super::request::{Parameter, Request};
+use super::triggers::fire_deferred;
 use crate::client::{CHANNEL_BYTES_MAX, ChannelRequest, Notification};
 use crate::error::fail;
 use crate::execute::{Host, Via};
@@ -84,12 +85,12 @@ fn send(
 }
 
 /// Runs a statement that notifies outside a session. Its caller may commit without us, so it sends at once.
-pub(super) fn with_own_outbox(
+pub(super) fn with_own_outbox<T>(
     txn: &Transaction,
     settings: &Settings,
     host: &dyn Host,
-    run: &dyn Fn(&Arc<Settings>) -> Result<Outcome>,
-) -> Result<Outcome> {
+    run: impl FnOnce(&Arc<Settings>) -> Result<T>,
+) -> Result<T> {
     let settings = Arc::new(Settings {
         session: Some(Arc::default()),
         ..settings.clone()
@@ -137,7 +138,9 @@ impl Session {
         txn: Option<&Arc<Transaction>>,
         host: &dyn Host,
     ) -> Result<()> {
+        let fired = txn.map_or(Ok(()), |txn| fire_deferred(txn, &self.settings, host, true));
         let requests = take_requests(&self.settings);
+        fired?;
         let commit = |session: &Session| {
             txn.map_or(Ok(()), |txn| {
                 session

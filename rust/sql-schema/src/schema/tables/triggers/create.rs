@@ -6,7 +6,7 @@ use aurora_datum::{Error, Result, SqlState};
 use sqlparser::ast;
 
 use super::name_taken;
-use crate::bind::bind_new_trigger_condition;
+use crate::bind::{bind_new_trigger_condition, marked_trigger_condition};
 use crate::catalog::{
     FullName, Guarded, PG_CATALOG, SUPPRESS_REDUNDANT_UPDATES, Trigger, TriggerCondition,
     TriggerConstraint, TriggerTarget, no_relation, visible_column,
@@ -205,7 +205,8 @@ impl Ddl<'_> {
         ];
         check_rules(SqlState::INVALID_OBJECT_DEFINITION, &rules)?;
         let (all, named) = (target.column_ids(), RefCell::new(Vec::new()));
-        let text = condition_with_ids(tree, &|name| {
+        let marked = self.binding(|names| marked_trigger_condition(names, target, tree))?;
+        let text = condition_with_ids(marked.as_ref().unwrap_or(tree), &|name| {
             let (id, _) = all.iter().find(|column| column.1 == name)?;
             named.borrow_mut().push(*id);
             Some(*id)

@@ -6,7 +6,8 @@ use aurora_datum::{Error, Result, SqlState};
 use aurora_engine::{HAS_TRIGGERS, Subject, Table};
 
 use crate::catalog::{Object, TRIGGER_NOTE, Trigger, TriggerTarget, no_relation, short_name};
-use crate::error::fail;
+use crate::error::{OrSql, fail};
+use crate::execute::{DeferredTriggers, Firing, with_truncate_triggers};
 use crate::schema::Ddl;
 use crate::schema::objects::{Found, Wanted};
 use crate::syntax::tables::{TriggerAction, TriggerMode, TriggerStatement};
@@ -98,6 +99,38 @@ impl Ddl<'_> {
             }
             TriggerAction::Drop { .. } => old.and_then(|_| self.set_trigger(target, name, None)),
         }
+    }
+
+    fn firing(&self) -> Firing<'_> {
+        Firing {
+            txn: self.txn,
+            settings: self.settings,
+            context: self.context,
+            host: self.waiter.0,
+        }
+    }
+
+    /// Refuses a command on a table that has deferred events.
+    pub(in crate::schema) fn check_no_pending_events(
+        &self,
+        table: &str,
+        command: &str,
+    ) -> Result<()> {
+        DeferredTriggers::check_none_pending(self.firing(), table, command)
+    }
+
+    /// Truncates locked tables between their triggers. Each comes with its next number, or with `None` to continue.
+    pub(in crate::schema) fn truncate_with_triggers(
+        &self,
+        tables: &[(&str, Option<i64>)],
+    ) -> Result<()> {
+        let definitions = tables
+            .iter()
+            .map(|(name, _)| self.table(name))
+            .collect::<Result<Vec<_>>>()?;
+        with_truncate_triggers(self.firing(), &definitions, &|| {
+            self.edit().truncate(tables).or_sql()
+        })
     }
 
     fn lock_trigger_target(&self, statement: &TriggerStatement) -> Result<Option<TriggerTarget>> {

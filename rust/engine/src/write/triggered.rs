@@ -1,0 +1,79 @@
+//! Hands the foreign key actions on a table with triggers to the caller, who makes each change between its triggers.
+
+use std::sync::Arc;
+
+use aurora_page::{KeyBuf, Value};
+
+use crate::error::EngineError;
+use crate::schema::definition::{ReferenceAction, Timing};
+use crate::txn::Txn;
+use crate::txn::deferred::{ParentChange, TriggeredAction};
+
+/// The outcome of [`crate::Engine::advance_waiting`].
+pub enum ActionStep {
+    /// The caller may check for an interrupt, and calls again.
+    Progress,
+    /// The caller makes this change, and calls again.
+    Triggered(Box<TriggeredAction>),
+    /// The actions that were asked for have ended.
+    Done,
+}
+
+impl Txn {
+    /// The number of foreign key actions that wait for the end of the statement.
+    pub fn waiting_actions(&self) -> usize {
+        self.deferred.waiting.len()
+    }
+
+    /// Whether a constraint with this name and timing is deferred to the commit at present.
+    pub fn defers(&self, constraint: &str, timing: Timing) -> bool {
+        self.deferred.defers(constraint, timing)
+    }
+
+    /// Whether an action is left to the caller. An applier fires no triggers, because its source has.
+    pub(super) fn hands_over(&self, action: &ParentChange) -> bool {
+        action.link.child.has_triggers && self.applied.is_none() && !action.only_checks()
+    }
+
+    pub(super) fn hand_over(
+        &mut self,
+        action: &ParentChange,
+        key: Option<&[u8]>,
+        assignments: Option<Vec<(u16, Value)>>,
+    ) {
+        let (child, key) = (Arc::clone(&action.link.child), key.map(KeyBuf::from));
+        self.deferred.triggered = Some(Box::new(TriggeredAction {
+            child,
+            key,
+            assignments,
+        }));
+    }
+
+    /// Reports an action that has found no rows, which still fires statement triggers.
+    pub(super) fn hand_over_empty(&mut self, action: &ParentChange) {
+        let deletes = action.new.is_none() && action.action().0 == ReferenceAction::Cascade;
+        let columns = action
+            .link
+            .reference()
+            .columns
+            .iter()
+            .map(|column| (*column, Value::Null));
+        self.hand_over(action, None, (!deletes).then(|| columns.collect()));
+    }
+
+    /// Fails if an action was left to a caller that cannot fire triggers.
+    pub(super) fn check_none_handed_over(&mut self) -> Result<(), EngineError> {
+        self.deferred
+            .triggered
+            .take()
+            .map_or(Ok(()), |action| Err(action.refusal()))
+    }
+}
+
+impl TriggeredAction {
+    pub(super) fn refusal(&self) -> EngineError {
+        EngineError::NeedsTriggers {
+            table: self.child.name.clone(),
+        }
+    }
+}

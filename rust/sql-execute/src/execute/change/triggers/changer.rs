@@ -1,0 +1,252 @@
+//! Fires triggers for the rows that a planned change has in its slots.
+
+use aurora_datum::{Datum, Error, Field, Result, SqlState};
+use aurora_engine::TriggeredAction;
+
+use super::{Events, Firing};
+use crate::execute::change::Changer;
+use crate::execute::env::Env;
+use crate::execute::lock::key_in_slots;
+use crate::execute::routine_depth;
+use crate::execute::rows::restore;
+use crate::execute::spill::RowQueue;
+use crate::plan::{ChangeKind, ConflictAction};
+use crate::syntax::tables::TriggerEvent::{self, Delete, Insert, Update};
+
+/// What a change does to its target, for the choice of triggers.
+#[derive(Default)]
+pub(in crate::execute::change) struct Intent {
+    /// In the order in which their BEFORE STATEMENT triggers fire.
+    events: Vec<TriggerEvent>,
+    /// The names of the columns that it assigns.
+    updated: Vec<String>,
+}
+
+impl Env<'_, '_> {
+    fn with_events<T>(
+        &mut self,
+        work: impl FnOnce(&mut Self, Firing<'_>, &mut Events) -> Result<T>,
+    ) -> Result<T> {
+        let (run, waiter) = (self.run, self.waiter);
+        let firing = Firing {
+            txn: run.transaction()?,
+            settings: &run.settings,
+            context: &run.context,
+            // Within a routine, the host already has the deadline of the outermost statement.
+            host: if routine_depth() == 0 {
+                &waiter
+            } else {
+                waiter.host
+            },
+        };
+        let mut events = self
+            .caches
+            .trigger_events
+            .take()
+            .unwrap_or_else(|| Box::new(Events::new(firing)));
+        let result = work(self, firing, &mut events);
+        self.caches.trigger_events = Some(events);
+        result.map_err(|error| waiter.explain(error))
+    }
+
+    /// Ends a statement that has triggers, or whose foreign key actions have just reached a table that has some.
+    pub(in crate::execute::change) fn finish_triggers(
+        &mut self,
+        action: Option<TriggeredAction>,
+    ) -> Result<()> {
+        self.with_events(|_, firing, events| {
+            if let Some(action) = action {
+                events.run_action(firing, action)?;
+            }
+            events.finish(firing)
+        })?;
+        self.caches.trigger_events = None;
+        Ok(())
+    }
+}
+
+/// The old and the new row of an event, of which the slots hold `row`.
+fn sides<'r>(
+    event: TriggerEvent,
+    old: Option<&'r [Datum]>,
+    row: &'r [Datum],
+) -> [Option<&'r [Datum]>; 2] {
+    match event {
+        Delete => [Some(row), None],
+        _ => [old, Some(row)],
+    }
+}
+
+fn changed_by_trigger() -> Error {
+    let message =
+        "tuple to be updated was already modified by an operation triggered by the current command";
+    let hint = "Consider using an AFTER trigger instead of a BEFORE trigger to propagate changes to other rows.";
+    Error::new(SqlState("27000"), message).with(Field::Hint, hint)
+}
+
+impl<'p> Changer<'p> {
+    fn intent_of(&self, kind: &ChangeKind) -> Intent {
+        let (mut events, mut updated) = (Vec::new(), Vec::new());
+        for action in kind.actions() {
+            let (own, assignments): (&[TriggerEvent], &[_]) = match action {
+                ChangeKind::Insert { on_conflict, .. } => {
+                    match on_conflict.as_ref().map(|of| &of.action) {
+                        Some(ConflictAction::Update { assignments, .. }) => {
+                            (&[Insert, Update][..], &assignments[..])
+                        }
+                        Some(ConflictAction::Replace) => (&[Insert, Delete][..], &[][..]),
+                        _ => (&[Insert][..], &[][..]),
+                    }
+                }
+                ChangeKind::Update { assignments, .. } => (&[Update][..], &assignments[..]),
+                _ => (&[Delete][..], &[][..]),
+            };
+            events.extend_from_slice(own);
+            updated.extend(
+                assignments
+                    .iter()
+                    .map(|(at, _)| self.target.table.columns[*at].name.clone()),
+            );
+        }
+        Intent {
+            events: [Insert, Update, Delete]
+                .into_iter()
+                .filter(|event| events.contains(event))
+                .collect(),
+            updated,
+        }
+    }
+
+    pub(in crate::execute::change) fn fire_before_statement(
+        &mut self,
+        env: &mut Env<'_, 'p>,
+        kind: &ChangeKind,
+    ) -> Result<()> {
+        self.intent = self.intent_of(kind);
+        let table = &*self.target.table;
+        // After a schema change the statement is planned again, which must happen before any trigger fires.
+        if table.view.is_none() {
+            env.at_newest(|env| env.step(|engine, txn| engine.begin_writing(txn, table.table())))?;
+        }
+        env.with_events(|env, firing, events| {
+            self.intent.events.iter().try_for_each(|event| {
+                let operation = events.operation(firing, table, *event, &self.intent.updated)?;
+                env.at_newest(|_| events.begin(firing, operation))
+            })
+        })
+    }
+
+    pub(in crate::execute::change) fn queue_after_statement(
+        &mut self,
+        env: &mut Env<'_, 'p>,
+    ) -> Result<()> {
+        while let Some(event) = self.intent.events.pop() {
+            env.with_events(|_, firing, events| {
+                let operation =
+                    events.operation(firing, &self.target.table, event, &self.intent.updated)?;
+                events.end(firing, operation)
+            })?;
+        }
+        Ok(())
+    }
+
+    pub(in crate::execute::change) fn fire_before_row(
+        &self,
+        env: &mut Env<'_, 'p>,
+        event: TriggerEvent,
+        old: Option<&[Datum]>,
+    ) -> Result<bool> {
+        env.with_events(|env, firing, events| {
+            let operation = events.operation(firing, self.table, event, &self.intent.updated)?;
+            if !events.has_row_triggers(operation, false) {
+                return Ok(true);
+            }
+            let mut row = self.row_in_slots(env);
+            if let Some(old) = old {
+                restore(env.slots, self.slots, old);
+            }
+            let is_stored = event != Insert && self.table.view.is_none();
+            let key = if is_stored {
+                key_in_slots(env, self.table, self.slots)?
+            } else {
+                None
+            };
+            let own_change = || {
+                key.as_ref()
+                    .map(|key| firing.step(|_, txn| Ok(txn.change_of(self.table.table(), key)?)))
+                    .transpose()
+            };
+            let goes_on = env.at_newest(|_| {
+                let before = own_change()?;
+                let goes_on = match event {
+                    Delete => events.before_row(firing, operation, Some(&row), None)?,
+                    _ => events.before_row(firing, operation, old, Some(&mut row))?,
+                };
+                match goes_on && own_change()? != before {
+                    true => Err(changed_by_trigger()),
+                    false => Ok(goes_on),
+                }
+            })?;
+            self.slots
+                .iter()
+                .zip(row)
+                .for_each(|(slot, value)| env.slots[*slot] = value);
+            Ok(goes_on)
+        })
+    }
+
+    pub(in crate::execute::change) fn queue_after_row(
+        &self,
+        env: &mut Env<'_, 'p>,
+        event: TriggerEvent,
+        old: Option<&[Datum]>,
+    ) -> Result<()> {
+        env.with_events(|env, firing, events| {
+            let operation = events.operation(firing, self.table, event, &self.intent.updated)?;
+            if !events.has_row_triggers(operation, true) && !events.has_transition_tables(operation)
+            {
+                return Ok(());
+            }
+            let row = self.row_in_slots(env);
+            events.capture(operation, sides(event, old, &row))?;
+            events.after_row(firing, operation, sides(event, old, &row))
+        })
+    }
+
+    /// Changes the rows of a view by calling its INSTEAD OF triggers. The source has all columns of each old row.
+    pub(in crate::execute::change) fn change_instead(
+        &mut self,
+        env: &mut Env<'_, 'p>,
+        rows: &mut RowQueue<'p>,
+    ) -> Result<()> {
+        let change = self.change;
+        for number in 0..rows.len() {
+            env.tick()?;
+            restore(env.slots, &change.source.slots, rows.row(number)?);
+            let (old, mut new) = (self.row_in_slots(env), self.row_in_slots(env));
+            let event = match &change.kind {
+                ChangeKind::Insert { values, .. } => {
+                    for (value, expr) in new.iter_mut().zip(values) {
+                        *value = expr
+                            .as_ref()
+                            .map_or(Ok(Datum::Null), |expr| env.value(expr))?;
+                    }
+                    Insert
+                }
+                ChangeKind::Update { assignments, .. } => {
+                    for (position, expr) in assignments {
+                        new[*position] = env.value(expr)?;
+                    }
+                    Update
+                }
+                _ => Delete,
+            };
+            restore(env.slots, self.slots, &new);
+            if self.fire_before_row(env, event, (event == Update).then_some(&old[..]))? {
+                self.check_views(env)?;
+                self.report(env)?;
+            }
+        }
+        Ok(())
+    }
+}

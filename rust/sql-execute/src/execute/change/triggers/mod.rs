@@ -1,0 +1,89 @@
+//! Fires triggers.
+//!
+//! BEFORE triggers run at once. AFTER triggers wait in a queue until the statement has written its last row, and deferred
+//! ones move from there to a queue of the transaction. Both queues spill to disk.
+//!
+//! | module | contents |
+//! |---|---|
+//! | `set` | the triggers of one relation, ready to be called |
+//! | `events`, `transition` | what one statement fires and queues, and its transition tables |
+//! | `deferred` | the queue of the transaction |
+//! | `changer` | the calls from INSERT, UPDATE, DELETE and MERGE, also on views |
+//! | `writer` | the writes that have no plan: those of foreign key actions and of the Python API |
+
+mod changer;
+mod deferred;
+mod events;
+mod set;
+mod transition;
+mod writer;
+
+use std::sync::{Arc, OnceLock};
+
+use aurora_datum::{Context, Result};
+use aurora_engine::{Attempt, Txn};
+use aurora_session::{CommitWork, Engine, Transaction};
+
+pub(super) use changer::Intent;
+pub use deferred::DeferredTriggers;
+pub(in crate::execute) use events::Events;
+pub use events::with_truncate_triggers;
+pub use writer::{RowsWritten, write_rows};
+
+use crate::catalog::{Catalog, EngineCatalog, SearchPath, TriggerCondition, TriggerTarget};
+use crate::error::OrSql;
+use crate::execute::env::internal;
+use crate::execute::{Host, Via};
+use crate::plan::Expr;
+use crate::settings::Settings;
+
+type ConditionBinder =
+    fn(&dyn Catalog, &SearchPath, &TriggerTarget, &TriggerCondition) -> Result<(Expr, usize)>;
+
+/// What triggers need from the layers above the executor.
+pub struct TriggerSupport {
+    pub bind_condition: ConditionBinder,
+    /// Fires the deferred triggers that are left when a transaction commits without a session.
+    pub at_commit: CommitWork,
+}
+
+static SUPPORT: OnceLock<TriggerSupport> = OnceLock::new();
+
+impl TriggerSupport {
+    pub fn install(self) {
+        SUPPORT.get_or_init(|| self);
+    }
+
+    fn get() -> Result<&'static TriggerSupport> {
+        SUPPORT
+            .get()
+            .ok_or_else(|| internal("a trigger fires without a database"))
+    }
+}
+
+/// The statement within which triggers fire.
+#[derive(Clone, Copy)]
+pub struct Firing<'a> {
+    pub txn: &'a Arc<Transaction>,
+    pub settings: &'a Arc<Settings>,
+    pub context: &'a Context,
+    pub host: &'a dyn Host,
+}
+
+impl<'a> Firing<'a> {
+    fn step<T>(self, step: impl FnMut(&Engine, &mut Txn) -> Attempt<T>) -> Result<T> {
+        self.txn.later_step(Via(self.host), step).or_sql()
+    }
+
+    fn catalog(self) -> Result<EngineCatalog<'a, Via<'a>>> {
+        EngineCatalog::of(self.txn, Via(self.host))
+    }
+
+    /// Checks for an interrupt in some of the rounds of a loop.
+    fn tick(self, round: usize) -> Result<()> {
+        match round % 64 {
+            63 => self.host.check_interrupt().or_sql(),
+            _ => Ok(()),
+        }
+    }
+}

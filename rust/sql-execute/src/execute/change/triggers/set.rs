@@ -1,0 +1,256 @@
+//! The triggers of one relation, with their functions looked up and their conditions bound.
+
+use std::sync::Arc;
+
+use aurora_datum::{CompositeField, Datum, Definition, Record, Result, SqlState, Type, UserType};
+
+use super::{Firing, TriggerSupport};
+use crate::catalog::{
+    Catalog, FullName, SUPPRESS_REDUNDANT_UPDATES, SqlColumn, SqlTable, Trigger, TriggerTarget,
+    missing,
+};
+use crate::error::fail;
+use crate::execute::rows::is_identical;
+use crate::execute::{Invocation, TriggerData, evaluating};
+use crate::plan::{Expr, RoutineCall};
+use crate::syntax::ObjectKind;
+use crate::syntax::tables::{TriggerEvent, TriggerMode, TriggerTiming};
+
+pub(super) struct TriggerSet {
+    pub target: TriggerTarget,
+    pub name: FullName,
+    oid: u32,
+    /// Hidden ones included.
+    columns: Vec<SqlColumn>,
+    row_type: Type,
+    field_names: Arc<[String]>,
+    /// In the order in which they fire.
+    pub all: Vec<Ready>,
+}
+
+pub(super) struct Ready {
+    pub trigger: Trigger,
+    /// The names of the columns after UPDATE OF.
+    columns: Vec<String>,
+    /// `None` for the built-in function.
+    call: Option<Arc<RoutineCall>>,
+    /// With the number of its slots.
+    condition: Option<(Expr, usize)>,
+}
+
+/// The old and the new row as records. One that an event lacks is null.
+pub(super) type Images = [Datum; 2];
+
+pub(super) const NO_ROWS: Images = [Datum::Null, Datum::Null];
+
+fn fields(image: &Datum) -> &[Datum] {
+    match image {
+        Datum::Record(record) => &record.values,
+        _ => &[],
+    }
+}
+
+impl Ready {
+    /// Whether it fires in this session for an event that assigns the `updated` columns.
+    pub fn applies(&self, firing: Firing<'_>, event: TriggerEvent, updated: &[String]) -> bool {
+        let is_enabled = match self.trigger.mode {
+            TriggerMode::Origin => !firing.settings.has_replica_role,
+            TriggerMode::Replica => firing.settings.has_replica_role,
+            TriggerMode::Always => true,
+            TriggerMode::Disabled => false,
+        };
+        let has_columns = event == TriggerEvent::Update && !self.columns.is_empty();
+        is_enabled
+            && firing.settings.mysql.logged.is_none()
+            && self.trigger.events.contains(&event)
+            && (!has_columns || self.columns.iter().any(|column| updated.contains(column)))
+    }
+}
+
+impl TriggerSet {
+    /// The table keeps the set, so it lasts as long as the plan, which any change of a function replaces.
+    pub fn of(firing: Firing<'_>, table: &SqlTable) -> Result<Arc<TriggerSet>> {
+        if let Some(set) = table
+            .trigger_set
+            .get()
+            .and_then(|set| set.clone().downcast().ok())
+        {
+            return Ok(set);
+        }
+        let target = table.view.clone().map_or_else(
+            || TriggerTarget::Table(table.table().clone()),
+            TriggerTarget::View,
+        );
+        let set = Arc::new(TriggerSet::new(firing, target)?);
+        let _ = table.trigger_set.set(set.clone());
+        Ok(set)
+    }
+
+    fn new(firing: Firing<'_>, target: TriggerTarget) -> Result<TriggerSet> {
+        let (catalog, path) = (firing.catalog()?, &firing.settings.path);
+        let (objects, bind) = (
+            catalog.objects_for(path)?.0,
+            TriggerSupport::get()?.bind_condition,
+        );
+        let mut all = Vec::new();
+        for trigger in target.triggers()? {
+            let function = objects.get(trigger.function);
+            if function.is_none() && trigger.function != SUPPRESS_REDUNDANT_UPDATES.0 {
+                return Err(missing(ObjectKind::Function, &trigger.function.to_string()));
+            }
+            let listed = target
+                .column_ids()
+                .into_iter()
+                .filter(|(id, _)| trigger.columns.contains(id));
+            let columns = listed.map(|(_, name)| name.to_owned()).collect();
+            all.push(Ready {
+                columns,
+                call: function.map(|function| Arc::new(RoutineCall::plain(function.clone()))),
+                condition: trigger
+                    .condition
+                    .as_ref()
+                    .map(|of| bind(&catalog, path, &target, of))
+                    .transpose()?,
+                trigger,
+            });
+        }
+        let (oid, name, columns) = (target.oid(), target.name(), target.columns()?);
+        let visible = || columns.iter().filter(|column| !column.hidden);
+        let row = Definition::Row(
+            visible()
+                .map(|of| CompositeField::new(of.name.clone(), of.declared()))
+                .collect(),
+        );
+        let field_names = visible().map(|of| of.name.clone()).collect();
+        Ok(TriggerSet {
+            row_type: UserType::intern(oid, &name.name, &row),
+            field_names,
+            target,
+            name,
+            oid,
+            columns,
+            all,
+        })
+    }
+
+    /// The record of a row's visible columns. Unless the row `is_complete`, its generated columns are null.
+    pub fn image(&self, row: Option<&[Datum]>, is_complete: bool) -> Datum {
+        let Some(row) = row else { return Datum::Null };
+        let mut values = Vec::with_capacity(self.field_names.len());
+        for (column, value) in self
+            .columns
+            .iter()
+            .zip(row)
+            .filter(|(column, _)| !column.hidden)
+        {
+            values.push(if is_complete || column.generation.is_none() {
+                value.clone()
+            } else {
+                Datum::Null
+            });
+        }
+        Datum::Record(
+            Record {
+                names: self.field_names.clone(),
+                values,
+            }
+            .into(),
+        )
+    }
+
+    /// Copies a record into a row. The generated columns stay as they are, unless the record `is_complete`.
+    pub fn copy_image(&self, image: &Datum, is_complete: bool, row: &mut [Datum]) {
+        let visible = self
+            .columns
+            .iter()
+            .zip(row)
+            .filter(|(column, _)| !column.hidden);
+        for ((column, value), field) in visible.zip(fields(image)) {
+            if is_complete || column.generation.is_none() {
+                value.clone_from(field);
+            }
+        }
+    }
+
+    /// Whether the WHEN condition of the trigger with an index holds.
+    pub fn passes(&self, firing: Firing<'_>, index: usize, [old, new]: &Images) -> Result<bool> {
+        let Some((condition, slots)) = &self.all[index].condition else {
+            return Ok(true);
+        };
+        let mut rows = vec![Datum::Null; 2 * self.columns.len()];
+        self.copy_image(old, true, &mut rows);
+        self.copy_image(new, true, &mut rows[self.columns.len()..]);
+        let within = Some((firing.txn, firing.settings, firing.host));
+        let value = evaluating(*slots, firing.context, within, |evaluate| {
+            evaluate(condition, &rows)
+        })?;
+        Ok(matches!(value, Datum::Bool(true)))
+    }
+
+    /// Calls the function of the trigger with an index. Returns null or a record.
+    pub fn call(
+        &self,
+        firing: Firing<'_>,
+        (index, event): (usize, TriggerEvent),
+        [old, new]: Images,
+        transition_tables: &[(String, Datum)],
+    ) -> Result<Datum> {
+        let Ready { trigger, call, .. } = &self.all[index];
+        let Some(call) = call else {
+            return suppress_redundant_update(trigger, event, &old, new);
+        };
+        let data = TriggerData {
+            name: &trigger.name,
+            when: trigger.timing.keywords(),
+            level: trigger.level(),
+            operation: event.keyword(),
+            relation_oid: self.oid,
+            schema: &self.name.schema,
+            relation: &self.name.name,
+            arguments: &trigger.arguments,
+            row_type: self.row_type,
+            old,
+            new,
+            transition_tables,
+        };
+        let Firing {
+            txn,
+            settings,
+            context,
+            host,
+        } = firing;
+        Invocation {
+            call,
+            trigger: Some(&data),
+            txn: Some(txn),
+            settings,
+            context,
+            host,
+        }
+        .value(Vec::new())
+    }
+}
+
+fn suppress_redundant_update(
+    trigger: &Trigger,
+    event: TriggerEvent,
+    old: &Datum,
+    new: Datum,
+) -> Result<Datum> {
+    let needed = match (event, trigger.timing, trigger.is_row) {
+        (TriggerEvent::Update, TriggerTiming::Before, true) => {
+            let is_same = fields(old)
+                .iter()
+                .zip(fields(&new))
+                .all(|(old, new)| is_identical(old, new));
+            return Ok(if is_same { Datum::Null } else { new });
+        }
+        (TriggerEvent::Update, TriggerTiming::Before, false) => "for each row",
+        (TriggerEvent::Update, ..) => "before update",
+        _ => "on update",
+    };
+    fail(
+        SqlState("39P01"),
+        format!("{}: must be called {needed}", SUPPRESS_REDUNDANT_UPDATES.1),
+    )
+}

@@ -1,0 +1,285 @@
+//! Writes rows that come as stored values, without a plan, and fires their triggers.
+
+use std::sync::Arc;
+
+use aurora_datum::{Datum, Result};
+use aurora_engine::{LockWaitPolicy, TriggeredAction};
+use aurora_page::{KeyBuf, Value};
+use aurora_session::{LongValues, RowChange, TableHandle};
+
+use super::{Events, Firing};
+use crate::catalog::{SqlTable, primary_index};
+use crate::client::Event;
+use crate::error::OrSql;
+use crate::execute::rows::is_identical;
+use crate::execute::{stored_value, writing_in};
+use crate::syntax::tables::TriggerEvent;
+
+type Assignments = Vec<(u16, Value)>;
+
+/// The outcome of [`write_rows`]. It leaves out the rows that a trigger has skipped.
+#[derive(Default)]
+pub struct RowsWritten {
+    pub count: usize,
+    /// The key of the last row that was inserted.
+    pub last_key: Option<KeyBuf>,
+}
+
+/// Makes changes of one table as one statement. The caller undoes it if it fails.
+pub fn write_rows(
+    firing: Firing<'_>,
+    table: &SqlTable,
+    changes: &mut dyn Iterator<Item = Result<RowChange>>,
+) -> Result<RowsWritten> {
+    writing_in(firing.context, firing.settings, || {
+        firing.step(|engine, txn| engine.begin_writing(txn, table.table()))?;
+        let (mut events, mut written) = (Events::new(firing), RowsWritten::default());
+        let mut writer = Writer {
+            firing,
+            table,
+            events: &mut events,
+            last_key: None,
+        };
+        for (round, change) in changes.enumerate() {
+            firing.tick(round)?;
+            written.count += usize::from(writer.write(change?)?);
+        }
+        written.last_key = writer.last_key;
+        events.end_in_reverse(firing)?;
+        events.finish(firing).map(|()| written)
+    })
+}
+
+impl Events {
+    /// Makes the change that a foreign key's action asks of a table with triggers.
+    pub(super) fn run_action(&mut self, firing: Firing<'_>, action: TriggeredAction) -> Result<()> {
+        let table = match self
+            .children
+            .iter()
+            .find(|known| known.table().id == action.child.id)
+        {
+            Some(known) => known.clone(),
+            None => {
+                let branch = firing.step(|engine, _| Ok(engine.branch()))?;
+                let table = Arc::new(SqlTable::new(TableHandle::new(
+                    firing.txn.database().clone(),
+                    action.child,
+                    branch,
+                ))?);
+                self.children.push(table.clone());
+                table
+            }
+        };
+        let change = match action.assignments {
+            Some(assignments) => RowChange::Update(action.key, assignments),
+            None => RowChange::Delete(action.key),
+        };
+        Writer {
+            firing,
+            table: &table,
+            events: self,
+            last_key: None,
+        }
+        .write(change)
+        .map(drop)
+    }
+}
+
+struct Writer<'a> {
+    firing: Firing<'a>,
+    table: &'a SqlTable,
+    events: &'a mut Events,
+    last_key: Option<KeyBuf>,
+}
+
+impl Writer<'_> {
+    /// Returns whether a row was written.
+    fn write(&mut self, change: RowChange) -> Result<bool> {
+        match change {
+            RowChange::Insert(row) => self.insert(row, None),
+            RowChange::InsertOrSkip(row) => self.insert(row, Some(Vec::new())),
+            RowChange::Upsert(row, mut kept) => {
+                let stored = self.table.table();
+                kept.extend(stored.generated.iter().map(|column| column.position as u16));
+                let is_assigned =
+                    |at: &u16| !kept.contains(at) && !self.table.columns[usize::from(*at)].hidden;
+                // A number that is generated now must not replace the stored one.
+                let assigned = (0..row.len() as u16).filter(|at| {
+                    is_assigned(at)
+                        && !(stored.auto == Some(*at) && row[usize::from(*at)].is_null())
+                });
+                let assigned = assigned.collect();
+                self.insert(row, Some(assigned))
+            }
+            RowChange::Update(key, assignments) => {
+                let operation = self.begin(
+                    TriggerEvent::Update,
+                    &Vec::from_iter(assignments.iter().map(|of| of.0)),
+                )?;
+                key.map_or(Ok(false), |key| self.update(operation, &key, assignments))
+            }
+            RowChange::Delete(key) => {
+                let operation = self.begin(TriggerEvent::Delete, &[])?;
+                key.map_or(Ok(false), |key| self.delete(operation, &key))
+            }
+        }
+    }
+
+    fn begin(&mut self, event: TriggerEvent, assigned: &[u16]) -> Result<usize> {
+        let names = Vec::from_iter(
+            assigned
+                .iter()
+                .map(|at| self.table.columns[usize::from(*at)].name.clone()),
+        );
+        let operation = self
+            .events
+            .operation(self.firing, self.table, event, &names)?;
+        self.events
+            .begin(self.firing, operation)
+            .map(|()| operation)
+    }
+
+    /// If its key exists, `on_conflict` has the columns that the row replaces.
+    fn insert(&mut self, mut row: Vec<Value>, on_conflict: Option<Vec<u16>>) -> Result<bool> {
+        let (firing, stored) = (self.firing, self.table.table());
+        let operation = self.begin(TriggerEvent::Insert, &[])?;
+        let replaced = on_conflict.as_ref().filter(|columns| !columns.is_empty());
+        let update = replaced
+            .map(|columns| self.begin(TriggerEvent::Update, columns))
+            .transpose()?;
+        let now_us = firing.txn.database().cluster().or_sql()?.now_us();
+        firing.step(|engine, _| engine.assign_auto_increment(stored, &mut row, now_us))?;
+        if self.before(operation, None, &mut row)?.is_none() {
+            return Ok(false);
+        }
+        if let Some(columns) = on_conflict
+            && let Some(key) = self.lock_conflict(&row)?
+        {
+            let assignments = columns
+                .into_iter()
+                .map(|at| (at, row[usize::from(at)].clone()));
+            return update.map_or(Ok(false), |update| {
+                self.update(update, &key, assignments.collect())
+            });
+        }
+        firing.step(|engine, txn| {
+            txn.defer_until_statement_ends();
+            engine.insert(txn, stored, row.clone())
+        })?;
+        self.last_key = Some(stored.key_of(&row).or_sql()?);
+        self.after(operation, Event::Insert, None, Some(&row))
+    }
+
+    /// Locks the row that has the primary key of a new one, and returns its stored key.
+    fn lock_conflict(&self, row: &[Value]) -> Result<Option<KeyBuf>> {
+        let stored = self.table.table();
+        let key = match primary_index(stored) {
+            Some(index) => self
+                .firing
+                .step(|engine, txn| engine.conflicting_row(txn, stored, index, row))?,
+            None => Some(stored.key_of(row).or_sql()?),
+        };
+        let Some(key) = key else { return Ok(None) };
+        Ok(self.lock(&key)?.map(|_| key))
+    }
+
+    fn update(
+        &mut self,
+        operation: usize,
+        key: &[u8],
+        mut assignments: Assignments,
+    ) -> Result<bool> {
+        let Some(mut row) = self.lock(key)? else {
+            return Ok(false);
+        };
+        let old = self.datums(&row)?;
+        for (at, value) in &assignments {
+            row[usize::from(*at)] = value.clone();
+        }
+        let Some(changed) = self.before(operation, Some(&old), &mut row)? else {
+            return Ok(false);
+        };
+        assignments.retain(|(at, _)| changed.iter().all(|(other, _)| at != other));
+        assignments.extend(changed);
+        let was_there = self.firing.step(|engine, txn| {
+            txn.defer_until_statement_ends();
+            engine.update_row(txn, self.table.table(), key, assignments.clone())
+        })?;
+        Ok(was_there && self.after(operation, Event::Update, Some(&old), Some(&row))?)
+    }
+
+    fn delete(&mut self, operation: usize, key: &[u8]) -> Result<bool> {
+        let Some(row) = self.lock(key)? else {
+            return Ok(false);
+        };
+        let old = self.datums(&row)?;
+        let was_there = self
+            .events
+            .before_row(self.firing, operation, Some(&old), None)?
+            && self.firing.step(|engine, txn| {
+                txn.defer_until_statement_ends();
+                engine.delete(txn, self.table.table(), key)
+            })?;
+        Ok(was_there && self.after(operation, Event::Delete, Some(&old), None)?)
+    }
+
+    fn lock(&self, key: &[u8]) -> Result<Option<Vec<Value>>> {
+        let (stored, mut long) = (self.table.table(), LongValues::default());
+        self.firing.step(|engine, txn| {
+            let row = engine.get_for_update(txn, stored, key, LockWaitPolicy::Wait)?;
+            row.map(|row| long.row(engine, txn.snapshot(), stored, &row))
+                .transpose()
+        })
+    }
+
+    fn datums(&self, row: &[Value]) -> Result<Vec<Datum>> {
+        self.table
+            .columns
+            .iter()
+            .zip(row)
+            .map(|(column, value)| column.to_datum(value.as_ref()))
+            .collect()
+    }
+
+    /// Fires the BEFORE triggers of a new row, and completes it. Returns what they have changed, unless one skips it.
+    fn before(
+        &self,
+        operation: usize,
+        old: Option<&[Datum]>,
+        row: &mut [Value],
+    ) -> Result<Option<Assignments>> {
+        let mut changed = Assignments::new();
+        if self.events.has_row_triggers(operation, false) {
+            let given = self.datums(row)?;
+            let mut new = given.clone();
+            if !self
+                .events
+                .before_row(self.firing, operation, old, Some(&mut new))?
+            {
+                return Ok(None);
+            }
+            for at in (0..row.len()).filter(|at| !is_identical(&given[*at], &new[*at])) {
+                row[at] = stored_value(self.table, at, &new[at])?;
+                changed.push((at as u16, row[at].clone()));
+            }
+        }
+        self.table.table().generate(row).or_sql()?;
+        Ok(Some(changed))
+    }
+
+    /// Records a row that was written. Returns true.
+    fn after(
+        &mut self,
+        operation: usize,
+        counted: Event,
+        old: Option<&[Datum]>,
+        new: Option<&[Value]>,
+    ) -> Result<bool> {
+        self.firing.settings.count(self.table.table(), counted, 1);
+        let new = new.map(|row| self.datums(row)).transpose()?;
+        self.events.capture(operation, [old, new.as_deref()])?;
+        self.events
+            .after_row(self.firing, operation, [old, new.as_deref()])
+            .map(|()| true)
+    }
+}
