@@ -125,6 +125,7 @@ nav:
           - design/encodings.md
       - Engine:
           - design/engine.md
+          - design/write-buffer.md
           - design/loads-and-schema.md
           - design/change-log.md
           - design/runtime.md

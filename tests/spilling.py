@@ -7,6 +7,8 @@ import aurora_engine as au
 from tests.support import size
 
 SPILLING = {"transaction_spill_bytes": 32 << 10}
+THRESHOLDS = [None, 1, 500]
+"""For ``transaction_spill_bytes``: the default, a spill before each write, and one after a few writes."""
 ROWS = size(quick=3_000, full=12_000)
 BEFORE = [(n, n % 100) for n in range(0, 2 * ROWS, 2)]
 AFTER = sorted([(n, v + 1) for n, v in BEFORE if n % 3] + [(n, 7) for n in range(1, 2 * ROWS, 8)])

@@ -1075,7 +1075,8 @@ class Transaction:
             WriteConflict, SnapshotTooOld: A key has changed since the snapshot, or that can no longer be checked.
             TypeMismatch, ValueOutOfRange, NullViolation, KeyTooLong, RowTooLarge: A value is invalid or too large.
                 ``row`` is the position of its row.
-            TransactionTooLarge: The rows do not fit in one transaction. Use ``Cluster.load``.
+            TransactionTooLarge: In a cluster in memory, the call has over 128 MiB or 1,000,000 rows.
+            DiskFull: There is no space for the temporary file of a large transaction.
         """
     def upsert_many(self, table: Table[_R] | str, rows: Iterable[_R | RowInput] | ArrowRows) -> int:
         """Inserts or replaces rows by primary key, and returns their number. For a repeated key, the last row wins."""

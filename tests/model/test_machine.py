@@ -26,6 +26,7 @@ from aurora_engine import exceptions as ex
 from tests.model import machine_model as model
 from tests.model.machine_model import Changes, Column, Place, Row, State, Table
 from tests.model.machine_tables import EXTRA_INDEXES, PARENTS, TABLES
+from tests.spilling import THRESHOLDS
 
 SMALL = st.integers(0, 4)
 NAMES = st.none() | st.sampled_from(["", "a", "a\0", "é"])
@@ -69,9 +70,12 @@ class Machine(RuleBasedStateMachine):
     on_disk = False
 
     @initialize(
-        accounts=st.sampled_from(["restrict", "cascade", "set null"]), entries=st.sampled_from(["restrict", "cascade"])
+        accounts=st.sampled_from(["restrict", "cascade", "set null"]),
+        entries=st.sampled_from(["restrict", "cascade"]),
+        threshold=st.sampled_from(THRESHOLDS),
     )
-    def open_cluster(self, accounts: str, entries: str) -> None:
+    def open_cluster(self, accounts: str, entries: str, threshold: int | None) -> None:
+        self.threshold = threshold
         self.folder = tempfile.mkdtemp() if self.on_disk else None
         self.db = self.opened()
         self.on_delete = {"accounts": accounts, "entries": entries}
@@ -92,7 +96,9 @@ class Machine(RuleBasedStateMachine):
             self.db.load(self.handles[name], [table.shown(row) for row in self.state[name].values()])
 
     def opened(self) -> au.Cluster:
-        return au.open(memory=True) if self.folder is None else au.open(f"{self.folder}/db")
+        if self.folder is None:
+            return au.open(memory=True, transaction_spill_bytes=self.threshold)
+        return au.open(f"{self.folder}/db", transaction_spill_bytes=self.threshold)
 
     def teardown(self) -> None:
         if hasattr(self, "db"):

@@ -16,6 +16,7 @@ import aurora_engine as au
 from aurora_engine import col
 from aurora_engine import exceptions as ex
 from aurora_engine.rules import OnDelete
+from tests.spilling import THRESHOLDS
 
 
 class Owner(au.Row, key="id"):
@@ -175,10 +176,10 @@ KEYS = st.integers(0, 4)
 class Family(RuleBasedStateMachine):
     """Parents and children against dictionaries, for each thing that may happen on delete."""
 
-    @initialize(on_delete=st.sampled_from(["restrict", "cascade", "set null"]))
-    def open(self, on_delete: OnDelete) -> None:
+    @initialize(on_delete=st.sampled_from(["restrict", "cascade", "set null"]), threshold=st.sampled_from(THRESHOLDS))
+    def open(self, on_delete: OnDelete, threshold: int | None) -> None:
         self.on_delete = on_delete
-        self.db = au.open(memory=True)
+        self.db = au.open(memory=True, transaction_spill_bytes=threshold)
         self.parents = self.db.create_table("parents", Parent)
         rules = [
             au.foreign_key("parent", parent=self.parents, on_delete=on_delete),

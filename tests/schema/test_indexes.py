@@ -17,6 +17,7 @@ from hypothesis.stateful import RuleBasedStateMachine, initialize, invariant, ru
 
 import aurora_engine as au
 from aurora_engine import exceptions as ex
+from tests.spilling import THRESHOLDS
 
 
 class Account(
@@ -346,9 +347,9 @@ INDEXES = {
 class Agreement(RuleBasedStateMachine):
     """An index scan equals the table, filtered and sorted, whatever was done before."""
 
-    @initialize()
-    def open(self) -> None:
-        self.db = au.open(memory=True)
+    @initialize(threshold=st.sampled_from(THRESHOLDS))
+    def open(self, threshold: int | None) -> None:
+        self.db = au.open(memory=True, transaction_spill_bytes=threshold)
         self.table = self.db.create_table("entries", Entry)
         self.rows: dict[int, Entry] = {}
         self.tx: au.Transaction | None = None

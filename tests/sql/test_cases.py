@@ -13,12 +13,14 @@ def runs():
         name = path.relative_to(case_files.CASES).with_suffix("").as_posix()
         has_tables = re.search(r"^CREATE TABLE", path.read_text(encoding="utf-8"), re.IGNORECASE | re.MULTILINE)
         for push_down in ("on", "force") if has_tables else ("on",):
-            yield pytest.param(path, push_down, id=f"{name}-{push_down}")
+            yield pytest.param(path, push_down, None, id=f"{name}-{push_down}")
+        if has_tables:
+            yield pytest.param(path, "on", 256, id=f"{name}-spilled")
 
 
-@pytest.mark.parametrize(("path", "push_down"), list(runs()))
-def test_the_answers_are_those_of_postgresql(path, push_down):
-    with au.open(memory=True) as db:
+@pytest.mark.parametrize(("path", "push_down", "spill_bytes"), list(runs()))
+def test_the_answers_are_those_of_postgresql(path, push_down, spill_bytes):
+    with au.open(memory=True, transaction_spill_bytes=spill_bytes) as db:
         session = db.sql_session()
         session.sql(f"SET aurora_parallel_query = {push_down}")
         report = case_files.check(path, lambda case: case_files.ask_engine(session, case.statement, case.parameters))

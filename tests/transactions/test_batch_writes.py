@@ -112,17 +112,13 @@ def test_what_is_no_rows(db: au.Cluster, accounts: au.Table[Account], given_: An
         db.insert_many(accounts, given_)
 
 
-def test_more_than_a_transaction_holds(db: au.Cluster, accounts: au.Table[Account]) -> None:
+def test_a_transaction_holds_more_than_one_batch(db: au.Cluster, accounts: au.Table[Account]) -> None:
     long = "x" * 1_000_000
     with db.transaction() as tx:
         tx.insert_many(accounts, rows(1))
-        with pytest.raises(ex.TransactionTooLarge, match="bytes"):
-            tx.insert_many(accounts, (Account(i, long) for i in range(10, 200)))
-        # Each call fits by itself; the second does not beside the first, and none of it is there.
         tx.insert_many(accounts, (Account(i, long) for i in range(10, 90)))
-        with pytest.raises(ex.TransactionTooLarge, match="bytes"):
-            tx.upsert_many(accounts, (Account(i, long) for i in range(80, 160)))
-        assert sum(1 for _ in tx.range(accounts, columns=["id"])) == 81
+        tx.upsert_many(accounts, (Account(i, long) for i in range(80, 160)))
+        assert sum(1 for _ in tx.range(accounts, columns=["id"])) == 151
         tx.rollback()
 
 

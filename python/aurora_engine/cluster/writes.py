@@ -33,7 +33,8 @@ class Writing(Loading):
             DuplicateKey: A primary key or a unique index value already exists, or occurs twice in ``rows``.
             CheckViolation, ForeignKeyViolation: A row violates a constraint.
             InvalidValue: A value is not valid for its column. ``row`` is the position of its row.
-            TransactionTooLarge: The rows do not fit in one transaction. Use ``load``.
+            TransactionTooLarge: In a cluster in memory, the call has over 128 MiB or 1,000,000 rows.
+            DiskFull: There is no space for the temporary file of a large transaction.
         """
         return self._write_many(lambda tx, rows: tx.insert_many(table, rows), rows)
 

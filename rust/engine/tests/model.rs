@@ -7,7 +7,7 @@ use std::collections::btree_map::Entry;
 use std::ops::Bound;
 use std::sync::Arc;
 
-use aurora_engine::{EngineError, Mode, RangeSpec, RowView, Table, Txn};
+use aurora_engine::{EngineError, MemorySpillStore, Mode, RangeSpec, RowView, Table, Txn};
 use aurora_page::{DataType, Geometry, KeyBuf, KeyPart, Lsn, Schema, Value, ValueRef};
 use aurora_proto::Volume;
 use common::{Db, Random, check, column};
@@ -57,6 +57,11 @@ fn steps() -> impl Strategy<Value = Vec<Step>> {
         1 => Just(Step::Crash),
     ];
     prop::collection::vec(step, 1..40)
+}
+
+/// Sizes at which a write buffer spills.
+fn thresholds() -> impl Strategy<Value = u64> {
+    prop_oneof![2 => Just(u64::MAX), 1 => Just(1), 1 => Just(2000)]
 }
 
 /// A compound key with a descending text, texts of any length, nulls.
@@ -116,15 +121,18 @@ struct Fixture {
 }
 
 impl Fixture {
-    fn new(geometry: Geometry, evict_percent: u64) -> Fixture {
+    fn new(geometry: Geometry, evict_percent: u64, tx_spill_bytes: u64) -> Fixture {
         let config = aurora_engine::EngineConfig {
             cache_bytes: 64 * 1024,
             large_changes: 8,
             combined_records: 1,
+            tx_spill_bytes,
             ..common::config()
         };
         let mut db = Db::with(geometry, config);
         db.evict_percent = evict_percent;
+        db.engine
+            .set_spill_store(Arc::new(MemorySpillStore::default()));
         let (table, commit) = db
             .run(|engine| engine.create_table("t", schema(), false, db.now()))
             .unwrap();
@@ -386,6 +394,9 @@ impl Fixture {
         self.history.retain(|(lsn, _)| *lsn <= vdl);
         let fresh = Db::new(Geometry::new(1024, 64));
         self.db = std::mem::replace(&mut self.db, fresh).crash();
+        self.db
+            .engine
+            .set_spill_store(Arc::new(MemorySpillStore::default()));
         let at = self.db.engine.readable();
         self.table = self
             .db
@@ -437,9 +448,9 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 300, max_shrink_iters: 200, failure_persistence: None, ..ProptestConfig::default() })]
 
     #[test]
-    fn the_engine_is_a_dictionary(steps in steps(), evict in prop_oneof![Just(0u64), Just(5), Just(40)]) {
+    fn the_engine_is_a_dictionary(steps in steps(), evict in prop_oneof![Just(0u64), Just(5), Just(40)], spill in thresholds()) {
         // 1 KiB pages: a handful of rows per leaf, trees of four levels, segments of 64 pages.
-        let mut fixture = Fixture::new(Geometry::new(1024, 64), evict);
+        let mut fixture = Fixture::new(Geometry::new(1024, 64), evict, spill);
         for step in steps {
             fixture.step(step);
         }
@@ -449,8 +460,8 @@ proptest! {
     }
 
     #[test]
-    fn the_engine_is_a_dictionary_on_real_pages(steps in steps()) {
-        let mut fixture = Fixture::new(Geometry::new(16 * 1024, 256), 10);
+    fn the_engine_is_a_dictionary_on_real_pages(steps in steps(), spill in thresholds()) {
+        let mut fixture = Fixture::new(Geometry::new(16 * 1024, 256), 10, spill);
         for step in steps {
             fixture.step(step);
         }
@@ -460,7 +471,7 @@ proptest! {
 
 #[test]
 fn an_empty_database_survives_a_crash_under_constant_eviction() {
-    let mut fixture = Fixture::new(Geometry::new(1024, 64), 40);
+    let mut fixture = Fixture::new(Geometry::new(1024, 64), 40, u64::MAX);
     fixture.check_all();
     fixture.crash();
     fixture.check_all();

@@ -14,7 +14,7 @@ from aurora_engine.exceptions import InvalidOption
 MIB = 1 << 20
 START = """
 import sys, pytest, aurora_engine as au
-from aurora_engine.exceptions import SqlError, TransactionTooLarge
+from aurora_engine.exceptions import SqlError
 db = au.open(sys.argv[1] + "/db", memory_bytes=96 << 20)
 db.sql("CREATE TABLE notes (id bigint PRIMARY KEY, body text)")
 """
@@ -44,17 +44,13 @@ other.close()
     run(tmp_path, program)
 
 
-def test_write_buffers_and_commits_are_charged(tmp_path: Path) -> None:
+def test_write_buffers_and_commits_spill_to_fit(tmp_path: Path) -> None:
     program = """
-for rows in (1100, 300):
-    with pytest.raises(TransactionTooLarge, match="memory_bytes"), db.transaction() as tx:
-        for number in range(rows):
+for keys in (range(1100), range(1100, 1200)):
+    with db.transaction() as tx:
+        for number in keys:
             tx.insert("notes", {"id": number, "body": "x" * 100_000})
-    # The first fails while it writes, and the second at its commit.
-    assert (number == rows - 1) == (rows == 300)
-with db.transaction() as tx:
-    tx.insert("notes", {"id": 0, "body": "x" * 1_000_000})
-assert db.sql("SELECT count(*) FROM notes").to_list() == [(1,)]
+assert db.sql("SELECT count(*) FROM notes").to_list() == [(1200,)]
 """
     run(tmp_path, program)
 

@@ -28,7 +28,7 @@ mod tiers;
 pub(crate) use cursor::{KeyRange, RecordCursor};
 pub(crate) use queue::{SpillQueue, Spillable};
 pub(crate) use run::{Run, RunWriter};
-pub(crate) use sorter::{Sorted, Sorter};
+pub(crate) use sorter::Sorter;
 pub(crate) use space::SpillSpace;
 pub(crate) use store::{SpillBlock, SpillStore, damaged};
 pub(crate) use tiers::{Merges, Tiers};

@@ -112,11 +112,6 @@ impl Sorter {
 }
 
 impl Sorted {
-    /// The number of records.
-    pub fn len(&self) -> u64 {
-        self.0.iter().map(|run| run.records).sum()
-    }
-
     /// Reads the records whose keys are at least `from`.
     pub fn cursor(&self, from: &[u8]) -> Result<RecordCursor, EngineError> {
         let from = KeyBuf::from_slice(from);
