@@ -43,7 +43,7 @@ impl Db {
     /// Shares an open cluster.
     pub fn new(session: Database, named_tables: Weak<Py<PyDict>>) -> Arc<Db> {
         Arc::new(Db {
-            sql: Arc::new(SqlDatabase::new(session.clone())),
+            sql: SqlDatabase::new(session.clone()),
             session,
             named_tables,
         })

@@ -201,8 +201,9 @@ impl Database {
         !self.inner.closed.swap(true, Ordering::AcqRel)
     }
 
+    /// Whether both are handles of one open cluster.
     #[inline]
-    pub(crate) fn is(&self, other: &Database) -> bool {
+    pub fn is(&self, other: &Database) -> bool {
         Arc::ptr_eq(&self.inner, &other.inner)
     }
 

@@ -26,4 +26,4 @@ pub mod settings;
 pub mod stored;
 pub mod system;
 
-use aurora_sql_syntax::{error, password, recurse, syntax};
+use aurora_sql_syntax::{error, password, program, recurse, syntax};

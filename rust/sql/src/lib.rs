@@ -16,16 +16,17 @@
 //!
 //! | module | contents |
 //! |---|---|
+//! | `interpreter` | runs the bodies of functions, procedures and triggers |
 //! | `session` | transaction state, the plan cache and results |
 
+mod interpreter;
 mod session;
 
 use aurora_sql_execute::{catalog, client, execute, plan, settings, system};
 use aurora_sql_planner::{bind, optimize};
 use aurora_sql_schema::schema;
-use aurora_sql_syntax::{error, password, recurse, syntax};
+use aurora_sql_syntax::{error, password, program, recurse, syntax};
 
-pub use aurora_sql_execute::stored::install_sql_calls;
 pub use catalog::mysql::{
     Charset, Collation, IntSize, KeyKind, KeySource, LobSize, MySqlCheck, MySqlColumn,
     MySqlDefault, MySqlForeignKey, MySqlKey, MySqlKeyPart, MySqlTable, MySqlType, RowText,
@@ -45,6 +46,7 @@ pub use schema::{
     ComputedDefault, check_row_type_unused, claim_table, computed_default, has_dependents,
     is_hashed, keyless_spec, sort_key_of,
 };
+pub use session::install_sql_calls;
 pub use session::{BinaryLog, Summary, TextRows};
 pub use session::{Outcome, Parameter, Request, Session, SqlDatabase, TransactionStatus};
 pub use session::{Portal, PreparedStatement, RESULT_CHANGED};

@@ -118,7 +118,7 @@ impl Datum {
     }
 
     /// As [`Datum::to_text`], but it fails if the statement should stop.
-    pub(crate) fn try_text(&self, context: &Context) -> Result<Option<String>> {
+    pub fn try_text(&self, context: &Context) -> Result<Option<String>> {
         Ok(Some(match self {
             Datum::Bytes(value) if context.styles.escapes_bytes => {
                 bytes::escaping_all_but(b' '..=b'~', value)?

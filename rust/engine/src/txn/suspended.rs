@@ -35,6 +35,7 @@ fn swap_statements(one: &mut Deferred, other: &mut Deferred) {
         &mut other.until_statement_ends,
     );
     swap(&mut one.actions_wait, &mut other.actions_wait);
+    swap(&mut one.action_row_count, &mut other.action_row_count);
     swap(&mut one.waiting, &mut other.waiting);
     swap(&mut one.running_actions, &mut other.running_actions);
     swap(&mut one.action_progress, &mut other.action_progress);

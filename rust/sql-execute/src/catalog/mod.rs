@@ -156,7 +156,7 @@ pub trait Catalog {
         Ok(self.table_list()?.to_vec())
     }
 
-    fn cluster(&self) -> &Database;
+    fn cluster(&self) -> Result<&Database>;
 
     /// The objects that are stored in the table with this name, and its definition.
     fn objects_in(&self, table: &str) -> Result<(Arc<Objects>, Option<Arc<Table>>)>;
@@ -265,8 +265,8 @@ impl<W: Waiter> Catalog for EngineCatalog<'_, W> {
         }
     }
 
-    fn cluster(&self) -> &Database {
-        self.db
+    fn cluster(&self) -> Result<&Database> {
+        Ok(self.db)
     }
 
     fn objects(&self) -> Result<(Arc<Objects>, Option<Arc<Table>>)> {

@@ -61,7 +61,7 @@ pub use change::writer_context::writing_in;
 pub use explain::{Explain, ExplainFormat, Explained};
 pub use expression::invocation::{
     Invocation, Returned, RoutineRunner, TriggerData, check_routine_depth, in_routine,
-    install_detached_runner, routine_depth, trigger_depth,
+    install_default_runner, routine_depth, trigger_depth,
 };
 pub use expression::standalone::{Evaluator, display_alone, evaluate_alone, within_limit};
 pub use external::{resolve_external, session_functions, target_of, with_present_names};
@@ -310,6 +310,7 @@ fn run_without_tables(
         uses_insert_id: false,
         forgives: false,
         needs: Needs::default(),
+        procedure: None,
     };
     Run::new(Inputs {
         statement: Arc::new(statement),
@@ -363,7 +364,11 @@ impl<'p> State<'p> {
                     return Ok(count);
                 }
             };
-            *output = if run.statement.writes {
+            let may_write = run.statement.calls_volatile_routine();
+            *output = if may_write && !run.statement.tables.is_empty() {
+                // It must not see what its functions write.
+                Output::Stored(env.holding_view(|env| RowQueue::of_query(env, query))?, 0)
+            } else if may_write || run.statement.writes {
                 Output::Stored(RowQueue::of_query(env, query)?, 0)
             } else {
                 let mut root = Node::new(run, &query.plan);

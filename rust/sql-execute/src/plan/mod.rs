@@ -36,7 +36,7 @@ pub use operator::{
     JoinKind, Lookup, LookupTest, Plan, RowLock, Scan, SetCall, SetKind, SortKey, Window,
     WindowCall, WindowFunction,
 };
-pub use routine::{Fold, RoutineCall};
+pub use routine::{Fold, ProcedureCall, RoutineCall};
 pub use shape::{FieldType, Firmness, MySqlField, Shape};
 pub use slots::{Slot, SlotSet};
 
@@ -144,4 +144,14 @@ pub struct Statement {
     /// Whether an invalid value gives a warning in place of an error: see [`aurora_datum::Context::warn`].
     pub forgives: bool,
     pub needs: Needs,
+    /// Set for a `CALL`, whose query only computes the arguments.
+    pub procedure: Option<Arc<ProcedureCall>>,
+}
+
+impl Statement {
+    /// Whether it calls a routine that may write, and must then run to its end in a transaction that can.
+    #[inline]
+    pub fn calls_volatile_routine(&self) -> bool {
+        self.needs.routines == Some(aurora_datum::Volatility::Volatile)
+    }
 }

@@ -76,3 +76,13 @@ impl PartialEq for RoutineCall {
             == (other.object.oid, &other.parameters, &other.columns)
     }
 }
+
+/// What a `CALL` runs once its arguments are computed.
+#[derive(Debug)]
+pub struct ProcedureCall {
+    pub call: Arc<RoutineCall>,
+    /// The position of each parameter among the written arguments.
+    pub positions: Vec<Option<usize>>,
+    /// A column for each output parameter, if there are any.
+    pub columns: Option<Vec<super::OutputColumn>>,
+}

@@ -8,7 +8,9 @@ use super::extensions::{
     PG_EXTENSION, PG_LANGUAGE, PG_PROC, PG_TS_DICT, PG_TS_TEMPLATE, PLPGSQL_EXTENSION,
     PLPGSQL_LANGUAGE, UNACCENT,
 };
-use super::oids::{PG_TRIGGER, PG_ATTRDEF, PG_CLASS, PG_CONSTRAINT, PG_NAMESPACE, PG_REWRITE, PG_TYPE};
+use super::oids::{
+    PG_ATTRDEF, PG_CLASS, PG_CONSTRAINT, PG_NAMESPACE, PG_REWRITE, PG_TRIGGER, PG_TYPE,
+};
 use super::procedures::Defined;
 use super::rows::{Rows, row};
 use super::view_text::present_name;

@@ -98,6 +98,7 @@ struct Binder<'a> {
     writes: bool,
     uses_insert_id: bool,
     needs: Needs,
+    procedure: Option<Arc<crate::plan::ProcedureCall>>,
     /// The trees of the tables whose `xmin` is named.
     xmin_of: RefCell<BTreeSet<ObjectId>>,
     /// The views that are being expanded, innermost last, and the number of all so far.
@@ -374,6 +375,7 @@ impl<'a> Binder<'a> {
             ast::Statement::Update(update) => self.update(update),
             ast::Statement::Delete(delete) => self.delete(delete),
             ast::Statement::Merge(merge) => self.merge(merge),
+            ast::Statement::Call(call) => self.call_statement(call),
             _ => Err(Error::unsupported("this kind of statement")),
         }
     }
@@ -428,6 +430,7 @@ impl<'a> Binder<'a> {
             assumed: self.assumed,
             writes: self.writes,
             uses_insert_id: self.uses_insert_id,
+            procedure: self.procedure,
             needs: Needs {
                 objects: self.names.map(|names| names.objects.clone()),
                 xmin_of: self.xmin_of.into_inner().into_iter().collect(),

@@ -12,7 +12,7 @@ use sqlparser::ast;
 use super::Ddl;
 use super::create::{check_width, spec_of_columns};
 use super::names::check_new_column;
-use crate::bind::bind;
+use crate::bind::{Namespace, ParameterNames, bind, bind_named};
 use crate::catalog::{SqlColumn, internal_name};
 use crate::error::{OrSql, fail, syntax_error};
 use crate::execute::{Execution, Explain, Explained, Inputs, explain};
@@ -26,6 +26,8 @@ use crate::syntax::tables::{CreateTable, TableSource};
 pub struct Arguments<'a> {
     /// Their types, as far as the caller has declared them.
     pub types: &'a [Type],
+    /// Set in place of those if they are the variables of a routine.
+    pub names: Option<&'a Arc<ParameterNames>>,
     /// Gives their values, in the types that the query has determined.
     pub values: &'a dyn Fn(&[Type]) -> Result<Vec<Datum>>,
     /// The options of an EXPLAIN, and the place for its rows.
@@ -35,9 +37,19 @@ pub struct Arguments<'a> {
 impl Arguments<'static> {
     pub const NONE: Self = Arguments {
         types: &[],
+        names: None,
         values: &|_| Ok(Vec::new()),
         explain: None,
     };
+}
+
+impl Arguments<'_> {
+    fn bind(&self, text: &str, query: &ast::Statement, names: &Namespace<'_>) -> Result<Statement> {
+        match self.names {
+            Some(variables) => bind_named(text, query, names, variables),
+            None => bind(text, query, names, self.types),
+        }
+    }
 }
 
 impl Ddl<'_> {
@@ -48,7 +60,7 @@ impl Ddl<'_> {
         arguments: Arguments<'_>,
         annotations: Annotations,
     ) -> Result<String> {
-        let mut statement = self.bind_with_fixed_types(&source.query, arguments.types)?;
+        let mut statement = self.bind_with_fixed_types(&source.query, arguments)?;
         let parameters = (arguments.values)(&statement.parameters)?;
         let results = statement.columns.clone().unwrap_or_default();
         if source.names.len() > results.len() {
@@ -115,8 +127,7 @@ impl Ddl<'_> {
             return Ok(Vec::new());
         };
         self.begin(false)?;
-        let statement =
-            self.binding(|names| bind(self.text, &source.query, names, arguments.types))?;
+        let statement = self.binding(|names| arguments.bind(self.text, &source.query, names))?;
         let parameters = (arguments.values)(&statement.parameters)?;
         self.explain_query(statement, parameters, options, &mut |_| Ok(()))
     }
@@ -150,10 +161,14 @@ impl Ddl<'_> {
     }
 
     /// Binds a query whose result's enums cannot change until the transaction ends.
-    fn bind_with_fixed_types(&self, query: &ast::Statement, types: &[Type]) -> Result<Statement> {
+    fn bind_with_fixed_types(
+        &self,
+        query: &ast::Statement,
+        arguments: Arguments<'_>,
+    ) -> Result<Statement> {
         let mut held = Vec::new();
         loop {
-            let statement = self.binding(|names| bind(self.text, query, names, types))?;
+            let statement = self.binding(|names| arguments.bind(self.text, query, names))?;
             let enums = statement.columns.iter().flatten().filter_map(|column| {
                 column
                     .shape

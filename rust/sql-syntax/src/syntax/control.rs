@@ -43,6 +43,10 @@ pub enum Control {
         payload: String,
     },
     Show(String),
+    Do {
+        language: String,
+        body: String,
+    },
     Named(Named),
     MySql(Box<SessionStatement>),
     DiscardAll,
@@ -70,6 +74,19 @@ pub(super) fn parse(text: &str, tokens: &[TokenWithSpan]) -> Result<Option<Contr
 }
 
 impl Reader<'_> {
+    fn do_block(&mut self) -> Result<Control> {
+        let mut language = self.read_after("language", Self::value)?;
+        self.require(!matches!(self.peek(), Some(Token::Word(_))))?;
+        let body = self.value()?;
+        if language.is_none() {
+            language = self.read_after("language", Self::value)?;
+        }
+        Ok(Control::Do {
+            language: language.unwrap_or_else(|| "plpgsql".to_owned()),
+            body,
+        })
+    }
+
     fn statement(&mut self) -> Result<Option<Control>> {
         self.refuse(&[
             "prepare transaction",
@@ -83,6 +100,8 @@ impl Reader<'_> {
                 Control::Commit {
                     chain: self.chain(),
                 }
+            } else if self.take("do") {
+                self.do_block()?
             } else if self.take_verb("abort") {
                 Control::Rollback {
                     chain: self.chain(),

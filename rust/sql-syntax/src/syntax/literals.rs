@@ -6,7 +6,7 @@ use super::script::token_length;
 
 const TEXT_BYTES_MAX: usize = 2048;
 const LITERALS_MAX: usize = 32;
-const FIRST_WORDS: [&str; 4] = ["select", "insert", "update", "delete"];
+const FIRST_WORDS: [&str; 5] = ["select", "insert", "update", "delete", "call"];
 /// After these words a number may name a column, or an expression must be repeated literally.
 const LITERAL_WORDS: [&str; 6] = ["order", "group", "distinct", "over", "conflict", "case"];
 
@@ -15,10 +15,10 @@ const LITERAL_WORDS: [&str; 6] = ["order", "group", "distinct", "over", "conflic
 pub fn lift_literals(text: &str) -> Option<(String, Vec<(Datum, Type)>)> {
     let text = text.trim_ascii();
     let first = text.get(..6).filter(|_| text.len() <= TEXT_BYTES_MAX)?;
-    let is_insert = FIRST_WORDS
-        .into_iter()
-        .find(|word| word.eq_ignore_ascii_case(first))?
-        == "insert";
+    let is_insert = FIRST_WORDS.into_iter().find(|word| {
+        word.as_bytes()
+            .eq_ignore_ascii_case(&first.as_bytes()[..word.len()])
+    })? == "insert";
     let (mut shape, mut values) = (String::with_capacity(text.len()), Vec::new());
     let (mut rest, mut depth, mut before) = (text, 0_usize, b' ');
     while let Some(&first) = rest.as_bytes().first() {

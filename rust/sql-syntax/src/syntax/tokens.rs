@@ -10,10 +10,10 @@ use super::{limits, position, unexpected};
 
 /// The first words of the statements that go to the parser.
 const PARSED: &str = "select insert update delete with values table explain create alter drop truncate \
-    copy lock merge";
+    copy lock merge call";
 
 /// The first words of PostgreSQL's other statements.
-const REFUSED: &str = "call do import load refresh security";
+const REFUSED: &str = "import load refresh security";
 
 /// What PostgreSQL can create, alter or drop, and this engine cannot.
 const REFUSED_OBJECTS: &str = "access cast conversion default event \

@@ -12,6 +12,7 @@ use rustc_hash::FxBuildHasher;
 
 use super::prepared::Prepared;
 use super::request::Request;
+use crate::bind::ParameterNames;
 
 /// The size of a plan is roughly proportional to that of its text, so the cache is bounded in bytes of text.
 const TEXT_BYTES_MAX: u64 = 1 << 20;
@@ -27,6 +28,8 @@ const STATEMENT_BYTES_MAX: usize = 32 << 10;
 struct Key {
     text: Box<str>,
     types: Box<[Type]>,
+    /// Set for a statement of a routine.
+    names: Option<Arc<ParameterNames>>,
 }
 
 impl Hash for Key {
@@ -48,7 +51,9 @@ impl Hash for Lookup<'_> {
 
 impl Equivalent<Key> for Lookup<'_> {
     fn equivalent(&self, key: &Key) -> bool {
-        self.0.text == &*key.text && self.0.types().eq(key.types.iter().copied())
+        self.0.text == &*key.text
+            && self.0.types().eq(key.types.iter().copied())
+            && self.0.names() == key.names.as_ref()
     }
 }
 
@@ -104,6 +109,7 @@ impl PlanCache {
             let key = Key {
                 text: request.text.into(),
                 types: request.types().collect(),
+                names: request.names().cloned(),
             };
             plans.insert(key, (prepared.clone(), weight));
         }

@@ -19,7 +19,9 @@ use super::notifications::Listener;
 use super::outcome::Outcome;
 use super::planning::{Command, Data};
 use super::portals::Portals;
-use super::request::Request;
+use super::request::{Reading, Request};
+use super::retry::retrying;
+use super::routines::{Inner, Shared, check_embedded};
 use super::statements::Statements;
 use super::temporary::Temporary;
 use crate::catalog::SearchPath;
@@ -84,6 +86,10 @@ pub struct Session {
     pub(super) mysql: MySqlParts,
     pub(super) temporary: Option<Temporary>,
     pub(super) listener: Option<Listener>,
+    /// Set if it runs a function for a statement of another session.
+    pub(super) inner: Option<Inner>,
+    /// While it runs a routine: when the client's statement began.
+    pub(super) statement_us: Option<i64>,
     /// Whether the cluster was read-only, and at which LSN.
     follows: (Lsn, bool),
 }
@@ -92,16 +98,20 @@ impl Session {
     /// A session with the default settings.
     pub fn new(database: Arc<SqlDatabase>) -> Session {
         let state = Arc::new(SessionState::new(&database.claims));
+        state.routines.get_or_init(|| Arc::new(Shared::default()));
         let settings = Settings {
-            session: Some(state.clone()),
+            session: Some(state),
             ..Settings::clone(&database.defaults)
         };
+        Session::with_settings(database, Arc::new(settings))
+    }
+
+    pub(super) fn with_settings(database: Arc<SqlDatabase>, settings: Arc<Settings>) -> Session {
         Session {
             autocommit: true,
-            settings: Arc::new(settings),
-
+            state: settings.session.clone().unwrap_or_default(),
+            settings,
             reported: None,
-            state,
             counted: None,
             statements: Statements::default(),
             portals: Portals::default(),
@@ -111,6 +121,8 @@ impl Session {
             mysql: MySqlParts::default(),
             temporary: None,
             listener: None,
+            inner: None,
+            statement_us: None,
             follows: (Lsn::NONE, false),
         }
     }
@@ -141,10 +153,11 @@ impl Session {
                 &self.database.context(&self.settings, None)?,
                 &snapshots,
             )?;
-            self.past = Some((
-                text.clone(),
-                Arc::new(self.database.at(host, target, &self.settings.identity)?),
-            ));
+            let past = Arc::new(self.database.at(host, target, &self.settings.identity)?);
+            if let Some(shared) = Shared::of(&self.state) {
+                *shared.past.lock() = Arc::downgrade(&past);
+            }
+            self.past = Some((text.clone(), past));
         }
         Ok(())
     }
@@ -182,7 +195,14 @@ impl Session {
     }
 
     pub(super) fn context(&self) -> Result<Context> {
-        self.database.context(&self.settings, self.began_us())
+        let statement_us = self
+            .statement_us
+            .map_or_else(|| self.database.now_us(), Ok)?;
+        Ok(SqlDatabase::context_at(
+            &self.settings,
+            self.began_us(),
+            statement_us,
+        ))
     }
 
     /// Runs a statement. An error fails the transaction block, if there is one.
@@ -342,7 +362,10 @@ impl Session {
 
     /// Finds out what a text asks for, and refuses it if the session's state forbids it.
     pub(super) fn admit(&mut self, request: Request<'_>) -> Result<Command> {
-        self.refresh_role(request.host)?;
+        let is_in_routine = self.statement_us.is_some();
+        if !is_in_routine {
+            self.refresh_role(request.host)?;
+        }
         self.expose_temporary();
         let command = self.source().command(request, &self.settings.path)?;
         let (begins, is_exit) = match &command {
@@ -352,7 +375,9 @@ impl Session {
             ) => (false, true),
             _ => (!self.autocommit && !self.settings.is_mysql(), false),
         };
-        if !is_exit {
+        if is_in_routine {
+            check_embedded(&command, request, self.inner.is_some())?;
+        } else if !is_exit {
             self.check_not_failed()?;
             self.confirm_advisory_locks(request.host)?;
             self.confirm_temporary()?;
@@ -364,7 +389,10 @@ impl Session {
             self.provide_temporary(change, request.host)?;
         }
         if !self.settings.read_at.is_empty()
-            && matches!(command, Command::Data(_) | Command::SchemaChange(_))
+            && matches!(
+                command,
+                Command::Data(_) | Command::SchemaChange(_) | Command::Control(Control::Do { .. })
+            )
         {
             self.find_past(request.host)?;
         }
@@ -383,7 +411,7 @@ impl Session {
         self.timed(request).watch(|| self.run_command(request))
     }
 
-    fn run_command(&mut self, request: Request<'_>) -> Result<Outcome> {
+    pub(super) fn run_command(&mut self, request: Request<'_>) -> Result<Outcome> {
         match self.admit(request)? {
             Command::Empty => Ok(Outcome::command("")),
             Command::Control(control) => self.control(request, control),
@@ -391,21 +419,63 @@ impl Session {
                 self.source()
                     .autocommit_schema(request, &tree, &self.settings)
             }
-            Command::Data(data) if self.block.is_none() => {
-                self.source().autocommit(request, data, &self.settings)
-            }
-            command => {
-                let only_reads = matches!(&command, Command::Data(Data::Planned(prepared)) if !prepared.writes());
-                if !only_reads || self.settings.modes.isolation == Isolation::ReadCommitted {
-                    self.detach_cursors(request.host)?;
-                }
-                let (txn, began_us) = self.transaction(request.host)?;
-                let context = self.database.context(&self.settings, Some(began_us))?;
-                // A failed statement needs no savepoint of its own: the only way on is a rollback to an earlier one.
-                self.source()
-                    .run_in_block(request, command, &txn, &self.settings, context)
-            }
+            Command::Data(data) if data.is_call() => self.call(request, data),
+            Command::Data(data) if self.block.is_none() => self.run_alone(request, data),
+            command => self.run_in_transaction(request, command),
         }
+    }
+
+    /// Runs a query or a data change outside a block.
+    fn run_alone(&mut self, request: Request<'_>, data: Data) -> Result<Outcome> {
+        let prepared = self.source().plan_alone(request, data, &self.settings)?;
+        if !prepared.statement.calls_volatile_routine() {
+            return self
+                .source()
+                .autocommit(request, Data::Planned(prepared), &self.settings);
+        }
+        // Only a block can end the cursors, settings and temporary tables of its routines.
+        let request = Request {
+            reading: Reading::Whenever,
+            ..request
+        };
+        retrying(request.host, self.settings.modes.isolation, || {
+            let command = Command::Data(Data::Planned(prepared.clone()));
+            self.in_own_block(request.host, |session| {
+                session.run_in_transaction(request, command)
+            })
+        })
+    }
+
+    /// Does work in an implicit block, and ends that.
+    pub(super) fn in_own_block(
+        &mut self,
+        host: &dyn Host,
+        work: impl FnOnce(&mut Session) -> Result<Outcome>,
+    ) -> Result<Outcome> {
+        self.begin_implicit()?;
+        let outcome = work(self).and_then(|outcome| self.apply_assignments(host).map(|()| outcome));
+        let outcome = outcome.inspect_err(|_| self.fail())?;
+        self.commit(host).map(|_| outcome)
+    }
+
+    /// Runs a query, a data change or a schema change in the open block.
+    pub(super) fn run_in_transaction(
+        &mut self,
+        request: Request<'_>,
+        command: Command,
+    ) -> Result<Outcome> {
+        let only_reads =
+            matches!(&command, Command::Data(Data::Planned(prepared)) if !prepared.may_write());
+        if !only_reads || self.settings.modes.isolation == Isolation::ReadCommitted {
+            self.detach_cursors(request.host)?;
+        }
+        let (txn, context) = (self.transaction(request.host)?.0, self.context()?);
+        // A failed statement needs no savepoint of its own: the only way on is a rollback to an earlier one.
+        self.lending(|session| {
+            session
+                .source()
+                .run_in_block(request, command, &txn, &session.settings, context)
+        })
     }
 
     pub(super) fn begin(&mut self) -> Result<()> {
@@ -416,18 +486,22 @@ impl Session {
         if let Some(block) = &mut self.block {
             block.is_implicit &= is_implicit;
         } else {
-            self.block = Some(Block {
-                txn: None,
-                began_us: self.database.now_us()?,
-                is_failed: false,
-                is_implicit,
-                first_portal: self.portals.next,
-                marks: Vec::new(),
-                after_rollback: self.settings.clone(),
-                after_commit: self.settings.clone(),
-            });
+            self.block = Some(self.new_block(self.database.now_us()?, is_implicit));
         }
         Ok(())
+    }
+
+    pub(super) fn new_block(&self, began_us: i64, is_implicit: bool) -> Block {
+        Block {
+            txn: None,
+            began_us,
+            is_failed: false,
+            is_implicit,
+            first_portal: self.portals.next,
+            marks: Vec::new(),
+            after_rollback: self.settings.clone(),
+            after_commit: self.settings.clone(),
+        }
     }
 
     /// The transaction of the open block, which begins with its first use, and the time of the block.

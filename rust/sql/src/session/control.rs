@@ -24,6 +24,7 @@ impl Session {
             Control::Named(statement) => return self.named(request, statement),
             Control::MySql(statement) => return self.control_mysql(request, &statement),
             Control::Nothing(tag) => tag,
+            Control::Do { language, body } => return self.run_do(request, &language, body),
             Control::Listen(name) => self
                 .request_channel(ChannelRequest::Listen(channel_of(&name)), host)
                 .map(|()| "LISTEN")?,
@@ -78,40 +79,18 @@ impl Session {
             Control::Commit { chain } => self.end(host, true, chain)?,
             Control::Rollback { chain } => self.end(host, false, chain)?,
             Control::Savepoint(name) => {
-                let block = in_block(&mut self.block, "SAVEPOINT")?;
-                let savepoint = block
-                    .txn
-                    .as_ref()
-                    .map(|txn| txn.sql_savepoint(Via(host), !self.settings.is_mysql()))
-                    .transpose()
-                    .or_sql()?;
-                let (settings, after_commit) = (self.settings.clone(), block.after_commit.clone());
-                block.marks.push(Mark {
-                    name,
-                    savepoint,
-                    outbox_position: self.state.outbox.lock().position(),
-                    first_portal: self.portals.next,
-                    settings,
-                    after_commit,
-                });
+                in_block(&mut self.block, "SAVEPOINT")?;
+                self.add_mark(host, name)?;
                 "SAVEPOINT"
             }
             Control::Release(name) => {
-                let block = in_block(&mut self.block, "RELEASE SAVEPOINT")?;
-                let index = block.find(&name)?;
-                if let (Some(txn), Some(savepoint)) = (&block.txn, block.marks[index].savepoint) {
-                    txn.release(Via(host), savepoint).or_sql()?;
-                }
-                // READ ONLY ends with the savepoint within which it was set.
-                let read_only = block.marks[index].settings.modes.read_only;
-                block.marks.truncate(index);
-                if self.settings.modes.read_only != read_only {
-                    Arc::make_mut(&mut self.settings).modes.read_only = read_only;
-                }
+                let index = in_block(&mut self.block, "RELEASE SAVEPOINT")?.find(&name)?;
+                self.release_mark(host, index)?;
                 "RELEASE"
             }
             Control::RollbackTo(name) => {
-                self.rollback_to(host, &name)?;
+                let index = in_block(&mut self.block, "ROLLBACK TO SAVEPOINT")?.find(&name)?;
+                self.rollback_to_mark(host, index)?;
                 "ROLLBACK"
             }
             Control::SetTransaction(modes) => {
@@ -202,9 +181,43 @@ impl Session {
         Ok(is_committed)
     }
 
-    fn rollback_to(&mut self, host: &dyn Host, name: &str) -> Result<()> {
-        let block = in_block(&mut self.block, "ROLLBACK TO SAVEPOINT")?;
-        let index = block.find(name)?;
+    /// Sets a savepoint in the open block, and returns its index.
+    pub(super) fn add_mark(&mut self, host: &dyn Host, name: String) -> Result<usize> {
+        let block = open_block(&mut self.block);
+        let savepoint = block
+            .txn
+            .as_ref()
+            .map(|txn| txn.sql_savepoint(Via(host), !self.settings.is_mysql()))
+            .transpose()
+            .or_sql()?;
+        let (settings, after_commit) = (self.settings.clone(), block.after_commit.clone());
+        block.marks.push(Mark {
+            name,
+            savepoint,
+            outbox_position: self.state.outbox.lock().position(),
+            first_portal: self.portals.next,
+            settings,
+            after_commit,
+        });
+        Ok(block.marks.len() - 1)
+    }
+
+    pub(super) fn release_mark(&mut self, host: &dyn Host, index: usize) -> Result<()> {
+        let block = open_block(&mut self.block);
+        if let (Some(txn), Some(savepoint)) = (&block.txn, block.marks[index].savepoint) {
+            txn.release(Via(host), savepoint).or_sql()?;
+        }
+        // READ ONLY ends with the savepoint within which it was set.
+        let read_only = block.marks[index].settings.modes.read_only;
+        block.marks.truncate(index);
+        if self.settings.modes.read_only != read_only {
+            Arc::make_mut(&mut self.settings).modes.read_only = read_only;
+        }
+        Ok(())
+    }
+
+    pub(super) fn rollback_to_mark(&mut self, host: &dyn Host, index: usize) -> Result<()> {
+        let block = open_block(&mut self.block);
         block.marks.truncate(index + 1);
         let mark = &block.marks[index];
         self.portals.close_from(mark.first_portal);
@@ -241,6 +254,12 @@ impl Block {
                 Error::new(SqlState::INVALID_SAVEPOINT_SPECIFICATION, message)
             })
     }
+}
+
+fn open_block(block: &mut Option<Block>) -> &mut Block {
+    block
+        .as_mut()
+        .unwrap_or_else(|| unreachable!("the caller has found a block"))
 }
 
 fn in_block<'a>(block: &'a mut Option<Block>, what: &str) -> Result<&'a mut Block> {

@@ -1,8 +1,8 @@
 //! A database as its sessions share it, in the present or at a point in time, and the transactions that begin on it.
 
 use std::path::Path;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Weak};
 
 use aurora_datum::{Context, Error, Result, SqlState};
 use aurora_page::Lsn;
@@ -12,6 +12,7 @@ use parking_lot::Mutex;
 
 use super::cache::PlanCache;
 use super::notifications::SharedRelay;
+use super::routines::{KeptInstances, register, runner_of};
 use crate::bind::Namespace;
 use crate::catalog::mysql::Collation;
 use crate::catalog::{EngineCatalog, Identity, SearchPath};
@@ -33,6 +34,8 @@ pub struct SqlDatabase {
     #[expect(clippy::option_option, reason = "the three cases are described above")]
     pub(super) past: Option<Option<Lsn>>,
     pub(super) samples: SampleCache,
+    /// The routines that were called without a session.
+    pub(super) instances: KeptInstances,
     pub(super) relay: SharedRelay,
     pub(super) claims: Arc<Claims>,
     pub(super) defaults: Arc<Settings>,
@@ -43,11 +46,19 @@ pub struct SqlDatabase {
 
 impl SqlDatabase {
     /// The SQL interface of an open cluster.
-    pub fn new(db: Database) -> SqlDatabase {
+    pub fn new(db: Database) -> Arc<SqlDatabase> {
         super::triggers::SUPPORT.install();
+        let database = Arc::new_cyclic(|own| SqlDatabase::with_runner(db, own));
+        register(&database);
+        database
+    }
+
+    /// `runner` is the database that runs the routines of its statements.
+    fn with_runner(db: Database, runner: &Weak<SqlDatabase>) -> SqlDatabase {
         let claims = Arc::<Claims>::default();
         let defaults = Arc::new(Settings {
             activities: Some(Arc::new(Activities::new(claims.clone()))),
+            runner: Some(runner_of(runner)),
             ..Settings::default()
         });
         SqlDatabase {
@@ -57,6 +68,7 @@ impl SqlDatabase {
             temporary_plans: Mutex::default(),
             past: None,
             samples: SampleCache::default(),
+            instances: KeptInstances::default(),
             relay: SharedRelay::default(),
             claims,
             mysql_defaults: Arc::new(Settings {
@@ -127,7 +139,7 @@ impl SqlDatabase {
         };
         Ok(SqlDatabase {
             past: Some(at),
-            ..SqlDatabase::new(db)
+            ..SqlDatabase::with_runner(db, &Weak::new())
         })
     }
 
@@ -154,16 +166,27 @@ impl SqlDatabase {
         settings: &Settings,
         transaction_us: Option<i64>,
     ) -> Result<Context> {
-        let statement_us = self.now_us()?;
+        Ok(SqlDatabase::context_at(
+            settings,
+            transaction_us,
+            self.now_us()?,
+        ))
+    }
+
+    pub(super) fn context_at(
+        settings: &Settings,
+        transaction_us: Option<i64>,
+        statement_us: i64,
+    ) -> Context {
         let transaction_us = transaction_us.unwrap_or(statement_us);
-        Ok(Context {
+        Context {
             random: settings.session.as_ref().map(|of| of.random.clone()),
             zone: settings.zone.clone(),
             styles: settings.styles,
             transaction_us,
             statement_us,
             warnings: None,
-        })
+        }
     }
 
     pub(super) fn begin(

@@ -18,6 +18,7 @@
 //! | `connection` | transaction blocks |
 //! | `control`, `variables` | `BEGIN`, `SET` and their relatives |
 //! | `statements`, `cursor`, `portals`, `locked_rows` | prepared statements and cursors |
+//! | `routines` | `CALL`, `DO`, and the sessions in which functions run |
 //! | `temporary` | the schema of temporary objects |
 //! | `client` | what a server needs besides |
 //! | `notifications` | `LISTEN` and `NOTIFY` |
@@ -43,6 +44,7 @@ mod prepared;
 mod redact;
 mod request;
 mod retry;
+mod routines;
 mod running;
 mod schema_change;
 mod statements;
@@ -57,4 +59,5 @@ pub use mysql::{BinaryLog, Summary, TextRows};
 pub use outcome::Outcome;
 pub use portals::Portal;
 pub use request::{Parameter, RESULT_CHANGED, Request};
+pub use routines::install_sql_calls;
 pub use statements::PreparedStatement;

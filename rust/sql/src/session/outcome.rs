@@ -6,8 +6,10 @@ use std::sync::Arc;
 use aurora_datum::{Context, Datum, Error, Result, SqlState};
 
 use super::locked_rows::LockedRows;
+use super::request::{Reading, Request};
 use crate::execute::{Execution, Host};
-use crate::plan::{Action, ChangeKind, OutputColumn, Statement};
+use crate::interpreter::Origin;
+use crate::plan::{Action, ChangeKind, OutputColumn, ProcedureCall, Statement};
 
 /// The most rows that are fetched at a time.
 const BATCH_ROWS: usize = 1000;
@@ -15,6 +17,7 @@ const INVALID_CURSOR_STATE: SqlState = SqlState("24000");
 
 enum Source {
     Plan(Arc<Statement>),
+    Call(Arc<ProcedureCall>),
     /// A statement without a plan, with its command tag.
     Command(Cow<'static, str>, Option<Vec<OutputColumn>>),
 }
@@ -113,14 +116,41 @@ impl Outcome {
         }
     }
 
+    /// The outcome of a `CALL`, which has one row if the procedure has output parameters.
+    pub(super) fn of_call(
+        procedure: Arc<ProcedureCall>,
+        values: Vec<Datum>,
+        context: Context,
+    ) -> Outcome {
+        Outcome {
+            end_row: usize::from(!values.is_empty()),
+            values,
+            context,
+            ..Outcome::new(Source::Call(procedure))
+        }
+    }
+
+    pub(super) fn into_origin(self) -> Origin {
+        match self.source {
+            Source::Plan(statement) => Origin::Plan(statement),
+            Source::Call(procedure) => Origin::Call(procedure),
+            Source::Command(_, columns) => Origin::Command(columns),
+        }
+    }
+
     /// Fetches the first rows. So a small result releases its snapshot at once, and reports its errors early.
     pub(super) fn start(
         statement: Arc<Statement>,
         mut execution: Execution,
         context: Context,
         memory_bytes: usize,
-        host: &dyn Host,
+        request: Request<'_>,
     ) -> Result<Outcome> {
+        let rows_max = if let Reading::First(count) = request.reading {
+            count
+        } else {
+            BATCH_ROWS
+        };
         let has_rows = statement.columns.is_some();
         let changed_rows = execution.changed_rows();
         let mut outcome = Outcome {
@@ -130,7 +160,7 @@ impl Outcome {
             ..Outcome::new(Source::Plan(statement))
         };
         if has_rows {
-            outcome.end_row = execution.fetch(host, BATCH_ROWS, &mut outcome.values)?;
+            outcome.end_row = execution.fetch(request.host, rows_max, &mut outcome.values)?;
             if !execution.has_ended() {
                 outcome.rest = Rest::Unread(Box::new(execution));
             }
@@ -158,6 +188,7 @@ impl Outcome {
     pub fn columns(&self) -> Option<&[OutputColumn]> {
         match &self.source {
             Source::Plan(statement) => statement.columns.as_deref(),
+            Source::Call(procedure) => procedure.columns.as_deref(),
             Source::Command(_, columns) => columns.as_deref(),
         }
     }
@@ -198,6 +229,7 @@ impl Outcome {
     pub fn tag(&self) -> String {
         let verb = match &self.source {
             Source::Command(tag, _) => return tag.to_string(),
+            Source::Call(_) => return "CALL".to_owned(),
             Source::Plan(statement) => match &statement.action {
                 Action::Query(_) => "SELECT",
                 Action::Change(change) => match change.kind {

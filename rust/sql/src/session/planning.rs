@@ -35,6 +35,27 @@ pub(super) enum Data {
     Parsed(Tree),
 }
 
+impl Command {
+    /// Whether it is a `CALL` or a `DO`, whose statements need a session.
+    #[inline]
+    pub fn runs_procedure(&self) -> bool {
+        match self {
+            Command::Data(data) => data.is_call(),
+            command => matches!(command, Command::Control(Control::Do { .. })),
+        }
+    }
+}
+
+impl Data {
+    #[inline]
+    pub fn is_call(&self) -> bool {
+        match self {
+            Data::Planned(prepared) => prepared.statement.procedure.is_some(),
+            Data::Parsed(tree) => tree.is_call(),
+        }
+    }
+}
+
 impl SqlDatabase {
     /// Uses the cache for a path: the same text has another meaning in each.
     #[inline]
@@ -96,7 +117,7 @@ impl SqlDatabase {
             Parsed::Object(statement) => Command::SchemaChange(SchemaChange::Object(statement)),
             Parsed::Sql(tree) => return Ok(Command::Data(Data::Parsed(Tree::new(tree)))),
         };
-        if !request.parameters.is_empty() {
+        if !request.parameters.is_empty() && request.embedding.is_none() {
             let message =
                 "this statement takes no parameters; only SELECT, INSERT, UPDATE and DELETE do";
             return Err(Error::new(SqlState::SYNTAX_ERROR, message));
@@ -198,6 +219,7 @@ impl SqlDatabase {
         keeps_snapshot: bool,
     ) -> Result<(Arc<Prepared>, u64)> {
         let cluster = self.db.cluster().or_sql()?;
+        let keeps_snapshot = keeps_snapshot || request.keeps_snapshot();
         let check = |engine: &Engine, txn: &mut Txn| {
             if !keeps_snapshot {
                 engine.begin_statement(txn);

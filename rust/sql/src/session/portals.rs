@@ -33,6 +33,8 @@ pub struct Portal {
     cursor: Option<Cursor>,
     /// Whether it outlives the commit of its transaction.
     is_held: bool,
+    /// Whether a loop of a routine reads it.
+    is_pinned: bool,
     /// `pg_cursors` lists a declared cursor for as long as this lives.
     _listed: Option<Arc<ListedCursor>>,
     number: u64,
@@ -44,6 +46,8 @@ pub(super) struct Portals {
     by_name: FxHashMap<String, Portal>,
     /// The number of the next one.
     pub next: u64,
+    /// The number of cursors that routines have opened without a name.
+    unnamed: u64,
 }
 
 impl Portals {
@@ -70,6 +74,43 @@ impl Portals {
         self.by_name
             .values_mut()
             .filter_map(|portal| Some(&mut portal.cursor.as_mut()?.outcome))
+    }
+
+    /// A name for a cursor that a routine opens without one.
+    pub fn unused_name(&mut self) -> String {
+        loop {
+            self.unnamed += 1;
+            let name = format!("<unnamed portal {}>", self.unnamed);
+            if !self.by_name.contains_key(&name) {
+                return name;
+            }
+        }
+    }
+
+    pub fn pin(&mut self, name: &str) {
+        if let Some(portal) = self.by_name.get_mut(name) {
+            portal.is_pinned = true;
+        }
+    }
+
+    /// Removes the pinned ones, and makes them independent of the transaction that a routine is about to end.
+    pub fn take_pinned(&mut self, host: &dyn Host) -> Result<Portals> {
+        let by_name = self
+            .by_name
+            .extract_if(|_, portal| portal.is_pinned)
+            .collect();
+        let mut pinned = Portals {
+            by_name,
+            ..Portals::default()
+        };
+        pinned
+            .outcomes()
+            .try_for_each(|outcome| outcome.hold(host))?;
+        Ok(pinned)
+    }
+
+    pub fn put_back(&mut self, pinned: Portals) {
+        self.by_name.extend(pinned.by_name);
     }
 
     fn make_room(&mut self, name: &str) -> Result<u64> {
@@ -217,6 +258,7 @@ impl Session {
             parameters,
             cursor: None,
             is_held: false,
+            is_pinned: false,
             _listed: None,
             number,
         };
@@ -371,7 +413,7 @@ impl Session {
         Ok(Outcome::command(tag))
     }
 
-    fn declare(
+    pub(super) fn declare(
         &mut self,
         name: String,
         query: Request<'_>,
@@ -387,7 +429,13 @@ impl Session {
         }
         let number = self.portals.make_room(&name)?;
         let described = self.describe(query)?;
-        if described.is_change {
+        if query.embedding.is_some() && described.columns.is_none() {
+            return fail(
+                SqlState("42P11"),
+                "a cursor needs a statement that returns rows",
+            );
+        }
+        if described.is_change && query.embedding.is_none() {
             return fail(
                 SqlState::SYNTAX_ERROR,
                 "a cursor needs a query, not a data change",
@@ -422,6 +470,7 @@ impl Session {
             cursor_bytes: aurora_memory::held(),
             cursor: Some(cursor),
             is_held,
+            is_pinned: false,
             _listed: Some(listed),
             number,
         };
@@ -429,7 +478,7 @@ impl Session {
         Ok(())
     }
 
-    fn fetch(
+    pub(super) fn fetch(
         &mut self,
         name: &str,
         direction: Direction,

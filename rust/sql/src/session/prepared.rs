@@ -7,17 +7,17 @@ use std::time::Instant;
 use aurora_datum::{Context, Result, Type};
 use aurora_engine::{Attempt, Txn};
 use aurora_page::Lsn;
-use aurora_session::{Engine, Transaction};
+use aurora_session::{Database, Engine, Transaction};
 use sqlparser::ast;
 
 use super::explain;
 use super::request::{Request, data_statement};
-use crate::bind::{Namespace, bind};
+use crate::bind::{Namespace, bind, bind_named};
 use crate::catalog::{EngineCatalog, ObjectEdits, SearchPath};
 use crate::error::OrSql;
-use crate::execute::Explained;
+use crate::execute::{Explained, Via};
 use crate::optimize::{Assumptions, Record, Statistics, Values, optimize};
-use crate::plan::{Action, OutputColumn, Plan, Statement};
+use crate::plan::{Action, OutputColumn, Plan, Query, Statement};
 
 /// Row estimates are compared at most this often.
 const ESTIMATE_INTERVAL_US: u64 = 10_000;
@@ -62,13 +62,12 @@ impl Prepared {
             txn: seen_by.map(|(txn, _)| txn),
         };
         let types: Vec<Type> = request.types().collect();
-        let mut statement = Arc::new(bind(
-            request.text,
-            tree,
-            &Namespace::new(&catalog, path)?,
-            &types,
-        )?);
-        if !statement.parameters.is_empty() {
+        let names = Namespace::new(&catalog, path)?;
+        let mut statement = Arc::new(match request.names() {
+            Some(variables) => bind_named(request.text, tree, &names, variables)?,
+            None => bind(request.text, tree, &names, &types)?,
+        });
+        if !statement.parameters.is_empty() && request.embedding.is_none() {
             request.check_count(path.dialect.parameter_count(request.text))?;
         }
         let parameters = request.values_to_plan(&statement.parameters, context);
@@ -93,16 +92,33 @@ impl Prepared {
             Box::new((explained, explain::column(options, path.dialect)))
         });
         Ok(Prepared {
-            fits_all_values: reads_only_keys(&statement),
-            statement,
+            fits_all_values: reads_only_keys(&statement) || statement.procedure.is_some(),
             explain,
             branch,
-            objects_stamp: match seen_by {
-                Some((txn, _)) => ObjectEdits::of(txn, waiter)?.map_or(0, |edits| edits.stamp()),
+            assumptions,
+            ..Prepared::unoptimized(statement, db, seen_by.map(|(txn, _)| txn), waiter)?
+        })
+    }
+
+    /// A statement that has just been bound, so that [`Prepared::is_valid_in`] can tell when its names change their meaning.
+    pub fn unoptimized(
+        statement: Arc<Statement>,
+        db: &Database,
+        txn: Option<&Transaction>,
+        waiter: Via<'_>,
+    ) -> Result<Prepared> {
+        let cluster = db.cluster().or_sql()?;
+        Ok(Prepared {
+            statement,
+            explain: None,
+            fits_all_values: false,
+            branch: cluster.engine().branch(),
+            objects_stamp: match txn {
+                Some(txn) => ObjectEdits::of(txn, waiter)?.map_or(0, |edits| edits.stamp()),
                 None => 0,
             },
             valid_at: AtomicU64::new(u64::MAX),
-            assumptions,
+            assumptions: Assumptions::default(),
             estimated_us: AtomicI64::new(cluster.now_us()),
             runs_on_demand: OnceLock::new(),
         })
@@ -112,13 +128,43 @@ impl Prepared {
     pub fn columns(&self) -> Option<Vec<OutputColumn>> {
         match self.explain.as_deref() {
             Some((_, column)) => Some(vec![column.clone()]),
-            None => self.statement.columns.clone(),
+            None => (self.statement.procedure.as_ref())
+                .map_or(&self.statement.columns, |procedure| &procedure.columns)
+                .clone(),
         }
     }
 
     /// Whether running it changes or locks rows.
     pub fn writes(&self) -> bool {
         self.statement.writes && self.explain.as_ref().is_none_or(|of| of.0.options.analyze)
+    }
+
+    /// Whether it does, or calls a routine that might. Only the first is refused in a read-only transaction.
+    #[inline]
+    pub fn may_write(&self) -> bool {
+        self.writes() || self.statement.calls_volatile_routine()
+    }
+
+    /// The name of its kind, if it changes or locks rows itself.
+    pub fn change_name(&self) -> Option<&'static str> {
+        let locks = |query: &Query| {
+            query
+                .plan
+                .has_operator(&|part| matches!(part, Plan::Lock { .. }))
+        };
+        match &self.statement.action {
+            Action::Change(change) => Some(change.kind.verb()),
+            Action::Query(_) if !self.statement.changes.is_empty() => {
+                Some("a data change within WITH")
+            }
+            Action::Query(query) => self
+                .statement
+                .shared
+                .iter()
+                .chain([query])
+                .any(locks)
+                .then_some("SELECT FOR UPDATE"),
+        }
     }
 
     /// Whether a cursor computes only the rows that are fetched, because a volatile function would reveal any others.
@@ -136,9 +182,9 @@ impl Prepared {
                     .map(|of| &of.plan)
             };
             self.explain.is_none()
-                && self.statement.changes.is_empty()
+                && !self.statement.calls_volatile_routine()
                 && plans().any(Plan::is_volatile)
-                && !plans().any(|plan| plan.has_operator(&|part| matches!(part, Plan::Lock { .. })))
+                && self.change_name().is_none()
         })
     }
 
@@ -187,10 +233,12 @@ impl Prepared {
         request: Request<'_>,
         context: &Context,
     ) -> Result<bool> {
-        let (now_us, then_us) = (
-            context.statement_us,
-            self.estimated_us.load(Ordering::Relaxed),
-        );
+        // All statements of a routine have the time of the client's, while their tables may grow.
+        let now_us = match request.embedding {
+            Some(_) => statistics.db()?.cluster().or_sql()?.now_us(),
+            None => context.statement_us,
+        };
+        let then_us = self.estimated_us.load(Ordering::Relaxed);
         let is_due = now_us.abs_diff(then_us) >= ESTIMATE_INTERVAL_US;
         let parameters = match self.assumptions.need_values() {
             true => request.values_to_plan(&self.statement.parameters, context),

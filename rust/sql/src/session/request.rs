@@ -1,9 +1,12 @@
 //! A statement as the caller gives it, and its syntax tree.
 
+use std::sync::Arc;
+
 use aurora_datum::{Context, Datum, Error, Result, SqlState, Type};
 use sqlparser::ast;
 
 use super::explain::explained;
+use crate::bind::ParameterNames;
 use crate::client::Client;
 use crate::execute::{Explain, Host};
 use crate::plan::OutputColumn;
@@ -55,6 +58,18 @@ pub struct Request<'a> {
     pub(super) dialect: Dialect,
     /// Whether it is only described, so that its parameters have types and no values.
     pub(super) is_description: bool,
+    pub(super) embedding: Option<&'a Embedding<'a>>,
+}
+
+/// What only a statement of a routine has.
+pub(super) struct Embedding<'a> {
+    pub names: &'a Arc<ParameterNames>,
+    /// Whether the routine is volatile. Otherwise it only reads, at the snapshot of the statement that has called it.
+    pub is_volatile: bool,
+    /// Whether a procedure that the statement calls may end the transaction.
+    pub may_commit: bool,
+    /// Where the notices of such a procedure go.
+    pub client: Option<&'a dyn Client>,
 }
 
 /// When the rows of a query in a transaction block are read.
@@ -64,6 +79,8 @@ pub(super) enum Reading {
     Whenever,
     /// Before the next statement.
     AtOnce,
+    /// The same, but only so many.
+    First(usize),
     /// Through a cursor.
     InParts,
 }
@@ -81,6 +98,7 @@ impl<'a> Request<'a> {
             reading: Reading::Whenever,
             dialect: Dialect::Postgres,
             is_description: false,
+            embedding: None,
         }
     }
 
@@ -104,6 +122,15 @@ impl<'a> Request<'a> {
             }
             _ => Ok(()),
         }
+    }
+
+    pub(super) fn names(&self) -> Option<&'a Arc<ParameterNames>> {
+        self.embedding.map(|of| of.names)
+    }
+
+    #[inline]
+    pub(super) fn keeps_snapshot(&self) -> bool {
+        self.embedding.is_some_and(|of| !of.is_volatile)
     }
 
     pub(super) fn types(&self) -> impl Iterator<Item = Type> {
@@ -176,6 +203,12 @@ impl<S> Tree<S> {
     }
 }
 
+impl Tree {
+    pub fn is_call(&self) -> bool {
+        matches!(self.0.as_deref(), Some(ast::Statement::Call(_)))
+    }
+}
+
 impl<S> Drop for Tree<S> {
     fn drop(&mut self) {
         with_large_stack(|| drop(self.0.take()));
@@ -194,6 +227,7 @@ pub(super) fn data_statement(
         (S::Query(_) | S::Insert(_) | S::Update { .. } | S::Delete(_) | S::Merge(_), _) => {
             Ok((tree, explain))
         }
+        (S::Call(_), None) if dialect == Dialect::Postgres => Ok((tree, None)),
         (_, None) => Err(Error::unsupported(command_name(tree))),
         (_, Some(_)) => Err(Error::unsupported(format!(
             "EXPLAIN of {}",

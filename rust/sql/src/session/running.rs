@@ -7,6 +7,7 @@ use aurora_engine::{Attempt, EngineError, Isolation};
 use aurora_runtime::Error as ClusterError;
 use aurora_session::{Options, Transaction};
 
+use super::connection::Session;
 use super::database::{SqlDatabase, read_only};
 use super::locked_rows::{self, LockedRows};
 use super::notifications::{notify, take_requests, with_own_outbox};
@@ -15,6 +16,7 @@ use super::planning::{Command, Data};
 use super::prepared::Prepared;
 use super::request::{Reading, Request};
 use super::retry::{RETRIES_MAX, retrying};
+use super::routines::not_volatile;
 use super::schema_change::change_schema;
 use super::triggers::fire_deferred;
 use crate::catalog::SearchPath;
@@ -27,11 +29,17 @@ use crate::syntax::{Control, Dialect};
 
 impl SqlDatabase {
     /// Runs a statement and commits it. The rows of a query are streamed from a snapshot.
-    pub fn run(&self, request: Request<'_>) -> Result<Outcome> {
+    pub fn run(self: &Arc<Self>, request: Request<'_>) -> Result<Outcome> {
         let defaults = self.defaults_for(request);
         Timed::starting(request.host, None).watch(|| {
             match self.command(request, &defaults.path)? {
                 Command::Empty => Ok(Outcome::command("")),
+                command if command.runs_procedure() && request.dialect == Dialect::Postgres => {
+                    let mut session = Session::new(self.clone());
+                    let outcome = session.run(request);
+                    session.close(request.host);
+                    outcome
+                }
                 Command::Control(Control::Notify { channel, payload }) => {
                     notify(request.host, &channel, payload, |query| self.run(query))
                 }
@@ -54,7 +62,7 @@ impl SqlDatabase {
     ///
     /// `transaction_us` is the value of `now()`. Without a `database`, it runs in the default one.
     pub fn run_in(
-        &self,
+        self: &Arc<Self>,
         txn: &Arc<Transaction>,
         transaction_us: i64,
         database: Option<&str>,
@@ -79,17 +87,27 @@ impl SqlDatabase {
                     self.run_in(txn, transaction_us, database, query)
                 });
             }
+            command if command.runs_procedure() => command,
             Command::Control(control) => return without_session(&control, &settings),
             command => command,
         };
         let only_reads = read_only
-            || matches!(&command, Command::Data(Data::Planned(prepared)) if !prepared.writes());
+            || matches!(&command, Command::Data(Data::Planned(prepared)) if !prepared.may_write());
         let savepoint = (!only_reads)
             .then(|| txn.savepoint(waiter, None))
             .transpose()
             .or_sql()?;
-        let outcome = Timed::starting(request.host, None)
-            .watch(|| self.run_in_block(request, command, txn, &settings, context));
+        let outcome = Timed::starting(request.host, None).watch(|| {
+            match command.runs_procedure() && !settings.is_mysql() {
+                true => self.clone().in_inner_session(
+                    txn,
+                    &settings,
+                    (transaction_us, context.statement_us),
+                    |session| session.run_command(request),
+                ),
+                false => self.run_in_block(request, command, txn, &settings, context),
+            }
+        });
         if let Some(savepoint) = savepoint {
             txn.leave_savepoint(waiter, savepoint, outcome.is_err())
                 .or_sql()?;
@@ -142,7 +160,8 @@ impl SqlDatabase {
             };
             if request.reading == Reading::InParts
                 && edits == 0
-                && !prepared.writes()
+                && !prepared.may_write()
+                && !request.keeps_snapshot()
                 && let Some(outcome) =
                     self.start_apart(request, &prepared, txn, settings, &context)?
             {
@@ -215,6 +234,22 @@ impl SqlDatabase {
         data: Data,
         settings: &Arc<Settings>,
     ) -> Result<Outcome> {
+        let prepared = self.plan_alone(request, data, settings)?;
+        retrying(request.host, settings.modes.isolation, || {
+            let outcome = self.attempt(request, prepared.clone(), settings);
+            settings.count_transaction(outcome.is_ok());
+            outcome
+        })
+    }
+
+    /// A plan for a statement whose transaction has not begun. It may be out of date.
+    #[inline]
+    pub(super) fn plan_alone(
+        &self,
+        request: Request<'_>,
+        data: Data,
+        settings: &Settings,
+    ) -> Result<Arc<Prepared>> {
         let prepared = match data {
             Data::Planned(prepared) => prepared,
             // The present may lack its tables.
@@ -234,11 +269,7 @@ impl SqlDatabase {
                 &self.context(settings, None)?,
             )?,
         };
-        retrying(request.host, settings.modes.isolation, || {
-            let outcome = self.attempt(request, prepared.clone(), settings);
-            settings.count_transaction(outcome.is_ok());
-            outcome
-        })
+        Ok(prepared)
     }
 
     fn attempt(
@@ -248,8 +279,18 @@ impl SqlDatabase {
         settings: &Arc<Settings>,
     ) -> Result<Outcome> {
         let context = self.context(settings, None)?;
-        let writes = prepared.writes();
-        let txn = self.begin(request.host, settings, !writes)?;
+        let mut writes = prepared.may_write();
+        let txn = match self.begin(request.host, settings, !writes) {
+            // A replica runs a volatile function until that writes.
+            Err(error)
+                if error.state() == SqlState::READ_ONLY_SQL_TRANSACTION && !prepared.writes() =>
+            {
+                writes = false;
+                self.begin(request.host, settings, true)?
+            }
+            begun => begun?,
+        };
+        let was_reading = !prepared.may_write();
         let (prepared, _) = self.begin_statement(
             request,
             Data::Planned(prepared),
@@ -257,6 +298,10 @@ impl SqlDatabase {
             &context,
             &settings.path,
         )?;
+        if was_reading && prepared.may_write() {
+            // One of its functions has become volatile.
+            return self.attempt(request, prepared, settings);
+        }
         if !writes {
             let mut outcome = self.start(request, &prepared, &txn, settings, context)?;
             if request.reading == Reading::Whenever {
@@ -313,6 +358,11 @@ impl SqlDatabase {
         context: Context,
     ) -> Result<Outcome> {
         if prepared.writes() {
+            if request.keeps_snapshot()
+                && let Some(name) = prepared.change_name()
+            {
+                return Err(not_volatile(name));
+            }
             if settings.modes.read_only || self.past.is_some() {
                 let error = read_only("a statement that changes or locks rows or sequences");
                 return Err(match &prepared.statement.action {
@@ -370,7 +420,7 @@ impl SqlDatabase {
             execution,
             context,
             settings.memory_bytes,
-            host,
+            request,
         );
         match with_keys {
             Some(_) => LockedRows::split_off(outcome?, &prepared.statement, txn, host),

@@ -186,6 +186,7 @@ fn change_table(ddl: &Ddl<'_>, request: Request<'_>, tree: &TableStatement) -> R
     let (options, rows) = (explain::options_of(tree)?, Cell::default());
     let arguments = Arguments {
         types: &Vec::from_iter(request.types()),
+        names: request.names(),
         values: &|types| request.values(types, ddl.context),
         explain: options.map(|options| (options, &rows)),
     };

@@ -414,6 +414,7 @@ impl Session {
         self.dispatch(Request {
             text: explained.as_ref().unwrap_or(&statement.text),
             parameters: &parameters,
+            embedding: None,
             ..request
         })
     }

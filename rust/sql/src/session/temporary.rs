@@ -140,9 +140,12 @@ impl Session {
         change: &SchemaChange,
         host: &dyn Host,
     ) -> Result<()> {
-        if self.temporary.is_none() && needs_schema(change, &self.settings.path) {
+        if self.settings.path.temporary.is_none() && needs_schema(change, &self.settings.path) {
             if self.settings.is_standby || self.settings.modes.read_only {
                 return Err(read_only("a statement that creates a temporary object"));
+            }
+            if let Some(inner) = &self.inner {
+                inner.check_lasting("the first temporary object of a session")?;
             }
             self.temporary = Some(self.database.lease_temporary(host)?);
             self.expose_temporary();
@@ -154,7 +157,8 @@ impl Session {
     #[inline]
     pub(super) fn expose_temporary(&mut self) {
         let own = self.temporary.as_ref().map(|own| &own.schema);
-        if own != self.settings.path.temporary.as_ref() {
+        // An inner session may have the schema in its path without the lease.
+        if own != self.settings.path.temporary.as_ref() && (own.is_some() || self.inner.is_none()) {
             Arc::make_mut(&mut Arc::make_mut(&mut self.settings).path).temporary = own.cloned();
         }
     }

@@ -6,7 +6,7 @@ use aurora_datum::{Error, Result, SqlState};
 
 use super::connection::Session;
 use crate::catalog::SearchPath;
-use crate::client::{ChannelRequest, LastValues};
+use crate::client::{Assignment, ChannelRequest, LastValues};
 use crate::execute::Host;
 use crate::settings::{Definition, IDENTITY, Settings};
 
@@ -39,10 +39,22 @@ impl Session {
         value: Option<String>,
         is_local: bool,
     ) -> Result<()> {
-        if IDENTITY.contains(&name) {
-            return self.assume(host, (name, value.as_deref()), is_local);
+        match IDENTITY.contains(&name) {
+            true => self.assume(host, (name, value.as_deref()), is_local)?,
+            false => self.set(is_local, |settings| settings.set(name, value.as_deref()))?,
         }
-        self.set(is_local, |settings| settings.set(name, value.as_deref()))?;
+        if let Some(inner) = &mut self.inner {
+            inner
+                .assignments
+                .retain(|earlier| (earlier.name.as_str(), earlier.is_local) != (name, is_local));
+            inner.assignments.push(Assignment {
+                name: name.to_owned(),
+                value,
+                shown: self.settings.show(name).unwrap_or_default(),
+                is_local,
+                is_permitted: true,
+            });
+        }
         if name == "aurora_read_at" && self.begun().is_none() {
             // A snapshot may have been replaced, and a clone holds memory.
             self.past = None;
@@ -56,7 +68,10 @@ impl Session {
         let assignments = std::mem::take(&mut *self.state.assignments.lock());
         assignments
             .into_iter()
-            .try_for_each(|call| self.assign(host, &call.name, call.value, call.is_local))
+            .try_for_each(|call| match call.is_permitted {
+                true => self.assign_permitted(host, &call.name, call.value, call.is_local),
+                false => self.assign(host, &call.name, call.value, call.is_local),
+            })
     }
 
     pub(super) fn reset_all(&mut self) -> Result<()> {

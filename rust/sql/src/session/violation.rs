@@ -19,7 +19,12 @@ impl Session {
         if error.state() == SqlState::DEADLOCK_DETECTED {
             self.settings.count_in_database(Event::Deadlock);
         }
-        let error = self.redact(error, host);
+        let context = error.field(Field::Context).map(str::to_owned);
+        let error = context
+            .into_iter()
+            .fold(self.redact(error, host), |error, lines| {
+                error.with(Field::Context, lines)
+            });
         if self.settings.is_mysql() {
             return self.duplicate_entry(&error, host).unwrap_or(error);
         }

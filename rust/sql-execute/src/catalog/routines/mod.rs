@@ -1,6 +1,7 @@
 //! Routines: the functions, procedures and aggregates that users define.
 
 mod embedded;
+mod program;
 mod stored;
 
 use std::sync::Arc;

@@ -18,8 +18,8 @@ use crate::settings::Settings;
 /// The most routines that can run within each other.
 const DEPTH_MAX: usize = 2000;
 
-/// Runs the routines of checks and indexes, which have no transaction.
-static DETACHED_RUNNER: OnceLock<&'static dyn RoutineRunner> = OnceLock::new();
+/// The runner for settings that have none, such as those of a check or an index.
+static DEFAULT_RUNNER: OnceLock<&'static dyn RoutineRunner> = OnceLock::new();
 
 thread_local! {
     /// The routines that are running on this thread, and how many of them are triggers.
@@ -86,12 +86,14 @@ impl Invocation<'_> {
     }
 
     fn run(self, arguments: Vec<Datum>) -> Result<Returned> {
-        let runner = match self.txn.is_some() && self.call.embedded.is_none() {
-            true => (self.settings.runner.as_deref())
-                .and_then(|any| any.downcast_ref::<Box<dyn RoutineRunner>>())
-                .map(|runner| &**runner),
-            false => DETACHED_RUNNER.get().copied(),
-        };
+        let own = self
+            .settings
+            .runner
+            .as_deref()
+            .and_then(|any| any.downcast_ref::<Box<dyn RoutineRunner>>());
+        let runner = own
+            .map(|runner| &**runner)
+            .or_else(|| DEFAULT_RUNNER.get().copied());
         let runner = runner.ok_or_else(|| self.misplaced())?;
         in_routine(self.trigger.is_some(), || runner.run(self, arguments))
     }
@@ -105,8 +107,8 @@ impl Invocation<'_> {
     }
 }
 
-pub fn install_detached_runner(runner: &'static dyn RoutineRunner) {
-    DETACHED_RUNNER.get_or_init(|| runner);
+pub fn install_default_runner(runner: &'static dyn RoutineRunner) {
+    DEFAULT_RUNNER.get_or_init(|| runner);
 }
 
 /// Runs the body of a routine, on a stack with enough room, unless too many are running.

@@ -67,7 +67,7 @@ impl Inventory {
         let (objects, tables) = (catalog.objects_for(path)?.0, catalog.table_list()?);
         // A fork may inherit the mutex locked, and must then do without it.
         let lock = || {
-            let last = catalog.cluster().attached::<Last>()?;
+            let last = catalog.cluster().ok()?.attached::<Last>()?;
             last.0.try_lock_for(Duration::from_millis(1))
         };
         let last = lock().and_then(|last| last.clone());

@@ -1,6 +1,6 @@
 //! `pg_trigger`, the views of `information_schema` on triggers, and the statement that creates a trigger.
 
-use aurora_datum::{Type, Datum, quoted};
+use aurora_datum::{Datum, Type, quoted};
 use aurora_engine::Timing;
 
 use crate::catalog::{SUPPRESS_REDUNDANT_UPDATES, Trigger, TriggerTarget};

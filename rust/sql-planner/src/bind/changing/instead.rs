@@ -22,7 +22,7 @@ impl Binder<'_> {
             .take_if(|event| view.has_instead_trigger(*event));
         let table = event
             .and(self.names)
-            .map(|names| SqlTable::of_view(names.catalog.cluster(), view));
+            .map(|names| SqlTable::of_view(names.catalog.cluster()?, view));
         Ok(table.transpose()?.map(Arc::new))
     }
 

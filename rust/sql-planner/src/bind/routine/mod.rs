@@ -10,6 +10,7 @@
 //! | `definition` | checks the parts of a new routine |
 
 mod aggregate;
+mod call;
 mod choice;
 mod definition;
 mod inline;
@@ -178,7 +179,11 @@ impl<'a> Binder<'a> {
         let may_match_index = call.routine().volatility == Volatility::Immutable
             && !self.tables.is_empty()
             || self.routines.depth > 0;
-        if let Some(names) = self.routines.names.filter(|_| is_stored || may_match_index) {
+        if let Some(names) = self
+            .routines
+            .names
+            .filter(|names| is_stored || may_match_index || names.catalog.cluster().is_err())
+        {
             call.embedded = Some(Arc::new(names.objects.embedded_for(&call.object)));
         }
         self.needs.routines = self

@@ -26,8 +26,18 @@ pub struct ValueType {
     pub ty: Type,
     pub modifier: Modifier,
     /// The fields of an anonymous record, if they are known.
-    pub record: Option<Arc<[CompositeField]>>,
+    record: Option<Arc<RecordType>>,
 }
+
+#[derive(Debug, PartialEq)]
+struct RecordType {
+    fields: Vec<CompositeField>,
+    /// Its values share them.
+    names: Arc<[String]>,
+}
+
+/// This lets an `Arc` of it compare addresses first.
+impl Eq for RecordType {}
 
 impl ValueType {
     pub fn new((ty, modifier): (Type, Modifier)) -> ValueType {
@@ -38,15 +48,27 @@ impl ValueType {
         }
     }
 
-    pub fn of_record(fields: Arc<[CompositeField]>) -> ValueType {
+    pub fn of_record(fields: Vec<CompositeField>) -> ValueType {
+        let names = fields.iter().map(|field| field.name.clone()).collect();
         ValueType {
-            record: Some(fields),
+            record: Some(Arc::new(RecordType { fields, names })),
             ..Type::Record.into()
         }
     }
 
     pub fn fields(&self) -> Option<&[CompositeField]> {
-        self.record.as_deref().or_else(|| self.ty.base().fields())
+        self.record
+            .as_ref()
+            .map(|record| &record.fields[..])
+            .or_else(|| self.ty.base().fields())
+    }
+
+    pub fn field_names(&self) -> Arc<[String]> {
+        match (&self.record, self.ty.base()) {
+            (Some(record), _) => record.names.clone(),
+            (None, Type::User(of)) => of.field_names.clone(),
+            _ => Arc::default(),
+        }
     }
 
     pub fn is_row(&self) -> bool {
@@ -249,7 +271,7 @@ impl Binder<'_> {
 
     /// The names and types of the fields of a parameter that is an anonymous record.
     pub(super) fn parameter_fields(&self, index: usize) -> Option<Vec<(String, Type)>> {
-        let fields = self.variables.as_ref()?.types.get(index)?.record.as_ref()?;
+        let fields = self.variables.as_ref()?.types.get(index)?.fields()?;
         Some(
             fields
                 .iter()

@@ -185,6 +185,7 @@ impl Session {
         let (statement, waiter) = (&prepared.statement, Via(request.host));
         self.check_table_locks(statement)?;
         let uses_tables = !statement.tables.is_empty()
+            || statement.needs.routines.is_some()
             || statement
                 .assumed
                 .iter()
@@ -216,7 +217,8 @@ impl Session {
         }
         let (txn, began_us) = self.transaction(request.host)?;
         let context = self.database.context(&settings, Some(began_us))?;
-        let changes_rows = matches!(statement.action, Action::Change(_));
+        let changes_rows =
+            matches!(statement.action, Action::Change(_)) || statement.calls_volatile_routine();
         let savepoint = changes_rows
             .then(|| txn.savepoint(waiter, None))
             .transpose()

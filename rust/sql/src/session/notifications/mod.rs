@@ -125,6 +125,9 @@ impl Session {
         request: ChannelRequest,
         host: &dyn Host,
     ) -> Result<()> {
+        if let Some(inner) = &self.inner {
+            inner.check_lasting("LISTEN or UNLISTEN")?;
+        }
         self.state.outbox.lock().push(request)?;
         match self.is_in_block() {
             true => Ok(()),

@@ -61,8 +61,28 @@ impl Ddl<'_> {
                 .bind_body(&object.name.name, routine)
                 .map(drop)
                 .map_err(Error::without_position),
+            Language::PlPgSql => {
+                let program = routine.program(&object.name.name, None)?;
+                // A polymorphic parameter has no type yet, and any will do for finding those of the other variables.
+                let parameters = Vec::from_iter(
+                    routine
+                        .parameters
+                        .iter()
+                        .map(|of| of.ty.exact().unwrap_or(Type::Text)),
+                );
+                let (catalog, own_path) = (self.catalog()?, self.own_path(routine));
+                let names = Namespace::new(&catalog, own_path.as_ref().unwrap_or(self.path()))?;
+                crate::bind::bind_variable_types(&names, &program, (&parameters, Type::Record))?;
+                program.check_syntax()
+            }
             _ => Ok(()),
         }
+    }
+
+    /// The search path of a routine's SET clause, if it has one.
+    fn own_path(&self, routine: &Routine) -> Option<crate::catalog::SearchPath> {
+        let (_, text) = routine.settings.iter().find(|of| of.0 == "search_path")?;
+        self.path().with_text(text)
     }
 
     /// Binds the statements of a SQL body. The others, and all those of a polymorphic routine, are only parsed and give `None`.
@@ -71,11 +91,7 @@ impl Ddl<'_> {
             .inputs()
             .map(|of| Some((of.name.clone(), of.ty.exact()?)))
             .collect();
-        let own_path = routine
-            .settings
-            .iter()
-            .find(|of| of.0 == "search_path")
-            .and_then(|of| self.path().with_text(&of.1));
+        let own_path = self.own_path(routine);
         let catalog = self.catalog()?;
         let names = Namespace::new(&catalog, own_path.as_ref().unwrap_or(self.path()))?;
         let mut bound = Vec::new();

@@ -1,0 +1,160 @@
+//! One call of a routine: its variables, its start and its end.
+
+use std::borrow::Cow;
+
+use aurora_datum::{Array, Context, Datum, Declared, Error, Result, SqlState, interrupt};
+
+use super::backend::Backend;
+use super::call_stack::{Place, with_line};
+use super::instance::Instance;
+use crate::bind::ValueType;
+use crate::error::fail;
+use crate::execute::{Evaluator, Host, Returned, RowFile, TriggerData};
+use crate::program::{Label, TriggerVariable, VariableType};
+
+/// The work of one round of a loop or of one call, in the units of [`interrupt::spend`].
+const ROUND_UNITS: usize = 64;
+
+pub(super) struct Frame<'a> {
+    pub instance: &'a Instance,
+    pub backend: &'a mut dyn Backend,
+    pub host: &'a dyn Host,
+    pub trigger: Option<&'a TriggerData<'a>>,
+    /// The value of each variable. Expressions use the slots after those.
+    pub values: Vec<Datum>,
+    /// The type that each variable has now.
+    pub types: Cow<'a, [ValueType]>,
+    pub evaluator: Evaluator,
+    /// It is 0 while names mean what they did when the instance was made. After a change it is a number that no other call has.
+    pub version: u64,
+    /// Whether the last two fields must be renewed, because the transaction, the settings or the schema may have changed.
+    pub is_outdated: bool,
+    pub place: Place,
+    pub row_count: u64,
+    /// The errors whose handlers are running, innermost last, each with the place where it arose.
+    pub handled: Vec<(Error, Place)>,
+    pub result: Option<Datum>,
+    /// The rows of a set so far.
+    pub rows: Option<RowFile>,
+}
+
+/// What follows a step.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Flow {
+    Next,
+    Leave(Label),
+    Continue(Label),
+    Return,
+}
+
+/// Runs a routine with a value for each input parameter.
+pub(crate) fn run(
+    instance: &Instance,
+    backend: &mut dyn Backend,
+    host: &dyn Host,
+    trigger: Option<&TriggerData<'_>>,
+    arguments: Vec<Datum>,
+) -> Result<Returned> {
+    let (routine, evaluator) = (instance.call.routine(), backend.evaluator()?);
+    if routine.result == Declared::Trigger && trigger.is_none() {
+        return fail(
+            SqlState::FEATURE_NOT_SUPPORTED,
+            "trigger functions can only be called as triggers",
+        );
+    }
+    let mut frame = Frame {
+        instance,
+        backend,
+        host,
+        trigger,
+        values: vec![Datum::Null; instance.types.len()],
+        types: Cow::Borrowed(&instance.types),
+        rows: routine
+            .returns_set
+            .then(|| RowFile::new(evaluator.inputs().txn.as_deref(), 1)),
+        evaluator,
+        version: 0,
+        is_outdated: false,
+        place: Place::Outside,
+        row_count: 0,
+        handled: Vec::new(),
+        result: None,
+    };
+    frame
+        .run(arguments)
+        .map_err(|error| with_line(error, &instance.title.line(frame.place)))
+}
+
+impl Frame<'_> {
+    fn run(&mut self, arguments: Vec<Datum>) -> Result<Returned> {
+        let instance = self.instance;
+        tick()?;
+        let parameters = instance.call.routine().parameters.iter().enumerate();
+        for ((variable, _), value) in parameters
+            .filter(|(_, of)| of.mode.is_input())
+            .zip(arguments)
+        {
+            self.store(variable, value, &instance.types[variable])?;
+        }
+        if let Some(trigger) = self.trigger {
+            for (value, variable) in self.values.iter_mut().zip(&instance.program.variables) {
+                if let (VariableType::Trigger(which), true) = (&variable.ty, variable.is_used) {
+                    *value = trigger_value(trigger, *which);
+                }
+            }
+        }
+        self.set_found(false);
+        self.block(&instance.program.body)?;
+        self.finish()
+    }
+
+    pub fn context(&self) -> &Context {
+        &self.evaluator.inputs().context
+    }
+
+    pub fn set_found(&mut self, is_found: bool) {
+        if let Some(found) = self.instance.program.found {
+            self.values[found] = Datum::Bool(is_found);
+        }
+    }
+
+    /// Records how many rows a statement has found.
+    pub fn set_count(&mut self, count: u64) {
+        self.row_count = count;
+        self.set_found(count > 0);
+    }
+}
+
+/// Counts a round of a loop or a call, and fails if the statement should stop or has too much memory.
+#[inline]
+pub(super) fn tick() -> Result<()> {
+    interrupt::spend(if aurora_memory::is_short() {
+        ROUND_UNITS << 8
+    } else {
+        ROUND_UNITS
+    })
+}
+
+fn trigger_value(trigger: &TriggerData<'_>, which: TriggerVariable) -> Datum {
+    match which {
+        TriggerVariable::New => trigger.new.clone(),
+        TriggerVariable::Old => trigger.old.clone(),
+        TriggerVariable::Name => Datum::text(trigger.name),
+        TriggerVariable::When => Datum::text(trigger.when),
+        TriggerVariable::Level => Datum::text(trigger.level),
+        TriggerVariable::Operation => Datum::text(trigger.operation),
+        TriggerVariable::RelationOid => Datum::Int(trigger.relation_oid.into()),
+        TriggerVariable::Relation => Datum::text(trigger.relation),
+        TriggerVariable::Schema => Datum::text(trigger.schema),
+        TriggerVariable::ArgumentCount => Datum::Int(trigger.arguments.len() as i64),
+        TriggerVariable::Arguments if trigger.arguments.is_empty() => Datum::Null,
+        TriggerVariable::Arguments => Array::from_zero(
+            trigger
+                .arguments
+                .iter()
+                .map(|text| Datum::text(text.as_str()))
+                .collect(),
+        )
+        .into(),
+    }
+}

@@ -1,0 +1,404 @@
+//! Runs the statements of a routine in a session.
+
+use std::sync::Arc;
+
+use aurora_datum::{Datum, Error, Result, SqlState, Volatility};
+use aurora_engine::{Attempt, Txn};
+use aurora_session::Engine;
+
+use super::inner::Shared;
+use super::instances::Kept;
+use crate::bind::Namespace;
+use crate::catalog::{EngineCatalog, Language};
+use crate::client::{Assignment, Client, Notice};
+use crate::error::{OrSql, fail};
+use crate::execute::{Evaluator, Host, Returned, RowFile, TriggerData, Via};
+use crate::interpreter::{self, Answer, Backend, CursorUse, Embedded, Instance, Wanted};
+use crate::plan::{RoutineCall, Statement};
+use crate::session::connection::Session;
+use crate::session::outcome::Outcome;
+use crate::session::planning::Command;
+use crate::session::prepared::Prepared;
+use crate::session::request::{Embedding, Parameter, Reading, Request};
+use crate::settings::Settings;
+use crate::syntax::{Control, CursorOptions, Direction, Named, first_word, with_large_stack};
+
+const INVALID_TERMINATION: SqlState = SqlState("2D000");
+
+/// Who runs a routine.
+#[derive(Clone, Copy)]
+pub(super) struct Caller<'a> {
+    pub host: &'a dyn Host,
+    /// It gets notices as they arise. Without it, they wait for the end of the statement.
+    pub client: Option<&'a dyn Client>,
+    pub trigger: Option<&'a TriggerData<'a>>,
+    /// Whether the routine may end the transaction.
+    pub may_commit: bool,
+}
+
+struct InSession<'a> {
+    session: &'a mut Session,
+    caller: Caller<'a>,
+    kept: &'a Kept,
+    is_volatile: bool,
+    /// For each savepoint: its index in the block, and an inner session's changes of settings until then.
+    savepoints: Vec<(usize, Vec<Assignment>)>,
+}
+
+impl Session {
+    /// Runs a routine in the open block.
+    pub(super) fn interpret(
+        &mut self,
+        call: &Arc<RoutineCall>,
+        arguments: Vec<Datum>,
+        caller: Caller<'_>,
+    ) -> Result<Returned> {
+        let (kept, routine) = (self.instance_for(call, caller)?, call.routine());
+        let mut backend = InSession {
+            session: self,
+            caller: Caller {
+                may_commit: caller.may_commit && routine.language != Language::Sql,
+                ..caller
+            },
+            kept: &kept,
+            is_volatile: routine.volatility == Volatility::Volatile,
+            savepoints: Vec::new(),
+        };
+        interpreter::run(
+            &kept.instance,
+            &mut backend,
+            caller.host,
+            caller.trigger,
+            arguments,
+        )
+    }
+
+    fn instance_for(
+        &mut self,
+        call: &Arc<RoutineCall>,
+        Caller { host, trigger, .. }: Caller<'_>,
+    ) -> Result<Arc<Kept>> {
+        let txn = self.transaction(host)?.0;
+        let cache = Shared::of(&self.state).filter(|_| self.past.is_none());
+        let cache = cache.map_or(&self.source().instances, |shared| &shared.instances);
+        if let Some(kept) = cache.get(call, trigger, &self.settings.path)
+            && self.is_current(&kept, host)?
+        {
+            return Ok(kept);
+        }
+        let (catalog, path) = (
+            EngineCatalog::of(&txn, Via(host))?,
+            self.settings.path.clone(),
+        );
+        let (instance, statement) = with_large_stack(|| {
+            Instance::new(
+                call,
+                trigger,
+                &Namespace::new(&catalog, &path)?,
+                &self.settings,
+            )
+        })?;
+        let validity = Some(Prepared::unoptimized(
+            Arc::new(statement),
+            txn.database(),
+            Some(&txn),
+            Via(host),
+        )?);
+        let kept = Arc::new(Kept {
+            instance,
+            path,
+            validity,
+            plans: Default::default(),
+        });
+        match call.object.oid {
+            // A DO block runs once, and no CREATE has checked it.
+            0 => with_large_stack(|| kept.instance.check_syntax())?,
+            _ => cache.insert(call, trigger, &kept),
+        }
+        Ok(kept)
+    }
+
+    fn is_current(&self, kept: &Kept, host: &dyn Host) -> Result<bool> {
+        let (Some(txn), Some(validity), true) = (
+            self.begun(),
+            &kept.validity,
+            kept.path == self.settings.path,
+        ) else {
+            return Ok(false);
+        };
+        let branch = txn.database().cluster().or_sql()?.engine().branch();
+        txn.later_step(Via(host), |engine, txn| {
+            validity.is_valid_in(engine, branch, txn)
+        })
+        .or_sql()
+    }
+}
+
+/// The error for a statement that only a volatile function may run.
+pub(in crate::session) fn not_volatile(statement: &str) -> Error {
+    Error::new(
+        SqlState::FEATURE_NOT_SUPPORTED,
+        format!("{statement} is not allowed in a non-volatile function"),
+    )
+}
+
+/// Refuses the statements that a routine cannot run.
+pub(in crate::session) fn check_embedded(
+    command: &Command,
+    request: Request<'_>,
+    is_inner: bool,
+) -> Result<()> {
+    use Control as C;
+    let name = || first_word(request.text).to_ascii_uppercase();
+    match command {
+        Command::Control(
+            C::Begin(_)
+            | C::Commit { .. }
+            | C::Rollback { .. }
+            | C::Savepoint(_)
+            | C::Release(_)
+            | C::RollbackTo(_),
+        ) => Err(
+            Error::unsupported(format_args!("{} as a SQL statement of a routine", name()))
+                .with_hint("use a block with an EXCEPTION clause, or COMMIT in PL/pgSQL"),
+        ),
+        Command::Control(C::ResetAll | C::SetTransaction(_) | C::SetSessionCharacteristics(_))
+            if is_inner =>
+        {
+            Err(
+                Error::unsupported(format_args!("this form of {} in a function", name()))
+                    .with_hint("set each parameter by its name"),
+            )
+        }
+        Command::Control(_) | Command::SchemaChange(_) if request.keeps_snapshot() => {
+            Err(not_volatile(&name()))
+        }
+        _ => Ok(()),
+    }
+}
+
+impl InSession<'_> {
+    fn with_request<T>(
+        &mut self,
+        statement: Embedded<'_>,
+        reading: Reading,
+        work: impl FnOnce(&mut Session, Request<'_>) -> Result<T>,
+    ) -> Result<T> {
+        let parameters = Vec::from_iter(
+            statement
+                .values
+                .into_iter()
+                .zip(statement.names.base_types())
+                .map(Parameter::from),
+        );
+        let embedding = Embedding {
+            names: statement.names,
+            is_volatile: self.is_volatile,
+            may_commit: statement.may_commit
+                && self.caller.may_commit
+                && self.savepoints.is_empty(),
+            client: self.caller.client,
+        };
+        work(
+            self.session,
+            Request {
+                reading,
+                embedding: Some(&embedding),
+                ..Request::new(statement.text, &parameters, self.caller.host)
+            },
+        )
+    }
+
+    fn answer(&mut self, mut outcome: Outcome, wanted: Wanted) -> Result<Answer> {
+        let mut rows = RowFile::new(
+            self.session.begun(),
+            outcome.columns().map_or(0, <[_]>::len),
+        );
+        loop {
+            for index in rows.len()..outcome.fetched().min(wanted.rows_max()) {
+                rows.push(outcome.row(index)?.unwrap_or_default().iter().cloned())?;
+            }
+            if outcome.is_complete() || wanted == Wanted::First(rows.len()) {
+                break;
+            }
+            outcome.advance(self.caller.host)?;
+        }
+        self.end_statement()?;
+        Ok(Answer {
+            rows,
+            count: outcome.row_count().unwrap_or(0),
+            origin: outcome.into_origin(),
+        })
+    }
+
+    /// Takes over what the functions of a statement have done to the session.
+    fn end_statement(&mut self) -> Result<()> {
+        self.session.expose_temporary();
+        self.session.apply_assignments(self.caller.host)
+    }
+}
+
+impl Backend for InSession<'_> {
+    fn settings(&self) -> &Arc<Settings> {
+        &self.session.settings
+    }
+
+    fn evaluator(&mut self) -> Result<Evaluator> {
+        let txn = self.session.transaction(self.caller.host)?.0;
+        Ok(Evaluator::new(
+            Some(txn),
+            self.session.settings.clone(),
+            self.session.context()?,
+        ))
+    }
+
+    fn has_same_names(&mut self) -> Result<bool> {
+        self.session.is_current(self.kept, self.caller.host)
+    }
+
+    fn bind(&mut self, bind: &dyn Fn(&Namespace<'_>) -> Result<Statement>) -> Result<Statement> {
+        let txn = self.session.transaction(self.caller.host)?.0;
+        let catalog = EngineCatalog::of(&txn, Via(self.caller.host))?;
+        with_large_stack(|| bind(&Namespace::new(&catalog, &self.session.settings.path)?))
+    }
+
+    fn run(&mut self, statement: Embedded<'_>, wanted: Wanted) -> Result<Answer> {
+        let reading = if let Wanted::First(count) = wanted {
+            Reading::First(count)
+        } else {
+            Reading::AtOnce
+        };
+        let outcome = self.with_request(statement, reading, Session::run_command)?;
+        self.answer(outcome, wanted)
+    }
+
+    fn calling(&mut self, compute: &mut dyn FnMut() -> Result<Datum>) -> Result<Datum> {
+        if let Some(txn) = self.session.begun().filter(|_| self.is_volatile) {
+            // A stable function that it calls reads this snapshot.
+            let begin = |engine: &Engine, txn: &mut Txn| {
+                engine.begin_statement(txn);
+                Attempt::Ok(())
+            };
+            txn.step(Via(self.caller.host), begin).or_sql()?;
+        }
+        let value = self.session.lending(|_| compute())?;
+        self.end_statement().map(|()| value)
+    }
+
+    fn notify(&mut self, notice: Notice) -> Result<()> {
+        self.session.state.notify(notice);
+        let Some(client) = self.caller.client else {
+            return Ok(());
+        };
+        self.session
+            .take_notices()
+            .iter()
+            .try_for_each(|notice| client.notice(notice))
+    }
+
+    fn savepoint(&mut self) -> Result<()> {
+        let assignments = self
+            .session
+            .inner
+            .as_ref()
+            .map(|inner| inner.assignments.clone());
+        let index = self.session.add_mark(self.caller.host, String::new())?;
+        self.savepoints
+            .push((index, assignments.unwrap_or_default()));
+        Ok(())
+    }
+
+    fn release(&mut self) -> Result<()> {
+        self.savepoints.pop().map_or(Ok(()), |(index, _)| {
+            self.session.release_mark(self.caller.host, index)
+        })
+    }
+
+    fn roll_back(&mut self, error: Error) -> Result<Error> {
+        let (session, host) = (&mut *self.session, self.caller.host);
+        let error = session.report(error, host);
+        let Some((index, assignments)) = self.savepoints.pop() else {
+            return Err(error);
+        };
+        session.state.assignments.lock().clear();
+        if let Some(inner) = &mut session.inner {
+            inner.assignments = assignments;
+        }
+        match session
+            .rollback_to_mark(host, index)
+            .and_then(|()| session.release_mark(host, index))
+        {
+            Ok(()) => Ok(error),
+            Err(_) => Err(error),
+        }
+    }
+
+    fn end_transaction(&mut self, commits: bool, chains: bool) -> Result<()> {
+        if !self.caller.may_commit {
+            let hint = "only a procedure or a DO block that was called outside a transaction block can end its transaction";
+            return Err(
+                Error::new(INVALID_TERMINATION, "invalid transaction termination").with_hint(hint),
+            );
+        }
+        if !self.savepoints.is_empty() {
+            let verb = if commits { "commit" } else { "roll back" };
+            return fail(
+                INVALID_TERMINATION,
+                format!("cannot {verb} while a subtransaction is active"),
+            );
+        }
+        let (session, host) = (&mut *self.session, self.caller.host);
+        let (pinned, modes) = (session.portals.take_pinned(host)?, session.settings.modes);
+        if commits {
+            session.commit(host)?;
+        } else {
+            // The routine still has a handle of the transaction, which would keep its locks.
+            session.begun().inspect(|txn| txn.rollback(Via(host)));
+            session.rollback();
+        }
+        session.portals.put_back(pinned);
+        session.begin_implicit()?;
+        if chains {
+            Arc::make_mut(&mut session.settings).modes = modes;
+        }
+        self.end_statement()
+    }
+
+    fn open(
+        &mut self,
+        name: Option<String>,
+        query: Embedded<'_>,
+        usage: CursorUse,
+    ) -> Result<String> {
+        let name = name.unwrap_or_else(|| self.session.portals.unused_name());
+        let options = CursorOptions {
+            scrolls: usage.scrolls,
+            ..CursorOptions::default()
+        };
+        self.with_request(query, Reading::InParts, |session, query| {
+            session.declare(name.clone(), query, options, query.text)
+        })?;
+        if usage.is_pinned {
+            self.session.portals.pin(&name);
+        }
+        // The statement that has called the routine may go on to change the cursor's tables.
+        self.session.detach_cursors(self.caller.host)?;
+        self.end_statement().map(|()| name)
+    }
+
+    fn fetch(&mut self, cursor: &str, direction: Direction, wanted: Wanted) -> Result<Answer> {
+        let outcome =
+            self.session
+                .fetch(cursor, direction, wanted == Wanted::Count, self.caller.host)?;
+        self.answer(outcome, wanted)
+    }
+
+    fn close(&mut self, cursor: &str) -> Result<()> {
+        self.session
+            .named(
+                Request::new("", &[], self.caller.host),
+                Named::Close(Some(cursor.to_owned())),
+            )
+            .map(drop)
+    }
+}

@@ -1,0 +1,31 @@
+//! Gives routines a session in which to run their statements.
+//!
+//! `CALL` and `DO` use the client's own session, and so can end its transaction. A function or a trigger is called in the
+//! middle of a statement, while that session is busy. It gets an *inner session* on the same transaction:
+//!
+//! ```text
+//! session ── statement ── executor ── runner ── inner session ── statement ── ...
+//!    └──────── lends its cursors and temporary schema ──┘
+//! ```
+//!
+//! | module | contents |
+//! |---|---|
+//! | `instances` | the parsed bodies that are kept |
+//! | `inner` | inner sessions, and what they share with the outer one |
+//! | `backend` | runs a routine's statements in a session |
+//! | `detached` | the same for a check or an index, without a session |
+//! | `runner` | the calls from the executor |
+//! | `procedures` | `CALL` and `DO` |
+
+mod backend;
+mod detached;
+mod inner;
+mod instances;
+mod procedures;
+mod runner;
+
+pub(super) use backend::{check_embedded, not_volatile};
+pub(super) use inner::{Inner, Shared};
+pub(super) use instances::KeptInstances;
+pub use runner::install_sql_calls;
+pub(super) use runner::{register, runner_of};

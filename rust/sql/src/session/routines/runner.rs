@@ -1,0 +1,191 @@
+//! Runs the functions and triggers that a statement calls.
+
+use std::any::Any;
+use std::sync::{Arc, Weak};
+use std::time::Duration;
+
+use aurora_datum::{Datum, Result, SqlState, Volatility, interrupt};
+use aurora_engine::{Attempt, Txn};
+use aurora_session::{Engine, Transaction};
+use parking_lot::Mutex;
+
+use super::backend::Caller;
+use super::detached;
+use crate::catalog::{Object, User, present_objects};
+use crate::error::{OrSql, fail};
+use crate::execute::{
+    Host, Invocation, Returned, RoutineRunner, Timed, Via, install_default_runner,
+};
+use crate::session::connection::Session;
+use crate::session::database::SqlDatabase;
+
+/// Its database has the settings that hold the runner, so the reference is weak.
+struct Runner(Weak<SqlDatabase>);
+
+/// The databases of this process, which also run the routines of writes that do not come from SQL.
+static DATABASES: Mutex<Vec<Weak<SqlDatabase>>> = Mutex::new(Vec::new());
+
+/// A fork may inherit the mutex locked, and must then do without the list.
+const LOCK_WAIT: Duration = Duration::from_millis(10);
+
+pub(in crate::session) fn register(database: &Arc<SqlDatabase>) {
+    if let Some(mut all) = DATABASES.try_lock_for(LOCK_WAIT) {
+        all.retain(|known| known.strong_count() > 0);
+        all.push(Arc::downgrade(database));
+    }
+}
+
+fn database_of(txn: &Transaction) -> Arc<SqlDatabase> {
+    let all = DATABASES.try_lock_for(LOCK_WAIT).map(|all| all.clone());
+    let mut all = all.iter().flatten().filter_map(Weak::upgrade);
+    all.find(|known| known.db.is(txn.database()))
+        .unwrap_or_else(|| SqlDatabase::new(txn.database().clone()))
+}
+
+/// The value of `Settings::runner`.
+pub(in crate::session) fn runner_of(database: &Weak<SqlDatabase>) -> Arc<dyn Any + Send + Sync> {
+    Arc::new(Box::new(Runner(database.clone())) as Box<dyn RoutineRunner>)
+}
+
+/// Lets the engine compute SQL calls and routines. Call it before the process writes to a cluster, through any interface.
+pub fn install_sql_calls() {
+    static DEFAULT: Runner = Runner(Weak::new());
+    aurora_sql_execute::stored::install_sql_calls();
+    install_default_runner(&DEFAULT);
+}
+
+impl RoutineRunner for Runner {
+    fn run(&self, invocation: Invocation<'_>, arguments: Vec<Datum>) -> Result<Returned> {
+        let Some(txn) = invocation.txn else {
+            return detached::run(invocation, arguments);
+        };
+        let database = self.0.upgrade().unwrap_or_else(|| database_of(txn));
+        let (times, host) = (
+            (
+                invocation.context.transaction_us,
+                invocation.context.statement_us,
+            ),
+            invocation.host,
+        );
+        let run = || {
+            database.in_inner_session(txn, invocation.settings, times, |session| {
+                session.run_function(invocation, arguments)
+            })
+        };
+        interrupt::watching_only(&|| Timed::starting(host, None).check(), || match invocation
+            .call
+            .routine()
+            .volatility
+        {
+            Volatility::Volatile => suspending_statement(txn, host, run),
+            _ => run(),
+        })
+    }
+}
+
+/// Does work that may write, in the middle of a statement.
+fn suspending_statement(
+    txn: &Transaction,
+    host: &dyn Host,
+    work: impl FnOnce() -> Result<Returned>,
+) -> Result<Returned> {
+    let mut outer = txn
+        .later_step(Via(host), |_, txn| Attempt::Ok(txn.suspend_statement()))
+        .or_sql()?;
+    let result = work();
+    let resume = |_: &Engine, txn: &mut Txn| {
+        txn.resume_statement(&mut outer);
+        Attempt::Ok(())
+    };
+    let resumed = txn.later_step(Via(host), resume).or_sql();
+    result.and_then(|returned| resumed.map(|()| returned))
+}
+
+impl Session {
+    /// Runs a routine in this inner session, as its owner and with its own settings if it asks for those.
+    fn run_function(
+        &mut self,
+        Invocation {
+            call,
+            trigger,
+            host,
+            ..
+        }: Invocation<'_>,
+        arguments: Vec<Datum>,
+    ) -> Result<Returned> {
+        let routine = call.routine();
+        // It sees the settings that earlier calls of the same statement have changed.
+        self.apply_assignments(host)?;
+        if routine.is_security_definer {
+            let mut identity = self.settings.identity.clone();
+            identity.definer = Some(self.owner_of(&call.object, host)?);
+            Arc::make_mut(&mut self.settings).set_identity(identity);
+        }
+        let ends_with_call = |name: &str, is_local: bool| {
+            is_local
+                && routine
+                    .settings
+                    .iter()
+                    .any(|(own, _)| own.eq_ignore_ascii_case(name))
+        };
+        let earlier = self.inner.iter().flat_map(|inner| &inner.assignments);
+        let hidden = Vec::from_iter(
+            earlier
+                .filter(|of| ends_with_call(&of.name, of.is_local))
+                .cloned(),
+        );
+        for (name, value) in &routine.settings {
+            self.assign(host, &name.to_ascii_lowercase(), Some(value.clone()), true)?;
+        }
+        let returned = self.interpret(
+            call,
+            arguments,
+            Caller {
+                host,
+                client: None,
+                trigger,
+                may_commit: false,
+            },
+        );
+        if let Some(inner) = &mut self.inner {
+            inner
+                .assignments
+                .retain(|of| !ends_with_call(&of.name, of.is_local));
+            inner.assignments.extend(hidden);
+        }
+        returned
+    }
+
+    /// A query of the past may call a body that has been replaced since. That must not get its owner's privileges.
+    fn owner_of(&self, routine: &Object, host: &dyn Host) -> Result<User> {
+        let is_present = self.settings.read_at.is_empty();
+        let objects = present_objects(
+            &self.database.db,
+            self.begun().filter(|_| is_present),
+            Via(host),
+        )?;
+        let essence = |object: &Object| {
+            let own = object.as_routine()?;
+            Some((
+                object.rights.owner,
+                own.is_security_definer,
+                own.source.clone(),
+                own.settings.clone(),
+            ))
+        };
+        let is_unchanged = is_present
+            || objects
+                .get(routine.oid)
+                .is_some_and(|now| essence(now) == essence(routine));
+        match objects.get(routine.rights.owner).filter(|_| is_unchanged) {
+            Some(owner) => Ok(owner.as_user()),
+            None => {
+                let message = format!(
+                    "permission denied to run {} as its owner, because it has been changed or dropped",
+                    routine.signature()
+                );
+                fail(SqlState::INSUFFICIENT_PRIVILEGE, message)
+            }
+        }
+    }
+}
