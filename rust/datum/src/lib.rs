@@ -77,6 +77,7 @@ mod time;
 mod types;
 mod value;
 
+pub use builtins::hashes::partition_hash;
 pub use builtins::mysql::{mysql_function, mysql_functions};
 pub use builtins::user_types::TypeArgument;
 pub use builtins::{built_in_functions, overloads};

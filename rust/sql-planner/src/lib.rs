@@ -12,5 +12,5 @@
 pub mod bind;
 pub mod optimize;
 
-use aurora_sql_execute::{catalog, collation, execute, lower, plan, stored, system};
+use aurora_sql_execute::{catalog, collation, execute, lower, plan, settings, stored, system};
 use aurora_sql_syntax::{error, program, recurse, syntax};

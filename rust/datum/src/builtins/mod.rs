@@ -10,7 +10,7 @@ mod degrees;
 mod extensions;
 mod floats;
 mod formatting;
-mod hashes;
+pub(crate) mod hashes;
 mod integers;
 pub(crate) mod json_access;
 pub(crate) mod json_build;

@@ -14,8 +14,8 @@ use crate::time::interval::Interval;
 use crate::types::Type;
 
 /// The binary form counts from 2000-01-01.
-const EPOCH_DAYS: i32 = 10_957;
-const EPOCH_US: i64 = EPOCH_DAYS as i64 * DAY_US;
+pub(crate) const EPOCH_DAYS: i32 = 10_957;
+pub(crate) const EPOCH_US: i64 = EPOCH_DAYS as i64 * DAY_US;
 const FIRST_USER_OID: u32 = 16_384;
 const JSONB_VERSION: u8 = 1;
 /// The sign field of a `numeric`, with the text that it stands for.

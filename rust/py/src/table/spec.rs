@@ -175,7 +175,7 @@ pub fn constraints<'py>(table: &Bound<'py, PyTable>) -> PyResult<Bound<'py, PyTu
     for one in head
         .checks
         .iter()
-        .filter(|check| !check.is_implied && !aurora_sql::is_domain_check(&check.name))
+        .filter(|check| !check.is_implied && !aurora_sql::is_hidden_check(&check.name))
     {
         found.push(check.call1((one.name.as_str(), Expr::of(one.named(&head))))?);
     }

@@ -18,6 +18,7 @@ mod object_reads;
 mod object_set;
 mod objects;
 mod own_range;
+pub mod partitions;
 pub mod predefined;
 mod reach;
 mod references;
@@ -120,6 +121,11 @@ impl SqlTable {
     /// Its name within its schema.
     pub fn short_name(&self) -> &str {
         short_name(self.name())
+    }
+
+    /// Whether its rows must be written by the executor, and not directly through the engine.
+    pub fn needs_executor(&self) -> bool {
+        self.has_triggers() || partitions::is_partitioned(self.table())
     }
 
     /// The positions of the key's columns.

@@ -182,6 +182,8 @@ impl<'p> LockRows<'p> {
             waiting,
         } in self.locks
         {
+            let (table, slots) = env.home_of(table, slots)?;
+            let slots = &*slots;
             let Some(key) = key_in_slots(env, table, slots)? else {
                 env.set_null(slots);
                 continue;

@@ -14,6 +14,7 @@
 //! | `scan` | reads of tables and indexes |
 //! | `parallel_query` | reads that run on the storage nodes |
 //! | `sources`, `streaming`, `distinct`, `join`, `aggregate`, `sort`, `window`, `set`, `lock`, `read_ahead` | the other operators |
+//! | `routing` | the partition of a row |
 //! | `xmin` | the transaction that last wrote a row |
 //! | `change` | INSERT, UPDATE, DELETE and MERGE |
 //! | `work`, `explain` | the measured work of operators, and EXPLAIN |
@@ -33,6 +34,7 @@ mod lock;
 mod operator;
 mod parallel_query;
 mod read_ahead;
+mod routing;
 mod rows;
 mod scan;
 mod set;
@@ -52,6 +54,7 @@ use std::time::{Duration, Instant};
 use aurora_datum::{Context, Datum, Result, interrupt};
 use aurora_session::{Thread, Transaction};
 
+pub use change::supplied::{InsertRow, insert_rows};
 pub use change::triggers::{
     DeferredTriggers, Firing, RowsWritten, TriggerSupport, with_truncate_triggers, write_rows,
 };
@@ -305,6 +308,7 @@ fn run_without_tables(
         shared: Vec::new(),
         changes: Default::default(),
         tables: Vec::new(),
+        partitions: Vec::new(),
         assumed: Vec::new(),
         writes: false,
         uses_insert_id: false,

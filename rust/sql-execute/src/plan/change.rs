@@ -8,7 +8,7 @@ use std::sync::Arc;
 use aurora_engine::Index;
 
 use crate::catalog::SqlTable;
-use crate::plan::{Expr, Query, Slot};
+use crate::plan::{Expr, PartitionTree, Query, Slot};
 
 #[derive(Clone, Debug)]
 pub struct Change {
@@ -38,6 +38,15 @@ pub struct Target {
     pub table: Arc<SqlTable>,
     /// The slot of each of its columns.
     pub slots: Vec<Slot>,
+    /// Set if it is partitioned.
+    pub routes: Option<Routes>,
+}
+
+#[derive(Clone, Debug)]
+pub struct Routes {
+    pub tree: Arc<PartitionTree>,
+    /// For each leaf, the target's slots in the order of that leaf's columns.
+    pub slots: Vec<Vec<Slot>>,
 }
 
 /// The source of an update or a delete has the target's key among its slots. The row is locked and read again into the
@@ -76,6 +85,8 @@ pub struct MergeArm {
 #[derive(Clone, Debug)]
 pub struct OnConflict {
     pub keys: Vec<UniqueKey>,
+    /// The same for each leaf of a partitioned table.
+    pub leaf_keys: Vec<Vec<UniqueKey>>,
     pub action: ConflictAction,
 }
 

@@ -12,6 +12,7 @@ mod expr;
 mod keys;
 mod nulls;
 mod operator;
+mod partitions;
 mod routine;
 mod shape;
 mod slots;
@@ -24,7 +25,7 @@ use aurora_engine::Table;
 
 pub use access::{Access, Intersection, Range, Reordered, Restriction, Search};
 pub use change::{
-    Change, ChangeKind, ConflictAction, InTurn, MergeArm, OnConflict, Target, UniqueKey,
+    Change, ChangeKind, ConflictAction, InTurn, MergeArm, OnConflict, Routes, Target, UniqueKey,
 };
 pub use collated::{CASE_FUNCTIONS, Derivation};
 pub use estimates::Estimates;
@@ -35,6 +36,9 @@ pub use operator::{
     Aggregate, AggregateCall, Frame, FrameBound, FrameExclusion, FrameUnit, Join, JoinFilters,
     JoinKind, Lookup, LookupTest, Plan, RowLock, Scan, SetCall, SetKind, SortKey, Window,
     WindowCall, WindowFunction,
+};
+pub use partitions::{
+    Leaf, PARTITION_FUNCTION, Partition, PartitionKeyPart, PartitionTree, Partitioning,
 };
 pub use routine::{Fold, ProcedureCall, RoutineCall};
 pub use shape::{FieldType, Firmness, MySqlField, Shape};
@@ -135,6 +139,8 @@ pub struct Statement {
     pub changes: BTreeMap<usize, Change>,
     /// The definitions that the plan rests on.
     pub tables: Vec<Arc<SqlTable>>,
+    /// The trees of the partitioned tables that it names.
+    pub partitions: Vec<Arc<PartitionTree>>,
     /// Other names of tables whose meaning it rests on, each with its definition or none.
     pub assumed: Vec<(String, Option<Arc<Table>>)>,
     /// Whether it changes or locks rows.

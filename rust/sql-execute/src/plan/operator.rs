@@ -112,6 +112,8 @@ pub struct Scan {
     pub columns: Vec<(usize, Slot)>,
     /// All conditions, also those that `access` stands for: it only has to cover the rows that pass.
     pub conditions: Vec<Expr>,
+    /// For a partition: a condition without columns. A run in which it does not hold has no rows.
+    pub gate: Option<Expr>,
     pub access: Access,
     /// The rows that it is expected to read before a limit ends it. A scan in batches would then waste work.
     pub reads_first: Option<usize>,
@@ -391,7 +393,7 @@ macro_rules! traversal {
                 Plan::WithScan { run, .. } => all.push(run),
                 Plan::Set { order, .. } => all.extend(order.$iter().map(|key| &$($mutable)? key.value)),
                 Plan::Scan(scan) => {
-                    all.extend(scan.conditions.$iter());
+                    all.extend(scan.conditions.$iter().chain(scan.gate.$iter()));
                     all.extend(scan.access.$exprs());
                 }
                 Plan::Values { rows, .. } => all.extend(rows.$iter().flatten()),

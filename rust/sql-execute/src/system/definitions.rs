@@ -317,12 +317,13 @@ pub fn index_definition(
         let text = directory.member_text(index.table, text);
         format!(" WHERE {}", condition_text(text, is_pretty))
     });
+    let only = only_word(directory, relation);
     let (method, clauses) = (
         &index.method,
         index_clauses(directory, index).concat() + &directory.parameter_clause(oid),
     );
     Some(format!(
-        "CREATE {}INDEX {} ON {table} USING {method} ({}){clauses}{}",
+        "CREATE {}INDEX {} ON {only}{table} USING {method} ({}){clauses}{}",
         if index.is_unique { "UNIQUE " } else { "" },
         quoted(&name.name),
         index.parts.iter().map(whole).collect::<Vec<_>>().join(", "),
@@ -335,8 +336,9 @@ pub fn index_body(directory: &Directory, oid: u32) -> Option<String> {
     let relation = directory.relation(oid)?;
     let (name, index) = (&relation.name, relation.as_index()?);
     let head = format!(
-        "INDEX {} ON {}",
+        "INDEX {} ON {}{}",
         quoted(&name.name),
+        only_word(directory, relation),
         directory.relation_text(index.table)
     );
     Some(
@@ -345,4 +347,13 @@ pub fn index_body(directory: &Directory, oid: u32) -> Option<String> {
             .1
             .to_owned(),
     )
+}
+
+/// The definition of a partitioned table's index leaves out its partitions, whose indexes have their own.
+fn only_word(directory: &Directory, index: &Relation) -> &'static str {
+    if directory.is_partitioned(index) {
+        "ONLY "
+    } else {
+        ""
+    }
 }

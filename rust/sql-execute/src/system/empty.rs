@@ -14,13 +14,9 @@ pub(super) const RELATIONS: &[Declaration] = &[
     empty(1417, "pg_foreign_server",
         "oid:oid srvname:name srvowner:oid srvfdw:oid srvtype:text srvversion:text srvacl:text[] srvoptions:text[]"),
     empty(3118, "pg_foreign_table", "ftrelid:oid ftserver:oid ftoptions:text[]"),
-    empty(2611, "pg_inherits", "inhrelid:oid inhparent:oid inhseqno:int4 inhdetachpending:bool"),
     empty(2613, "pg_largeobject", "loid:oid pageno:int4 data:bytea"),
     empty(2995, "pg_largeobject_metadata", "oid:oid lomowner:oid lomacl:text[]"),
     empty(6243, "pg_parameter_acl", "oid:oid parname:text paracl:text[]"),
-    empty(3350, "pg_partitioned_table",
-        "partrelid:oid partstrat:\"char\" partnatts:int2 partdefid:oid partattrs:int2vector partclass:oidvector \
-         partcollation:oidvector partexprs:text"),
     empty(3256, "pg_policy",
         "oid:oid polname:name polrelid:oid polcmd:\"char\" polpermissive:bool polroles:oid[] polqual:text \
          polwithcheck:text"),

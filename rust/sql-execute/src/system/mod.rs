@@ -12,6 +12,7 @@
 //! | `comments`, `dependencies`, `procedures`, `settings`, `types`, `user_types` | the rows of some relations |
 //! | `pg_catalog`, `activity`, `empty`, `information_schema` | the relations |
 //! | `operators`, `row_types`, `shared` | operators and casts, the types of tables' rows, and more about roles |
+//! | `partitions` | partitioned tables and their bounds |
 //! | `monitoring` | locks and statistics |
 //! | `standard` | the rest of `information_schema` |
 //! | `mysql` | MySQL's `information_schema` and SHOW |
@@ -33,6 +34,7 @@ mod monitoring;
 pub mod mysql;
 mod oids;
 mod operators;
+mod partitions;
 mod pg_catalog;
 mod procedures;
 mod roles;
@@ -90,6 +92,7 @@ fn declarations() -> impl Iterator<Item = (&'static str, &'static Declaration)> 
         .chain(roles::RELATIONS)
         .chain(user_types::RELATIONS)
         .chain(tuning::RELATIONS)
+        .chain(partitions::RELATIONS)
         .chain(standard::triggers::CATALOG)
         .chain(extensions::RELATIONS)
         .chain(settings::RELATIONS)

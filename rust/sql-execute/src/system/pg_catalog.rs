@@ -27,6 +27,7 @@ use super::rows::{Cell, Declaration, Rows, relation, row};
 use super::settings::settings;
 use super::tuning::parameter_array;
 use super::types::{alignment, is_by_value, operator_class, operator_classes, storage, types};
+use crate::catalog::partitions::parent_id;
 use crate::catalog::tuning;
 use crate::syntax::parenthesized;
 
@@ -56,7 +57,7 @@ pub(super) const RELATIONS: &[Declaration] = &[
             of.oid, a.name, a.ty.oid(), d.statistics_target(of, number), a.ty.length(), number, i32::from(a.ty.element().is_some()), -1,
             a.modifier.code(), is_by_value(a.ty), alignment(a.ty), d.tuned_column(of, number, tuning::STORAGE).unwrap_or(storage(a.ty)),
             d.tuned_column(of, number, tuning::COMPRESSION).unwrap_or(""), a.not_null,
-            a.default.is_some(), a.missing.is_some(), a.identity, a.generated_in.map_or("", |_| "s"), false, true, 0, a.collation_oid(), (), parameter_array(d.tuned_column(of, number, tuning::OPTIONS)), (), a.missing,
+            a.default.is_some(), a.missing.is_some(), a.identity, a.generated_in.map_or("", |_| "s"), false, !is_inherited(of), i32::from(is_inherited(of)), a.collation_oid(), (), parameter_array(d.tuned_column(of, number, tuning::OPTIONS)), (), a.missing,
         ]).collect()),
     relation(PG_ATTRDEF, "pg_attrdef", "oid:oid adrelid:oid adnum:int2 adbin:text",
         |d| d.all_attributes().filter_map(|(of, number, a)| Some(row![a.default_oid, of.oid, number, d.default_text(a)?])).collect()),
@@ -170,6 +171,13 @@ fn is_linked(relation: &Relation) -> bool {
     matches!(&relation.kind, RelationKind::Table(table) if !table.references.is_empty() || !table.definition.referenced.is_empty())
 }
 
+/// Whether it has its columns from a partitioned table.
+fn is_inherited(relation: &Relation) -> bool {
+    relation
+        .as_table()
+        .is_some_and(|table| parent_id(table).is_some())
+}
+
 /// Whether it is a table of the catalog that has the same rows in every database.
 fn is_shared(relation: &Relation) -> bool {
     const NAMES: &str = "pg_authid pg_auth_members pg_database pg_db_role_setting pg_parameter_acl pg_shdescription \
@@ -197,14 +205,16 @@ fn classes(d: &Directory) -> Rows {
                 .definition
                 .checks
                 .iter()
-                .filter(|check| !crate::catalog::is_domain_check(&check.name))
+                .filter(|check| !crate::catalog::partitions::is_hidden_check(&check.name))
                 .count(),
             _ => 0,
         };
-        let is_stored = !matches!(
-            of.kind,
-            RelationKind::Composite | RelationKind::View(_) | RelationKind::BuiltIn
-        );
+        let is_partitioned = d.is_partitioned(of);
+        let is_stored = !is_partitioned
+            && !matches!(
+                of.kind,
+                RelationKind::Composite | RelationKind::View(_) | RelationKind::BuiltIn
+            );
         let frozen = if of.letter() == "r" {
             Xid::FROZEN
         } else {
@@ -226,7 +236,11 @@ fn classes(d: &Directory) -> Rows {
             },
             0,
             d.owner(of.oid),
-            method,
+            if is_partitioned && method == HEAP {
+                0
+            } else {
+                method
+            },
             if is_stored { of.oid } else { 0 },
             if is_shared(of) { GLOBAL_TABLESPACE } else { 0 },
             i32::from(of.letter() == "S"),
@@ -236,17 +250,21 @@ fn classes(d: &Directory) -> Rows {
             of.is_indexed(),
             is_shared(of),
             d.persistence(of),
-            of.letter(),
+            match of.letter() {
+                "r" if is_partitioned => "p",
+                "i" if is_partitioned => "I",
+                letter => letter,
+            },
             of.attributes.len(),
             checks,
             of.letter() == "v",
             is_linked(of) || d.has_triggers(of),
-            false,
+            is_partitioned && !d.partitions_of(of).is_empty(),
             false,
             false,
             true,
             identity,
-            false,
+            d.parent_of(of).is_some(),
             0,
             frozen,
             frozen,
@@ -254,7 +272,7 @@ fn classes(d: &Directory) -> Rows {
             of.as_view()
                 .and_then(|view| view.options())
                 .or_else(|| parameter_array(d.tuned(of, tuning::OPTIONS))),
-            (),
+            of.as_table().and_then(|table| d.partition_bound(table)),
         ]
     };
     d.relations().map(class).collect()
@@ -287,7 +305,9 @@ fn indexes(d: &Directory) -> Rows {
             false,
             index.is_immediate,
             d.tuned(of, tuning::CLUSTERED).is_some(),
-            index.is_ready,
+            index.is_ready
+                && d.table_behind(of)
+                    .is_none_or(|table| d.inventory.is_index_complete(table, &of.name.name)),
             false,
             true,
             true,
@@ -353,6 +373,7 @@ fn constraints(d: &Directory) -> Rows {
             });
             list(&Vec::from_iter(operators))
         };
+        let origin = d.parent_constraint(of.table, &of.name);
         row![
             of.oid,
             of.name,
@@ -364,14 +385,14 @@ fn constraints(d: &Directory) -> Rows {
             of.table,
             0,
             index,
-            0,
+            origin.filter(|_| check.is_none()).unwrap_or(0),
             parent,
             on_update,
             on_delete,
             matching,
-            true,
-            0,
-            check.is_none() || of.state.is_no_inherit,
+            origin.is_none(),
+            i32::from(origin.is_some()),
+            check.is_none() && origin.is_none() || of.state.is_no_inherit,
             list(&of.columns),
             list(&referred),
             equalities(|parent, child| (parent, child)),

@@ -7,6 +7,7 @@ use aurora_engine::{DisplayCell, EngineError};
 use aurora_page::ValueError;
 
 use super::directory::{Attribute, Directory};
+use crate::catalog::partitions::BOUND_CHECK;
 use crate::catalog::{FullName, constraint_name, generated_name, has_key, key_name, short_name};
 use crate::syntax::overloads::without_marks;
 
@@ -53,6 +54,10 @@ pub fn failing_row(values: impl Iterator<Item = Option<String>>) -> String {
 pub fn check_violation(table: &str, constraint: &str) -> Error {
     let constraint = constraint_name(constraint);
     let name = short_name(table);
+    if constraint == BOUND_CHECK {
+        let message = format!("new row for relation \"{name}\" violates partition constraint");
+        return about_table(Error::new(SqlState::CHECK_VIOLATION, message), table);
+    }
     let message =
         format!("new row for relation \"{name}\" violates check constraint \"{constraint}\"");
     about_table(Error::new(SqlState::CHECK_VIOLATION, message), table)

@@ -26,6 +26,7 @@ mod mysql;
 mod names;
 mod needs;
 mod partial_index;
+mod partitions;
 mod query;
 mod routine;
 mod scope;
@@ -48,7 +49,8 @@ use crate::bind::scope::{Clause, Column, Level, Relation, Scope};
 use crate::catalog::{Needs, Object, OwnRange, SqlColumn, SqlTable, Use, short_name};
 use crate::error::syntax_error;
 use crate::plan::{
-    Action, Change, ColumnOrigin, Expr, OutputColumn, Plan, Query, Slot, SlotSet, Statement,
+    Action, Change, ColumnOrigin, Expr, OutputColumn, PartitionTree, Plan, Query, Slot, SlotSet,
+    Statement,
 };
 use crate::syntax::tables::TriggerEvent;
 use crate::syntax::{Dialect, position, refuse};
@@ -94,6 +96,7 @@ struct Binder<'a> {
     /// Set while a change looks for its target, through any views.
     target_event: Option<TriggerEvent>,
     tables: Vec<Arc<SqlTable>>,
+    partitions: Vec<Arc<PartitionTree>>,
     assumed: Vec<(String, Option<Arc<Table>>)>,
     writes: bool,
     uses_insert_id: bool,
@@ -148,6 +151,7 @@ pub use changing::writable_columns;
 pub use function::overloads::{marked_on_row, marked_query};
 pub use names::Namespace;
 pub use partial_index::{conjuncts, stored_form, unproven_parts};
+pub use partitions::{bind_partition_key, comparable_bound};
 pub use query::column_name::name_for;
 pub use routine::{
     BodyStatement, Support, bind_body_statement, bind_parameter_default, bind_row_type,
@@ -427,6 +431,7 @@ impl<'a> Binder<'a> {
             shared: self.shared,
             changes: self.changes,
             tables: self.tables,
+            partitions: self.partitions,
             assumed: self.assumed,
             writes: self.writes,
             uses_insert_id: self.uses_insert_id,

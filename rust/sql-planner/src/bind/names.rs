@@ -71,7 +71,7 @@ pub(super) struct Named {
 }
 
 impl<'a> Binder<'a> {
-    fn names(&self) -> Result<&'a Namespace<'a>> {
+    pub(super) fn names(&self) -> Result<&'a Namespace<'a>> {
         self.names
             .ok_or_else(|| Error::unsupported("a name of a table or a type in this expression"))
     }
@@ -184,11 +184,12 @@ impl<'a> Binder<'a> {
         self.names()?.catalog.table(stored)
     }
 
-    fn depend_on(&mut self, table: Arc<SqlTable>) -> Found {
+    fn depend_on(&mut self, table: Arc<SqlTable>) -> Result<Found> {
         if self.tables.iter().all(|known| known.name() != table.name()) {
             self.tables.push(table.clone());
         }
-        Found::Table(table)
+        self.read_partitions(&table)?;
+        Ok(Found::Table(table))
     }
 
     fn find_named(&mut self, name: &FullName) -> Result<Option<Found>> {
@@ -198,7 +199,7 @@ impl<'a> Binder<'a> {
             system::mysql::information_relation(&name.name).map(Found::System)
         } else if let Some(table) = self.stored_table(&name.stored())? {
             self.names()?.path.check_not_foreign(name)?;
-            Some(self.depend_on(table))
+            Some(self.depend_on(table)?)
         } else {
             self.assumed.push((name.stored(), None));
             self.names()?
@@ -272,7 +273,7 @@ impl<'a> Binder<'a> {
                 {
                     table = self.stored_table(&renamed.name)?;
                 }
-                table.map(|table| self.depend_on(table))
+                table.map(|table| self.depend_on(table)).transpose()?
             }
             Used::Relation(oid) | Used::Type(oid) | Used::Collation(oid) => {
                 let object = names.objects.get(oid).cloned();
@@ -456,6 +457,7 @@ impl<'a> Binder<'a> {
             alias: alias.to_owned(),
             columns: slots.iter().copied().enumerate().collect(),
             conditions: Vec::new(),
+            gate: None,
             access: Access::default(),
             reads_first: None,
             rows: 0.0,

@@ -8,6 +8,7 @@ use aurora_datum::{Datum, Implied, Result, SqlState, Type};
 use sqlparser::ast;
 
 use crate::bind::expr::literal::{array_of, text_constant};
+use crate::bind::partitions::{in_partition, partition_oid};
 use crate::bind::scope::Relation;
 use crate::bind::{Binder, unsupported};
 use crate::catalog::{SqlTable, hashed_oid};
@@ -64,6 +65,24 @@ impl Relation {
                 .find(|column| column.name == name)
                 .map(|column| column.expr()));
         };
+        if let Some(tree) = binder.tree_of(table) {
+            match name {
+                "tableoid" => return partition_oid(tree, slots).map(Some),
+                "ctid" => {
+                    return in_partition(tree, slots, TID.ty(), &|leaf, slots| {
+                        Ok(ctid(leaf, slots))
+                    })
+                    .map(Some);
+                }
+                "xmin" => {
+                    return in_partition(tree, slots, XID.ty(), &|leaf, slots| {
+                        binder.xmin(leaf, slots)
+                    })
+                    .map(Some);
+                }
+                _ => {}
+            }
+        }
         let choice = |condition: Expr, then: Datum, otherwise: Datum, ty: Type| {
             Expr::new(
                 ExprKind::Case(vec![
@@ -180,7 +199,13 @@ impl Binder<'_> {
         let Some([ast::Expr::Identifier(cursor)]) = arguments.as_deref() else {
             return self.where_clause(tree);
         };
-        refuse(&[(self.changed_view.is_some(), "WHERE CURRENT OF on a view")])?;
+        refuse(&[
+            (self.changed_view.is_some(), "WHERE CURRENT OF on a view"),
+            (
+                target.routes.is_some(),
+                "WHERE CURRENT OF on a partitioned table",
+            ),
+        ])?;
         let name = match self.variable(&[name_of(cursor)]) {
             Some(Ok(variable)) if variable.ty == aurora_datum::custom::REFCURSOR.ty() => {
                 self.cast(variable, Type::Text)?

@@ -11,7 +11,7 @@ use crate::optimize::Optimizer;
 use crate::optimize::assumptions::{Assumption, has_parameter, is_immutable};
 use crate::optimize::conditions::substitute;
 use crate::optimize::sample::Sample;
-use crate::plan::{Comparison, Expr, ExprKind, Scan, Search, SetCall, Slot};
+use crate::plan::{Comparison, Expr, ExprKind, Plan, Scan, Search, SetCall, Slot};
 
 /// A small table is planned as if it had this many rows, because a cached plan outlives its first inserts.
 pub(super) const TABLE_ROWS_MIN: f64 = 100.0;
@@ -50,6 +50,8 @@ const QUICK_FUNCTIONS: [&str; 19] = [
 
 #[derive(Clone, Copy)]
 pub(super) struct ColumnEstimate {
+    /// The table that it is about. Partitions share their slots.
+    table: Option<ObjectId>,
     table_rows: f64,
     distinct: Option<f64>,
     /// Whether it is one of several columns of the primary key.
@@ -69,7 +71,7 @@ pub(super) struct Sampled {
 #[derive(Default)]
 pub(super) struct Memo {
     samples: FxHashMap<ObjectId, Option<Arc<Sample>>>,
-    conditions: Vec<(Vec<Expr>, Sampled)>,
+    conditions: Vec<(ObjectId, Vec<Expr>, Sampled)>,
     searches: Vec<(ObjectId, Search, Option<RowsAndSeeks>)>,
 }
 
@@ -204,12 +206,53 @@ impl Optimizer<'_> {
         Ok(rows)
     }
 
+    /// Notes what is known about the columns of a union of partitions.
+    pub(super) fn note_partitions(&mut self, union: &Plan) -> Result<()> {
+        /// A column with more distinct values than this share of a partition's rows is assumed to have others in each partition.
+        const OWN_VALUES_SHARE: f64 = 0.5;
+        let (mut scans, mut rows, mut largest) = (Vec::new(), 0.0, None::<(f64, &Scan)>);
+        union.walk(&mut |plan| {
+            if let Plan::Scan(scan) = plan {
+                scans.push(&**scan);
+            }
+        });
+        if self.is_simple {
+            return Ok(());
+        }
+        for scan in scans {
+            let own = self.table_size(scan)?;
+            rows += own;
+            largest = largest
+                .filter(|(most, _)| *most >= own)
+                .or(Some((own, scan)));
+        }
+        let Some((_, scan)) = largest else {
+            return Ok(());
+        };
+        let own = self.table_rows(scan)?;
+        let rows = own.max(rows);
+        for (_, slot) in &scan.columns {
+            if let Some(column) = self.columns.get_mut(slot) {
+                (column.table, column.table_rows) = (None, rows);
+                column.distinct = column.distinct.map(|count| {
+                    if count > own * OWN_VALUES_SHARE {
+                        count * rows / own
+                    } else {
+                        count
+                    }
+                });
+            }
+        }
+        Ok(())
+    }
+
     /// Notes what is known about the columns of a scan. Returns the rows of its table.
     pub(super) fn table_rows(&mut self, scan: &Scan) -> Result<f64> {
         if let Some(known) = scan
             .columns
             .first()
             .and_then(|(_, slot)| self.columns.get(slot))
+            .filter(|known| known.table == Some(scan.table.table().id))
         {
             return Ok(known.table_rows);
         }
@@ -241,6 +284,7 @@ impl Optimizer<'_> {
             self.columns.insert(
                 *slot,
                 ColumnEstimate {
+                    table: Some(table.id),
                     table_rows,
                     distinct,
                     is_key_part: key.contains(position),
@@ -272,12 +316,14 @@ impl Optimizer<'_> {
             .memo
             .conditions
             .iter()
-            .find(|(known, _)| *known == tried)
+            .find(|(table, known, _)| *table == scan.table.table().id && *known == tried)
         {
-            Some((_, sampled)) => *sampled,
+            Some((.., sampled)) => *sampled,
             None => {
                 let sampled = self.try_on_sample(scan, &tried)?;
-                self.memo.conditions.push((tried, sampled));
+                self.memo
+                    .conditions
+                    .push((scan.table.table().id, tried, sampled));
                 sampled
             }
         };

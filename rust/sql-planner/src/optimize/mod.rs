@@ -9,6 +9,7 @@
 //! |---|---|
 //! | `conditions`, `equivalence`, `settle`, `hoist` | rewrites of conditions |
 //! | `facts`, `implied`, `bounds`, `paths`, `partial`, `access`, `intersection` | what a scan reads |
+//! | `partitions` | the partitions that a scan reads |
 //! | `unnest`, `join`, `join_method` | subqueries as joins, the order of joins and the method of each |
 //! | `order`, `groups`, `union` | sorts and limits; aggregates and DISTINCT; set operations |
 //! | `cost`, `estimate`, `statistics`, `sample` | the numbers on which the choices rest |
@@ -32,6 +33,7 @@ mod join;
 mod join_method;
 mod order;
 mod partial;
+mod partitions;
 mod paths;
 mod prune;
 mod pushdown;
@@ -45,6 +47,8 @@ mod system_lookup;
 mod union;
 mod unnest;
 
+use std::sync::Arc;
+
 use aurora_datum::Result;
 use rustc_hash::FxHashMap;
 
@@ -56,7 +60,9 @@ use crate::catalog::AccessPaths;
 use crate::optimize::assumptions::Assumption;
 use crate::optimize::cost::{Estimate, Goal, Planned};
 use crate::optimize::estimate::{ColumnEstimate, Memo};
-use crate::plan::{Action, Change, Expr, ExprKind, Plan, Query, Slot, SlotSet, Statement};
+use crate::plan::{
+    Action, Change, Expr, ExprKind, PartitionTree, Plan, Query, Slot, SlotSet, Statement,
+};
 
 /// The operators that may be planned a second time, in search of a better plan. The search is exponential in the depth of
 /// a statement, so it needs an end.
@@ -76,6 +82,7 @@ struct Optimizer<'a> {
     /// Whether MySQL's `LAST_INSERT_ID()` may be computed once.
     keeps_insert_id: bool,
     slot_names: &'a mut Vec<String>,
+    partitions: &'a [Arc<PartitionTree>],
     /// The slots that any part of the statement reads.
     read: SlotSet,
     /// What is known about the slots of stored columns.
@@ -104,6 +111,7 @@ pub fn optimize(
         slot_names,
         shared,
         changes,
+        partitions,
         ..
     } = statement;
     let mut optimizer = Optimizer {
@@ -115,6 +123,7 @@ pub fn optimize(
         is_simple,
         keeps_insert_id,
         slot_names,
+        partitions,
         read,
         columns: FxHashMap::default(),
         memo: Memo::default(),
@@ -182,13 +191,7 @@ impl Optimizer<'_> {
     fn change(&mut self, change: &mut Change) -> Result<Estimate> {
         let mut read = SlotSet::new();
         for (target, _) in change.targets() {
-            read.extend(
-                target
-                    .table
-                    .key()
-                    .into_iter()
-                    .map(|column| target.slots[column]),
-            );
+            read.extend(self.identity_slots(&target.table, &target.slots));
         }
         for expr in change.exprs_mut() {
             self.plan_subqueries(expr)?;

@@ -4,6 +4,7 @@ use aurora_datum::Result;
 use aurora_engine::Timing;
 
 use crate::catalog::AccessPaths;
+use crate::catalog::partitions::parent_id;
 use crate::optimize::access::{entry_columns, only_index};
 use crate::optimize::conditions::can_fail;
 use crate::optimize::paths::key_columns;
@@ -202,6 +203,14 @@ fn simplified(plan: &mut Plan, needed: &SlotSet) -> Option<Plan> {
                 && !join.right.is_volatile();
             is_idle.then(|| take(&mut join.left))
         }
+        // It only fills the hidden key for a partition without one.
+        Plan::Compute { input, columns } if matches!(&**input, Plan::Scan(scan) if parent_id(scan.table.table()).is_some()) =>
+        {
+            let is_idle = |(slot, value): &(Slot, Expr)| {
+                !needed.contains(slot) && value.is_non_null_constant()
+            };
+            columns.iter().all(is_idle).then(|| take(input))
+        }
         Plan::Distinct { input, keys } => as_groups(input, keys, needed),
         _ => None,
     }
@@ -260,6 +269,13 @@ impl Optimizer<'_> {
             expr.add_slots(&mut needed);
         }
         needed.extend(passed_slots(plan));
+        if let Plan::Lock { locks, .. } = plan {
+            needed.extend(
+                locks
+                    .iter()
+                    .flat_map(|lock| self.identity_slots(&lock.table, &lock.slots)),
+            );
+        }
         match plan {
             Plan::Scan(scan) => {
                 scan.columns.retain(|(_, slot)| needed.contains(slot));

@@ -10,7 +10,7 @@ use crate::optimize::estimate::LIST_LENGTH;
 use crate::optimize::order::compute_after_sort;
 use crate::optimize::system_lookup::reads_only_catalog;
 use crate::optimize::{Optimizer, take};
-use crate::plan::{Expr, Plan, SlotSet};
+use crate::plan::{Expr, PartitionTree, Plan, SlotSet};
 use crate::recurse;
 
 impl Optimizer<'_> {
@@ -61,6 +61,16 @@ impl Optimizer<'_> {
         }
         if goal.is_limited() {
             compute_after_sort(&mut plan);
+        }
+        let tree = match &plan {
+            Plan::Scan(scan) => PartitionTree::of(self.partitions, &scan.table),
+            _ => None,
+        };
+        if let Some(tree) = tree
+            && let Plan::Scan(scan) = take(&mut plan)
+        {
+            let planned = self.partitioned(tree, scan, &mut conditions, goal)?;
+            return Ok(self.filter(planned, conditions));
         }
         let planned = match plan {
             Plan::Join(join) if !join.is_fixed => return self.outer_join(*join, conditions, goal),

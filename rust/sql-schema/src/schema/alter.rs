@@ -13,6 +13,7 @@ use super::create::second_primary_key;
 use super::names::{Names, index_specs};
 use super::objects::{Found, Item};
 use super::rewrite::Rewrite;
+use crate::catalog::partitions::{is_partitioned, parent_id};
 use crate::catalog::{
     Serial, SqlColumn, SqlTable, constraint_member, has_key, is_unique_constraint, no_relation,
     note, primary_key, tuning, visible_column, visible_indexes,
@@ -61,7 +62,9 @@ impl Ddl<'_> {
         let mut actions: Vec<&TableAction> = alter.actions.iter().collect();
         actions.sort_by_key(|action| pass(action));
         let staged = match (&found, actions.len()) {
-            (Found::Table(_), 2..) => alteration()?.stage_conversions(&actions)?,
+            (Found::Table(table), 2..) if !is_partitioned(table) && parent_id(table).is_none() => {
+                alteration()?.stage_conversions(&actions)?
+            }
             _ => Vec::new(),
         };
         actions.into_iter().try_for_each(|action| match action {
@@ -89,18 +92,34 @@ impl Ddl<'_> {
                 _ => alteration()?.with_row_type(|table| {
                     match staged.iter().find(|of| of.replaces(action)) {
                         Some(staged) => staged.finish(table),
-                        None => table.act(action, clauses),
+                        None => table.act_on_tree(action, clauses, alter.is_only),
                     }
                 }),
             },
             TableAction::Object(action) => {
                 self.alter_object(ObjectKind::Table, &alter.name, false, action)
             }
+            TableAction::AttachPartition(name, bound) => {
+                self.attach_partition(&alteration()?.table, &self.stored_name(name)?, bound)
+            }
+            TableAction::DetachPartition {
+                name,
+                is_concurrent,
+            } => self.detach_partition(&alteration()?.table, name, *is_concurrent),
             TableAction::AlterConstraint(name, given) => {
                 alteration()?.alter_constraint(name, timing(given.as_ref())?)
             }
             TableAction::DropExpression(column, if_exists) => {
-                alteration()?.drop_expression(column, *if_exists)
+                let table = alteration()?.table;
+                if parent_id(table.table()).is_some() {
+                    return fail(
+                        SqlState::INVALID_TABLE_DEFINITION,
+                        "cannot drop generation expression from inherited column",
+                    );
+                }
+                self.lock_tree(table)?
+                    .into_iter()
+                    .try_for_each(|table| self.altering(table).drop_expression(column, *if_exists))
             }
             TableAction::SwitchTriggers { which, mode } => {
                 alteration()?.switch_triggers(which, *mode)
@@ -128,6 +147,9 @@ impl Ddl<'_> {
         let Ok(Some(Found::Table(table))) = self.find(ObjectKind::Table, &alter.name) else {
             return Ok(false);
         };
+        if is_partitioned(&table) {
+            return Ok(false);
+        }
         for name in names {
             let alteration = self.altering(self.lock_beside_writers(&table.name)?);
             alteration.validate_constraint(&alteration.member(&name))?;
@@ -210,7 +232,7 @@ pub(super) fn no_constraint(table: &SqlTable, name: &str) -> Error {
 }
 
 impl Alteration<'_> {
-    fn act(&mut self, action: &Action, clauses: &Clauses) -> Result<()> {
+    pub fn act(&mut self, action: &Action, clauses: &Clauses) -> Result<()> {
         let cascades = |behavior: &Option<DropBehavior>| *behavior == Some(DropBehavior::Cascade);
         match action {
             Action::AddColumn {
@@ -226,7 +248,7 @@ impl Alteration<'_> {
                 }
                 let (name, has_counter) = (
                     self.table.name().to_owned(),
-                    Serial::of(self.table.table()).is_some(),
+                    Serial::of(self.table.table()).is_some() || is_partitioned(self.table.table()),
                 );
                 match self.ddl.sequence_for(
                     (&name, &mut self.ddl.names(&name)?),
@@ -448,7 +470,7 @@ impl Alteration<'_> {
             Kind::PrimaryKey if !key.is_empty() => return Err(second_primary_key(table.name())),
             Kind::PrimaryKey => {
                 let (key, orders_rows) = ddl.key_positions(&table.columns, constraint)?;
-                if !orders_rows {
+                if !orders_rows || is_partitioned(table.table()) {
                     for column in key
                         .iter()
                         .map(|at| &table.columns[*at])
@@ -498,6 +520,12 @@ impl Alteration<'_> {
 
     pub fn drop_constraint(&mut self, name: &str, if_exists: bool, cascade: bool) -> Result<()> {
         let table = self.table.clone();
+        if has_rule(table.table(), name) || is_unique_constraint(table.table(), name) {
+            self.ddl
+                .each_counterpart(table.table(), name, &|mut partition, own| {
+                    partition.drop_constraint(own, true, cascade)
+                })?;
+        }
         if has_key(table.table()) && table.key_name == name {
             self.drop_keys_to_primary_key(cascade)?;
             let ddl = self.ddl;

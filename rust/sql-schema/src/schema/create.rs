@@ -14,6 +14,7 @@ use super::create_as::Arguments;
 use super::keys::generation_of;
 use super::names::{Names, check_new_column};
 use super::tables::{Tuned, parameter_text};
+use crate::catalog::partitions::STRATEGY;
 use crate::catalog::{ColumnDefault, SqlColumn, note, short_name, tuning};
 use crate::error::{OrSql, fail};
 use crate::syntax::name_of;
@@ -30,6 +31,12 @@ impl Ddl<'_> {
     ) -> Result<String> {
         let full = self.new_relation_name(&create.name, create.persistence)?;
         let (name, tag) = (full.stored(), create.tag());
+        // Writers lock a parent before its partitions.
+        let parent = create
+            .partition_of
+            .as_ref()
+            .map(|(parent, _)| self.lock_partitioned(parent))
+            .transpose()?;
         let mut names = self.lock_name(&full)?;
         if create.is_optional && names.has_relation(short_name(&name)) {
             self.settings.notify_skipped(format_args!(
@@ -53,7 +60,15 @@ impl Ddl<'_> {
             return self.create_table_as(&name, source, arguments, names.notes);
         }
         let (mut elements, mut likenesses) = (Vec::new(), Vec::new());
-        for element in &create.elements {
+        if let Some(key) = &create.partition_by {
+            names.note_on(Subject::Table, STRATEGY, key.strategy.name().to_owned());
+        }
+        let inherited = create
+            .partition_of
+            .as_ref()
+            .map(|(parent, _)| self.partition_elements(parent, &create.elements))
+            .transpose()?;
+        for element in inherited.as_ref().unwrap_or(&create.elements) {
             if let Element::Like(source, included) = element {
                 let like = self.likeness(source, included)?;
                 elements.extend(like.elements()?);
@@ -63,6 +78,12 @@ impl Ddl<'_> {
             }
         }
         self.create_declared(&name, &elements, &mut names)?;
+        if let Some(key) = &create.partition_by {
+            self.declare_partition_key(&name, key)?;
+        }
+        if let (Some(parent), Some((_, bound))) = (&parent, &create.partition_of) {
+            self.attach_partition(parent, &name, bound)?;
+        }
         for like in &likenesses {
             self.complete_likeness(&name, like)
                 .map_err(Error::without_position)?;
@@ -82,7 +103,9 @@ impl Ddl<'_> {
         }));
         check_width(declared.len())?;
         let (mut columns, mut constraints, mut start) = (Vec::new(), Vec::new(), 1);
-        let (mut defs, mut sequences, mut has_counter) = (Vec::new(), Vec::new(), false);
+        // Partitions share the sequences of their table, so those cannot be its counter.
+        let (mut defs, mut sequences, mut has_counter) =
+            (Vec::new(), Vec::new(), will_be_partitioned(names));
         for &(def, _) in &declared {
             let (plain, sequence) = self.sequence_for((name, names), def, has_counter)?.unzip();
             has_counter |=
@@ -157,7 +180,8 @@ impl Ddl<'_> {
         if let Some(constraint) = keys.next() {
             let orders_rows;
             (key, orders_rows) = self.key_positions(&columns, constraint)?;
-            match orders_rows {
+            // A partitioned table always has a hidden key: see [`crate::plan::PartitionTree`].
+            match orders_rows && !will_be_partitioned(names) {
                 true => {
                     key_name = Some(
                         names.claim_key(constraint.name.clone(), &constraint.clauses.parameters)?,
@@ -231,6 +255,12 @@ impl Ddl<'_> {
             ..spec_of_columns(&mut columns, key)?
         })
     }
+}
+
+pub(super) fn will_be_partitioned(names: &Names<'_>) -> bool {
+    names
+        .notes
+        .contains_key(&(Subject::Table, STRATEGY.to_owned()))
 }
 
 pub(super) fn check_width(columns: usize) -> Result<()> {

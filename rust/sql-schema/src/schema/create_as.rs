@@ -244,7 +244,7 @@ impl Ddl<'_> {
         Execution::start(self.inputs(Arc::new(statement), Vec::new()), self.waiter.0)
     }
 
-    fn inputs(&self, statement: Arc<Statement>, parameters: Vec<Datum>) -> Inputs {
+    pub(super) fn inputs(&self, statement: Arc<Statement>, parameters: Vec<Datum>) -> Inputs {
         Inputs {
             statement,
             txn: Some(self.txn.clone()),

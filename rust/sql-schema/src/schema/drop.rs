@@ -1,5 +1,6 @@
 //! DROP TABLE and TRUNCATE.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use aurora_datum::{Error, Field, Result, SqlState};
@@ -7,6 +8,7 @@ use aurora_engine::{SchemaChange, Table};
 use sqlparser::ast;
 
 use super::{Ddl, reject};
+use crate::catalog::partitions::is_partitioned;
 use crate::catalog::{Serial, short_name};
 use crate::syntax::Privileges;
 
@@ -18,10 +20,21 @@ impl Ddl<'_> {
             self.drop_dependent_keys((table, None), cascade, |child, _| !is_dropped(child))?;
             self.drop_dependent_keys((table, None), true, |child, _| child.name != table.name)?;
         }
+        let mut parents = BTreeSet::new();
+        for table in tables {
+            parents.extend(
+                self.parent_table(table)?
+                    .filter(|parent| !is_dropped(parent))
+                    .map(|parent| parent.name.clone()),
+            );
+        }
         tables.iter().try_for_each(|table| {
             self.check_no_pending_events(&table.name, "DROP TABLE")?;
             self.change(&table.name, SchemaChange::Drop)
-        })
+        })?;
+        parents
+            .iter()
+            .try_for_each(|parent| self.note_new_partitions(parent, None))
     }
 
     pub(super) fn truncate(&self, truncate: &ast::Truncate) -> Result<()> {
@@ -56,12 +69,18 @@ impl Ddl<'_> {
         };
         let mut tables: Vec<Arc<Table>> = Vec::new();
         for target in table_names {
-            let table = self
-                .lock_checked(&self.table_name(&target.name)?, check)?
-                .table()
-                .clone();
-            if tables.iter().all(|other| other.id != table.id) {
-                tables.push(table);
+            let named = self.lock_checked(&self.table_name(&target.name)?, check)?;
+            if target.only && is_partitioned(named.table()) {
+                return Err(Error::new(
+                    SqlState::WRONG_OBJECT_TYPE,
+                    "cannot truncate only a partitioned table",
+                )
+                .with_hint("leave out ONLY"));
+            }
+            for table in self.lock_tree(named)? {
+                if tables.iter().all(|other| other.id != table.table().id) {
+                    tables.push(table.table().clone());
+                }
             }
         }
         while let Some((parent, child)) = outside_child(&tables) {

@@ -15,6 +15,7 @@ use super::constraints::{Constraint, Target};
 use super::keys::{converted_key, needs_key, reference_key};
 use super::names::{Names, index_specs};
 use super::objects::{Item, still_needed};
+use crate::catalog::partitions::is_partitioned;
 use crate::catalog::{ColumnDefault, SqlColumn, has_key, note, primary_key, short_name};
 
 use crate::error::{fail, syntax_error};
@@ -38,6 +39,13 @@ impl Ddl<'_> {
                 })
             })
             .transpose()?;
+        refuse(&[(
+            self.try_lock(&parent)?
+                .map_or(super::create::will_be_partitioned(names), |of| {
+                    is_partitioned(of.table())
+                }),
+            "a foreign key to a partitioned table",
+        )])?;
         let parent_key = other
             .as_ref()
             .map_or(table.key.to_vec(), |of| primary_key(of.table()));

@@ -8,9 +8,11 @@ use super::constraints::Target;
 use super::tables::{Tuned, parameter_text};
 use super::{Ddl, reject};
 use crate::bind::name_for;
-use crate::catalog::{SqlTable, note, tuning};
+use crate::catalog::partitions::is_partitioned;
+use crate::catalog::{SqlTable, is_unique_constraint, note, tuning};
 use crate::error::{OrSql, fail, undefined_object};
 use crate::syntax::name_of;
+use crate::syntax::tables::is_index_on_only;
 
 impl Ddl<'_> {
     /// With CONCURRENTLY, other sessions write to the table meanwhile.
@@ -53,6 +55,15 @@ impl Ddl<'_> {
         } else {
             (self.lock_owned(&on)?, "CREATE INDEX")
         };
+        if *concurrently && is_partitioned(table.table()) {
+            return fail(
+                SqlState::FEATURE_NOT_SUPPORTED,
+                format!(
+                    "cannot create index on partitioned table \"{}\" concurrently",
+                    table.short_name()
+                ),
+            );
+        }
         let _task = self.settings.begin_task(command, Some(&on));
         let target = Target::of(&table, &[]);
         let filter = predicate
@@ -107,7 +118,11 @@ impl Ddl<'_> {
             return self.create_online(&table, &spec, *if_not_exists, names.notes);
         }
         self.edit().create_index(table.name(), &spec).or_sql()?;
-        self.store_notes(table.name(), names)
+        self.store_notes(table.name(), names)?;
+        self.pass_down_members(
+            table.table(),
+            is_partitioned(table.table()) && is_index_on_only(self.text)?,
+        )
     }
 
     /// Builds an index and stores its notes, and never waits for a writer of the table.
@@ -137,6 +152,11 @@ impl Ddl<'_> {
         if !table.table().definition.referenced.is_empty() {
             self.drop_dependent_keys((table.table(), Some(&what)), cascade, |_, key| {
                 key.parent_index.as_deref() == Some(name)
+            })?;
+        }
+        if !is_unique_constraint(table.table(), name) {
+            self.each_counterpart(table.table(), name, &|partition, own| {
+                self.drop_index(&partition.table, own, cascade)
             })?;
         }
         self.change(table.name(), SchemaChange::DropIndex(name.to_owned()))

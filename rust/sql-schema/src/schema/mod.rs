@@ -21,6 +21,7 @@ mod lock;
 mod mysql;
 mod names;
 mod objects;
+mod partitions;
 mod recompute;
 mod rewrite;
 mod row_api;

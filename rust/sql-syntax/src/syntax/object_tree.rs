@@ -108,6 +108,8 @@ pub enum Creation {
 
 #[derive(Debug)]
 pub enum ObjectAction {
+    /// Names the index of a partition.
+    AttachIndex(Path),
     Rename(String),
     SetSchema(String),
     SetOwner(RoleName),

@@ -105,7 +105,7 @@ impl Reader<'_> {
             return Ok(None);
         };
         let is_optional = matches!(kind, Table | View | Sequence | Index) && self.take("if exists");
-        // No table has descendants.
+        // These actions never reach partitions.
         if kind == Table {
             self.take("only");
         }
@@ -124,6 +124,8 @@ impl Reader<'_> {
             && self.take("set schema")
         {
             ObjectAction::SetSchema(self.identifier()?)
+        } else if kind == Index && self.take("attach partition") {
+            ObjectAction::AttachIndex(self.path()?)
         } else if kind == Index
             && let Some(tuning) = self.tuning()?
         {

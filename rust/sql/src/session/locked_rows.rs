@@ -12,6 +12,7 @@ use aurora_session::{Engine, Transaction};
 
 use super::outcome::Outcome;
 use crate::catalog::SqlTable;
+use crate::catalog::partitions::is_partitioned;
 use crate::error::OrSql;
 use crate::execute::{Host, Via};
 use crate::plan::{Action, OutputColumn, Plan, RowLock, Statement};
@@ -35,7 +36,11 @@ fn final_locks(statement: &Statement) -> &[RowLock] {
     loop {
         plan = match plan {
             Plan::Limit { input, .. } | Plan::Compute { input, .. } => input,
-            Plan::Lock { locks, .. } => return locks,
+            Plan::Lock { locks, .. }
+                if locks.iter().all(|lock| !is_partitioned(lock.table.table())) =>
+            {
+                return locks;
+            }
             _ => return &[],
         };
     }

@@ -81,10 +81,12 @@ fn run_part<'p>(
             env.run_once(*earlier)?;
         }
     }
-    let shares_table = parts(run)
-        .filter(|part| *part.target.table == *table)
-        .count()
-        > 1;
+    // A part may name a partition of another part's table.
+    let shares_table = !run.statement.partitions.is_empty()
+        || parts(run)
+            .filter(|part| *part.target.table == *table)
+            .count()
+            > 1;
     if shares_table {
         changer.touched = Some(std::mem::take(&mut env.caches.compound.touched));
     }

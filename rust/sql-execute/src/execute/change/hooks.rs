@@ -34,6 +34,7 @@ impl<'p> Changer<'p> {
         run.statement.needs.routines == Some(Volatility::Volatile)
             || self.table.has_triggers()
             || !self.change.view_checks.is_empty()
+            || self.target.routes.is_some()
     }
 
     /// Called once for each target, before the source is read.
@@ -44,6 +45,10 @@ impl<'p> Changer<'p> {
     ) -> Result<()> {
         match self.table.has_triggers() {
             true => self.fire_before_statement(env, kind),
+            false if self.target.routes.is_some() => {
+                self.note_updated_columns(kind);
+                Ok(())
+            }
             false => Ok(()),
         }
     }
@@ -78,6 +83,7 @@ impl<'p> Changer<'p> {
         if self.table.has_triggers() {
             self.queue_after_row(env, event.into(), old)?;
         }
+        self.capture_for_target(env, event.into(), old.map(|old| (old, self.slots)))?;
         match event {
             RowEvent::Delete => Ok(()),
             RowEvent::Insert | RowEvent::Update => self.check_views(env),

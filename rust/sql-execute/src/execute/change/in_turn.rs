@@ -8,6 +8,7 @@ use aurora_engine::LockMode;
 use aurora_page::{KeyBuf, Value};
 
 use super::append::append;
+use super::hooks::RowEvent;
 use super::read_locks::{Pass, ReadLocks};
 use super::row::Assigned;
 use super::write::{Write, assign_auto_increment, stored_value};
@@ -15,7 +16,7 @@ use super::{Changer, end_statement, has_row};
 use crate::catalog::SqlTable;
 use crate::error::OrSql;
 use crate::execute::env::Env;
-use crate::execute::lock::{MAX_REREADS, key_in_slots};
+use crate::execute::lock::MAX_REREADS;
 use crate::execute::operator::Node;
 use crate::execute::rows::{is_identical, restore};
 use crate::execute::spill::{RowKeys, RowQueue};
@@ -33,6 +34,7 @@ pub(super) fn run<'p>(env: &mut Env<'_, 'p>, change: &'p Change, rules: &InTurn)
     let mut changers = Vec::new();
     for (target, kind) in change.targets() {
         let mut changer = Changer::new(env.run, change, target);
+        changer.hold_partitions(env)?;
         changer.before_statement(env, kind)?;
         changers.push(changer);
     }
@@ -192,7 +194,7 @@ fn insert<'p>(
         let (mut row, is_generated) = new_row(env, table, values, has_hooks)?;
         if has_hooks {
             restore(env.slots, &change.target.slots, &datums_of(table, &row)?);
-            if !changer.prepare_insert(env, &mut row)? {
+            if !changer.prepare_insert(env, &mut row, RowEvent::Insert)? {
                 continue;
             }
         }
@@ -306,7 +308,7 @@ impl<'p> Changer<'p> {
         for number in 0..source.len() {
             env.tick()?;
             restore(env.slots, &self.change.source.slots, source.row(number)?);
-            if let Some(key) = key_in_slots(env, self.table, self.slots)?
+            if let Some(key) = self.locate(env)?
                 && let (Some(row), at) = env.step(|engine, txn| {
                     Ok((engine.get(txn, self.table.table(), &key)?, txn.snapshot()))
                 })?
@@ -348,7 +350,7 @@ impl<'p> Changer<'p> {
             env.tick()?;
             let (old, values) = locked.rows.row(number)?.split_at(self.target.slots.len());
             restore(env.slots, &self.target.slots, old);
-            let Some(key) = key_in_slots(env, self.table, self.slots)? else {
+            let Some(key) = self.locate(env)? else {
                 continue;
             };
             let written = match locked.kind {
@@ -436,7 +438,10 @@ impl<'p> Changer<'p> {
         is_generated: bool,
         on_conflict: Option<&'p OnConflict>,
     ) -> Result<()> {
-        let (table, keys) = (self.table, on_conflict.map_or(&[][..], |of| &of.keys));
+        let (table, keys) = (
+            self.table,
+            on_conflict.map_or(&[][..], |of| self.conflict_keys(of)),
+        );
         let insert = Write::Insert(row);
         let Write::Insert(row) = &insert else {
             unreachable!("it was just made");

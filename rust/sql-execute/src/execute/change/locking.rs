@@ -7,7 +7,7 @@ use aurora_page::{KeyBuf, Lsn};
 
 use super::{Changer, has_row};
 use crate::execute::env::Env;
-use crate::execute::lock::{key_in_slots, lock_row, still_passes};
+use crate::execute::lock::{lock_row, still_passes};
 use crate::execute::rows::restore;
 use crate::execute::spill::RowQueue;
 use crate::plan::{ChangeKind, Expr, Plan};
@@ -18,7 +18,9 @@ const GROUP_ROWS: usize = 1024;
 impl<'p> Changer<'p> {
     /// The lock that an update with these assignments takes.
     pub(super) fn update_mode(&self, assignments: &[(usize, Expr)]) -> LockMode {
-        let columns = assignments.iter().map(|(position, _)| *position as u16);
+        let columns = assignments
+            .iter()
+            .map(|(position, _)| self.own_position(*position) as u16);
         self.table.table().update_lock_mode(columns)
     }
 
@@ -57,10 +59,16 @@ impl<'p> Changer<'p> {
         if rows.len() == 1 || matches!(kind, ChangeKind::Insert { .. } | ChangeKind::Merge { .. }) {
             return Ok(());
         }
-        let mut keys = Vec::new();
+        let (mut keys, mut last_leaf) = (Vec::new(), None);
         for next in number..rows.len().min(number + GROUP_ROWS) {
             restore(env.slots, &self.change.source.slots, rows.row(next)?);
-            keys.extend(key_in_slots(env, self.table, self.slots)?);
+            let key = self.locate(env)?;
+            // The rows of several partitions are locked singly.
+            if next > number && self.leaf != last_leaf {
+                return Ok(());
+            }
+            last_leaf = self.leaf;
+            keys.extend(key);
         }
         let (table, mode, mut unlocked) = (self.table.table(), self.lock_mode(kind), &keys[..]);
         let is_unchanged = env.at_newest(|env| {
@@ -92,7 +100,7 @@ impl<'p> Changer<'p> {
         let (ChangeKind::Update { recheck, .. } | ChangeKind::Delete { recheck }) = kind else {
             return Ok(None);
         };
-        let Some(key) = key_in_slots(env, self.table, self.slots)? else {
+        let Some(key) = self.locate(env)? else {
             return Ok(None);
         };
         if self.has_touched(&key)? {

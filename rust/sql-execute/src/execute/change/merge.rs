@@ -5,7 +5,7 @@ use aurora_page::Lsn;
 
 use super::Changer;
 use crate::execute::env::Env;
-use crate::execute::lock::{key_in_slots, still_passes};
+use crate::execute::lock::still_passes;
 use crate::plan::{ChangeKind, Expr, MergeArm};
 
 /// The action of the first WHEN clause that applies to the row in the slots.
@@ -31,7 +31,7 @@ impl<'p> Changer<'p> {
         recheck: &'p [Expr],
         (row, read_at): (&[Datum], Lsn),
     ) -> Result<()> {
-        let key = key_in_slots(env, self.table, self.slots)?;
+        let key = self.locate(env)?;
         let mut action = choose(env, arms, key.is_some())?;
         if let (Some(key), Some(kind)) = (&key, action) {
             if self.has_touched(key)? {

@@ -9,6 +9,8 @@
 //! | `row`, `generated`, `write` | the steps by which one row is inserted, updated or deleted |
 //! | `hooks`, `triggers` | triggers, policies and check options |
 //! | `append`, `upsert`, `merge`, `compound` | INSERT ... SELECT, ON CONFLICT, MERGE and changes within WITH |
+//! | `supplied` | COPY |
+//! | `partitions` | the partition of each row |
 //! | `in_turn`, `read_locks` | MySQL's rules |
 //! | `view` | what subqueries see meanwhile |
 //! | `writer_context` | the session's settings for the engine's checks |
@@ -21,8 +23,10 @@ mod in_turn;
 mod locking;
 mod merge;
 mod moved;
+mod partitions;
 pub(super) mod read_locks;
 mod row;
+pub(super) mod supplied;
 pub(super) mod triggers;
 mod upsert;
 mod view;
@@ -49,6 +53,10 @@ struct Changer<'p> {
     /// The table that stores the present row, and the slots of its columns.
     table: &'p SqlTable,
     slots: &'p [Slot],
+    /// Its index among the leaves of a partitioned target.
+    leaf: Option<usize>,
+    /// Set while an update deletes and inserts a row, to move it between partitions.
+    is_moving_row: bool,
     /// The rows that the statement has changed; `None` if it cannot meet a row twice.
     touched: Option<RowKeys<'p>>,
     /// The rows of the source whose target row was gone when it was locked.
@@ -73,6 +81,7 @@ pub(super) fn run<'p>(env: &mut Env<'_, 'p>, change: &'p Change) -> Result<(u64,
     if let Some(values) = changer.appended_values(env) {
         return Ok((append::run(env, change, values)?, changer.returned));
     }
+    changer.hold_partitions(env)?;
     changer.before_statement(env, &change.kind)?;
     match changer.needs_view(env) {
         true => env.holding_view(|env| changer.change_source(env))?,
@@ -92,7 +101,7 @@ fn end_statement<'p>(env: &mut Env<'_, 'p>, changers: &mut [Changer<'p>]) -> Res
     }
     if changers
         .iter()
-        .any(|changer| changer.table.table().has_indexes_or_constraints())
+        .any(|changer| changer.leaf.is_some() || changer.table.table().has_indexes_or_constraints())
     {
         check_constraints(env)?;
     }
@@ -118,6 +127,8 @@ impl<'p> Changer<'p> {
             target,
             table: &target.table,
             slots: &target.slots,
+            leaf: None,
+            is_moving_row: false,
             touched: may_meet_a_row_twice(change).then(RowKeys::default),
             missed: RowQueue::new(run, change.source.slots.len()),
             is_group_unchanged: false,
@@ -139,7 +150,7 @@ impl<'p> Changer<'p> {
     /// Whether something reads tables after the first write.
     fn needs_view(&self, env: &Env<'_, 'p>) -> bool {
         env.run.statement.needs.routines.is_some()
-            || env.reads_xmin(self.table)
+            || !env.run.statement.needs.xmin_of.is_empty()
             || self.change.exprs().into_iter().any(Expr::has_subquery)
     }
 

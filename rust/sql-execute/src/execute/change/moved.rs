@@ -9,7 +9,7 @@ use aurora_engine::Snapshot;
 use super::Changer;
 use crate::catalog::has_key;
 use crate::execute::env::Env;
-use crate::execute::lock::{MAX_REREADS, key_in_slots};
+use crate::execute::lock::MAX_REREADS;
 use crate::execute::rows::{KeySet, restore};
 use crate::execute::spill::{RowKeys, RowQueue};
 use crate::plan::{ChangeKind, Plan};
@@ -102,7 +102,7 @@ impl<'p> Changer<'p> {
     /// A hidden key never changes, and a lookup of the key cannot find a row that has another one.
     fn may_find_moved_rows(&self) -> bool {
         let plan = &self.change.source.plan;
-        has_key(self.target.table.table())
+        (has_key(self.target.table.table()) || self.target.routes.is_some())
             && !matches!(plan, Plan::Scan(scan) if scan.access.is_key_lookup(&scan.table))
             && !plan.has_operator(&|part| matches!(part, Plan::Lock { .. }))
     }
@@ -118,7 +118,7 @@ impl<'p> Changer<'p> {
 
     /// Whether the row in the slots has a key that another transaction has written since `first`.
     fn has_new_key(&mut self, env: &mut Env<'_, 'p>, first: &Snapshot) -> Result<bool> {
-        let Some(key) = key_in_slots(env, self.table, self.slots)? else {
+        let Some(key) = self.locate(env)? else {
             return Ok(false);
         };
         if self.has_touched(&key)? {

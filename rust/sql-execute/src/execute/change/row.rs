@@ -25,22 +25,29 @@ impl<'p> Changer<'p> {
         values: &'p [Option<Expr>],
         on_conflict: Option<&'p OnConflict>,
     ) -> Result<()> {
-        let (table, slots) = (&*self.target.table, &self.target.slots);
-        for (expr, slot) in values.iter().zip(slots) {
+        for (expr, slot) in values.iter().zip(&self.target.slots) {
             env.slots[*slot] = expr
                 .as_ref()
                 .map_or(Ok(Datum::Null), |expr| env.value(expr))?;
         }
+        self.insert_from_slots(env, values.iter().position(Option::is_none), on_conflict)
+    }
+
+    /// Inserts the row in the target's slots. The column at `numbered` gets the next auto-increment value.
+    pub(super) fn insert_from_slots(
+        &mut self,
+        env: &mut Env<'_, 'p>,
+        numbered: Option<usize>,
+        on_conflict: Option<&'p OnConflict>,
+    ) -> Result<()> {
+        let (table, slots) = (&*self.target.table, &self.target.slots);
+        let mut row = vec![Value::Null; slots.len()];
         // As in PostgreSQL, a row that is rejected has still used up its number.
-        let (mut row, numbered) = (
-            vec![Value::Null; values.len()],
-            values.iter().position(Option::is_none),
-        );
-        if let Some(at) = numbered {
+        if let Some(at) = numbered.filter(|_| self.target.routes.is_none()) {
             assign_auto_increment(env, table, &mut row)?;
             env.slots[slots[at]] = table.columns[at].to_datum(row[at].as_ref())?;
         }
-        if !self.prepare_insert(env, &mut row)? {
+        if !self.prepare_insert(env, &mut row, RowEvent::Insert)? {
             return Ok(());
         }
         if numbered.is_none() {
@@ -54,14 +61,22 @@ impl<'p> Changer<'p> {
     }
 
     /// Completes and checks a new row, and puts its stored form into `row`. Returns false if a trigger skips it.
+    /// The `cause` is an update if the row moves between partitions.
     pub(super) fn prepare_insert(
         &mut self,
         env: &mut Env<'_, 'p>,
         row: &mut Vec<Value>,
+        cause: RowEvent,
     ) -> Result<bool> {
+        self.route(env)?;
         let has_hooks = self.has_hooks(env.run);
         if has_hooks && !self.before_row(env, RowEvent::Insert, None)? {
             return Ok(false);
+        }
+        if self.has_left_partition(env)? {
+            return Err(Error::unsupported(
+                "moving row to another partition during a BEFORE FOR EACH ROW trigger",
+            ));
         }
         row.clear();
         for (position, slot) in self.slots.iter().enumerate() {
@@ -71,7 +86,7 @@ impl<'p> Changer<'p> {
         generated::complete_row(self.table, (env.slots, self.slots), row)
             .map_err(|error| self.with_row_in_slots(error, env))?;
         if has_hooks {
-            self.check_policies(env, RowEvent::Insert)?;
+            self.check_policies(env, cause)?;
         }
         Ok(true)
     }
@@ -134,11 +149,14 @@ impl<'p> Changer<'p> {
         let mut changes = Vec::with_capacity(assigned.len());
         for (position, value) in assigned {
             env.slots[self.target.slots[position]] = value;
-            changes.push((position as u16, Value::Null));
+            changes.push((self.own_position(position) as u16, Value::Null));
         }
         if let Some(old) = &old {
             if !self.before_row(env, RowEvent::Update, Some(old))? {
                 return Ok(false);
+            }
+            if self.has_left_partition(env)? {
+                return self.move_row(env, key, old);
             }
             for (position, (slot, old)) in (0..).zip(self.slots.iter().zip(old)) {
                 if !is_identical(&env.slots[*slot], old)

@@ -17,7 +17,7 @@ impl<'p> Changer<'p> {
         on_conflict: &'p OnConflict,
         row: Vec<Value>,
     ) -> Result<()> {
-        let (keys, insert) = (&on_conflict.keys[..], Write::Insert(row));
+        let (keys, insert) = (self.conflict_keys(on_conflict), Write::Insert(row));
         let Write::Insert(row) = &insert else {
             unreachable!("it was just made");
         };

@@ -52,6 +52,7 @@ impl<'p> Tree<'_, '_, 'p> {
                 .map(|(_, condition)| condition)
         };
         let mut details = vec![
+            ("One-Time Filter", self.conditions(&scan.gate)),
             ("Index Cond", self.conditions(conditions(true))),
             ("Filter", self.conditions(conditions(false))),
         ];

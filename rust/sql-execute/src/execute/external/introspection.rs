@@ -34,10 +34,7 @@ pub(super) const FUNCTIONS: &[(&str, Scalar)] = &[
         Ok(directory.relation(oid(&a[0])).map_or(Datum::Null, |of| Datum::Bool(matches!(of.kind, RelationKind::Table(_)))))
     }),
     // PostgreSQL gives null for an OID that no such object has.
-    ("pg_partition_root(regclass) regclass stable", |_, _| Ok(Datum::Null)),
-    ("pg_get_partition_constraintdef(oid) text stable", |_, _| Ok(Datum::Null)),
     ("pg_ts_config_is_visible pg_ts_parser_is_visible(oid) bool stable", |_, _| Ok(Datum::Null)),
-    ("pg_get_partkeydef(oid) text stable", |_, _| Ok(Datum::Null)),
     ("pg_ts_dict_is_visible pg_ts_template_is_visible(oid) bool stable", |env, a| {
         let d = env.directory()?;
         let found = d.extension("unaccent").filter(|of| of.oid == oid(&a[0]));
@@ -58,9 +55,6 @@ pub(super) const SETS: &[(&str, Set)] = &[
         let within = objects.databases().filter(|_| oid(&a[0]) == DEFAULT_TABLESPACE);
         Ok(within.map(|of| vec![Datum::Int(of.oid.into())]).collect())
     }),
-    // A table that is no partition has none.
-    ("pg_partition_ancestors(regclass) relid:regclass stable", |_, _| Ok(Vec::new())),
-    ("pg_partition_tree(regclass) relid:regclass parentrelid:regclass isleaf:bool level:int4 stable", |_, _| Ok(Vec::new())),
     ("pg_options_to_table(text[]) option_name:text option_value:text stable", |_, a| {
         Ok(items(&a[0]).iter().map(|option| match text(option).split_once('=') {
             Some((name, value)) => vec![Datum::text(name), Datum::text(value)],

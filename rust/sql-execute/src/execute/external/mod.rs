@@ -12,6 +12,7 @@
 //! | `relations` | the rows of the catalog's relations |
 //! | `introspection` | sizes, default privileges, and the objects that cannot exist here |
 //! | `privileges`, `access` | what a role may do |
+//! | `partitions` | the trees, keys and bounds of partitioned tables |
 //! | `sequences` | `nextval` and its relatives |
 //! | `session` | settings, advisory locks and signals to connections |
 //! | `transactions` | transaction IDs |
@@ -28,6 +29,7 @@ mod introspection;
 mod monitoring;
 mod mysql;
 mod object_names;
+mod partitions;
 mod privileges;
 mod procedures;
 mod properties;
@@ -50,9 +52,10 @@ use super::env::{Env, internal};
 use crate::system::FIRST_RELATION;
 use call::{Scalar, Set};
 
-const SCALARS: [&[(&str, Scalar)]; 17] = [
+const SCALARS: [&[(&str, Scalar)]; 18] = [
     session::FUNCTIONS,
     privileges::FUNCTIONS,
+    partitions::FUNCTIONS,
     reflection::FUNCTIONS,
     introspection::FUNCTIONS,
     procedures::FUNCTIONS,
@@ -69,10 +72,11 @@ const SCALARS: [&[(&str, Scalar)]; 17] = [
     access::FUNCTIONS,
     monitoring::FUNCTIONS,
 ];
-const SETS: [&[(&str, Set)]; 7] = [
+const SETS: [&[(&str, Set)]; 8] = [
     access::SETS,
     statistics::SETS,
     addresses::SETS,
+    partitions::SETS,
     introspection::SETS,
     session::SETS,
     sequences::SETS,

@@ -41,7 +41,9 @@ pub(crate) fn grouped_table<'p>(
         && plan.groupings.is_empty()
         && plan.presorted.is_empty();
     match &plan.input {
-        Plan::Scan(scan) if is_plain && starts_pushed(env, scan)? => Ok(Some(scan)),
+        Plan::Scan(scan) if is_plain && scan.gate.is_none() && starts_pushed(env, scan)? => {
+            Ok(Some(scan))
+        }
         _ => Ok(None),
     }
 }

@@ -36,7 +36,7 @@ pub(super) struct TableScan<'p> {
     given: Option<Box<KeySet<'p>>>,
     /// For each column, whether a condition reads it. It is empty until a row has been decoded in vain.
     is_tested: Vec<bool>,
-    /// The conditions with a subquery that are the same for all rows.
+    /// The gate of a partition, and the conditions with a subquery that are the same for all rows.
     gates: Vec<&'p Expr>,
     tally: Tally<'p>,
     /// The rows that have failed the conditions, in all runs.
@@ -85,7 +85,7 @@ impl<'p> TableScan<'p> {
             .take_while(|condition| condition.has_subquery())
             .filter(|condition| condition.slots().is_empty() && !condition.is_volatile());
         TableScan {
-            gates: gates.collect(),
+            gates: scan.gate.iter().chain(gates).collect(),
             tally: Tally::new(scan),
             scan,
             is_pushed: None,
@@ -185,15 +185,15 @@ impl<'p> Operator<'p> for TableScan<'p> {
     }
 
     fn open_filtered(&mut self, env: &mut Env<'_, 'p>, filters: &[KeyFilter]) -> Result<()> {
-        let is_pushed = match self.is_pushed {
-            Some(is_pushed) if self.scan.access.entries_max.is_none() => is_pushed,
-            _ => *self.is_pushed.insert(starts_pushed(env, self.scan)?),
-        };
         self.pushed = None;
         if is_shut(env, &self.gates)? {
             *self.reader.get_mut() = Reader::default();
             return Ok(());
         }
+        let is_pushed = match self.is_pushed {
+            Some(is_pushed) if self.scan.access.entries_max.is_none() => is_pushed,
+            _ => *self.is_pushed.insert(starts_pushed(env, self.scan)?),
+        };
         if is_pushed && let Some(rows) = PushedRows::start(env, self.scan, filters)? {
             self.pushed = Some(Box::new(rows));
             return Ok(());

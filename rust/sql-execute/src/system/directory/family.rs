@@ -7,6 +7,7 @@ use aurora_engine::{Table, temporary_owner};
 
 use super::entries::{Constraint, ConstraintKind, ConstraintState, Relation, RelationKind};
 use crate::catalog::mysql::{member_name, notes};
+use crate::catalog::partitions::parent_id;
 use crate::catalog::{
     FullName, Object, ObjectBody, Trigger, Used, hash_of, hashed_oid, is_system_schema, short_name,
     table_references,
@@ -63,6 +64,8 @@ pub(in crate::system) enum Key<'k> {
     Stored(&'k str),
     /// Its table's stable id.
     Stable(u64),
+    /// The stable id of the table whose partition it is.
+    PartitionOf(u64),
     /// The name in the engine of a foreign key's parent.
     ChildOf(&'k str),
     /// The same for a parent that does not exist yet.
@@ -223,6 +226,9 @@ fn table_keys(table: &Table, add: &mut impl FnMut(Key<'_>)) {
         add(Key::Temporary);
     }
     add(Key::Stable(table.stable_id().0));
+    if let Some(parent) = parent_id(table) {
+        add(Key::PartitionOf(parent));
+    }
     for key in &table.references {
         add(Key::ChildOf(&key.def.parent));
         let note: Option<notes::ReferenceNote> =

@@ -137,11 +137,9 @@ impl Builder<'_> {
 
     pub(super) fn add_rules(&mut self) {
         let table = self.table;
-        for check in table
-            .checks
-            .iter()
-            .filter(|check| !check.is_implied && !crate::catalog::is_domain_check(&check.name))
-        {
+        for check in table.checks.iter().filter(|check| {
+            !check.is_implied && !crate::catalog::partitions::is_hidden_check(&check.name)
+        }) {
             let kind = ConstraintKind::Check(
                 member_text(self.family.head(), table, &check.name, note::CONDITION)
                     .unwrap_or_else(|| sql_text(&check.condition, &table.schema)),
@@ -193,7 +191,7 @@ fn member_note(table: &Table, member: &str, label: &str) -> Option<String> {
 }
 
 /// A stored text with the present names of the table's columns.
-pub(super) fn named_text(table: &Table, text: &str) -> String {
+pub(in crate::system) fn named_text(table: &Table, text: &str) -> String {
     with_column_names(text, &|id| Some(quoted(&column_with_id(table, id)?.name)))
 }
 

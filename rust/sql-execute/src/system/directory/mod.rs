@@ -30,6 +30,7 @@ pub(super) use entries::{BuiltIn, FIRST_VIEW};
 pub use family::Family;
 pub(super) use family::Key;
 pub use inventory::Inventory;
+pub(super) use members::named_text;
 
 use crate::catalog::{
     Catalog, FullName, INFORMATION_SCHEMA, Object, Objects, PG_CATALOG, TemporarySchema,

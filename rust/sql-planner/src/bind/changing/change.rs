@@ -142,17 +142,15 @@ impl Binder<'_> {
     /// The rows of a table that a change applies to, joined with those of other tables.
     pub(crate) fn changed_rows(
         &mut self,
-        table: &ast::TableFactor,
+        factor: &ast::TableFactor,
         others: &[ast::TableWithJoins],
         condition: Option<&ast::Expr>,
     ) -> Result<(Target, Plan)> {
-        let (name, alias) = plain_table(table)?;
+        let (name, alias) = plain_table(factor)?;
         let table = self.table(name)?;
         let mut source = self.scan(table.clone(), alias)?;
-        let target = Target {
-            table,
-            slots: source.plan.own_slots(),
-        };
+        let target = self.target_of(table, source.plan.own_slots());
+        source = self.without_partitions(source, factor);
         if !others.is_empty() {
             source.plan = source
                 .plan

@@ -14,7 +14,7 @@ use crate::bind::system_columns::is_absent;
 use crate::bind::{Binder, Bound, syntax_error, unsupported};
 use crate::catalog::{SqlColumn, SqlTable};
 use crate::error::repeated_column;
-use crate::plan::{ChangeKind, ConflictAction, Expr, OnConflict, Plan, Target, UniqueKey};
+use crate::plan::{ChangeKind, ConflictAction, Expr, OnConflict, Plan, UniqueKey};
 use crate::syntax::tables::TriggerEvent;
 use crate::syntax::{Privileges, refuse};
 
@@ -168,7 +168,7 @@ impl Binder<'_> {
             on_conflict,
         };
         self.change(
-            Target { table, slots },
+            self.target_of(table, slots),
             source,
             kind,
             insert.returning.as_deref(),
@@ -324,6 +324,7 @@ impl Binder<'_> {
             aliased.map(|of| of.name.as_str()),
             conflict_target.as_ref(),
         )?;
+        let leaf_keys = self.leaf_keys(table, conflict_target.as_ref().map(|_| &keys[..]))?;
         if conflict_target.is_some() {
             self.need_on_target(table, Privileges::SELECT);
         }
@@ -334,6 +335,7 @@ impl Binder<'_> {
         else {
             return Ok(OnConflict {
                 keys,
+                leaf_keys,
                 action: ConflictAction::Nothing,
             });
         };
@@ -356,6 +358,7 @@ impl Binder<'_> {
             let condition = binder.where_clause(selection.as_ref())?.pop();
             Ok(OnConflict {
                 keys,
+                leaf_keys,
                 action: ConflictAction::Update {
                     excluded,
                     assignments,

@@ -7,10 +7,11 @@ use super::parts::listed_parts;
 use crate::bind::changing::change::is_default;
 use crate::bind::changing::insert::check_width;
 use crate::bind::from::plain_table;
+use crate::bind::partitions::is_only;
 use crate::bind::scope::Clause;
 use crate::bind::{Binder, Bound, syntax_error};
 use crate::catalog::SqlTable;
-use crate::plan::{ChangeKind, JoinKind, MergeArm, Target};
+use crate::plan::{ChangeKind, JoinKind, MergeArm};
 use crate::syntax::queries::{OVERRIDING, marker_among};
 use crate::syntax::refuse;
 
@@ -38,6 +39,10 @@ impl Binder<'_> {
         let (name, alias) = plain_table(table)?;
         let table = self.table(name)?;
         refuse(&[(self.changed_view.is_some(), "MERGE into a view")])?;
+        refuse(&[(
+            is_only(&merge.table) && self.tree_of(&table).is_some(),
+            "MERGE INTO ONLY a partitioned table",
+        )])?;
         let (existing, source) = (self.scan(table.clone(), alias)?, self.factor(source)?);
         self.level.scope = existing.scope;
         self.level.scope.extend(source.scope.clone())?;
@@ -69,10 +74,7 @@ impl Binder<'_> {
         } else {
             JoinKind::Inner
         };
-        let target = Target {
-            table,
-            slots: existing.plan.own_slots(),
-        };
+        let target = self.target_of(table, existing.plan.own_slots());
         let join = source.plan.joined(kind, existing.plan, recheck.clone());
         self.change(target, join, ChangeKind::Merge { arms, recheck }, None)
     }

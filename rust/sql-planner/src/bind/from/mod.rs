@@ -287,7 +287,7 @@ impl Binder<'_> {
         self.passed_locks.clear();
         let mut source = source.map_err(|error| self.locate(error, factor))?;
         self.note_derived(&mut source, first_need);
-        Ok(source)
+        Ok(self.without_partitions(source, factor))
     }
 
     fn unlocated_factor(&mut self, factor: &TableFactor) -> Result<Source> {
@@ -544,7 +544,7 @@ fn check_size(scope: &Scope) -> Result<()> {
     }
 }
 
-/// The name and alias of a table that has no other clause. ONLY changes nothing, because no table inherits.
+/// The name and alias of a table that has no other clause. The caller looks at ONLY.
 pub(super) fn plain_table(
     factor: &TableFactor,
 ) -> Result<(&ast::ObjectName, Option<&ast::TableAlias>)> {

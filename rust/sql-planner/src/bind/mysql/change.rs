@@ -98,7 +98,7 @@ impl Binder<'_> {
         let target = relation
             .table
             .clone()
-            .map(|(table, slots)| Target { table, slots });
+            .map(|(table, slots)| self.target_of(table, slots));
         target.map_or_else(|| not_updatable(&relation.name), Ok)
     }
 

@@ -14,7 +14,7 @@ use crate::bind::query::order::Tail;
 use crate::bind::scope::{Clause, Column, Relation, Scope};
 use crate::bind::{Binder, Bound, syntax_error, unsupported};
 use crate::catalog::{FullName, SqlTable};
-use crate::plan::{ChangeKind, ConflictAction, Expr, OnConflict, Plan, Target};
+use crate::plan::{ChangeKind, ConflictAction, Expr, OnConflict, Plan};
 use crate::syntax::{Dialect, name_of, name_parts, refuse};
 
 /// The rows to insert, the value of each listed column, and the tables that ON DUPLICATE KEY UPDATE can name besides.
@@ -133,12 +133,14 @@ impl Binder<'_> {
                 .map(|(key, ..)| key)
                 .collect()
         };
+        let leaf_keys = self.leaf_keys(&table, None)?;
         let on_conflict = action.map(|action| OnConflict {
             keys: keys(),
+            leaf_keys,
             action,
         });
         let target = (
-            Target { table, slots },
+            self.target_of(table, slots),
             ChangeKind::Insert {
                 values,
                 on_conflict,

@@ -15,9 +15,11 @@ use aurora_session::{Engine, Waiter};
 use sqlparser::ast::{self, CopySource};
 
 use super::{Ddl, ignoring_foreign_keys};
+use crate::bind::bind;
 use crate::catalog::SqlTable;
+use crate::catalog::partitions::is_partitioned;
 use crate::error::{OrSql, fail, syntax_error};
-use crate::execute::with_row_if_readable;
+use crate::execute::{InsertRow, insert_rows, with_row_if_readable};
 use crate::syntax::{self, Parsed, copy_clauses};
 use binary::Tuples;
 use ends::End;
@@ -89,6 +91,15 @@ impl Ddl<'_> {
                 columns,
             } if *to => {
                 let table = self.table(&self.table_name(name)?)?;
+                if is_partitioned(table.table()) {
+                    return fail(
+                        SqlState::WRONG_OBJECT_TYPE,
+                        format!(
+                            "cannot copy from partitioned table \"{}\"; use COPY (SELECT ...) TO",
+                            table.short_name()
+                        ),
+                    );
+                }
                 let positions = self.copied_columns(&table, columns)?.into_iter();
                 let listed: Vec<String> = positions
                     .map(|at| aurora_datum::quoted(&table.columns[at].name))
@@ -200,6 +211,28 @@ impl Ddl<'_> {
         output.finish().map(|()| count)
     }
 
+    /// Inserts rows as INSERT does, with triggers and into partitions. Returns how many it has inserted.
+    fn insert_through_executor(
+        &self,
+        table: &SqlTable,
+        supply: &mut dyn FnMut(&mut InsertRow<'_>) -> Result<()>,
+    ) -> Result<u64> {
+        let text = format!(
+            "INSERT INTO {} DEFAULT VALUES",
+            super::partitions::qualified(table.table())
+        );
+        let Parsed::Sql(tree) = syntax::parse(&text)? else {
+            unreachable!("the text is an insert");
+        };
+        let mut statement = self.binding(|names| bind(&text, &tree, names, &[]))?;
+        self.optimize(&mut statement)?;
+        insert_rows(
+            self.inputs(statement.into(), Vec::new()),
+            self.waiter.0,
+            supply,
+        )
+    }
+
     fn copy_from(
         &self,
         table: &SqlTable,
@@ -226,67 +259,77 @@ impl Ddl<'_> {
             end.name(),
         );
         let mut records = Reader::new(&mut *input, path, options)?;
-        let (mut rows, mut lines, mut count) = (
-            self.edit().append(table.table().clone()),
-            Lines::default(),
-            0,
-        );
+        let (mut lines, mut count, is_direct) = (Lines::default(), 0, !table.needs_executor());
         let task = self.settings.begin_task("COPY FROM", Some(table.name()));
+        let mut read = |insert: &mut InsertRow<'_>| {
+            self.evaluating(maker.slots, |evaluate| {
+                let mut record = Record::default();
+                if options.header != Header::Absent {
+                    records.next(&[], &mut record)?;
+                }
+                if options.header == Header::Matching {
+                    faults::match_header(&record, &names, options)?;
+                }
+                while records.next(&rules, &mut record)? {
+                    count += 1;
+                    if count % CHECK_ROWS == 0 {
+                        self.waiter.check_interrupt().or_sql()?;
+                    }
+                    if record.fields.len() != names.len() {
+                        return Err(faults::wrong_width(&record, &names, options));
+                    }
+                    if maker.wants(&record, evaluate)? {
+                        let row = match maker.row(&record, evaluate) {
+                            Err(error) if error.field(Field::Column).is_some() => {
+                                let row = maker.preview(&record, evaluate)?;
+                                Err(with_row_if_readable(
+                                    error,
+                                    &self.authority()?,
+                                    table,
+                                    &row,
+                                    self.context,
+                                ))
+                            }
+                            row => row,
+                        }?;
+                        lines.add_row(records.line());
+                        task.count_row();
+                        insert(row)?;
+                    }
+                }
+                Ok(())
+            })
+        };
+        let (mut rows, mut has_ended) = (self.edit().append(table.table().clone()), false);
         rows.blame_rows();
         rows.set_bulk_numbers(self.settings.bulk_numbers);
-        let read = self.evaluating(maker.slots, |evaluate| {
-            let mut record = Record::default();
-            if options.header != Header::Absent {
-                records.next(&[], &mut record)?;
-            }
-            if options.header == Header::Matching {
-                faults::match_header(&record, &names, options)?;
-            }
-            while records.next(&rules, &mut record)? {
-                count += 1;
-                if count % CHECK_ROWS == 0 {
-                    self.waiter.check_interrupt().or_sql()?;
-                }
-                if record.fields.len() != names.len() {
-                    return Err(faults::wrong_width(&record, &names, options));
-                }
-                if maker.wants(&record, evaluate)? {
-                    let row = match maker.row(&record, evaluate) {
-                        Err(error) if error.field(Field::Column).is_some() => {
-                            let row = maker.preview(&record, evaluate)?;
-                            Err(with_row_if_readable(
-                                error,
-                                &self.authority()?,
-                                table,
-                                &row,
-                                self.context,
-                            ))
-                        }
-                        row => row,
-                    }?;
-                    lines.add_row(records.line());
-                    task.count_row();
-                    rows.push(row).or_sql()?;
-                }
-            }
-            Ok(())
-        });
-        let last_line = records.line();
+        let read = match is_direct {
+            true => read(&mut |row| rows.push(row).or_sql()).map(|()| None),
+            false => self
+                .insert_through_executor(table, &mut |insert| {
+                    read(insert).inspect(|()| has_ended = true)
+                })
+                .map(Some),
+        };
+        let last_line = (!has_ended).then(|| records.line());
         let placed = |error, line: Option<u64>| match line {
             Some(line) => faults::at_line(error, path, table.short_name(), line),
             None => error,
         };
         // An error with a cause comes from the engine or the caller, and not from the last line.
-        read.map_err(|error| {
+        let inserted = read.map_err(|error| {
             let line = match std::error::Error::source(&error) {
-                Some(_) => lines.blamed(&error),
-                None => Some(last_line),
+                Some(_) if is_direct => lines.blamed(&error),
+                _ => last_line,
             };
             placed(error, line)
         })?;
         if let End::Client(_) = end {
             // The client may still give up after an end marker.
             io::copy(&mut input, &mut io::sink()).map_err(|error| io_error(error, path))?;
+        }
+        if let Some(count) = inserted {
+            return Ok(count);
         }
         self.settings
             .count(table.table(), crate::client::Event::Insert, lines.row_count);

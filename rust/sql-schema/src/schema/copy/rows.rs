@@ -28,6 +28,8 @@ pub(super) struct RowMaker<'a> {
     table: &'a SqlTable,
     context: &'a Context,
     is_binary: bool,
+    /// Whether the executor checks for nulls, after any triggers.
+    allows_null: bool,
     sources: Vec<Source>,
     domains: Vec<(usize, Expr)>,
     condition: Option<Expr>,
@@ -78,6 +80,7 @@ impl Ddl<'_> {
             table,
             context: self.context,
             is_binary,
+            allows_null: table.needs_executor(),
             sources,
             domains,
             condition: condition.map(|of| of.0),
@@ -157,14 +160,14 @@ impl RowMaker<'_> {
                         Some(value) => value,
                         None => {
                             let datum = self.read_field(record.field(*field), column)?;
-                            stored_value(table, position, &datum)?
+                            self.stored(position, &datum)?
                         }
                     }
                 }
-                Source::Default(expr) => stored_value(table, position, &evaluate(expr, &[])?)?,
+                Source::Default(expr) => self.stored(position, &evaluate(expr, &[])?)?,
                 Source::Name(field, of) => {
                     let name = self.look_up(record.field(*field), of, evaluate)?;
-                    stored_value(table, position, &name)?
+                    self.stored(position, &name)?
                 }
                 Source::Number => Value::Null,
             });
@@ -177,6 +180,14 @@ impl RowMaker<'_> {
             evaluate(test, &[value])?;
         }
         Ok(row)
+    }
+
+    #[inline]
+    fn stored(&self, position: usize, datum: &Datum) -> Result<Value> {
+        match datum {
+            Datum::Null if self.allows_null => Ok(Value::Null),
+            _ => stored_value(self.table, position, datum),
+        }
     }
 
     fn look_up<'e>(

@@ -83,7 +83,7 @@ fn needs_session(part: &Expr) -> bool {
         }
 }
 
-pub(super) fn check_immutable(bound: &Expr, message: &str) -> Result<()> {
+pub(in crate::schema) fn check_immutable(bound: &Expr, message: &str) -> Result<()> {
     match bound.contains(&|part| !counts_as_immutable(part) || reads_label(part)) {
         false => Ok(()),
         true => fail(SqlState::INVALID_OBJECT_DEFINITION, message),

@@ -6,6 +6,7 @@ mod generated;
 mod named_types;
 mod parts;
 
+pub(super) use expressions::check_immutable;
 pub(super) use expressions::{refresh_types, replace_types};
 pub(super) use generated::generation_of;
 pub(super) use named_types::parts_naming;

@@ -124,7 +124,7 @@ impl Ddl<'_> {
         };
         let table = match key.parent == design.name {
             true => None,
-            false => match self.parent_table(key)? {
+            false => match self.referenced_table(key)? {
                 None if key.member.is_none() && self.settings.mysql.foreign_key_checks => {
                     return fault(
                         1824,
@@ -170,7 +170,7 @@ impl Ddl<'_> {
     }
 
     /// Only a new foreign key needs a privilege and a lock.
-    fn parent_table(&self, key: &MySqlForeignKey) -> Result<Option<Arc<Table>>> {
+    fn referenced_table(&self, key: &MySqlForeignKey) -> Result<Option<Arc<Table>>> {
         let stored = key.parent.stored();
         let table = match self.catalog()?.table(&stored)? {
             Some(_) if key.member.is_none() => Some(self.lock_checked(&stored, |parent| {

@@ -8,6 +8,7 @@ use aurora_engine::Table;
 use super::find::{Found, Wanted};
 use super::routines::{callers, routines_using};
 use super::types::{is_row_type_used, row_oid};
+use crate::catalog::partitions::{is_partitioned, parent_id};
 use crate::catalog::{
     ColumnDefault, DEFAULT_DATABASE, FullName, Object, ObjectBody, Serial, TriggerTarget, Use,
     Used, View, declared_type, internal_name, is_unique_constraint, short_name,
@@ -347,11 +348,17 @@ fn dependents_but_triggers(directory: &Directory, item: &Item) -> (Vec<Item>, Ve
             others.extend(routines_using(directory, relation.oid));
         }
     }
+    let partitions = directory.inventory.partitions_of(table);
     let is_owned = |object: &&Arc<Object>| matches!(object.body, ObjectBody::Sequence(_, Some((owner, own))) if owner == table.stable_id().0 && id.is_none_or(|id| id == own));
     (
         objects(directory)
             .filter(is_owned)
             .map(|sequence| Item::Object(sequence.oid))
+            .chain(partitions.iter().map(|of| {
+                column.map_or(Item::Table(of.name.clone()), |column| {
+                    Item::Column(of.name.clone(), column.clone())
+                })
+            }))
             .collect(),
         others,
     )
@@ -443,6 +450,13 @@ pub(in crate::schema) fn check_row_type_unused(
     table: &Table,
     directory: impl FnOnce() -> Result<Directory>,
 ) -> Result<()> {
+    if is_partitioned(table) || parent_id(table).is_some() {
+        let what = format!(
+            "this change of table \"{}\", which has partitions or is one,",
+            short_name(&table.name)
+        );
+        return Err(Error::unsupported(what).with_hint("use ALTER TABLE in PostgreSQL's dialect"));
+    }
     if !is_row_type_used(table) || declared_with(&directory()?, row_oid(table)).is_empty() {
         return Ok(());
     }
@@ -488,6 +502,9 @@ impl Ddl<'_> {
         is_optional: bool,
         cascade: bool,
     ) -> Result<()> {
+        if kind == ObjectKind::Table {
+            self.lock_parents(names)?;
+        }
         let wanted = Wanted {
             kind,
             is_any: false,
@@ -529,6 +546,7 @@ impl Ddl<'_> {
                     // The statement may name it twice.
                     let table = self.lock(&table.name)?;
                     if table.table().index(&name).is_some() {
+                        self.check_index_is_own(table.table(), &name)?;
                         self.drop_index(&table, &name, cascade)?;
                     }
                 }
@@ -617,6 +635,7 @@ impl Ddl<'_> {
                     mut alteration => alteration.drop_constraint(name, true, cascade)?,
                 },
                 Item::Column(table, column) => alteration(table)?.with_row_type(|table| {
+                    self.check_outside_partition_key(&table.table, column, "drop")?;
                     table.drop_column(
                         &sqlparser::ast::Ident::with_quote('"', column),
                         true,

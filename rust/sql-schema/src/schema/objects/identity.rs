@@ -11,6 +11,7 @@ use super::dependents::{Item, naming};
 use super::find::Found;
 use super::renumber::Renumbering;
 use super::sequences::{no_column, owning_column};
+use crate::catalog::partitions::is_partitioned;
 use crate::catalog::{
     ColumnDefault, FullName, Object, ObjectBody, Rights, Sequence, Serial, SqlColumn, SqlTable,
     column_subject, internal_name, no_relation, note, visible_column,
@@ -141,7 +142,10 @@ impl Ddl<'_> {
         let column = &table.columns[position];
         let sequence = identity_sequence(column.ty, options)?;
         check_new_identity(column)?;
-        if !needs_own(sequence, Serial::of(table.table()).is_some()) {
+        if !needs_own(
+            sequence,
+            Serial::of(table.table()).is_some() || is_partitioned(table.table()),
+        ) {
             return Ok(false);
         }
         self.give_identity(table.name(), (column.name.clone(), None), sequence, always)

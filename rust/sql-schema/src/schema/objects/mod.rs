@@ -194,6 +194,7 @@ impl Ddl<'_> {
             return Ok(());
         };
         match action {
+            ObjectAction::AttachIndex(name) => self.attach_index(&found, name),
             ObjectAction::Rename(to) => self.rename(&found, to),
             ObjectAction::RenameColumn(column, to) => {
                 self.rename_view_column(found.object()?, column, to)

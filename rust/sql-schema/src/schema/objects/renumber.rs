@@ -6,6 +6,7 @@ use aurora_datum::{Declared, Definition, Domain, EnumType, Result, Type, UserTyp
 use aurora_engine::{Subject, Table, TableSpec};
 use rustc_hash::FxHashMap;
 
+use crate::catalog::partitions::{PARENT, parent_id};
 use crate::catalog::routines::{Callee, Routine};
 use crate::catalog::{
     Object, ObjectBody, TRIGGER_NOTE, TextCollation, Trigger, Use, Used, declared_type, note,
@@ -214,6 +215,14 @@ impl Ddl<'_> {
                     Some(trigger.note()),
                 )?;
             }
+        }
+        if let Some(parent) = parent_id(table).and_then(|old| numbers.tables.get(&old)) {
+            self.annotate(
+                &table.name,
+                aurora_engine::Subject::Table,
+                PARENT,
+                Some(parent.to_string()),
+            )?;
         }
         for (position, column) in table.schema.columns().iter().enumerate() {
             let Some(old) = table

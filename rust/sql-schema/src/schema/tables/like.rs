@@ -6,9 +6,10 @@
 use aurora_datum::{Result, SqlState, quoted};
 use aurora_engine::{Subject, Table};
 
+use crate::catalog::partitions::is_hidden_check;
 use crate::catalog::{
-    FullName, Guarded, column_subject, has_key, is_domain_check, is_unique_constraint, key_name,
-    note, tuning, visible_column, visible_indexes,
+    FullName, Guarded, column_subject, has_key, is_unique_constraint, key_name, note, tuning,
+    visible_column, visible_indexes,
 };
 use crate::error::fail;
 use crate::schema::Ddl;
@@ -44,7 +45,7 @@ impl Likeness {
     /// The names of the checks to be copied.
     fn checks<'t>(&self, table: &'t Table) -> impl Iterator<Item = &'t String> {
         let names = table.definition.checks.iter().map(|check| &check.name);
-        names.filter(move |name| self.includes("constraints") && !is_domain_check(name))
+        names.filter(move |name| self.includes("constraints") && !is_hidden_check(name))
     }
 
     /// The columns, the checks and the primary key.

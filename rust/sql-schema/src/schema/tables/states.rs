@@ -168,6 +168,10 @@ impl Alteration<'_> {
 
     pub fn alter_constraint(&mut self, name: &str, timing: Timing) -> Result<()> {
         let name = &*self.member(name);
+        self.ddl
+            .each_counterpart(self.table.table(), name, &|mut partition, own| {
+                partition.alter_constraint(own, timing)
+            })?;
         match has_foreign_key(self.table.table(), name) {
             true => self.apply(SchemaChange::SetTiming(name.to_owned(), timing)),
             false => self.wrong_constraint(name, "a foreign key constraint"),

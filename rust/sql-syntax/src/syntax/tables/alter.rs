@@ -12,11 +12,9 @@ use crate::syntax::reader::Reader;
 use crate::syntax::tokens::begins_with;
 
 /// The first words of actions, and the missing features that they belong to.
-const REFUSED: [(&str, &str); 13] = [
+const REFUSED: &[(&str, &str)] = &[
     ("inherit", "table inheritance"),
     ("no inherit", "table inheritance"),
-    ("attach partition", "partitioning"),
-    ("detach partition", "partitioning"),
     ("of", "a typed table"),
     ("not of", "a typed table"),
     ("enable rule", "a rule"),
@@ -33,8 +31,7 @@ impl Reader<'_> {
     pub(super) fn alter_table(&mut self) -> Result<Option<AlterTable>> {
         self.refuse(&["all in tablespace"])?;
         let is_optional = self.take("if exists");
-        // No table has descendants, so ONLY and the star change nothing.
-        self.take("only");
+        let is_only = self.take("only");
         let name = self.path()?;
         self.take_token(&Token::Mul);
         if begins_with(self.rest, "rename to") || begins_with(self.rest, "set schema") {
@@ -52,6 +49,7 @@ impl Reader<'_> {
         Ok(Some(AlterTable {
             name,
             is_optional,
+            is_only,
             actions,
         }))
     }
@@ -62,6 +60,9 @@ impl Reader<'_> {
             .find(|(words, _)| begins_with(self.rest, words))
         {
             return Err(Error::unsupported(feature));
+        }
+        if let Some(action) = self.partition_action()? {
+            return Ok(action);
         }
         if self.take("add") {
             return self.addition();

@@ -59,10 +59,16 @@ impl Reader<'_> {
             name: self.path()?,
             ..CreateTable::default()
         };
-        refuse(&[
-            (begins_with(self.rest, "of"), "a typed table"),
-            (begins_with(self.rest, "partition of"), "partitioning"),
-        ])?;
+        refuse(&[(begins_with(self.rest, "of"), "a typed table")])?;
+        if self.take("partition of") {
+            let parent = self.path()?;
+            if self.is_at_paren() {
+                create.elements = self.bracketed(|list| list.list_item()?.partition_element())?;
+            }
+            create.partition_of = Some((parent, self.partition_bound()?));
+            self.table_options(&mut create)?;
+            return self.check_finished().map(|()| Some(create));
+        }
         let (mut names, mut is_declared) = (Vec::new(), false);
         match self.rest {
             _ if !self.is_at_paren() => {}
@@ -78,7 +84,7 @@ impl Reader<'_> {
             }
         }
         self.table_options(&mut create)?;
-        if is_declared {
+        if is_declared || create.partition_by.is_some() {
             self.check_finished()?;
         } else {
             self.expect_word("as")?;
@@ -88,13 +94,11 @@ impl Reader<'_> {
     }
 
     fn table_options(&mut self, create: &mut CreateTable) -> Result<()> {
-        refuse(&[
-            (
-                begins_with(self.rest, "inherits"),
-                "table inheritance (INHERITS)",
-            ),
-            (begins_with(self.rest, "partition by"), "partitioning"),
-        ])?;
+        refuse(&[(
+            begins_with(self.rest, "inherits"),
+            "table inheritance (INHERITS)",
+        )])?;
+        create.partition_by = self.read_after("partition by", Self::partition_key)?;
         if self.take("using") {
             self.table_method()?;
         }
@@ -152,7 +156,7 @@ impl Reader<'_> {
         }
     }
 
-    fn table_element(mut self) -> Result<Element> {
+    pub(super) fn table_element(mut self) -> Result<Element> {
         if self.take("like") {
             self.like()
         } else if self.is_at_constraint() {

@@ -7,6 +7,7 @@ mod alter;
 mod create;
 mod elements;
 mod maintenance;
+mod partitions;
 mod statistics;
 mod tree;
 mod triggers;
@@ -17,6 +18,7 @@ use sqlparser::tokenizer::TokenWithSpan;
 
 pub use create::parse_element;
 pub use maintenance::{Maintenance, MaintenanceWork};
+pub use partitions::{PartitionBound, PartitionKey, RangeLimit, Strategy};
 pub use statistics::{StatisticsAction, StatisticsStatement};
 pub use tree::{
     AlterTable, Clauses, ColumnTuning, CreateTable, Element, OnCommit, ParameterChange,
@@ -26,6 +28,7 @@ pub use triggers::{
     ConstraintClauses, CreateTrigger, TriggerAction, TriggerEvent, TriggerMode, TriggerStatement,
     TriggerTiming, condition_with_ids,
 };
+pub use tuning::is_index_on_only;
 pub(super) use tuning::respell_index;
 
 use super::reader::Reader;

@@ -2,6 +2,7 @@
 
 use sqlparser::ast;
 
+use super::partitions::{PartitionBound, PartitionKey};
 use super::statistics::StatisticsStatement;
 use super::triggers::{TriggerMode, TriggerStatement};
 use crate::syntax::object_tree::{ObjectAction, Path};
@@ -42,6 +43,9 @@ pub struct CreateTable {
     pub elements: Vec<Element>,
     pub parameters: StorageParameters,
     pub on_commit: Option<OnCommit>,
+    pub partition_by: Option<PartitionKey>,
+    /// The parent and the bound. Its `elements` then only add to the parent's.
+    pub partition_of: Option<(Path, PartitionBound<ast::Expr>)>,
     /// Set for CREATE TABLE AS and SELECT INTO.
     pub source: Option<TableSource>,
     /// Set if one of those is explained: an EXPLAIN with the same options, whose own query means nothing.
@@ -82,11 +86,18 @@ pub struct AlterTable {
     pub name: Path,
     /// IF EXISTS.
     pub is_optional: bool,
+    /// Whether its partitions stay as they are.
+    pub is_only: bool,
     pub actions: Vec<TableAction>,
 }
 
 #[derive(Debug)]
 pub enum TableAction {
+    AttachPartition(Path, PartitionBound<ast::Expr>),
+    DetachPartition {
+        name: Path,
+        is_concurrent: bool,
+    },
     /// With the column, and whether it has IF EXISTS.
     DropExpression(String, bool),
     Parsed(Box<ast::AlterTableOperation>, Clauses),

@@ -6,7 +6,7 @@ use sqlparser::tokenizer::{Token, TokenWithSpan};
 use super::tree::{ColumnTuning, ParameterChange, StorageParameters, Tuning};
 use crate::error::{fail, undefined_object};
 use crate::syntax::reader::Reader;
-use crate::syntax::tokens::{begins_with, is_word};
+use crate::syntax::tokens::{begins_with, is_word, of_statement};
 
 impl Reader<'_> {
     /// Reads `(name = value, ...)`. A name alone stands for true.
@@ -142,4 +142,11 @@ pub(in crate::syntax) fn respell_index(
         }
     }
     Ok(kept)
+}
+
+/// Whether the text of a CREATE INDEX has ONLY before its table.
+pub fn is_index_on_only(text: &str) -> Result<bool> {
+    Ok(of_statement(text)?
+        .windows(2)
+        .any(|pair| begins_with(pair, "on only")))
 }

@@ -10,7 +10,7 @@ use crate::execute::lock::key_in_slots;
 use crate::execute::routine_depth;
 use crate::execute::rows::restore;
 use crate::execute::spill::RowQueue;
-use crate::plan::{ChangeKind, ConflictAction};
+use crate::plan::{ChangeKind, ConflictAction, Slot};
 use crate::syntax::tables::TriggerEvent::{self, Delete, Insert, Update};
 
 /// What a change does to its target, for the choice of triggers.
@@ -115,6 +115,42 @@ impl<'p> Changer<'p> {
                 .collect(),
             updated,
         }
+    }
+
+    /// For a partitioned table without triggers, whose partitions may have their own.
+    pub(in crate::execute::change) fn note_updated_columns(&mut self, kind: &ChangeKind) {
+        self.intent.updated = self.intent_of(kind).updated;
+    }
+
+    /// Adds the row of a partition to the transition tables of the partitioned target. The `old` row of an update comes with
+    /// the slots of its columns.
+    pub(in crate::execute::change) fn capture_for_target(
+        &self,
+        env: &mut Env<'_, 'p>,
+        event: TriggerEvent,
+        old: Option<(&[Datum], &[Slot])>,
+    ) -> Result<()> {
+        if self.leaf.is_none() || self.is_moving_row || !self.target.table.has_triggers() {
+            return Ok(());
+        }
+        env.with_events(|env, firing, events| {
+            let operation =
+                events.operation(firing, &self.target.table, event, &self.intent.updated)?;
+            if !events.has_transition_tables(operation) {
+                return Ok(());
+            }
+            let columns = || self.target.slots.iter();
+            let row = Vec::from_iter(columns().map(|slot| env.slots[*slot].clone()));
+            let old = old.map(|(old, slots)| {
+                Vec::from_iter(columns().map(|slot| {
+                    slots
+                        .iter()
+                        .position(|own| own == slot)
+                        .map_or(Datum::Null, |at| old[at].clone())
+                }))
+            });
+            events.capture(operation, sides(event, old.as_deref(), &row))
+        })
     }
 
     pub(in crate::execute::change) fn fire_before_statement(

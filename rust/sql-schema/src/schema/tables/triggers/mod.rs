@@ -1,6 +1,7 @@
 //! The statements on triggers.
 
 mod create;
+mod partitions;
 
 use aurora_datum::{Error, Result, SqlState};
 use aurora_engine::{HAS_TRIGGERS, Subject, Table};
@@ -69,6 +70,15 @@ impl Ddl<'_> {
         };
         let name = &statement.name;
         let old = trigger_named(target, name);
+        match (&statement.action, &old) {
+            (TriggerAction::Drop { .. }, Ok(old)) => {
+                partitions::check_is_own(old, "drop", SqlState::DEPENDENT_OBJECTS_STILL_EXIST)?
+            }
+            (TriggerAction::Rename(_), Ok(old)) => {
+                partitions::check_is_own(old, "rename", SqlState::FEATURE_NOT_SUPPORTED)?
+            }
+            _ => {}
+        }
         match &statement.action {
             TriggerAction::Create(create) => self.create_trigger(name, target, create),
             TriggerAction::Comment(text) => self.set_trigger(
@@ -196,6 +206,7 @@ impl Ddl<'_> {
     ) -> Result<()> {
         let view = match target {
             TriggerTarget::Table(table) => {
+                self.pass_down_trigger(table, name, new.as_ref())?;
                 return self.set_table_trigger(&table.name, name, new.as_ref());
             }
             TriggerTarget::View(view) => view,

@@ -1,0 +1,48 @@
+//! Inserts rows that the caller supplies, as COPY does for a table with triggers or partitions.
+
+use aurora_datum::Result;
+use aurora_page::Value;
+
+use super::write::end_numbering;
+use super::{Changer, end_statement};
+use crate::execute::env::{Run, internal};
+use crate::execute::{Host, Inputs, State};
+use crate::plan::Action;
+
+/// Inserts a row that has a stored value for each column. A null in the auto-increment column asks for the next number.
+pub type InsertRow<'a> = dyn FnMut(Vec<Value>) -> Result<()> + 'a;
+
+/// Runs an INSERT with the rows that `supply` passes in place of its own, and returns how many it has inserted. The caller
+/// has checked the privileges.
+pub fn insert_rows(
+    inputs: Inputs,
+    host: &dyn Host,
+    supply: &mut dyn FnMut(&mut InsertRow<'_>) -> Result<()>,
+) -> Result<u64> {
+    let run = Run::new(inputs);
+    let Action::Change(change) = &run.statement.action else {
+        return Err(internal("rows are supplied to a query"));
+    };
+    let (table, slots) = (&*change.target.table, &change.target.slots);
+    State::new(&run).enter(host, |env, _| {
+        let mut changer = Changer::new(env.run, change, &change.target);
+        changer.hold_partitions(env)?;
+        changer.before_statement(env, &change.kind)?;
+        let supplied = supply(&mut |row| {
+            env.tick()?;
+            for ((column, slot), value) in table.columns.iter().zip(slots).zip(&row) {
+                env.slots[*slot] = column.to_datum(value.as_ref())?;
+            }
+            let numbered = table
+                .table()
+                .auto
+                .map(usize::from)
+                .filter(|auto| row[*auto].is_null());
+            changer.insert_from_slots(env, numbered, None)
+        });
+        end_numbering(env, table, None);
+        supplied?;
+        end_statement(env, std::slice::from_mut(&mut changer))?;
+        Ok(changer.count)
+    })
+}

@@ -1,0 +1,294 @@
+//! Adds partitions to a table, and removes them.
+
+use std::sync::Arc;
+
+use aurora_datum::{Error, Result, SqlState};
+use aurora_engine::{Subject, Table, temporary_owner};
+use sqlparser::ast::{self, ColumnOption};
+
+use crate::catalog::partitions::{
+    BOUND, BOUND_CHECK, GENERATION, Member, MemberKind, PARENT, bound_note, is_partitioned,
+    parent_id,
+};
+use crate::catalog::{SqlTable, constraint_name, short_name, visible_column};
+use crate::error::fail;
+use crate::schema::Ddl;
+use crate::schema::objects::{Found, no_column};
+use crate::syntax::tables::{Element, PartitionBound};
+use crate::syntax::{ObjectKind, name_of};
+use crate::system::about_table;
+
+fn check_partitioned(table: &SqlTable) -> Result<()> {
+    match is_partitioned(table.table()) {
+        true => Ok(()),
+        false => fail(
+            SqlState::INVALID_OBJECT_DEFINITION,
+            format!("table \"{}\" is not partitioned", table.short_name()),
+        ),
+    }
+}
+
+impl Ddl<'_> {
+    /// Locks the table that PARTITION OF names.
+    pub(in crate::schema) fn lock_partitioned(&self, name: &[String]) -> Result<Arc<SqlTable>> {
+        let parent = self.lock_owned(&self.stored_name(name)?)?;
+        check_partitioned(&parent).map(|()| parent)
+    }
+
+    /// The columns and checks of a parent, with what PARTITION OF adds to them.
+    pub(in crate::schema) fn partition_elements(
+        &self,
+        parent: &[String],
+        added: &[Element],
+    ) -> Result<Vec<Element>> {
+        let mut elements = self
+            .likeness(parent, &["constraints", "defaults", "generated"])?
+            .elements()?;
+        let is_default = |of: &ast::ColumnOptionDef| matches!(of.option, ColumnOption::Default(_));
+        let check_name = |element: &Element| match element {
+            Element::Constraint(constraint, _) => match &**constraint {
+                ast::TableConstraint::Check(check) => check.name.as_ref().map(name_of),
+                _ => None,
+            },
+            _ => None,
+        };
+        for element in added {
+            let Element::Column(own, _) = element else {
+                // A check may repeat one of the parent's.
+                elements
+                    .retain(|of| check_name(of).is_none() || check_name(of) != check_name(element));
+                elements.push(element.clone());
+                continue;
+            };
+            let name = name_of(&own.name);
+            let inherited = elements.iter_mut().find_map(|of| match of {
+                Element::Column(def, _) if name_of(&def.name) == name => Some(def),
+                _ => None,
+            });
+            let options = &mut inherited.ok_or_else(|| no_column(&name))?.options;
+            options.retain(|of| !is_default(of) || !own.options.iter().any(is_default));
+            options.extend(own.options.iter().cloned());
+        }
+        Ok(elements)
+    }
+
+    /// Makes the table with this name in the engine a partition of a locked table.
+    pub(in crate::schema) fn attach_partition(
+        &self,
+        parent: &SqlTable,
+        name: &str,
+        bound: &PartitionBound<ast::Expr>,
+    ) -> Result<()> {
+        check_partitioned(parent)?;
+        let bound = self.new_bound(parent, short_name(name), bound);
+        let table = self.lock_owned(name)?;
+        if parent_id(table.table()).is_some() {
+            return fail(
+                SqlState::WRONG_OBJECT_TYPE,
+                format!("\"{}\" is already a partition", table.short_name()),
+            );
+        }
+        if self
+            .lock_tree(table.clone())?
+            .iter()
+            .any(|of| of.name() == parent.name())
+        {
+            return fail(
+                SqlState::DUPLICATE_TABLE,
+                "circular inheritance not allowed",
+            );
+        }
+        if temporary_owner(name) != temporary_owner(parent.name()) {
+            return fail(
+                SqlState::WRONG_OBJECT_TYPE,
+                "a partition and its table must both be temporary, or both be permanent",
+            );
+        }
+        check_columns(parent, &table)?;
+        check_checks(parent.table(), table.table())?;
+        self.allow_format_13()?;
+        self.annotate(name, Subject::Table, BOUND, Some(bound_note(&bound?)))?;
+        self.annotate(
+            name,
+            Subject::Table,
+            PARENT,
+            Some(parent.table().stable_id().0.to_string()),
+        )?;
+        self.enforce_bounds(
+            name,
+            Some("partition constraint of relation \"{}\" is violated by some row"),
+        )?;
+        self.note_new_partitions(parent.name(), Some(name))?;
+        self.inherit_triggers(parent.table(), name)?;
+        self.inherit(parent.table(), &Member::all_of(parent.table()), name)
+    }
+
+    pub(in crate::schema) fn detach_partition(
+        &self,
+        parent: &SqlTable,
+        name: &[String],
+        is_concurrent: bool,
+    ) -> Result<()> {
+        check_partitioned(parent)?;
+        if is_concurrent && !self.is_alone {
+            return fail(
+                SqlState::ACTIVE_SQL_TRANSACTION,
+                "ALTER TABLE ... DETACH CONCURRENTLY cannot run inside a transaction block",
+            );
+        }
+        let name = self.stored_name(name)?;
+        self.lock_checked(&name, |table| {
+            match parent_id(table) == Some(parent.table().stable_id().0) {
+                true => Ok(()),
+                false => fail(
+                    SqlState::UNDEFINED_TABLE,
+                    format!(
+                        "relation \"{}\" is not a partition of relation \"{}\"",
+                        short_name(&name),
+                        parent.short_name()
+                    ),
+                ),
+            }
+        })?;
+        self.annotate(&name, Subject::Table, PARENT, None)?;
+        self.annotate(&name, Subject::Table, BOUND, None)?;
+        self.enforce_bounds(&name, None)?;
+        self.drop_inherited_triggers(parent.table(), &name)?;
+        self.note_new_partitions(parent.name(), None)
+    }
+
+    /// Locks the parents of the tables that DROP TABLE names. Writers lock a parent before its partition, so the other order
+    /// would deadlock.
+    pub(in crate::schema) fn lock_parents(&self, names: &[Vec<String>]) -> Result<()> {
+        for name in names {
+            if let Ok(Some(Found::Table(table))) = self.find(ObjectKind::Table, name)
+                && self.require_owner_of(&table).is_ok()
+                && let Some(parent) = self.parent_table(&table)?
+            {
+                self.try_lock(&parent.name)?;
+            }
+        }
+        Ok(())
+    }
+
+    pub(in crate::schema) fn parent_table(&self, table: &Table) -> Result<Option<Arc<Table>>> {
+        match parent_id(table) {
+            Some(_) => Ok(self.inventory()?.parent_table(table).cloned()),
+            None => Ok(None),
+        }
+    }
+
+    /// Follows a change of a table's list of partitions: one was `added`, or else some were removed.
+    pub(in crate::schema) fn note_new_partitions(
+        &self,
+        parent: &str,
+        added: Option<&str>,
+    ) -> Result<()> {
+        let table = self.lock(parent)?;
+        let generation = table
+            .table()
+            .definition
+            .annotation(Subject::Table, GENERATION);
+        let next = generation
+            .and_then(|text| text.parse::<u64>().ok())
+            .unwrap_or(0)
+            + 1;
+        self.annotate(parent, Subject::Table, GENERATION, Some(next.to_string()))?;
+        let violation = "updated partition constraint for default partition \"{}\" would be violated by some row";
+        match self.inventory()?.default_partition(table.table()) {
+            Some(default) if added != Some(default.name.as_str()) => {
+                self.enforce_bounds(&default.name, added.map(|_| violation))
+            }
+            _ => Ok(()),
+        }
+    }
+
+    /// Gives the leaves at or below a table the checks for their present bounds. With the message for a `violation`, which has
+    /// `{}` for a leaf's name, their rows are tested.
+    fn enforce_bounds(&self, name: &str, violation: Option<&str>) -> Result<()> {
+        let tables = self.lock_tree(self.lock(name)?)?;
+        let directory = self.directory()?;
+        for leaf in tables.iter().filter(|of| !is_partitioned(of.table())) {
+            let condition = directory.partition_condition(leaf.table());
+            let checked = self.set_hidden_check(
+                leaf.name(),
+                BOUND_CHECK,
+                condition.as_deref(),
+                violation.is_some(),
+            );
+            checked.map_err(|error| match (error.state(), violation) {
+                (SqlState::CHECK_VIOLATION, Some(message)) => about_table(
+                    Error::new(error.state(), message.replace("{}", leaf.short_name())),
+                    leaf.name(),
+                ),
+                _ => error.without_position(),
+            })?;
+        }
+        Ok(())
+    }
+}
+
+fn check_columns(parent: &SqlTable, table: &SqlTable) -> Result<()> {
+    let (mismatch, shown) = (
+        |message: String| fail(SqlState::DATATYPE_MISMATCH, message),
+        table.short_name(),
+    );
+    if let Some(extra) = table
+        .columns
+        .iter()
+        .find(|of| !of.hidden && visible_column(&parent.columns, &of.name).is_none())
+    {
+        return mismatch(format!(
+            "table \"{shown}\" contains column \"{}\" not found in parent \"{}\"",
+            extra.name,
+            parent.short_name()
+        ));
+    }
+    for column in parent.columns.iter().filter(|of| !of.hidden) {
+        let name = &column.name;
+        let Some(own) = visible_column(&table.columns, name).map(|at| &table.columns[at]) else {
+            return mismatch(format!("child table is missing column \"{name}\""));
+        };
+        if own.declared() != column.declared() || own.mysql.is_some() {
+            return mismatch(format!(
+                "child table \"{shown}\" has different type for column \"{name}\""
+            ));
+        }
+        if own.collation.map(|of| of.oid) != column.collation.map(|of| of.oid) {
+            return fail(
+                SqlState("42P21"),
+                format!("child table \"{shown}\" has different collation for column \"{name}\""),
+            );
+        }
+        if own.nullable && !column.nullable {
+            return mismatch(format!(
+                "column \"{name}\" in child table must be marked NOT NULL"
+            ));
+        }
+        if own.generation.is_some() != column.generation.is_some() {
+            return mismatch(format!(
+                "column \"{name}\" must be a generated column in both tables, or in neither"
+            ));
+        }
+    }
+    Ok(())
+}
+
+fn check_checks(parent: &Table, table: &Table) -> Result<()> {
+    let is_missing =
+        |of: &Member| of.kind == MemberKind::Check && of.counterpart_in(table).is_none();
+    let Some(check) = Member::all_of(parent).into_iter().find(is_missing) else {
+        return Ok(());
+    };
+    let name = constraint_name(&check.name);
+    fail(
+        SqlState::DATATYPE_MISMATCH,
+        match table.definition.has_member(&check.name) {
+            true => format!(
+                "child table \"{}\" has different definition for check constraint \"{name}\"",
+                short_name(&table.name)
+            ),
+            false => format!("child table is missing constraint \"{name}\""),
+        },
+    )
+}

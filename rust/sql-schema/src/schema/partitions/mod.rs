@@ -1,0 +1,96 @@
+//! Partitioned tables. [`crate::catalog::partitions`] describes what they store.
+//!
+//! | module | contents |
+//! |---|---|
+//! | `key` | PARTITION BY |
+//! | `bounds` | the values of a bound, and its overlaps with others |
+//! | `attach` | PARTITION OF, ATTACH and DETACH |
+//! | `inherit` | the changes of a table that its partitions follow |
+
+mod attach;
+mod bounds;
+mod inherit;
+mod key;
+
+use std::sync::Arc;
+
+use aurora_datum::{Context, Result, Styles, quoted};
+use aurora_engine::{NewConstraint, SchemaChange, Table};
+
+use super::Ddl;
+use super::constraints::unstorable;
+use crate::catalog::partitions::is_partitioned;
+use crate::catalog::{FullName, SqlTable};
+use crate::error::OrSql;
+use crate::settings::Settings;
+use crate::syntax::parse_expr;
+
+pub(super) fn qualified(table: &Table) -> String {
+    let name = FullName::of_stored(&table.name);
+    format!("{}.{}", quoted(&name.schema), quoted(&name.name))
+}
+
+impl Ddl<'_> {
+    /// Locks the partitions directly below a locked table.
+    pub(super) fn lock_partitions(&self, table: &Table) -> Result<Vec<Arc<SqlTable>>> {
+        if !is_partitioned(table) {
+            return Ok(Vec::new());
+        }
+        let found = self.lock_found(|| Ok(self.inventory()?.partitions_of(table)))?;
+        found.iter().map(|of| self.table(&of.name)).collect()
+    }
+
+    /// A locked table and all partitions below it, which it locks. Parents come before their partitions.
+    pub(super) fn lock_tree(&self, table: Arc<SqlTable>) -> Result<Vec<Arc<SqlTable>>> {
+        let (mut all, mut next) = (vec![table], 0);
+        while let Some(table) = all.get(next).cloned() {
+            all.extend(self.lock_partitions(table.table())?);
+            next += 1;
+        }
+        Ok(all)
+    }
+
+    /// Replaces a hidden check, or drops it. The rows are tested only if it `validates` them.
+    fn set_hidden_check(
+        &self,
+        table: &str,
+        name: &str,
+        condition: Option<&str>,
+        validates: bool,
+    ) -> Result<()> {
+        let stored = self.table(table)?;
+        if stored.table().definition.has_member(name) {
+            self.change(table, SchemaChange::DropConstraint(name.to_owned()))?;
+        }
+        let Some(text) = condition else {
+            return Ok(());
+        };
+        // The text is in the default styles.
+        let (mut settings, context) = (Settings::clone(self.settings), &Context::default());
+        Arc::make_mut(&mut settings.path).styles = Styles::default();
+        let (ddl, tree) = (
+            Ddl {
+                text,
+                settings: &Arc::new(settings),
+                context,
+                ..*self
+            },
+            parse_expr(text)?,
+        );
+        let (bound, slots) = ddl.bind_stored(&tree, table, &stored.columns, true)?;
+        let condition = ddl
+            .stored_expr(&stored.columns, &bound, slots)
+            .ok_or_else(|| unstorable(&tree, "a partition key"))?;
+        let rule = NewConstraint::Check(aurora_engine::CheckSpec {
+            name: name.to_owned(),
+            condition,
+        });
+        self.edit()
+            .add_unchecked(table, &rule, &Default::default())
+            .or_sql()?;
+        match validates {
+            true => self.edit().check_rows(table, &rule).or_sql(),
+            false => Ok(()),
+        }
+    }
+}
