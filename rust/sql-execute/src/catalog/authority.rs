@@ -15,6 +15,7 @@ use super::guarded::{Guarded, Need, Needs};
 use super::identity::Identity;
 use super::names::{ADMIN, FullName, MAINTENANCE_DATABASE, User};
 use super::objects::{Objects, denied};
+use super::policies::Policy;
 use super::predefined::{DATABASE_OWNER, READ_ALL_DATA, SIGNAL_BACKEND};
 use super::reach::{Reach, dropped_column};
 use super::rights::{EVERYONE, Rights};
@@ -23,6 +24,7 @@ use super::temporary::TemporarySchema;
 use super::{Catalog, EngineCatalog, with_edits};
 use crate::error::fail;
 use crate::syntax::Privileges;
+use crate::syntax::routines::marked_routines;
 
 pub struct Authority<'a, W: Waiter> {
     /// The OID of the current user.
@@ -160,11 +162,19 @@ impl<'a, W: Waiter> Authority<'a, W> {
     pub fn require(&self, on: Guarded, any_of: Privileges) -> Result<()> {
         match self.is_superuser {
             true => Ok(()),
-            false => {
-                let present = self.as_it_is_now(&on)?;
-                self.check(&Need::new(on, any_of), present.as_ref())
-            }
+            false => self.require_need(&Need::new(on, any_of)),
         }
+    }
+
+    pub fn require_need(&self, need: &Need) -> Result<()> {
+        match self.is_superuser {
+            true => Ok(()),
+            false => self.check(need, self.as_it_is_now(&need.on)?.as_ref()),
+        }
+    }
+
+    pub fn is_limited_by_policies(&self, table: &Table) -> bool {
+        self.objects.is_limited_by_policies(self.role, table)
     }
 
     /// `is_time_travel` says that the session has chosen a point in the past to read.
@@ -192,11 +202,67 @@ impl<'a, W: Waiter> Authority<'a, W> {
         for need in &needs.privileges {
             let present = self.as_it_is_now(&need.on)?;
             self.check(need, present.as_ref())?;
+            if let (Some(_), Some(then), Some(Guarded::Table(table))) =
+                (&self.present, &needs.objects, &present)
+            {
+                self.check_policies_unchanged(need, then, table, is_time_travel)?;
+            }
             if let Some(reach) = reach.as_ref().filter(|_| need.any_of == Privileges::SELECT) {
                 self.check_reach(reach, (need, present.as_ref()), is_time_travel)?;
             }
         }
         Ok(())
+    }
+
+    /// A plan has the policies of its snapshot. If others apply by now, it might show rows that those hide.
+    fn check_policies_unchanged(
+        &self,
+        need: &Need,
+        then: &Objects,
+        present: &Table,
+        is_time_travel: bool,
+    ) -> Result<()> {
+        let (Guarded::Table(planned), Some(now)) = (
+            &need.on,
+            self.objects.policies_for(self.actor(need.view), present)?,
+        ) else {
+            return Ok(());
+        };
+        // A replaced function changes the meaning of a policy that calls it.
+        let meaning = |policies: &[Policy], objects: &Objects| {
+            let calls = policies
+                .iter()
+                .flat_map(Policy::conditions)
+                .flat_map(|of| marked_routines(&of.query));
+            let bodies =
+                calls.filter_map(|oid| Some(objects.get(oid)?.as_routine()?.source.clone()));
+            Vec::from_iter(policies.iter().map(Policy::note).chain(bodies))
+        };
+        let actor = need
+            .view
+            .and_then(|view| then.get(view))
+            .map_or(self.role, |view| view.rights.owner);
+        if then
+            .policies_for(actor, planned)?
+            .is_some_and(|old| meaning(&old, then) == meaning(&now, &self.objects))
+        {
+            return Ok(());
+        }
+        let on = &need.on;
+        match is_time_travel {
+            true => fail(
+                SqlState::INSUFFICIENT_PRIVILEGE,
+                format!(
+                    "permission denied for {on} at a point before its present row security policies; read a later point"
+                ),
+            ),
+            false => fail(
+                SqlState::SERIALIZATION_FAILURE,
+                format!(
+                    "the row security policies of {on} have changed since the snapshot; run the transaction again"
+                ),
+            ),
+        }
     }
 
     /// Refuses a read from before a grant, and one of a dropped column.
@@ -266,7 +332,12 @@ impl<'a, W: Waiter> Authority<'a, W> {
         }
         match objects.allows(actor, (on, &rights), need.any_of)
             || objects.allows_widely(actor, &need.on, need.any_of)
-        {
+            || need.is_by_column
+                && rights.covers(
+                    &objects.inherited_on(actor, (on, &rights)),
+                    &need.column_ids(),
+                    &|_, grant| grant.privileges.intersects(need.any_of),
+                ) {
             true => Ok(()),
             false => Err(denied(&need.on, need.any_of)),
         }
@@ -317,10 +388,7 @@ fn permit_if(is_allowed: bool, refusal: impl fmt::Display) -> Result<()> {
 
 /// What no longer exists is left to superusers.
 fn rights_of(present: Option<&Guarded>) -> Rights {
-    let nobody = || Rights {
-        owner: ADMIN,
-        grants: Some(Vec::new()),
-    };
+    let nobody = || Rights::with_grants(ADMIN, Some(Vec::new()));
     present.map_or_else(nobody, Guarded::rights)
 }
 

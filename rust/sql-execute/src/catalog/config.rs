@@ -48,7 +48,7 @@ impl DefaultPrivileges {
         DefaultPrivileges {
             oid,
             kind,
-            rights: Rights { owner, grants },
+            rights: Rights::with_grants(owner, grants),
         }
     }
 

@@ -39,6 +39,23 @@ impl Guarded {
         }
     }
 
+    /// The key of a column in [`Rights::columns`].
+    pub fn column_id(&self, name: &str) -> Option<u16> {
+        match self {
+            Guarded::Table(table) => {
+                Some(table.schema.columns().iter().find(|of| of.name == name)?.id)
+            }
+            Guarded::Object(object) => Some(
+                object
+                    .as_view()?
+                    .columns
+                    .iter()
+                    .position(|of| of.name == name)? as u16,
+            ),
+            Guarded::Serial(_) => None,
+        }
+    }
+
     /// The name of its schema.
     pub fn schema(&self) -> FullName {
         match self {
@@ -75,8 +92,10 @@ pub struct Need {
     pub any_of: Privileges,
     /// The view whose owner needs it, in place of the current user.
     pub view: Option<u32>,
-    /// The positions of the columns that a query reads from the table.
+    /// The positions of the columns that the statement reads or writes.
     pub columns: Vec<usize>,
+    /// Whether grants on those columns suffice.
+    pub is_by_column: bool,
 }
 
 impl Need {
@@ -87,7 +106,24 @@ impl Need {
             any_of,
             view: None,
             columns: Vec::new(),
+            is_by_column: false,
         }
+    }
+
+    pub fn on_columns(self, columns: Vec<usize>) -> Need {
+        Need {
+            columns,
+            is_by_column: true,
+            ..self
+        }
+    }
+
+    pub(super) fn column_ids(&self) -> Vec<u16> {
+        let id = |at: &usize| match &self.on {
+            Guarded::Table(table) => table.schema.columns()[*at].id,
+            _ => *at as u16,
+        };
+        self.columns.iter().map(id).collect()
     }
 }
 
@@ -97,6 +133,10 @@ pub struct Needs {
     pub privileges: Vec<Need>,
     /// Whether it calls `pg_notify`, which needs a place for its notifications.
     pub outbox: bool,
+    /// The name of a table whose policies are a part of the plan.
+    pub limited_table: Option<String>,
+    /// If any of its tables has row security: the user for whom the policies were chosen.
+    pub policy_user: Option<u32>,
     /// The highest volatility among the routines that it calls.
     pub routines: Option<Volatility>,
     /// The trees of the tables whose `xmin` it names.

@@ -68,7 +68,7 @@ pub use objects::{
 };
 pub use own_range::OwnRange;
 pub use references::table_references;
-pub use rights::{EVERYONE, Grant, Rights};
+pub use rights::{EVERYONE, Grant, Rights, policies};
 pub use role::{Membership, Role};
 pub use routines::{Language, Parameter, ParameterMode, Routine, RoutineKind};
 pub use sequence::Sequence;

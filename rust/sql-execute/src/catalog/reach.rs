@@ -50,8 +50,19 @@ impl Reach<'_> {
             let is_held = grant.grantee == EVERYONE || roles.contains(&grant.grantee);
             is_held && grant.allows_reads() && lasts(&grant)
         });
+        let lasts_on_column = |id: u16, grant: &Grant| {
+            grant.allows_reads()
+                && need.rights.on_column(id).iter().any(|old| {
+                    old.allows_reads()
+                        && (old.grantee, old.since_us) == (grant.grantee, grant.since_us)
+                })
+        };
         // MySQL can move a table to another database.
         is_granted
+            || need.is_by_column
+                && present
+                    .rights()
+                    .covers(&roles, &need.column_ids(), &lasts_on_column)
             || roles.contains(&READ_ALL_DATA)
             || [&need.on, present]
                 .iter()

@@ -8,6 +8,7 @@ use aurora_engine::Table;
 use super::column::SqlColumn;
 use super::names::ADMIN;
 use super::objects::{Object, ObjectBody, Use, Used, View};
+use super::policies::Policy;
 use super::rights::{EVERYONE, Rights};
 use super::routines::Routine;
 use super::storage::declared_type;
@@ -39,13 +40,8 @@ impl References {
 
     fn add_rights(&mut self, rights: &Rights) {
         self.0.insert(rights.owner);
-        self.0.extend(
-            rights
-                .grants
-                .iter()
-                .flatten()
-                .flat_map(|of| [of.grantee, of.grantor]),
-        );
+        self.0
+            .extend(rights.listed().flat_map(|of| [of.grantee, of.grantor]));
     }
 
     fn add_view(&mut self, view: &View) {
@@ -130,6 +126,10 @@ pub fn table_references(table: &Table) -> BTreeSet<u32> {
     let mut all = References::default();
     all.add_rights(&Rights::of_table(table));
     all.add_rights(&Rights::of_serial(table));
+    for policy in Policy::listed(table) {
+        all.0.extend(&policy.roles);
+        policy.conditions().for_each(|of| all.add_view(of));
+    }
     all.0.extend(
         Trigger::of_table(table)
             .iter()

@@ -15,6 +15,9 @@ pub struct Role {
     /// Whether it has the privileges of the roles that it is a member of, without SET ROLE.
     pub inherits: bool,
     pub can_log_in: bool,
+    /// BYPASSRLS
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub bypasses_policies: bool,
     pub password: Option<Verifier>,
     /// A release that does not know it drops it when it changes the role, so it never outlives its password.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -64,6 +67,7 @@ impl Role {
                 Some(new) => new.as_ref().and_then(|new| new.mysql.clone()),
                 None => old.mysql_password,
             },
+            bypasses_policies: options.bypasses_policies.unwrap_or(old.bypasses_policies),
             member_of: old.member_of,
             wide_grants: old.wide_grants,
         }

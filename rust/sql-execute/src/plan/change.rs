@@ -8,7 +8,7 @@ use std::sync::Arc;
 use aurora_engine::Index;
 
 use crate::catalog::SqlTable;
-use crate::plan::{Expr, PartitionTree, Query, Slot};
+use crate::plan::{Expr, PartitionTree, PolicyCheck, Query, Slot};
 
 #[derive(Clone, Debug)]
 pub struct Change {
@@ -21,6 +21,7 @@ pub struct Change {
     pub in_turn: Option<InTurn>,
     /// The conditions that CHECK OPTION puts on each new row, with the names of their views.
     pub view_checks: Vec<(String, Expr)>,
+    pub policy_checks: Vec<PolicyCheck>,
 }
 
 /// Makes a change work as MySQL's do. An assignment sees those before it, constraints are checked after each row, a row
@@ -116,6 +117,7 @@ macro_rules! traversal {
         pub fn $exprs(&$($mutable)? self) -> Vec<&$($mutable)? Expr> {
             let mut all: Vec<_> = self.returning.$iter().collect();
             all.extend(self.view_checks.$iter().map(|(_, condition)| condition));
+            all.extend(self.policy_checks.$iter().map(|PolicyCheck { holds, .. }| holds));
             let others = self.in_turn.$iter().flat_map(|rules| rules.others.$iter());
             let mut kinds: Vec<_> = others.map(|(_, kind)| kind).collect();
             kinds.push(&$($mutable)? self.kind);

@@ -14,6 +14,7 @@ mod nulls;
 mod operator;
 mod partitions;
 mod routine;
+mod security;
 mod shape;
 mod slots;
 
@@ -41,6 +42,7 @@ pub use partitions::{
     Leaf, PARTITION_FUNCTION, Partition, PartitionKeyPart, PartitionTree, Partitioning,
 };
 pub use routine::{Fold, ProcedureCall, RoutineCall};
+pub use security::{CheckedRow, PolicyCheck};
 pub use shape::{FieldType, Firmness, MySqlField, Shape};
 pub use slots::{Slot, SlotSet};
 

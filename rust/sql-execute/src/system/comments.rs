@@ -8,7 +8,8 @@ use super::extensions::{PG_EXTENSION, PG_PROC, PLPGSQL_EXTENSION};
 use super::oids::{
     PG_AUTHID, PG_CLASS, PG_CONSTRAINT, PG_DATABASE, PG_NAMESPACE, PG_TRIGGER, PG_TYPE,
 };
-use crate::catalog::ObjectBody;
+use super::policies::PG_POLICY;
+use crate::catalog::{ObjectBody, policies};
 
 /// A comment.
 pub struct Described<'d> {
@@ -60,6 +61,17 @@ pub fn descriptions(d: &Directory) -> impl Iterator<Item = Described<'_>> {
             text: text.as_deref()?,
         })
     })
+    .chain(
+        d.relations()
+            .filter_map(|of| of.as_table())
+            .flat_map(|table| policies::comments(table))
+            .map(|(oid, text)| Described {
+                oid,
+                class: PG_POLICY,
+                column: 0,
+                text,
+            }),
+    )
     .chain([Described {
         oid: PLPGSQL_EXTENSION,
         class: PG_EXTENSION,

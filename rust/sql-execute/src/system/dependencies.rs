@@ -11,6 +11,7 @@ use super::extensions::{
 use super::oids::{
     PG_ATTRDEF, PG_CLASS, PG_CONSTRAINT, PG_NAMESPACE, PG_REWRITE, PG_TRIGGER, PG_TYPE,
 };
+use super::policies::PG_POLICY;
 use super::procedures::Defined;
 use super::rows::{Rows, row};
 use super::view_text::present_name;
@@ -53,6 +54,12 @@ pub(super) fn dependencies(directory: &Directory) -> Rows {
         .relations()
         .for_each(|relation| all.add_relation(relation));
     all.add_constraints();
+    for (table, oid, policy) in directory.policies() {
+        all.add((PG_POLICY, oid, 0), (PG_CLASS, table.oid, 0), AUTOMATIC);
+        policy
+            .conditions()
+            .for_each(|of| all.add_rule((PG_POLICY, oid, 0), of));
+    }
     directory.routines().for_each(|of| all.add_routine(of));
     all.add_triggers();
     all.add_extensions();

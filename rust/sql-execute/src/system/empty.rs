@@ -17,9 +17,6 @@ pub(super) const RELATIONS: &[Declaration] = &[
     empty(2613, "pg_largeobject", "loid:oid pageno:int4 data:bytea"),
     empty(2995, "pg_largeobject_metadata", "oid:oid lomowner:oid lomacl:text[]"),
     empty(6243, "pg_parameter_acl", "oid:oid parname:text paracl:text[]"),
-    empty(3256, "pg_policy",
-        "oid:oid polname:name polrelid:oid polcmd:\"char\" polpermissive:bool polroles:oid[] polqual:text \
-         polwithcheck:text"),
     empty(6104, "pg_publication",
         "oid:oid pubname:name pubowner:oid puballtables:bool pubinsert:bool pubupdate:bool pubdelete:bool \
          pubtruncate:bool pubviaroot:bool"),
@@ -41,9 +38,6 @@ pub(super) const RELATIONS: &[Declaration] = &[
     empty(FIRST, "pg_matviews",
         "schemaname:name matviewname:name matviewowner:name tablespace:name hasindexes:bool ispopulated:bool \
          definition:text"),
-    empty(FIRST + 1, "pg_policies",
-        "schemaname:name tablename:name policyname:name permissive:text roles:name[] cmd:text qual:text \
-         with_check:text"),
     empty(FIRST + 2, "pg_publication_tables",
         "pubname:name schemaname:name tablename:name attnames:name[] rowfilter:text"),
     empty(FIRST + 3, "pg_rules", "schemaname:name tablename:name rulename:name definition:text"),

@@ -36,6 +36,7 @@ mod oids;
 mod operators;
 mod partitions;
 mod pg_catalog;
+mod policies;
 mod procedures;
 mod roles;
 mod row_types;
@@ -90,6 +91,7 @@ fn declarations() -> impl Iterator<Item = (&'static str, &'static Declaration)> 
         .chain(monitoring::RELATIONS.into_iter().flatten())
         .chain(activity::RELATIONS)
         .chain(roles::RELATIONS)
+        .chain(policies::RELATIONS)
         .chain(user_types::RELATIONS)
         .chain(tuning::RELATIONS)
         .chain(partitions::RELATIONS)

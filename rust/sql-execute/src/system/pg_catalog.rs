@@ -21,6 +21,7 @@ use super::oids::{
     index_method,
 };
 use super::operators::equality;
+use super::policies::has_switch;
 use super::procedures::SQL_LANGUAGE;
 use super::row_types::{pseudo_types, row_types};
 use super::rows::{Cell, Declaration, Rows, relation, row};
@@ -28,6 +29,7 @@ use super::settings::settings;
 use super::tuning::parameter_array;
 use super::types::{alignment, is_by_value, operator_class, operator_classes, storage, types};
 use crate::catalog::partitions::parent_id;
+use crate::catalog::policies::{ENABLED, FORCED};
 use crate::catalog::tuning;
 use crate::syntax::parenthesized;
 
@@ -57,7 +59,7 @@ pub(super) const RELATIONS: &[Declaration] = &[
             of.oid, a.name, a.ty.oid(), d.statistics_target(of, number), a.ty.length(), number, i32::from(a.ty.element().is_some()), -1,
             a.modifier.code(), is_by_value(a.ty), alignment(a.ty), d.tuned_column(of, number, tuning::STORAGE).unwrap_or(storage(a.ty)),
             d.tuned_column(of, number, tuning::COMPRESSION).unwrap_or(""), a.not_null,
-            a.default.is_some(), a.missing.is_some(), a.identity, a.generated_in.map_or("", |_| "s"), false, !is_inherited(of), i32::from(is_inherited(of)), a.collation_oid(), (), parameter_array(d.tuned_column(of, number, tuning::OPTIONS)), (), a.missing,
+            a.default.is_some(), a.missing.is_some(), a.identity, a.generated_in.map_or("", |_| "s"), false, !is_inherited(of), i32::from(is_inherited(of)), a.collation_oid(), d.column_rights(of, &a.name).and_then(|rights| d.acl_of(rights)), parameter_array(d.tuned_column(of, number, tuning::OPTIONS)), (), a.missing,
         ]).collect()),
     relation(PG_ATTRDEF, "pg_attrdef", "oid:oid adrelid:oid adnum:int2 adbin:text",
         |d| d.all_attributes().filter_map(|(of, number, a)| Some(row![a.default_oid, of.oid, number, d.default_text(a)?])).collect()),
@@ -143,7 +145,7 @@ pub(super) const RELATIONS: &[Declaration] = &[
     relation(FIRST_VIEW + 1, "pg_tables",
         "schemaname:name tablename:name tableowner:name tablespace:name hasindexes:bool hasrules:bool hastriggers:bool rowsecurity:bool", |d| {
         let tables = d.relations().filter(|of| of.letter() == "r");
-        tables.map(|of| row![of.name.schema, of.name.name, d.role_name(d.owner(of.oid)), is_shared(of).then_some("pg_global"), of.is_indexed(), false, is_linked(of) || d.has_triggers(of), false]).collect()
+        tables.map(|of| row![of.name.schema, of.name.name, d.role_name(d.owner(of.oid)), is_shared(of).then_some("pg_global"), of.is_indexed(), false, is_linked(of) || d.has_triggers(of), has_switch(of, ENABLED)]).collect()
     }),
     relation(FIRST_VIEW + 2, "pg_views", "schemaname:name viewname:name viewowner:name definition:text",
         |d| d.relations().filter(|of| of.letter() == "v").map(|of| row![of.name.schema, of.name.name, d.role_name(d.owner(of.oid)), d.view_definition(of)]).collect()),
@@ -260,8 +262,8 @@ fn classes(d: &Directory) -> Rows {
             of.letter() == "v",
             is_linked(of) || d.has_triggers(of),
             is_partitioned && !d.partitions_of(of).is_empty(),
-            false,
-            false,
+            has_switch(of, ENABLED),
+            has_switch(of, FORCED),
             true,
             identity,
             d.parent_of(of).is_some(),

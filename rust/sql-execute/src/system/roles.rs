@@ -20,7 +20,7 @@ pub(super) const RELATIONS: &[Declaration] = &[
         "oid:oid rolname:name rolsuper:bool rolinherit:bool rolcreaterole:bool rolcreatedb:bool rolcanlogin:bool \
          rolreplication:bool rolbypassrls:bool rolconnlimit:int4 rolpassword:text rolvaliduntil:timestamptz",
         |d| d.objects.roles().map(|(of, role)| [
-            row![of.oid], attributes(of, role), row![false, connection_limit(of), role.password.clone().map(String::from), expiry(of)],
+            row![of.oid], attributes(of, role), row![role.bypasses_policies, connection_limit(of), role.password.clone().map(String::from), expiry(of)],
         ].concat()).collect()),
     relation(2964, "pg_db_role_setting", "setdatabase:oid setrole:oid setconfig:text[]", |d| {
         let holders = d.objects.non_relations().filter(|of| !of.config.settings.is_empty());
@@ -42,13 +42,13 @@ pub(super) const RELATIONS: &[Declaration] = &[
         "rolname:name rolsuper:bool rolinherit:bool rolcreaterole:bool rolcreatedb:bool rolcanlogin:bool rolreplication:bool \
          rolconnlimit:int4 rolpassword:text rolvaliduntil:timestamptz rolbypassrls:bool rolconfig:text[] oid:oid",
         |d| d.objects.roles().map(|(of, role)| [
-            attributes(of, role), row![connection_limit(of), HIDDEN_PASSWORD, expiry(of), false, settings(of, of.oid), of.oid],
+            attributes(of, role), row![connection_limit(of), HIDDEN_PASSWORD, expiry(of), role.bypasses_policies, settings(of, of.oid), of.oid],
         ].concat()).collect()),
     relation(FIRST_VIEW + 400, "pg_user",
         "usename:name usesysid:oid usecreatedb:bool usesuper:bool userepl:bool usebypassrls:bool passwd:text \
          valuntil:timestamptz useconfig:text[]",
         |d| d.objects.roles().filter(|(_, role)| role.can_log_in).map(|(of, role)| row![
-            of.name.name, of.oid, role.creates_databases, role.is_superuser, false, false, HIDDEN_PASSWORD, expiry(of), settings(of, of.oid),
+            of.name.name, of.oid, role.creates_databases, role.is_superuser, false, role.bypasses_policies, HIDDEN_PASSWORD, expiry(of), settings(of, of.oid),
         ]).collect()),
 ];
 
@@ -164,7 +164,7 @@ impl Directory {
         })
     }
 
-    fn acl_of(&self, rights: Rights) -> Option<Datum> {
+    pub(super) fn acl_of(&self, rights: Rights) -> Option<Datum> {
         let item = |grant: Grant| {
             let (grantee, grantor) = (
                 self.grantee_name(grant.grantee),

@@ -27,6 +27,7 @@ mod names;
 mod needs;
 mod partial_index;
 mod partitions;
+mod policies;
 mod query;
 mod routine;
 mod scope;
@@ -101,6 +102,7 @@ struct Binder<'a> {
     writes: bool,
     uses_insert_id: bool,
     needs: Needs,
+    security: policies::Security,
     procedure: Option<Arc<crate::plan::ProcedureCall>>,
     /// The trees of the tables whose `xmin` is named.
     xmin_of: RefCell<BTreeSet<ObjectId>>,
@@ -152,6 +154,7 @@ pub use function::overloads::{marked_on_row, marked_query};
 pub use names::Namespace;
 pub use partial_index::{conjuncts, stored_form, unproven_parts};
 pub use partitions::{bind_partition_key, comparable_bound};
+pub use policies::bind_policy;
 pub use query::column_name::name_for;
 pub use routine::{
     BodyStatement, Support, bind_body_statement, bind_parameter_default, bind_row_type,
@@ -171,7 +174,7 @@ pub fn bind(
 ) -> Result<Statement> {
     let mut binder = Binder::of_statement(text, names, parameters);
     let (action, columns) = binder.statement(tree)?;
-    Ok(binder.finish(action, columns))
+    binder.finish(action, columns)
 }
 
 /// Binds the query of a schema change. Also returns the relations and types that it names.
@@ -204,7 +207,7 @@ fn query_with_uses(mut binder: Binder<'_>, query: &ast::Query) -> Result<(Statem
         !binder.parameters.is_empty(),
         "a parameter in this statement",
     )])?;
-    Ok((binder.finish(action, columns), uses))
+    Ok((binder.finish(action, columns)?, uses))
 }
 
 /// Binds a column's stored default. Returns it with the number of slots that it needs.
@@ -412,7 +415,11 @@ impl<'a> Binder<'a> {
         Ok((Action::Query(rows.into_query()), Some(columns)))
     }
 
-    fn finish(mut self, action: Action, columns: Option<Vec<OutputColumn>>) -> Statement {
+    fn finish(
+        mut self,
+        mut action: Action,
+        columns: Option<Vec<OutputColumn>>,
+    ) -> Result<Statement> {
         self.note_columns_read(&action);
         let known = |ty| if ty == Type::Unknown { Type::Text } else { ty };
         let forgives = match &action {
@@ -422,7 +429,8 @@ impl<'a> Binder<'a> {
                 .as_ref()
                 .is_some_and(|rules| rules.skips_violations),
         };
-        Statement {
+        self.add_policies(&mut action)?;
+        Ok(Statement {
             forgives,
             action,
             columns,
@@ -441,7 +449,7 @@ impl<'a> Binder<'a> {
                 xmin_of: self.xmin_of.into_inner().into_iter().collect(),
                 ..self.needs
             },
-        }
+        })
     }
 
     fn is_mysql(&self) -> bool {

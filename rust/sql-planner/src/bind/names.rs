@@ -322,6 +322,7 @@ impl<'a> Binder<'a> {
             Some(used) => (used.name.clone(), self.find_used(used)?),
             None => self.find(parts)?,
         };
+        let need = self.needs.privileges.len();
         self.need_to_read(&found);
         let (mut table, mut table_oid) = (None, None);
         let (mut rows, target) = match found {
@@ -341,7 +342,14 @@ impl<'a> Binder<'a> {
                     },
                     None => self.sequence_rows(object.oid, alias)?,
                 };
-                (rows, Used::Relation(object.oid))
+                (
+                    if object.rights.columns.is_empty() {
+                        rows
+                    } else {
+                        self.reading_by_column(need, rows)
+                    },
+                    Used::Relation(object.oid),
+                )
             }
             Found::Serial(oid) => (self.sequence_rows(oid, alias)?, Used::Relation(oid)),
             Found::System(function) => {
@@ -402,7 +410,7 @@ impl<'a> Binder<'a> {
     }
 
     /// A relation's columns as a view knows them. So `*` keeps its meaning, and columns can be renamed.
-    fn recorded_columns(
+    pub(super) fn recorded_columns(
         &mut self,
         used: &Use,
         target: Used,

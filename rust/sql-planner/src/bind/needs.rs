@@ -3,15 +3,21 @@
 use aurora_datum::Volatility;
 use std::cell::RefCell;
 
-use crate::bind::Binder;
+use crate::bind::{Binder, Rows};
 use crate::catalog::{FullName, Guarded, Need, Serial, SqlTable};
-use crate::plan::{Action, Change, ChangeKind, ConflictAction, Expr, Plan, Slot, SlotSet};
+use crate::plan::{
+    Action, Change, ChangeKind, ConflictAction, Expr, OnConflict, Plan, Slot, SlotSet,
+};
 use crate::syntax::Privileges;
 
 impl Binder<'_> {
     /// The view whose query is being bound.
     fn view(&self) -> Option<u32> {
-        self.views.last().map(|view| view.oid)
+        // The condition of a policy is bound as a view with OID 0, unless a real view leads to its table.
+        self.views
+            .last()
+            .map(|view| view.oid)
+            .filter(|oid| *oid != 0)
     }
 
     pub(super) fn need(&mut self, on: Guarded, any_of: Privileges) {
@@ -24,8 +30,38 @@ impl Binder<'_> {
 
     /// A query needs SELECT on a table whose columns are in these slots.
     pub(super) fn need_to_scan(&mut self, table: &SqlTable, slots: Vec<Slot>) {
+        self.security
+            .views
+            .extend(slots.first().copied().zip(self.view()));
         self.scanned.push((self.needs.privileges.len(), slots));
         self.need(Guarded::Table(table.table().clone()), Privileges::SELECT);
+    }
+
+    /// Gives the columns of a view new slots, so that the reads of its own query do not count for the need with this index.
+    pub(super) fn reading_by_column(&mut self, need: usize, rows: Rows) -> Rows {
+        let columns = self.fresh_columns(&rows.columns);
+        let values = columns
+            .iter()
+            .zip(&rows.columns)
+            .map(|(new, old)| (new.slot, old.expr()))
+            .collect();
+        let rows = Rows::new(rows.plan.computing(values), columns);
+        self.scanned.push((need, rows.slots()));
+        rows
+    }
+
+    /// Notes a privilege on some columns of a table, or on any one if none is given.
+    pub(super) fn need_on_columns(
+        &mut self,
+        table: &SqlTable,
+        any_of: Privileges,
+        columns: Vec<usize>,
+    ) {
+        let need = Need::new(table.guarded(), any_of).on_columns(columns);
+        self.needs.privileges.push(Need {
+            view: self.view(),
+            ..need
+        });
     }
 
     /// Adds the columns that the statement reads to those needs. The optimizer's plan would not do: it can sort by a
@@ -44,7 +80,10 @@ impl Binder<'_> {
         };
         for (need, slots) in self.scanned.drain(..) {
             let positions = (0..slots.len()).filter(|position| read.contains(&slots[*position]));
-            self.needs.privileges[need].columns = positions.collect();
+            let need = &mut self.needs.privileges[need];
+            // A change through a view has made it another privilege.
+            (need.columns, need.is_by_column) =
+                (positions.collect(), need.any_of == Privileges::SELECT);
         }
     }
 
@@ -68,10 +107,10 @@ impl Binder<'_> {
     }
 
     /// Through a view, the user needs a privilege on the view, and each view's owner on the relation below it.
-    pub(super) fn need_on_target(&mut self, table: &SqlTable, any_of: Privileges) {
+    fn need_on_target(&mut self, table: &SqlTable, any_of: Privileges, columns: Vec<usize>) {
         match self.changed_view.as_ref().map(|view| view.needs.clone()) {
             Some(layers) => layers.for_each(|layer| self.need_also(layer, any_of)),
-            None => self.need(table.guarded(), any_of),
+            None => self.need_on_columns(table, any_of, columns),
         }
     }
 
@@ -97,22 +136,45 @@ impl Binder<'_> {
     }
 
     pub(super) fn need_for_change(&mut self, change: &Change) {
-        let read = slots_of_change(change);
+        let mut read = slots_of_change(change);
+        // A subquery's select list can pass a column of the target on. A view's own select list does so too.
+        read.extend(self.passed.iter().filter(|_| self.changed_view.is_none()));
+        let (inserted, compared) = (
+            std::mem::take(&mut self.security.inserted),
+            self.security.compared.take(),
+        );
+        read.extend(compared.iter().flatten().map(|at| change.target.slots[*at]));
         for (target, kind) in change.targets() {
             if target.table.has_triggers() {
                 self.needs.routines = Some(Volatility::Volatile);
             }
             let mut wanted = privileges_for(kind);
             let view = self.changed_view.as_ref();
-            let is_read = target.slots.iter().any(|slot| read.contains(slot))
+            let is_read = compared.is_some()
+                || target.slots.iter().any(|slot| read.contains(slot))
                 || view.is_some_and(|view| view.is_read(&read));
+            self.security
+                .read_targets
+                .extend(is_read.then_some(target.slots[0]));
             wanted.extend((is_read || wanted.is_empty()).then_some(Privileges::SELECT));
             // The view was bound as if it were read, which has noted SELECT on each of its layers.
             for layer in view.map_or(0..0, |view| view.needs.clone()) {
                 self.needs.privileges[layer].any_of = wanted[0];
             }
             for any_of in wanted {
-                self.need_on_target(&target.table, any_of);
+                let columns = match any_of {
+                    Privileges::INSERT => inserted.clone(),
+                    Privileges::UPDATE => kind
+                        .actions()
+                        .into_iter()
+                        .flat_map(assignments_of)
+                        .map(|(at, _)| *at)
+                        .collect(),
+                    _ => (0..target.slots.len())
+                        .filter(|at| read.contains(&target.slots[*at]))
+                        .collect(),
+                };
+                self.need_on_target(&target.table, any_of, columns);
             }
         }
         let table = change.target.table.table().clone();
@@ -131,6 +193,21 @@ impl Binder<'_> {
                 Privileges::USAGE | Privileges::UPDATE,
             );
         }
+    }
+}
+
+fn assignments_of(kind: &ChangeKind) -> &[(usize, Expr)] {
+    match kind {
+        ChangeKind::Update { assignments, .. }
+        | ChangeKind::Insert {
+            on_conflict:
+                Some(OnConflict {
+                    action: ConflictAction::Update { assignments, .. },
+                    ..
+                }),
+            ..
+        } => assignments,
+        _ => &[],
     }
 }
 

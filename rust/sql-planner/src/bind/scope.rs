@@ -62,6 +62,16 @@ impl Column {
     }
 }
 
+pub(super) fn shape_in_postgres(column: &SqlColumn) -> Shape {
+    Shape {
+        collation: column
+            .collation
+            .map_or(Derivation::Database, Derivation::Implicit),
+        domain: column.domain,
+        ..Shape::default()
+    }
+}
+
 /// Marks columns as all those of the relation with this OID.
 pub(super) fn set_base(columns: &mut [Column], relation: u32) {
     for (column, number) in columns.iter_mut().zip(1..=u16::MAX) {
@@ -330,13 +340,7 @@ impl Binder<'_> {
                     {
                         mysql::shape_of(column)
                     } else {
-                        Shape {
-                            collation: column
-                                .collation
-                                .map_or(Derivation::Database, Derivation::Implicit),
-                            domain: column.domain,
-                            ..Shape::default()
-                        }
+                        shape_in_postgres(column)
                     },
                 });
             }

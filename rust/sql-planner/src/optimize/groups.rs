@@ -334,14 +334,15 @@ fn over(aggregate: &Aggregate, input: Plan) -> Aggregate {
 pub(super) fn is_repeatable(plan: &Plan) -> bool {
     let mut found = plan.is_volatile();
     plan.walk(&mut |part| {
-        found |= matches!(
-            part,
-            Plan::Limit { .. }
-                | Plan::Lock { .. }
-                | Plan::Recursive { .. }
-                | Plan::WithScan { .. }
-                | Plan::WorkTable { .. }
-        );
+        found |= !part.is_barrier()
+            && matches!(
+                part,
+                Plan::Limit { .. }
+                    | Plan::Lock { .. }
+                    | Plan::Recursive { .. }
+                    | Plan::WithScan { .. }
+                    | Plan::WorkTable { .. }
+            );
     });
     !found
 }

@@ -59,6 +59,7 @@ impl Optimizer<'_> {
         flatten(plan, &mut inputs, &mut conditions);
         // The conditions of a subquery come first, because they may guard a cast or a division in those above.
         conditions.extend(above);
+        dissolve_barriers(&mut inputs, &mut conditions);
         let mut conditions = self.settled(conditions);
         let insert_id = self.hoist_insert_id(&mut conditions);
         let mut last: Vec<Expr> = conditions
@@ -309,5 +310,27 @@ impl Optimizer<'_> {
             }
         };
         Ok(self.filter(joined.planned, above))
+    }
+}
+
+/// Removes each security barrier whose rows only leakproof conditions read. Its tables then join like any others.
+fn dissolve_barriers(inputs: &mut Vec<Plan>, conditions: &mut Vec<Expr>) {
+    let mut at = 0;
+    while let Some(input) = inputs.get(at) {
+        let is_needless = input.is_barrier() && !input.is_volatile() && {
+            let hidden = input.slots();
+            conditions.iter().all(|of| of.is_leakproof(&hidden))
+                && inputs
+                    .iter()
+                    .all(|other| other.outer_slots().is_disjoint(&hidden))
+        };
+        if is_needless && let Plan::Limit { input, .. } = inputs.remove(at) {
+            let (mut parts, mut own) = (Vec::new(), Vec::new());
+            flatten(*input, &mut parts, &mut own);
+            inputs.splice(at..at, parts);
+            conditions.splice(..0, own);
+        } else {
+            at += 1;
+        }
     }
 }

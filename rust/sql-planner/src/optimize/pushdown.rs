@@ -158,6 +158,29 @@ impl Optimizer<'_> {
                 )?
             }
             Plan::Sort { .. } => self.sort(plan, conditions, goal)?,
+            // A security barrier.
+            Plan::Limit {
+                input,
+                offset: None,
+                count: None,
+                ..
+            } => {
+                let hidden = input.slots();
+                let mut moved = conditions
+                    .extract_if(.., |of| of.is_leakproof(&hidden) && !of.is_volatile())
+                    .collect();
+                // Above a filter that calls a volatile function, they could not search an index.
+                if let Plan::Filter {
+                    conditions: own, ..
+                } = &mut **input
+                {
+                    own.append(&mut moved);
+                }
+                let goal = self
+                    .goal_below(goal, conditions)
+                    .translated(|key| key.is_leakproof(&hidden).then(|| key.clone()));
+                self.below(input, moved, &goal)?
+            }
             Plan::Limit { .. } => self.limit(plan, &self.goal_below(goal, conditions))?,
             Plan::Recursive { first, step, .. } => {
                 let first = self.below(&mut first.plan, Vec::new(), &Goal::ALL)?;

@@ -35,7 +35,7 @@ impl Ddl<'_> {
         let other = (parent != table.name)
             .then(|| {
                 self.lock_checked(&parent, |parent| {
-                    self.require_on(parent, Privileges::REFERENCES)
+                    self.require_on_columns(parent, Privileges::REFERENCES, Vec::new())
                 })
             })
             .transpose()?;
@@ -72,6 +72,9 @@ impl Ddl<'_> {
             [] => parent_key.clone(),
             listed => self.positions(parent_columns, listed)?,
         };
+        if let Some(other) = &other {
+            self.require_on_columns(other.table(), Privileges::REFERENCES, referred.clone())?;
+        }
         let invalid = |message: String| fail(SqlState::INVALID_FOREIGN_KEY, message);
         if referred.is_empty() {
             let message = format!("the referenced table \"{parent}\" has no primary key");

@@ -5,14 +5,15 @@
 
 use std::sync::Arc;
 
-use aurora_datum::{Result, SqlState};
+use aurora_datum::{Error, Result, SqlState};
 use aurora_engine::{Annotations, LockMode, LockWaitPolicy, Subject, Table};
 use sqlparser::ast::{self, CopySource, CopyTarget};
 
 use super::Ddl;
 use crate::catalog::predefined::{READ_SERVER_FILES, WRITE_SERVER_FILES};
 use crate::catalog::{
-    ADMIN, Authority, Catalog, FullName, Guarded, Rights, Serial, SqlTable, User, missing, note,
+    ADMIN, Authority, Catalog, FullName, Guarded, Need, Rights, Serial, SqlTable, User, missing,
+    note,
 };
 use crate::error::fail;
 use crate::execute::Via;
@@ -31,6 +32,17 @@ impl<'a> Ddl<'a> {
     pub(super) fn require_on(&self, table: &Arc<Table>, any_of: Privileges) -> Result<()> {
         self.authority()?
             .require(Guarded::Table(table.clone()), any_of)
+    }
+
+    /// Without columns, the privilege on any one suffices.
+    pub(super) fn require_on_columns(
+        &self,
+        table: &Arc<Table>,
+        any_of: Privileges,
+        columns: Vec<usize>,
+    ) -> Result<()> {
+        self.authority()?
+            .require_need(&Need::new(Guarded::Table(table.clone()), any_of).on_columns(columns))
     }
 
     pub(super) fn require_owner_of(&self, table: &Arc<Table>) -> Result<()> {
@@ -162,8 +174,17 @@ impl<'a> Ddl<'a> {
             return Ok(());
         };
         let table = self.table(&self.table_name(table_name)?)?;
-        self.require_on(table.table(), Privileges::INSERT)?;
         let listed = self.positions(&table.columns, columns)?;
+        let filled = (0..table.columns.len())
+            .filter(|at| listed.contains(at) || listed.is_empty() && !table.columns[*at].hidden);
+        self.require_on_columns(table.table(), Privileges::INSERT, filled.collect())?;
+        if self.authority()?.is_limited_by_policies(table.table()) {
+            return Err(Error::new(
+                SqlState::FEATURE_NOT_SUPPORTED,
+                "COPY FROM not supported with row-level security",
+            )
+            .with_hint("use INSERT instead"));
+        }
         match Serial::of(table.table()) {
             Some(serial)
                 if !serial.is_identity

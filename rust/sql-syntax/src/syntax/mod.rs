@@ -58,15 +58,15 @@ pub use objects::parse_sequence_options;
 pub use privileges::{Privileges, Securable};
 pub use queries::query_text;
 pub use roles::{
-    DatabaseLimits, GrantTarget, Granting, RoleName, RoleOptions, RoleStatement, SettingChange,
-    may_hold_password,
+    DatabaseLimits, GrantTarget, Granting, ListedPrivilege, RoleName, RoleOptions, RoleStatement,
+    SettingChange, may_hold_password,
 };
 pub use schema_elements::SchemaElement;
 pub(crate) use script::token_length;
 pub use script::{first_word, highest_placeholder, split, statements};
 pub use stored::{
     called_function, parenthesized, relation_oids, unparenthesized, with_column_ids,
-    with_column_names, with_relations, with_types, with_usual_case,
+    with_column_names, with_column_references, with_relations, with_types, with_usual_case,
 };
 pub use type_marks::{marked_types, renumber_type_marks, with_type_marks, without_type_marks};
 pub use types::{type_in_view, type_of};

@@ -9,7 +9,7 @@ use super::databases::DatabaseOptions;
 use super::keys::CollationSource;
 use super::roles::{RoleName, RoleStatement};
 use super::routines::RoutineStatement;
-use super::tables::{Maintenance, Persistence, Tuning};
+use super::tables::{Maintenance, Persistence, PolicyStatement, Tuning};
 use super::user_types::{DomainAction, FieldAction, RangeOptions};
 
 /// The parts of a name that may be qualified.
@@ -85,6 +85,7 @@ pub enum ObjectStatement {
         text: Option<String>,
     },
     Maintenance(Maintenance),
+    Policy(PolicyStatement),
     Role(RoleStatement),
     Routine(RoutineStatement),
 }
@@ -177,6 +178,7 @@ impl ObjectStatement {
             ObjectStatement::Comment { .. } => return "COMMENT".to_owned(),
             ObjectStatement::Maintenance(statement) => return statement.tag.to_owned(),
             ObjectStatement::Routine(statement) => return statement.tag(),
+            ObjectStatement::Policy(statement) => return statement.tag().to_owned(),
             ObjectStatement::Role(statement) => return statement.tag().to_owned(),
         };
         format!("{verb} {kind}").to_ascii_uppercase()

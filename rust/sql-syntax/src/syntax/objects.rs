@@ -21,6 +21,8 @@ pub(super) fn parse(text: &str, tokens: &[TokenWithSpan]) -> Result<Option<Objec
     let mut reader = Reader::new(text, tokens);
     let statement = if let Some(statement) = reader.routine_statement()? {
         Some(ObjectStatement::Routine(statement))
+    } else if let Some(statement) = reader.policy_statement()? {
+        Some(ObjectStatement::Policy(statement))
     } else if let Some(statement) = reader.role_statement()? {
         Some(ObjectStatement::Role(statement))
     } else if reader.take("create extension") {

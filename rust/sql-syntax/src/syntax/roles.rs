@@ -31,6 +31,8 @@ pub enum RoleStatement {
     Membership(Vec<RoleName>, Granting),
     /// GRANT or REVOKE of privileges. `None` stands for ALL.
     Privileges(Option<Privileges>, GrantTarget, Granting),
+    /// The same if some privileges have lists of columns.
+    ColumnPrivileges(Vec<ListedPrivilege>, GrantTarget, Granting),
     /// ALTER DEFAULT PRIVILEGES for these creators. The target names schemas, or none for the whole database.
     DefaultPrivileges(Vec<RoleName>, Option<Privileges>, GrantTarget, Granting),
     /// ALTER ROLE with SET or RESET. `Public` stands for ALL.
@@ -46,6 +48,16 @@ pub enum RoleStatement {
         roles: Vec<RoleName>,
         cascade: bool,
     },
+}
+
+/// A privilege, or `None` for ALL, and its columns. Without columns, it is on the whole object.
+pub type ListedPrivilege = (Option<Privileges>, Vec<String>);
+
+/// `None` stands for ALL.
+fn united(listed: &[ListedPrivilege]) -> Option<Privileges> {
+    listed
+        .iter()
+        .try_fold(Privileges::NONE, |all, (one, _)| Some(all | (*one)?))
 }
 
 /// The options of a database that limit connections and copies, as far as they are given.
@@ -73,6 +85,7 @@ pub struct RoleOptions {
     pub creates_databases: Option<bool>,
     pub creates_roles: Option<bool>,
     pub inherits: Option<bool>,
+    pub bypasses_policies: Option<bool>,
     pub can_log_in: Option<bool>,
     /// The inner `None` stands for PASSWORD NULL.
     pub password: Option<Option<Verifier>>,
@@ -121,8 +134,12 @@ impl RoleStatement {
             RoleStatement::Drop { .. } => "DROP ROLE",
             RoleStatement::Membership(_, how) if how.is_revoke => "REVOKE ROLE",
             RoleStatement::Membership(..) => "GRANT ROLE",
-            RoleStatement::Privileges(.., how) if how.is_revoke => "REVOKE",
-            RoleStatement::Privileges(..) => "GRANT",
+            RoleStatement::Privileges(.., how) | RoleStatement::ColumnPrivileges(.., how)
+                if how.is_revoke =>
+            {
+                "REVOKE"
+            }
+            RoleStatement::ColumnPrivileges(..) | RoleStatement::Privileges(..) => "GRANT",
         }
     }
 }
@@ -252,6 +269,7 @@ impl Reader<'_> {
             ("createdb", &mut options.creates_databases),
             ("createrole", &mut options.creates_roles),
             ("inherit", &mut options.inherits),
+            ("bypassrls", &mut options.bypasses_policies),
             ("login", &mut options.can_log_in),
         ];
         for (word, flag) in flags {
@@ -292,14 +310,8 @@ impl Reader<'_> {
         if self.take("valid until") {
             return Ok(options.valid_until.replace(self.string()?).is_none());
         }
-        self.refuse(&[
-            "replication",
-            "bypassrls",
-            "unencrypted",
-            "sysid",
-            "in group",
-        ])?;
-        Ok(self.take("noreplication") || self.take("nobypassrls"))
+        self.refuse(&["replication", "unencrypted", "sysid", "in group"])?;
+        Ok(self.take("noreplication"))
     }
 
     fn grant(&mut self, is_revoke: bool) -> Result<RoleStatement> {
@@ -312,12 +324,11 @@ impl Reader<'_> {
         let is_only_option = is_revoke && self.take(&format!("{option} for"));
         let granting = |reader: &mut Self| reader.granting(is_revoke, option, is_only_option);
         if is_on_object {
-            let (privileges, target) = (self.privileges()?, self.grant_target()?);
-            return Ok(RoleStatement::Privileges(
-                privileges,
-                target,
-                granting(self)?,
-            ));
+            let (listed, target) = (self.listed_privileges()?, self.grant_target()?);
+            return Ok(match listed.iter().all(|(_, columns)| columns.is_empty()) {
+                true => RoleStatement::Privileges(united(&listed), target, granting(self)?),
+                false => RoleStatement::ColumnPrivileges(listed, target, granting(self)?),
+            });
         }
         let roles = self.comma_separated(Self::role_name)?;
         Ok(RoleStatement::Membership(roles, granting(self)?))
@@ -348,24 +359,34 @@ impl Reader<'_> {
     }
 
     pub(super) fn privileges(&mut self) -> Result<Option<Privileges>> {
-        let is_all = self.take("all privileges") || self.take("all");
-        let names = match is_all {
-            true => Vec::new(),
-            false => self.comma_separated(Self::name)?,
-        };
-        if self.take_token(&Token::LParen) {
-            return Err(Error::unsupported("a privilege on a column"));
+        let listed = self.listed_privileges()?;
+        match listed.iter().all(|(_, columns)| columns.is_empty()) {
+            true => Ok(united(&listed)),
+            false => Err(Error::new(
+                SqlState("0LP01"),
+                "column privileges are only valid for relations",
+            )),
         }
+    }
+
+    fn listed_privileges(&mut self) -> Result<Vec<ListedPrivilege>> {
+        let listed = self.comma_separated(|reader| {
+            let name = (!reader.take("all privileges") && !reader.take("all"))
+                .then(|| reader.name())
+                .transpose()?;
+            let privilege = name.as_deref().and_then(Privileges::named);
+            if let (Some(name), None) = (name, privilege) {
+                return syntax_error(format!("unrecognized privilege type \"{name}\""));
+            }
+            let columns = reader
+                .is_at_paren()
+                .then(|| reader.bracketed(Self::identifier))
+                .transpose()?;
+            Ok((privilege, columns.unwrap_or_default()))
+        })?;
         self.expect_word("on")?;
         self.refuse(&["large object", "foreign"])?;
-        let mut listed = Privileges::NONE;
-        for name in names {
-            let Some(privilege) = Privileges::named(&name) else {
-                return syntax_error(format!("unrecognized privilege type \"{name}\""));
-            };
-            listed = listed | privilege;
-        }
-        Ok((!is_all).then_some(listed))
+        Ok(listed)
     }
 
     fn grant_target(&mut self) -> Result<GrantTarget> {

@@ -242,6 +242,17 @@ pub fn with_column_ids(mut expr: &ast::Expr, id_of: &dyn Fn(&str) -> Option<u16>
     })
 }
 
+/// Replaces the names that may stand for columns. `replace` gets the parts of each.
+pub fn with_column_references(text: &str, replace: &dyn Fn(&[String]) -> Option<String>) -> String {
+    edited(text, |pieces, at| {
+        let path = path_at(pieces, at);
+        let count = (2 * path.len()).checked_sub(1)?;
+        let is_other = is_at(pieces, at.checked_sub(1), &[".", "::", "as", "collate"])
+            || is_at(pieces, Some(at + count), &["("]);
+        Some((count, replace(&path).filter(|_| !is_other)?))
+    })
+}
+
 /// The reverse of [`with_column_ids`].
 pub fn with_column_names(text: &str, name_of: &dyn Fn(u16) -> Option<String>) -> String {
     edited(text, |pieces, at| match &pieces[at].token {

@@ -49,6 +49,9 @@ impl Session {
             .map(|of| Guarded::Table(of.table().clone()));
         Ok(objects.role_of(user).is_some()
             && match table {
+                Some(Guarded::Table(table)) if objects.is_limited_by_policies(user.oid, &table) => {
+                    false
+                }
                 Some(on) => objects.allows(user.oid, (&on, &on.rights()), Privileges::SELECT),
                 None => objects.has_privileges_of(user.oid, READ_ALL_DATA),
             })

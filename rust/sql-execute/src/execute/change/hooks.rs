@@ -7,7 +7,7 @@ use aurora_datum::{Datum, Error, Result, SqlState, Volatility};
 use super::Changer;
 use super::write::with_failing_row;
 use crate::execute::env::{Env, Run};
-use crate::plan::ChangeKind;
+use crate::plan::{ChangeKind, CheckedRow};
 use crate::syntax::tables::TriggerEvent;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -35,6 +35,7 @@ impl<'p> Changer<'p> {
             || self.table.has_triggers()
             || !self.change.view_checks.is_empty()
             || self.target.routes.is_some()
+            || !self.change.policy_checks.is_empty()
     }
 
     /// Called once for each target, before the source is read.
@@ -64,12 +65,15 @@ impl<'p> Changer<'p> {
         Ok(!self.table.has_triggers() || self.fire_before_row(env, event.into(), old)?)
     }
 
-    /// Called with the complete new row of an insert or an update, before it is written or found to conflict.
-    pub(super) fn check_policies(
-        &mut self,
-        _env: &mut Env<'_, 'p>,
-        _event: RowEvent,
-    ) -> Result<()> {
+    /// Called with a complete new row before it is written or found to conflict, and with the old row of a conflict or a MERGE.
+    pub(super) fn check_policies(&self, env: &mut Env<'_, 'p>, row: CheckedRow) -> Result<()> {
+        for check in &self.change.policy_checks {
+            if (check.target, check.row) == (self.target.slots[0], row)
+                && !env.passes([&check.holds])?
+            {
+                return Err(Error::new(SqlState::INSUFFICIENT_PRIVILEGE, &check.message));
+            }
+        }
         Ok(())
     }
 

@@ -20,7 +20,9 @@ use crate::execute::lock::MAX_REREADS;
 use crate::execute::operator::Node;
 use crate::execute::rows::{is_identical, restore};
 use crate::execute::spill::{RowKeys, RowQueue};
-use crate::plan::{Change, ChangeKind, ConflictAction, Expr, InTurn, OnConflict, Plan, Query};
+use crate::plan::{
+    Change, ChangeKind, CheckedRow, ConflictAction, Expr, InTurn, OnConflict, Plan, Query,
+};
 
 /// Up to this size, `INSERT ... SELECT` keeps its rows while it locks their sources. A larger one reads them again.
 const KEPT_BYTES_MAX: usize = 256 << 10;
@@ -465,8 +467,10 @@ impl<'p> Changer<'p> {
                 && self.find_conflict(env, keys, row)?.as_ref() == Some(&key)
             {
                 if let Some(assignments) = update {
+                    self.check_policies(env, CheckedRow::ToUpdate)?;
                     return self.update_duplicate(env, key, assignments);
                 }
+                self.check_policies(env, CheckedRow::ToDelete)?;
                 // MySQL overwrites the row of a table's only key in place, and then counts none that it has left as it was.
                 let is_kept = keys.len() == 1
                     && table.table().definition.referenced.is_empty()

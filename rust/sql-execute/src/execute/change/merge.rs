@@ -6,7 +6,7 @@ use aurora_page::Lsn;
 use super::Changer;
 use crate::execute::env::Env;
 use crate::execute::lock::still_passes;
-use crate::plan::{ChangeKind, Expr, MergeArm};
+use crate::plan::{ChangeKind, CheckedRow, Expr, MergeArm};
 
 /// The action of the first WHEN clause that applies to the row in the slots.
 fn choose<'p>(
@@ -55,10 +55,12 @@ impl<'p> Changer<'p> {
             (Some(ChangeKind::Insert { values, .. }), _) => self.insert(env, values, None),
             (Some(ChangeKind::Update { assignments, .. }), Some(key)) => {
                 self.touch(env, &key)?;
+                self.check_policies(env, CheckedRow::ToUpdate)?;
                 self.update(env, key, assignments)
             }
             (Some(ChangeKind::Delete { .. }), Some(key)) => {
                 self.touch(env, &key)?;
+                self.check_policies(env, CheckedRow::ToDelete)?;
                 self.delete(env, key)
             }
             _ => Ok(()),

@@ -10,7 +10,7 @@ use super::{Changer, generated};
 use crate::execute::env::Env;
 use crate::execute::lock::key_in_slots;
 use crate::execute::rows::is_identical;
-use crate::plan::{ChangeKind, Expr, OnConflict};
+use crate::plan::{ChangeKind, CheckedRow, Expr, OnConflict};
 
 /// One step of the transaction deletes this many rows.
 const DELETES_AT_ONCE: usize = 64;
@@ -86,7 +86,14 @@ impl<'p> Changer<'p> {
         generated::complete_row(self.table, (env.slots, self.slots), row)
             .map_err(|error| self.with_row_in_slots(error, env))?;
         if has_hooks {
-            self.check_policies(env, cause)?;
+            self.check_policies(
+                env,
+                if cause == RowEvent::Update {
+                    CheckedRow::Updated
+                } else {
+                    CheckedRow::Inserted
+                },
+            )?;
         }
         Ok(true)
     }
@@ -168,7 +175,7 @@ impl<'p> Changer<'p> {
         }
         let update = self.stored_update(env, key, changes)?;
         if old.is_some() {
-            self.check_policies(env, RowEvent::Update)?;
+            self.check_policies(env, CheckedRow::Updated)?;
         }
         if !self.write(env, &update)? {
             return Ok(false);

@@ -7,7 +7,7 @@ use super::Changer;
 use super::write::{Write, check_row, with_failing_row};
 use crate::error::OrSql;
 use crate::execute::env::Env;
-use crate::plan::{ConflictAction, OnConflict, Slot, UniqueKey};
+use crate::plan::{CheckedRow, ConflictAction, OnConflict, Slot, UniqueKey};
 
 impl<'p> Changer<'p> {
     /// Inserts the row in the slots, whose stored form is `row`, or acts on the row that is in its way.
@@ -69,6 +69,17 @@ impl<'p> Changer<'p> {
             if self.lock_and_read(env, &key, self.update_mode(assignments))?
                 && self.find_conflict(env, keys, row)?.as_ref() == Some(&key)
             {
+                if let Err(refusal) = self.check_policies(env, CheckedRow::ToUpdate) {
+                    // WHERE may skip a forbidden row, unless testing it could reveal that row.
+                    let hidden = self.target.slots.iter().copied().collect();
+                    let may_test = refusal.state() == SqlState::INSUFFICIENT_PRIVILEGE
+                        && condition.iter().all(|of| of.is_leakproof(&hidden));
+                    return if may_test && !env.passes(condition)? {
+                        Ok(())
+                    } else {
+                        Err(refusal)
+                    };
+                }
                 return match env.passes(condition)? {
                     true => self.update(env, key, assignments),
                     false => Ok(()),

@@ -61,6 +61,7 @@ pub fn with_row_if_readable(
     if authority
         .require(Guarded::Table(table.table().clone()), Privileges::SELECT)
         .is_err()
+        || authority.is_limited_by_policies(table.table())
     {
         return error;
     }

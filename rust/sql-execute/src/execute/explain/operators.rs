@@ -60,6 +60,11 @@ impl<'p> Tree<'_, '_, 'p> {
                 ("Unique", Details::new())
             }
             Plan::Limit {
+                offset: None,
+                count: None,
+                ..
+            } => ("Security Barrier", Details::new()),
+            Plan::Limit {
                 offset,
                 count,
                 ties,

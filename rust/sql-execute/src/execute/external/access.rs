@@ -4,7 +4,7 @@ use aurora_datum::{Datum, Error, Result, SqlState, Type};
 
 use super::call::{Scalar, Set, flag, integer, oid, text};
 use super::object_names::{convert, name_of};
-use super::privileges::{asked, has_privilege, role_oid, unrecognized};
+use super::privileges::{asked, has_privilege, has_privilege_with, role_oid, unrecognized};
 use crate::catalog::EVERYONE;
 use crate::error::{no_column_in, undefined_object};
 use crate::execute::env::Env;
@@ -21,7 +21,7 @@ macro_rules! inquiries {
 }
 
 pub(super) const INQUIRIES: &[(&str, Scalar)] = inquiries! {
-    "has_any_column_privilege" "text" on_any_column;
+    "has_any_column_privilege" "text" |env, a| on_columns(env, a, &|_| true);
     "has_column_privilege" "text, text" on_column;
     "has_column_privilege" "int2, text" on_column;
     "has_function_privilege" "text" |env, a| on_named(env, a, Type::RegProcedure, "execute");
@@ -47,14 +47,16 @@ pub(super) const SETS: &[(&str, Set)] = &[(
     explode,
 )];
 
-/// A column has the privileges of its table.
-fn on_any_column(env: &mut Env<'_, '_>, a: &[Datum]) -> Result<Datum> {
+/// A column also has the privileges of its table. `is_meant` gets the id of a column.
+fn on_columns(env: &mut Env<'_, '_>, a: &[Datum], is_meant: &dyn Fn(u16) -> bool) -> Result<Datum> {
     for (name, _) in asked(&a[a.len() - 1]) {
         if !Privileges::named(&name).is_some_and(|one| one.intersects(Privileges::ON_COLUMNS)) {
             return Err(unrecognized(&name));
         }
     }
-    has_privilege(env, Securable::Table, a)
+    has_privilege_with(env, Securable::Table, a, &|rights| {
+        rights.for_columns(is_meant)
+    })
 }
 
 fn on_column(env: &mut Env<'_, '_>, a: &[Datum]) -> Result<Datum> {
@@ -72,7 +74,13 @@ fn on_column(env: &mut Env<'_, '_>, a: &[Datum]) -> Result<Datum> {
             Err(no_column_in(&table.name.name, text(&column)))
         }
         Datum::Int(_) if table.attribute(integer(&column) as usize).is_none() => Ok(Datum::Null),
-        _ => on_any_column(env, &others),
+        _ => {
+            let name = table
+                .attribute(integer(&column) as usize)
+                .map_or(text(&column), |of| &of.name);
+            let id = d.guarded(table.oid).and_then(|on| on.column_id(name));
+            on_columns(env, &others, &|own| Some(own) == id)
+        }
     }
 }
 

@@ -12,7 +12,7 @@ use crate::catalog::{
     missing, note,
 };
 use crate::error::fail;
-use crate::execute::env::Env;
+use crate::execute::env::{Env, internal};
 use crate::execute::host::Timed;
 use crate::syntax::{ObjectKind, Privileges, Securable};
 
@@ -63,6 +63,9 @@ impl<'a, 'p: 'a> Env<'a, 'p> {
         if self.run.settings.restricts_views {
             self.refuse_views()?;
         }
+        if let Some(user) = self.run.statement.needs.policy_user {
+            self.check_row_security(user)?;
+        }
         match self.run.settings.identity.is_admin() {
             true => Ok(()),
             false => {
@@ -70,6 +73,23 @@ impl<'a, 'p: 'a> Env<'a, 'p> {
                 self.authority()?
                     .check_all(&self.run.statement.needs, is_time_travel)
             }
+        }
+    }
+
+    /// `pg_dump` turns `row_security` off, so that it fails instead of dumping only some rows.
+    fn check_row_security(&self, planned_for: u32) -> Result<()> {
+        let settings = &self.run.settings;
+        match &self.run.statement.needs.limited_table {
+            _ if planned_for != settings.identity.current().oid => {
+                Err(internal("its policies are those of another user"))
+            }
+            Some(table) if settings.show("row_security")? == "off" => fail(
+                SqlState::INSUFFICIENT_PRIVILEGE,
+                format!(
+                    "query would be affected by row-level security policy for table \"{table}\""
+                ),
+            ),
+            _ => Ok(()),
         }
     }
 
@@ -226,6 +246,16 @@ fn rights_on(
 
 /// The arguments are a role, which is optional, an object and a list of privileges. One of them suffices.
 pub(super) fn has_privilege(env: &mut Env<'_, '_>, kind: Securable, a: &[Datum]) -> Result<Datum> {
+    has_privilege_with(env, kind, a, &|rights| rights)
+}
+
+/// The same by the rights that `adjust` makes of the object's.
+pub(super) fn has_privilege_with(
+    env: &mut Env<'_, '_>,
+    kind: Securable,
+    a: &[Datum],
+    adjust: &dyn Fn(Rights) -> Rights,
+) -> Result<Datum> {
     let objects = env.objects()?;
     let (role, a) = match a {
         [role, rest @ ..] if rest.len() == 2 && text(role) == "public" => (EVERYONE, rest),
@@ -235,6 +265,7 @@ pub(super) fn has_privilege(env: &mut Env<'_, '_>, kind: Securable, a: &[Datum])
     let Some((own_kind, rights)) = rights_on(env, kind, &a[0])? else {
         return Ok(Datum::Null);
     };
+    let rights = adjust(rights);
     let roles = objects.inherited_in(role, &env.run.settings.path.database);
     let mut holds = objects.is_superuser(role);
     for (name, is_option) in asked(&a[1]) {

@@ -34,8 +34,11 @@ pub(super) const FUNCTIONS: &[(&str, Scalar)] = &[
         let key = family.relations().find(is_key).map_or(Datum::Null, |of| Datum::Int(of.oid.into()));
         convert(env, &key, Type::RegClass)
     }),
-    // No table has row security.
-    ("row_security_active(T) bool stable for text oid", |env, a| convert(env, &a[0], Type::RegClass).map(|_| Datum::Bool(false))),
+    ("row_security_active(T) bool stable for text oid", |env, a| {
+        let (relation, d) = (oid(&convert(env, &a[0], Type::RegClass)?), env.directory()?);
+        let table = d.relation(relation).and_then(|of| of.as_table());
+        Ok(Datum::Bool(table.is_some_and(|of| d.objects.is_limited_by_policies(d.settings.identity.current().oid, of))))
+    }),
     ("pg_indexam_has_property(oid, text) bool stable", |_, a| Ok(match oid(&a[0]) {
         BTREE => property(&a[1], &[("can_order can_unique can_multi_col can_include", true), ("can_exclude", false)]),
         _ => Datum::Null,

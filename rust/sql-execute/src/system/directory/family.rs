@@ -8,6 +8,7 @@ use aurora_engine::{Table, temporary_owner};
 use super::entries::{Constraint, ConstraintKind, ConstraintState, Relation, RelationKind};
 use crate::catalog::mysql::{member_name, notes};
 use crate::catalog::partitions::parent_id;
+use crate::catalog::policies::Policy;
 use crate::catalog::{
     FullName, Object, ObjectBody, Trigger, Used, hash_of, hashed_oid, is_system_schema, short_name,
     table_references,
@@ -219,6 +220,13 @@ impl Family {
 
 fn table_keys(table: &Table, add: &mut impl FnMut(Key<'_>)) {
     add(Key::Stored(&table.name));
+    for policy in Policy::listed(table) {
+        for used in policy.conditions().flat_map(|of| &of.uses) {
+            if let Used::Table(id) = used.target {
+                add(Key::UsesTable(id));
+            }
+        }
+    }
     for oid in table_references(table) {
         add(Key::Mentions(oid));
     }

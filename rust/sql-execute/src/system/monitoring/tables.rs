@@ -230,6 +230,7 @@ fn column_statistics(d: &Directory, identify: &dyn Fn(&Relation, usize) -> Vec<D
         let (kind, rights) = d.rights(of);
         if !d.objects.is_superuser(reader)
             && !rights.held(kind, &roles).intersects(Privileges::SELECT)
+            || d.objects.is_limited_by_policies(reader, table)
         {
             continue;
         }

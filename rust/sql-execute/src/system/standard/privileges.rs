@@ -142,6 +142,21 @@ fn on_tables(d: &Directory, with_public: bool) -> Rows {
 fn on_columns(d: &Directory, with_public: bool) -> Rows {
     let mut rows = Rows::new();
     for of in d.relations().filter(|of| has_rows(of)) {
+        for column in of.attributes.iter() {
+            let own = d.column_rights(of, &column.name).map(|rights| {
+                granted(
+                    d,
+                    (Securable::Table, rights),
+                    Privileges::ON_COLUMNS,
+                    with_public,
+                )
+            });
+            rows.extend(
+                own.iter()
+                    .flatten()
+                    .map(|one| one.row(d, row![of.name.schema, of.name.name, column.name])),
+            );
+        }
         for one in granted(d, d.rights(of), Privileges::ON_COLUMNS, with_public) {
             let columns = of.attributes.iter();
             rows.extend(

@@ -193,6 +193,7 @@ impl Binder<'_> {
             returning,
             in_turn: None,
             view_checks: Vec::new(),
+            policy_checks: Vec::new(),
         };
         self.need_for_change(&change);
         if let Some(view) = self.changed_view.take() {

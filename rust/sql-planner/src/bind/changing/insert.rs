@@ -15,8 +15,8 @@ use crate::bind::{Binder, Bound, syntax_error, unsupported};
 use crate::catalog::{SqlColumn, SqlTable};
 use crate::error::repeated_column;
 use crate::plan::{ChangeKind, ConflictAction, Expr, OnConflict, Plan, UniqueKey};
+use crate::syntax::refuse;
 use crate::syntax::tables::TriggerEvent;
-use crate::syntax::{Privileges, refuse};
 
 /// The source of an insert, and the value that it gives each listed column. `None` stands for the default.
 type Inserted = (Plan, Vec<Option<Expr>>);
@@ -115,6 +115,18 @@ pub(crate) fn unique_keys(table: &SqlTable) -> Vec<(UniqueKey, &str, Option<Vec<
     keys
 }
 
+/// The positions of the columns that a unique key is made from.
+fn key_columns(table: &SqlTable, key: &UniqueKey) -> Vec<usize> {
+    let UniqueKey::Index(index) = key else {
+        return table.key();
+    };
+    let columns = |(source, _): (&IndexSource, bool)| match source {
+        IndexSource::Column(position) => vec![usize::from(*position)],
+        IndexSource::Expr(expr) => expr.columns().to_vec(),
+    };
+    index.parts().flat_map(columns).collect()
+}
+
 pub(crate) fn check_width(values: usize, columns: usize, is_listed: bool) -> Result<()> {
     match values.cmp(&columns) {
         std::cmp::Ordering::Greater => {
@@ -183,6 +195,9 @@ impl Binder<'_> {
         mut given: Vec<Option<Expr>>,
         overriding: Option<&ast::InsertOverriding>,
     ) -> Result<Vec<Option<Expr>>> {
+        self.security
+            .inserted
+            .extend(positions.iter().take(given.len()));
         let mut values = Vec::new();
         for (position, column) in table.columns.iter().enumerate() {
             let listed = positions.iter().position(|listed| *listed == position);
@@ -326,7 +341,11 @@ impl Binder<'_> {
         )?;
         let leaf_keys = self.leaf_keys(table, conflict_target.as_ref().map(|_| &keys[..]))?;
         if conflict_target.is_some() {
-            self.need_on_target(table, Privileges::SELECT);
+            self.security.compared = Some(
+                keys.iter()
+                    .flat_map(|key| key_columns(table, key))
+                    .collect(),
+            );
         }
         let ast::OnConflictAction::DoUpdate(ast::DoUpdate {
             assignments,

@@ -54,6 +54,7 @@ impl Binder<'_> {
             kind,
             returning: Vec::new(),
             view_checks: Vec::new(),
+            policy_checks: Vec::new(),
             in_turn: Some(InTurn {
                 skips_violations: ignores,
                 others: targets,

@@ -99,6 +99,7 @@ impl Binder<'_> {
         let table = self.table(name)?;
         let mut positions = listed_columns(&table, insert)?;
         let (plan, given, sources) = self.insert_source(insert, &table, &mut positions)?;
+        self.security.inserted.clone_from(&positions);
         let mut values = vec![None; table.columns.len()];
         for (position, value) in positions.iter().zip(given) {
             values[*position] = Some(value);

@@ -172,7 +172,7 @@ impl Binder<'_> {
             let (mode, waiting) = strongest(&clauses, self.is_mysql());
             if let Some((table, slots)) = relation.table {
                 if !self.is_mysql() || mode != LockMode::Share {
-                    self.need(Guarded::Table(table.table().clone()), Privileges::UPDATE);
+                    self.need_on_columns(&table, Privileges::UPDATE, Vec::new());
                 }
                 locks.push(RowLock {
                     table,

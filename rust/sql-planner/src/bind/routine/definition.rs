@@ -1,11 +1,13 @@
 //! Checks the parts of a new routine.
 
+use std::sync::Arc;
+
 use aurora_datum::{Binding, Declared, Result, SqlState, Type};
 use sqlparser::ast;
 
 use crate::bind::function::overloads::marked_text;
-use crate::bind::scope::{Clause, Column, Level, Relation, Scope};
-use crate::bind::{Binder, Namespace};
+use crate::bind::scope::Clause;
+use crate::bind::{Binder, Namespace, ParameterNames};
 use crate::catalog::Use;
 use crate::error::fail;
 use crate::syntax::{Parsed, parse, parse_expr, query_text};
@@ -58,24 +60,11 @@ pub fn bind_body_statement(
     let bind = |binder: &mut Binder<'_>, tree: &ast::Statement| {
         (binder.is_statement, binder.parameters) =
             (true, arguments.iter().map(|of| of.1).collect());
-        let columns = arguments
-            .iter()
-            .map(|(name, ty)| Column::new(name, binder.new_slot(name), ty.base()))
-            .collect();
-        binder.outer.push(Level {
-            scope: Scope::of(Relation::new(routine.to_owned(), columns)),
-            ..Level::default()
-        });
+        binder.variables = Some(Arc::new(ParameterNames::of_arguments(routine, arguments)));
         binder.statement(tree).map(|(_, columns)| columns)
     };
     let mut binder = Binder::new("", Some(names));
     let columns = bind(&mut binder, tree)?;
-    if binder.parameters.len() > arguments.len() {
-        return fail(
-            SqlState::UNDEFINED_PARAMETER,
-            format!("there is no parameter ${}", binder.parameters.len()),
-        );
-    }
     let marked = marked_text(names, tree, |binder| match parse(binder.text)? {
         Parsed::Sql(tree) => bind(binder, &tree).map(drop),
         _ => Ok(()),

@@ -43,7 +43,7 @@ pub fn bind_variable_types(
         });
     }
     let nothing = Action::Query(Query::new(Plan::one_row(), Vec::new()));
-    Ok((types, binder.finish(nothing, None)))
+    Ok((types, binder.finish(nothing, None)?))
 }
 
 fn trigger_type(variable: TriggerVariable, row: Type) -> Type {
@@ -65,7 +65,7 @@ pub fn bind_conversion(names: &Namespace<'_>, from: Type, to: Type) -> Result<St
     let value = binder.cast(Expr::new(ExprKind::Parameter(0), from), to.base())?;
     let (value, slot) = (binder.constrained(value, to)?, binder.new_slot("value"));
     let query = Query::new(Plan::one_row().computing(vec![(slot, value)]), vec![slot]);
-    Ok(binder.finish(Action::Query(query), None))
+    binder.finish(Action::Query(query), None)
 }
 
 impl Binder<'_> {

@@ -171,7 +171,7 @@ pub fn bind_named(
     binder.parameters = variables.base_types().collect();
     binder.variables = Some(variables.clone());
     let (action, columns) = binder.statement(tree)?;
-    Ok(binder.finish(action, columns))
+    binder.finish(action, columns)
 }
 
 impl Binder<'_> {

@@ -110,7 +110,8 @@ impl Ddl<'_> {
         {
             let mut design = self.design_of(table.table())?;
             self.edit_design(&mut design, actions, |_| Ok(()))?;
-            let may_read = self.require_on(table.table(), Privileges::SELECT).is_ok();
+            let may_read = self.require_on(table.table(), Privileges::SELECT).is_ok()
+                && !self.authority()?.is_limited_by_policies(table.table());
             self.change_to(design).map_err(|error| {
                 // The message of a data exception shows a stored value.
                 match !may_read && error.state().0.starts_with("22") {

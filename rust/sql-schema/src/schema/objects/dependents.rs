@@ -9,6 +9,7 @@ use super::find::{Found, Wanted};
 use super::routines::{callers, routines_using};
 use super::types::{is_row_type_used, row_oid};
 use crate::catalog::partitions::{is_partitioned, parent_id};
+use crate::catalog::policies::Policy;
 use crate::catalog::{
     ColumnDefault, DEFAULT_DATABASE, FullName, Object, ObjectBody, Serial, TriggerTarget, Use,
     Used, View, declared_type, internal_name, is_unique_constraint, short_name,
@@ -24,6 +25,7 @@ use crate::system::{Directory, Relation};
 /// Something that can be dropped. A table has its name in the engine.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(in crate::schema) enum Item {
+    Policy(String, String),
     /// A trigger of a table or a view.
     Trigger(Box<Item>, String),
     /// The default of a table's column. That of a serial column includes its sequence.
@@ -41,7 +43,8 @@ impl Item {
     fn lock_name(&self) -> String {
         match self {
             Item::Trigger(on, _) => on.lock_name(),
-            Item::Default(table, _)
+            Item::Policy(table, _)
+            | Item::Default(table, _)
             | Item::Member(table, _)
             | Item::Column(table, _)
             | Item::Table(table) => table.clone(),
@@ -58,6 +61,9 @@ impl Item {
             ),
             Item::Column(table, column) => {
                 format!("column \"{column}\" of table \"{}\"", short_name(table))
+            }
+            Item::Policy(table, name) => {
+                format!("policy \"{name}\" of table \"{}\"", short_name(table))
             }
             Item::Member(table, name) => format!("\"{name}\" of table \"{}\"", short_name(table)),
             Item::TypePart(oid, name) => {
@@ -90,6 +96,7 @@ impl Item {
                 }
             }
             Item::Table(table) => table_text(table),
+            Item::Policy(table, name) => format!("policy {name} on {}", table_text(table)),
             Item::Trigger(on, name) => format!("trigger {name} on {}", on.in_postgres_words(d)),
             Item::TypePart(oid, name) if d.relation(*oid).is_some() => {
                 format!("column {name} of composite type {}", d.relation_text(*oid))
@@ -112,7 +119,10 @@ impl Item {
         match (self, other) {
             (Item::Trigger(on, _), whole) if **on == *whole => true,
             (
-                Item::Default(table, _) | Item::Member(table, _) | Item::Column(table, _),
+                Item::Policy(table, _)
+                | Item::Default(table, _)
+                | Item::Member(table, _)
+                | Item::Column(table, _),
                 Item::Table(whole),
             ) => table == whole,
             (Item::Default(table, column), Item::Column(whole, own)) => {
@@ -148,9 +158,17 @@ fn views_using(directory: &Directory, target: Used) -> Vec<Item> {
     views_that(directory, |used| used.target == target)
 }
 
-fn views_where(directory: &Directory, is_wanted: impl Fn(&View) -> bool) -> Vec<Item> {
+/// The conditions of policies are stored as views, so this finds policies too.
+pub(super) fn views_where(directory: &Directory, is_wanted: impl Fn(&View) -> bool) -> Vec<Item> {
     let views = objects(directory).filter(|of| of.as_view().is_some_and(&is_wanted));
-    views.map(|view| Item::Object(view.oid)).collect()
+    let mut items = Vec::from_iter(views.map(|view| Item::Object(view.oid)));
+    for (_, table) in tables(directory) {
+        let policies = Policy::listed(table)
+            .into_iter()
+            .filter(|of| of.conditions().any(&is_wanted));
+        items.extend(policies.map(|of| Item::Policy(table.name.clone(), of.name)));
+    }
+    items
 }
 
 /// The views that name a type which is built from the one with an OID, or that read or give a value of such a type.
@@ -314,7 +332,9 @@ fn dependents_but_triggers(directory: &Directory, item: &Item) -> (Vec<Item>, Ve
                 .map(|object| of_object(directory, object))
                 .unwrap_or_default();
         }
-        Item::Trigger(..) | Item::Member(..) | Item::TypePart(..) => return Default::default(),
+        Item::Trigger(..) | Item::Member(..) | Item::Policy(..) | Item::TypePart(..) => {
+            return Default::default();
+        }
         Item::Table(table) => (table, None),
         Item::Default(table, column) | Item::Column(table, column) => (table, Some(column)),
     };
@@ -648,6 +668,7 @@ impl Ddl<'_> {
                     })?,
                     table => self.set_table_trigger(&table.lock_name(), name, None)?,
                 },
+                Item::Policy(table, name) => self.drop_policy(table, name)?,
                 Item::TypePart(oid, name) => self.drop_type_part(*oid, name.clone())?,
                 Item::Table(table) => tables.push(self.lock(table)?.table().clone()),
                 Item::Object(oid) => objects
@@ -740,6 +761,12 @@ impl Ddl<'_> {
         let Some(view) = views.first() else {
             return Ok(());
         };
+        if let Item::Policy(..) = view {
+            return fail(
+                SqlState::FEATURE_NOT_SUPPORTED,
+                "cannot alter type of a column used in a policy definition",
+            );
+        }
         let (ours, theirs) = (
             view.describe(&directory),
             view.in_postgres_words(&directory),

@@ -12,9 +12,11 @@ use crate::catalog::{
     EVERYONE, FullName, Grant, Guarded, Object, ObjectBody, PUBLIC, Rights, Serial, User, denied,
     note,
 };
-use crate::error::fail;
+use crate::error::{fail, no_column_in};
 use crate::schema::Ddl;
-use crate::syntax::{GrantTarget, Granting, ObjectKind, Privileges, RoleName, Securable};
+use crate::syntax::{
+    GrantTarget, Granting, ListedPrivilege, ObjectKind, Privileges, RoleName, Securable,
+};
 
 /// The privileges that a statement lists, or else all that such an object has.
 pub(super) fn applicable(
@@ -35,20 +37,27 @@ pub(super) fn applicable(
 /// Grants or revokes. `grant` has all its privileges as options too.
 pub(super) fn apply(
     how: &Granting,
-    mut grant: Grant,
+    grant: Grant,
     kind: Securable,
     rights: &mut Rights,
 ) -> Result<()> {
+    let grant = as_written(how, grant);
+    if how.is_revoke {
+        rights.revoke(kind, grant, how.cascade)?;
+        return rights.revoke_on_columns(None, grant, how.cascade);
+    }
+    rights.grant(kind, grant);
+    Ok(())
+}
+
+/// The part of a grant that a statement gives or takes.
+fn as_written(how: &Granting, mut grant: Grant) -> Grant {
     match (how.is_revoke, how.is_option) {
         (true, true) => grant.privileges = Privileges::NONE,
         (false, false) => grant.options = Privileges::NONE,
         _ => {}
     }
-    if how.is_revoke {
-        return rights.revoke(kind, grant, how.cascade);
-    }
-    rights.grant(kind, grant);
-    Ok(())
+    grant
 }
 
 impl Ddl<'_> {
@@ -82,12 +91,14 @@ impl Ddl<'_> {
                 is_optional: false,
                 is_dropped: false,
             };
-            let Some(found) =
-                self.find_checked(wanted, &name, |found| self.grantor(found, listed).map(drop))?
+            let Some(found) = self.find_checked(wanted, &name, |found| {
+                self.grantor(found, listed, None).map(drop)
+            })?
             else {
                 continue;
             };
-            let (on, (grantor, privileges)) = (found.guarded(), self.grantor(&found, listed)?);
+            let (on, (grantor, privileges)) =
+                (found.guarded(), self.grantor(&found, listed, None)?);
             let mut rights = on.rights();
             for &grantee in &grantees {
                 let grant = Grant {
@@ -102,6 +113,82 @@ impl Ddl<'_> {
             self.store_rights(&on, rights)?;
         }
         Ok(())
+    }
+
+    pub(super) fn change_column_privileges(
+        &self,
+        listed: &[ListedPrivilege],
+        target: &GrantTarget,
+        how: &Granting,
+    ) -> Result<()> {
+        for (privilege, columns) in listed {
+            let privileges = privilege.unwrap_or(Privileges::ON_COLUMNS);
+            if columns.is_empty() {
+                self.change_privileges(*privilege, target, how)?;
+            } else if target.kind != Securable::Table
+                || !privileges.intersects(Privileges::ON_COLUMNS)
+            {
+                return fail(
+                    INVALID_GRANT,
+                    format!(
+                        "invalid privilege type {} for column",
+                        privileges.keywords()
+                    ),
+                );
+            }
+            for name in self.target_names(target)? {
+                for column in columns {
+                    self.change_on_column(&name, column, privileges, how)?;
+                }
+            }
+        }
+        Ok(())
+    }
+
+    fn change_on_column(
+        &self,
+        relation: &[String],
+        column: &str,
+        privileges: Privileges,
+        how: &Granting,
+    ) -> Result<()> {
+        let grantor = |found: &Found| {
+            let id = found
+                .guarded()
+                .column_id(column)
+                .ok_or_else(|| no_column_in(relation.join("."), column))?;
+            self.grantor(found, Some(privileges), Some(id))
+                .map(|(grantor, _)| (id, grantor))
+        };
+        let wanted = Wanted {
+            kind: ObjectKind::Table,
+            is_any: true,
+            is_optional: false,
+            is_dropped: false,
+        };
+        let Some(found) = self.find_checked(wanted, relation, |found| grantor(found).map(drop))?
+        else {
+            return Ok(());
+        };
+        let ((id, grantor), mut rights) = (grantor(&found)?, found.guarded().rights());
+        for grantee in self.grantees(how)? {
+            let grant = as_written(
+                how,
+                Grant {
+                    grantee,
+                    grantor,
+                    privileges,
+                    options: privileges,
+                    since_us: Some(self.context.statement_us),
+                },
+            );
+            match how.is_revoke {
+                true => rights.revoke_on_columns(Some(id), grant, how.cascade)?,
+                false => rights.grant_on_column(id, grant),
+            }
+        }
+        self.allow_format_13()?;
+        self.store_rights(&found.guarded(), rights)
     }
 
     pub(super) fn grantees(&self, how: &Granting) -> Result<Vec<u32>> {
@@ -143,7 +230,12 @@ impl Ddl<'_> {
     }
 
     /// The role in whose name the session grants or revokes, and the privileges. ALL means all that it can pass on.
-    fn grantor(&self, found: &Found, listed: Option<Privileges>) -> Result<(u32, Privileges)> {
+    fn grantor(
+        &self,
+        found: &Found,
+        listed: Option<Privileges>,
+        column: Option<u16>,
+    ) -> Result<(u32, Privileges)> {
         if let Found::Index(_, name) = found {
             return fail(
                 SqlState::WRONG_OBJECT_TYPE,
@@ -151,7 +243,13 @@ impl Ddl<'_> {
             );
         }
         let (on, authority) = (found.guarded(), self.authority()?);
-        let (rights, wanted) = (on.rights(), applicable(listed, on.kind(), &on)?);
+        let (rights, wanted) = (
+            column.map_or_else(
+                || on.rights(),
+                |id| on.rights().for_columns(|own| own == id),
+            ),
+            applicable(listed, on.kind(), &on)?,
+        );
         if authority.owns(&on)? {
             return Ok((rights.owner, wanted));
         }

@@ -16,6 +16,7 @@ mod identity;
 mod isolation;
 mod labels;
 mod owned;
+mod policies;
 mod rename;
 mod renumber;
 mod roles;
@@ -93,6 +94,7 @@ impl Ddl<'_> {
             } => self.comment(*kind, name, part.as_ref(), text.clone()),
             ObjectStatement::Maintenance(statement) => self.maintain(&statement.work),
             ObjectStatement::Routine(statement) => self.run_on_routines(statement),
+            ObjectStatement::Policy(statement) => self.run_on_policy(statement),
             ObjectStatement::Role(statement) => self.run_on_roles(statement),
         }?;
         Ok(statement.tag())

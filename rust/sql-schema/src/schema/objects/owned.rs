@@ -149,6 +149,9 @@ impl Ddl<'_> {
             }
         }
         self.drop_items(&items, cascade)?;
+        roles
+            .iter()
+            .try_for_each(|role| self.drop_from_policies(*role))?;
         self.drop_default_privileges(&roles)
     }
 

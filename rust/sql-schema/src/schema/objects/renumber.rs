@@ -7,9 +7,10 @@ use aurora_engine::{Subject, Table, TableSpec};
 use rustc_hash::FxHashMap;
 
 use crate::catalog::partitions::{PARENT, parent_id};
+use crate::catalog::policies::Policy;
 use crate::catalog::routines::{Callee, Routine};
 use crate::catalog::{
-    Object, ObjectBody, TRIGGER_NOTE, TextCollation, Trigger, Use, Used, declared_type, note,
+    Object, ObjectBody, TRIGGER_NOTE, TextCollation, Trigger, Use, Used, View, declared_type, note,
     type_declaration,
 };
 use crate::schema::Ddl;
@@ -122,6 +123,14 @@ impl Renumbering {
         }
     }
 
+    fn view(&self, view: &mut View) {
+        view.query = self.text(&view.query);
+        view.columns
+            .iter_mut()
+            .for_each(|column| self.declaration(&mut column.ty));
+        self.uses(&mut view.uses);
+    }
+
     fn routine(&self, routine: &mut Routine) {
         let retype = |declared: &mut Declared| {
             if let Declared::Exact(ty) = declared {
@@ -188,13 +197,7 @@ impl Renumbering {
             ObjectBody::Sequence(_, Some((owner, _))) => *owner = self.table(*owner),
             ObjectBody::Type(definition) => *definition = self.definition(definition),
             ObjectBody::Routine(routine) => self.routine(Arc::make_mut(routine)),
-            ObjectBody::View(view) => {
-                view.query = self.text(&view.query);
-                view.columns
-                    .iter_mut()
-                    .for_each(|column| self.declaration(&mut column.ty));
-                self.uses(&mut view.uses);
-            }
+            ObjectBody::View(view) => self.view(view),
             _ => {}
         }
         new
@@ -202,8 +205,16 @@ impl Renumbering {
 }
 
 impl Ddl<'_> {
-    /// Changes the sequences that the defaults of a table call, and what its triggers name.
+    /// Changes the sequences that the defaults of a table call, and what its triggers and policies name.
     pub(super) fn renumber_defaults(&self, table: &Table, numbers: &Renumbering) -> Result<()> {
+        for mut policy in Policy::all(table)? {
+            policy
+                .using
+                .iter_mut()
+                .chain(&mut policy.check)
+                .for_each(|of| numbers.view(of));
+            self.store_policy(table, &policy)?;
+        }
         for mut trigger in Trigger::of_table(table)? {
             let old = trigger.note();
             numbers.trigger(&mut trigger);

@@ -28,11 +28,16 @@ impl Ddl<'_> {
             RoleStatement::Membership(roles, how) => roles
                 .iter()
                 .try_for_each(|role| self.change_members(role, how)),
-            RoleStatement::Privileges(.., how) | RoleStatement::DefaultPrivileges(.., how)
+            RoleStatement::ColumnPrivileges(.., how)
+            | RoleStatement::Privileges(.., how)
+            | RoleStatement::DefaultPrivileges(.., how)
                 if self.other_grantor(how)?.is_some() =>
             {
                 Err(Error::unsupported("a privilege GRANTED BY another role")
                     .with_hint("run SET ROLE first"))
+            }
+            RoleStatement::ColumnPrivileges(listed, target, how) => {
+                self.change_column_privileges(listed, target, how)
             }
             RoleStatement::Privileges(privileges, target, how) => {
                 self.change_privileges(*privileges, target, how)
@@ -129,6 +134,10 @@ impl Ddl<'_> {
         if options.is_superuser == Some(true) {
             self.require_superuser("SUPERUSER")?;
         }
+        if options.bypasses_policies == Some(true) {
+            self.require_superuser("BYPASSRLS")?;
+            self.allow_format_13()?;
+        }
         let role = Role::with(None, options);
         self.create_owned(self.claim_role(name)?, Rights::default(), |_| {
             Ok(ObjectBody::Role(role))
@@ -171,6 +180,12 @@ impl Ddl<'_> {
             inherits,
             can_log_in,
         ];
+        if options.bypasses_policies.is_some() {
+            self.require_superuser("BYPASSRLS and NOBYPASSRLS")?;
+        }
+        if options.bypasses_policies == Some(true) {
+            self.allow_format_13()?;
+        }
         let is_only_password = password.is_some()
             && options.connection_limit.is_none()
             && options.valid_until.is_none()
@@ -245,6 +260,7 @@ impl Ddl<'_> {
         let objects = self.objects()?;
         let is_held = |of: &Guarded| {
             of.rights().mentions(object.oid)
+                || matches!(of, Guarded::Table(table) if super::policies::has_policy_for(table, object.oid))
                 || matches!(of, Guarded::Object(of) if of.config.default_privileges.iter().any(|of| of.rights.mentions(object.oid)))
         };
         if let Some(held) = self.guarded_by(&[object.oid])?.into_iter().find(is_held) {

@@ -5,7 +5,7 @@ use aurora_engine::{Subject, Table};
 
 use super::parameters::{Tuned, changed_text};
 use crate::catalog::{
-    FullName, SqlTable, column_subject, member_relations, note, tuning, visible_column,
+    FullName, SqlTable, column_subject, member_relations, note, policies, tuning, visible_column,
 };
 use crate::error::fail;
 use crate::schema::Ddl;
@@ -64,6 +64,12 @@ impl Ddl<'_> {
                 note(tuning::OPTIONS, changed_text(Tuned::Table, old, change)?)
             }
             Tuning::Column(name, action) => self.tune_column(table, name, action),
+            Tuning::RowSecurity(is_on) => {
+                self.switch_row_security(table, policies::ENABLED, *is_on)
+            }
+            Tuning::ForceRowSecurity(is_on) => {
+                self.switch_row_security(table, policies::FORCED, *is_on)
+            }
             Tuning::SetUnlogged(is_unlogged) => {
                 self.check_logging(table.table(), *is_unlogged)?;
                 note(tuning::UNLOGGED, is_unlogged.then(String::new))

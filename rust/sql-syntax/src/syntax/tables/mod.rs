@@ -8,6 +8,7 @@ mod create;
 mod elements;
 mod maintenance;
 mod partitions;
+mod policies;
 mod statistics;
 mod tree;
 mod triggers;
@@ -19,6 +20,7 @@ use sqlparser::tokenizer::TokenWithSpan;
 pub use create::parse_element;
 pub use maintenance::{Maintenance, MaintenanceWork};
 pub use partitions::{PartitionBound, PartitionKey, RangeLimit, Strategy};
+pub use policies::{PolicyAction, PolicyClauses, PolicyStatement};
 pub use statistics::{StatisticsAction, StatisticsStatement};
 pub use tree::{
     AlterTable, Clauses, ColumnTuning, CreateTable, Element, OnCommit, ParameterChange,

@@ -124,6 +124,8 @@ pub enum Tuning {
     Parameters(ParameterChange),
     Column(String, ColumnTuning),
     SetUnlogged(bool),
+    RowSecurity(bool),
+    ForceRowSecurity(bool),
     /// `None` stands for SET WITHOUT CLUSTER.
     ClusterOn(Option<String>),
     /// The letter of `relreplident`, and the index of USING INDEX.

@@ -44,16 +44,22 @@ impl Reader<'_> {
     /// Reads such an action of ALTER TABLE or ALTER INDEX. It takes nothing if another comes next.
     pub(in crate::syntax) fn tuning(&mut self) -> Result<Option<Tuning>> {
         let start = self.rest;
-        let defaults = [
-            "set without oids",
-            "disable row level security",
-            "no force row level security",
+        let row_security = [
+            ("enable row level security", Tuning::RowSecurity(true)),
+            ("disable row level security", Tuning::RowSecurity(false)),
+            ("force row level security", Tuning::ForceRowSecurity(true)),
+            (
+                "no force row level security",
+                Tuning::ForceRowSecurity(false),
+            ),
         ];
         let tuning = if self.take("set tablespace") {
             self.tablespace().map(|()| Some(Tuning::Unchanged))?
         } else if self.take("set access method") {
             self.table_method().map(|()| Some(Tuning::Unchanged))?
-        } else if defaults.iter().any(|words| self.take(words)) {
+        } else if let Some(tuning) = self.take_choice(row_security) {
+            Some(tuning)
+        } else if self.take("set without oids") {
             Some(Tuning::Unchanged)
         } else if self.take("set logged") {
             Some(Tuning::SetUnlogged(false))

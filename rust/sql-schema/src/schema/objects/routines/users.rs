@@ -4,7 +4,7 @@ use aurora_datum::Result;
 
 use crate::catalog::{Guarded, Object};
 use crate::schema::Ddl;
-use crate::schema::objects::dependents::{Item, expressions_with, tables, types_that};
+use crate::schema::objects::dependents::{Item, expressions_with, tables, types_that, views_where};
 use crate::syntax::routines::marked_routines;
 use crate::syntax::{ObjectKind, Privileges};
 use crate::system::Directory;
@@ -21,7 +21,7 @@ pub(in crate::schema) fn routines_using(directory: &Directory, oid: u32) -> Vec<
     users.map(|of| Item::Object(of.oid)).collect()
 }
 
-/// The views, domains and parts of tables that call the routine with an OID.
+/// The views, policies, domains and parts of tables that call the routine with an OID.
 pub(in crate::schema) fn callers(directory: &Directory, oid: u32) -> Vec<Item> {
     let (directory, calls_it) = (&directory.mentioning(oid), |text: &str| {
         marked_routines(text).contains(&oid)
@@ -29,10 +29,7 @@ pub(in crate::schema) fn callers(directory: &Directory, oid: u32) -> Vec<Item> {
     let mut items = types_that(directory.objects.referring(oid), &|_| false, &|of| {
         calls_it(&of.text)
     });
-    let views = directory
-        .relations()
-        .filter(|of| of.as_view().is_some_and(|view| calls_it(&view.query)));
-    items.extend(views.map(|of| Item::Object(of.oid)));
+    items.extend(views_where(directory, |view| calls_it(&view.query)));
     for (relation, table) in tables(directory) {
         items.extend(expressions_with(table, oid));
         let columns = relation

@@ -1,10 +1,13 @@
 //! The owner of an object, and the privileges that were granted on it.
 
+mod columns;
+pub mod policies;
+
 use aurora_datum::{Result, SqlState};
 use aurora_engine::{Subject, Table};
 use serde::{Deserialize, Serialize};
 
-use super::members::{Serial, column_subject, note};
+use super::members::{Serial, column_subject, column_with_id, note};
 use super::names::ADMIN;
 use super::predefined;
 use crate::error::fail;
@@ -18,6 +21,9 @@ pub struct Rights {
     pub owner: u32,
     /// `None` stands for the defaults of its kind.
     pub grants: Option<Vec<Grant>>,
+    /// The grants on single columns, by the id of a table's column or the position of a view's.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub columns: Vec<(u16, Vec<Grant>)>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
@@ -46,6 +52,14 @@ impl Rights {
         Rights {
             owner,
             grants: None,
+            columns: Vec::new(),
+        }
+    }
+
+    pub fn with_grants(owner: u32, grants: Option<Vec<Grant>>) -> Rights {
+        Rights {
+            grants,
+            ..Rights::owned_by(owner)
         }
     }
 
@@ -67,7 +81,11 @@ impl Rights {
     }
 
     pub fn of_table(table: &Table) -> Rights {
-        Rights::noted(table, Subject::Table, note::RIGHTS)
+        let mut rights = Rights::noted(table, Subject::Table, note::RIGHTS);
+        rights
+            .columns
+            .retain(|(id, _)| column_with_id(table, *id).is_some());
+        rights
     }
 
     /// Those of the sequence of a table's serial or identity column. It has the table's owner.
@@ -133,8 +151,16 @@ impl Rights {
             .fold(Privileges::NONE, |held, grant| held | grant.options)
     }
 
+    /// The grants that are stored, also those on columns.
+    pub fn listed(&self) -> impl Iterator<Item = &Grant> {
+        self.grants
+            .iter()
+            .chain(self.columns.iter().map(|(_, grants)| grants))
+            .flatten()
+    }
+
     pub fn mentions(&self, role: u32) -> bool {
-        let mut grants = self.grants.iter().flatten();
+        let mut grants = self.listed();
         self.owner == role || grants.any(|grant| grant.grantee == role || grant.grantor == role)
     }
 
@@ -171,14 +197,15 @@ impl Rights {
             kept.retain(|grant| !grant.privileges.is_empty());
             self.grants = Some(kept);
         }
+        for (_, grants) in &mut self.columns {
+            grants.retain(|of| of.grantee != role);
+        }
+        self.drop_unbacked_column_grants();
     }
 
     /// The part of each grant that a chain of options connects to the owner.
     fn backed(&self, kind: Securable, grants: &[Grant]) -> Vec<Grant> {
-        let mut known = Rights {
-            owner: self.owner,
-            grants: Some(Vec::new()),
-        };
+        let mut known = Rights::with_grants(self.owner, Some(Vec::new()));
         loop {
             let limited = |grant: &Grant| {
                 let allowed = known.options(kind, grant.grantor);
@@ -199,7 +226,7 @@ impl Rights {
     /// The new owner takes the place of the old one in every grant.
     pub fn transferred(&self, owner: u32) -> Rights {
         let moved = |role| if role == self.owner { owner } else { role };
-        let grants = self.grants.as_ref().map(|old| {
+        let transfer = |old: &Vec<Grant>| {
             let mut grants = Vec::new();
             for grant in old {
                 let (grantee, grantor) = (moved(grant.grantee), moved(grant.grantor));
@@ -213,8 +240,16 @@ impl Rights {
                 );
             }
             grants
-        });
-        Rights { owner, grants }
+        };
+        Rights {
+            owner,
+            grants: self.grants.as_ref().map(transfer),
+            columns: self
+                .columns
+                .iter()
+                .map(|(id, old)| (*id, transfer(old)))
+                .collect(),
+        }
     }
 }
 
