@@ -355,3 +355,28 @@ def test_domains_and_composite_types_move_both_ways(twins, move):
         # A star is dumped as a subquery.
         dumps = [re.sub(r"CREATE VIEW public.w [^;]*", "", dump_of(twins, url)) for url in (moved, theirs)]
         assert dumps[0] == dumps[1]
+
+
+def test_triggers_move_out_and_in_and_psql_describes_them(twins, move):
+    script = """
+        CREATE SCHEMA s;
+        CREATE FUNCTION s.f() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN NEW.a := NEW.a + 1; RETURN NEW; END';
+        CREATE FUNCTION is_odd(int) RETURNS bool LANGUAGE sql AS 'SELECT $1 % 2 = 1';
+        CREATE TABLE t (a int, "B" int);
+        CREATE VIEW v AS SELECT a FROM t;
+        CREATE TRIGGER one BEFORE INSERT OR UPDATE OF "B" ON t FOR EACH ROW WHEN (is_odd(NEW."B")) EXECUTE FUNCTION s.f('x');
+        CREATE TRIGGER two AFTER DELETE ON t REFERENCING OLD TABLE gone EXECUTE FUNCTION s.f();
+        CREATE CONSTRAINT TRIGGER three AFTER UPDATE ON t INITIALLY DEFERRED FOR EACH ROW EXECUTE FUNCTION s.f();
+        CREATE TRIGGER four BEFORE UPDATE ON t FOR EACH ROW EXECUTE FUNCTION suppress_redundant_updates_trigger();
+        CREATE TRIGGER five INSTEAD OF INSERT ON v FOR EACH ROW EXECUTE FUNCTION s.f();
+        ALTER TABLE t DISABLE TRIGGER two, ENABLE ALWAYS TRIGGER four;
+        COMMENT ON TRIGGER one ON t IS 'counts';
+        INSERT INTO t VALUES (1, 1);
+    """
+    ours, theirs = twins.new_database("ours"), twins.new_database("theirs")
+    described = [
+        twins.psql(url, "--command", script, "--command", r"\d t", "--command", r"\d v") for url in (ours, theirs)
+    ]
+    assert described[0] == described[1]
+    assert dump_of(twins, move(ours, "theirs")) == dump_of(twins, theirs)
+    assert dump_of(twins, move(move(theirs, "ours", "custom"), "theirs")) == dump_of(twins, theirs)

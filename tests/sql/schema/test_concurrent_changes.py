@@ -85,7 +85,12 @@ def test_a_rollback_to_a_savepoint_restores_objects_and_their_plans(members):
         ("CREATE DOMAIN d AS mood", "ALTER TYPE mood ADD VALUE 'glad'", None, "'glad'::d IS NOT NULL"),
         ("CREATE SCHEMA n", "CREATE SCHEMA n", "42P06", "true"),
         ("CREATE EXTENSION citext SCHEMA s", "CREATE EXTENSION citext", "42710", "true"),
-        ("CREATE SCHEMA n", "CREATE SCHEMA IF NOT EXISTS n", None, "count(*) = 1 FROM pg_namespace WHERE nspname = 'n'"),
+        (
+            "CREATE SCHEMA n",
+            "CREATE SCHEMA IF NOT EXISTS n",
+            None,
+            "count(*) = 1 FROM pg_namespace WHERE nspname = 'n'",
+        ),
         ("GRANT ann TO bob", "GRANT bob TO ann", "0LP01", "true"),
         ("GRANT SELECT ON v TO ann", "DROP ROLE ann", "2BP01", "true"),
         ("DROP ROLE ann", "GRANT ann TO bob", "42704", "true"),
@@ -166,7 +171,10 @@ def test_the_work_of_a_change_does_not_grow_with_the_catalog():
 @pytest.mark.parametrize("constraint", ["CHECK (v > 0)", "FOREIGN KEY (v) REFERENCES t"])
 def test_validation_neither_waits_for_writers_nor_stops_them(members, constraint):
     admin, writer = map(session_of, members)
-    validate, is_valid = "ALTER TABLE t VALIDATE CONSTRAINT c", "SELECT convalidated FROM pg_constraint WHERE conname = 'c'"
+    validate, is_valid = (
+        "ALTER TABLE t VALIDATE CONSTRAINT c",
+        "SELECT convalidated FROM pg_constraint WHERE conname = 'c'",
+    )
     run(admin, *SETUP, "INSERT INTO t VALUES (1, 1), (2, 0)", f"ALTER TABLE t ADD CONSTRAINT c {constraint} NOT VALID")
     assert state(admin, validate).startswith("23")
     assert run(admin, "BEGIN", "DELETE FROM t WHERE v = 0", validate, is_valid) == [(True,)]

@@ -8,6 +8,7 @@ use super::env::{Env, internal};
 use super::external;
 use super::operator::{Node, Operator, Spool};
 use super::rows::{Rows, restore};
+use crate::execute::change::triggers::TransitionTable;
 use crate::plan::{Expr, ExprKind, SetCall, Slot};
 
 pub(super) struct ValuesScan<'p> {
@@ -74,6 +75,9 @@ fn start<'p>(env: &mut Env<'_, 'p>, call: &'p SetCall) -> Result<Option<RowIter>
         return env.routine_rows(set, arguments);
     }
     let (arguments, context) = (env.list(&call.arguments)?, &env.run.context);
+    if let Some(rows) = TransitionTable::rows_of(&arguments) {
+        return Ok(Some(rows));
+    }
     let is_null = call.function.strict && arguments.iter().any(Datum::is_null);
     let one_row = |value| Some(Box::new(std::iter::once(Ok(vec![value]))) as RowIter);
     match call.function.body {

@@ -134,6 +134,12 @@ impl Optimizer<'_> {
 
     pub(super) fn function_rows(&mut self, call: &SetCall) -> f64 {
         match (call.function.name, &call.arguments[..]) {
+            // One plan serves the transition tables of all statements, so it must also suit a large one.
+            ("unnest", [rows])
+                if rows.ty.is_row_type() && matches!(rows.kind, ExprKind::Parameter(_)) =>
+            {
+                10.0 * LIST_LENGTH
+            }
             ("unnest", [array, ..]) => self.list_length(array),
             ("generate_series", [first, last])
                 if first.ty.is_integer() && self.can_compute(first) && self.can_compute(last) =>

@@ -54,7 +54,7 @@ pub struct TriggerData<'a> {
     pub row_type: Type,
     pub old: Datum,
     pub new: Datum,
-    /// Each has a name and an array of rows.
+    /// Each has a name, and a value that `unnest` turns into its rows.
     pub transition_tables: &'a [(String, Datum)],
 }
 

@@ -128,7 +128,7 @@ impl Ddl<'_> {
                 Guarded::Serial(table.clone()),
             ]
         };
-        let objects = self.lock_objects()?;
+        let objects = self.newest_objects()?;
         let tables = self.lock_mentioning(role.oid, |table| {
             [Rights::of_table(table), Rights::of_serial(table)]
                 .iter()

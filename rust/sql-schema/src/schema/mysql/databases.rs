@@ -34,7 +34,7 @@ impl Ddl<'_> {
         collation_of(self, encoding)?;
         self.require_new_database(name)
             .map_err(|error| error.mysql(1044))?;
-        if name == MYSQL_DATABASE || self.lock_objects()?.named(&full).is_some() {
+        if name == MYSQL_DATABASE || self.newest_objects()?.named(&full).is_some() {
             let message = format!("Can't create database '{name}'; database exists");
             return self.unless_optional(is_optional, 1007, message);
         }
@@ -53,7 +53,7 @@ impl Ddl<'_> {
     }
 
     fn store_collation(&self, name: &FullName, encoding: &Encoding) -> Result<()> {
-        let (Some(collation), objects) = (collation_of(self, encoding)?, self.lock_objects()?)
+        let (Some(collation), objects) = (collation_of(self, encoding)?, self.newest_objects()?)
         else {
             return Ok(());
         };
@@ -72,8 +72,7 @@ impl Ddl<'_> {
             let check = |of| self.require_mysql(&Guarded::Object(of), "DROP");
             database.clone().map_or(Ok(()), check).map(|()| database)
         };
-        found()?;
-        self.lock_objects()?;
+        self.newest_objects()?;
         let Some(database) = found()? else {
             let message = format!("Can't drop database '{name}'; database doesn't exist");
             return self.unless_optional(is_optional, 1008, message);

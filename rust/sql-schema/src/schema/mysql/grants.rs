@@ -67,8 +67,7 @@ impl Ddl<'_> {
                 ),
             }
         };
-        check()?;
-        self.lock_objects()?;
+        self.newest_objects()?;
         check()?;
         grantees.iter().try_for_each(|name| {
             self.change_role(name, |role| {
@@ -87,7 +86,7 @@ impl Ddl<'_> {
     }
 
     fn change_role(&self, name: &str, change: impl FnOnce(&mut Role) -> Result<()>) -> Result<()> {
-        let objects = self.lock_objects()?;
+        let objects = self.newest_objects()?;
         let (object, old) = objects.named_role(name)?;
         let mut role = old.clone();
         change(&mut role)?;

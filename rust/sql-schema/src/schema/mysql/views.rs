@@ -38,7 +38,6 @@ impl Ddl<'_> {
         let Some(view) = found()? else {
             return Ok(None);
         };
-        self.lock_objects()?;
         self.edit().lock(&internal_name(view.oid)).or_sql()?;
         found()
     }
@@ -72,7 +71,6 @@ impl Ddl<'_> {
                 ),
             );
         }
-        self.lock_objects()?;
         let Some(old) = old else {
             return self.create_owned(name, rights, |_| Ok(ObjectBody::View(view)));
         };

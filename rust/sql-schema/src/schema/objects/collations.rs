@@ -78,7 +78,7 @@ impl Ddl<'_> {
                 }
             }
         };
-        if is_optional && self.lock_objects()?.named_collation(&name).is_some() {
+        if is_optional && self.newest_objects()?.named_collation(&name).is_some() {
             self.settings
                 .notify_skipped(format_args!("collation \"{}\" already exists", name.name));
             return Ok(());
@@ -90,7 +90,7 @@ impl Ddl<'_> {
 
     fn claim_collation(&self, name: &FullName) -> Result<()> {
         self.require_create(&name.sibling(""))?;
-        match self.lock_objects()?.named_collation(name) {
+        match self.newest_objects()?.named_collation(name) {
             None => Ok(()),
             Some(_) => already_exists(SqlState::DUPLICATE_OBJECT, "collation", &name.name),
         }

@@ -43,7 +43,7 @@ impl Ddl<'_> {
         holder: &FullName,
         change: impl FnOnce(&mut Config) -> Result<()>,
     ) -> Result<()> {
-        self.lock_objects()?;
+        self.newest_objects()?;
         let old = self.holder(holder)?;
         let mut new = Object::clone(&old);
         change(&mut new.config)?;
@@ -124,8 +124,7 @@ impl Ddl<'_> {
         database: Option<&str>,
         change: &SettingChange,
     ) -> Result<()> {
-        self.settings_holder(role, database)?;
-        self.lock_objects()?;
+        self.newest_objects()?;
         let (holder, role) = self.settings_holder(role, database)?;
         let is_superuser = self.authority()?.is_superuser;
         self.change_config(&holder, |config| {

@@ -131,7 +131,7 @@ impl Ddl<'_> {
             return Ok(None);
         }
         self.await_departure(name, false, "disconnect them")?;
-        self.lock_objects().and_then(|_| find())
+        self.newest_objects().and_then(|_| find())
     }
 
     /// Fills a new database with the objects and the rows of another, whose writers wait meanwhile.

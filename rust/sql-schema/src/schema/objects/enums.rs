@@ -74,7 +74,7 @@ impl Ddl<'_> {
     }
 
     pub(super) fn claim_type(&self, name: &FullName) -> Result<()> {
-        match self.lock_objects()?.named_type(name) {
+        match self.newest_objects()?.named_type(name) {
             None => Ok(()),
             Some(_) => already_exists(SqlState::DUPLICATE_OBJECT, "type", &name.name),
         }

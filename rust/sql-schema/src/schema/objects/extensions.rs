@@ -110,7 +110,7 @@ impl Ddl<'_> {
         // Applications repeat the statement at each start, often as a role that could not install anything.
         if !exists()? {
             self.require_create(&database)?;
-            self.lock_objects()?;
+            self.newest_objects()?;
         }
         if exists()? {
             let message = format!("extension \"{name}\" already exists");
@@ -137,7 +137,7 @@ impl Ddl<'_> {
 
     /// The full name of an extension in a schema, or else in the first one of the search path.
     fn claim_extension(&self, name: &str, schema: Option<&str>) -> Result<FullName> {
-        let objects = self.lock_objects()?;
+        let objects = self.newest_objects()?;
         let searched = objects.schemas(self.path(), false);
         let Some(schema) = schema.or(searched.first().map(String::as_str)) else {
             return fail(

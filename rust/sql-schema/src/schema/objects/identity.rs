@@ -239,7 +239,6 @@ impl Ddl<'_> {
             &table.columns[serial.position],
             FullName::of_stored(name).sibling(&serial.name),
         );
-        self.lock_objects_of(&full)?;
         let directory = self.directory()?;
         let old = directory
             .named(&full)
@@ -303,7 +302,7 @@ impl Ddl<'_> {
         let position = visible_column(columns, name).ok_or_else(|| no_column(name))?;
         let sequence = match (&columns[position].default, columns[position].generated) {
             (ColumnDefault::Expression(text), Some(_)) => {
-                let objects = self.lock_objects_of(&FullName::of_stored(&table.name))?;
+                let objects = self.newest_objects_for(&FullName::of_stored(&table.name))?;
                 relation_oids(text)
                     .pop()
                     .and_then(|oid| objects.get(oid).cloned())

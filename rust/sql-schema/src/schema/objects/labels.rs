@@ -8,8 +8,11 @@ use aurora_datum::{
 };
 use aurora_engine::Table;
 
-use crate::bind::bind_domain_rules;
-use crate::catalog::{ColumnDefault, Object, ObjectBody, SqlColumn, View, internal_name};
+use crate::bind::{bind_domain_rules, bind_trigger_condition};
+use crate::catalog::{
+    ColumnDefault, FullName, Object, ObjectBody, SqlColumn, Trigger, TriggerCondition,
+    TriggerTarget, View, internal_name,
+};
 use crate::error::OrSql;
 use crate::schema::Ddl;
 use crate::schema::recompute::Member;
@@ -104,7 +107,51 @@ impl Ddl<'_> {
             })?;
             member.declare_unchanged(*self, &text)?;
         }
+        self.relabel_triggers(labels)?;
         self.relabel_views(labels)
+    }
+
+    fn relabel_triggers(&self, labels: Labels<'_>) -> Result<()> {
+        let has_it = |of: &Trigger| {
+            of.parent.is_none()
+                && of
+                    .condition
+                    .as_ref()
+                    .is_some_and(|of| has_label(&of.text, labels))
+        };
+        let tables = self.lock_all(|table| {
+            FullName::of_stored(&table.name).database == self.path().database
+                && Trigger::of_table(table).iter().flatten().any(has_it)
+        })?;
+        for target in tables.into_iter().map(TriggerTarget::Table) {
+            for old in target.triggers()?.into_iter().filter(has_it) {
+                let Some(condition) = &old.condition else {
+                    continue;
+                };
+                let with_text = |text: &str| TriggerCondition {
+                    text: text.to_owned(),
+                    ..condition.clone()
+                };
+                let text = relabelled(&old.name, &condition.text, labels, |text| {
+                    Ok(bind_trigger_condition(
+                        &self.catalog()?,
+                        self.path(),
+                        &target,
+                        &with_text(text),
+                    )
+                    .is_ok())
+                })?;
+                self.set_trigger(
+                    &target,
+                    &old.name,
+                    Some(Trigger {
+                        condition: Some(with_text(&text)),
+                        ..old.clone()
+                    }),
+                )?;
+            }
+        }
+        Ok(())
     }
 
     fn relabel_views(&self, labels: Labels<'_>) -> Result<()> {
@@ -212,7 +259,7 @@ impl Ddl<'_> {
         oid: u32,
         labels: Labels<'_>,
     ) -> Result<Vec<(u32, &'static Domain)>> {
-        let (objects, mut domains) = (self.lock_objects()?, Vec::new());
+        let (objects, mut domains) = (self.newest_objects()?, Vec::new());
         for object in objects.with_referring(oid) {
             let Some(domain) = object
                 .as_type()
@@ -282,7 +329,7 @@ impl Ddl<'_> {
         edit: impl FnOnce(&mut Domain, &str) -> Result<()>,
     ) -> Result<()> {
         self.edit().lock(&internal_name(oid)).or_sql()?;
-        let objects = self.lock_objects()?;
+        let objects = self.newest_objects()?;
         if let Some(object) = objects.get(oid)
             && let Some(mut domain) = object.as_domain().cloned()
         {

@@ -114,7 +114,7 @@ impl Ddl<'_> {
             .name(schema.map_or(&user.name, String::as_str), "");
         self.require_create(&self.path().name("", ""))?;
         if is_optional
-            && (self.lock_objects()?.named(&name).is_some() || is_system_schema(&name.schema))
+            && (self.newest_objects()?.named(&name).is_some() || is_system_schema(&name.schema))
         {
             return Ok(());
         }
@@ -154,7 +154,7 @@ impl Ddl<'_> {
             true => self.require_new_database(&name.database),
             false => self.require_create(&self.path().name("", "")),
         }?;
-        let (objects, shown) = (self.lock_objects()?, name.last());
+        let (objects, shown) = (self.newest_objects()?, name.last());
         store::check_length(shown)?;
         if name.schema.starts_with("pg_") {
             fail(

@@ -84,7 +84,7 @@ impl Ddl<'_> {
             self.guarded_by(roles)
                 .map(|all| all.into_iter().filter(is_meant))
         };
-        self.lock_objects()?;
+        self.newest_objects()?;
         self.lock_found(|| {
             Ok(Vec::from_iter(find()?.filter_map(|of| match of {
                 Guarded::Table(table) | Guarded::Serial(table) => Some(table),
@@ -98,7 +98,7 @@ impl Ddl<'_> {
         let (old, new, objects) = (
             self.former_owners(roles)?,
             self.acting_for(to)?,
-            self.lock_objects()?,
+            self.newest_objects()?,
         );
         for owned in self.lock_with_rights(&old, |rights| old.contains(&rights.owner))? {
             if matches!(owned.kind(), Securable::Database | Securable::Schema) {

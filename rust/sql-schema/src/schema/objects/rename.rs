@@ -101,7 +101,7 @@ impl Ddl<'_> {
         names.claim_relation(&to.name)?;
         if FullName::of_stored(&table.name).schema != to.schema {
             member_relations(table).try_for_each(|name| names.claim_relation(&name))?;
-            for owned in self.lock_objects()?.owned_by(table) {
+            for owned in self.newest_objects()?.owned_by(table) {
                 self.move_object(owned, to.sibling(&owned.name.name))?;
             }
         }

@@ -105,8 +105,7 @@ impl Ddl<'_> {
         name: &str,
         check: impl Fn(&Object) -> Result<()>,
     ) -> Result<(Arc<Object>, Role)> {
-        check(self.objects()?.named_role(name)?.0)?;
-        let objects = self.lock_objects()?;
+        let objects = self.newest_objects()?;
         let (object, role) = objects.named_role(name)?;
         check(object).map(|()| (object.clone(), role.clone()))
     }
@@ -122,7 +121,7 @@ impl Ddl<'_> {
                 SqlState::RESERVED_NAME,
                 format!("role name \"{name}\" is reserved; choose another name"),
             )
-        } else if self.lock_objects()?.named_role(name).is_ok() {
+        } else if self.newest_objects()?.named_role(name).is_ok() {
             already_exists(SqlState::DUPLICATE_OBJECT, "role", name)
         } else {
             Ok(FullName::of_role(name))
@@ -192,9 +191,7 @@ impl Ddl<'_> {
             && attributes.iter().all(|given| given.is_none());
         let (object, old) = self.newest_role(name, |object| match is_superuser {
             Some(_) => self.require_superuser("SUPERUSER and NOSUPERUSER"),
-            None if is_only_password && object.oid == self.authority()?.role => {
-                self.check_own_password()
-            }
+            None if is_only_password && object.oid == self.authority()?.role => Ok(()),
             None => self.require_manager(object),
         })?;
         check_not_predefined(&object)?;
@@ -204,15 +201,6 @@ impl Ddl<'_> {
         }
         self.store_role(&object, role)?;
         self.limit_logins(name, options)
-    }
-
-    /// Every role may change its password, but must not keep the lock on all objects for as long as it likes.
-    fn check_own_password(&self) -> Result<()> {
-        if self.is_alone || self.require_createrole().is_ok() {
-            return Ok(());
-        }
-        let message = "a role without CREATEROLE cannot change its password inside a transaction block; run the statement in autocommit mode";
-        fail(SqlState::ACTIVE_SQL_TRANSACTION, message)
     }
 
     fn is_in_use(&self, role: &Object) -> bool {
@@ -238,7 +226,7 @@ impl Ddl<'_> {
 
     fn drop_role(&self, name: &str, is_optional: bool) -> Result<()> {
         self.require_createrole()?;
-        if is_optional && self.lock_objects()?.named_role(name).is_err() {
+        if is_optional && self.newest_objects()?.named_role(name).is_err() {
             return Ok(());
         }
         let (object, _) = self.newest_role(name, |object| match self.is_in_use(object) {

@@ -21,7 +21,6 @@ impl Ddl<'_> {
         options: &SequenceOptions,
     ) -> Result<()> {
         let name = self.new_relation_name(name, options.persistence.unwrap_or_default())?;
-        self.lock_objects_of(&name)?;
         let mut names = self.lock_name(&name)?;
         if is_optional && names.has_relation(&name.name) {
             return Ok(());
@@ -205,7 +204,10 @@ impl Ddl<'_> {
             ..SequenceOptions::default()
         };
         for object in self.objects()?.owned_by(table) {
-            let newest = self.lock_objects_of(&object.name)?.get(object.oid).cloned();
+            let newest = self
+                .newest_objects_for(&object.name)?
+                .get(object.oid)
+                .cloned();
             newest.map_or(Ok(()), |object| {
                 self.alter_sequence(&Found::Object(object), &restart)
             })?;

@@ -35,16 +35,16 @@ impl Ddl<'_> {
     }
 
     /// Moves to the newest state, and returns its objects.
-    pub(in crate::schema) fn lock_objects(&self) -> Result<Arc<Objects>> {
+    pub(in crate::schema) fn newest_objects(&self) -> Result<Arc<Objects>> {
         self.step(|engine, txn| engine.move_snapshot(txn))?;
         self.objects()
     }
 
-    /// The newest objects, for a change of the one with this name. No other session can change a temporary one.
-    pub(in crate::schema) fn lock_objects_of(&self, name: &FullName) -> Result<Arc<Objects>> {
+    /// The same for a change of the one with this name. No other session can change a temporary one.
+    pub(in crate::schema) fn newest_objects_for(&self, name: &FullName) -> Result<Arc<Objects>> {
         match name.is_temporary() {
             true => self.objects(),
-            false => self.lock_objects(),
+            false => self.newest_objects(),
         }
     }
 

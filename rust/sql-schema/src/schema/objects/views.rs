@@ -77,7 +77,7 @@ impl Ddl<'_> {
         {
             self.share(&used.name.stored())?;
         }
-        let objects = self.lock_objects_of(&name)?;
+        let objects = self.newest_objects_for(&name)?;
         self.edit().lock(&name.stored()).or_sql()?;
         let mut view = self.view_of(query, columns)?;
         view.check_option = check_option(options)?;

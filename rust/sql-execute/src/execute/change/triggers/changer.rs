@@ -77,9 +77,15 @@ fn sides<'r>(
     }
 }
 
-fn changed_by_trigger() -> Error {
-    let message =
-        "tuple to be updated was already modified by an operation triggered by the current command";
+fn changed_by_trigger(event: TriggerEvent) -> Error {
+    let verb = if event == Delete {
+        "deleted"
+    } else {
+        "updated"
+    };
+    let message = format!(
+        "tuple to be {verb} was already modified by an operation triggered by the current command"
+    );
     let hint = "Consider using an AFTER trigger instead of a BEFORE trigger to propagate changes to other rows.";
     Error::new(SqlState("27000"), message).with(Field::Hint, hint)
 }
@@ -219,7 +225,7 @@ impl<'p> Changer<'p> {
                     _ => events.before_row(firing, operation, old, Some(&mut row))?,
                 };
                 match goes_on && own_change()? != before {
-                    true => Err(changed_by_trigger()),
+                    true => Err(changed_by_trigger(event)),
                     false => Ok(goes_on),
                 }
             })?;

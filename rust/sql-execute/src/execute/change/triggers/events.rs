@@ -117,7 +117,7 @@ impl Operation {
             .zip(&mut self.transition_tables)
         {
             if let (Some(name), Some(table)) = (name, table) {
-                tables.push((name.clone(), table.value()?));
+                tables.push((name.clone(), table.value()));
                 self.is_closed = true;
             }
         }

@@ -17,8 +17,7 @@ use crate::syntax::ObjectKind;
 use crate::syntax::tables::{TriggerEvent, TriggerMode, TriggerTiming};
 
 pub(super) struct TriggerSet {
-    pub target: TriggerTarget,
-    pub name: FullName,
+    name: FullName,
     oid: u32,
     /// Hidden ones included.
     columns: Vec<SqlColumn>,
@@ -125,7 +124,6 @@ impl TriggerSet {
         Ok(TriggerSet {
             row_type: UserType::intern(oid, &name.name, &row),
             field_names,
-            target,
             name,
             oid,
             columns,

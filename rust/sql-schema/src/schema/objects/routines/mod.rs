@@ -228,7 +228,7 @@ impl Ddl<'_> {
     /// The routine that already has the name and the input types of another.
     fn namesake(&self, new: &Object) -> Result<Option<Arc<Object>>> {
         let identity = |of: &Object| of.as_routine().map(Routine::identity);
-        let overloads = self.lock_objects_of(&new.name)?.routines_at(&new.name);
+        let overloads = self.newest_objects_for(&new.name)?.routines_at(&new.name);
         Ok(overloads
             .into_iter()
             .find(|of| identity(of) == identity(new)))

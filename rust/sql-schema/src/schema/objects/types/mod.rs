@@ -92,7 +92,6 @@ impl Ddl<'_> {
             return self.store(object);
         };
         check_definition(new)?;
-        self.lock_objects()?;
         self.store(object)?;
         self.spread_version(new, rewrites)?;
         self.follow_named_type(new.oid())
@@ -100,7 +99,7 @@ impl Ddl<'_> {
 
     /// Gives the types and the columns that use a type its new version.
     fn spread_version(&self, new: Type, rewrites: bool) -> Result<()> {
-        for user in self.lock_objects()?.referring(new.oid()) {
+        for user in self.newest_objects()?.referring(new.oid()) {
             if let Some(old) = user.as_type().filter(|ty| ty.uses(new.oid()))
                 && let ty @ Type::User(of) = old.with_version(new)
             {

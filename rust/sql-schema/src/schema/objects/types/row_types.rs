@@ -141,7 +141,7 @@ impl Ddl<'_> {
     /// The types of columns, and the other types, that are built from the one with an OID.
     fn types_using(&self, oid: u32) -> Result<Vec<Type>> {
         let mut types = Vec::from_iter(
-            self.lock_objects()?
+            self.newest_objects()?
                 .referring(oid)
                 .filter_map(|of| of.as_type()),
         );
