@@ -76,3 +76,14 @@ def test_it_commits_on_the_next_writer_after_a_planned_failover(tmp_path):
             db.failover()
             session.sql("COMMIT")
         assert pairs(db) == AFTER
+
+
+def test_it_conflicts_with_a_load_that_has_replaced_its_rows(tmp_path):
+    with au.open(tmp_path, **SPILLING) as db:
+        db.sql("CREATE TABLE pairs (id int PRIMARY KEY, v int)")
+        with db.sql_session() as session:
+            session.sql("BEGIN")
+            session.sql("INSERT INTO pairs SELECT -n, 1 FROM generate_series(1, 2000) n")
+            db.load("pairs", [(n, 0) for n in range(100_000)])
+            with pytest.raises(ex.Retryable):
+                session.sql("COMMIT")

@@ -255,9 +255,9 @@ impl<V: Volume> Engine<V> {
         }
         for (id, head) in heads.iter().filter(|(_, head)| !txn.has_drafted(head)) {
             if let Some(by) = conflicts.load_since(*id, since)
-                && let Some((key, _)) = txn.writes.of(*id).next()
+                && let Some((key, _)) = txn.writes.key_bounds(*id)
             {
-                return Err(head.write_conflict(key, since, by.min(at)).into());
+                return Err(head.write_conflict(&key, since, by.min(at)).into());
             }
         }
         Ok(heads)

@@ -74,12 +74,13 @@ async fn read(client: &Client, txn: &Txn, table: &Arc<Table>) -> Result<Amounts,
 }
 
 async fn check(client: &Client) -> Result<(), Fail> {
-    let txn = client.begin(Mode::ReadOnly { at: None }).await?;
-    // A replica may not have the table yet.
-    match client.find_table(&txn, TABLE).await? {
-        Some(table) => read(client, &txn, &table).await.map(drop),
-        None => Ok(()),
+    // Skip a lagging replica that has not applied the setup yet.
+    if client.session.engine().readable() < client.context.ready_at.get() {
+        return Ok(());
     }
+    let txn = client.begin(Mode::ReadOnly { at: None }).await?;
+    let table = table(client, &txn, TABLE).await?;
+    read(client, &txn, &table).await.map(drop)
 }
 
 /// Changes up to three overlapping ranges of at most `width` rows each.
