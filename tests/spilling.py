@@ -25,10 +25,10 @@ def fill(db: au.Cluster) -> None:
     db.sql(f"INSERT INTO pairs SELECT n, n % 100 FROM generate_series(0, {2 * ROWS - 1}, 2) n")
 
 
-def begin_change(db: au.Cluster):
+def begin_change(db: au.Cluster, isolation: str = "READ COMMITTED"):
     """Returns a session whose open transaction has turned ``BEFORE`` into ``AFTER``."""
     session = db.sql_session()
-    for statement in ("BEGIN", *CHANGES):
+    for statement in (f"BEGIN ISOLATION LEVEL {isolation}", *CHANGES):
         session.sql(statement)
     return session
 

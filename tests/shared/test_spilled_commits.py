@@ -176,3 +176,13 @@ def test_other_members_skip_the_explicit_auto_increment_values(owner, member):
     owner.run("notes = db.create_table('notes', Note); db.insert_many(notes, [Note('first')])")
     member.run("db.insert_many(db.table('notes', Note), [Note('explicit', n) for n in range(2, 3000)])")
     assert owner.run("db.run(lambda tx: tx.insert(notes, Note('next'))).id") >= 3000
+
+
+@pytest.mark.parametrize("isolation", ["REPEATABLE READ", "SERIALIZABLE"])
+def test_unrelated_schema_changes_do_not_fail_the_commit(owner, member, isolation):
+    member.run("session = begin_change(db, isolation)", isolation=isolation)
+    member.start(COMMIT)
+    while not member.has_result():
+        owner.run("db.sql('CREATE TABLE other ()'); db.sql('DROP TABLE other'); None")
+    member.result()
+    assert owner.run("pairs(db)") == AFTER

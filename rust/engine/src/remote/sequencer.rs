@@ -263,8 +263,7 @@ impl<V: Volume> Engine<V> {
         }
         // At READ COMMITTED only the written tables matter, and `resolve` checks those. Otherwise a steady stream of
         // unrelated schema changes could fail every attempt.
-        let needs_catalog =
-            set.isolation != Isolation::ReadCommitted && (set.has_reads() || !set.is_spilled);
+        let needs_catalog = set.isolation != Isolation::ReadCommitted && !set.is_spilled;
         if needs_catalog && self.feed.catalog_changed() > set.validated {
             let (snapshot, floor) = (set.validated, at);
             return Err(EngineError::SnapshotTooOld { snapshot, floor }.into());
@@ -329,7 +328,7 @@ impl<V: Volume> Engine<V> {
         let ranges = set.read_ranges.iter();
         txn.forwarded = Some(Box::new(Forwarded {
             validated: set.validated,
-            has_reads: set.has_reads(),
+            read_tables: set.read_tables.iter().copied().collect(),
             spilled_by: set.is_spilled.then_some(guest.follower),
             keys,
             ranges: ranges

@@ -1,5 +1,6 @@
 //! A transaction as it travels from a follower to the sequencer.
 
+use std::collections::BTreeSet;
 use std::convert::Infallible;
 use std::sync::Arc;
 
@@ -86,6 +87,7 @@ pub struct WriteSet {
     pub(crate) drafts: Vec<Draft<StoredTable>>,
     pub(crate) scratch: Vec<String>,
     pub(crate) applied: Option<Box<Applied>>,
+    pub(crate) read_tables: BTreeSet<ObjectId>,
     pub(crate) read_keys: Vec<u64>,
     pub(crate) read_ranges: Vec<ReadRange>,
     pub(crate) has_ignored_foreign_keys: bool,
@@ -198,10 +200,6 @@ impl WriteSet {
         self.is_spilled
     }
 
-    pub(crate) fn has_reads(&self) -> bool {
-        !self.read_keys.is_empty() || !self.read_ranges.is_empty()
-    }
-
     /// Whether the write set is spilled, or has at least `size` rows or at least `size` KiB.
     pub fn reaches(&self, size: usize) -> bool {
         let tables = match &self.rows {
@@ -241,6 +239,11 @@ impl WriteSet {
             number: txn.number,
             rekeyed: txn.rekeyed.clone(),
             has_ignored_foreign_keys: txn.deferred.has_ignored_foreign_keys,
+            read_tables: txn
+                .reads
+                .as_ref()
+                .map(|reads| reads.tables())
+                .unwrap_or_default(),
             read_keys,
             read_ranges: ranges
                 .map(|range| (range.table.id, bound(range.low), bound(range.high)))

@@ -431,8 +431,8 @@ pub(crate) struct Applied {
 pub(crate) struct Forwarded {
     /// The follower has validated the transaction against every commit up to here.
     pub validated: Lsn,
-    /// Whether the transaction is serializable and has read anything.
-    pub has_reads: bool,
+    /// The tables that a serializable transaction has read.
+    pub read_tables: Vec<ObjectId>,
     /// The follower's id, if the transaction is spilled. `keys` and `auto_values` then omit its rows.
     pub spilled_by: Option<u32>,
     /// The sorted hashes of the keys that the transaction wrote and, at SERIALIZABLE, read.

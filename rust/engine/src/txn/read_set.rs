@@ -1,8 +1,9 @@
 //! The keys and ranges that a serializable transaction has read, which its commit validates.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use aurora_page::{KeyBuf, Lsn};
+use aurora_page::{KeyBuf, Lsn, ObjectId};
 use rustc_hash::FxHashMap;
 
 use crate::error::EngineError;
@@ -149,6 +150,14 @@ impl Reads {
     pub fn list(&self) -> (Vec<u64>, Vec<ReadRange>) {
         let noted = self.noted.lock();
         (noted.keys.keys().copied().collect(), noted.ranges.clone())
+    }
+
+    /// The tables that were read, directly or through an index.
+    pub fn tables(&self) -> BTreeSet<ObjectId> {
+        let noted = self.noted.lock();
+        let trees = (noted.keys.values().map(|(tree, _)| tree))
+            .chain(noted.ranges.iter().map(|range| &range.table));
+        trees.map(|tree| tree.index_of.unwrap_or(tree.id)).collect()
     }
 
     /// Calls `key` for every key and then `range` for every range, stopping at the first error.

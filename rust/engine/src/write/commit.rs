@@ -238,9 +238,9 @@ impl<V: Volume> Engine<V> {
         at: Lsn,
     ) -> Attempt<Definitions> {
         // A commit in batches takes too long to be sent back for an unrelated change. Like a local commit, it relies on
-        // its locks and on the checks below. Only the follower can validate a read set, because it knows the tables.
+        // its locks and on the checks below.
         if let Some(forwarded) = &txn.forwarded
-            && (forwarded.has_reads || !txn.commits_in_batches())
+            && !(txn.commits_in_batches() && self.has_unchanged_reads(forwarded, conflicts))
         {
             skip_if_bug!(
                 ForwardedNotValidated,
@@ -274,6 +274,18 @@ impl<V: Volume> Engine<V> {
             Ok((table.id, head))
         };
         writes.applied_tables().map(head_of).collect()
+    }
+
+    /// Whether no table that a follower's transaction has read has changed since the follower validated it.
+    fn has_unchanged_reads(&self, forwarded: &Forwarded, conflicts: &Conflicts) -> bool {
+        forwarded.read_tables.iter().all(|table| {
+            conflicts.tree_since(*table, forwarded.validated) == Verdict::Unchanged
+                && self
+                    .names
+                    .read()
+                    .changed_after(*table, forwarded.validated)
+                    .is_none()
+        })
     }
 
     /// Rejects a follower's transaction as too old if anything that it depends on may have changed since the follower
