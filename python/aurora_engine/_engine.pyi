@@ -1779,6 +1779,7 @@ class Cluster:
             SqlError: The statement is invalid or not supported, or it failed on a value.
             AuroraError: Other errors, such as ``DuplicateKey``, keep their classes. All have a ``sqlstate``.
         """
+    def _set_function(self, name: str, definition: object) -> bool: ...
     def sql_session(
         self,
         *,

@@ -80,7 +80,7 @@ def _text_column(pa: Any, result: SqlResult, index: int) -> Any:
 
 def _arrow_column(pa: Any, result: SqlResult, index: int, kind: str, digits: tuple[int | None, int | None]) -> Any:
     element = kind.removesuffix("[]")
-    arrow_type = _arrow_types(pa).get(element)
+    arrow_type = arrow_types(pa).get(element)
     if arrow_type is None and element != "numeric":
         return _text_column(pa, result, index)
     values = result._column(index, as_text=False)  # noqa: SLF001 - made for this
@@ -102,7 +102,7 @@ def _uuid_bytes(value: Any) -> Any:
     return [_uuid_bytes(item) for item in value] if isinstance(value, list) else value and value.bytes
 
 
-def _arrow_types(pa: Any) -> dict[str, Any]:
+def arrow_types(pa: Any) -> dict[str, Any]:
     return {
         "boolean": pa.bool_(),
         "smallint": pa.int16(),

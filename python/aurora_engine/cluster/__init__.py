@@ -1,8 +1,8 @@
 """The ``Cluster`` class, and the functions that open, restore and drop clusters.
 
 Transactions, pages and quorums are implemented in Rust. ``Cluster`` adds independent mixins on top: ``tables``,
-``ddl``, ``objects``, ``indexes``, ``writes``, ``time_travel``, ``backups``, ``regions`` and ``serve``. The modules
-``open``, ``restore``, ``drill`` and ``drop`` use ``Cluster``, so this module must not import them.
+``ddl``, ``objects``, ``functions``, ``indexes``, ``writes``, ``time_travel``, ``backups``, ``regions`` and ``serve``.
+The modules ``open``, ``restore``, ``drill`` and ``drop`` use ``Cluster``, so this module must not import them.
 """
 
 from __future__ import annotations
@@ -18,6 +18,7 @@ from aurora_engine._util.paths import node_path
 from aurora_engine.aio import Aio
 from aurora_engine.cluster.backups import BackupControl
 from aurora_engine.cluster.ddl import Definitions
+from aurora_engine.cluster.functions import Functions
 from aurora_engine.cluster.indexes import Indexing
 from aurora_engine.cluster.instance_classes import instance
 from aurora_engine.cluster.mysql_source import MySqlFollowing
@@ -38,7 +39,9 @@ _MAKING = threading.Lock()
 """Guards attributes that are created on first use and shared by all threads."""
 
 
-class Cluster(Writing, Tables, Definitions, Objects, Indexing, TimeTravel, BackupControl, MySqlFollowing, Serving):
+class Cluster(
+    Writing, Tables, Definitions, Objects, Functions, Indexing, TimeTravel, BackupControl, MySqlFollowing, Serving
+):
     """An open cluster. It is a context manager, and any number of threads and event loops can share it."""
 
     _aio: Aio[Self] | None = None

@@ -10,6 +10,7 @@ use pyo3::prelude::*;
 use crate::convert::errors::{commit_unknown, exception_table, raise};
 use crate::exceptions::{Raise, in_table, misused_option};
 use crate::expr::expression::{raise_eval, raise_expr, raise_null};
+use crate::interpreter::attach::Carried;
 use crate::interpreter::exit::protect_thread;
 use crate::interpreter::lock::lock;
 use crate::interpreter::signals::{check_interrupted, signalled};
@@ -183,14 +184,30 @@ pub fn raise_session(py: Python<'_>, error: Error) -> PyErr {
 pub fn raise_sql(py: Python<'_>, mut error: aurora_datum::Error) -> PyErr {
     let (sqlstate, position) = (error.state().0, error.position());
     let diagnostics = diagnostics(&error);
-    let cause = error.take_cause().and_then(|cause| cause.downcast().ok());
+    let (of_function, cause) = match error.take_cause().map(|cause| {
+        cause
+            .downcast::<Carried>()
+            .map(|of| PyErr::from_value(of.get(py).clone()))
+    }) {
+        // A Python function that SQL has called was interrupted, or wants to exit.
+        Some(Ok(raised)) if !raised.is_instance_of::<pyo3::exceptions::PyException>(py) => {
+            return raised;
+        }
+        Some(Ok(raised)) => (Some(raised), None),
+        Some(Err(other)) => (None, other.downcast().ok()),
+        None => (None, None),
+    };
     let Some(cause) = cause else {
         let raised = Raise::new(py, "SqlError", error.to_string());
-        return raised
+        let raised = raised
             .with("sqlstate", sqlstate)
             .with("position", position)
             .with("diagnostics", diagnostics)
             .err();
+        if of_function.is_some() {
+            raised.set_cause(py, of_function);
+        }
+        return raised;
     };
     let raised = raise_session(py, *cause);
     let value = raised.value(py);

@@ -33,6 +33,7 @@ use crate::interpreter::signals::signalled;
 use crate::query::options::{mode_name, parse_mode};
 use crate::query::scan::Scan;
 use crate::session::{Gil, OrRaise};
+use crate::sql::functions::Definition;
 use crate::sql::result::SqlResult;
 use crate::sql::session::{SqlArgs, SqlSession};
 use crate::statement::commit::PyCommit;
@@ -425,6 +426,20 @@ impl Cluster {
         dialect: Option<&Bound<'_, PyAny>>,
     ) -> PyResult<SqlResult> {
         SqlArgs(text, params).run(&self.db, dialect)
+    }
+
+    /// Adds, replaces or removes a Python function that SQL can call. Returns whether there was one of that name.
+    fn _set_function(
+        &self,
+        py: Python<'_>,
+        name: &str,
+        definition: Option<Definition>,
+    ) -> PyResult<bool> {
+        self.db.cluster(py)?;
+        let function = definition
+            .map(|of| of.into_function(py, name))
+            .transpose()?;
+        Ok(self.db.sql.host_functions().set(name, function.as_ref()))
     }
 
     /// A SQL session, with its own transaction and settings.

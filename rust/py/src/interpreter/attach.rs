@@ -1,6 +1,8 @@
 //! Attaching to the interpreter in code that foreign code calls, such as whoever reads an Arrow stream.
 
-use pyo3::{Python, ffi};
+use std::fmt;
+
+use pyo3::{Bound, Py, PyAny, Python, ffi};
 
 use crate::interpreter::exit::{park_if_finalized, protect_thread};
 
@@ -26,3 +28,40 @@ pub fn attached<T>(call: impl FnOnce(Python<'_>) -> T) -> T {
     // SAFETY: the thread is attached. `Python::attach` would refuse the thread that finalizes the interpreter.
     unsafe { Python::attach_unchecked(call) }
 }
+
+/// A Python object that the SQL crate may drop while it has released the GIL.
+pub struct Carried(Option<Py<PyAny>>);
+
+impl Carried {
+    pub fn new(object: Py<PyAny>) -> Carried {
+        Carried(Some(object))
+    }
+
+    pub fn get<'py>(&self, py: Python<'py>) -> &Bound<'py, PyAny> {
+        self.0
+            .as_ref()
+            .expect("it is taken only by `drop`")
+            .bind(py)
+    }
+}
+
+impl Drop for Carried {
+    fn drop(&mut self) {
+        attached(|_| self.0 = None);
+    }
+}
+
+impl fmt::Debug for Carried {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("a Python object")
+    }
+}
+
+impl fmt::Display for Carried {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        fmt::Debug::fmt(self, f)
+    }
+}
+
+/// As the cause of an error, it is the exception that a function has raised.
+impl std::error::Error for Carried {}

@@ -14,6 +14,7 @@ use rustc_hash::FxHashMap;
 
 use super::claims::Claims;
 use super::counters::Counters;
+use crate::catalog::routines::HostFunctions;
 use crate::syntax::may_hold_password;
 
 /// The most bytes of a statement that are shown.
@@ -214,6 +215,8 @@ pub fn without_passwords(text: &str) -> String {
 /// The connections to a database in this process, and what they do.
 #[derive(Debug)]
 pub struct Activities {
+    /// The functions that the embedding program has given the handle which these sessions share.
+    pub host_functions: Arc<HostFunctions>,
     connections: Mutex<Vec<Weak<Activity>>>,
     pub claims: Arc<Claims>,
     pub counters: Counters,
@@ -225,6 +228,7 @@ pub struct Activities {
 impl Activities {
     pub fn new(claims: Arc<Claims>) -> Activities {
         Activities {
+            host_functions: Arc::default(),
             connections: Mutex::default(),
             claims,
             counters: Counters::default(),

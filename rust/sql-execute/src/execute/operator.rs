@@ -5,6 +5,7 @@ use aurora_datum::Result;
 use super::aggregate::HashAggregate;
 use super::distinct::Distinct;
 use super::env::{Env, Run, address};
+use super::expression::host_calls::BatchCompute;
 use super::join::{HashJoin, NestedLoop};
 use super::lock::LockRows;
 use super::parallel_query::batches::Batches;
@@ -189,6 +190,11 @@ fn build<'p>(run: &'p Run, plan: &'p Plan, above: &'p [Expr]) -> Box<dyn Operato
             input: Node::below_filter(run, input, conditions),
             conditions,
         }),
+        Plan::Compute { input, columns }
+            if columns.len() == 1 && columns[0].1.as_batch_call().is_some() =>
+        {
+            Box::new(BatchCompute::new(run, input, &columns[0]))
+        }
         Plan::Compute { input, columns } => Box::new(Compute {
             input: node(input),
             columns,

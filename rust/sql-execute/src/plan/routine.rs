@@ -70,6 +70,20 @@ impl RoutineCall {
     }
 }
 
+impl Expr {
+    /// The call and its arguments, if it calls a function that takes many rows at once.
+    pub fn as_batch_call(&self) -> Option<(&RoutineCall, &[Expr])> {
+        let ExprKind::Routine(call, arguments) = &self.kind else {
+            return None;
+        };
+        call.routine()
+            .code
+            .as_ref()?
+            .takes_batches()
+            .then_some((&**call, &arguments[..]))
+    }
+}
+
 impl PartialEq for RoutineCall {
     fn eq(&self, other: &RoutineCall) -> bool {
         (self.object.oid, &self.parameters, &self.columns)

@@ -430,6 +430,7 @@ impl<'a> Binder<'a> {
                 .is_some_and(|rules| rules.skips_violations),
         };
         self.add_policies(&mut action)?;
+        self.separate_batch_calls(&mut action);
         Ok(Statement {
             forgives,
             action,

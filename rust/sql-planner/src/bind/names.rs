@@ -12,6 +12,7 @@ use crate::bind::function::resolve;
 use crate::bind::scope::{Clause, Column, row_of, set_base};
 use crate::bind::{Binder, Rows, mysql};
 use crate::catalog::mysql::no_table;
+use crate::catalog::routines::HostFunctions;
 use crate::catalog::{
     Assumed, Catalog, FullName, Guarded, Object, Objects, SearchPath, Serial, SqlTable,
     TextCollation, Use, Used, UsedColumn, View, is_system_schema, no_relation,
@@ -30,6 +31,8 @@ pub struct Namespace<'a> {
     pub catalog: &'a dyn Catalog,
     pub path: &'a SearchPath,
     pub objects: Arc<Objects>,
+    /// It is not set for a text that is stored.
+    pub host_functions: Option<&'a HostFunctions>,
     /// What a plan that uses these names assumes.
     pub(super) assumed: Vec<Assumed>,
 }
@@ -43,6 +46,7 @@ impl<'a> Namespace<'a> {
         }
         Ok(Namespace {
             catalog,
+            host_functions: None,
             path,
             objects,
             assumed,

@@ -287,7 +287,11 @@ fn is_cheap_to_repeat(value: &Expr) -> bool {
     value.each_operand(&mut |operand| operand.each_operand(&mut |_| operands_are_leaves = false));
     let mut slots_read = 0;
     value.each_operand(&mut |operand| slots_read += usize::from(operand.as_slot().is_some()));
-    operands_are_leaves && slots_read <= 1 && !value.has_subquery() && !value.is_volatile()
+    operands_are_leaves
+        && slots_read <= 1
+        && !value.has_routine()
+        && !value.has_subquery()
+        && !value.is_volatile()
 }
 
 /// Removes the conditions that can be tested before `columns` are computed, and rewrites them for that.

@@ -127,7 +127,8 @@ impl Ddl<'_> {
             return Ok(Vec::new());
         };
         self.begin(false)?;
-        let statement = self.binding(|names| arguments.bind(self.text, &source.query, names))?;
+        let statement =
+            self.binding_once(|names| arguments.bind(self.text, &source.query, names))?;
         let parameters = (arguments.values)(&statement.parameters)?;
         self.explain_query(statement, parameters, options, &mut |_| Ok(()))
     }
@@ -168,7 +169,7 @@ impl Ddl<'_> {
     ) -> Result<Statement> {
         let mut held = Vec::new();
         loop {
-            let statement = self.binding(|names| arguments.bind(self.text, query, names))?;
+            let statement = self.binding_once(|names| arguments.bind(self.text, query, names))?;
             let enums = statement.columns.iter().flatten().filter_map(|column| {
                 column
                     .shape
@@ -189,7 +190,7 @@ impl Ddl<'_> {
     /// Plans the query of COPY, which may be a data change.
     pub(super) fn plan_query(&self, query: &ast::Query) -> Result<Statement> {
         let tree = ast::Statement::Query(Box::new(query.clone()));
-        let mut statement = self.binding(|names| bind(self.text, &tree, names, &[]))?;
+        let mut statement = self.binding_once(|names| bind(self.text, &tree, names, &[]))?;
         refuse(&[
             (
                 statement.columns.is_none(),

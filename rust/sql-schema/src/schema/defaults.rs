@@ -13,10 +13,11 @@ use sqlparser::ast;
 
 use super::Ddl;
 use crate::bind::{
-    bind_assigned, bind_default, bind_new_default, bind_stored_default, marked_on_row,
+    Namespace, bind_assigned, bind_default, bind_new_default, bind_stored_default, marked_on_row,
 };
 use crate::catalog::{
-    ColumnDefault, FullName, OwnRange, SqlColumn, column_subject, note, visible_column,
+    ColumnDefault, EngineCatalog, FullName, OwnRange, SqlColumn, column_subject, note,
+    visible_column,
 };
 use crate::error::OrSql;
 use crate::execute::{Host, Via, evaluate_constant, evaluating};
@@ -26,7 +27,13 @@ use crate::syntax::routines::marked_routines;
 use crate::syntax::{name_of, parse_expr, refuse, with_large_stack};
 
 /// A column's default expression, for inserts that do not come through SQL.
-pub struct ComputedDefault(Result<(SqlColumn, Expr, usize), (SqlState, String)>);
+pub struct ComputedDefault(Result<(SqlColumn, Computation), (SqlState, String)>);
+
+enum Computation {
+    Bound(Expr, usize),
+    /// A text that calls a routine. It is bound for each row, because the routine can be replaced at any time.
+    Text(String),
+}
 
 /// The default expression of a column, if it has one.
 pub fn computed_default(table: &Table, position: usize) -> Option<ComputedDefault> {
@@ -39,8 +46,11 @@ pub fn computed_default(table: &Table, position: usize) -> Option<ComputedDefaul
         .filter(|_| !is_auto)?;
     let bound = with_large_stack(|| -> Result<_> {
         let column = SqlColumn::of(table, position)?;
+        if !marked_routines(text).is_empty() {
+            return Ok((column, Computation::Text(text.clone())));
+        }
         let (expr, slots) = bind_default(text, &parse_expr(text)?, &column)?;
-        Ok((column, expr, slots))
+        Ok((column, Computation::Bound(expr, slots)))
     });
     Some(ComputedDefault(
         bound.map_err(|error| (error.state(), error.to_string())),
@@ -58,7 +68,7 @@ impl ComputedDefault {
         table: &Table,
         host: &dyn Host,
     ) -> Result<Value> {
-        let (column, expr, slots) = self
+        let (column, computation) = self
             .0
             .as_ref()
             .map_err(|(state, message)| Error::new(*state, message))?;
@@ -68,7 +78,8 @@ impl ComputedDefault {
             statement_us: now_us,
             ..Context::default()
         };
-        if !expr.contains(&|part| matches!(part.kind, ExprKind::Call(function, _) if matches!(function.body, Body::External(_)))) {
+        if let Computation::Bound(expr, slots) = computation
+            && !expr.contains(&|part| matches!(part.kind, ExprKind::Call(function, _) if matches!(function.body, Body::External(_)))) {
             return column.to_value(&evaluate_constant(expr, *slots, &context)?);
         }
         // A view takes no locks, so it cannot wait for the caller's own transaction.
@@ -82,6 +93,15 @@ impl ComputedDefault {
         };
         let database = FullName::of_stored(&table.name).database;
         let settings = Arc::new(Settings::in_database(&database));
+        let (expr, slots) = &match computation {
+            Computation::Bound(expr, slots) => (expr.clone(), *slots),
+            Computation::Text(text) => {
+                let catalog = EngineCatalog::of(&view, Via(host))?;
+                with_large_stack(|| {
+                    bind_stored_default(&Namespace::new(&catalog, &settings.path)?, text, column)
+                })?
+            }
+        };
         column.to_value(&evaluating(
             *slots,
             &context,

@@ -190,6 +190,18 @@ impl<'a> Ddl<'a> {
         bind(&Namespace::new(&self.catalog()?, self.path())?)
     }
 
+    /// The same for a query that is run and not stored, so it may call the functions of the embedding program.
+    fn binding_once<T>(&self, bind: impl FnOnce(&Namespace<'_>) -> Result<T>) -> Result<T> {
+        let catalog = self.catalog()?;
+        let mut names = Namespace::new(&catalog, self.path())?;
+        names.host_functions = self
+            .settings
+            .activities
+            .as_ref()
+            .map(|of| &*of.host_functions);
+        bind(&names)
+    }
+
     /// The text that a table stores for an expression on its rows.
     fn stored_text(&self, table: &constraints::Target<'_>, expr: &ast::Expr) -> Result<String> {
         let marked = self

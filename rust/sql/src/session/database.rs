@@ -15,6 +15,7 @@ use super::notifications::SharedRelay;
 use super::routines::{KeptInstances, register, runner_of};
 use crate::bind::Namespace;
 use crate::catalog::mysql::Collation;
+use crate::catalog::routines::HostFunctions;
 use crate::catalog::{EngineCatalog, Identity, SearchPath};
 use crate::client::{Activities, Claims};
 use crate::error::OrSql;
@@ -34,6 +35,7 @@ pub struct SqlDatabase {
     #[expect(clippy::option_option, reason = "the three cases are described above")]
     pub(super) past: Option<Option<Lsn>>,
     pub(super) samples: SampleCache,
+    pub(super) host_functions: Arc<HostFunctions>,
     /// The routines that were called without a session.
     pub(super) instances: KeptInstances,
     pub(super) relay: SharedRelay,
@@ -56,8 +58,10 @@ impl SqlDatabase {
     /// `runner` is the database that runs the routines of its statements.
     fn with_runner(db: Database, runner: &Weak<SqlDatabase>) -> SqlDatabase {
         let claims = Arc::<Claims>::default();
+        let activities = Arc::new(Activities::new(claims.clone()));
+        let host_functions = activities.host_functions.clone();
         let defaults = Arc::new(Settings {
-            activities: Some(Arc::new(Activities::new(claims.clone()))),
+            activities: Some(activities),
             runner: Some(runner_of(runner)),
             ..Settings::default()
         });
@@ -67,6 +71,7 @@ impl SqlDatabase {
             other_plans: Mutex::default(),
             temporary_plans: Mutex::default(),
             past: None,
+            host_functions,
             samples: SampleCache::default(),
             instances: KeptInstances::default(),
             relay: SharedRelay::default(),
@@ -96,6 +101,11 @@ impl SqlDatabase {
 
     pub(super) fn opens_any_past(&self) -> bool {
         self.opens_any_past.load(Ordering::Relaxed)
+    }
+
+    /// The functions of the embedding program that its statements can call.
+    pub fn host_functions(&self) -> &HostFunctions {
+        &self.host_functions
     }
 
     /// The cluster that it runs on.
@@ -139,6 +149,7 @@ impl SqlDatabase {
         };
         Ok(SqlDatabase {
             past: Some(at),
+            host_functions: self.host_functions.clone(),
             ..SqlDatabase::with_runner(db, &Weak::new())
         })
     }

@@ -157,6 +157,7 @@ impl SqlDatabase {
                 seen_by,
                 path,
                 context,
+                &self.host_functions,
             )?);
             // A constant whose computation was interrupted has stayed an expression, which makes a poor plan.
             interrupt::confirm()?;
@@ -227,7 +228,8 @@ impl SqlDatabase {
             let is_valid = match &data {
                 // Plans are made at the writer, and `engine` may be a replica.
                 Data::Planned(prepared) => {
-                    prepared.is_valid_in(engine, cluster.engine().branch(), txn)?
+                    prepared.host_version == self.host_functions.version()
+                        && prepared.is_valid_in(engine, cluster.engine().branch(), txn)?
                 }
                 Data::Parsed(_) => false,
             };

@@ -13,6 +13,7 @@ use sqlparser::ast;
 use super::explain;
 use super::request::{Request, data_statement};
 use crate::bind::{Namespace, bind, bind_named};
+use crate::catalog::routines::HostFunctions;
 use crate::catalog::{EngineCatalog, ObjectEdits, SearchPath};
 use crate::error::OrSql;
 use crate::execute::{Explained, Via};
@@ -33,6 +34,8 @@ pub(super) struct Prepared {
     branch: u64,
     /// Identifies the uncommitted changes of objects that the plan has seen.
     objects_stamp: u64,
+    /// The version of the embedding program's functions that it has seen.
+    pub host_version: u32,
     /// The last read point that had the plan's table definitions.
     valid_at: AtomicU64,
     assumptions: Assumptions,
@@ -49,6 +52,7 @@ impl Prepared {
         seen_by: Option<(&Transaction, Lsn)>,
         path: &SearchPath,
         context: &Context,
+        host_functions: &HostFunctions,
     ) -> Result<Prepared> {
         let (tree, options) = data_statement(tree, path.dialect)?;
         let mut explained = options.map(|options| (options, Instant::now(), Record::default()));
@@ -62,7 +66,8 @@ impl Prepared {
             txn: seen_by.map(|(txn, _)| txn),
         };
         let types: Vec<Type> = request.types().collect();
-        let names = Namespace::new(&catalog, path)?;
+        let (mut names, host_version) = (Namespace::new(&catalog, path)?, host_functions.version());
+        names.host_functions = request.embedding.is_none().then_some(host_functions);
         let mut statement = Arc::new(match request.names() {
             Some(variables) => bind_named(request.text, tree, &names, variables)?,
             None => bind(request.text, tree, &names, &types)?,
@@ -95,6 +100,7 @@ impl Prepared {
             fits_all_values: reads_only_keys(&statement) || statement.procedure.is_some(),
             explain,
             branch,
+            host_version,
             assumptions,
             ..Prepared::unoptimized(statement, db, seen_by.map(|(txn, _)| txn), waiter)?
         })
@@ -111,6 +117,7 @@ impl Prepared {
         Ok(Prepared {
             statement,
             explain: None,
+            host_version: 0,
             fits_all_values: false,
             branch: cluster.engine().branch(),
             objects_stamp: match txn {

@@ -376,7 +376,8 @@ impl Session {
         let (db, waiter) = (&self.source().db, Via(request.host));
         db.catch_up(waiter).or_sql()?;
         let catalog = EngineCatalog::seen_by(db, self.begun(), waiter)?;
-        let names = Namespace::new(&catalog, &self.settings.path)?;
+        let mut names = Namespace::new(&catalog, &self.settings.path)?;
+        names.host_functions = Some(&self.database.host_functions);
         Ok(bind(
             request.text,
             query,

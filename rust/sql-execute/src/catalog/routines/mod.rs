@@ -1,6 +1,7 @@
 //! Routines: the functions, procedures and aggregates that users define.
 
 mod embedded;
+mod host;
 mod program;
 mod stored;
 
@@ -8,6 +9,8 @@ use std::sync::Arc;
 
 use aurora_datum::{Declared, Result, SqlState, Type, Volatility};
 use serde::{Deserialize, Serialize};
+
+pub use host::{HostCode, HostFunction, HostFunctions};
 
 use super::names::SearchPath;
 use super::objects::{Object, ObjectBody, Objects};
@@ -82,6 +85,9 @@ pub struct Routine {
     pub cost: Option<f32>,
     pub rows: Option<f32>,
     pub aggregation: Option<Aggregation>,
+    /// The body of a function of the embedding program.
+    #[serde(skip)]
+    pub code: Option<Arc<dyn HostCode>>,
 }
 
 impl Routine {
@@ -105,6 +111,7 @@ impl Routine {
             cost: None,
             rows: None,
             aggregation: None,
+            code: None,
         }
     }
 

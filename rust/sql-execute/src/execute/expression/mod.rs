@@ -1,5 +1,6 @@
 //! The values of expressions.
 
+pub(super) mod host_calls;
 pub(super) mod invocation;
 mod nested;
 mod routine;

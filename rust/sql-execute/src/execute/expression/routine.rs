@@ -35,6 +35,9 @@ impl<'p> Env<'_, 'p> {
                 values,
             })));
         }
+        if call.routine().code.is_some() {
+            return Ok(self.call_host(call, &[values])?.pop().unwrap_or_default());
+        }
         let value = self.run_routine(call, values)?;
         // PostgreSQL gives null for a SQL function that returns void, and the empty value for others.
         Ok(match (call.routine().result, call.routine().language) {

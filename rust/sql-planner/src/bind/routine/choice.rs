@@ -178,7 +178,15 @@ impl Binder<'_> {
             .and_then(|name| resolve(&name, &given.values))
             .ok();
         let mut candidates: Vec<(Vec<Declared>, Option<Fit>)> = Vec::new();
-        if let Some(resolved) = built_in.as_ref().filter(|_| given.is_plain()) {
+        // As in SQLite, a function of the embedding program replaces a built-in one.
+        let is_of_host = routines
+            .iter()
+            .filter_map(|of| of.as_routine())
+            .any(|of| of.code.is_some());
+        if let Some(resolved) = built_in
+            .as_ref()
+            .filter(|_| given.is_plain() && !is_of_host)
+        {
             candidates.push((
                 (0..given.values.len())
                     .map(|at| resolved.function.parameter(at))

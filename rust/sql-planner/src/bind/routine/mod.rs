@@ -7,9 +7,11 @@
 //! | `inline` | replaces the call of a simple SQL function by its body |
 //! | `aggregate` | the steps of an aggregate |
 //! | `sets` | calls in FROM, and sets in a select list |
+//! | `batches` | functions of the embedding program that take many rows at once |
 //! | `definition` | checks the parts of a new routine |
 
 mod aggregate;
+mod batches;
 mod call;
 mod choice;
 mod definition;
@@ -45,6 +47,8 @@ pub(super) struct Routines<'a> {
     pub bound: Option<(usize, Vec<Expr>)>,
     /// Whether the text is a part of an expression that a table will store.
     is_for_table: bool,
+    /// Whether the statement calls a function of the embedding program.
+    calls_host: bool,
     /// The number of bodies and defaults that enclose the text, and the number of all so far.
     depth: usize,
     expansions: usize,
@@ -97,6 +101,11 @@ impl<'a> Binder<'a> {
         else {
             return Ok(Vec::new());
         };
+        if let (Some(host), [name], 0) = (names.host_functions, parts, self.routines.depth)
+            && let own @ [_, ..] = &host.named(name)[..]
+        {
+            return Ok(own.to_vec());
+        }
         let found = names.objects.routines(names.path, parts)?;
         // Anybody can write a mark.
         if is_marked
@@ -172,6 +181,10 @@ impl<'a> Binder<'a> {
 
     /// A call that runs the routine's body.
     fn real_call(&mut self, mut instance: Instance) -> Expr {
+        if instance.call.routine().code.is_some() {
+            self.routines.calls_host = true;
+            return call_expr(instance.call, instance.arguments);
+        }
         let (call, is_stored) = (
             &mut instance.call,
             self.routines.is_for_table || !self.is_statement,
