@@ -44,6 +44,7 @@ impl Fixture {
     fn new() -> Fixture {
         Fixture::with(EngineConfig {
             tx_spill_bytes: 4096,
+            staged_bytes: 8192,
             ..config()
         })
     }
@@ -104,6 +105,10 @@ impl Fixture {
         (table, model)
     }
 
+    fn sweep(&self) {
+        while self.db.run(|engine| engine.sweep(self.db.now())).unwrap() {}
+    }
+
     fn assert_has(&self, table: &Arc<Table>, model: &Model) {
         assert!(now(&self.db, table) == *model, "the rows differ");
         let txn = self.db.run(|engine| engine.begin(Mode::ReadWrite)).unwrap();
@@ -116,6 +121,7 @@ impl Fixture {
             });
             assert_eq!(entries, rows);
         }
+        self.sweep();
         self.db.volume.advance_all();
         check::everything(&self.db);
         assert_eq!(self.store.bytes(), 0);
@@ -149,6 +155,7 @@ fn commits_between_its_steps_are_kept() {
             let ids = changes[0].0..=changes[changes.len() - 1].0;
             let mut txn = fixture.write(&table, &changes).unwrap();
             while fixture.step(&mut txn).unwrap().is_some() {
+                fixture.sweep();
                 let mut small = random_changes(random, 12);
                 small.retain(|(id, _)| !ids.contains(id));
                 if fixture.commits(&table, &small) {
@@ -297,21 +304,67 @@ fn a_parent_can_be_updated_at_any_step_but_no_child_loses_it() {
         }],
         ..TableSpec::new(people())
     };
-    let fixture = Fixture::new();
-    let (parents, _) = fixture.filled("parents", &TableSpec::new(people()), 90);
-    let (children, mut model) = fixture.filled("children", &spec, 0);
-    let changes = set(0..300, |id| id % 80);
-    let mut txn = fixture.write(&children, &changes).unwrap();
-    let mut version = 0;
-    while fixture.step(&mut txn).unwrap().is_some() {
-        version += 1;
-        assert!(fixture.commits(&parents, &[(80, Some(version))]));
+    let changes = set(0..100, |id| id % 20);
+    for steps in 0.. {
+        let fixture = Fixture::new();
+        let (parents, _) = fixture.filled("parents", &TableSpec::new(people()), 21);
+        let (children, _) = fixture.filled("children", &spec, 0);
+        let mut txn = fixture.write(&children, &changes).unwrap();
+        if (0..steps).any(|_| fixture.step(&mut txn).unwrap().is_none()) {
+            return assert!(steps > 5);
+        }
+        assert!(fixture.commits(&parents, &[(20, Some(1))]));
         let deleted =
-            (fixture.write(&parents, &[(79, None)])).and_then(|mut it| fixture.finish(&mut it));
-        assert_ne!(deleted, Ok(true));
+            (fixture.write(&parents, &[(19, None)])).and_then(|mut it| fixture.finish(&mut it));
+        assert_ne!(deleted == Ok(true), fixture.finish(&mut txn) == Ok(true));
     }
-    apply(&mut model, &changes);
-    fixture.assert_has(&children, &model);
+}
+
+/// Every row with one of these ids has four overflow pages.
+fn long_rows(count: i64) -> Vec<Change> {
+    (0..300).map(|id| (97 * id, Some(count))).collect()
+}
+
+#[test]
+fn the_last_mtr_has_no_record_for_most_overflow_pages() {
+    let fixture = Fixture::new();
+    let (table, mut model) = fixture.filled("t", &TableSpec::new(people()), 0);
+    let mut records = 0;
+    for count in 1..=3 {
+        let mut txn = fixture.write(&table, &long_rows(count)).unwrap();
+        let mut before = 0;
+        while fixture.step(&mut txn).unwrap().is_some() {
+            before = fixture.db.volume.record_count();
+        }
+        records = fixture.db.volume.record_count() - before;
+        apply(&mut model, &long_rows(count));
+        fixture.assert_has(&table, &model);
+    }
+    // Without staging and the sweep, each replaced page would take five.
+    assert!(
+        records < 2 * check::page_count(&fixture.db, &table),
+        "{records}"
+    );
+}
+
+#[test]
+fn the_sweep_frees_the_staged_pages_of_a_failed_commit() {
+    let fixture = Fixture::new();
+    let (table, model) = fixture.filled("t", &TableSpec::new(people()), 10);
+    let (db, token) = (&fixture.db, Some("token"));
+    let mut txn = fixture.write(&table, &long_rows(1)).unwrap();
+    let mut first = fixture.write(&table, &[]).unwrap();
+    db.run(|engine| engine.commit(&mut first, db.now(), token))
+        .unwrap();
+    let failed = db.run(|engine| engine.commit(&mut txn, db.now(), token));
+    assert!(matches!(failed, Err(EngineError::TokenUsed { .. })));
+    drop(txn);
+    assert!(
+        db.run(|engine| engine.make_room(db.now()))
+            .unwrap()
+            .has_freed
+    );
+    fixture.assert_has(&table, &model);
 }
 
 #[test]

@@ -87,13 +87,21 @@ impl<V: Volume> Engine<V> {
     fn sweep_loads(&self, now_us: i64) -> Attempt<SweepProgress> {
         let from = self.committing.lock().sweep_from.clone();
         let (mut dead, next) = self.dead_loads(from)?;
+        // A reserved extent holds the staged pages of a commit that is still in progress.
+        let mut committing = self.committing.lock();
+        committing.end_lapsed_claims(&self.geometry);
+        dead.retain(|(_, run)| !committing.space.is_reserved(run.first));
+        drop(committing);
         let is_all = dead.len() <= SWEEP_RUNS;
         dead.truncate(SWEEP_RUNS);
         let free = |edit: &mut Edit<'_>, _: &_| {
             let mut cleared = 0;
             for (object, run) in &dead {
                 // Skip a run that was freed in the meantime, or that its load has since committed to the table.
-                if edit.is_listed(*object, *run)? && !edit.free_run(*object, *run, &mut cleared)? {
+                if edit.is_listed(*object, *run)?
+                    && !edit.space.is_reserved(run.first)
+                    && !edit.free_run(*object, *run, &mut cleared)?
+                {
                     return Ok(false);
                 }
             }

@@ -8,11 +8,22 @@ use aurora_redo::{BlobId, Op};
 use crate::error::EngineError;
 use crate::spill::{SpillBlock, SpillSpace};
 use crate::storage::mtr::MtrBuilder;
-use crate::storage::parts::{LoadPart, Parts};
+use crate::storage::parts::{BlobPage, LoadPart, Parts};
 use crate::sync::Mutex;
 
 /// Receives blobs that no record will ever refer to. It must not block.
 type Discard = Box<dyn FnOnce(Vec<BlobId>) + Send>;
+
+/// Pages of different groups never share a blob.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum PageGroup {
+    /// Overflow pages whose references are logged before the last MTR.
+    Staged,
+    /// Leaves, and the other overflow pages.
+    Rows,
+    /// An inner page often outlives its leaves, and would keep their whole blob on disk.
+    Inner,
+}
 
 /// The pages of a spilled commit on their way from its temporary file to storage.
 ///
@@ -25,8 +36,8 @@ pub struct Upload {
 
 #[derive(Default)]
 struct State {
-    /// In page order, so that adjacent leaves share a column run and a blob.
-    pages: Vec<(PageId, SpillBlock)>,
+    /// Sorted, so that adjacent leaves share a column run and a blob.
+    pages: Vec<(PageGroup, PageId, SpillBlock)>,
     /// The high half of each blob id.
     serial: u64,
     blobs: Option<Blobs>,
@@ -37,9 +48,31 @@ struct Blobs {
     parts: Parts,
     /// The number of pages that were added to `parts`.
     added: usize,
+    /// The number of staged pages without a reference.
+    staged: usize,
     is_stored: bool,
+    /// Set while an MTR with references is appended, so that the blobs are kept if the writer crashes within that.
     may_be_referenced: bool,
     discard: Option<Discard>,
+}
+
+impl Blobs {
+    /// The staged pages for the next MTR.
+    fn next_staged(&self) -> Option<(BlobId, &[BlobPage])> {
+        let (blob, _) = self.parts.waiting().next()?;
+        Some((blob, self.parts.unreferenced_pages(blob)?))
+    }
+}
+
+fn refer(work: &mut MtrBuilder<'_>, (blob, pages): (BlobId, &[BlobPage])) {
+    for &(page, object, index) in pages {
+        let reference = Op::Reference {
+            object,
+            blob,
+            index,
+        };
+        work.reference(page, &reference);
+    }
 }
 
 impl Drop for Blobs {
@@ -70,8 +103,8 @@ impl Upload {
     }
 
     /// Sets the saved pages that the driver must store.
-    pub(crate) fn set_pages(&self, mut pages: Vec<(PageId, SpillBlock)>, serial: u64) {
-        pages.sort_unstable_by_key(|(id, _)| *id);
+    pub(crate) fn set_pages(&self, mut pages: Vec<(PageGroup, PageId, SpillBlock)>, serial: u64) {
+        pages.sort_unstable_by_key(|(group, id, _)| (*group, *id));
         let mut state = self.state.lock();
         (state.pages, state.serial) = (pages, serial);
     }
@@ -83,6 +116,9 @@ impl Upload {
         state.blobs = Some(Blobs {
             parts: Parts::of_commit(state.serial, random, self.geometry),
             added: 0,
+            staged: state
+                .pages
+                .partition_point(|(group, ..)| *group == PageGroup::Staged),
             is_stored: false,
             may_be_referenced: false,
             discard: Some(discard),
@@ -95,8 +131,9 @@ impl Upload {
         let Some(blobs) = &mut state.blobs else {
             return Ok(None);
         };
-        while let Some(&(id, block)) = state.pages.get(blobs.added) {
-            if let Some(part) = blobs.parts.take(false) {
+        while let Some(&(group, id, block)) = state.pages.get(blobs.added) {
+            let begins_group = state.pages[blobs.added.saturating_sub(1)].0 != group;
+            if let Some(part) = blobs.parts.take(begins_group) {
                 return Ok(Some(part));
             }
             let mut page = self.read(id, block)?;
@@ -110,7 +147,9 @@ impl Upload {
 
     /// Reports that a write quorum has stored every part.
     pub fn finish(&self) {
-        if let Some(blobs) = &mut self.state.lock().blobs {
+        let mut state = self.state.lock();
+        state.pages = Vec::new();
+        if let Some(blobs) = &mut state.blobs {
             blobs.is_stored = true;
         }
     }
@@ -119,18 +158,37 @@ impl Upload {
         (self.state.lock().blobs.as_ref()).is_some_and(|blobs| blobs.is_stored)
     }
 
-    /// Logs a reference for each page. The blobs are kept from now on, even if the writer crashes within the append.
+    /// Whether some staged pages have no reference yet.
+    pub(crate) fn has_staged_pages(&self) -> bool {
+        (self.state.lock().blobs.as_ref()).is_some_and(|blobs| blobs.staged > 0)
+    }
+
+    /// Logs references for the next few staged pages.
+    pub(crate) fn log_staged_references(&self, work: &mut MtrBuilder<'_>) {
+        if let Some(blobs) = &mut self.state.lock().blobs {
+            blobs.may_be_referenced = true;
+            blobs
+                .next_staged()
+                .into_iter()
+                .for_each(|pages| refer(work, pages));
+        }
+    }
+
+    /// Records that the MTR of [`Upload::log_staged_references`] was appended.
+    pub(crate) fn confirm_staged_references(&self) {
+        if let Some(blobs) = &mut self.state.lock().blobs
+            && let Some((blob, count)) = blobs.next_staged().map(|(id, pages)| (id, pages.len()))
+        {
+            blobs.parts.mark_referenced(blob, count);
+            (blobs.staged, blobs.may_be_referenced) = (blobs.staged - count, false);
+        }
+    }
+
+    /// Logs a reference for each page that was not staged.
     pub(crate) fn log_references(&self, work: &mut MtrBuilder<'_>) {
         if let Some(blobs) = &mut self.state.lock().blobs {
             blobs.may_be_referenced = true;
-            for (blob, (page, object, index)) in blobs.parts.waiting_pages() {
-                let reference = Op::Reference {
-                    object,
-                    blob,
-                    index,
-                };
-                work.reference(page, &reference);
-            }
+            blobs.parts.waiting().for_each(|pages| refer(work, pages));
         }
     }
 

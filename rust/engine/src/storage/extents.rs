@@ -122,18 +122,8 @@ impl Edit<'_> {
             self.mark_all_used(extent, reservation.taken & !reservation.staged)?;
             self.space.set_current_extent(object, extent);
         }
-        let geometry = self.geometry;
-        for pages in
-            (deferred.freed).chunk_by(|a, b| geometry.extent_of(*a) == geometry.extent_of(*b))
-        {
-            let (extent, _) = self.extent_position_of(pages[0])?;
-            let entry = self.extent(extent)?;
-            match entry.used.count_ones() as usize == pages.len() {
-                true => self.release_extent(entry.owner, extent)?,
-                false => pages.iter().try_for_each(|page| self.release(*page))?,
-            }
-        }
-        Ok(())
+        let mut freed = deferred.freed.into_iter();
+        freed.try_for_each(|page| self.release(page))
     }
 
     /// Reformats the extent maps of a reserved extent's segment if they are gone. That happens if another commit
@@ -288,15 +278,10 @@ impl Edit<'_> {
             self.space.set_current_extent(entry.owner, extent);
             return Ok(());
         }
-        self.release_extent(entry.owner, extent)
-    }
-
-    /// Marks an extent and all its pages as free.
-    fn release_extent(&mut self, owner: ObjectId, extent: u64) -> Attempt<()> {
-        self.space.discard_current_hints(owner);
-        self.space.forget_gap(owner, extent);
+        self.space.discard_current_hints(entry.owner);
+        self.space.forget_gap(entry.owner, extent);
         self.set_run(Run::linked(extent, 1), ObjectId(0), ExtentState::Free)?;
-        self.unlist_extent(owner, extent)
+        self.unlist_extent(entry.owner, extent)
     }
 
     /// Reads an extent's entry in the extent map.
@@ -535,7 +520,7 @@ impl Edit<'_> {
     }
 
     /// Removes one extent from `aurora.extents`, which shortens or splits its run.
-    fn unlist_extent(&mut self, object: ObjectId, extent: u64) -> Attempt<()> {
+    pub(super) fn unlist_extent(&mut self, object: ObjectId, extent: u64) -> Attempt<()> {
         if object.0 < FIRST_USER_OBJECT {
             return Ok(());
         }

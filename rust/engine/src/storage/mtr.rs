@@ -450,6 +450,15 @@ impl<'p> MtrBuilder<'p> {
         let mut by_page: SmallVec<[(PageId, Vec<Record>); 4]> = SmallVec::new();
         let mut index_of_page: FxHashMap<PageId, usize> = FxHashMap::default();
         for (index, record) in std::mem::take(&mut self.records).into_iter().enumerate() {
+            // A page that now points to a blob, or was freed unread, has no new version in memory. Invalidate its
+            // cached one.
+            if !self.drafts.contains_key(&record.page) {
+                skip_if_bug!(
+                    ReplacedPageStaysCached,
+                    self.pool.supersede(record.page, numbered.last, vdl)
+                );
+                continue;
+            }
             let lsn = numbered.base.offset(index as u64);
             let prev_page = match record.prev {
                 Prev::Lsn(lsn) => lsn,
@@ -474,23 +483,13 @@ impl<'p> MtrBuilder<'p> {
         }
         let mut offered = Offered::default();
         for (id, records) in by_page {
-            match self.drafts.remove(&id) {
-                Some(mut draft) => {
-                    restamp(&mut draft.page, self.origin, |index| {
-                        numbered.base.offset(index)
-                    });
-                    let head = Arc::new(draft.page);
-                    offered.extend(offers.then(|| (id, Arc::downgrade(&head))));
-                    self.pool.publish(draft.before, head, records, vdl);
-                }
-                // A page that now points to a blob, or was freed unread, has no new version in memory. Invalidate its
-                // cached one.
-                None => {
-                    skip_if_bug!(
-                        ReplacedPageStaysCached,
-                        self.pool.supersede(id, numbered.last, vdl)
-                    );
-                }
+            if let Some(mut draft) = self.drafts.remove(&id) {
+                restamp(&mut draft.page, self.origin, |index| {
+                    numbered.base.offset(index)
+                });
+                let head = Arc::new(draft.page);
+                offered.extend(offers.then(|| (id, Arc::downgrade(&head))));
+                self.pool.publish(draft.before, head, records, vdl);
             }
         }
         offered

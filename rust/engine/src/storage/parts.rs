@@ -222,10 +222,11 @@ impl Parts {
         Some(&blob_pages[*referred..end])
     }
 
-    /// All pages of the complete blobs that are not fully referenced.
-    pub fn waiting_pages(&self) -> impl Iterator<Item = (BlobId, BlobPage)> {
-        let blobs = self.waiting.iter();
-        blobs.flat_map(|(id, blob)| blob.blob_pages.iter().map(move |page| (*id, *page)))
+    /// The complete blobs that are not fully referenced, the oldest first, with all their pages.
+    pub fn waiting(&self) -> impl Iterator<Item = (BlobId, &[BlobPage])> {
+        self.waiting
+            .iter()
+            .map(|(id, blob)| (*id, &blob.blob_pages[..]))
     }
 
     /// The complete blobs that have no referenced page.

@@ -7,7 +7,7 @@
 //!   8 new pages | other commits | 8 new pages | other commits | ... | existing pages, and linking the new extents
 //! ```
 //! A staged extent is marked like those of a bulk load. If the final MTR never happens, the sweep frees it. The sweep
-//! cannot free it sooner, because it waits for any large commit that is in progress.
+//! cannot free it sooner, because it skips the extents that a commit has reserved.
 
 use std::collections::VecDeque;
 
@@ -51,13 +51,8 @@ fn can_stage(reservation: &Reservation) -> bool {
 }
 
 impl Deferred {
-    /// Splits the new pages of `built` off into stages, if they total at least `min_bytes`.
-    pub fn take_stages(
-        &mut self,
-        built: &mut BuiltMtr,
-        (geometry, origin): (&Geometry, VolumeId),
-        min_bytes: u64,
-    ) -> VecDeque<Stage> {
+    /// The extents to stage: none, unless their new pages total at least `min_bytes`.
+    pub fn stageable(&mut self, geometry: &Geometry, min_bytes: u64) -> Vec<&mut Reservation> {
         let fresh: Vec<_> = self
             .reservations
             .iter_mut()
@@ -67,7 +62,21 @@ impl Deferred {
             .iter()
             .map(|it| u64::from(it.taken.count_ones()))
             .sum();
-        if pages * (geometry.page_bytes as u64) < min_bytes {
+        match pages * (geometry.page_bytes as u64) < min_bytes {
+            true => Vec::new(),
+            false => fresh,
+        }
+    }
+
+    /// Splits the new pages of `built` off into stages, if they total at least `min_bytes`.
+    pub fn take_stages(
+        &mut self,
+        built: &mut BuiltMtr,
+        (geometry, origin): (&Geometry, VolumeId),
+        min_bytes: u64,
+    ) -> VecDeque<Stage> {
+        let fresh = self.stageable(geometry, min_bytes);
+        if fresh.is_empty() {
             return VecDeque::new();
         }
         let mut stages: VecDeque<Stage> = VecDeque::new();
@@ -107,21 +116,51 @@ impl Edit<'_> {
     /// Copies a stage into this empty MTR. The stage is not consumed, because the MTR may have to be retried.
     pub fn log_stage(&mut self, stage: &Stage) -> Attempt<()> {
         self.work.resume(stage.built.clone());
-        if self.extent(stage.extent)?.state == ExtentState::Free {
-            let run = Run {
-                load: STAGING_LOAD,
-                ..Run::linked(stage.extent, 1)
-            };
-            self.restore_map_of(stage.extent)?;
-            self.set_run(run, stage.object, ExtentState::Loading)?;
-            self.list_run(stage.object, run)?;
-        }
         let first = self.geometry.page_range(stage.extent).start;
         let bits = stage
             .built
             .pages()
             .map(|page| 1_u64 << (page.id().0 - first));
-        self.mark_all_used(stage.extent, bits.sum())
+        self.mark_staged(stage.object, stage.extent, bits.sum())
+    }
+
+    /// Marks pages of a reserved extent as used, without linking the extent.
+    pub fn mark_staged(&mut self, object: ObjectId, extent: u64, bits: u64) -> Attempt<()> {
+        if self.extent(extent)?.state == ExtentState::Free {
+            self.restore_map_of(extent)?;
+            self.list_unlinked(object, extent)?;
+        }
+        self.mark_all_used(extent, bits)
+    }
+
+    /// Lists an extent so that scans skip it, and the sweep frees it once it is not reserved.
+    fn list_unlinked(&mut self, object: ObjectId, extent: u64) -> Attempt<()> {
+        let run = Run {
+            load: STAGING_LOAD,
+            ..Run::linked(extent, 1)
+        };
+        self.set_run(run, object, ExtentState::Loading)?;
+        self.list_run(object, run)
+    }
+
+    /// Frees sorted pages without reading them. An extent that loses all its pages is left to the sweep, which saves
+    /// this MTR three records a page.
+    pub fn free_unread(&mut self, pages: &[PageId]) -> Attempt<()> {
+        let geometry = self.geometry;
+        for pages in pages.chunk_by(|a, b| geometry.extent_of(*a) == geometry.extent_of(*b)) {
+            let (extent, _) = self.extent_position_of(pages[0])?;
+            let entry = self.extent(extent)?;
+            if entry.used.count_ones() as usize == pages.len() && !self.space.is_reserved(extent) {
+                self.unlist_extent(entry.owner, extent)?;
+                self.list_unlinked(entry.owner, extent)?;
+                continue;
+            }
+            for page in pages {
+                self.work.clear(*page)?;
+                self.release(*page)?;
+            }
+        }
+        Ok(())
     }
 }
 

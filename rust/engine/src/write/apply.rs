@@ -19,7 +19,7 @@ use crate::storage::btree::{Found, Pages};
 use crate::storage::edit::Edit;
 use crate::storage::overflow::{Chains, var_bytes};
 use crate::txn::changed_keys::ChangedKeys;
-use crate::txn::{Row, Txn, Write};
+use crate::txn::{Isolation, Row, Txn, Write};
 use crate::write::publish::Published;
 
 /// The newest definitions of the tables that a transaction has written.
@@ -138,6 +138,12 @@ impl Change<'_, '_> {
         (derived, log_bytes_max): (&mut IndexChanges<'t>, Option<u64>),
     ) -> Attempt<()> {
         let (table, key) = (self.table, self.key);
+        // A large transaction inserts without row locks, so only the second commit of a key finds the duplicate.
+        if let (Write::Put { new: true, .. }, Ok(_)) = (write, found.rank)
+            && (txn.commits_in_batches() || txn.isolation == Isolation::ReadCommitted)
+        {
+            return Err(super::duplicate_at(self.edit.at, table, key).into());
+        }
         let has_indexes_or_constraints = !matches!(write, Write::Update { .. })
             || head.indexes.iter().any(|index| write.may_change(index));
         let before = has_indexes_or_constraints.then(|| match write {

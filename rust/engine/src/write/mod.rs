@@ -21,7 +21,7 @@ pub(crate) mod triggered;
 
 use std::sync::Arc;
 
-use aurora_page::{KeyBuf, Value, ValueRef, encode_row, read_row};
+use aurora_page::{KeyBuf, Lsn, Value, ValueRef, encode_row, read_row};
 use aurora_proto::Volume;
 
 use crate::engine::Engine;
@@ -447,6 +447,11 @@ pub(crate) fn check_whole_row<'v>(
 }
 
 fn duplicate(txn: &Txn, table: &Table, key: &[u8]) -> EngineError {
+    duplicate_at(txn.newest_read(), table, key)
+}
+
+/// The error for a key that the table has as of `seen`.
+fn duplicate_at(seen: Lsn, table: &Table, key: &[u8]) -> EngineError {
     EngineError::DuplicateKey {
         table: table.name.clone(),
         index: None,
@@ -455,7 +460,7 @@ fn duplicate(txn: &Txn, table: &Table, key: &[u8]) -> EngineError {
             table.key_columns(),
             &table.key_values(key).unwrap_or_default(),
         ),
-        seen: txn.newest_read(),
+        seen,
     }
 }
 

@@ -160,14 +160,11 @@ impl<V: Volume> Engine<V> {
         let table = &*building.plan.targets[building.target].head;
         let index = &*table.indexes[entries.index];
         let applied = building.pages.run_batch(self, now_us, |edit, batch| {
-            // A page can be newer than the batch, because it is claimed when it is first read.
-            let seen = txn.seen_at_commit(Lsn::MAX);
             for change in &entries.window {
                 let Some(found) = batch.find(edit, &index.tree, &change.key)? else {
                     break;
                 };
-                edit.at = self.published();
-                change.apply(edit, (table, index), &found, seen)?;
+                change.apply(edit, (table, index), &found, txn.seen_at_commit(Lsn::MAX))?;
                 batch.done += 1;
             }
             Ok(())

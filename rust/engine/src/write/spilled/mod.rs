@@ -6,6 +6,7 @@
 //!                    writers   record the transaction's number for each row, if the table has `xmin`
 //!   upload                     the driver stores the private pages in blobs
 //!   checks                     look up the foreign keys
+//!   staging                    log what no reader can reach yet
 //!   last MTR                   point each page at its blob, with one small record a page
 //! ```
 //! The tables change only in the last MTR, so the commit is atomic and a failure needs no undo. Until then, claims keep
@@ -17,6 +18,7 @@ mod entries;
 mod pages;
 mod plan;
 mod rows;
+mod staging;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -59,8 +61,9 @@ struct Building {
     spools: RowSpools,
     /// The changed trees, each with the net change of its row count.
     changed: BTreeMap<ObjectId, i64>,
-    /// Every earlier change of the private pages is at or below this LSN.
-    built_at: Lsn,
+    /// The LSN that must be durable before the next reference is logged. The cache drops a replaced page, so storage
+    /// must be able to serve its old version.
+    awaited: Lsn,
 }
 
 enum Phase {
@@ -69,6 +72,8 @@ enum Phase {
     Writers(PendingRows, Arc<Table>, i64),
     Upload,
     Checks(PendingChecks),
+    /// With the number of reserved extents that are done.
+    Staging(usize),
     LastMtr,
     /// The pages are useless, and the next step starts again.
     Abandoned,
@@ -133,7 +138,7 @@ impl<V: Volume> Engine<V> {
             checks: CheckList::new(self.sorter()?),
             spools: RowSpools::default(),
             changed: BTreeMap::new(),
-            built_at: Lsn::NONE,
+            awaited: Lsn::NONE,
         };
         let phase = self.begin_target(&mut building, txn)?;
         Ok(SpilledCommit { building, phase })
@@ -176,6 +181,9 @@ impl<V: Volume> Engine<V> {
                 Phase::Checks(checks) => {
                     (!checks.is_empty()).then(|| self.run_check_batch(building, checks, step))
                 }
+                Phase::Staging(next) => self
+                    .log_spilled_stages(building, next, step)?
+                    .then_some(Ok(())),
                 Phase::LastMtr => return Ok(true),
                 Phase::Abandoned => return Ok(false),
             };
@@ -216,7 +224,11 @@ impl<V: Volume> Engine<V> {
             }
             Phase::Writers(..) => {}
             Phase::Upload => return self.begin_checks(building).map(Phase::Checks),
-            Phase::Checks(_) => return Ok(Phase::LastMtr),
+            Phase::Checks(_) => {
+                building.pages.end_batches();
+                return Ok(Phase::Staging(0));
+            }
+            Phase::Staging(_) => return Ok(Phase::LastMtr),
             Phase::LastMtr | Phase::Abandoned => return Ok(ended),
         }
         building.target += 1;
@@ -231,8 +243,8 @@ impl<V: Volume> Engine<V> {
                 self.sorter()?,
             ));
         }
-        building.pages.finish(self.volume.spent().next().0)?;
-        building.built_at = self.published();
+        building.pages.finish(self)?;
+        building.awaited = self.published();
         Ok(Phase::Upload)
     }
 
@@ -241,10 +253,6 @@ impl<V: Volume> Engine<V> {
         SpilledCommit { building, phase }: &mut SpilledCommit,
         request: Request<'_>,
     ) -> Attempt<Option<Commit>> {
-        // The cache drops the replaced pages, so storage must be able to serve their old versions.
-        if self.volume.vdl() < building.built_at {
-            return Err(Stop::WaitLsn(building.built_at));
-        }
         let (txn, pages) = (request.txn, &building.pages);
         let committed = self.commit_with(concurrency_of(txn), request, |edit, conflicts, heads| {
             let (plan, published) = self.plan_in(edit, txn, conflicts, heads)?;
@@ -254,9 +262,8 @@ impl<V: Volume> Engine<V> {
             }
             edit.effects.footprint.claims = Some(pages.claims);
             edit.log_row_spools(&building.spools)?;
-            // Clear the freed pages before they are released, because the rest of the MTR may reuse them.
-            (pages.deferred.freed.iter()).try_for_each(|page| edit.work.clear(*page))?;
             edit.apply_deferred(pages.deferred.clone())?;
+            edit.free_unread(&pages.freed)?;
             pages.upload.log_references(&mut edit.work);
             let mut keys = ChangedKeys::default();
             for (&tree, &grown) in &building.changed {

@@ -9,11 +9,11 @@ use std::sync::Arc;
 
 use aurora_page::{Lsn, ObjectId, Page, PageId, PageKind};
 use aurora_proto::Volume;
-use rustc_hash::FxHashMap;
+use rustc_hash::{FxHashMap, FxHashSet};
 
 use crate::engine::Engine;
 use crate::engine::claims::MtrConcurrency;
-use crate::engine::upload::Upload;
+use crate::engine::upload::{PageGroup, Upload};
 use crate::error::{Attempt, EngineError, Stop};
 use crate::schema::table::Table;
 use crate::spill::SpillBlock;
@@ -25,6 +25,11 @@ use crate::storage::mtr::BuiltMtr;
 
 /// A batch ends once it has read or changed this many pages.
 const BATCH_PAGES: usize = 128;
+
+/// The memory that a reference in the last MTR takes in the engine, the volume and the followers together.
+const REFERENCE_BYTES: u64 = 400;
+/// A last MTR up to this size proceeds even if no memory is free.
+const LAST_MTR_BYTES_ALWAYS: u64 = 16 << 20;
 
 /// A page in memory.
 struct Cached {
@@ -40,12 +45,14 @@ pub(super) struct PrivatePages {
     pub upload: Arc<Upload>,
     /// The id of the commit's claims.
     pub claims: u64,
+    /// The allocated pages.
     pub deferred: Deferred,
+    pub freed: Vec<PageId>,
     /// If set, batches read unchanged pages at this LSN instead of claiming them.
     pub read_at: Option<Lsn>,
     branch: u64,
     cache: FxHashMap<PageId, Cached>,
-    saved: FxHashMap<PageId, SpillBlock>,
+    saved: FxHashMap<PageId, (PageKind, SpillBlock)>,
     /// The extents that a failed batch has reserved.
     spare: Vec<Reservation>,
     /// The most changes in the next batch.
@@ -58,6 +65,8 @@ pub(super) struct Batch<'b> {
     pub done: usize,
     limit: usize,
     pages_read: &'b Cell<usize>,
+    /// The newest commit at the time of the last claim.
+    claimed_at: &'b Cell<Lsn>,
 }
 
 impl Batch<'_> {
@@ -67,11 +76,14 @@ impl Batch<'_> {
     }
 
     /// Looks for the key of the next change. Returns `None` if the batch should end before that change.
-    pub fn find(&self, edit: &Edit<'_>, tree: &Table, key: &[u8]) -> Attempt<Option<Found>> {
+    pub fn find(&self, edit: &mut Edit<'_>, tree: &Table, key: &[u8]) -> Attempt<Option<Found>> {
         if self.is_full(edit) {
             return Ok(None);
         }
-        match edit.find(tree, key) {
+        let found = edit.find(tree, key);
+        // An error must name an LSN that includes its cause, and the leaf may be newer than the batch.
+        edit.at = edit.at.max(self.claimed_at.get());
+        match found {
             // Keep the work so far. The next batch asks for the page.
             Err(Stop::NeedPage { .. }) if self.done > 0 => Ok(None),
             found => found.map(Some),
@@ -85,6 +97,7 @@ impl PrivatePages {
             upload,
             claims,
             deferred: Deferred::default(),
+            freed: Vec::new(),
             read_at: None,
             branch,
             cache: FxHashMap::default(),
@@ -104,7 +117,9 @@ impl PrivatePages {
     ) -> Attempt<(usize, T)> {
         self.forget_stale_pages(engine)?;
         let (mut unused, pages_read) = (FreeSpace::default(), Cell::new(0));
+        let claimed_at = Cell::new(Lsn::NONE);
         let mut batch = Batch {
+            claimed_at: &claimed_at,
             done: 0,
             limit: self.batch_limit,
             pages_read: &pages_read,
@@ -113,6 +128,7 @@ impl PrivatePages {
         let source = PageSource {
             engine,
             now_us,
+            claimed_at: &claimed_at,
             pages: RefCell::new(&mut *self),
             pages_read: &pages_read,
         };
@@ -126,7 +142,7 @@ impl PrivatePages {
                 self.batch_limit = usize::MAX;
                 self.deferred.reservations.pop();
                 self.deferred.reservations.extend(deferred.reservations);
-                self.deferred.freed.extend(deferred.freed);
+                self.freed.extend(deferred.freed);
                 self.adopt(built)?;
                 Ok((batch.done, applied))
             }
@@ -190,19 +206,53 @@ impl PrivatePages {
     fn evict(&mut self, is_evicted: fn(&mut Cached) -> bool) -> Result<(), EngineError> {
         for (id, cached) in self.cache.extract_if(|_, cached| is_evicted(cached)) {
             if cached.is_unsaved {
-                self.saved.insert(id, self.upload.save(&cached.page)?);
+                let block = self.upload.save(&cached.page)?;
+                self.saved.insert(id, (cached.page.kind(), block));
             }
         }
         Ok(())
     }
 
     /// Ends the changes, and passes the pages to the upload. Batches can still read them.
-    pub fn finish(&mut self, serial: u64) -> Result<(), EngineError> {
+    pub fn finish<V: Volume>(&mut self, engine: &Engine<V>) -> Result<(), EngineError> {
         self.evict(|_| true)?;
-        let pages = self.saved.iter().map(|(id, block)| (*id, *block));
-        self.upload.set_pages(pages.collect(), serial);
-        self.deferred.freed.sort_unstable();
+        self.freed.sort_unstable();
+        let (geometry, mut staged) = (&engine.geometry, FxHashSet::default());
+        for reservation in self
+            .deferred
+            .stageable(geometry, engine.config.staged_bytes)
+        {
+            reservation.staged = reservation.taken;
+            staged.insert(Some(reservation.extent));
+        }
+        let group = |id, kind| match kind {
+            PageKind::Overflow if staged.contains(&geometry.extent_of(id)) => PageGroup::Staged,
+            PageKind::Inner => PageGroup::Inner,
+            _ => PageGroup::Rows,
+        };
+        let pages = self
+            .saved
+            .iter()
+            .map(|(&id, &(kind, block))| (group(id, kind), id, block));
+        let pages: Vec<_> = pages.collect();
+        let references = pages
+            .iter()
+            .filter(|(group, ..)| *group != PageGroup::Staged);
+        let (what, got) = (
+            EngineError::FREE_MEMORY,
+            references.count() as u64 * REFERENCE_BYTES,
+        );
+        let limit = LAST_MTR_BYTES_ALWAYS.max((engine.config.free_memory)() as u64);
+        if got > limit {
+            return Err(EngineError::TransactionTooLarge { what, limit, got });
+        }
+        self.upload.set_pages(pages, engine.volume.spent().next().0);
         Ok(())
+    }
+
+    /// Frees the memory that only batches need.
+    pub fn end_batches(&mut self) {
+        (self.cache, self.saved) = Default::default();
     }
 }
 
@@ -212,6 +262,7 @@ struct PageSource<'s, V: Volume> {
     now_us: i64,
     pages: RefCell<&'s mut PrivatePages>,
     pages_read: &'s Cell<usize>,
+    claimed_at: &'s Cell<Lsn>,
 }
 
 impl<V: Volume> PageSource<'_, V> {
@@ -223,6 +274,7 @@ impl<V: Volume> PageSource<'_, V> {
             return Err(Stop::Yield);
         }
         let head = self.engine.pool.head(id, self.engine.volume.vdl())?;
+        self.claimed_at.set(self.engine.published());
         match head.kind() {
             PageKind::Inner => claims.watched.insert(id),
             _ => claims.pages.insert(id),
@@ -239,7 +291,7 @@ impl<V: Volume> Claimant for PageSource<'_, V> {
             return Ok(cached.page.clone());
         }
         let page = match (pages.saved.get(&id), pages.read_at) {
-            (Some(block), _) => Arc::new(pages.upload.read(id, *block)?),
+            (Some((_, block)), _) => Arc::new(pages.upload.read(id, *block)?),
             (None, Some(at)) => self.engine.pool.at(id, at, self.engine.volume.vdl())?,
             (None, None) => self.claim_head(&pages.upload, id)?,
         };
