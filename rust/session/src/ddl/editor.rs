@@ -72,6 +72,13 @@ impl<'t, W: Waiter> SchemaEditor<'t, W> {
         }
     }
 
+    /// Begins a table with the same definition, which takes the place of this one when it is finished.
+    pub fn replacement(self, name: &str) -> Result<TableBuilder<'t, W>> {
+        let table = self.existing(name)?;
+        let mut builder = TableBuilder::new(self, name, TableSpec::of(&table))?;
+        builder.number_after(&table, Some(1)).map(|()| builder)
+    }
+
     /// Begins to add rows to a table. Their number is not limited by the size of a transaction.
     pub fn append(self, table: Arc<Table>) -> Appender<'t, W> {
         Appender::new(self, table)

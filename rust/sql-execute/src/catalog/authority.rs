@@ -370,8 +370,12 @@ impl<'a, W: Waiter> Authority<'a, W> {
                 .get(object.oid)
                 // A grant on a view is for its present query. An earlier one may have shown more.
                 .filter(|present| {
-                    present.as_view().map(|view| &view.query)
-                        == object.as_view().map(|view| &view.query)
+                    present
+                        .as_view()
+                        .map(|view| (&view.query, view.is_barrier(), view.is_invoker()))
+                        == object
+                            .as_view()
+                            .map(|view| (&view.query, view.is_barrier(), view.is_invoker()))
                 })
                 .cloned()
                 .map(Guarded::Object),

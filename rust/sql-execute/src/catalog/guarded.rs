@@ -133,6 +133,8 @@ pub struct Needs {
     pub privileges: Vec<Need>,
     /// Whether it calls `pg_notify`, which needs a place for its notifications.
     pub outbox: bool,
+    /// The name of a materialized view that it reads, and that must be refreshed first.
+    pub unpopulated: Option<String>,
     /// The name of a table whose policies are a part of the plan.
     pub limited_table: Option<String>,
     /// If any of its tables has row security: the user for whom the policies were chosen.

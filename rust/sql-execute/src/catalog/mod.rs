@@ -8,6 +8,7 @@ mod config;
 mod extensions;
 mod guarded;
 mod identity;
+pub mod materialized;
 mod members;
 mod membership;
 mod multimap;

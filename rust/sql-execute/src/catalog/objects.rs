@@ -80,6 +80,10 @@ pub struct View {
     pub has_mysql_join_order: bool,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub check_option: Option<CheckOption>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub security_barrier: Option<bool>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub security_invoker: Option<bool>,
     /// For the catalog: the positions of the columns that a change could set when the view was defined.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub writable: Vec<usize>,
@@ -97,8 +101,26 @@ pub enum CheckOption {
 impl View {
     /// The value of `pg_class.reloptions`.
     pub fn options(&self) -> Option<aurora_datum::Datum> {
-        let option = format!("check_option={}", self.check_option?.name());
-        Some(aurora_datum::Array::new(vec![aurora_datum::Datum::text(option)]).into())
+        let options = [
+            self.security_barrier
+                .map(|flag| format!("security_barrier={flag}")),
+            self.security_invoker
+                .map(|flag| format!("security_invoker={flag}")),
+            self.check_option
+                .map(|of| format!("check_option={}", of.name())),
+        ];
+        let options = Vec::from_iter(options.into_iter().flatten().map(aurora_datum::Datum::text));
+        (!options.is_empty()).then(|| aurora_datum::Array::new(options).into())
+    }
+
+    /// Whether its conditions are tested before any of its user's that could reveal a row.
+    pub fn is_barrier(&self) -> bool {
+        self.security_barrier == Some(true)
+    }
+
+    /// Whether it reads its relations as the current user, and not as its owner.
+    pub fn is_invoker(&self) -> bool {
+        self.security_invoker == Some(true)
     }
 }
 
@@ -120,6 +142,9 @@ pub struct ViewColumn {
     /// In a view of MySQL's dialect: its type, its collation, and whether it can be null.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub mysql: Option<(MySqlType, Collation, bool)>,
+    /// What a change through the view uses in place of the table's default.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub default: Option<String>,
 }
 
 /// What a name in a view's query stood for when the view was created. It keeps that meaning under any new name.
@@ -498,7 +523,10 @@ pub fn missing(kind: ObjectKind, name: &str) -> Error {
         | ObjectKind::Index
         | ObjectKind::Role
         | ObjectKind::Extension => SqlState::UNDEFINED_OBJECT,
-        ObjectKind::Table | ObjectKind::View | ObjectKind::Sequence => SqlState::UNDEFINED_TABLE,
+        ObjectKind::Table
+        | ObjectKind::View
+        | ObjectKind::MaterializedView
+        | ObjectKind::Sequence => SqlState::UNDEFINED_TABLE,
     };
     Error::new(state, format!("{kind} \"{name}\" does not exist"))
 }

@@ -46,6 +46,10 @@ impl References {
 
     fn add_view(&mut self, view: &View) {
         self.add_text(&view.query);
+        view.columns
+            .iter()
+            .flat_map(|of| &of.default)
+            .for_each(|text| self.add_text(text));
         for (ty, _) in view.columns.iter().filter_map(|of| declared_type(&of.ty)) {
             self.add_type(ty);
         }
@@ -70,6 +74,15 @@ impl References {
     fn finish(mut self) -> BTreeSet<u32> {
         self.0.retain(|oid| ![ADMIN, EVERYONE].contains(oid));
         self.0
+    }
+}
+
+impl View {
+    /// What it names by an OID. That leaves out its tables.
+    pub fn references(&self) -> BTreeSet<u32> {
+        let mut all = References::default();
+        all.add_view(self);
+        all.finish()
     }
 }
 
@@ -126,6 +139,9 @@ pub fn table_references(table: &Table) -> BTreeSet<u32> {
     let mut all = References::default();
     all.add_rights(&Rights::of_table(table));
     all.add_rights(&Rights::of_serial(table));
+    if let Some(view) = super::materialized::query_of(table) {
+        all.add_view(&view);
+    }
     for policy in Policy::listed(table) {
         all.0.extend(&policy.roles);
         policy.conditions().for_each(|of| all.add_view(of));

@@ -208,6 +208,14 @@ impl SqlTable {
     /// A table that stands in for a view as the target of a change. A hidden key follows the view's columns.
     pub fn of_view(db: &Database, view: &Arc<Object>) -> Result<SqlTable> {
         let mut columns = TriggerTarget::View(view.clone()).columns()?;
+        for (column, declared) in columns
+            .iter_mut()
+            .zip(view.as_view().into_iter().flat_map(|of| &of.columns))
+        {
+            if let Some(text) = &declared.default {
+                column.default = super::ColumnDefault::Expression(text.clone());
+            }
+        }
         let key = KeyPart {
             column: columns.len() as u16,
             descending: false,

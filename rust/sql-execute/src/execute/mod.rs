@@ -74,6 +74,7 @@ pub use scan::scan_method::SMALL_TABLE_ROWS;
 pub use spill::RowFile;
 
 use crate::catalog::Needs;
+use crate::catalog::materialized::not_populated;
 use crate::plan::{Action, Expr, Plan, Query, Slot, Statement};
 use crate::recurse;
 use crate::settings::Settings;
@@ -347,6 +348,9 @@ impl<'p> State<'p> {
                 env.check_writable()?;
             }
             env.check_privileges()?;
+            if let Some(name) = &run.statement.needs.unpopulated {
+                return Err(not_populated(name));
+            }
             env.prepare_xmin()?;
             if !run.statement.changes.is_empty() {
                 let (count, rows) = change::run_compound(env)?;

@@ -264,7 +264,7 @@ impl Dependencies<'_> {
                 self.add_marked(default, text);
             }
         }
-        if let Some(view) = relation.as_view() {
+        if let Some(view) = relation.stored_query().as_deref() {
             self.add((PG_REWRITE, relation.oid, 0), own, INTERNAL);
             self.add_rule((PG_REWRITE, relation.oid, 0), view);
         }

@@ -35,9 +35,6 @@ pub(super) const RELATIONS: &[Declaration] = &[
         "oid:oid prsname:name prsnamespace:oid prsstart:regproc prstoken:regproc prsend:regproc prsheadline:regproc \
          prslextype:regproc"),
     empty(1418, "pg_user_mapping", "oid:oid umuser:oid umserver:oid umoptions:text[]"),
-    empty(FIRST, "pg_matviews",
-        "schemaname:name matviewname:name matviewowner:name tablespace:name hasindexes:bool ispopulated:bool \
-         definition:text"),
     empty(FIRST + 2, "pg_publication_tables",
         "pubname:name schemaname:name tablename:name attnames:name[] rowfilter:text"),
     empty(FIRST + 3, "pg_rules", "schemaname:name tablename:name rulename:name definition:text"),

@@ -28,6 +28,7 @@ use super::rows::{Cell, Declaration, Rows, relation, row};
 use super::settings::settings;
 use super::tuning::parameter_array;
 use super::types::{alignment, is_by_value, operator_class, operator_classes, storage, types};
+use crate::catalog::materialized::is_populated;
 use crate::catalog::partitions::parent_id;
 use crate::catalog::policies::{ENABLED, FORCED};
 use crate::catalog::tuning;
@@ -78,7 +79,7 @@ pub(super) const RELATIONS: &[Declaration] = &[
     // The rule of a view has the view's OID.
     relation(PG_REWRITE, "pg_rewrite",
         "oid:oid rulename:name ev_class:oid ev_type:\"char\" ev_enabled:\"char\" is_instead:bool ev_qual:text ev_action:text",
-        |d| d.relations().filter_map(|of| Some(row![of.oid, "_RETURN", of.oid, "1", "O", true, "<>", of.as_view()?.query])).collect()),
+        |d| d.relations().filter_map(|of| Some(row![of.oid, "_RETURN", of.oid, "1", "O", true, "<>", of.stored_query()?.query])).collect()),
     // The executor adds the built-in functions, because it has some of them.
     relation(1255, "pg_proc",
         "oid:oid proname:name pronamespace:oid proowner:oid prolang:oid procost:float4 prorows:float4 provariadic:oid \
@@ -149,6 +150,11 @@ pub(super) const RELATIONS: &[Declaration] = &[
     }),
     relation(FIRST_VIEW + 2, "pg_views", "schemaname:name viewname:name viewowner:name definition:text",
         |d| d.relations().filter(|of| of.letter() == "v").map(|of| row![of.name.schema, of.name.name, d.role_name(d.owner(of.oid)), d.view_definition(of)]).collect()),
+    relation(FIRST_VIEW + 500, "pg_matviews",
+        "schemaname:name matviewname:name matviewowner:name tablespace:name hasindexes:bool ispopulated:bool definition:text",
+        |d| d.relations().filter(|of| of.letter() == "m").map(|of| row![
+            of.name.schema, of.name.name, d.role_name(d.owner(of.oid)), (), of.is_indexed(), has_data(of), d.view_definition(of),
+        ]).collect()),
     relation(FIRST_VIEW + 3, "pg_indexes", "schemaname:name tablename:name indexname:name tablespace:name indexdef:text",
         |d| d.indexes().map(|(of, index)| row![
             of.name.schema, d.relation(index.table).map(|table| &table.name.name), of.name.name, (), index_definition(d, of.oid, 0, false),
@@ -200,6 +206,10 @@ fn analyzed_rows(d: &Directory, of: &Relation) -> Option<f32> {
     }
 }
 
+fn has_data(relation: &Relation) -> bool {
+    relation.as_table().is_none_or(|table| is_populated(table))
+}
+
 fn classes(d: &Directory) -> Rows {
     let class = |of: &Relation| {
         let checks = match &of.kind {
@@ -217,14 +227,14 @@ fn classes(d: &Directory) -> Rows {
                 of.kind,
                 RelationKind::Composite | RelationKind::View(_) | RelationKind::BuiltIn
             );
-        let frozen = if of.letter() == "r" {
+        let frozen = if matches!(of.letter(), "r" | "m") {
             Xid::FROZEN
         } else {
             Xid(0)
         };
         let (method, identity) = match of.letter() {
             "r" if matches!(of.kind, RelationKind::BuiltIn) => (HEAP, "n"),
-            "r" => (HEAP, d.tuned(of, tuning::REPLICA_IDENTITY).unwrap_or("d")),
+            "r" | "m" => (HEAP, d.tuned(of, tuning::REPLICA_IDENTITY).unwrap_or("d")),
             _ => (of.as_index().map_or(0, |of| index_method(&of.method)), "n"),
         };
         row![
@@ -259,12 +269,12 @@ fn classes(d: &Directory) -> Rows {
             },
             of.attributes.len(),
             checks,
-            of.letter() == "v",
+            matches!(of.letter(), "v" | "m"),
             is_linked(of) || d.has_triggers(of),
             is_partitioned && !d.partitions_of(of).is_empty(),
             has_switch(of, ENABLED),
             has_switch(of, FORCED),
-            true,
+            has_data(of),
             identity,
             d.parent_of(of).is_some(),
             0,

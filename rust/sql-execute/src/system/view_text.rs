@@ -15,7 +15,7 @@ use crate::syntax::{
 
 impl Directory {
     pub fn view_definition(&self, relation: &Relation) -> Option<String> {
-        let view = relation.as_view()?;
+        let view = &*relation.stored_query()?;
         if view.is_mysql {
             // Its text could have another meaning here. No server has this function, so a restore fails there.
             return Some(format!(

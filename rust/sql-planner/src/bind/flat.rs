@@ -16,6 +16,8 @@ pub(super) struct Flat {
     pub has_other_rows: bool,
     /// Those of WHERE and of joins, the innermost first.
     pub conditions: Vec<Expr>,
+    /// For each security barrier, the number of conditions that are behind it.
+    pub barriers: Vec<usize>,
     pub computed: Vec<(Slot, Expr)>,
 }
 
@@ -45,7 +47,7 @@ impl Flat {
 
     fn add(&mut self, plan: &Plan, is_locked: bool) -> Option<()> {
         match plan {
-            _ if !is_locked => {}
+            _ if !is_locked || plan.is_barrier() => {}
             // A subquery that is tested again after the lock could no longer read the WITH query.
             Plan::With { input, .. } if !input.contains(&Expr::has_subquery) => {
                 return recurse(|| self.add(input, true));
@@ -71,9 +73,22 @@ impl Flat {
             }
             Plan::Compute { columns, .. } => self.computed.extend_from_slice(columns),
             Plan::Sort { .. } => {}
+            _ if plan.is_barrier() => self.barriers.push(self.conditions.len()),
             _ => return None,
         }
         Some(())
+    }
+
+    /// Puts the conditions and the barriers on top of the rows of its only table.
+    pub fn restricted(&self, mut rows: Plan) -> Plan {
+        let mut start = 0;
+        for &end in &self.barriers {
+            rows = rows
+                .filtered(self.conditions[start..end].to_vec())
+                .behind_barrier();
+            start = end;
+        }
+        rows.filtered(self.conditions[start..].to_vec())
     }
 
     pub fn has_one_table(&self) -> bool {

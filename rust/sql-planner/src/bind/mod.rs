@@ -47,7 +47,10 @@ use sqlparser::ast::{self, Spanned};
 
 use crate::bind::query::with::CommonTable;
 use crate::bind::scope::{Clause, Column, Level, Relation, Scope};
-use crate::catalog::{Needs, Object, OwnRange, SqlColumn, SqlTable, Use, short_name};
+use crate::catalog::materialized::refuse_materialized;
+use crate::catalog::{
+    FullName, Needs, Object, ObjectBody, OwnRange, SqlColumn, SqlTable, Use, View, short_name,
+};
 use crate::error::syntax_error;
 use crate::plan::{
     Action, Change, ColumnOrigin, Expr, OutputColumn, PartitionTree, Plan, Query, Slot, SlotSet,
@@ -109,6 +112,8 @@ struct Binder<'a> {
     /// The views that are being expanded, innermost last, and the number of all so far.
     views: Vec<Arc<Object>>,
     view_count: usize,
+    /// The defaults of the columns of those views, innermost first.
+    view_defaults: Vec<(Slot, String)>,
     /// The locking clauses that apply to the view or the subquery whose SELECT is bound next.
     passed_locks: Vec<ast::LockClause>,
     /// Whether the text will be stored as that of a view or a domain.
@@ -195,6 +200,17 @@ pub fn bind_view(
     let mut binder = Binder::of_statement(text, names, &[]);
     binder.keeps_text = true;
     query_with_uses(binder, query)
+}
+
+/// Binds the stored query of a materialized view, with the privileges and policies of the current user.
+pub fn bind_stored_view(names: &Namespace<'_>, name: FullName, view: View) -> Result<Statement> {
+    let (mut binder, object) = (
+        Binder::of_statement("", names, &[]),
+        Object::new(0, name, ObjectBody::View(view.clone())),
+    );
+    let rows = binder.view_rows(&Arc::new(object), &view)?;
+    let columns = rows.columns.iter().map(Column::output).collect();
+    binder.finish(Action::Query(rows.into_query()), Some(columns))
 }
 
 fn query_with_uses(mut binder: Binder<'_>, query: &ast::Query) -> Result<(Statement, Vec<Use>)> {
@@ -420,6 +436,14 @@ impl<'a> Binder<'a> {
         mut action: Action,
         columns: Option<Vec<OutputColumn>>,
     ) -> Result<Statement> {
+        let main = if let Action::Change(change) = &action {
+            Some(&**change)
+        } else {
+            None
+        };
+        for (target, _) in self.changes.values().chain(main).flat_map(Change::targets) {
+            refuse_materialized(target.table.table(), "change")?;
+        }
         self.note_columns_read(&action);
         let known = |ty| if ty == Type::Unknown { Type::Text } else { ty };
         let forgives = match &action {

@@ -11,6 +11,7 @@ use crate::bind::from::show::mark_exact_name;
 use crate::bind::function::resolve;
 use crate::bind::scope::{Clause, Column, row_of, set_base};
 use crate::bind::{Binder, Rows, mysql};
+use crate::catalog::materialized::is_populated;
 use crate::catalog::mysql::no_table;
 use crate::catalog::routines::HostFunctions;
 use crate::catalog::{
@@ -303,6 +304,7 @@ impl<'a> Binder<'a> {
             Err(error) => Err(error),
         };
         self.target_event = None;
+
         table.map_err(|error| self.locate(error, name))
     }
 
@@ -334,6 +336,9 @@ impl<'a> Binder<'a> {
                 self.target_event = None;
                 let (rows, slots) = self.table_rows(found.clone(), alias);
                 self.need_to_scan(&found, slots.clone());
+                if !is_populated(found.table()) {
+                    self.needs.unpopulated = Some(found.short_name().to_owned());
+                }
                 let target = Used::Table(found.table().stable_id().0);
                 table = Some((found, slots));
                 (rows, target)
@@ -574,10 +579,14 @@ impl<'a> Binder<'a> {
             );
             return Err(Error::new(SqlState::UNDEFINED_COLUMN, message).mysql(1356));
         }
-        rows.columns
-            .iter_mut()
-            .zip(&view.columns)
-            .for_each(|(column, declared)| column.name.clone_from(&declared.name));
+        for (column, declared) in rows.columns.iter_mut().zip(&view.columns) {
+            column.name.clone_from(&declared.name);
+            self.view_defaults
+                .extend(declared.default.clone().map(|text| (column.slot, text)));
+        }
+        if view.is_barrier() {
+            rows.plan = rows.plan.behind_barrier();
+        }
         Ok(rows)
     }
 

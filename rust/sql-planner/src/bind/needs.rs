@@ -11,11 +11,12 @@ use crate::plan::{
 use crate::syntax::Privileges;
 
 impl Binder<'_> {
-    /// The view whose query is being bound.
+    /// The view whose query is being bound, if its owner's privileges count.
     fn view(&self) -> Option<u32> {
         // The condition of a policy is bound as a view with OID 0, unless a real view leads to its table.
         self.views
             .last()
+            .filter(|object| !object.as_view().is_some_and(|view| view.is_invoker()))
             .map(|view| view.oid)
             .filter(|oid| *oid != 0)
     }

@@ -13,6 +13,7 @@ use super::create::second_primary_key;
 use super::names::{Names, index_specs};
 use super::objects::{Found, Item};
 use super::rewrite::Rewrite;
+use crate::catalog::materialized::refuse_materialized;
 use crate::catalog::partitions::{is_partitioned, parent_id};
 use crate::catalog::{
     Serial, SqlColumn, SqlTable, constraint_member, has_key, is_unique_constraint, no_relation,
@@ -30,6 +31,23 @@ pub(super) struct Alteration<'a> {
     pub table: Arc<SqlTable>,
 }
 
+fn applies_to_materialized(action: &TableAction) -> bool {
+    use crate::syntax::tables::Tuning::{
+        ClusterOn, Column, Parameters, ReplicaIdentity, Unchanged,
+    };
+    match action {
+        TableAction::Parsed(action, _) => matches!(**action, Action::RenameColumn { .. }),
+        TableAction::Object(action) => matches!(
+            **action,
+            ObjectAction::SetOwner(_)
+                | ObjectAction::Tune(
+                    ClusterOn(_) | Column(..) | Parameters(_) | ReplicaIdentity(..) | Unchanged
+                )
+        ),
+        _ => false,
+    }
+}
+
 impl Ddl<'_> {
     pub(super) fn alter_table(&self, alter: &AlterTable) -> Result<()> {
         use AlterColumnOperation::{DropDefault, SetDefault};
@@ -37,7 +55,11 @@ impl Ddl<'_> {
             return Ok(());
         }
         let Some(found) = self
-            .find_locked((ObjectKind::Table, true), &alter.name, alter.is_optional)
+            .find_locked(
+                (alter.kind, alter.kind == ObjectKind::Table),
+                &alter.name,
+                alter.is_optional,
+            )
             .map_err(|error| match error.state() {
                 SqlState::UNDEFINED_TABLE => no_relation(&alter.name.join(".")),
                 _ => error,
@@ -47,6 +69,9 @@ impl Ddl<'_> {
         };
         if let Found::Table(table) = &found {
             self.check_no_pending_events(&table.name, "ALTER TABLE")?;
+            if !alter.actions.iter().all(applies_to_materialized) {
+                refuse_materialized(table, "perform this action on")?;
+            }
         }
         let alteration = || match &found {
             Found::Table(table) => self.lock(&table.name).map(|table| self.altering(table)),
@@ -82,12 +107,18 @@ impl Ddl<'_> {
                 ),
                 (
                     Action::AlterColumn {
-                        op: SetDefault { .. } | DropDefault,
+                        op: op @ (SetDefault { .. } | DropDefault),
+                        column_name,
                         ..
                     },
                     Found::Object(view),
                 ) if view.as_view().is_some() => {
-                    Err(Error::unsupported("a default on the column of a view"))
+                    let value = if let SetDefault { value } = op {
+                        Some(value)
+                    } else {
+                        None
+                    };
+                    self.set_view_default(view, &name_of(column_name), value)
                 }
                 _ => alteration()?.with_row_type(|table| {
                     match staged.iter().find(|of| of.replaces(action)) {

@@ -57,7 +57,11 @@ impl Ddl<'_> {
             names.note_on(Subject::Table, tuning::UNLOGGED, String::new());
         }
         if let Some(source) = &create.source {
-            return self.create_table_as(&name, source, arguments, names.notes);
+            if create.is_materialized {
+                self.note_materialized(&full, source, &mut names)?;
+            }
+            let count = self.create_table_as(&name, source, arguments, names.notes)?;
+            return Ok(count.map_or(tag.to_owned(), |count| format!("SELECT {count}")));
         }
         let (mut elements, mut likenesses) = (Vec::new(), Vec::new());
         if let Some(key) = &create.partition_by {

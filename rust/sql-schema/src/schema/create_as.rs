@@ -52,14 +52,24 @@ impl Arguments<'_> {
     }
 }
 
+/// A row of a query as a table without a key stores it. The row id comes last, and is null until it is numbered.
+pub(super) fn stored_row(columns: &[SqlColumn], row: &[Datum]) -> Result<Vec<Value>> {
+    let values = columns
+        .iter()
+        .zip(row)
+        .map(|(column, datum)| column.to_value(datum));
+    values.chain([Ok(Value::Null)]).collect()
+}
+
 impl Ddl<'_> {
+    /// Returns the number of rows, if it has run the query.
     pub(super) fn create_table_as(
         &self,
         name: &str,
         source: &TableSource,
         arguments: Arguments<'_>,
         annotations: Annotations,
-    ) -> Result<String> {
+    ) -> Result<Option<u64>> {
         let mut statement = self.bind_with_fixed_types(&source.query, arguments)?;
         let parameters = (arguments.values)(&statement.parameters)?;
         let results = statement.columns.clone().unwrap_or_default();
@@ -87,33 +97,23 @@ impl Ddl<'_> {
         let mut spec = spec_of_columns(&mut columns.clone(), Vec::new())?;
         spec.annotations = annotations;
         let mut table = self.edit().new_table(name, spec).or_sql()?;
-        let (mut tag, mut count) = ("CREATE TABLE AS".to_owned(), 0);
-        let mut store = |row: &[Datum]| {
-            let values = columns
-                .iter()
-                .zip(row)
-                .map(|(column, datum)| column.to_value(datum));
-            // The row id comes last, and is null until it is numbered.
-            table
-                .push(values.chain([Ok(Value::Null)]).collect::<Result<_>>()?)
-                .or_sql()
-        };
+        let mut count = None;
+        let mut store = |row: &[Datum]| table.push(stored_row(&columns, row)?).or_sql();
         if let Some((mut options, rows)) = arguments.explain {
             options.analyze &= source.has_data;
             rows.set(self.explain_query(statement, parameters, options, &mut store)?);
         } else if source.has_data {
             self.optimize_for(&mut statement, &parameters, None)?;
             let inputs = self.inputs(Arc::new(statement), parameters);
-            count = Execution::start(inputs, self.waiter.0)?.each_row(self.waiter.0, store)?;
-            tag = format!("SELECT {count}");
+            count = Some(Execution::start(inputs, self.waiter.0)?.each_row(self.waiter.0, store)?);
         }
         table.finish().or_sql()?;
         self.settings.count(
             self.table(name)?.table(),
             crate::client::Event::Insert,
-            count,
+            count.unwrap_or(0),
         );
-        self.enforce_types(name).map(|()| tag)
+        self.enforce_types(name).map(|()| count)
     }
 
     /// Runs EXPLAIN without ANALYZE, which creates and locks nothing.

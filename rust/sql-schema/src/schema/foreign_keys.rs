@@ -15,6 +15,7 @@ use super::constraints::{Constraint, Target};
 use super::keys::{converted_key, needs_key, reference_key};
 use super::names::{Names, index_specs};
 use super::objects::{Item, still_needed};
+use crate::catalog::materialized::refuse_materialized;
 use crate::catalog::partitions::is_partitioned;
 use crate::catalog::{ColumnDefault, SqlColumn, has_key, note, primary_key, short_name};
 
@@ -35,6 +36,7 @@ impl Ddl<'_> {
         let other = (parent != table.name)
             .then(|| {
                 self.lock_checked(&parent, |parent| {
+                    refuse_materialized(parent, "reference")?;
                     self.require_on_columns(parent, Privileges::REFERENCES, Vec::new())
                 })
             })

@@ -123,6 +123,9 @@ impl<'a> Ddl<'a> {
             TableStatement::Trigger(trigger) => self
                 .run_on_trigger(trigger)
                 .map(|()| statement.tag().to_owned()),
+            TableStatement::Refresh(refresh) => {
+                self.refresh(refresh).map(|()| statement.tag().to_owned())
+            }
             TableStatement::Alter(alter) => {
                 self.alter_table(alter).map(|()| statement.tag().to_owned())
             }

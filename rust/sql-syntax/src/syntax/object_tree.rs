@@ -31,9 +31,10 @@ pub enum ObjectKind {
     Role,
     /// Also a procedure or an aggregate.
     Function,
+    MaterializedView,
 }
 
-pub(super) const KINDS: [(&str, ObjectKind); 12] = [
+pub(super) const KINDS: [(&str, ObjectKind); 13] = [
     ("database", ObjectKind::Database),
     ("schema", ObjectKind::Schema),
     ("extension", ObjectKind::Extension),
@@ -46,6 +47,7 @@ pub(super) const KINDS: [(&str, ObjectKind); 12] = [
     ("collation", ObjectKind::Collation),
     ("role", ObjectKind::Role),
     ("function", ObjectKind::Function),
+    ("materialized view", ObjectKind::MaterializedView),
 ];
 
 impl fmt::Display for ObjectKind {
@@ -127,7 +129,7 @@ pub enum ObjectAction {
     RenameLabel(String, String),
     Domain(DomainAction),
     Fields(Vec<FieldAction>),
-    RenameColumn(String, String),
+
     AlterIdentity {
         column: String,
         always: Option<bool>,

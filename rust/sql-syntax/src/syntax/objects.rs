@@ -102,11 +102,12 @@ impl Reader<'_> {
     }
 
     fn alter(&mut self) -> Result<Option<ObjectStatement>> {
-        use ObjectKind::{Index, Sequence, Table, Type, View};
+        use ObjectKind::{Index, MaterializedView, Sequence, Table, Type, View};
         let Some(kind) = self.kind() else {
             return Ok(None);
         };
-        let is_optional = matches!(kind, Table | View | Sequence | Index) && self.take("if exists");
+        let is_optional = matches!(kind, Table | View | MaterializedView | Sequence | Index)
+            && self.take("if exists");
         // These actions never reach partitions.
         if kind == Table {
             self.take("only");
@@ -122,8 +123,10 @@ impl Reader<'_> {
                 return Err(Error::unsupported("OWNER TO beside another action"));
             }
             ObjectAction::SetOwner(owner)
-        } else if matches!(kind, Table | View | Sequence | ObjectKind::Collation | Type)
-            && self.take("set schema")
+        } else if matches!(
+            kind,
+            Table | View | MaterializedView | Sequence | ObjectKind::Collation | Type
+        ) && self.take("set schema")
         {
             ObjectAction::SetSchema(self.identifier()?)
         } else if kind == Index && self.take("attach partition") {
@@ -132,10 +135,6 @@ impl Reader<'_> {
             && let Some(tuning) = self.tuning()?
         {
             ObjectAction::Tune(tuning)
-        } else if kind == View && (self.take("rename column") || self.take("rename")) {
-            let column = self.identifier()?;
-            self.expect_word("to")?;
-            ObjectAction::RenameColumn(column, self.identifier()?)
         } else if kind == ObjectKind::Domain {
             match self.take("set schema") {
                 true => ObjectAction::SetSchema(self.identifier()?),

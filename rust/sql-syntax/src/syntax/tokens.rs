@@ -13,11 +13,11 @@ const PARSED: &str = "select insert update delete with values table explain crea
     copy lock merge call";
 
 /// The first words of PostgreSQL's other statements.
-const REFUSED: &str = "import load refresh security";
+const REFUSED: &str = "import load security";
 
 /// What PostgreSQL can create, alter or drop, and this engine cannot.
 const REFUSED_OBJECTS: &str = "access cast conversion default event \
-    foreign group language large materialized operator publication rule \
+    foreign group language large operator publication rule \
     server subscription system tablespace text transform";
 
 /// The words that may stand between CREATE and the kind of object.
@@ -140,10 +140,7 @@ fn check_kind_is_supported(tokens: &[TokenWithSpan]) -> Result<()> {
             .next()
             .filter(|token| is_among(token, REFUSED_OBJECTS))
         {
-            let has_two_words = is_among(
-                object,
-                "access default event foreign large materialized text",
-            );
+            let has_two_words = is_among(object, "access default event foreign large text");
             let second = words.next().filter(|_| has_two_words);
             let name: Vec<String> = [first]
                 .into_iter()

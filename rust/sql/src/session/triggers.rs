@@ -8,6 +8,7 @@ use aurora_session::{RowChange, TableHandle, Transaction};
 use super::database::SqlDatabase;
 use super::notifications::with_own_outbox;
 use crate::bind::bind_trigger_condition;
+use crate::catalog::materialized::refuse_materialized;
 use crate::catalog::{FullName, SqlTable};
 use crate::error::OrSql;
 use crate::execute::{
@@ -82,6 +83,7 @@ impl SqlDatabase {
         changes: &mut dyn Iterator<Item = Result<RowChange>>,
     ) -> Result<RowsWritten> {
         let table = SqlTable::new(table.clone())?;
+        refuse_materialized(table.table(), "change")?;
         self.as_statement(within, host, table.name(), |firing| {
             write_rows(firing, &table, changes)
         })

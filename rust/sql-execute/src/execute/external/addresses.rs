@@ -128,6 +128,7 @@ fn relation(d: &Directory, oid: u32, column: i64) -> Option<Identified> {
     let of = d.relation(oid)?;
     let kind = match of.letter() {
         "v" => "view",
+        "m" => "materialized view",
         "i" => "index",
         "S" => "sequence",
         "c" => "composite type",

@@ -18,11 +18,11 @@ pub(super) const FUNCTIONS: &[(&str, Scalar)] = &[
     ("pg_relation_is_updatable(regclass, bool) int4 stable", |env, a| of_relation(env, a, &|of| Datum::Int(if (1..=of.attributes.len()).any(|number| is_updatable(of, number)) { ALL_CHANGES } else { 0 }))),
     ("pg_column_is_updatable(regclass, int2, bool) bool stable", |env, a| of_relation(env, a, &|of| Datum::Bool(integer(&a[1]) > 0 && is_updatable(of, integer(&a[1]) as usize)))),
     ("pg_relation_filenode(regclass) oid stable", |env, a| of_relation(env, a, &|of| match of.letter() {
-        "r" | "i" | "S" => Datum::Int(of.oid.into()),
+        "r" | "m" | "i" | "S" => Datum::Int(of.oid.into()),
         _ => Datum::Null,
     })),
     ("pg_filenode_relation(oid, oid) regclass stable", |env, a| {
-        let is_stored = env.directory()?.relation(oid(&a[1])).is_some_and(|of| matches!(of.letter(), "r" | "i" | "S"));
+        let is_stored = env.directory()?.relation(oid(&a[1])).is_some_and(|of| matches!(of.letter(), "r" | "m" | "i" | "S"));
         match is_stored && matches!(oid(&a[0]), 0 | DEFAULT_TABLESPACE) {
             true => convert(env, &a[1], Type::RegClass),
             false => Ok(Datum::Null),
@@ -95,7 +95,7 @@ fn without_domain(a: &[Datum], own: &str, base: &str) -> Datum {
 }
 
 fn is_updatable(of: &Relation, column: usize) -> bool {
-    matches!(of.kind, RelationKind::Table(_))
+    matches!(of.kind, RelationKind::Table(_)) && of.letter() != "m"
         || of
             .as_view()
             .is_some_and(|view| view.writable.contains(&(column - 1)))

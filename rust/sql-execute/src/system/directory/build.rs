@@ -173,6 +173,11 @@ impl Family {
                 let (ty, modifier) =
                     declared_type(&column.ty).unwrap_or((Type::Unknown, Modifier::None));
                 Attribute {
+                    default: column.default.clone(),
+                    default_oid: crate::catalog::signature_oid(
+                        &column.name,
+                        [object.oid].into_iter(),
+                    ),
                     comment: column.comment.clone(),
                     ..Attribute::new(&column.name, ty, modifier)
                 }

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use aurora_datum::{Datum, Function, Modifier, Type};
 use aurora_engine::{ReferenceDef, Table, Timing};
 
+use crate::catalog::materialized::{is_materialized, query_of};
 use crate::catalog::{
     FullName, Object, ObjectBody, Sequence, TextCollation, View, has_key, internal_name,
     visible_indexes,
@@ -232,10 +233,18 @@ impl Relation {
         }
     }
 
+    /// The query of a view or of a materialized view.
+    pub fn stored_query(&self) -> Option<Cow<'_, View>> {
+        self.as_view()
+            .map(Cow::Borrowed)
+            .or_else(|| query_of(self.as_table()?).map(Cow::Owned))
+    }
+
     /// Its `relkind`.
     pub fn letter(&self) -> &'static str {
         match self.kind {
             RelationKind::BuiltIn if self.oid >= FIRST_VIEW => "v",
+            RelationKind::Table(ref table) if is_materialized(table) => "m",
             RelationKind::Table(_) | RelationKind::BuiltIn => "r",
             RelationKind::View(_) => "v",
             RelationKind::Sequence(_) => "S",

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use aurora_engine::{Table, temporary_owner};
 
 use super::entries::{Constraint, ConstraintKind, ConstraintState, Relation, RelationKind};
+use crate::catalog::materialized::query_of;
 use crate::catalog::mysql::{member_name, notes};
 use crate::catalog::partitions::parent_id;
 use crate::catalog::policies::Policy;
@@ -220,11 +221,15 @@ impl Family {
 
 fn table_keys(table: &Table, add: &mut impl FnMut(Key<'_>)) {
     add(Key::Stored(&table.name));
-    for policy in Policy::listed(table) {
-        for used in policy.conditions().flat_map(|of| &of.uses) {
-            if let Used::Table(id) = used.target {
-                add(Key::UsesTable(id));
-            }
+    let (policies, query) = (Policy::listed(table), query_of(table));
+    for used in policies
+        .iter()
+        .flat_map(Policy::conditions)
+        .chain(&query)
+        .flat_map(|of| &of.uses)
+    {
+        if let Used::Table(id) = used.target {
+            add(Key::UsesTable(id));
         }
     }
     for oid in table_references(table) {

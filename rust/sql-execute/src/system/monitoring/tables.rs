@@ -125,7 +125,7 @@ fn catalog_names(d: &Directory) -> Rows {
         .relations()
         .filter(|of| matches!(of.kind, RelationKind::BuiltIn));
     built_in
-        .filter(|of| of.letter() == "r")
+        .filter(|of| matches!(of.letter(), "r" | "m"))
         .map(names)
         .collect()
 }

@@ -9,12 +9,13 @@ use std::sync::Arc;
 use aurora_datum::{Error, Result, SqlState};
 use sqlparser::ast;
 
-use crate::bind::changing::change::column_position;
+use crate::bind::changing::change::{column_position, generated_always};
 use crate::bind::flat::Flat;
 use crate::bind::from::{Source, aliased, plain_table};
 use crate::bind::scope::{Column, set_base};
 use crate::bind::{Binder, Rows};
-use crate::catalog::{CheckOption, FullName, Guarded, Object, SqlTable};
+use crate::catalog::materialized::is_materialized;
+use crate::catalog::{CheckOption, ColumnDefault, FullName, Guarded, Object, SqlTable};
 use crate::error::no_column_in;
 use crate::plan::{Action, Change, ChangeKind, Expr, Plan, Slot, SlotSet};
 use crate::syntax::{Privileges, name_of, parse_query, refuse};
@@ -49,7 +50,7 @@ pub fn writable_columns(written: &ast::Query, bound: &Action) -> Vec<usize> {
         return Vec::new();
     };
     let flat = Flat::of(&query.plan)
-        .filter(Flat::has_one_table)
+        .filter(|flat| flat.has_one_table() && !is_materialized(flat.scans[0].table.table()))
         .unwrap_or_default();
     (0..query.slots.len())
         .filter(|at| flat.position_of(query.slots[*at]).is_some())
@@ -106,7 +107,7 @@ impl ChangedView {
             while !scan.inputs().is_empty() {
                 scan = scan.inputs_mut().swap_remove(0);
             }
-            *scan = scan.clone().filtered(self.flat.conditions.clone());
+            *scan = self.flat.restricted(scan.clone());
         }
         if !matches!(change.kind, ChangeKind::Delete { .. }) {
             change.view_checks = self.checks;
@@ -169,7 +170,7 @@ impl Binder<'_> {
             }
             needs.end += 1;
         }
-        let table = flat.scans[0].table.clone();
+        let table = self.with_view_defaults(&flat)?;
         self.changed_view = Some(ChangedView {
             name: object.name.clone(),
             columns,
@@ -178,6 +179,29 @@ impl Binder<'_> {
             needs,
         });
         Ok(table)
+    }
+
+    /// The table below a view, with the defaults of the views in place of its own. The outermost view decides.
+    fn with_view_defaults(&self, flat: &Flat) -> Result<Arc<SqlTable>> {
+        let table = &flat.scans[0].table;
+        if self.view_defaults.is_empty() {
+            return Ok(table.clone());
+        }
+        let mut columns = table.columns.clone();
+        for (slot, text) in &self.view_defaults {
+            if let Some(column) = flat
+                .position_of(*slot)
+                .map(|position| &mut columns[position])
+            {
+                if column.generation.is_some() || column.is_always_numbered() == Some(true) {
+                    return generated_always(column, false);
+                }
+                column.default = ColumnDefault::Expression(text.clone());
+            }
+        }
+        let mut copy = SqlTable::new(table.handle.clone())?;
+        (copy.columns, copy.view) = (columns, table.view.clone());
+        Ok(Arc::new(copy))
     }
 
     /// The position in the table of a column that a change names.

@@ -17,6 +17,7 @@ use sqlparser::ast::{self, CopySource};
 use super::{Ddl, ignoring_foreign_keys};
 use crate::bind::bind;
 use crate::catalog::SqlTable;
+use crate::catalog::materialized::refuse_materialized;
 use crate::catalog::partitions::is_partitioned;
 use crate::error::{OrSql, fail, syntax_error};
 use crate::execute::{InsertRow, insert_rows, with_row_if_readable};
@@ -91,6 +92,7 @@ impl Ddl<'_> {
                 columns,
             } if *to => {
                 let table = self.table(&self.table_name(name)?)?;
+                refuse_materialized(table.table(), "copy from")?;
                 if is_partitioned(table.table()) {
                     return fail(
                         SqlState::WRONG_OBJECT_TYPE,
@@ -131,6 +133,7 @@ impl Ddl<'_> {
                     self.check_copy(tree)?;
                 }
                 let table = self.table(&name)?;
+                refuse_materialized(table.table(), "copy to")?;
                 let copy =
                     || self.copy_from(&table, columns, end, &options, clauses.condition.as_ref());
                 let copied = match self.settings.checks_foreign_keys() {

@@ -129,6 +129,7 @@ impl Ddl<'_> {
                 return fault(1060, format!("Duplicate column name '{name}'"));
             }
             columns.push(ViewColumn {
+                default: None,
                 name,
                 ty: type_declaration(result.ty, result.modifier),
                 comment: None,
@@ -142,6 +143,8 @@ impl Ddl<'_> {
             is_mysql: true,
             has_mysql_join_order: true,
             check_option: None,
+            security_barrier: None,
+            security_invoker: None,
             writable: Vec::new(),
         })
     }

@@ -8,6 +8,7 @@ use aurora_engine::Table;
 use super::find::{Found, Wanted};
 use super::routines::{callers, routines_using};
 use super::types::{is_row_type_used, row_oid};
+use crate::catalog::materialized::{is_materialized, query_of, refuse_materialized};
 use crate::catalog::partitions::{is_partitioned, parent_id};
 use crate::catalog::policies::Policy;
 use crate::catalog::{
@@ -35,7 +36,7 @@ pub(in crate::schema) enum Item {
     Column(String, String),
     Table(String),
     Object(u32),
-    /// A field of a composite type, or a check of a domain.
+    /// A field of a composite type, a check of a domain, or the default of a view's column.
     TypePart(u32, String),
 }
 
@@ -69,6 +70,13 @@ impl Item {
             Item::TypePart(oid, name) => {
                 format!("\"{name}\" of {}", Item::Object(*oid).describe(directory))
             }
+            Item::Table(table)
+                if directory
+                    .table(table)
+                    .is_some_and(|(_, of)| is_materialized(of)) =>
+            {
+                format!("materialized view \"{}\"", short_name(table))
+            }
             Item::Table(table) => format!("table \"{}\"", short_name(table)),
             Item::Object(oid) => directory
                 .objects
@@ -81,6 +89,9 @@ impl Item {
     /// Its description in the fields of an error, with the schema and the quotes that the session would need.
     pub fn in_postgres_words(&self, d: &Directory) -> String {
         let table_text = |stored: &str| match d.table(stored) {
+            Some((of, table)) if is_materialized(table) => {
+                format!("materialized view {}", d.relation_text(of.oid))
+            }
             Some((of, _)) => format!("table {}", d.relation_text(of.oid)),
             None => format!("table {}", short_name(stored)),
         };
@@ -98,6 +109,14 @@ impl Item {
             Item::Table(table) => table_text(table),
             Item::Policy(table, name) => format!("policy {name} on {}", table_text(table)),
             Item::Trigger(on, name) => format!("trigger {name} on {}", on.in_postgres_words(d)),
+            Item::TypePart(oid, name)
+                if d.relation(*oid).is_some_and(|of| of.as_view().is_some()) =>
+            {
+                format!(
+                    "default value for column {name} of view {}",
+                    d.relation_text(*oid)
+                )
+            }
             Item::TypePart(oid, name) if d.relation(*oid).is_some() => {
                 format!("column {name} of composite type {}", d.relation_text(*oid))
             }
@@ -163,6 +182,11 @@ pub(super) fn views_where(directory: &Directory, is_wanted: impl Fn(&View) -> bo
     let views = objects(directory).filter(|of| of.as_view().is_some_and(&is_wanted));
     let mut items = Vec::from_iter(views.map(|view| Item::Object(view.oid)));
     for (_, table) in tables(directory) {
+        items.extend(
+            query_of(table)
+                .filter(&is_wanted)
+                .map(|_| Item::Table(table.name.clone())),
+        );
         let policies = Policy::listed(table)
             .into_iter()
             .filter(|of| of.conditions().any(&is_wanted));
@@ -196,6 +220,17 @@ pub(super) fn types_that<'o>(
 ) -> Vec<Item> {
     let mut items = Vec::new();
     for object in among {
+        for column in object.as_view().into_iter().flat_map(|view| &view.columns) {
+            let default = column.default.clone().map(|text| DomainExpr {
+                text,
+                types: Vec::new(),
+            });
+            items.extend(
+                default
+                    .filter(has_expr)
+                    .map(|_| Item::TypePart(object.oid, column.name.clone())),
+            );
+        }
         let ObjectBody::Type(definition) = &object.body else {
             continue;
         };
@@ -470,6 +505,7 @@ pub(in crate::schema) fn check_row_type_unused(
     table: &Table,
     directory: impl FnOnce() -> Result<Directory>,
 ) -> Result<()> {
+    refuse_materialized(table, "alter")?;
     if is_partitioned(table) || parent_id(table).is_some() {
         let what = format!(
             "this change of table \"{}\", which has partitions or is one,",
@@ -725,9 +761,17 @@ impl Ddl<'_> {
         let oid = directory.table(&table.name).map_or(0, |(of, _)| of.oid);
         let mut views = views_using(&directory.around(oid), Used::Table(table.stable_id().0));
         let groups_validly = |item: &Item| {
-            matches!(item, Item::Object(oid) if directory.objects.get(*oid).is_some_and(|of| {
-                of.as_view().is_some_and(|view| Mentions::of(&view.query).has_word("group")) && self.can_bind_view(of)
-            }))
+            let relation = match item {
+                Item::Object(oid) => directory.relation(*oid),
+                Item::Table(name) => directory.table(name).map(|(of, _)| of),
+                _ => None,
+            };
+            relation
+                .and_then(|of| Some((of, of.stored_query()?)))
+                .is_some_and(|(of, view)| {
+                    Mentions::of(&view.query).has_word("group")
+                        && self.can_bind_query(of.name.clone(), view.into_owned())
+                })
         };
         views.retain(groups_validly);
         drop_key()?;

@@ -68,10 +68,16 @@ pub(super) fn dependents(directory: &Directory, extension: &Object) -> Vec<Item>
     }));
     for relation in directory.relations() {
         if relation
-            .as_view()
+            .stored_query()
             .is_some_and(|view| !view.is_mysql && names_it(&view.query))
         {
-            items.push(Item::Object(relation.oid));
+            items.push(
+                relation
+                    .as_table()
+                    .map_or(Item::Object(relation.oid), |table| {
+                        Item::Table(table.name.clone())
+                    }),
+            );
         }
         let RelationKind::Table(table) = &relation.kind else {
             continue;

@@ -6,6 +6,7 @@ use aurora_datum::{Error, Field, Result, SqlState};
 use aurora_engine::Table;
 
 use super::isolation::row_lock;
+use crate::catalog::materialized::is_materialized;
 use crate::catalog::{
     FullName, Guarded, Object, internal_name, is_system_schema, missing, no_relation,
 };
@@ -69,6 +70,7 @@ impl Found {
 
     pub fn kind(&self) -> ObjectKind {
         match self {
+            Found::Table(table) if is_materialized(table) => ObjectKind::MaterializedView,
             Found::Table(_) => ObjectKind::Table,
             Found::Object(object) => object.kind(),
             Found::Index(..) => ObjectKind::Index,

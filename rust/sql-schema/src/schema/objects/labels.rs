@@ -9,6 +9,7 @@ use aurora_datum::{
 use aurora_engine::Table;
 
 use crate::bind::{bind_domain_rules, bind_trigger_condition};
+use crate::catalog::materialized::query_of;
 use crate::catalog::{
     ColumnDefault, FullName, Object, ObjectBody, SqlColumn, Trigger, TriggerCondition,
     TriggerTarget, View, internal_name,
@@ -108,7 +109,8 @@ impl Ddl<'_> {
             member.declare_unchanged(*self, &text)?;
         }
         self.relabel_triggers(labels)?;
-        self.relabel_views(labels)
+        self.relabel_views(labels)?;
+        self.relabel_materialized(labels)
     }
 
     fn relabel_triggers(&self, labels: Labels<'_>) -> Result<()> {
@@ -150,6 +152,27 @@ impl Ddl<'_> {
                     }),
                 )?;
             }
+        }
+        Ok(())
+    }
+
+    fn relabel_materialized(&self, labels: Labels<'_>) -> Result<()> {
+        let name_of = |table: &Table| crate::catalog::FullName::of_stored(&table.name);
+        let has_it = |table: &Table| {
+            query_of(table).filter(|view| {
+                name_of(table).database == self.path().database && has_label(&view.query, labels)
+            })
+        };
+        for table in self.lock_all(|table| has_it(table).is_some())? {
+            let (name, view) = (name_of(&table), has_it(&table).unwrap_or_default());
+            let with_query = |query: &str| View {
+                query: query.to_owned(),
+                ..view.clone()
+            };
+            let query = relabelled(&name.name, &view.query, labels, |query: &str| {
+                Ok(self.can_bind_query(name.clone(), with_query(query)))
+            })?;
+            self.store_materialized_query(&table, &with_query(&query))?;
         }
         Ok(())
     }

@@ -15,6 +15,7 @@ mod grants;
 mod identity;
 mod isolation;
 mod labels;
+mod materialized;
 mod owned;
 mod policies;
 mod rename;
@@ -24,6 +25,7 @@ mod routines;
 mod sequences;
 mod store;
 mod types;
+mod view_options;
 mod views;
 
 use std::sync::Arc;
@@ -39,6 +41,7 @@ use super::Ddl;
 use crate::catalog::{FullName, ObjectBody, User, is_system_schema};
 use crate::error::{already_exists, fail};
 use crate::settings::Settings;
+use crate::syntax::tables::Tuning;
 use crate::syntax::{Creation, ObjectAction, ObjectKind, ObjectStatement, RoleName, SchemaElement};
 use find::as_relation;
 
@@ -198,9 +201,6 @@ impl Ddl<'_> {
         match action {
             ObjectAction::AttachIndex(name) => self.attach_index(&found, name),
             ObjectAction::Rename(to) => self.rename(&found, to),
-            ObjectAction::RenameColumn(column, to) => {
-                self.rename_view_column(found.object()?, column, to)
-            }
             ObjectAction::AlterIdentity {
                 column,
                 always,
@@ -214,6 +214,11 @@ impl Ddl<'_> {
             } => self.add_named_identity(&found, (column, *always), sequence, options),
             ObjectAction::SetSchema(schema) => self.set_schema(&found, schema),
             ObjectAction::UpdateExtension(to) => self.update_extension(&name[0], to.as_deref()),
+            ObjectAction::Tune(Tuning::Parameters(change)) if found.kind() == ObjectKind::View => {
+                self.alter_view(found.object()?.oid, |view| {
+                    self.change_view_options(view, change)
+                })
+            }
             ObjectAction::Tune(action) => match &found {
                 Found::Table(table) => self.tune_table(&*self.table(&table.name)?, action),
                 Found::Index(table, index) => self.tune_index(table, index, action),

@@ -6,6 +6,7 @@ use aurora_datum::{Declared, Definition, Domain, EnumType, Result, Type, UserTyp
 use aurora_engine::{Subject, Table, TableSpec};
 use rustc_hash::FxHashMap;
 
+use crate::catalog::materialized::query_of;
 use crate::catalog::partitions::{PARENT, parent_id};
 use crate::catalog::policies::Policy;
 use crate::catalog::routines::{Callee, Routine};
@@ -125,6 +126,13 @@ impl Renumbering {
 
     fn view(&self, view: &mut View) {
         view.query = self.text(&view.query);
+        for text in view
+            .columns
+            .iter_mut()
+            .flat_map(|column| &mut column.default)
+        {
+            *text = self.text(text);
+        }
         view.columns
             .iter_mut()
             .for_each(|column| self.declaration(&mut column.ty));
@@ -207,6 +215,10 @@ impl Renumbering {
 impl Ddl<'_> {
     /// Changes the sequences that the defaults of a table call, and what its triggers and policies name.
     pub(super) fn renumber_defaults(&self, table: &Table, numbers: &Renumbering) -> Result<()> {
+        if let Some(mut view) = query_of(table) {
+            numbers.view(&mut view);
+            self.store_materialized_query(table, &view)?;
+        }
         for mut policy in Policy::all(table)? {
             policy
                 .using

@@ -1,18 +1,18 @@
 //! CREATE VIEW.
 
 use aurora_datum::{Error, Result, SqlState, Type, quoted};
-use sqlparser::ast::{self, CreateTableOptions};
+use sqlparser::ast;
 
 use super::sequences::no_column;
-use crate::bind::{bind_view, marked_query, writable_columns};
+use super::view_options::written_options;
+use crate::bind::{bind_stored_view, bind_view, marked_query, writable_columns};
 use crate::catalog::{
-    CheckOption, Guarded, Object, ObjectBody, Used, View, ViewColumn, declared_type,
-    type_declaration,
+    Guarded, Object, ObjectBody, Used, View, ViewColumn, declared_type, type_declaration,
 };
 use crate::error::{OrSql, already_exists, fail, syntax_error};
 use crate::schema::{Ddl, reject};
 use crate::syntax::tables::Persistence;
-use crate::syntax::{Securable, name_parts, parse_query, query_text, refuse};
+use crate::syntax::{Securable, parse_query, query_text, refuse};
 
 impl Ddl<'_> {
     pub(in crate::schema) fn create_view(&self, create: &ast::CreateView) -> Result<()> {
@@ -37,6 +37,7 @@ impl Ddl<'_> {
         } = create;
         let flags = [
             *or_alter,
+            *materialized,
             *secure,
             *with_no_schema_binding,
             *if_not_exists,
@@ -53,7 +54,10 @@ impl Ddl<'_> {
             flags.contains(&true) || has_definitions,
             "this form of CREATE VIEW",
         )])?;
-        refuse(&[(*materialized, "a materialized view")])?;
+        let columns = &columns
+            .iter()
+            .map(|given| self.new_name(&given.name))
+            .collect::<Result<Vec<_>>>()?;
         let first = self.view_of(query, columns)?;
         let reads_temporary = first.uses.iter().any(|used| used.name.is_temporary());
         let persistence = if *temporary || reads_temporary {
@@ -80,14 +84,7 @@ impl Ddl<'_> {
         let objects = self.newest_objects_for(&name)?;
         self.edit().lock(&name.stored()).or_sql()?;
         let mut view = self.view_of(query, columns)?;
-        view.check_option = check_option(options)?;
-        refuse(&[(
-            view.check_option.is_some() && view.writable.is_empty(),
-            "WITH CHECK OPTION on a view that is not updatable",
-        )])?;
-        if view.check_option.is_some() {
-            self.allow_format_10()?;
-        }
+        self.change_view_options(&mut view, &written_options(options)?)?;
         match objects
             .named(&name)
             .filter(|_| *or_replace)
@@ -114,7 +111,7 @@ impl Ddl<'_> {
         }
     }
 
-    fn view_of(&self, query: &ast::Query, names: &[ast::ViewColumnDef]) -> Result<View> {
+    pub(super) fn view_of(&self, query: &ast::Query, names: &[String]) -> Result<View> {
         let (statement, uses) = self.binding(|names| bind_view(self.text, query, names))?;
         refuse(&[(!statement.changes.is_empty(), "a data change in a view")])?;
         // Its owner's rights on the relations are checked when it is read, but their names are not looked up again.
@@ -132,9 +129,7 @@ impl Ddl<'_> {
             return syntax_error("CREATE VIEW names more columns than its query has");
         }
         for (position, result) in results.into_iter().enumerate() {
-            let name = names
-                .get(position)
-                .map_or(Ok(result.name), |given| self.new_name(&given.name))?;
+            let name = names.get(position).cloned().unwrap_or(result.name);
             if columns.iter().any(|column| column.name == name) {
                 return fail(
                     SqlState::DUPLICATE_COLUMN,
@@ -156,6 +151,7 @@ impl Ddl<'_> {
                 ty: type_declaration(ty, modifier),
                 comment: None,
                 mysql: None,
+                default: None,
             });
         }
         let text = query_text(query);
@@ -170,10 +166,8 @@ impl Ddl<'_> {
             query: self.with_oids(&text)?,
             columns,
             uses,
-            is_mysql: false,
-            has_mysql_join_order: false,
-            check_option: None,
             writable: writable_columns(query, &statement.action),
+            ..View::default()
         })
     }
 
@@ -198,6 +192,12 @@ impl Ddl<'_> {
         self.store(&object)
     }
 
+    /// Whether a query that is stored under this name is valid.
+    pub(super) fn can_bind_query(&self, name: crate::catalog::FullName, view: View) -> bool {
+        self.binding(|names| bind_stored_view(names, name, view))
+            .is_ok()
+    }
+
     /// Whether the stored query of a view is valid.
     pub(super) fn can_bind_view(&self, view: &Object) -> bool {
         let text = format!(
@@ -207,28 +207,6 @@ impl Ddl<'_> {
         );
         self.binding(|names| bind_view(&text, &*parse_query(&text)?, names))
             .is_ok()
-    }
-}
-
-fn check_option(options: &CreateTableOptions) -> Result<Option<CheckOption>> {
-    let written = match options {
-        CreateTableOptions::None => return Ok(None),
-        CreateTableOptions::With(written) => &written[..],
-        _ => &[],
-    };
-    let value = match written {
-        [ast::SqlOption::KeyValue { key, value }] if name_parts(key)? == ["check_option"] => {
-            value.to_string()
-        }
-        _ => return Err(Error::unsupported("this option of a view")),
-    };
-    match value.trim_matches('\'').to_ascii_lowercase().as_str() {
-        "local" => Ok(Some(CheckOption::Local)),
-        "cascaded" => Ok(Some(CheckOption::Cascaded)),
-        _ => fail(
-            SqlState::INVALID_PARAMETER_VALUE,
-            format!("invalid value for check_option: {value}; use local or cascaded"),
-        ),
     }
 }
 
@@ -243,7 +221,9 @@ fn keep_columns(old: &View, new: &mut View) -> Result<()> {
             .get_mut(position)
             .filter(|new| new.name == column.name && type_of(new) == type_of(column))
         {
-            Some(kept) => kept.comment.clone_from(&column.comment),
+            Some(kept) => {
+                (kept.comment, kept.default) = (column.comment.clone(), column.default.clone())
+            }
             None => {
                 let message = format!(
                     "the new query must keep the name, type and place of the view's column \"{}\"; drop the view first",

@@ -6,6 +6,7 @@ use aurora_datum::{Error, Result, SqlState};
 use aurora_engine::{Subject, Table, temporary_owner};
 use sqlparser::ast::{self, ColumnOption};
 
+use crate::catalog::materialized::refuse_materialized;
 use crate::catalog::partitions::{
     BOUND, BOUND_CHECK, GENERATION, Member, MemberKind, PARENT, bound_note, is_partitioned,
     parent_id,
@@ -82,6 +83,7 @@ impl Ddl<'_> {
         check_partitioned(parent)?;
         let bound = self.new_bound(parent, short_name(name), bound);
         let table = self.lock_owned(name)?;
+        refuse_materialized(table.table(), "attach")?;
         if parent_id(table.table()).is_some() {
             return fail(
                 SqlState::WRONG_OBJECT_TYPE,

@@ -232,6 +232,21 @@ impl Edits<'_> {
         let Some(body) = self.level(view).find(|at| self.has(*at, "as")) else {
             return;
         };
+        // The parser needs a value for each option.
+        let with = (view..body)
+            .find(|at| self.has(*at, "with"))
+            .unwrap_or(body);
+        for at in with + 2..body {
+            if matches!(
+                (self.before(at), self.token(at + 1)),
+                (Token::LParen | Token::Comma, Token::RParen | Token::Comma)
+            ) {
+                self.replace(
+                    at..at + 1,
+                    [self.token(at).clone(), Token::Eq, word("TRUE")],
+                );
+            }
+        }
         let end = self.check_option(view, body);
         self.whole_table(body + 1);
         let list = (view..body).find(|at| *self.token(*at) == Token::LParen);

@@ -6,7 +6,7 @@ use sqlparser::tokenizer::Token;
 
 use super::tree::{AlterTable, Clauses, TableAction, Triggers};
 use super::triggers::TriggerMode;
-use crate::syntax::object_tree::ObjectAction;
+use crate::syntax::object_tree::{ObjectAction, ObjectKind};
 use crate::syntax::parse_all;
 use crate::syntax::reader::Reader;
 use crate::syntax::tokens::begins_with;
@@ -28,7 +28,7 @@ const REFUSED: &[(&str, &str)] = &[
 
 impl Reader<'_> {
     /// What follows ALTER TABLE. Returns `None` for the actions that all objects have and that stand alone.
-    pub(super) fn alter_table(&mut self) -> Result<Option<AlterTable>> {
+    pub(super) fn alter_table(&mut self, kind: ObjectKind) -> Result<Option<AlterTable>> {
         self.refuse(&["all in tablespace"])?;
         let is_optional = self.take("if exists");
         let is_only = self.take("only");
@@ -47,6 +47,7 @@ impl Reader<'_> {
         }
         self.check_finished()?;
         Ok(Some(AlterTable {
+            kind,
             name,
             is_optional,
             is_only,

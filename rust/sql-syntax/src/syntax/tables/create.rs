@@ -4,7 +4,7 @@ use aurora_datum::{Error, Result};
 use sqlparser::ast;
 use sqlparser::tokenizer::{Token, TokenWithSpan};
 
-use super::tree::{CreateTable, Element, OnCommit, Persistence, TableSource};
+use super::tree::{CreateTable, Element, OnCommit, Persistence, Refresh, TableSource};
 use crate::error::syntax_error;
 use crate::syntax::reader::Reader;
 use crate::syntax::tokens::{begins_with, is_word, nesting, of_statement};
@@ -50,6 +50,13 @@ impl Reader<'_> {
     /// What follows CREATE, if that is a table.
     pub(super) fn create_table(&mut self) -> Result<Option<CreateTable>> {
         let persistence = self.persistence();
+        if self.take("materialized view") {
+            refuse(&[(
+                persistence != Persistence::Permanent,
+                "a materialized view that is temporary or unlogged",
+            )])?;
+            return self.materialized_view().map(Some);
+        }
         if !self.take("table") {
             return Ok(None);
         }
@@ -91,6 +98,34 @@ impl Reader<'_> {
             create.source = Some(self.table_source(names)?);
         }
         Ok(Some(create))
+    }
+
+    fn materialized_view(&mut self) -> Result<CreateTable> {
+        let mut create = CreateTable {
+            is_materialized: true,
+            is_optional: self.take("if not exists"),
+            name: self.path()?,
+            ..CreateTable::default()
+        };
+        let names = if self.is_at_paren() {
+            self.bracketed(Self::identifier)?
+        } else {
+            Vec::new()
+        };
+        self.table_options(&mut create)?;
+        self.require(create.partition_by.is_none() && create.on_commit.is_none())?;
+        self.expect_word("as")?;
+        create.source = Some(self.table_source(names)?);
+        Ok(create)
+    }
+
+    pub(super) fn refresh(&mut self) -> Result<Refresh> {
+        let refresh = Refresh {
+            is_concurrent: self.take("concurrently"),
+            name: self.path()?,
+            has_data: self.take("with data") || !self.take("with no data"),
+        };
+        self.check_finished().map(|()| refresh)
     }
 
     fn table_options(&mut self, create: &mut CreateTable) -> Result<()> {

@@ -24,7 +24,8 @@ pub use policies::{PolicyAction, PolicyClauses, PolicyStatement};
 pub use statistics::{StatisticsAction, StatisticsStatement};
 pub use tree::{
     AlterTable, Clauses, ColumnTuning, CreateTable, Element, OnCommit, ParameterChange,
-    Persistence, StorageParameters, TableAction, TableSource, TableStatement, Triggers, Tuning,
+    Persistence, Refresh, StorageParameters, TableAction, TableSource, TableStatement, Triggers,
+    Tuning,
 };
 pub use triggers::{
     ConstraintClauses, CreateTrigger, TriggerAction, TriggerEvent, TriggerMode, TriggerStatement,
@@ -33,6 +34,7 @@ pub use triggers::{
 pub use tuning::is_index_on_only;
 pub(super) use tuning::respell_index;
 
+use super::object_tree::ObjectKind;
 use super::reader::Reader;
 
 /// Returns `None` for any other kind of statement.
@@ -44,8 +46,14 @@ pub(super) fn parse(text: &str, tokens: &[TokenWithSpan]) -> Result<Option<Table
         Some(TableStatement::Trigger(statement))
     } else if reader.take("create") {
         reader.create_table()?.map(TableStatement::Create)
-    } else if reader.take("alter table") {
-        reader.alter_table()?.map(TableStatement::Alter)
+    } else if reader.take("refresh materialized view") {
+        Some(TableStatement::Refresh(reader.refresh()?))
+    } else if let Some(kind) = reader.take_choice([
+        ("alter table", ObjectKind::Table),
+        ("alter view", ObjectKind::View),
+        ("alter materialized view", ObjectKind::MaterializedView),
+    ]) {
+        reader.alter_table(kind)?.map(TableStatement::Alter)
     } else {
         reader.select_into()?.map(TableStatement::Create)
     })

@@ -5,13 +5,14 @@ use sqlparser::ast;
 use super::partitions::{PartitionBound, PartitionKey};
 use super::statistics::StatisticsStatement;
 use super::triggers::{TriggerMode, TriggerStatement};
-use crate::syntax::object_tree::{ObjectAction, Path};
+use crate::syntax::object_tree::{ObjectAction, ObjectKind, Path};
 
 /// It may contain expressions, so it must be dropped on a large stack.
 #[derive(Debug)]
 pub enum TableStatement {
     Create(CreateTable),
     Alter(AlterTable),
+    Refresh(Refresh),
     Trigger(TriggerStatement),
     Statistics(StatisticsStatement),
 }
@@ -48,6 +49,8 @@ pub struct CreateTable {
     pub partition_of: Option<(Path, PartitionBound<ast::Expr>)>,
     /// Set for CREATE TABLE AS and SELECT INTO.
     pub source: Option<TableSource>,
+    /// Whether it is a materialized view of that query.
+    pub is_materialized: bool,
     /// Set if one of those is explained: an EXPLAIN with the same options, whose own query means nothing.
     pub explain: Option<Box<ast::Statement>>,
 }
@@ -81,8 +84,18 @@ pub struct Clauses {
     pub compression: Option<String>,
 }
 
+/// REFRESH MATERIALIZED VIEW.
+#[derive(Debug)]
+pub struct Refresh {
+    pub name: Path,
+    pub is_concurrent: bool,
+    pub has_data: bool,
+}
+
 #[derive(Debug)]
 pub struct AlterTable {
+    /// A table, which stands for any relation, or a kind of view.
+    pub kind: ObjectKind,
     pub name: Path,
     /// IF EXISTS.
     pub is_optional: bool,
@@ -153,7 +166,12 @@ impl TableStatement {
     pub fn tag(&self) -> &'static str {
         match self {
             TableStatement::Create(create) => create.tag(),
-            TableStatement::Alter(_) => "ALTER TABLE",
+            TableStatement::Alter(alter) => match alter.kind {
+                ObjectKind::View => "ALTER VIEW",
+                ObjectKind::MaterializedView => "ALTER MATERIALIZED VIEW",
+                _ => "ALTER TABLE",
+            },
+            TableStatement::Refresh(_) => "REFRESH MATERIALIZED VIEW",
             TableStatement::Trigger(statement) => statement.tag(),
             TableStatement::Statistics(statement) => statement.tag,
         }
@@ -172,6 +190,7 @@ impl CreateTable {
     /// Its command tag, unless it inserts rows.
     pub fn tag(&self) -> &'static str {
         match self.source {
+            Some(_) if self.is_materialized => "CREATE MATERIALIZED VIEW",
             Some(_) => "CREATE TABLE AS",
             None => "CREATE TABLE",
         }

@@ -20,6 +20,7 @@ use super::deferred::DeferredTriggers;
 use super::set::{Images, NO_ROWS, TriggerSet};
 use super::transition::TransitionTable;
 use crate::catalog::SqlTable;
+use crate::catalog::materialized::refuse_materialized;
 use crate::execute::RowFile;
 use crate::execute::change::write::count_actions;
 use crate::syntax::tables::{TriggerEvent, TriggerTiming};
@@ -368,6 +369,9 @@ pub fn with_truncate_triggers(
     tables: &[Arc<SqlTable>],
     truncate: &dyn Fn() -> Result<()>,
 ) -> Result<()> {
+    tables
+        .iter()
+        .try_for_each(|table| refuse_materialized(table.table(), "truncate"))?;
     if tables.iter().all(|table| !table.has_triggers()) {
         return truncate();
     }

@@ -102,6 +102,9 @@ impl Ddl<'_> {
         let Some(object) = self.objects()?.get(oid).cloned() else {
             return Ok(());
         };
+        if object.as_view().is_some() {
+            return self.set_view_default(&object, &name, None);
+        }
         match object.as_domain() {
             Some(_) => self.alter_domain(
                 &object,

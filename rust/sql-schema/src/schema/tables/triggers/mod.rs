@@ -6,6 +6,7 @@ mod partitions;
 use aurora_datum::{Error, Result, SqlState};
 use aurora_engine::{HAS_TRIGGERS, Subject, Table};
 
+use crate::catalog::materialized::is_materialized;
 use crate::catalog::{Object, TRIGGER_NOTE, Trigger, TriggerTarget, no_relation, short_name};
 use crate::error::{OrSql, fail};
 use crate::execute::{DeferredTriggers, Firing, with_truncate_triggers};
@@ -161,7 +162,9 @@ impl Ddl<'_> {
         let shown = statement.relation.join(".");
         match found {
             Ok(None) => Ok(None),
-            Ok(Some(Found::Table(table))) => Ok(Some(TriggerTarget::Table(table))),
+            Ok(Some(Found::Table(table))) if !is_materialized(&table) => {
+                Ok(Some(TriggerTarget::Table(table)))
+            }
             Ok(Some(Found::Object(view))) if view.as_view().is_some() => {
                 Ok(Some(TriggerTarget::View(view)))
             }
