@@ -126,6 +126,7 @@ nav:
       - Engine:
           - design/engine.md
           - design/write-buffer.md
+          - design/large-transactions.md
           - design/loads-and-schema.md
           - design/change-log.md
           - design/runtime.md
