@@ -7,7 +7,16 @@ from pathlib import Path
 
 MODULES = {path.stem: f"{__name__}.{path.parent.name}.{path.stem}" for path in Path(__file__).parent.glob("*/[!_]*.py")}
 """The module of each group, in the folder of its subject."""
-SERVED = ("serve_tpch", "serve_tpcc", "serve_shapes", "serve_changes", "serve_loads", "serve_catalog", "serve_sharing")
+SERVED = (
+    "serve_tpch",
+    "serve_tpcc",
+    "serve_shapes",
+    "serve_changes",
+    "serve_large_update",
+    "serve_loads",
+    "serve_catalog",
+    "serve_sharing",
+)
 """The groups that measure `aurora-engine serve DIR` with its defaults. They can be published without the others."""
 SECTIONS = {
     "SQL through `aurora-engine serve`": SERVED,
