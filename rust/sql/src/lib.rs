@@ -32,7 +32,7 @@ pub use catalog::mysql::{
     MySqlDefault, MySqlForeignKey, MySqlKey, MySqlKeyPart, MySqlTable, MySqlType, RowText,
     StoredColumn, member_name, mysql_name, mysql_string, namespace_in,
 };
-pub use catalog::partitions::{is_hidden_check, is_partitioned};
+pub use catalog::partitions::is_hidden_check;
 pub use catalog::routines::{HostCode, HostFunction};
 pub use catalog::{DEFAULT_DATABASE, FullName, declared_type, kind_of_object, primary_index};
 pub use client::{

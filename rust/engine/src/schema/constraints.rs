@@ -54,6 +54,8 @@ pub struct ReferenceSpec {
     /// Conversions for columns whose parent stores a sort key or another type: the position in `columns`, and the
     /// expression that yields the parent's representation.
     pub keys: Vec<(usize, Expr)>,
+    /// If it is set, only the rows that meet this condition on the key's columns need a parent. It makes the index partial.
+    pub filter: Option<Expr>,
 }
 
 /// A condition that no row may make false.
@@ -89,6 +91,8 @@ pub struct Reference {
     /// Expressions that convert columns to the parent's representation, each with its position in `columns`. The
     /// foreign key's index stores the converted values.
     pub(crate) keys: Vec<(usize, Expr)>,
+    /// See [`ReferenceSpec::filter`].
+    filter: Option<Expr>,
     /// The types of its columns.
     pub(crate) types: Vec<DataType>,
     /// Whether the key is `MATCH FULL`: its columns must be all null or all non-null.
@@ -154,6 +158,7 @@ impl ReferenceSpec {
     pub fn index(&self) -> IndexSpec {
         let columns: Vec<_> = self.columns.iter().map(|column| (*column, false)).collect();
         let mut index = IndexSpec::by(&self.name, &columns, false);
+        index.filter.clone_from(&self.filter);
         for (position, key) in &self.keys {
             if let Some((on, _)) = index.parts.get_mut(*position) {
                 *on = IndexOn::Expr(key.clone());
@@ -316,6 +321,7 @@ impl Reference {
             on_update: self.def.on_update,
             timing: self.def.timing,
             keys: self.keys.clone(),
+            filter: self.filter.clone(),
         }
     }
 
@@ -403,6 +409,7 @@ impl Reference {
             .map(|id| column_of(table, id, "a column of a foreign key's action"));
         Ok(Reference {
             keys: keys.collect(),
+            filter: indexes[index].filter().map(|of| of.expr().clone()),
             types: Vec::from_iter(
                 columns
                     .iter()

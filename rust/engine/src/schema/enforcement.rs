@@ -17,6 +17,9 @@ pub const FOREIGN_KEYS_DISABLED: &str = "foreign keys disabled";
 /// Marks a table whose writers must fire triggers, which only the SQL layer can run. It needs feature level 13.
 pub const HAS_TRIGGERS: &str = "has triggers";
 
+/// Marks a table whose rows SQL keeps in other tables. The text says how it divides them.
+pub const PARTITION_BY: &str = "partition by";
+
 impl Definition {
     /// Looks up the annotation with this label on the index or constraint named `member`.
     pub fn member_annotation(&self, member: &str, label: &str) -> Option<&str> {

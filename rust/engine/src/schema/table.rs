@@ -12,7 +12,7 @@ use crate::error::{Attempt, EngineError, Stop};
 use crate::schema::constraints::{Check, Reference};
 use crate::schema::counter::DraftCounter;
 use crate::schema::definition::{Definition, Subject};
-use crate::schema::enforcement::{FOREIGN_KEYS_DISABLED, HAS_TRIGGERS};
+use crate::schema::enforcement::{FOREIGN_KEYS_DISABLED, HAS_TRIGGERS, PARTITION_BY};
 use crate::schema::generated::Generated;
 use crate::schema::index::Index;
 use crate::sync::atomic::{AtomicU64, Ordering};
@@ -51,6 +51,8 @@ pub struct Table {
     pub enforces_foreign_keys: bool,
     /// Whether its writers must fire triggers.
     pub has_triggers: bool,
+    /// Whether SQL keeps its rows in other tables.
+    pub is_partitioned: bool,
     /// The position of the auto-increment column.
     pub auto: Option<u16>,
     /// For an uncommitted rewrite of a table: the ids of the trees that it replaces. Their auto-increment counters
@@ -147,6 +149,7 @@ impl Table {
             generated: Vec::new(),
             enforces_foreign_keys: true,
             has_triggers: false,
+            is_partitioned: false,
             auto: None,
             index_of: None,
             dropped: DropMark::default(),
@@ -190,6 +193,9 @@ impl Table {
         Ok(Table {
             auto: auto.transpose()?,
             generated: definition.generated_columns(&table)?,
+            is_partitioned: definition
+                .annotation(Subject::Table, PARTITION_BY)
+                .is_some(),
             has_triggers: definition
                 .annotation(Subject::Table, HAS_TRIGGERS)
                 .is_some(),

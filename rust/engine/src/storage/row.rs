@@ -73,7 +73,8 @@ impl RowView {
         RowView::in_leaf(table, descend(view, table, key, &mut Lsn::default())?, key)
     }
 
-    pub(crate) fn own(values: Vec<Value>) -> RowView {
+    /// A row that is in no page.
+    pub fn own(values: Vec<Value>) -> RowView {
         RowView(Inner::Own(values.into()))
     }
 

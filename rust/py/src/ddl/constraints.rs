@@ -6,6 +6,7 @@ use pyo3::prelude::*;
 use crate::ddl::scope::Scope;
 use crate::expr::expression::Expr;
 use crate::session::{Gil, OrRaise, from_python};
+use crate::table::arguments::check_not_partitioned;
 use crate::table::definition::handle_or_named;
 use crate::table::handle::PyTable;
 use crate::table::index::PyIndex;
@@ -64,11 +65,11 @@ pub fn drop_index(
             &scope.handle(table)?.get().table.name,
             &SchemaChange::DropIndex(name),
         ),
-        None => scope.db.drop_index(
-            Gil(py),
-            handle_or_named(&scope.db, table, || None)?.get(),
-            &name,
-        ),
+        None => {
+            let table = handle_or_named(&scope.db, table, || None)?;
+            check_not_partitioned(py, &table.get().table)?;
+            scope.db.drop_index(Gil(py), table.get(), &name)
+        }
     }
     .or_raise(py)
 }
@@ -147,7 +148,10 @@ pub fn drop_constraint(
             &scope.handle(table)?.get().table.name,
             &SchemaChange::DropConstraint(name),
         ),
-        None => scope.db.drop_constraint(Gil(py), table.get(), &name),
+        None => {
+            check_not_partitioned(py, &table.get().table)?;
+            scope.db.drop_constraint(Gil(py), table.get(), &name)
+        }
     }
     .or_raise(py)
 }

@@ -11,7 +11,7 @@ use crate::db::Db;
 use crate::session::{Gil, OrRaise};
 use crate::sql::host::with_host;
 use crate::statement::txn::Core;
-use crate::table::arguments::check_reachable;
+use crate::table::arguments::{check_not_partitioned, check_reachable};
 use crate::table::definition::newest;
 use crate::table::handle::PyTable;
 use crate::transaction::blocking::Transaction;
@@ -60,11 +60,14 @@ impl Scope {
     /// The same for a table that is given by handle or by name.
     pub fn handle<'py>(&self, table: &Bound<'py, PyAny>) -> PyResult<Bound<'py, PyTable>> {
         self.check_writable(table.py())?;
-        let Some(core) = &self.txn else {
-            return newest(&self.db, table);
+        let handle = match &self.txn {
+            None => newest(&self.db, table)?,
+            Some(core) => {
+                self.definition(table.py(), &core.table(table)?.get().table.name)?;
+                core.table(table)?
+            }
         };
-        self.definition(table.py(), &core.table(table)?.get().table.name)?;
-        core.table(table)
+        check_not_partitioned(table.py(), &handle.get().table).map(|()| handle)
     }
 
     /// Refuses to alter a table whose row type SQL has stored.

@@ -223,7 +223,10 @@ pub fn truncate(py: Python<'_>, scope: Scope, mut tables: Vec<String>) -> PyResu
         .iter()
         .map(|name| scope.definition(py, name))
         .collect::<PyResult<Vec<_>>>()?;
-    if definitions.iter().any(|table| table.has_triggers) {
+    if definitions
+        .iter()
+        .any(|table| table.has_triggers || table.is_partitioned)
+    {
         let truncate = |core: &Core| core.truncate_triggered(py, &tables);
         return scope
             .txn

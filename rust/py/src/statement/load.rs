@@ -106,7 +106,7 @@ pub fn load(
         ));
     }
     let (report, parts) = (report.clone().unbind(), parts.try_iter()?.unbind());
-    if table.table.has_triggers {
+    if table.table.has_triggers || table.table.is_partitioned {
         return load_triggered(py, table, &parts, &report, options.on_conflict);
     }
     let pending = Mutex::new(None);

@@ -176,7 +176,7 @@ impl<S: Statement> Write<S> {
 
     fn write(&mut self, py: Python<'_>, engine: &Engine, txn: &mut Txn) -> Tried<S::Output> {
         let table = self.table.get();
-        if table.table.has_triggers {
+        if table.table.has_triggers || table.table.is_partitioned {
             return Err(Stop::Failed(EngineError::NeedsTriggers {
                 table: table.table.name.clone(),
             })
@@ -336,9 +336,17 @@ impl Insert {
 
 impl Operation for Insert {
     fn run_triggered<'py>(&mut self, py: Python<'py>, core: &Core) -> PyResult<Bound<'py, PyAny>> {
-        self.inserted = core
-            .write_triggered(py, self.insert.table.get(), &mut self.insert.statement)?
-            .last_key;
+        let table = self.insert.table.get();
+        let written = core.write_triggered(py, table, &mut self.insert.statement)?;
+        if let Some(row) = written.last_row {
+            let row = || Some(RowView::own(row.clone()));
+            return core
+                .step(Gil(py), |engine, txn| {
+                    found(py, engine, txn, table, None, row(), &mut self.long)
+                })
+                .or_raise(py);
+        }
+        self.inserted = written.last_key;
         match self.inserted {
             Some(_) => core
                 .step(Gil(py), |engine, txn| self.attempt(py, engine, txn))

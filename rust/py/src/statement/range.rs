@@ -17,7 +17,7 @@ use crate::interpreter::lock::lock;
 use crate::session::{Gil, Halt, OrRaise, Tried};
 use crate::statement::ops::{Operation, make_row};
 use crate::statement::txn::Core;
-use crate::table::arguments::wrong_type;
+use crate::table::arguments::{check_not_partitioned, wrong_type};
 use crate::table::handle::{Part, PyTable};
 use crate::table::index::PyIndex;
 
@@ -71,10 +71,12 @@ impl<'a, 'py> RangeArgs<'a, 'py> {
                     "lo or hi",
                 ));
             }
+            check_not_partitioned(py, &handle.get().table)?;
             let spec = encode(handle.get(), &|object| index.bound(object))?;
             return Ok((core.table(&handle)?, index.order(), spec));
         }
         let table = core.table(of)?;
+        check_not_partitioned(py, &table.get().table)?;
         if (is_ordered || has_bounds || self.prefix.is_some() || self.reverse)
             && let Some(index) = PyIndex::primary(&table)?
         {

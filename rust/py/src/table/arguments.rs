@@ -6,6 +6,7 @@ use pyo3::types::PyString;
 
 use crate::convert::errors::raise_engine;
 use crate::exceptions::{Raise, describe, invalid_option};
+use crate::session::OrRaise;
 use crate::table::handle::PyTable;
 use crate::table::index::PyIndex;
 
@@ -80,4 +81,17 @@ pub fn type_mismatch<'py>(py: Python<'py>, subject: &str, expected: &str, got: &
     Raise::new(py, "TypeMismatch", message)
         .with("expected", expected)
         .with("got", got)
+}
+
+/// Refuses what would see or change only the empty tree of a partitioned table.
+#[inline]
+pub fn check_not_partitioned(py: Python<'_>, table: &aurora_engine::Table) -> PyResult<()> {
+    if !table.is_partitioned {
+        return Ok(());
+    }
+    let error = aurora_datum::Error::unsupported(format!(
+        "this call on the partitioned table {:?}",
+        table.name
+    ));
+    Err(error.with_hint("use SQL, or name one of its partitions")).or_raise(py)
 }

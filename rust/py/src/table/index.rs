@@ -207,6 +207,7 @@ impl PyIndex {
 
     /// A lookup of one value for each of its columns.
     pub fn lookup(&self, object: &Bound<'_, PyAny>) -> PyResult<IndexLookup> {
+        crate::table::arguments::check_not_partitioned(object.py(), &self.table.get().table)?;
         let count = self.index.def.parts.len();
         let values = match object.cast::<PyTuple>() {
             Ok(values) if values.len() == count => values.clone(),

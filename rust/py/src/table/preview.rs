@@ -32,6 +32,9 @@ pub fn of_scan<'py>(py: Python<'py>, scan: &Scan, rows: usize) -> PyResult<Previ
 
 /// The first durable rows of a table, with all of its current columns.
 pub fn of_table<'py>(py: Python<'py>, table: &PyTable, rows: usize) -> PyResult<Preview<'py>> {
+    if table.table.is_partitioned {
+        return Ok(None);
+    }
     let (view, _) =
         Transaction::view(table.db.session.clone(), Gil(py), None, None).or_raise(py)?;
     let current = view.replacement(Gil(py), table).or_raise(py)?;

@@ -124,10 +124,16 @@ impl ReferenceArgs {
             parent: self.parent.clone(),
             parent_index: self.parent_index.clone(),
             keys: Vec::new(),
+            filter: None,
             on_delete: choice(py, "on_delete", &ACTIONS, &self.on_delete)?,
             on_update: choice(py, "on_update", &ACTIONS, &self.on_update)?,
             timing: choice(py, "timing", &TIMINGS, &self.timing)?,
         };
+        if self.parent != table
+            && let Ok(parent) = other_table(&self.parent)
+        {
+            crate::table::arguments::check_not_partitioned(py, &parent)?;
+        }
         if self.parent == table {
             spec.keys = sort_keys(&spec, schema, (schema, indexes));
         } else if self.parent_index.is_some() {

@@ -82,6 +82,7 @@ impl WriteMany {
             && self.incomplete.is_empty()
             && self.row_ids.is_none()
             && !self.table.has_triggers
+            && !self.table.is_partitioned
     }
 
     /// Whether its rows replace those with the same keys.

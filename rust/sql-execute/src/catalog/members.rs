@@ -310,6 +310,7 @@ pub const NAMESAKE_SUFFIX: &str = " (constraint)";
 
 /// The name in SQL of the constraint with this name in the engine.
 pub fn constraint_name(member: &str) -> &str {
+    let member = super::partitions::whole_key(member).unwrap_or(member);
     member.strip_suffix(NAMESAKE_SUFFIX).unwrap_or(member)
 }
 

@@ -126,7 +126,7 @@ impl SqlTable {
 
     /// Whether its rows must be written by the executor, and not directly through the engine.
     pub fn needs_executor(&self) -> bool {
-        self.has_triggers() || partitions::is_partitioned(self.table())
+        self.has_triggers() || self.table().is_partitioned
     }
 
     /// The positions of the key's columns.

@@ -16,7 +16,7 @@ use super::user_types::is_domain_check;
 use crate::syntax::tables::{PartitionBound, Strategy};
 
 /// The label of a partitioned table's strategy. The parts of its key are noted as an index's expressions are.
-pub const STRATEGY: &str = "partition by";
+pub const STRATEGY: &str = aurora_engine::PARTITION_BY;
 /// Counts the changes of a table's list of partitions, so that each of them outdates the plans that read the table.
 pub const GENERATION: &str = "partition changes";
 /// The stable id of a partition's parent.
@@ -37,12 +37,6 @@ pub fn is_hidden_check(name: &str) -> bool {
 
 pub fn strategy_of(table: &Table) -> Option<Strategy> {
     Strategy::named(table.definition.annotation(Subject::Table, STRATEGY)?)
-}
-
-/// Whether a table keeps its rows in partitions.
-#[inline]
-pub fn is_partitioned(table: &Table) -> bool {
-    !table.checks.is_empty() && strategy_of(table).is_some()
 }
 
 /// The stable id of the table whose partition it is.
@@ -74,6 +68,18 @@ pub fn key_texts(table: &Table) -> impl Iterator<Item = &str> {
 /// The position of the column that such a text names, unless it is an expression.
 pub fn key_column(table: &Table, text: &str) -> Option<usize> {
     position_of_id(table, text.strip_prefix('$')?.parse().ok()?)
+}
+
+const PART_INFIX: &str = " (partition ";
+
+/// The name of the hidden part of a foreign key that refers to one leaf of a partitioned table.
+pub fn part_name(key: &str, leaf: &Table) -> String {
+    format!("{key}{PART_INFIX}{})", leaf.stable_id().0)
+}
+
+/// The name of the foreign key, if `member` names such a part.
+pub fn whole_key(member: &str) -> Option<&str> {
+    Some(member.strip_suffix(')')?.rsplit_once(PART_INFIX)?.0)
 }
 
 /// An index or a constraint that partitions inherit.
@@ -168,7 +174,11 @@ impl Member {
                 format!("check {:?} {condition}", check.name),
             );
         }
-        for key in &table.references {
+        for key in table
+            .references
+            .iter()
+            .filter(|of| whole_key(&of.def.name).is_none())
+        {
             let (def, columns) = (
                 &key.def,
                 names(key.columns.iter().map(|at| usize::from(*at)).collect()),

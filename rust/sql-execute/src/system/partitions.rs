@@ -9,8 +9,7 @@ use super::directory::{Directory, Inventory, Key, Relation, named_text};
 use super::rows::{Declaration, relation, row};
 use super::types::operator_class;
 use crate::catalog::partitions::{
-    StoredBound, bound_of, counterpart, is_partitioned, key_column, key_texts, parent_id,
-    strategy_of,
+    StoredBound, bound_of, counterpart, key_column, key_texts, parent_id, strategy_of,
 };
 use crate::catalog::{SqlColumn, constraint_member, declared_type, hashed_oid, note};
 use crate::syntax::called_function;
@@ -142,7 +141,7 @@ impl Directory {
     /// Whether it is a partitioned table, or an index of one.
     pub fn is_partitioned(&self, of: &Relation) -> bool {
         self.table_behind(of)
-            .is_some_and(|table| is_partitioned(table))
+            .is_some_and(|table| table.is_partitioned)
     }
 
     /// What stands for a table or its index in another table of its tree.
@@ -225,7 +224,15 @@ impl Directory {
         let is_plain = text
             .bytes()
             .all(|byte| byte.is_ascii_digit() || byte == b'.');
-        let literal = format!("'{}'", text.replace('\'', "''"));
+        // An instant is shown in the session's time zone.
+        let context = Context {
+            zone: self.settings.zone.clone(),
+            ..Context::default()
+        };
+        let local = (ty == Type::TimestampTz)
+            .then(|| Datum::parse(&context, text, ty).ok()?.to_text(&context))
+            .flatten();
+        let literal = format!("'{}'", local.as_deref().unwrap_or(text).replace('\'', "''"));
         match ty {
             Type::Bool => matches!(
                 Datum::parse(&Context::default(), text, ty),
@@ -272,8 +279,42 @@ impl Directory {
     /// The condition that the rows of a partition meet, with those of its ancestors. It is never null. `None` if the
     /// partition takes all rows.
     pub fn partition_condition(&self, table: &Table) -> Option<String> {
+        self.condition_below(None, table)
+    }
+
+    /// The condition that some leaf below a table takes a row.
+    pub fn coverage(&self, table: &Table) -> String {
+        let (inner, leaves): (Vec<_>, Vec<_>) = self
+            .inventory
+            .partitions_of(table)
+            .into_iter()
+            .partition(|of| of.is_partitioned);
+        let mut bounds = merged_bounds(&leaves);
+        bounds.extend(
+            leaves
+                .iter()
+                .filter_map(|of| bound_of(of))
+                .filter(|of| matches!(of, PartitionBound::Default | PartitionBound::Hash { .. })),
+        );
+        let mut taken = Vec::from_iter(
+            bounds
+                .iter()
+                .map(|bound| joined(&self.bound_conditions(table, bound), "AND")),
+        );
+        for below in &inner {
+            let mut parts = Vec::from_iter(self.condition_below(Some(table), below));
+            parts.push(crate::recurse(|| self.coverage(below)));
+            taken.push(joined(&parts, "AND"));
+        }
+        joined(&taken, "OR")
+    }
+
+    /// As [`Directory::partition_condition`], without the bounds of the table `top` and its ancestors.
+    pub fn condition_below(&self, top: Option<&Table>, table: &Table) -> Option<String> {
         let (mut parts, mut table) = (Vec::new(), table);
-        while let Some(parent) = self.inventory.parent_table(table) {
+        while top.is_none_or(|top| top.name != table.name)
+            && let Some(parent) = self.inventory.parent_table(table)
+        {
             parts.splice(..0, self.bound_conditions(parent, &bound_of(table)?));
             table = parent;
         }
@@ -360,6 +401,7 @@ impl Directory {
 fn joined(parts: &[String], operator: &str) -> String {
     const FLAT_PARTS_MAX: usize = 16;
     match parts {
+        [] => (operator == "AND").to_string(),
         [only] => only.clone(),
         _ if parts.len() <= FLAT_PARTS_MAX => format!("({})", parts.join(&format!(" {operator} "))),
         _ => joined(

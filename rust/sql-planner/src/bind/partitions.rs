@@ -12,7 +12,7 @@ use crate::bind::changing::insert::unique_keys;
 use crate::bind::from::Source;
 use crate::bind::system_columns::is_absent;
 use crate::bind::{Binder, Namespace, bind_default, bind_on_row};
-use crate::catalog::partitions::{StoredBound, bound_of, counterpart, is_partitioned, strategy_of};
+use crate::catalog::partitions::{StoredBound, bound_of, counterpart, strategy_of};
 use crate::catalog::{
     ColumnDefault, SearchPath, SqlColumn, SqlTable, hashed_oid, no_relation, short_name,
 };
@@ -141,7 +141,7 @@ fn leaf_of(root: &SqlTable, table: Arc<SqlTable>) -> Result<Leaf> {
 impl Binder<'_> {
     /// Adds the tree of a table to the statement, if the table is partitioned.
     pub(super) fn read_partitions(&mut self, table: &Arc<SqlTable>) -> Result<()> {
-        if !is_partitioned(table.table()) || self.tree_of(table).is_some() {
+        if !table.table().is_partitioned || self.tree_of(table).is_some() {
             return Ok(());
         }
         let (mut leaves, mut key_columns) = (Vec::new(), BTreeSet::new());
@@ -182,7 +182,7 @@ impl Binder<'_> {
             if let PartitionBound::List(values) = &bound {
                 listed.extend(values.iter().map(|value| (value.clone(), partitions.len())));
             }
-            let partition = if is_partitioned(below.table()) {
+            let partition = if below.table().is_partitioned {
                 Partition::Partitioned(crate::recurse(|| {
                     self.partitioning(root, below, leaves, key_columns)
                 })?)

@@ -14,7 +14,7 @@ use super::names::{Names, index_specs};
 use super::objects::{Found, Item};
 use super::rewrite::Rewrite;
 use crate::catalog::materialized::refuse_materialized;
-use crate::catalog::partitions::{is_partitioned, parent_id};
+use crate::catalog::partitions::parent_id;
 use crate::catalog::{
     Serial, SqlColumn, SqlTable, constraint_member, has_key, is_unique_constraint, no_relation,
     note, primary_key, tuning, visible_column, visible_indexes,
@@ -87,7 +87,7 @@ impl Ddl<'_> {
         let mut actions: Vec<&TableAction> = alter.actions.iter().collect();
         actions.sort_by_key(|action| pass(action));
         let staged = match (&found, actions.len()) {
-            (Found::Table(table), 2..) if !is_partitioned(table) && parent_id(table).is_none() => {
+            (Found::Table(table), 2..) if !table.is_partitioned && parent_id(table).is_none() => {
                 alteration()?.stage_conversions(&actions)?
             }
             _ => Vec::new(),
@@ -178,7 +178,7 @@ impl Ddl<'_> {
         let Ok(Some(Found::Table(table))) = self.find(ObjectKind::Table, &alter.name) else {
             return Ok(false);
         };
-        if is_partitioned(&table) {
+        if table.is_partitioned {
             return Ok(false);
         }
         for name in names {
@@ -279,7 +279,7 @@ impl Alteration<'_> {
                 }
                 let (name, has_counter) = (
                     self.table.name().to_owned(),
-                    Serial::of(self.table.table()).is_some() || is_partitioned(self.table.table()),
+                    Serial::of(self.table.table()).is_some() || self.table.table().is_partitioned,
                 );
                 match self.ddl.sequence_for(
                     (&name, &mut self.ddl.names(&name)?),
@@ -501,7 +501,7 @@ impl Alteration<'_> {
             Kind::PrimaryKey if !key.is_empty() => return Err(second_primary_key(table.name())),
             Kind::PrimaryKey => {
                 let (key, orders_rows) = ddl.key_positions(&table.columns, constraint)?;
-                if !orders_rows || is_partitioned(table.table()) {
+                if !orders_rows || table.table().is_partitioned {
                     for column in key
                         .iter()
                         .map(|at| &table.columns[*at])

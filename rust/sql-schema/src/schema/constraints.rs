@@ -7,6 +7,7 @@ use sqlparser::ast::{self, ColumnOption, TableConstraint};
 
 use super::keys::needs_key;
 use super::names::Names;
+use super::partitions::references::parts_of;
 use super::tables::{Tuned, parameter_text};
 use super::{Ddl, reject};
 use crate::catalog::{
@@ -262,7 +263,15 @@ pub fn set_constraints(
             );
         }
     }
-    let with_namesake = |name: &String| [name.clone(), format!("{name}{NAMESAKE_SUFFIX}")];
+    let tables = names
+        .map(|_| txn.schema(Via(host)).tables())
+        .transpose()
+        .or_sql()?
+        .unwrap_or_default();
+    let with_namesake = |name: &String| {
+        let parts = tables.iter().flat_map(|table| parts_of(table, name));
+        Vec::from_iter(parts.chain([name.clone(), format!("{name}{NAMESAKE_SUFFIX}")]))
+    };
     let members = names.map(|names| {
         Vec::from_iter(
             names

@@ -85,6 +85,7 @@ impl Ddl<'_> {
         if let Some(key) = &create.partition_by {
             self.declare_partition_key(&name, key)?;
         }
+        self.link_partitions(&name)?;
         if let (Some(parent), Some((_, bound))) = (&parent, &create.partition_of) {
             self.attach_partition(parent, &name, bound)?;
         }
@@ -261,7 +262,7 @@ impl Ddl<'_> {
     }
 }
 
-pub(super) fn will_be_partitioned(names: &Names<'_>) -> bool {
+fn will_be_partitioned(names: &Names<'_>) -> bool {
     names
         .notes
         .contains_key(&(Subject::Table, STRATEGY.to_owned()))

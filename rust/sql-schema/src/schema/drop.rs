@@ -8,7 +8,6 @@ use aurora_engine::{SchemaChange, Table};
 use sqlparser::ast;
 
 use super::{Ddl, reject};
-use crate::catalog::partitions::is_partitioned;
 use crate::catalog::{Serial, short_name};
 use crate::syntax::Privileges;
 
@@ -70,7 +69,7 @@ impl Ddl<'_> {
         let mut tables: Vec<Arc<Table>> = Vec::new();
         for target in table_names {
             let named = self.lock_checked(&self.table_name(&target.name)?, check)?;
-            if target.only && is_partitioned(named.table()) {
+            if target.only && named.table().is_partitioned {
                 return Err(Error::new(
                     SqlState::WRONG_OBJECT_TYPE,
                     "cannot truncate only a partitioned table",

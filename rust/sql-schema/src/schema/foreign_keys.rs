@@ -16,7 +16,6 @@ use super::keys::{converted_key, needs_key, reference_key};
 use super::names::{Names, index_specs};
 use super::objects::{Item, still_needed};
 use crate::catalog::materialized::refuse_materialized;
-use crate::catalog::partitions::is_partitioned;
 use crate::catalog::{ColumnDefault, SqlColumn, has_key, note, primary_key, short_name};
 
 use crate::error::{fail, syntax_error};
@@ -41,13 +40,6 @@ impl Ddl<'_> {
                 })
             })
             .transpose()?;
-        refuse(&[(
-            self.try_lock(&parent)?
-                .map_or(super::create::will_be_partitioned(names), |of| {
-                    is_partitioned(of.table())
-                }),
-            "a foreign key to a partitioned table",
-        )])?;
         let parent_key = other
             .as_ref()
             .map_or(table.key.to_vec(), |of| primary_key(of.table()));
@@ -170,6 +162,7 @@ impl Ddl<'_> {
             on_update: actions[1],
             timing: constraint.timing,
             keys,
+            filter: None,
         };
         self.note_foreign_key(table, constraint, &spec, names)
             .map(|()| spec)

@@ -8,7 +8,6 @@ use super::constraints::Target;
 use super::tables::{Tuned, parameter_text};
 use super::{Ddl, reject};
 use crate::bind::name_for;
-use crate::catalog::partitions::is_partitioned;
 use crate::catalog::{SqlTable, is_unique_constraint, note, tuning};
 use crate::error::{OrSql, fail, undefined_object};
 use crate::syntax::name_of;
@@ -55,7 +54,7 @@ impl Ddl<'_> {
         } else {
             (self.lock_owned(&on)?, "CREATE INDEX")
         };
-        if *concurrently && is_partitioned(table.table()) {
+        if *concurrently && table.table().is_partitioned {
             return fail(
                 SqlState::FEATURE_NOT_SUPPORTED,
                 format!(
@@ -121,7 +120,7 @@ impl Ddl<'_> {
         self.store_notes(table.name(), names)?;
         self.pass_down_members(
             table.table(),
-            is_partitioned(table.table()) && is_index_on_only(self.text)?,
+            table.table().is_partitioned && is_index_on_only(self.text)?,
         )
     }
 

@@ -134,7 +134,15 @@ impl<'a> Ddl<'a> {
 
     /// Runs a statement that was put together from the catalog's texts. The positions of its errors refer to that text.
     fn run_generated(&self, text: &str) -> Result<()> {
-        // Those texts are in the default styles.
+        self.with_generated_text(text, |ddl| ddl.run_text())
+    }
+
+    /// Does work on such a text, which is in the default styles.
+    fn with_generated_text<T>(
+        &self,
+        text: &str,
+        work: impl FnOnce(&Ddl<'_>) -> Result<T>,
+    ) -> Result<T> {
         let (mut settings, mut context) = (Settings::clone(self.settings), self.context.clone());
         context.styles = Styles::default();
         Arc::make_mut(&mut settings.path).styles = context.styles;
@@ -144,7 +152,7 @@ impl<'a> Ddl<'a> {
             context: &context,
             ..*self
         };
-        ddl.run_text()
+        work(&ddl)
     }
 
     /// Parses and runs its text.
@@ -302,7 +310,10 @@ impl<'a> Ddl<'a> {
     }
 
     fn change(&self, table: &str, change: SchemaChange) -> Result<()> {
-        self.edit().change(table, &change).or_sql()
+        match self.change_key_parts(table, &change)? {
+            true => self.edit().change(table, &change).or_sql(),
+            false => Ok(()),
+        }
     }
 
     fn catalog(&self) -> Result<EngineCatalog<'a, Via<'a>>> {

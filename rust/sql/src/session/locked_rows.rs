@@ -12,7 +12,6 @@ use aurora_session::{Engine, Transaction};
 
 use super::outcome::Outcome;
 use crate::catalog::SqlTable;
-use crate::catalog::partitions::is_partitioned;
 use crate::error::OrSql;
 use crate::execute::{Host, Via};
 use crate::plan::{Action, OutputColumn, Plan, RowLock, Statement};
@@ -37,7 +36,7 @@ fn final_locks(statement: &Statement) -> &[RowLock] {
         plan = match plan {
             Plan::Limit { input, .. } | Plan::Compute { input, .. } => input,
             Plan::Lock { locks, .. }
-                if locks.iter().all(|lock| !is_partitioned(lock.table.table())) =>
+                if locks.iter().all(|lock| !lock.table.table().is_partitioned) =>
             {
                 return locks;
             }

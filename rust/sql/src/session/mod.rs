@@ -38,6 +38,7 @@ mod login;
 mod mysql;
 mod notifications;
 mod outcome;
+mod partitions;
 mod planning;
 mod portals;
 mod prepared;

@@ -7,15 +7,17 @@ use aurora_session::{RowChange, TableHandle, Transaction};
 
 use super::database::SqlDatabase;
 use super::notifications::with_own_outbox;
+use super::partitions::write_partitioned;
 use crate::bind::bind_trigger_condition;
 use crate::catalog::materialized::refuse_materialized;
-use crate::catalog::{FullName, SqlTable};
+use crate::catalog::{EngineCatalog, FullName, SqlTable};
 use crate::error::OrSql;
 use crate::execute::{
     DeferredTriggers, Firing, Host, RowsWritten, Timed, TriggerSupport, Via,
     with_truncate_triggers, write_rows,
 };
 use crate::settings::Settings;
+use crate::system::Inventory;
 
 pub(super) const SUPPORT: TriggerSupport = TriggerSupport {
     bind_condition: bind_trigger_condition,
@@ -85,16 +87,29 @@ impl SqlDatabase {
         let table = SqlTable::new(table.clone())?;
         refuse_materialized(table.table(), "change")?;
         self.as_statement(within, host, table.name(), |firing| {
-            write_rows(firing, &table, changes)
+            match table.table().is_partitioned {
+                true => write_partitioned(firing, &table, changes),
+                false => write_rows(firing, &table, changes),
+            }
         })
     }
 
     /// Removes all rows of tables, restarts their auto-increment columns, and fires their triggers.
     pub fn truncate(&self, within: Within<'_>, host: &dyn Host, names: &[String]) -> Result<()> {
         let (txn, editor) = (within.0, within.0.schema(Via(host)));
-        let mut tables = Vec::new();
-        for name in names {
-            editor.existing(name).or_sql()?;
+        let (mut tables, mut names) = (Vec::new(), names.to_vec());
+        for next in 0.. {
+            let Some(name) = &names.get(next).cloned() else {
+                break;
+            };
+            let table = editor.existing(name).or_sql()?;
+            if table.is_partitioned {
+                let mut below =
+                    Inventory::of(&EngineCatalog::of(txn, Via(host))?, &self.defaults.path)?
+                        .partitions_of(&table);
+                below.retain(|of| !names.contains(&of.name));
+                names.extend(below.iter().map(|of| of.name.clone()));
+            }
             tables.extend(
                 txn.drafted(Via(host), name)
                     .or_sql()?

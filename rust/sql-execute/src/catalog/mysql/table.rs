@@ -10,6 +10,7 @@ use super::collation::Collation;
 use super::column::{MySqlColumn, plain_columns, share_of};
 use super::notes::{self, CheckNote, ReferenceNote, TableNote};
 use super::text::RowText;
+use crate::catalog::partitions::whole_key;
 use crate::catalog::{FullName, has_foreign_key, has_key, note};
 
 /// The name of every primary key.
@@ -194,7 +195,10 @@ impl MySqlTable {
             // MySQL numbers only the first column of a key.
             column.is_auto &= keys.iter().any(|key| key.begins_with(&[column.id]));
         }
-        let foreign_keys = table.references.iter();
+        let foreign_keys = table
+            .references
+            .iter()
+            .filter(|of| whole_key(&of.def.name).is_none());
         let mut this = MySqlTable {
             columns,
             keys,

@@ -1,11 +1,14 @@
 //! Changes of a partitioned table. [`Changer::table`] follows the partition of each row.
 
 use aurora_datum::{Datum, Error, Result, SqlState};
+use aurora_engine::ReferenceAction;
 use aurora_page::{KeyBuf, Value};
 
 use super::Changer;
 use super::hooks::RowEvent;
 use super::write::{Write, assign_auto_increment};
+use crate::catalog::partitions::whole_key;
+use crate::catalog::{Catalog, EngineCatalog};
 use crate::execute::env::Env;
 use crate::execute::evaluate_alone;
 use crate::execute::lock::key_in_slots;
@@ -117,6 +120,7 @@ impl<'p> Changer<'p> {
                 error.with_hint("ON CONFLICT cannot move a row to another partition; use UPDATE")
             );
         }
+        self.check_no_actions(env)?;
         let old_slots = self.slots;
         self.is_moving_row = true;
         let moved = self.delete_and_insert(env, key, old);
@@ -127,6 +131,32 @@ impl<'p> Changer<'p> {
                 .map(|()| true),
             false => Ok(false),
         }
+    }
+
+    /// To a foreign key, a move looks like a delete. So it would run the wrong action.
+    fn check_no_actions(&self, env: &Env<'_, 'p>) -> Result<()> {
+        let acts = |action| {
+            !matches!(
+                action,
+                ReferenceAction::NoAction | ReferenceAction::Restrict
+            )
+        };
+        for name in &self.table.table().definition.referenced {
+            let child = EngineCatalog::of(env.run.transaction()?, env.waiter)?.table(name)?;
+            let keys = child
+                .iter()
+                .flat_map(|of| &of.table().definition.references);
+            if keys
+                .filter(|key| key.parent == self.table.name() && whole_key(&key.name).is_some())
+                .any(|key| acts(key.on_delete) || acts(key.on_update))
+            {
+                let error = Error::unsupported(
+                    "moving a row to another partition while a foreign key with an action references its table",
+                );
+                return Err(error.with_hint("insert the new row, update the rows that reference the old one, and delete that"));
+            }
+        }
+        Ok(())
     }
 
     fn delete_and_insert(

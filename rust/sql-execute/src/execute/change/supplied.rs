@@ -6,26 +6,31 @@ use aurora_page::Value;
 use super::write::end_numbering;
 use super::{Changer, end_statement};
 use crate::execute::env::{Run, internal};
-use crate::execute::{Host, Inputs, State};
-use crate::plan::Action;
+use crate::execute::{Host, Inputs, RowsWritten, State};
+use crate::plan::{Action, ChangeKind};
 
 /// Inserts a row that has a stored value for each column. A null in the auto-increment column asks for the next number.
 pub type InsertRow<'a> = dyn FnMut(Vec<Value>) -> Result<()> + 'a;
 
-/// Runs an INSERT with the rows that `supply` passes in place of its own, and returns how many it has inserted. The caller
+/// Runs an INSERT with the rows that `supply` passes in place of its own. The caller
 /// has checked the privileges.
 pub fn insert_rows(
     inputs: Inputs,
     host: &dyn Host,
     supply: &mut dyn FnMut(&mut InsertRow<'_>) -> Result<()>,
-) -> Result<u64> {
+) -> Result<RowsWritten> {
     let run = Run::new(inputs);
     let Action::Change(change) = &run.statement.action else {
         return Err(internal("rows are supplied to a query"));
     };
+    let ChangeKind::Insert { on_conflict, .. } = &change.kind else {
+        return Err(internal("rows are supplied to an update"));
+    };
     let (table, slots) = (&*change.target.table, &change.target.slots);
     State::new(&run).enter(host, |env, _| {
         let mut changer = Changer::new(env.run, change, &change.target);
+        // Of several rows with one key, the last one wins.
+        changer.touched = None;
         changer.hold_partitions(env)?;
         changer.before_statement(env, &change.kind)?;
         let supplied = supply(&mut |row| {
@@ -38,11 +43,23 @@ pub fn insert_rows(
                 .auto
                 .map(usize::from)
                 .filter(|auto| row[*auto].is_null());
-            changer.insert_from_slots(env, numbered, None)
+            changer.insert_from_slots(env, numbered, on_conflict.as_ref())
         });
         end_numbering(env, table, None);
         supplied?;
         end_statement(env, std::slice::from_mut(&mut changer))?;
-        Ok(changer.count)
+        let last = table
+            .columns
+            .iter()
+            .zip(slots)
+            .map(|(column, slot)| match column.hidden {
+                true => Ok(Value::Null),
+                false => column.to_value(&env.slots[*slot]),
+            });
+        Ok(RowsWritten {
+            count: changer.count as usize,
+            last_key: None,
+            last_row: (changer.count == 1).then(|| last.collect()).transpose()?,
+        })
     })
 }

@@ -9,6 +9,7 @@ use super::entries::{
     RelationKind,
 };
 use super::row_expressions::sql_text;
+use crate::catalog::partitions::whole_key;
 use crate::catalog::{
     FullName, SqlColumn, TextCollation, column_with_id, constraint_name, declared_type, has_key,
     included_columns, is_unique_constraint, key_name, note, primary_index, visible_indexes,
@@ -147,7 +148,11 @@ impl Builder<'_> {
             let columns = numbers_of(table, check.condition.columns());
             self.add_constraint(&check.name, kind, columns, 0, Timing::Immediate);
         }
-        for key in &table.references {
+        for key in table
+            .references
+            .iter()
+            .filter(|of| whole_key(&of.def.name).is_none())
+        {
             let kind = ConstraintKind::ForeignKey(key.def.clone());
             let columns = numbers_of(table, &key.columns);
             self.add_constraint(&key.def.name, kind, columns, 0, key.def.timing);

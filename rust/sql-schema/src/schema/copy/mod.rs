@@ -18,9 +18,8 @@ use super::{Ddl, ignoring_foreign_keys};
 use crate::bind::bind;
 use crate::catalog::SqlTable;
 use crate::catalog::materialized::refuse_materialized;
-use crate::catalog::partitions::is_partitioned;
 use crate::error::{OrSql, fail, syntax_error};
-use crate::execute::{InsertRow, insert_rows, with_row_if_readable};
+use crate::execute::{InsertRow, RowsWritten, insert_rows, with_row_if_readable};
 use crate::syntax::{self, Parsed, copy_clauses};
 use binary::Tuples;
 use ends::End;
@@ -93,7 +92,7 @@ impl Ddl<'_> {
             } if *to => {
                 let table = self.table(&self.table_name(name)?)?;
                 refuse_materialized(table.table(), "copy from")?;
-                if is_partitioned(table.table()) {
+                if table.table().is_partitioned {
                     return fail(
                         SqlState::WRONG_OBJECT_TYPE,
                         format!(
@@ -214,14 +213,15 @@ impl Ddl<'_> {
         output.finish().map(|()| count)
     }
 
-    /// Inserts rows as INSERT does, with triggers and into partitions. Returns how many it has inserted.
-    fn insert_through_executor(
+    /// Inserts rows as INSERT does, with triggers and into partitions. `clause` is its ON CONFLICT, or empty.
+    pub fn insert_through_executor(
         &self,
         table: &SqlTable,
+        clause: &str,
         supply: &mut dyn FnMut(&mut InsertRow<'_>) -> Result<()>,
-    ) -> Result<u64> {
+    ) -> Result<RowsWritten> {
         let text = format!(
-            "INSERT INTO {} DEFAULT VALUES",
+            "INSERT INTO {} DEFAULT VALUES {clause}",
             super::partitions::qualified(table.table())
         );
         let Parsed::Sql(tree) = syntax::parse(&text)? else {
@@ -309,7 +309,7 @@ impl Ddl<'_> {
         let read = match is_direct {
             true => read(&mut |row| rows.push(row).or_sql()).map(|()| None),
             false => self
-                .insert_through_executor(table, &mut |insert| {
+                .insert_through_executor(table, "", &mut |insert| {
                     read(insert).inspect(|()| has_ended = true)
                 })
                 .map(Some),
@@ -331,8 +331,8 @@ impl Ddl<'_> {
             // The client may still give up after an end marker.
             io::copy(&mut input, &mut io::sink()).map_err(|error| io_error(error, path))?;
         }
-        if let Some(count) = inserted {
-            return Ok(count);
+        if let Some(written) = inserted {
+            return Ok(written.count as u64);
         }
         self.settings
             .count(table.table(), crate::client::Event::Insert, lines.row_count);

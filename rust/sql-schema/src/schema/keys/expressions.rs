@@ -190,6 +190,10 @@ pub(in crate::schema) fn replace_types(spec: &mut TableSpec, replace: &dyn Fn(Ty
         .iter_mut()
         .flat_map(|of| &mut of.keys)
         .for_each(|(_, key)| refresh(key));
+    spec.references
+        .iter_mut()
+        .flat_map(|of| &mut of.filter)
+        .for_each(refresh);
     for generation in spec
         .declarations
         .iter_mut()

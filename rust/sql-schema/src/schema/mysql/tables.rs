@@ -197,7 +197,12 @@ impl Ddl<'_> {
                     ),
                 )
             }
-            _ => self.truncate_with_triggers(&[(table.name(), Some(1))]),
+            _ => {
+                let tables = self.lock_tree(table.clone())?;
+                self.truncate_with_triggers(&Vec::from_iter(
+                    tables.iter().map(|of| (of.name(), Some(1))),
+                ))
+            }
         }
     }
 

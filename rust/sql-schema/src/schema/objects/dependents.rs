@@ -9,7 +9,7 @@ use super::find::{Found, Wanted};
 use super::routines::{callers, routines_using};
 use super::types::{is_row_type_used, row_oid};
 use crate::catalog::materialized::{is_materialized, query_of, refuse_materialized};
-use crate::catalog::partitions::{is_partitioned, parent_id};
+use crate::catalog::partitions::parent_id;
 use crate::catalog::policies::Policy;
 use crate::catalog::{
     ColumnDefault, DEFAULT_DATABASE, FullName, Object, ObjectBody, Serial, TriggerTarget, Use,
@@ -506,7 +506,7 @@ pub(in crate::schema) fn check_row_type_unused(
     directory: impl FnOnce() -> Result<Directory>,
 ) -> Result<()> {
     refuse_materialized(table, "alter")?;
-    if is_partitioned(table) || parent_id(table).is_some() {
+    if table.is_partitioned || parent_id(table).is_some() {
         let what = format!(
             "this change of table \"{}\", which has partitions or is one,",
             short_name(&table.name)
@@ -544,10 +544,11 @@ pub(in crate::schema) fn still_needed(
         )
 }
 
-/// Whether a view, a sequence or a default depends on an item.
+/// Whether a view, a sequence or a default depends on an item. A partitioned table depends on its partitions.
 pub(in crate::schema) fn has_dependents(directory: &Directory, item: &Item) -> bool {
     let (owned, others) = dependents(directory, item);
-    !owned.is_empty() || others.iter().any(|other| !other.is_part_of(item))
+    let is_partition = matches!(item, Item::Table(name) if directory.table(name).is_some_and(|(_, of)| parent_id(of).is_some()));
+    is_partition || !owned.is_empty() || others.iter().any(|other| !other.is_part_of(item))
 }
 
 impl Ddl<'_> {

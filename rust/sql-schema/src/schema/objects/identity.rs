@@ -11,7 +11,6 @@ use super::dependents::{Item, naming};
 use super::find::Found;
 use super::renumber::Renumbering;
 use super::sequences::{no_column, owning_column};
-use crate::catalog::partitions::is_partitioned;
 use crate::catalog::{
     ColumnDefault, FullName, Object, ObjectBody, Rights, Sequence, Serial, SqlColumn, SqlTable,
     column_subject, internal_name, no_relation, note, visible_column,
@@ -144,7 +143,7 @@ impl Ddl<'_> {
         check_new_identity(column)?;
         if !needs_own(
             sequence,
-            Serial::of(table.table()).is_some() || is_partitioned(table.table()),
+            Serial::of(table.table()).is_some() || table.table().is_partitioned,
         ) {
             return Ok(false);
         }

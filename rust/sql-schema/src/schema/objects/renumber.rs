@@ -213,7 +213,7 @@ impl Renumbering {
 }
 
 impl Ddl<'_> {
-    /// Changes the sequences that the defaults of a table call, and what its triggers and policies name.
+    /// Changes the sequences that the defaults of a table call, what its triggers and policies name, and its parent.
     pub(super) fn renumber_defaults(&self, table: &Table, numbers: &Renumbering) -> Result<()> {
         if let Some(mut view) = query_of(table) {
             numbers.view(&mut view);

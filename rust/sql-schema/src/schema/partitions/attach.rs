@@ -8,8 +8,7 @@ use sqlparser::ast::{self, ColumnOption};
 
 use crate::catalog::materialized::refuse_materialized;
 use crate::catalog::partitions::{
-    BOUND, BOUND_CHECK, GENERATION, Member, MemberKind, PARENT, bound_note, is_partitioned,
-    parent_id,
+    BOUND, BOUND_CHECK, GENERATION, Member, MemberKind, PARENT, bound_note, parent_id,
 };
 use crate::catalog::{SqlTable, constraint_name, short_name, visible_column};
 use crate::error::fail;
@@ -20,7 +19,7 @@ use crate::syntax::{ObjectKind, name_of};
 use crate::system::about_table;
 
 fn check_partitioned(table: &SqlTable) -> Result<()> {
-    match is_partitioned(table.table()) {
+    match table.table().is_partitioned {
         true => Ok(()),
         false => fail(
             SqlState::INVALID_OBJECT_DEFINITION,
@@ -120,9 +119,10 @@ impl Ddl<'_> {
             name,
             Some("partition constraint of relation \"{}\" is violated by some row"),
         )?;
-        self.note_new_partitions(parent.name(), Some(name))?;
+
         self.inherit_triggers(parent.table(), name)?;
-        self.inherit(parent.table(), &Member::all_of(parent.table()), name)
+        self.inherit(parent.table(), &Member::all_of(parent.table()), name)?;
+        self.note_new_partitions(parent.name(), Some(name))
     }
 
     pub(in crate::schema) fn detach_partition(
@@ -196,6 +196,7 @@ impl Ddl<'_> {
             .unwrap_or(0)
             + 1;
         self.annotate(parent, Subject::Table, GENERATION, Some(next.to_string()))?;
+        self.relink_children(parent)?;
         let violation = "updated partition constraint for default partition \"{}\" would be violated by some row";
         match self.inventory()?.default_partition(table.table()) {
             Some(default) if added != Some(default.name.as_str()) => {
@@ -210,7 +211,7 @@ impl Ddl<'_> {
     fn enforce_bounds(&self, name: &str, violation: Option<&str>) -> Result<()> {
         let tables = self.lock_tree(self.lock(name)?)?;
         let directory = self.directory()?;
-        for leaf in tables.iter().filter(|of| !is_partitioned(of.table())) {
+        for leaf in tables.iter().filter(|of| !of.table().is_partitioned) {
             let condition = directory.partition_condition(leaf.table());
             let checked = self.set_hidden_check(
                 leaf.name(),

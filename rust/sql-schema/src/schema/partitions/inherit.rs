@@ -6,7 +6,7 @@ use sqlparser::ast::{self, AlterColumnOperation as Op, AlterTableOperation as Ac
 
 use super::key::check_constraints;
 use super::qualified;
-use crate::catalog::partitions::{Member, MemberKind, counterpart, is_partitioned, parent_id};
+use crate::catalog::partitions::{Member, MemberKind, counterpart, parent_id};
 use crate::catalog::{
     FullName, SqlTable, constraint_name, primary_key, short_name, visible_column,
 };
@@ -63,7 +63,7 @@ impl Ddl<'_> {
     /// Checks the members that a table has got since it had the definition `before`, and gives them to its partitions unless
     /// the statement `is_only` for the table.
     pub(in crate::schema) fn pass_down_members(&self, before: &Table, is_only: bool) -> Result<()> {
-        if !is_partitioned(before) {
+        if !before.is_partitioned {
             return Ok(());
         }
         let table = self.table(&before.name)?.table().clone();
@@ -166,7 +166,7 @@ impl Alteration<'_> {
         if let Some(parent) = self.ddl.parent_table(&before)? {
             self.check_not_inherited(action, &*self.ddl.table(&parent.name)?)?;
         }
-        if !is_partitioned(&before) {
+        if !before.is_partitioned {
             return self.act(action, clauses);
         }
         self.check_for_partitioned(action, clauses)?;
@@ -204,7 +204,7 @@ impl Alteration<'_> {
         };
         let mut passed = action.clone();
         match &mut passed {
-            _ if !is_partitioned(before.table()) => return Ok(()),
+            _ if !before.table().is_partitioned => return Ok(()),
             Action::AlterColumn {
                 op: Op::AddGenerated { .. },
                 ..

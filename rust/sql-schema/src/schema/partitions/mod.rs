@@ -6,23 +6,23 @@
 //! | `bounds` | the values of a bound, and its overlaps with others |
 //! | `attach` | PARTITION OF, ATTACH and DETACH |
 //! | `inherit` | the changes of a table that its partitions follow |
+//! | `references` | foreign keys to a partitioned table |
 
 mod attach;
 mod bounds;
 mod inherit;
 mod key;
+pub(super) mod references;
 
 use std::sync::Arc;
 
-use aurora_datum::{Context, Result, Styles, quoted};
+use aurora_datum::{Result, quoted};
 use aurora_engine::{NewConstraint, SchemaChange, Table};
 
 use super::Ddl;
 use super::constraints::unstorable;
-use crate::catalog::partitions::is_partitioned;
 use crate::catalog::{FullName, SqlTable};
 use crate::error::OrSql;
-use crate::settings::Settings;
 use crate::syntax::parse_expr;
 
 pub(super) fn qualified(table: &Table) -> String {
@@ -33,7 +33,7 @@ pub(super) fn qualified(table: &Table) -> String {
 impl Ddl<'_> {
     /// Locks the partitions directly below a locked table.
     pub(super) fn lock_partitions(&self, table: &Table) -> Result<Vec<Arc<SqlTable>>> {
-        if !is_partitioned(table) {
+        if !table.is_partitioned {
             return Ok(Vec::new());
         }
         let found = self.lock_found(|| Ok(self.inventory()?.partitions_of(table)))?;
@@ -65,22 +65,12 @@ impl Ddl<'_> {
         let Some(text) = condition else {
             return Ok(());
         };
-        // The text is in the default styles.
-        let (mut settings, context) = (Settings::clone(self.settings), &Context::default());
-        Arc::make_mut(&mut settings.path).styles = Styles::default();
-        let (ddl, tree) = (
-            Ddl {
-                text,
-                settings: &Arc::new(settings),
-                context,
-                ..*self
-            },
-            parse_expr(text)?,
-        );
-        let (bound, slots) = ddl.bind_stored(&tree, table, &stored.columns, true)?;
-        let condition = ddl
-            .stored_expr(&stored.columns, &bound, slots)
-            .ok_or_else(|| unstorable(&tree, "a partition key"))?;
+        let tree = parse_expr(text)?;
+        let condition = self.with_generated_text(text, |ddl| {
+            let (bound, slots) = ddl.bind_stored(&tree, table, &stored.columns, true)?;
+            ddl.stored_expr(&stored.columns, &bound, slots)
+                .ok_or_else(|| unstorable(&tree, "a partition key"))
+        })?;
         let rule = NewConstraint::Check(aurora_engine::CheckSpec {
             name: name.to_owned(),
             condition,

@@ -80,6 +80,11 @@ impl Ddl<'_> {
     /// Only committed rows and definitions are analyzed.
     pub(in crate::schema) fn analyze_tables(&self, tables: &[Arc<Table>]) -> Result<()> {
         for table in tables.iter().filter(|table| !table.is_draft()) {
+            if table.is_partitioned {
+                let mut partitions = self.inventory()?.partitions_of(table);
+                partitions.retain(|own| tables.iter().all(|listed| listed.id != own.id));
+                crate::recurse(|| self.analyze_tables(&partitions))?;
+            }
             let _task = self.settings.begin_task("ANALYZE", Some(&table.name));
             self.db().analyze(self.waiter, &table.name).or_sql()?;
             if let Some(counters) = self.settings.counters() {

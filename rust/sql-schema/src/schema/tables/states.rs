@@ -18,6 +18,7 @@ use crate::schema::constraints::{Constraint, Kind, Target, timing};
 use crate::schema::create::second_primary_key;
 use crate::schema::names::Names;
 use crate::schema::objects::no_column;
+use crate::schema::partitions::references::parts_of;
 use crate::syntax::tables::{Clauses, TriggerMode, Triggers};
 use crate::syntax::{name_of, refuse};
 
@@ -125,7 +126,11 @@ impl Alteration<'_> {
             names.note(name, note::NO_INHERIT, String::new());
         }
         editor.add_unchecked(table, rule, &names.notes).or_sql()?;
-        if !clauses.is_not_valid {
+        if let NewConstraint::Reference(key) = rule
+            && self.ddl.table(&key.parent)?.table().is_partitioned
+        {
+            self.ddl.link_partitions(table)?;
+        } else if !clauses.is_not_valid {
             editor.check_rows(table, rule).or_sql()?;
         }
         self.reload()
@@ -162,6 +167,9 @@ impl Alteration<'_> {
         if table.definition.is_validated(name) {
             return Ok(());
         }
+        parts_of(table, name)
+            .iter()
+            .try_for_each(|part| self.validate_constraint(part))?;
         // The key is already enforced, so the parent needs no lock against deletes.
         self.ddl.edit().validate(table, name, &rule).or_sql()
     }

@@ -23,6 +23,8 @@ pub struct RowsWritten {
     pub count: usize,
     /// The key of the last row that was inserted.
     pub last_key: Option<KeyBuf>,
+    /// In its place, the only row that was inserted into a partitioned table.
+    pub last_row: Option<Vec<Value>>,
 }
 
 /// Makes changes of one table as one statement. The caller undoes it if it fails.

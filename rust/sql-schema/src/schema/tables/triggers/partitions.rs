@@ -4,7 +4,7 @@ use aurora_datum::{Error, Result, SqlState};
 use aurora_engine::Table;
 
 use super::name_taken;
-use crate::catalog::partitions::{is_partitioned, parent_id};
+use crate::catalog::partitions::parent_id;
 use crate::catalog::{Trigger, TriggerTarget, column_with_id};
 use crate::schema::Ddl;
 use crate::syntax::{refuse, with_column_names};
@@ -23,7 +23,7 @@ pub(super) fn check_is_own(trigger: &Trigger, verb: &str, state: SqlState) -> Re
 /// The rows of a statement's transition tables belong to the table that it names.
 fn check_transition_tables(table: &Table, trigger: &Trigger) -> Result<()> {
     let has_them = trigger.is_row && (trigger.old_table.is_some() || trigger.new_table.is_some());
-    let is_in_tree = is_partitioned(table) || parent_id(table).is_some();
+    let is_in_tree = table.is_partitioned || parent_id(table).is_some();
     refuse(&[(
         has_them && is_in_tree,
         "a row trigger with transition tables on a partitioned table or a partition",
