@@ -25,6 +25,8 @@ pub(super) struct Attachment {
     /// The encoded row changes that are not written yet.
     pub buffer: Vec<u8>,
     written_bytes: u64,
+    /// The LSN of the last part.
+    written_at: Lsn,
     /// The attachment's id and the index of its next chunk. `None` until the first chunk is written.
     next_chunk: Option<(i64, i64)>,
     /// While this is alive, a purge does not treat the attachment as abandoned.
@@ -37,6 +39,7 @@ impl Attachment {
             log: log.clone(),
             buffer: Vec::new(),
             written_bytes: 0,
+            written_at: Lsn::NONE,
             next_chunk: None,
             alive: Arc::default(),
         }
@@ -87,6 +90,11 @@ impl<V: Volume> Engine<V> {
         now_us: i64,
     ) -> Attempt<()> {
         while !attachment.buffer.is_empty() {
+            // Keep one part in flight, so that other commits do not queue behind many in the log.
+            let previous = attachment.written_at.min(self.published());
+            if branch == self.branch() && self.volume.vdl() < previous {
+                return Err(Stop::WaitLsn(previous));
+            }
             // A buffer is usually a little over `PART_BYTES`, and its excess is not worth an MTR.
             let part = &attachment.buffer[..attachment.buffer.len().min(2 * PART_BYTES)];
             let write = |edit: &mut Edit<'_>, _: &_| {
@@ -105,10 +113,11 @@ impl<V: Volume> Engine<V> {
                 spools.retain(|_, alive| alive.strong_count() > 0);
                 spools.insert(*id, Arc::downgrade(&attachment.alive));
             };
-            let (next_chunk, _) =
+            let (next_chunk, commit) =
                 self.mutate_system_with(MtrConcurrency::Concurrent, now_us, write, keep)?;
             let bytes = part.len();
             attachment.next_chunk = Some(next_chunk);
+            attachment.written_at = commit.map_or(Lsn::NONE, |commit| commit.lsn);
             attachment.written_bytes += bytes as u64;
             attachment.buffer.drain(..bytes);
         }
