@@ -25,7 +25,7 @@ SECTIONS = {
     "Loads": ("load", "insert_many"),
     "Queries": ("tpch", "large_tpch", "scan"),
     "SQL": ("sql_lookups", "sql_tpch"),
-    "The PostgreSQL server": ("pgbench",),
+    "The PostgreSQL server": ("pgbench", "serve_routines"),
     "The MySQL server": ("mysql_sysbench",),
     "Mixed workloads": ("mixes", "sysbench"),
     "Startup, disk space and memory": ("open", "reopen", "bytes", "rss"),
