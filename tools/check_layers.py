@@ -51,7 +51,7 @@ ALLOWED: dict[str, set[str]] = {
     "backup": {"page", "redo", "proto", "control", "store"},
     "runtime": _BELOW_SHELL | {"backup", "fork", "memory", "net"},
     "sim": _BELOW_SHELL,
-    "fuzz": _BELOW_SHELL | {"sim"},
+    "fuzz": _BELOW_SHELL | {"sim", "sql-syntax"},
     "shuttle": _BELOW_SHELL | {"memory", "runtime"},
     "session": _BELOW_SHELL | {"memory", "runtime"},
     "datum": {"memory"},

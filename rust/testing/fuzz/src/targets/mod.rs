@@ -3,6 +3,7 @@
 mod changes;
 mod node;
 mod page;
+mod plpgsql;
 mod proto;
 mod redo;
 mod samples;
@@ -77,6 +78,7 @@ pub fn all() -> Vec<Target> {
     all.extend(shared::targets());
     all.extend(changes::targets());
     all.extend(node::targets());
+    all.extend(plpgsql::targets());
     all
 }
 
