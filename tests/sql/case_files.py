@@ -12,7 +12,8 @@
     SELECT id / $1 FROM pets;
     ! 22012
 
-A statement ends with the first line that ends in a semicolon. The lines of its answer start with a marker:
+A statement ends with the first line that ends in a semicolon outside of ``$$``. The lines of its answer start with a
+marker:
 
     :   the name and type of each column
     |   a row, in PostgreSQL's text output
@@ -102,7 +103,7 @@ def read(path: Path) -> CaseFile:
             parts.append(line)
         elif not unfinished and (not line.strip() or line.startswith("--")):
             parts.append(line)
-        elif line.rstrip().endswith(";"):
+        elif line.rstrip().endswith(";") and "\n".join([*unfinished, line]).count("$$") % 2 == 0:
             parts.append(Case(number - len(unfinished), "\n".join([*unfinished, line.rstrip()[:-1]]), parameters))
             unfinished, parameters = [], None
         else:

@@ -169,7 +169,12 @@ impl Connection<'_> {
                 self.peer.out().bare(Bare::CloseComplete);
             }
             Request::Flush(_) => self.peer.flush()?,
-            Request::Sync(_) => self.session.end_implicit(self.peer)?,
+            Request::Sync(_) => {
+                // Deferred triggers run in the commit.
+                let ended = self.session.end_implicit(self.peer);
+                self.send_notices();
+                ended?;
+            }
             _ => unreachable!("the caller has checked the type"),
         }
         self.peer.flush_if_full()
@@ -263,10 +268,14 @@ impl Connection<'_> {
             run(&mut self.session, self.peer)
         });
         self.peer.out().encoding = self.session.encoding();
+        self.send_notices();
+        result
+    }
+
+    fn send_notices(&self) {
         for notice in self.session.take_notices() {
             self.peer.out().notice(&notice);
         }
-        result
     }
 
     /// Reports an error, or returns it if it ends the connection.

@@ -66,6 +66,7 @@ pub use expression::invocation::{
     Invocation, Returned, RoutineRunner, TriggerData, check_routine_depth, in_routine,
     install_default_runner, routine_depth, trigger_depth,
 };
+pub use expression::nested::check_not_in_use;
 pub use expression::standalone::{Evaluator, display_alone, evaluate_alone, within_limit};
 pub use external::{resolve_external, session_functions, target_of, with_present_names};
 pub use host::{Host, Timed, Via};
@@ -79,6 +80,7 @@ use crate::plan::{Action, Expr, Plan, Query, Slot, Statement};
 use crate::recurse;
 use crate::settings::Settings;
 use env::{Caches, CatalogCaches, Env, Run};
+use expression::nested::Running;
 use large_values::reserve_for;
 use operator::Node;
 use rows::bytes_of;
@@ -398,6 +400,7 @@ impl<'p> State<'p> {
             .time_left
             .and_then(|left| Instant::now().checked_add(left));
         self.run.settings.apply_memory_limit();
+        let _running = Running::if_calling(&self.run.statement);
         let mut env = Env::new(self.run, &mut self.slots, &mut self.caches, host, deadline);
         let result = env.waiter.watch(|| {
             let result = recurse(|| work(&mut env, &mut self.output));

@@ -185,6 +185,33 @@ impl Settings {
         }
     }
 
+    /// Reports a doubtful use of PL/pgSQL, if `plpgsql.extra_errors` or `plpgsql.extra_warnings` lists this check.
+    pub fn extra_check(&self, check: &str, state: SqlState, message: &str) -> Result<()> {
+        if self.lists_check("plpgsql.extra_errors", check) {
+            return Err(Error::new(state, message));
+        }
+        if self.lists_check("plpgsql.extra_warnings", check) {
+            self.notify("WARNING", state, message);
+        }
+        Ok(())
+    }
+
+    /// Whether either of those settings lists a check.
+    pub fn has_extra_check(&self, check: &str) -> bool {
+        self.lists_check("plpgsql.extra_errors", check)
+            || self.lists_check("plpgsql.extra_warnings", check)
+    }
+
+    fn lists_check(&self, setting: &str, check: &str) -> bool {
+        let mut listed = self
+            .others
+            .get(setting)
+            .into_iter()
+            .flat_map(|list| list.split(','))
+            .map(str::trim);
+        listed.any(|own| own.eq_ignore_ascii_case(check) || own.eq_ignore_ascii_case("all"))
+    }
+
     /// Whether the client gets notices of a severity.
     pub fn reports(&self, severity: &str) -> bool {
         let rank = severity_rank(if severity == "DEBUG" {

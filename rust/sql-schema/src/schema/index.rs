@@ -52,6 +52,7 @@ impl Ddl<'_> {
         let (table, command) = if *concurrently {
             (self.lock_beside_writers(&on)?, "CREATE INDEX CONCURRENTLY")
         } else {
+            crate::execute::check_not_in_use(&on, "CREATE INDEX")?;
             (self.lock_owned(&on)?, "CREATE INDEX")
         };
         if *concurrently && table.table().is_partitioned {

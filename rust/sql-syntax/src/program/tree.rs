@@ -54,6 +54,10 @@ pub struct Program {
     pub found: Option<VariableId>,
     /// Whether the error of `INTO STRICT` lists the statement's parameters.
     pub prints_strict_parameters: bool,
+    /// Whether it may move a cursor backwards. Its cursors then scroll, unless they are declared not to.
+    pub moves_backwards: bool,
+    /// The names of the declared variables that hide another.
+    pub shadowing: Vec<String>,
 }
 
 impl Program {
@@ -101,8 +105,10 @@ pub enum VariableType {
     Result,
     Trigger(TriggerVariable),
     BuiltIn(Type),
-    /// The name of a type, or that of a relation before `%ROWTYPE`.
+    /// The name of a type.
     Written(String),
+    /// The name before `%ROWTYPE`.
+    RowOf(String),
     /// `%TYPE` of a variable or of a column.
     Like(Reference),
     /// The type of whatever is assigned to it.

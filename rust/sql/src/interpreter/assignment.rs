@@ -151,13 +151,32 @@ impl Frame<'_> {
         ] = targets
             && self.instance.types[*variable].is_row()
         {
+            self.check_width(
+                row,
+                self.instance.types[*variable]
+                    .fields()
+                    .map_or(row.len(), <[_]>::len),
+            )?;
             return self.store(*variable, record_of(row_type, row.to_vec()), row_type);
         }
+        self.check_width(row, targets.len())?;
         for (position, target) in targets.iter().enumerate() {
             let (value, ty) = field_of(row, row_type, position);
             self.assign(target, value, &ty)?;
         }
         Ok(())
+    }
+
+    fn check_width(&self, row: &[Datum], width: usize) -> Result<()> {
+        if row.is_empty() || row.len() == width {
+            return Ok(());
+        }
+        let message = "number of source and target fields in assignment does not match";
+        self.backend.settings().extra_check(
+            "strict_multi_assignment",
+            SqlState::DATATYPE_MISMATCH,
+            message,
+        )
     }
 
     /// Converts a value as an assignment to a column would, or else through its text.

@@ -45,7 +45,9 @@ impl Frame<'_> {
         }
         let (usage, mut is_open) = (
             CursorUse {
-                scrolls: opening.scrolls,
+                scrolls: opening
+                    .scrolls
+                    .or(self.instance.program.moves_backwards.then_some(true)),
                 is_pinned,
             },
             false,

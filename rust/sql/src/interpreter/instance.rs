@@ -206,11 +206,21 @@ impl Instance {
             }));
             let meaning = match field {
                 Ok(field) => {
-                    sources.push((variable, field.map(|(position, _)| position)));
-                    names.types.push(
-                        field.map_or_else(|| types[variable].clone(), |(_, field)| field.into()),
-                    );
-                    Meaning::Value(sources.len() - 1)
+                    // Two names of one variable must be equal, for example in GROUP BY.
+                    let source = (variable, field.map(|(position, _)| position));
+                    Meaning::Value(
+                        sources
+                            .iter()
+                            .position(|known| *known == source)
+                            .unwrap_or_else(|| {
+                                sources.push(source);
+                                names.types.push(field.map_or_else(
+                                    || types[variable].clone(),
+                                    |(_, field)| field.into(),
+                                ));
+                                sources.len() - 1
+                            }),
+                    )
                 }
                 Err(error) => Meaning::Fault(error.state(), error.to_string()),
             };

@@ -84,6 +84,9 @@ impl Frame<'_> {
             return self.give(outputs, expected);
         };
         let (value, ty) = self.evaluate(expression)?;
+        if value.is_null() && self.rows.is_some() && expected.fields().is_some() {
+            return self.give(record_of(expected, Vec::new()), expected);
+        }
         if expected.is_row() && !value.is_null() && *ty != *expected {
             if !ty.is_row() {
                 let message =

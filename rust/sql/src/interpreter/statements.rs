@@ -9,10 +9,16 @@ use crate::bind::Meaning;
 use crate::error::syntax_error;
 use crate::program::{IntoClause, Query, SqlId, Target};
 
+const TOO_MANY: &str = "too_many_rows";
+
 impl Frame<'_> {
     pub fn run_statement(&mut self, query: &Query, into: Option<&IntoClause>) -> Result<()> {
         let wanted = into.map_or(Wanted::Count, |into| {
-            Wanted::First(1 + usize::from(into.is_strict))
+            Wanted::First(
+                1 + usize::from(
+                    into.is_strict || self.backend.settings().has_extra_check(TOO_MANY),
+                ),
+            )
         });
         let is_written = matches!(query, Query::Written(_));
         let lists_parameters = into.is_some()
@@ -56,7 +62,14 @@ impl Frame<'_> {
             2.. if into.is_strict || is_written && answer.is_change() => {
                 Error::new(SqlState("P0003"), "query returned more than one row")
             }
-            _ => {
+            count => {
+                if count > 1 && is_written {
+                    self.backend.settings().extra_check(
+                        TOO_MANY,
+                        SqlState("P0003"),
+                        "query returned more than one row",
+                    )?;
+                }
                 let row_type = answer.row_type();
                 return self.assign_row(&into.targets, answer.first_row()?, &row_type);
             }

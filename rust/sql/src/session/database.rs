@@ -36,7 +36,7 @@ pub struct SqlDatabase {
     pub(super) past: Option<Option<Lsn>>,
     pub(super) samples: SampleCache,
     pub(super) host_functions: Arc<HostFunctions>,
-    /// The routines that were called without a session.
+    /// The routines that this process has called without a client.
     pub(super) instances: KeptInstances,
     pub(super) relay: SharedRelay,
     pub(super) claims: Arc<Claims>,

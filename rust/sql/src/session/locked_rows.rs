@@ -135,7 +135,7 @@ impl LockedRows {
 
     /// Whether the transaction has updated or deleted a row of the result since the cursor was opened.
     pub fn is_changed(&self, index: usize, host: &dyn Host) -> Result<bool> {
-        let Some(txn) = self.txn.upgrade() else {
+        let Some(txn) = self.txn.upgrade().filter(|txn| txn.is_open()) else {
             return Ok(false);
         };
         let entries = &self.rows[index * self.tables.len()..];

@@ -34,20 +34,28 @@ impl SqlDatabase {
         Timed::starting(request.host, None).watch(|| {
             match self.command(request, &defaults.path)? {
                 Command::Empty => Ok(Outcome::command("")),
-                command if command.runs_procedure() && request.dialect == Dialect::Postgres => {
-                    let mut session = Session::new(self.clone());
-                    let outcome = session.run(request);
-                    session.close(request.host);
-                    outcome
-                }
+                Command::Control(Control::Do { .. }) => self.run_in_new_session(request),
                 Command::Control(Control::Notify { channel, payload }) => {
                     notify(request.host, &channel, payload, |query| self.run(query))
                 }
                 Command::Control(control) => without_session(&control, defaults),
                 Command::SchemaChange(tree) => self.autocommit_schema(request, &tree, defaults),
-                Command::Data(data) => self.autocommit(request, data, defaults),
+                Command::Data(data) => match self.plan_alone(request, data, defaults)? {
+                    plan if plan.statement.calls_volatile_routine() && !defaults.is_mysql() => {
+                        self.run_in_new_session(request)
+                    }
+                    plan => self.autocommit(request, Data::Planned(plan), defaults),
+                },
             }
         })
+    }
+
+    /// Gives the routines of a statement a session, for their cursors, settings, locks and temporary tables.
+    fn run_in_new_session(self: &Arc<Self>, request: Request<'_>) -> Result<Outcome> {
+        let mut session = Session::new(self.clone());
+        let outcome = session.run(request);
+        session.close(request.host);
+        outcome
     }
 
     #[inline]

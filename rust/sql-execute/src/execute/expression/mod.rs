@@ -2,7 +2,7 @@
 
 pub(super) mod host_calls;
 pub(super) mod invocation;
-mod nested;
+pub(super) mod nested;
 mod routine;
 pub(super) mod standalone;
 pub(super) mod subquery;

@@ -1,12 +1,57 @@
 //! Runs the body of a routine within a statement.
 
+use std::cell::RefCell;
 use std::sync::Arc;
 
-use aurora_datum::{Datum, Result, RowIter, Volatility};
+use aurora_datum::{Datum, Result, RowIter, SqlState, Volatility};
 
 use super::invocation::{Invocation, routine_depth};
+use crate::catalog::short_name;
+use crate::error::fail;
 use crate::execute::env::Env;
-use crate::plan::RoutineCall;
+use crate::plan::{RoutineCall, Statement};
+
+thread_local! {
+/// The statements that are running on this thread and call routines.
+static RUNNING: RefCell<Vec<Arc<Statement>>> = const { RefCell::new(Vec::new()) };
+}
+
+/// Lists a statement as running until it is dropped.
+pub(in crate::execute) struct Running(());
+
+impl Running {
+    #[inline]
+    pub fn if_calling(statement: &Arc<Statement>) -> Option<Running> {
+        statement.needs.routines.map(|_| {
+            RUNNING.with_borrow_mut(|all| all.push(statement.clone()));
+            Running(())
+        })
+    }
+}
+
+impl Drop for Running {
+    fn drop(&mut self) {
+        RUNNING.with_borrow_mut(Vec::pop);
+    }
+}
+
+/// Refuses a routine's change to the definition of a table that a statement around the routine reads or writes.
+pub fn check_not_in_use(table: &str, command: &str) -> Result<()> {
+    if !RUNNING.with_borrow(|all| {
+        all.iter()
+            .flat_map(|of| &of.tables)
+            .any(|used| used.name() == table)
+    }) {
+        return Ok(());
+    }
+    let name = short_name(table);
+    fail(
+        SqlState::OBJECT_IN_USE,
+        format!(
+            "cannot {command} \"{name}\" because it is being used by active queries in this session"
+        ),
+    )
+}
 
 impl Env<'_, '_> {
     pub(in crate::execute) fn run_routine(

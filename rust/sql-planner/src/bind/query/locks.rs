@@ -171,6 +171,7 @@ impl Binder<'_> {
             )])?;
             let (mode, waiting) = strongest(&clauses, self.is_mysql());
             if let Some((table, slots)) = relation.table {
+                crate::catalog::materialized::refuse_materialized(table.table(), "lock rows in")?;
                 if !self.is_mysql() || mode != LockMode::Share {
                     self.need_on_columns(&table, Privileges::UPDATE, Vec::new());
                 }

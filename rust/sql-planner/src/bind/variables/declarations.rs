@@ -4,10 +4,11 @@ use aurora_datum::{Error, Result, SqlState, Type};
 
 use super::ValueType;
 use crate::bind::{Binder, Namespace};
+use crate::catalog::no_relation;
 use crate::error::{fail, syntax_error};
 use crate::plan::{Action, Expr, ExprKind, Plan, Query, Statement};
 use crate::program::{Program, Reference, TriggerVariable, VariableType};
-use crate::syntax::parse_type;
+use crate::syntax::{parse_type, split_names};
 
 /// The type of each variable. `result` is that of the routine, or of a trigger's rows.
 ///
@@ -29,6 +30,13 @@ pub fn bind_variable_types(
             VariableType::BuiltIn(ty) => (*ty).into(),
             VariableType::Any => Type::Unknown.into(),
             VariableType::Like(reference) => binder.type_like(reference, &types)?,
+            VariableType::RowOf(text) => {
+                let path = split_names(text, '.').unwrap_or_default();
+                binder
+                    .row_or_composite(&path)?
+                    .ok_or_else(|| no_relation(&path.join(".")))?
+                    .into()
+            }
             VariableType::Written(text) => {
                 let declared = parse_type(text).and_then(|tree| binder.declared_type(&tree));
                 match declared.map_err(Error::without_position)? {
@@ -69,6 +77,19 @@ pub fn bind_conversion(names: &Namespace<'_>, from: Type, to: Type) -> Result<St
 }
 
 impl Binder<'_> {
+    /// The row type of a relation, or a composite type.
+    fn row_or_composite(&mut self, path: &[String]) -> Result<Option<Type>> {
+        let names = self.names()?;
+        match names
+            .objects
+            .find_type(names.path, path)?
+            .and_then(|object| object.as_type())
+        {
+            Some(ty) if ty.fields().is_some() => Ok(Some(ty)),
+            _ => self.row_type(path),
+        }
+    }
+
     /// `name%TYPE`, given the types of the earlier variables.
     fn type_like(
         &mut self,
@@ -81,14 +102,7 @@ impl Binder<'_> {
         if let [relation @ .., column] = &path[..]
             && !relation.is_empty()
         {
-            let composite = self.names.and_then(|names| {
-                names
-                    .objects
-                    .find_type(names.path, relation)
-                    .ok()??
-                    .as_type()
-            });
-            let row = self.row_type(relation).ok().flatten().or(composite);
+            let row = self.row_or_composite(relation)?;
             let fields = row.and_then(Type::fields).unwrap_or_default();
             if let Some(field) = fields.iter().find(|field| field.name == *column) {
                 return Ok(field.into());

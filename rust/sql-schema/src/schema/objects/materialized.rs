@@ -15,7 +15,7 @@ use crate::catalog::materialized::{QUERY, UNPOPULATED, is_populated, note_of, qu
 use crate::catalog::{FullName, Rights, SqlTable, Used, View, internal_name, no_relation};
 use crate::client::Event;
 use crate::error::{OrSql, fail, syntax_error};
-use crate::execute::Execution;
+use crate::execute::{Execution, check_not_in_use};
 use crate::schema::Ddl;
 use crate::schema::create_as::stored_row;
 use crate::schema::names::Names;
@@ -92,6 +92,7 @@ impl Ddl<'_> {
                 format!("\"{shown}\" is not a materialized view"),
             );
         };
+        check_not_in_use(&stored.name, "REFRESH MATERIALIZED VIEW")?;
         let table = self.lock(&stored.name)?;
         if refresh.is_concurrent {
             self.check_concurrent(&stored, refresh)?;

@@ -69,6 +69,14 @@ impl Parser<'_> {
     /// A name that the innermost scope does not have yet.
     pub(super) fn new_name(&mut self) -> Result<String> {
         let name = self.name()?;
+        if !self
+            .builder
+            .reference(vec![name.clone()])
+            .candidates
+            .is_empty()
+        {
+            self.builder.program.shadowing.push(name.clone());
+        }
         match self.builder.is_declared(&name) {
             true => syntax_error(format!("duplicate declaration at or near \"{name}\"")),
             false => Ok(name),
@@ -122,7 +130,7 @@ impl Parser<'_> {
         Ok(match self.until(ends)? {
             [] => return Err(self.fault("missing data type declaration")),
             [name @ .., sign, word] if sign.is("%") && word.is("rowtype") => {
-                VariableType::Written(self.text_of(name).to_owned())
+                VariableType::RowOf(self.text_of(name).to_owned())
             }
             [name @ .., sign, word]
                 if sign.is("%")

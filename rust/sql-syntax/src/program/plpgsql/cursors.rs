@@ -34,7 +34,7 @@ impl Parser<'_> {
             self.expect(")")?;
         }
         self.expect_choice(&[("for", ()), ("is", ())])?;
-        let query = self.sql_statement(&[";"])?;
+        let query = self.cursor_query(name)?;
         self.builder.leave();
         let own_name = self
             .builder
@@ -52,6 +52,23 @@ impl Parser<'_> {
             },
         );
         Ok(variable)
+    }
+
+    /// Only a cursor that locks its rows knows their keys. So one that `WHERE CURRENT OF` names gets `FOR UPDATE`.
+    fn cursor_query(&mut self, cursor: &str) -> Result<SqlId> {
+        let all = self.rest;
+        let query = self.sql_statement(&[";"])?;
+        let mut pairs = all[..all.len() - self.rest.len()].windows(2);
+        let locks = pairs.any(|pair| {
+            pair[0].is("for")
+                && ["update", "share", "no", "key"]
+                    .iter()
+                    .any(|word| pair[1].is(word))
+        });
+        if !locks && self.positioned.contains(cursor) {
+            self.builder.program.texts[query].text += " FOR UPDATE";
+        }
+        Ok(query)
     }
 
     pub(super) fn is_at_bound_cursor(&mut self) -> bool {
@@ -86,17 +103,22 @@ impl Parser<'_> {
     /// A cursor with its arguments or its query.
     pub(super) fn opening(&mut self) -> Result<Opening> {
         let cursor = self.cursor()?;
+        let name = self.builder.program.variables[cursor].name.clone();
         let Some(bound) = self.bound_cursors.get(&cursor).cloned() else {
             let scrolls = self.scroll_option();
             self.expect("for")?;
             return Ok(Opening {
                 cursor,
                 arguments: Vec::new(),
-                query: self.query(";")?,
+                query: if self.is_at("execute") {
+                    self.query(";")?
+                } else {
+                    Query::Written(self.cursor_query(&name)?)
+                },
                 scrolls,
             });
         };
-        let name = self.builder.program.variables[cursor].name.clone();
+
         let arguments = match (self.take("("), &bound.parameters[..]) {
             (false, []) => Vec::new(),
             (true, []) => return syntax_error(format!("cursor \"{name}\" has no arguments")),
@@ -158,6 +180,7 @@ impl Parser<'_> {
                 true => (Direction::Count(1), None),
                 false => self.direction()?,
             };
+        self.builder.program.moves_backwards |= !matches!(direction, Direction::Count(1..));
         let (cursor, mut targets) = (self.cursor()?, Vec::new());
         if has_targets {
             if matches!(direction, Direction::Count(rows) if count.is_some() || rows.abs() > 1) {

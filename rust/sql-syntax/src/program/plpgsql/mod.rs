@@ -17,7 +17,7 @@ mod flow;
 mod messages;
 mod statements;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use aurora_datum::{Error, Field, Result, SqlState, Type, truncated};
 
@@ -55,6 +55,8 @@ struct Parser<'a> {
     header: &'a Header<'a>,
     builder: Builder,
     bound_cursors: BTreeMap<VariableId, BoundCursor>,
+    /// The cursors that a `WHERE CURRENT OF` names.
+    positioned: BTreeSet<String>,
     /// The number of statements around the one that is being read.
     depth: usize,
 }
@@ -68,6 +70,11 @@ pub fn parse_plpgsql(source: &str, header: &Header<'_>, precedence: Precedence) 
         header,
         builder: Builder::default(),
         bound_cursors: BTreeMap::new(),
+        positioned: tokens
+            .windows(3)
+            .filter(|of| of[0].is("current") && of[1].is("of"))
+            .filter_map(|of| of[2].name())
+            .collect(),
         depth: 0,
     };
     parser.builder.program.precedence = precedence;

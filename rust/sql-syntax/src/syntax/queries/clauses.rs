@@ -186,7 +186,7 @@ impl Edits<'_> {
         }
     }
 
-    /// `t.*::text` becomes `(t.*)::text`.
+    /// `t.*::text` becomes `(t.*)::text`, and likewise before IS.
     pub(super) fn cast_of_row(&mut self, cast: usize) {
         if cast >= 3
             && (self.token(cast - 2), self.before(cast)) == (&Token::Period, &Token::Mul)

@@ -62,6 +62,7 @@ pub(in crate::syntax) fn respell(tokens: Vec<TokenWithSpan>) -> Vec<TokenWithSpa
         };
         match found.keyword {
             K::UPDATE => is_update = true,
+            K::IS => edits.cast_of_row(at),
             K::RECURSIVE => is_recursive = true,
             K::SET if is_update => edits.assignments(at),
             K::INSERT => edits.insert_clauses(at),

@@ -79,7 +79,9 @@ impl Session {
         Caller { host, trigger, .. }: Caller<'_>,
     ) -> Result<Arc<Kept>> {
         let txn = self.transaction(host)?.0;
-        let cache = Shared::of(&self.state).filter(|_| self.past.is_none());
+        // A session in this process may last for one statement, so only a client has a cache of its own.
+        let cache = Shared::of(&self.state)
+            .filter(|_| self.past.is_none() && self.state.activity.get().is_some());
         let cache = cache.map_or(&self.source().instances, |shared| &shared.instances);
         if let Some(kept) = cache.get(call, trigger, &self.settings.path)
             && self.is_current(&kept, host)?

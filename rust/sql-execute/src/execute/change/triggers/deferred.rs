@@ -97,6 +97,7 @@ impl DeferredTriggers {
 
     /// Refuses a command that would change the rows or the columns under a pending event.
     pub fn check_none_pending(firing: Firing<'_>, table: &str, command: &str) -> Result<()> {
+        crate::execute::check_not_in_use(table, command)?;
         match DeferredTriggers::of(firing.txn, firing.host)? {
             Some(state) if state.tables.iter().any(|known| **known == *table) => fail(
                 SqlState::OBJECT_IN_USE,

@@ -372,6 +372,9 @@ pub fn with_truncate_triggers(
     tables
         .iter()
         .try_for_each(|table| refuse_materialized(table.table(), "truncate"))?;
+    tables
+        .iter()
+        .try_for_each(|table| crate::execute::check_not_in_use(table.name(), "TRUNCATE"))?;
     if tables.iter().all(|table| !table.has_triggers()) {
         return truncate();
     }
