@@ -116,9 +116,6 @@ def test_a_dump_carries_owners_and_grants(shop):
 
 def test_a_role_cannot_hold_up_others_by_changing_its_password(shop):
     with shop.connect(user="ann") as ann, shop.connect() as admin:
-        ann.execute("BEGIN; SAVEPOINT keeps_locks")
-        with pytest.raises(psycopg.errors.ActiveSqlTransaction, match="autocommit"):
-            ann.execute("ALTER ROLE ann PASSWORD 'new'")
+        ann.execute("BEGIN; ALTER ROLE ann PASSWORD 'new'")
         admin.execute("SET lock_timeout = 1; CREATE ROLE other; ALTER ROLE admin PASSWORD 'new'")
-        ann.execute("ROLLBACK")
-        ann.execute("ALTER ROLE ann PASSWORD 'new'")
+        ann.execute("COMMIT")

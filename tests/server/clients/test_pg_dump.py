@@ -359,12 +359,14 @@ def test_domains_and_composite_types_move_both_ways(twins, move):
 
 def test_triggers_move_out_and_in_and_psql_describes_them(twins, move):
     script = """
+        ALTER SCHEMA public OWNER TO admin;
         CREATE SCHEMA s;
         CREATE FUNCTION s.f() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN NEW.a := NEW.a + 1; RETURN NEW; END';
         CREATE FUNCTION is_odd(int) RETURNS bool LANGUAGE sql AS 'SELECT $1 % 2 = 1';
         CREATE TABLE t (a int, "B" int);
         CREATE VIEW v AS SELECT a FROM t;
-        CREATE TRIGGER one BEFORE INSERT OR UPDATE OF "B" ON t FOR EACH ROW WHEN (is_odd(NEW."B")) EXECUTE FUNCTION s.f('x');
+        CREATE TRIGGER one BEFORE INSERT OR UPDATE OF "B" ON t FOR EACH ROW
+            WHEN (is_odd(NEW."B")) EXECUTE FUNCTION s.f('x');
         CREATE TRIGGER two AFTER DELETE ON t REFERENCING OLD TABLE gone EXECUTE FUNCTION s.f();
         CREATE CONSTRAINT TRIGGER three AFTER UPDATE ON t INITIALLY DEFERRED FOR EACH ROW EXECUTE FUNCTION s.f();
         CREATE TRIGGER four BEFORE UPDATE ON t FOR EACH ROW EXECUTE FUNCTION suppress_redundant_updates_trigger();

@@ -7,6 +7,7 @@ import pymysql
 import pytest
 
 import aurora_engine as au
+from aurora_engine.exceptions import DuplicateKey, ForeignKeyViolation, RowNotFound
 from tests.server.running import serving
 from tests.sql.statements import run, state
 from tests.support import PATIENCE_S, size
@@ -48,11 +49,11 @@ def test_writes_of_the_python_api(db):
         assert txn.insert("t", (2, "skip", 1)) is None
         with pytest.raises(au.SqlError, match="refused"):
             txn.insert_many("t", [(2, "lost", 1), (3, "fail", 1)])
-        with pytest.raises(au.DuplicateKey):
+        with pytest.raises(DuplicateKey):
             txn.insert("t", (1, "again", 1))
-        with pytest.raises(au.ForeignKeyViolation):
+        with pytest.raises(ForeignKeyViolation):
             txn.insert("t", (2, "orphan", 9))
-        with pytest.raises(au.RowNotFound):
+        with pytest.raises(RowNotFound):
             txn.update("t", 9, name="none")
     assert fired(db) == ["INSERT a!", "INSERT", "INSERT"]
     with db.transaction() as txn:
@@ -87,7 +88,7 @@ def test_writes_from_an_event_loop(db):
 def test_a_load_is_one_statement(db):
     assert db.load("t", pa.table({"id": [2, 1, 3], "name": ["a", "b", "skip"]})) == 2
     assert db.load("t", [(1, "c", 1), (4, "d", 1)], on_conflict="skip") == 1
-    with pytest.raises(au.DuplicateKey):
+    with pytest.raises(DuplicateKey):
         db.load("t", [(5, "lost", 1), (1, "c", 1)])
     with pytest.raises(au.AuroraError, match="id"):
         db.load("t", [(5, "lost", 1), ("six", "c", 1)])
@@ -140,14 +141,16 @@ def test_a_deferred_trigger_can_fail_the_commit_of_the_python_api(db):
 def test_a_trigger_notifies_whoever_has_written(db, timing):
     run(
         db,
-        "CREATE FUNCTION tell() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN PERFORM pg_notify('c', OLD.name); RETURN NULL; END $$",
+        "CREATE FUNCTION tell() RETURNS trigger LANGUAGE plpgsql AS "
+        "$$ BEGIN PERFORM pg_notify('c', OLD.name); RETURN NULL; END $$",
         f"CREATE CONSTRAINT TRIGGER tell AFTER DELETE ON t {timing} FOR EACH ROW EXECUTE FUNCTION tell()",
         "INSERT INTO parent VALUES (2), (3)",
         "INSERT INTO t VALUES (1, 'a', 1), (2, 'b', 2), (3, 'c', 3)",
     )
     with serving(db) as served, served.connect() as listener, served.connect() as client:
         listener.execute("LISTEN c")
-        db.delete("parent", 1)
+        with db.transaction() as txn:
+            txn.delete("parent", 1)
         db.sql("DELETE FROM parent WHERE id = 2")
         client.execute("DELETE FROM parent")
         assert [each.payload for each in listener.notifies(timeout=PATIENCE_S, stop_after=3)] == ["a!", "b!", "c!"]
@@ -200,7 +203,8 @@ def test_queued_events_and_transition_tables_outgrow_the_memory_of_a_query():
             """CREATE FUNCTION add_up() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
                  INSERT INTO sums SELECT sum(length(n.pad) - length(o.pad)) FROM o JOIN n USING (id); RETURN NULL;
                END $$""",
-            "CREATE CONSTRAINT TRIGGER late AFTER UPDATE ON t INITIALLY DEFERRED FOR EACH ROW EXECUTE FUNCTION count_row()",
+            "CREATE CONSTRAINT TRIGGER late AFTER UPDATE ON t INITIALLY DEFERRED "
+            "FOR EACH ROW EXECUTE FUNCTION count_row()",
             "CREATE TRIGGER whole AFTER UPDATE ON t REFERENCING OLD TABLE o NEW TABLE n EXECUTE FUNCTION add_up()",
             f"INSERT INTO t SELECT i, repeat('x', 1000) FROM generate_series(1, {rows}) i",
             "SET aurora_query_memory = '1MB'",

@@ -351,3 +351,29 @@ def test_the_data_directory_is_shown_to_those_who_read_all_settings(tmp_path, mo
             assert run(db, "SHOW data_directory") == run(ann, "SHOW data_directory") == [(str(tmp_path / "db"),)]
             assert state(bob, "SHOW data_directory") == DENIED
             assert str(tmp_path) not in str(run(bob, "SHOW ALL"))
+
+
+def test_a_trigger_needs_privileges_when_it_is_created_and_runs_as_the_writer():
+    create = "CREATE TRIGGER put INSTEAD OF INSERT OR UPDATE ON v FOR EACH ROW EXECUTE FUNCTION put()"
+    with au.open(memory=True) as db, db.sql_session() as eve:
+        run(
+            db,
+            "CREATE ROLE eve",
+            "CREATE TABLE t (a int, b int)",
+            "CREATE VIEW v AS SELECT DISTINCT a, b FROM t",
+            "CREATE FUNCTION put() RETURNS trigger LANGUAGE plpgsql AS "
+            "'BEGIN INSERT INTO t VALUES (NEW.a); RETURN NEW; END'",
+            "REVOKE EXECUTE ON FUNCTION put FROM PUBLIC",
+        )
+        run(eve, "SET ROLE eve")
+        for statement, privileges in [
+            (create, ["TRIGGER ON v", "EXECUTE ON FUNCTION put"]),
+            ("INSERT INTO v VALUES (1, 1)", ["INSERT ON v", "INSERT ON t"]),
+            ("UPDATE v SET a = 2", ["UPDATE (b) ON v", "UPDATE (a) ON v"]),
+            ("UPDATE v SET a = 3 RETURNING b", ["SELECT (a) ON v", "SELECT (b) ON v"]),
+        ]:
+            for privilege in privileges:
+                assert state(eve, statement) == "42501", privilege
+                run(db, f"GRANT {privilege} TO eve")
+            run(eve, statement)
+        assert state(eve, "DROP TRIGGER put ON v") == "42501"

@@ -153,7 +153,7 @@ impl Ddl<'_> {
                     .try_for_each(|table| self.altering(table).drop_expression(column, *if_exists))
             }
             TableAction::SwitchTriggers { which, mode } => {
-                alteration()?.switch_triggers(which, *mode)
+                alteration()?.switch_triggers(which, *mode, alter.is_only)
             }
         })
     }

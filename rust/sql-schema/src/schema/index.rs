@@ -64,6 +64,7 @@ impl Ddl<'_> {
                 ),
             );
         }
+        self.check_no_pending_events(&on, "CREATE INDEX")?;
         let _task = self.settings.begin_task(command, Some(&on));
         let target = Target::of(&table, &[]);
         let filter = predicate

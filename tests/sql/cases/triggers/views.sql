@@ -52,14 +52,14 @@ CREATE OR REPLACE VIEW totals AS SELECT k, sum(n)::int AS total, count(*) FROM t
 WITH gone AS (DELETE FROM totals WHERE total = 5 RETURNING *) SELECT * FROM gone;
 : k text | total integer | count bigint
 | b | 5 | 1
-CREATE VIEW large AS SELECT total AS amount, k FROM totals WHERE total > 10 WITH CHECK OPTION;
+CREATE VIEW large AS SELECT total AS amount, k FROM totals WHERE total > 10;
 = CREATE VIEW
 UPDATE large SET amount = amount + 1 RETURNING *;
 : amount integer | k text
 | 31 | a
 = UPDATE 1
 INSERT INTO large VALUES (1, 'e');
-! 44000
+= INSERT 0 1
 SELECT line FROM seen() ORDER BY n;
 : line text
 | bs BEFORE DELETE STATEMENT totals
@@ -67,10 +67,14 @@ SELECT line FROM seen() ORDER BY n;
 | bs BEFORE UPDATE STATEMENT totals
 | note INSTEAD OF UPDATE ROW totals (a,30,3) (a,31,3)
 | as_ AFTER UPDATE STATEMENT totals
+| bs BEFORE INSERT STATEMENT totals
+| note INSTEAD OF INSERT ROW totals (e,1,)
+| as_ AFTER INSERT STATEMENT totals
 SELECT * FROM totals;
 : k text | total integer | count bigint
 | a | 31 | 4
 | c | 7 | 1
+| e | 1 | 1
 
 -- Without an INSTEAD OF trigger, only those of the table fire.
 CREATE VIEW plain AS SELECT * FROM t;

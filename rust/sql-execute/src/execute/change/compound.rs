@@ -52,6 +52,12 @@ fn run_parts<'p>(env: &mut Env<'_, 'p>) -> Result<(u64, RowQueue<'p>)> {
         Action::Change(change) => run_part(env, change, usize::MAX)?,
     };
     for index in run.statement.changes.keys().rev() {
+        // A part that another has read ends only with its reader.
+        let mut finished = std::mem::take(&mut env.caches.compound.finished);
+        finished
+            .iter_mut()
+            .try_for_each(|changer| changer.queue_after_statement(env))?;
+        env.caches.compound.finished = finished;
         env.run_once(*index)?;
     }
     Ok(outcome)
@@ -93,7 +99,7 @@ fn run_part<'p>(
     let changed = changer.change_all(env, &mut rows, &first);
     end_numbering(env, table, changed.is_ok().then_some(changer.count));
     changed?;
-    changer.queue_after_statement(env)?;
+
     if let Some(touched) = changer.touched.take().filter(|_| shares_table) {
         env.caches.compound.touched = touched;
     }

@@ -409,7 +409,12 @@ impl<'p> Changer<'p> {
             }
         }
         if changes.is_empty() {
-            return Ok(None);
+            // Triggers fire for such a row too, and may change it.
+            let unchanged = assignments
+                .iter()
+                .take(1)
+                .map(|(at, _)| (*at, env.slots[self.target.slots[*at]].clone()));
+            return Ok(self.table.has_triggers().then(|| unchanged.collect()));
         }
         // A later insert must not get this number, or an upsert would overwrite the row.
         if let Some(auto) = id_position(table)

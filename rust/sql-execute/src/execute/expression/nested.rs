@@ -8,6 +8,7 @@ use aurora_datum::{Datum, Result, RowIter, SqlState, Volatility};
 use super::invocation::{Invocation, routine_depth};
 use crate::catalog::short_name;
 use crate::error::fail;
+use crate::execute::change::triggers::is_within_trigger_of;
 use crate::execute::env::Env;
 use crate::plan::{RoutineCall, Statement};
 
@@ -37,11 +38,14 @@ impl Drop for Running {
 
 /// Refuses a routine's change to the definition of a table that a statement around the routine reads or writes.
 pub fn check_not_in_use(table: &str, command: &str) -> Result<()> {
-    if !RUNNING.with_borrow(|all| {
-        all.iter()
-            .flat_map(|of| &of.tables)
-            .any(|used| used.name() == table)
-    }) {
+    // A trigger may fire outside of any statement that names its table.
+    if !is_within_trigger_of(table)
+        && !RUNNING.with_borrow(|all| {
+            all.iter()
+                .flat_map(|of| &of.tables)
+                .any(|used| used.name() == table)
+        })
+    {
         return Ok(());
     }
     let name = short_name(table);

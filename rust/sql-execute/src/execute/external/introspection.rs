@@ -9,6 +9,7 @@ use super::call::{Scalar, Set, oid, text};
 use crate::catalog::{Catalog, FullName, missing};
 use crate::error::{fail, undefined_object};
 use crate::execute::env::Env;
+use crate::execute::trigger_depth;
 use crate::syntax::{ObjectKind, RESERVED};
 use crate::system::{DEFAULT_TABLESPACE, Directory, Relation, RelationKind, select};
 
@@ -22,7 +23,7 @@ pub(super) const FUNCTIONS: &[(&str, Scalar)] = &[
     }),
     ("pg_size_bytes(text) int8 stable", |_, a| size_in_bytes(text(&a[0]))),
     ("pg_jit_available() bool volatile", |_, _| Ok(Datum::Bool(false))),
-    ("pg_trigger_depth() int4 stable", |_, _| Ok(Datum::Int(0))),
+    ("pg_trigger_depth() int4 stable", |_, _| Ok(Datum::Int(trigger_depth() as i64))),
     ("pg_indexes_size(regclass) int8 volatile", |env, a| relation_size(env, &a[0], |_, indexes| indexes)),
     ("pg_total_relation_size(regclass) int8 volatile", |env, a| relation_size(env, &a[0], |own, indexes| own + indexes)),
     ("pg_database_size(T) int8 volatile for name oid", database_size),

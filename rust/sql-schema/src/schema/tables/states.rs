@@ -8,9 +8,7 @@ use aurora_engine::{
 use sqlparser::ast::{self, ConstraintReferenceMatchKind};
 
 use super::tuning::index_of;
-use crate::catalog::{
-    TriggerTarget, has_foreign_key, is_unique_constraint, note, tuning, visible_column,
-};
+use crate::catalog::{has_foreign_key, is_unique_constraint, note, tuning, visible_column};
 use crate::error::{OrSql, fail};
 use crate::schema::Ddl;
 use crate::schema::alter::{Alteration, no_constraint};
@@ -187,13 +185,15 @@ impl Alteration<'_> {
     }
 
     /// PostgreSQL enforces foreign keys with triggers on both tables, so ALL switches those too.
-    pub fn switch_triggers(&self, which: &Triggers, mode: TriggerMode) -> Result<()> {
+    pub fn switch_triggers(
+        &self,
+        which: &Triggers,
+        mode: TriggerMode,
+        is_only: bool,
+    ) -> Result<()> {
         let table = self.table.table();
         let is_linked = !table.references.is_empty() || !table.definition.referenced.is_empty();
-        let switch = |name| {
-            self.ddl
-                .set_trigger_mode(&TriggerTarget::Table(table.clone()), name, mode)
-        };
+        let switch = |name| self.ddl.set_trigger_mode(table, name, mode, is_only);
         match which {
             Triggers::Named(name) => switch(Some(name.as_str())),
             Triggers::User => switch(None),

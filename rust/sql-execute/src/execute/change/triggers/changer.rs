@@ -218,8 +218,12 @@ impl<'p> Changer<'p> {
                     .map(|key| firing.step(|_, txn| Ok(txn.change_of(self.table.table(), key)?)))
                     .transpose()
             };
+            // The statement's view shows the row as it was before the triggers of earlier rows. ON CONFLICT has read a newer one.
+            let before = match self.change.kind {
+                ChangeKind::Insert { .. } if is_stored => env.at_newest(|_| own_change())?,
+                _ => own_change()?,
+            };
             let goes_on = env.at_newest(|_| {
-                let before = own_change()?;
                 let goes_on = match event {
                     Delete => events.before_row(firing, operation, Some(&row), None)?,
                     _ => events.before_row(firing, operation, old, Some(&mut row))?,

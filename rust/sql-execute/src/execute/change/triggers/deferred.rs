@@ -95,7 +95,7 @@ impl DeferredTriggers {
         DeferredTriggers::store(firing, Some(state))
     }
 
-    /// Refuses a command that would change the rows or the columns under a pending event.
+    /// Refuses a command that would change the rows or the columns under a pending or running event.
     pub fn check_none_pending(firing: Firing<'_>, table: &str, command: &str) -> Result<()> {
         crate::execute::check_not_in_use(table, command)?;
         match DeferredTriggers::of(firing.txn, firing.host)? {

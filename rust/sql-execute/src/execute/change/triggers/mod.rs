@@ -28,6 +28,7 @@ pub(super) use changer::Intent;
 pub use deferred::DeferredTriggers;
 pub(in crate::execute) use events::Events;
 pub use events::with_truncate_triggers;
+pub(in crate::execute) use set::is_within_trigger_of;
 pub(in crate::execute) use transition::TransitionTable;
 pub use writer::{RowsWritten, write_rows};
 

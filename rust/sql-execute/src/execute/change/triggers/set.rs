@@ -1,5 +1,6 @@
 //! The triggers of one relation, with their functions looked up and their conditions bound.
 
+use std::cell::RefCell;
 use std::sync::Arc;
 
 use aurora_datum::{CompositeField, Datum, Definition, Record, Result, SqlState, Type, UserType};
@@ -16,8 +17,34 @@ use crate::plan::{Expr, RoutineCall};
 use crate::syntax::ObjectKind;
 use crate::syntax::tables::{TriggerEvent, TriggerMode, TriggerTiming};
 
+thread_local! {
+/// The relations whose triggers are running on this thread.
+static RUNNING: RefCell<Vec<Arc<FullName>>> = const { RefCell::new(Vec::new()) };
+}
+
+/// Lists a relation in [`RUNNING`] for as long as it lives.
+struct Running;
+
+impl Running {
+    fn new(relation: &Arc<FullName>) -> Running {
+        RUNNING.with_borrow_mut(|all| all.push(relation.clone()));
+        Running
+    }
+}
+
+impl Drop for Running {
+    fn drop(&mut self) {
+        RUNNING.with_borrow_mut(Vec::pop);
+    }
+}
+
+/// Whether the caller runs within a trigger of the table with this name in the engine.
+pub(in crate::execute) fn is_within_trigger_of(table: &str) -> bool {
+    RUNNING.with_borrow(|all| all.iter().any(|name| name.stored() == table))
+}
+
 pub(super) struct TriggerSet {
-    name: FullName,
+    name: Arc<FullName>,
     oid: u32,
     /// Hidden ones included.
     columns: Vec<SqlColumn>,
@@ -113,7 +140,7 @@ impl TriggerSet {
                 trigger,
             });
         }
-        let (oid, name, columns) = (target.oid(), target.name(), target.columns()?);
+        let (oid, name, columns) = (target.oid(), Arc::new(target.name()), target.columns()?);
         let visible = || columns.iter().filter(|column| !column.hidden);
         let row = Definition::Row(
             visible()
@@ -197,6 +224,7 @@ impl TriggerSet {
         let Some(call) = call else {
             return suppress_redundant_update(trigger, event, &old, new);
         };
+        let _running = Running::new(&self.name);
         let data = TriggerData {
             name: &trigger.name,
             when: trigger.timing.keywords(),

@@ -3,6 +3,8 @@
 mod create;
 mod partitions;
 
+use std::sync::Arc;
+
 use aurora_datum::{Error, Result, SqlState};
 use aurora_engine::{HAS_TRIGGERS, Subject, Table};
 
@@ -177,26 +179,28 @@ impl Ddl<'_> {
         }
     }
 
-    /// Enables or disables the trigger with a name, or else all.
+    /// Enables or disables the trigger with a name, or else all. Partitions follow, unless it `is_only` for the table.
     pub(super) fn set_trigger_mode(
         &self,
-        target: &TriggerTarget,
+        table: &Arc<Table>,
         name: Option<&str>,
         mode: TriggerMode,
+        is_only: bool,
     ) -> Result<()> {
+        let target = &TriggerTarget::Table(table.clone());
         let triggers = match name {
             Some(name) => vec![trigger_named(target, name)?],
             None => target.triggers()?,
         };
         triggers.iter().try_for_each(|old| {
-            self.set_trigger(
-                target,
-                &old.name,
-                Some(Trigger {
-                    mode,
-                    ..old.clone()
-                }),
-            )
+            let new = Trigger {
+                mode,
+                ..old.clone()
+            };
+            match is_only {
+                true => self.set_table_trigger(&table.name, &old.name, Some(&new)),
+                false => self.set_trigger(target, &old.name, Some(new)),
+            }
         })
     }
 
