@@ -18,6 +18,7 @@
 //! | `convert` | values, rows, schemas and errors between Rust and Python |
 //! | `expr` | expressions |
 //! | `session` | how the session crate blocks and fails under Python |
+//! | `host` | the same for the SQL crate |
 //! | `db` | the open cluster that all classes share |
 //! | `table` | table and index handles, input rows |
 //! | `files` | splitting and converting the text of files |
@@ -44,6 +45,7 @@ mod event_loop;
 mod exceptions;
 mod expr;
 mod files;
+mod host;
 mod interpreter;
 mod node;
 mod query;

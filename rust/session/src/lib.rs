@@ -42,6 +42,7 @@
 //! | `backend` | a cluster in this process, or a member of a shared one |
 //! | `waiting` | what a thread waits for, as monitoring shows it |
 //! | `step` | the outcomes of a step, and how a caller blocks |
+//! | `host` | such a caller as a trait object |
 //! | `parallel_query` | a cluster's parallel query settings and counters |
 //! | `database` | the open cluster; steps outside of transactions |
 //! | `call` | calls that run at the cluster's owner |

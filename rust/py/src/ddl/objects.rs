@@ -4,7 +4,7 @@ use aurora_sql::FullName;
 use pyo3::prelude::*;
 
 use crate::ddl::scope::Scope;
-use crate::sql::host::with_host;
+use crate::host::with_host;
 use crate::sql::result::SqlResult;
 use crate::sql::session::{SqlArgs, SqlSession};
 use crate::table::arguments::check_reachable;

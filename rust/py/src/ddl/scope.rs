@@ -8,8 +8,8 @@ use pyo3::prelude::*;
 
 use crate::cluster::handle::Cluster;
 use crate::db::Db;
+use crate::host::with_host;
 use crate::session::{Gil, OrRaise};
-use crate::sql::host::with_host;
 use crate::statement::txn::Core;
 use crate::table::arguments::{check_not_partitioned, check_reachable};
 use crate::table::definition::newest;

@@ -1,7 +1,6 @@
 //! SQL statements, their parameters and their results.
 
 pub(crate) mod functions;
-pub(crate) mod host;
 mod parameters;
 pub(crate) mod result;
 pub(crate) mod session;

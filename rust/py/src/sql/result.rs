@@ -6,11 +6,11 @@ use parking_lot::{Mutex, MutexGuard};
 use pyo3::prelude::*;
 use pyo3::types::{PyDict, PyList, PyString, PyTuple};
 
+use crate::host::with_host;
 use crate::interpreter::hooks::hooks;
 use crate::interpreter::lock::lock;
 use crate::interpreter::signals::check_interrupted;
 use crate::session::{OrRaise, raise_sql};
-use crate::sql::host::with_host;
 use crate::sql::values::{datum_to_py, row_to_py};
 
 /// The rows that `repr` shows.

@@ -10,10 +10,10 @@ use pyo3::types::{PyString, PyTuple};
 
 use crate::db::Db;
 use crate::exceptions::invalid_argument;
+use crate::host::with_host;
 use crate::interpreter::hooks::hooks;
 use crate::interpreter::lock::lock;
 use crate::session::{OrRaise, raise_sql};
-use crate::sql::host::with_host;
 use crate::sql::parameters::{parameters, valid_text};
 use crate::sql::result::SqlResult;
 use crate::statement::txn::Core;

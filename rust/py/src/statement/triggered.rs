@@ -8,8 +8,8 @@ use aurora_sql::{OrSql, RowsWritten};
 use pyo3::prelude::*;
 
 use crate::db::Db;
+use crate::host::with_host;
 use crate::session::{Gil, OrRaise};
-use crate::sql::host::with_host;
 use crate::statement::txn::Core;
 use crate::table::handle::PyTable;
 
