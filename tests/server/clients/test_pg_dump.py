@@ -77,6 +77,39 @@ def test_a_dump_restores_here_too(twins, move):
     assert dump_of(twins, move(twins.ours, "ours", "plain", "--inserts")) == dump_of(twins, twins.ours)
 
 
+def test_routines_and_policies_move_in_both_directions(twins, move):
+    script = """
+        ALTER SCHEMA public OWNER TO admin; CREATE SCHEMA s; CREATE TYPE mood AS ENUM ('ok');
+        CREATE FUNCTION s.tidy(t text, m mood DEFAULT 'ok') RETURNS text IMMUTABLE STRICT LANGUAGE plpgsql
+            AS 'BEGIN RETURN lower(t); END';
+        SET search_path = public, s;
+        CREATE TABLE t (id int PRIMARY KEY, a text DEFAULT tidy('X') CHECK (tidy(a) <> ''));
+        CREATE INDEX ON t (tidy(a)); INSERT INTO t VALUES (1);
+        CREATE FUNCTION listed(VARIADIC ids int[]) RETURNS SETOF t STABLE SECURITY DEFINER ROWS 5
+            SET search_path = public, s LANGUAGE sql AS 'SELECT * FROM t WHERE id = ANY (ids)';
+        CREATE FUNCTION joined(text, text) RETURNS text RETURN $1 || tidy($2);
+        CREATE PROCEDURE add(n int, OUT made text) BEGIN ATOMIC INSERT INTO t VALUES (n) RETURNING a; END;
+        CREATE AGGREGATE chain(text) (SFUNC = joined, STYPE = text, INITCOND = '', FINALFUNC = reverse);
+        CREATE VIEW v AS SELECT chain(a) FROM listed(1, 2);
+        COMMENT ON FUNCTION joined IS 'joins'; REVOKE ALL ON PROCEDURE add FROM PUBLIC;
+        GRANT EXECUTE ON PROCEDURE add TO clerk; GRANT SELECT (id), UPDATE (id, a) ON t TO clerk;
+        ALTER TABLE t ENABLE ROW LEVEL SECURITY, FORCE ROW LEVEL SECURITY;
+        CREATE POLICY own ON t USING (tidy(a) = CURRENT_USER); COMMENT ON POLICY own ON t IS 'by name';
+        CREATE TABLE u (id int); CREATE POLICY known ON u AS RESTRICTIVE FOR INSERT TO clerk
+            WITH CHECK (EXISTS (SELECT 1 FROM t WHERE t.id = u.id));
+        ALTER TABLE u RENAME id TO note;
+    """
+    ours, theirs = twins.new_database("ours"), twins.new_database("theirs")
+    for url in (ours, theirs):
+        twins.psql(url, "--command", script)
+    for command in (r"\df", r"\df+ s.*", r"\da", r"\sf listed", r"\sf s.tidy", r"\dp t"):
+        assert twins.psql(ours, "--command", command) == twins.psql(theirs, "--command", command)
+    assert dump_of(twins, move(ours, "theirs", "custom")) == dump_of(twins, theirs)
+    restored = move(theirs, "ours")
+    assert twins.query(restored, "TABLE v") == twins.query(theirs, "TABLE v")
+    assert dump_of(twins, move(restored, "theirs")) == dump_of(twins, move(theirs, "theirs"))
+
+
 def test_extensions_move_in_both_directions(twins, move):
     script = """
         ALTER SCHEMA public OWNER TO admin; CREATE SCHEMA ext; SET search_path = public, ext;

@@ -201,8 +201,10 @@ fn closes_at_end(pieces: &[Piece<'_>], open: usize) -> bool {
 /// The name of the function, if an expression is one call.
 pub fn called_function(text: &str) -> Option<String> {
     let pieces = pieces(text);
-    let name = pieces.first()?.name();
-    name.filter(|name| name != "not" && closes_at_end(&pieces, 1))
+    let mut path = path_at(&pieces, 0);
+    let open = (2 * path.len()).checked_sub(1)?;
+    path.pop()
+        .filter(|name| name != "not" && closes_at_end(&pieces, open))
 }
 
 /// An expression in parentheses, unless it is a column or a call.

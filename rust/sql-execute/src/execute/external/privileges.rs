@@ -66,7 +66,10 @@ impl<'a, 'p: 'a> Env<'a, 'p> {
         if let Some(user) = self.run.statement.needs.policy_user {
             self.check_row_security(user)?;
         }
-        match self.run.settings.identity.is_admin() {
+        // Only the function of a check has no transaction, and it can reach no table.
+        match self.run.settings.identity.is_admin()
+            || self.run.txn.is_none() && crate::execute::expression::invocation::routine_depth() > 0
+        {
             true => Ok(()),
             false => {
                 let is_time_travel = !self.run.settings.read_at.is_empty();

@@ -98,7 +98,7 @@ impl Binder<'_> {
                 Some(value) => Ok(value),
                 None => self.column_or_variable(std::slice::from_ref(name)),
             },
-            Tree::CompoundIdentifier(path) => self.column_or_variable(path),
+            Tree::CompoundIdentifier(path) => self.column_or_call(path),
             Tree::QualifiedWildcard(name, _) => self.starred_row(name),
             Tree::CompoundFieldAccess { root, access_chain } => self.access(root, access_chain),
             Tree::Nested(inner) => self.expr(inner),

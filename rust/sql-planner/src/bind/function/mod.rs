@@ -4,6 +4,7 @@ pub(super) mod aggregate;
 pub(super) mod arguments;
 pub(super) mod calls;
 pub(super) mod hypothetical;
+mod operator_names;
 pub(super) mod overloads;
 pub(super) mod window;
 
@@ -384,7 +385,7 @@ impl Binder<'_> {
                 }
                 _ => return Ok(None),
             },
-            _ => return Ok(None),
+            _ => return self.operator_by_name(name, arguments),
         }))
     }
 

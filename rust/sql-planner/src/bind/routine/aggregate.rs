@@ -68,6 +68,14 @@ impl Binder<'_> {
     }
 
     fn built_in_support(&mut self, name: &str, arguments: Vec<Expr>) -> Result<Support> {
+        if let Some(value) = self.operator_by_name(name, &arguments)? {
+            return Ok(Support {
+                callee: Callee::BuiltIn(name.to_owned()),
+                result: Declared::Exact(value.ty),
+                value,
+                is_strict: true,
+            });
+        }
         let resolved = resolve(name, &arguments)?;
         let function = resolved.function;
         if !matches!(function.body, Body::Scalar(_) | Body::External(_)) {

@@ -107,6 +107,9 @@ impl<'a> Binder<'a> {
             return Ok(own.to_vec());
         }
         let found = names.objects.routines(names.path, parts)?;
+        if !is_marked {
+            names.objects.check_schema(names.path, parts)?;
+        }
         // Anybody can write a mark.
         if is_marked
             && !is_stored
@@ -171,6 +174,38 @@ impl<'a> Binder<'a> {
             self.routine_set_in_output(instance).map(Some)
         } else {
             Ok(Some(self.call_or_body(instance)))
+        }
+    }
+
+    /// `t.f` stands for `f(t)` if the relation has no column of that name. A stored text would have no place for the mark.
+    pub(super) fn column_or_call(&mut self, path: &[ast::Ident]) -> Result<Expr> {
+        let error = match self.column_or_variable(path) {
+            Err(error)
+                if error.state() == SqlState::UNDEFINED_COLUMN
+                    && self.is_statement
+                    && !self.keeps_text =>
+            {
+                error
+            }
+            column => return column,
+        };
+        let mut relation = Vec::from_iter(path.iter().map(crate::syntax::name_of));
+        let name = relation.split_off(path.len() - 1);
+        let (routines, Ok(row)) = (
+            self.routines_named(&name)?,
+            self.relation(&relation).and_then(|of| of.whole_row()),
+        ) else {
+            return Err(error);
+        };
+        let given = choice::Given::of(vec![row]);
+        match self.choose(&name, routines, &given, RoutineKind::Function) {
+            Ok(Some(fit))
+                if fit.routine().kind == RoutineKind::Function && !fit.routine().returns_set =>
+            {
+                let instance = self.instantiate(fit, given)?;
+                Ok(self.call_or_body(instance))
+            }
+            _ => Err(error),
         }
     }
 

@@ -82,11 +82,25 @@ impl Edits<'_> {
                 (_, K::GROUP | K::ORDER | K::RETURNING | K::WHERE | K::WINDOW) => {
                     place = Place::Other
                 }
+                (_, K::AS) if *before == Token::RParen && *self.token(at + 1) == Token::LParen => {
+                    self.name_after_call(at)
+                }
                 (_, K::JOIN | K::LATERAL) => self.value_as_table(at + 1),
                 _ if *token == Token::Comma => self.value_as_table(at + 1),
                 _ => {}
             }
         }
+    }
+
+    /// The parser needs an alias in `f() AS (a int)`, so it gets the function's name. `at` is the position of AS.
+    fn name_after_call(&mut self, at: usize) {
+        let mut depth = 0;
+        let open = (1..at).rfind(|at| {
+            depth += nesting(self.token(*at));
+            depth == 0
+        });
+        let name = open.map(|open| self.token(open - 1).clone());
+        self.insert(at + 1, name);
     }
 
     fn value_as_table(&mut self, at: usize) {

@@ -21,8 +21,6 @@ const REFUSED: &[(&str, &str)] = &[
     ("enable always rule", "a rule"),
     ("enable replica rule", "a rule"),
     ("disable rule", "a rule"),
-    ("enable row level security", "row security"),
-    ("force row level security", "row security"),
     ("options", "a foreign table"),
 ];
 

@@ -5,7 +5,7 @@
 
 use std::sync::{Arc, LazyLock};
 
-use aurora_datum::{Datum, Error, Result};
+use aurora_datum::{Datum, Error, Result, Volatility};
 use aurora_engine::{Table, TableList};
 use aurora_session::Database;
 
@@ -70,10 +70,14 @@ pub(super) fn run(invocation: Invocation<'_>, arguments: Vec<Datum>) -> Result<R
             .as_ref()
             .ok_or_else(|| invocation.misplaced())?,
     );
-    // Its result must not depend on the writer's session, and it has no catalog in which to check that one's privileges.
+    // An immutable function must give every writer the same result, even if it was wrongly declared so.
     static SETTINGS: LazyLock<Arc<Settings>> = LazyLock::new(Arc::default);
     let invocation = Invocation {
-        settings: &SETTINGS,
+        settings: if call.routine().volatility == Volatility::Immutable {
+            &*SETTINGS
+        } else {
+            invocation.settings
+        },
         ..invocation
     };
     let path = Arc::new(call.object.embedded_path());

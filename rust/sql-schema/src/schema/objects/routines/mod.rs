@@ -158,6 +158,14 @@ impl Ddl<'_> {
         let word = kind.unwrap_or(RoutineKind::Function);
         objects.check_schema(self.path(), &signature.name)?;
         let mut all = objects.routines(self.path(), &signature.name)?;
+        if let Some(last) = signature.name.last()
+            && all.is_empty()
+            && signature.name.len() == 2
+            && is_system_schema(&signature.name[0])
+            && !aurora_datum::overloads(last).is_empty()
+        {
+            return Err(Error::unsupported("changing a built-in function"));
+        }
         let Some(parameters) = &signature.parameters else {
             all.retain(|of| is_of_kind(of, kind));
             return match all.first() {

@@ -1,6 +1,6 @@
 //! What depends on a routine, and which routines depend on something else.
 
-use aurora_datum::Result;
+use aurora_datum::{Result, Volatility};
 
 use crate::catalog::{Guarded, Object};
 use crate::schema::Ddl;
@@ -74,10 +74,16 @@ impl Ddl<'_> {
             .of_kind(ObjectKind::Function)
             .filter(|_| !object.name.is_temporary())
         {
+            // Only SQL tests a domain whose function is not immutable, so no table has a copy of that.
+            let is_copied = [Some(caller), before.get(caller.oid)]
+                .into_iter()
+                .flatten()
+                .filter_map(|of| of.as_routine())
+                .any(|of| of.volatility == Volatility::Immutable);
             let domains = Vec::from_iter(
                 objects
                     .referring(caller.oid)
-                    .filter(|of| of.as_domain().is_some()),
+                    .filter(|of| is_copied && of.as_domain().is_some()),
             );
             let is_stored =
                 !domains.is_empty() || !inventory.tables_mentioning(caller.oid).is_empty();
