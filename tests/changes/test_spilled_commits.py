@@ -1,10 +1,13 @@
 """A spilled commit is one commit for the change stream, the binary log and a region replica."""
 
+import itertools
+
 import pytest
 from pymysqlreplication.event import XidEvent
 from pymysqlreplication.row_event import DeleteRowsEvent, RowsEvent
 
 import aurora_engine as au
+from aurora_engine import exceptions as ex
 from tests.binlog.peers import read_events
 from tests.changes.workload import Workload, catch_up, contents, rows_of
 from tests.mysql.servers import serving
@@ -87,3 +90,26 @@ def test_a_region_replica_follows_a_random_workload_in_which_everything_spills(t
             workload.step(db)
         catch_up(replica, db)
         assert contents(replica) == contents(db)
+
+
+def test_the_images_of_a_failed_commit_are_purged_before_the_retention_ends(tmp_path):
+    def stored_chunks():
+        clone = tmp_path / f"clone-{next(numbers)}"
+        db.clone(clone).close()
+        with au.verify(clone, progress=False) as report:
+            return report.tables["aurora.internal.log.attachments"].rows
+
+    numbers = itertools.count()
+    with au.open(tmp_path / "db", **SPILLING) as db:
+        db.sql("CREATE TABLE wide (id int PRIMARY KEY, body text)")
+        db.sql("CREATE TABLE codes (id int PRIMARY KEY, code int)")
+        db.enable_change_log()
+        with db.transaction() as tx:
+            tx.sql("INSERT INTO wide SELECT n, repeat('x', 1000) FROM generate_series(1, 3000) n")
+            tx.insert_many(db.table("codes"), [(1, 7), (2, 7)])
+            db.create_index("codes", "by_code", "code", unique=True)
+            before = db.vdl
+            with pytest.raises(ex.DuplicateKey):
+                tx.commit()
+        assert db.vdl - before > 100
+        assert eventually(lambda: stored_chunks() == 0, every_s=1)

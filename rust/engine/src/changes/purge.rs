@@ -59,35 +59,60 @@ impl<V: Volume> Engine<V> {
             .1)
     }
 
-    /// Finds the oldest attachment begun before `before_us` that is neither referenced nor still being written. Returns
-    /// the keys of a batch of its chunks.
+    /// Finds the oldest attachment begun before `before_us` that is neither referenced nor still being written, or
+    /// else a later one that was abandoned. Returns the keys of a batch of its chunks.
     fn unused(&self, view: &View<'_>, log: &LogTables, before_us: i64) -> Attempt<Keys> {
         let (first, _) = entry_from(view, &log.entries, 0)?;
-        let (mut from, mut keys) = (0, Keys::new());
+        let mut from = 0;
         while let Some(chunk) = first_from(view, &log.attachments, (from, 0))?
             && chunk.id < before_us
         {
             let is_needed = match chunk.bytes.as_slice().try_into() {
                 Ok(until) if chunk.number == 0 => u64::from_le_bytes(until) >= first,
-                _ => {
-                    let names = self.names.read();
-                    names
-                        .spools
-                        .get(&chunk.id)
-                        .is_some_and(|alive| alive.strong_count() > 0)
-                }
+                _ => self.is_being_written(chunk.id),
             };
             if !is_needed {
-                visit_from(view, &log.attachments, (chunk.id, 0), |of| {
-                    keys.extend((of.id == chunk.id).then_some((of.id, of.number)));
-                    of.id == chunk.id && keys.len() < CHUNKS_MAX
-                })?;
-                break;
+                return first_chunks(view, &log.attachments, chunk.id);
             }
             from = chunk.id + 1;
         }
-        Ok(keys)
+        self.abandoned(view, log, from)
     }
+
+    /// Finds an attachment whose commit has failed, which need not wait for the end of the retention. Each finished
+    /// attachment is passed only once.
+    fn abandoned(&self, view: &View<'_>, log: &LogTables, from: i64) -> Attempt<Keys> {
+        for _ in 0..CHUNKS_MAX {
+            let from = from.max(self.names.read().attachments_checked);
+            match first_from(view, &log.attachments, (from, 0))? {
+                Some(chunk) if chunk.number == 0 => {
+                    self.names.write().attachments_checked = chunk.id + 1
+                }
+                Some(chunk) if !self.is_being_written(chunk.id) => {
+                    return first_chunks(view, &log.attachments, chunk.id);
+                }
+                _ => break,
+            }
+        }
+        Ok(Keys::new())
+    }
+
+    fn is_being_written(&self, attachment: i64) -> bool {
+        let names = self.names.read();
+        names
+            .spools
+            .get(&attachment)
+            .is_some_and(|alive| alive.strong_count() > 0)
+    }
+}
+
+fn first_chunks(view: &View<'_>, attachments: &Table, id: i64) -> Attempt<Keys> {
+    let mut keys = Keys::new();
+    visit_from(view, attachments, (id, 0), |chunk| {
+        keys.extend((chunk.id == id).then_some((id, chunk.number)));
+        chunk.id == id && keys.len() < CHUNKS_MAX
+    })?;
+    Ok(keys)
 }
 
 fn old_entries(view: &View<'_>, entries: &Table, position: u64, time_us: i64) -> Attempt<Keys> {

@@ -41,6 +41,8 @@ pub(crate) struct DefinitionCache {
     /// Attachments of the change log that are being written. The weak reference expires when the attachment's writer is
     /// dropped.
     pub spools: FxHashMap<i64, Weak<()>>,
+    /// The attachment id at which the search for abandoned attachments continues.
+    pub attachments_checked: i64,
     /// Indexes that this engine is building.
     pub builds: FxHashSet<ObjectId>,
     /// Whether all unfinished indexes of earlier engines have been dropped.

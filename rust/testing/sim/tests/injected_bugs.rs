@@ -27,7 +27,43 @@ const fn known(bug: InjectedBug, kind: Scenario, seed: u64, says: &'static str) 
 
 /// One run for each bug, found by `aurora-sim --mutations --planted NAME --kind KIND`. If a code change invalidates a
 /// seed, search for another, and check whether the same checker catches the bug.
-const KNOWN: [Known; 126] = [
+const KNOWN: [Known; 132] = [
+    known(
+        InjectedBug::In(Bug::OlderRunWins),
+        Scenario::Database(Workload::Bulk),
+        0,
+        "bulk: ",
+    ),
+    known(
+        InjectedBug::In(Bug::ReplacedPageStaysCached),
+        Scenario::Database(Workload::Bulk),
+        0,
+        "[5] record # of page # follows",
+    ),
+    known(
+        InjectedBug::In(Bug::ReplicaKeepsReplacedPage),
+        Scenario::Database(Workload::Bulk),
+        0,
+        "member-# of i# has Page",
+    ),
+    known(
+        InjectedBug::In(Bug::SpilledKeysNotNoted),
+        Scenario::Database(Workload::Bulk),
+        0,
+        "bulk: ",
+    ),
+    known(
+        InjectedBug::In(Bug::SpilledClaimIgnored),
+        Scenario::Database(Workload::Bulk),
+        0,
+        "bulk: ",
+    ),
+    known(
+        InjectedBug::In(Bug::RowStreamNotRestarted),
+        Scenario::SpilledShared,
+        0,
+        "shared: [10] lost",
+    ),
     known(
         InjectedBug::In(Bug::EpochConfirmedByOne),
         Scenario::Servers,
