@@ -1,5 +1,6 @@
 """Spilled commits of a shared cluster's processes: they are atomic whoever dies, and free their temporary files."""
 
+import itertools
 import os
 
 import pytest
@@ -28,21 +29,22 @@ def has_freed(*processes: Process) -> bool:
     return eventually(lambda: not any(map(spilled_bytes, processes)))
 
 
+def blobs(owner: Process) -> set[str]:
+    return {name for folder, _, names in os.walk(owner.group.path) if folder.endswith("blobs") for name in names}
+
+
 def commit_until(phase: str, writer: Process, owner: Process) -> None:
     """Runs the change until it has reached the phase. On a busy machine it may have got further."""
-
-    def blobs():
-        return {name for folder, _, names in os.walk(owner.group.path) if "blob" in folder for name in names}
 
     writer.run("session = begin_change(db)")
     assert spilled_bytes(writer) > 0
     if phase == "written":
         return
-    old_blobs, old_bytes = blobs(), spilled_bytes(owner)
+    old_blobs, old_bytes = blobs(owner), spilled_bytes(owner)
     has_reached = {
         "sent": lambda: True,
         "building": lambda: spilled_bytes(owner) > old_bytes,
-        "uploading": lambda: bool(blobs() - old_blobs),
+        "uploading": lambda: bool(blobs(owner) - old_blobs),
         "acknowledged": lambda: False,
     }[phase]
     writer.start(COMMIT)
@@ -186,3 +188,32 @@ def test_unrelated_schema_changes_do_not_fail_the_commit(owner, member, isolatio
         owner.run("db.sql('CREATE TABLE other ()'); db.sql('DROP TABLE other'); None")
     member.result()
     assert owner.run("pairs(db)") == AFTER
+
+
+@pytest.mark.crash
+@pytest.mark.parametrize("victim", ["owner", "member"])
+def test_the_blobs_of_a_commit_that_never_happened_are_removed(processes, owner, member, victim):
+    survivor, before = start(processes), blobs(owner)
+    # The slow disks keep the commit from following its upload at once.
+    owner.run("slow = db.faults.disk_congestion(500, 500)")
+    writer = owner if victim == "owner" else member
+    commit_until("uploading", writer, owner)
+    writer.kill()
+    despite_retryable(survivor, "db.sql('UPDATE pairs SET v = v WHERE id = 2'); db.faults.end_all()")
+    if survivor.run("pairs(db)") == AFTER:
+        pytest.skip("the commit was faster than the kill")
+    assert eventually(lambda: blobs(owner) <= before, every_s=0.1)
+
+
+def test_large_and_small_writers_of_one_table_all_succeed(processes, owner, member):
+    small = start(processes)
+    for writer, half in ((owner, 0), (member, 2)):
+        writer.start(f"for _ in range(3): db.sql('UPDATE pairs SET v = v + 1 WHERE id % 4 = {half}')")
+    expected, keys = {key: v + 3 for key, v in BEFORE}, itertools.cycle(key for key, _ in BEFORE[::97])
+    while not (owner.has_result() and member.has_result()):
+        key = next(keys)
+        small.run(f"db.sql('UPDATE pairs SET v = v + 1 WHERE id = {key}'); None")
+        expected[key] += 1
+    owner.result()
+    member.result()
+    assert dict(small.run("pairs(db)")) == expected
