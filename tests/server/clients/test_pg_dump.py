@@ -415,3 +415,30 @@ def test_triggers_move_out_and_in_and_psql_describes_them(twins, move):
     assert described[0] == described[1]
     assert dump_of(twins, move(ours, "theirs")) == dump_of(twins, theirs)
     assert dump_of(twins, move(move(theirs, "ours", "custom"), "theirs")) == dump_of(twins, theirs)
+
+
+@formats
+def test_partitioned_tables_move_in_both_directions(twins, move, form):
+    script = """
+        ALTER SCHEMA public OWNER TO admin;
+        CREATE TABLE sites (name text PRIMARY KEY);
+        CREATE TABLE t (id serial, day date, site text REFERENCES sites, n int CHECK (n > 0), PRIMARY KEY (id, day))
+            PARTITION BY RANGE (day);
+        CREATE TABLE t_old PARTITION OF t FOR VALUES FROM (MINVALUE) TO ('2024-01-01') PARTITION BY HASH (id);
+        CREATE TABLE t_old0 PARTITION OF t_old FOR VALUES WITH (MODULUS 2, REMAINDER 0);
+        CREATE TABLE t_old1 PARTITION OF t_old FOR VALUES WITH (MODULUS 2, REMAINDER 1);
+        CREATE TABLE rest PARTITION OF t DEFAULT;
+        CREATE INDEX ON t (lower(site)) WHERE n > 1;
+        CREATE TABLE notes (id int, day date, FOREIGN KEY (id, day) REFERENCES t);
+        CREATE FUNCTION keep() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RETURN NEW; END';
+        CREATE TRIGGER keep BEFORE INSERT ON t FOR EACH ROW EXECUTE FUNCTION keep();
+        INSERT INTO t (day) SELECT date '2023-12-20' + n FROM generate_series(1, 20) n;
+        INSERT INTO notes SELECT id, day FROM t ORDER BY id;
+    """
+    ours, theirs = twins.new_database("ours"), twins.new_database("theirs")
+    for url in (ours, theirs):
+        twins.psql(url, "--command", script)
+    for command in (r"\d+ t", r"\d t_old", r"\d rest", r"\d notes", r"\d t_pkey", r"\dP", r"\dt"):
+        assert twins.psql(ours, "--command", command) == twins.psql(theirs, "--command", command)
+    assert dump_of(twins, move(ours, "theirs", form)) == dump_of(twins, theirs)
+    assert dump_of(twins, move(move(theirs, "ours", form), "theirs")) == dump_of(twins, theirs)

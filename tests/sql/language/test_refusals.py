@@ -17,7 +17,6 @@ REFUSED = [
     "CREATE TABLE u () INHERITS (t)",
     "CREATE TABLE u OF pair",
     "CREATE TABLE u AS EXECUTE q",
-    "ALTER TABLE t ATTACH PARTITION u DEFAULT",
     "ALTER TABLE t DISABLE RULE r",
     "CREATE TYPE span AS RANGE (subtype = float8, canonical = f)",
     "SELECT txid_current_snapshot()",

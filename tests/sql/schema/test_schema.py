@@ -224,7 +224,6 @@ def test_columns_are_widened_in_place(db):
     "statement",
     [
         "CREATE TEMP TABLE u (a int)",
-        "CREATE TABLE u (a int) PARTITION BY RANGE (a)",
         "CREATE TABLE u (a point)",
         "CREATE TABLE u (a text CHECK (a = current_schema))",
         "CREATE INDEX ON t USING gin (s)",

@@ -71,7 +71,7 @@ UPDATE ONLY readings SET level = 0;
 DELETE FROM ONLY readings;
 = DELETE 0
 SELECT n, r.tableoid::regclass::text, r::text FROM generate_series(1, 3) n LEFT JOIN readings r ON r.id = n ORDER BY n;
-: n integer | tableoid text | r readings
+: n integer | tableoid text | r text
 | 1 | NULL | NULL
 | 2 | january | (2,2024-01-31,a,7)
 | 3 | february | (3,2024-02-01,b,7)

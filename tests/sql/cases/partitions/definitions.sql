@@ -17,7 +17,7 @@ CREATE TABLE named (a int, b text) PARTITION BY RANGE ((a + 1), lower(b),  b tex
 = CREATE TABLE
 SELECT pg_get_partkeydef('named'::regclass), partstrat, partnatts, partattrs FROM pg_partitioned_table;
 : pg_get_partkeydef text | partstrat "char" | partnatts smallint | partattrs int2vector
-| RANGE (((a + 1)), lower(b),  b text_pattern_ops) | r | 4 | 0 0 2 2
+| RANGE (((a + 1)), lower(b), b text_pattern_ops) | r | 3 | 0 0 2
 DROP TABLE named;
 = DROP TABLE
 

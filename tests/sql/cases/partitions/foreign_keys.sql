@@ -1,0 +1,102 @@
+-- A foreign key to a partitioned table finds its row in any partition.
+CREATE TABLE orders (id int PRIMARY KEY) PARTITION BY RANGE (id);
+= CREATE TABLE
+CREATE TABLE lines (n int, id int REFERENCES orders);
+= CREATE TABLE
+INSERT INTO lines VALUES (1, 1);
+! 23503
+INSERT INTO lines VALUES (1, NULL);
+= INSERT 0 1
+CREATE TABLE low PARTITION OF orders FOR VALUES FROM (0) TO (10);
+= CREATE TABLE
+CREATE TABLE high PARTITION OF orders FOR VALUES FROM (10) TO (20);
+= CREATE TABLE
+INSERT INTO orders VALUES (1), (2), (11), (12);
+= INSERT 0 4
+INSERT INTO lines VALUES (2, 1), (3, 11);
+= INSERT 0 2
+INSERT INTO lines VALUES (4, 3);
+! 23503
+INSERT INTO lines VALUES (4, 30);
+! 23503
+UPDATE lines SET id = 13 WHERE n = 2;
+! 23503
+DELETE FROM orders WHERE id = 11;
+! 23503
+DELETE FROM low;
+! 23503
+UPDATE orders SET id = 15 WHERE id = 1;
+! 23503
+UPDATE orders SET id = 15 WHERE id = 2;
+= UPDATE 1
+TRUNCATE orders;
+! 0A000
+TRUNCATE low;
+! 0A000
+DROP TABLE low;
+! 2BP01
+ALTER TABLE orders DETACH PARTITION low;
+! 23503
+UPDATE lines SET id = 12 WHERE n = 2;
+= UPDATE 1
+ALTER TABLE orders DETACH PARTITION low;
+= ALTER TABLE
+INSERT INTO lines VALUES (4, 1);
+! 23503
+ALTER TABLE orders ATTACH PARTITION low DEFAULT;
+= ALTER TABLE
+INSERT INTO lines VALUES (4, 1);
+= INSERT 0 1
+SELECT conname, pg_get_constraintdef(oid) FROM pg_constraint WHERE conrelid = 'lines'::regclass AND conparentid = 0;
+: conname name | pg_get_constraintdef text
+| lines_id_fkey | FOREIGN KEY (id) REFERENCES orders(id)
+ALTER TABLE lines RENAME CONSTRAINT lines_id_fkey TO of_order;
+= ALTER TABLE
+ALTER TABLE lines DROP CONSTRAINT of_order;
+= ALTER TABLE
+INSERT INTO lines VALUES (5, 5);
+= INSERT 0 1
+ALTER TABLE lines ADD FOREIGN KEY (id) REFERENCES orders;
+! 23503
+DELETE FROM lines WHERE n = 5;
+= DELETE 1
+-- Actions, and a partitioned table on both sides.
+ALTER TABLE lines ADD FOREIGN KEY (id) REFERENCES orders ON DELETE CASCADE ON UPDATE CASCADE;
+= ALTER TABLE
+CREATE TABLE notes (n int, id int REFERENCES orders ON DELETE SET NULL DEFERRABLE INITIALLY DEFERRED) PARTITION BY LIST (n);
+= CREATE TABLE
+CREATE TABLE notes1 PARTITION OF notes FOR VALUES IN (1);
+= CREATE TABLE
+INSERT INTO notes VALUES (1, 7);
+! 23503
+BEGIN;
+= BEGIN
+INSERT INTO notes VALUES (1, 7), (1, 11);
+= INSERT 0 2
+INSERT INTO orders VALUES (7);
+= INSERT 0 1
+COMMIT;
+= COMMIT
+DELETE FROM orders WHERE id = 11;
+= DELETE 1
+UPDATE orders SET id = 13 WHERE id = 12;
+= UPDATE 1
+SELECT * FROM lines UNION ALL SELECT * FROM notes ORDER BY 1, 2;
+: n integer | id integer
+| 1 | 7
+| 1 | NULL
+| 1 | NULL
+| 2 | 13
+| 4 | 1
+TRUNCATE orders CASCADE;
+= TRUNCATE TABLE
+SELECT * FROM lines UNION ALL SELECT * FROM notes;
+: n integer | id integer
+DROP TABLE orders;
+! 2BP01
+DROP TABLE orders CASCADE;
+= DROP TABLE
+INSERT INTO lines VALUES (1, 1);
+= INSERT 0 1
+INSERT INTO notes VALUES (1, 1);
+= INSERT 0 1
