@@ -74,6 +74,7 @@ nav:
       - reference/keys.md
       - reference/sql/collations.md
       - reference/sql/tables.md
+      - reference/sql/partitions.md
       - reference/sql/triggers.md
       - reference/sql/catalog.md
       - reference/compatibility.md

@@ -1,7 +1,4 @@
 //! INSERT, UPDATE, DELETE and MERGE.
-//!
-//! A change reads all rows of its source before it locks or writes one. So it reads one snapshot, and never sees its
-//! own changes.
 
 use std::sync::Arc;
 
