@@ -177,6 +177,23 @@ def test_a_cascade_reaches_more_rows_than_one_batch(db):
     assert db.sql("SELECT id FROM tree ORDER BY 1").to_list() == [(-2,), (-1,)]
 
 
+def test_a_parent_check_skips_deleted_children_until_they_return(db):
+    session = db.sql_session()
+    for statement in (
+        "CREATE TABLE tree (id int PRIMARY KEY, parent int REFERENCES tree ON DELETE RESTRICT)",
+        "INSERT INTO tree SELECT n, CASE WHEN n > 0 THEN 0 END FROM generate_series(0, 400) n",
+        "BEGIN",
+        "DELETE FROM tree WHERE id NOT IN (0, 50)",
+        "SAVEPOINT s",
+        "DELETE FROM tree WHERE id = 50",
+        "DELETE FROM tree",
+        "ROLLBACK TO s",
+    ):
+        session.sql(statement)
+    with pytest.raises(ex.ForeignKeyViolation):
+        session.sql("DELETE FROM tree WHERE id = 0")
+
+
 def test_schema_changes_convert_and_discard_spilled_rows(db):
     db.sql("CREATE TABLE t (id int PRIMARY KEY, unwanted text, v int)")
     session = db.sql_session()

@@ -18,11 +18,12 @@ use crate::error::{Attempt, Stop};
 use crate::index::maintain::indexed_value;
 use crate::locks::LockWaitPolicy;
 use crate::read::cursor::RangeSpec;
+use crate::read::merged;
 use crate::schema::index::{Entry, Index};
 use crate::schema::table::Table;
 use crate::storage::row::RowView;
 use crate::txn::deferred::Violation;
-use crate::txn::{EntryWrites, Isolation, Row, Txn, Write};
+use crate::txn::{EntryWrites, Isolation, Row, StaleEntries, Txn, Write};
 
 /// The number of index entries that a long search reads in one batch.
 pub(crate) const ENTRIES_AT_ONCE: usize = 4096;
@@ -52,20 +53,48 @@ impl<V: Volume> Engine<V> {
         key: &[u8],
         write: &Write,
         parents: bool,
+        collisions: Option<&mut UniqueCollisions>,
+    ) -> Attempt<EntryWrites> {
+        let earlier = txn.writes.get(table, key)?;
+        // Buffer removals if the table may have an index created by this transaction, whose buffered entries the commit
+        // applies as they are. Also do so if an earlier write of this row may have buffered entries.
+        let buffers_removals = txn.has_drafted(table) || earlier.is_some();
+        if !buffers_removals && matches!(write, Write::Delete) {
+            let has_every_row = |index: &&Arc<Index>| index.filter().is_none();
+            let unbuffered = table.indexes.iter().filter(has_every_row).count();
+            return Ok(EntryWrites {
+                writes: Vec::new(),
+                unbuffered,
+            });
+        }
+        // The transaction holds the row's lock, and has verified that the row is unchanged since its snapshot.
+        let before = match &earlier {
+            Some(earlier) => self.written(txn, table, key, earlier)?,
+            None => self.locked_row(txn, table, key)?,
+        };
+        self.derive_from(
+            txn,
+            table,
+            (key, write),
+            (before, buffers_removals),
+            parents,
+            collisions,
+        )
+    }
+
+    /// As [`Engine::derive_entry_writes_with`], for a caller that has read the row as it is `before` the write.
+    pub(crate) fn derive_from(
+        &self,
+        txn: &Txn,
+        table: &Arc<Table>,
+        (key, write): (&[u8], &Write),
+        (before, buffers_removals): (Option<RowView>, bool),
+        parents: bool,
         mut collisions: Option<&mut UniqueCollisions>,
     ) -> Attempt<EntryWrites> {
         let mut entries = EntryWrites::default();
-        // Buffer removals if the table may have an index created by this transaction, whose buffered entries the commit
-        // applies as they are. Also do so if an earlier write of this row may have buffered entries.
-        let buffers_removals = txn.has_drafted(table) || txn.writes.get(table, key)?.is_some();
-        if !buffers_removals && matches!(write, Write::Delete) {
-            let has_every_row = |index: &&Arc<Index>| index.filter().is_none();
-            entries.unbuffered = table.indexes.iter().filter(has_every_row).count();
-            return Ok(entries);
-        }
-        // The transaction holds the row's lock, and has verified that the row is unchanged since its snapshot.
-        let before = self.current(txn, table, key)?;
-        let after = self.written(txn, table, key, write)?;
+        // An update includes the row's earlier changes, so it applies to `before` as it does to the stored row.
+        let after = merged(table, before.clone(), write)?;
         if let Some(row) = &after {
             self.evaluate_checks(txn, table, row)?;
             if parents {
@@ -256,6 +285,11 @@ impl<V: Volume> Engine<V> {
                 keys.truncate(most);
                 return Ok(keys);
             }
+            if keys.is_empty()
+                && let Some(after) = &mut after
+            {
+                skip_known_stale(txn, index, range, after);
+            }
             limit = limit.saturating_mul(4).min(ENTRIES_AT_ONCE);
         }
     }
@@ -328,5 +362,30 @@ impl<V: Volume> Engine<V> {
     ) -> Attempt<bool> {
         let now = self.entry_of(txn, table, index, row)?;
         Ok(now.is_some_and(|now| now.key == *entry))
+    }
+}
+
+/// Records that all entries of `range` up to `last` are stale, or moves `last` forward if more are known to be.
+///
+/// After a transaction has deleted a million children, the check of their parent must pass a million stale entries.
+/// Without this, each cache miss would restart that search.
+fn skip_known_stale(txn: &Txn, index: &Index, range: &RangeSpec, last: &mut KeyBuf) {
+    if txn.writes.reads_frozen() {
+        return;
+    }
+    let search = (
+        index.tree.id,
+        range.low.clone(),
+        txn.snapshot(),
+        txn.edits(),
+    );
+    match &mut *txn.stale_entries.lock() {
+        Some(known) if known.search == search && known.last > *last => last.clone_from(&known.last),
+        known => {
+            *known = Some(Box::new(StaleEntries {
+                search,
+                last: last.clone(),
+            }))
+        }
     }
 }

@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use crate::txn::Txn;
 use crate::txn::runs::Runs;
-use crate::txn::writes::{Rows, Slot, TreeKey};
+use crate::txn::writes::{Rows, Slot, TreeKey, Writes};
 
 /// A transaction's own writes up to one moment. Writes cost more until it is dropped.
 #[derive(Clone)]
@@ -64,6 +64,12 @@ impl Views {
     fn drop_unused(&mut self) {
         self.all
             .retain(|view| Arc::strong_count(&view.handle.0) > 1);
+    }
+}
+
+impl Writes {
+    pub fn reads_frozen(&self) -> bool {
+        self.views.reading.is_some()
     }
 }
 

@@ -21,6 +21,7 @@ mod writes;
 
 use std::any::Any;
 use std::borrow::Cow;
+use std::ops::Bound;
 use std::sync::Arc;
 
 use aurora_page::{BufferReuseGuard, KeyBuf, Lsn, ObjectId, PageId};
@@ -139,6 +140,7 @@ pub struct Txn {
     /// The number of times that the commit has started to log new pages in advance (`storage::staging`).
     pub(crate) stagings: u8,
     pub(crate) deferred: Deferred,
+    pub(crate) stale_entries: Mutex<Option<Box<StaleEntries>>>,
     /// The tables in which an update has changed a primary key.
     pub(crate) rekeyed: Vec<ObjectId>,
     /// The transaction number, which SQL shows as `xmin`. The commit stores it for each row that it writes in a table
@@ -195,6 +197,7 @@ impl Txn {
             number: None,
             lacks_number: AtomicBool::new(false),
             deferred: Deferred::default(),
+            stale_entries: Mutex::default(),
             rekeyed: Vec::new(),
             needs_level_10: false,
             needs_level_13: false,
@@ -277,7 +280,7 @@ impl Txn {
         Ok(OwnChange(self.writes.get(table, key)?.map(Cow::into_owned)))
     }
 
-    /// A counter that increases with each write or schema change of the transaction.
+    /// A counter that increases with each write or schema change of the transaction, and each rollback of one.
     pub fn edits(&self) -> u64 {
         self.writes.edits
     }
@@ -405,6 +408,14 @@ impl Txn {
 
 /// The keys that a commit changes in indexes or looks up for foreign keys, each with its tree.
 pub(crate) type Probes = Vec<(Arc<Table>, KeyBuf)>;
+
+/// The progress of the latest index search through entries whose rows the transaction has changed.
+pub(crate) struct StaleEntries {
+    /// The index and the lower bound, with the snapshot and the [`Txn::edits`] for which the result holds.
+    pub search: (ObjectId, Bound<KeyBuf>, Lsn, u64),
+    /// No entry up to this one is current.
+    pub last: KeyBuf,
+}
 
 /// The pages that a commit fetches before it takes the commit lock again.
 #[derive(Default)]

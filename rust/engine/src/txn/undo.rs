@@ -17,6 +17,7 @@ pub(super) struct Undo {
     pub runs: Option<Arc<Runs>>,
     pub memory: MemoryState,
     unbuffered: usize,
+    edits: u64,
 }
 
 /// How to restore the changes that were in memory. In the stack, only a `Log` can follow a `Log`.
@@ -44,6 +45,7 @@ impl Writes {
             runs: self.runs.clone(),
             memory,
             unbuffered: self.unbuffered,
+            edits: self.edits,
         });
         self.undo_stack.len() - 1
     }
@@ -92,6 +94,7 @@ impl Writes {
         }
         self.undo_stack.truncate(depth + 1);
         self.unbuffered = self.undo_stack[depth].unbuffered;
+        self.edits += u64::from(self.edits != self.undo_stack[depth].edits);
         if !has_same_runs {
             self.replace_runs(self.undo_stack[depth].runs.clone());
             self.unreconcile_all();

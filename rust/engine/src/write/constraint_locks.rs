@@ -138,6 +138,7 @@ impl<V: Volume> Engine<V> {
     }
 
     /// Takes the locks that a write's constraints need, checks the constraints, and derives the index changes.
+    /// `unchanged` is the stored row, if the caller has read it and the transaction has not changed it.
     #[inline(never)]
     pub(super) fn lock_and_check(
         &self,
@@ -145,7 +146,12 @@ impl<V: Volume> Engine<V> {
         table: &Arc<Table>,
         key: &[u8],
         write: &Write,
+        unchanged: Option<&RowView>,
     ) -> Attempt<EntryWrites> {
+        // Each foreign key has an index, so this covers them too.
+        if table.checks.is_empty() && !table.indexes.iter().any(|index| write.may_change(index)) {
+            return Ok(EntryWrites::default());
+        }
         let may_change = |reference: &Reference| write.may_change(&table.indexes[reference.index]);
         let locks_parents =
             txn.needs_parent_locks(table) && table.references.iter().any(may_change);
@@ -159,7 +165,11 @@ impl<V: Volume> Engine<V> {
             false => None,
         };
         let Some(after) = after else {
-            return self.derive_entry_writes(txn, table, key, write);
+            let Some(row) = unchanged else {
+                return self.derive_entry_writes(txn, table, key, write);
+            };
+            let before = (Some(row.clone()), txn.has_drafted(table));
+            return self.derive_from(txn, table, (key, write), before, true, None);
         };
         let is_new =
             matches!(write, Write::Put { new: true, .. }) && txn.writes.get(table, key)?.is_none();

@@ -40,7 +40,7 @@ impl<V: Volume> Engine<V> {
         if txn.writes.get(table, key)?.is_some() {
             return self.delete_row(txn, table, key);
         }
-        self.buffer(txn, table, KeyBuf::from_slice(key), Write::Delete)
+        self.buffer(txn, table, KeyBuf::from_slice(key), Write::Delete, None)
             .map(|()| true)
     }
 }

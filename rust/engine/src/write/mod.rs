@@ -228,7 +228,7 @@ impl<V: Volume> Engine<V> {
             None if self.locked_row(txn, table, key)?.is_none() => return Ok(false),
             None => {}
         }
-        self.buffer(txn, table, KeyBuf::from_slice(key), Write::Delete)?;
+        self.buffer(txn, table, KeyBuf::from_slice(key), Write::Delete, None)?;
         Ok(true)
     }
 
@@ -278,7 +278,7 @@ impl<V: Volume> Engine<V> {
     ) -> Attempt<()> {
         txn.writes.note_infinity(values.iter());
         let row = buffered_row(table, &key, values, self.geometry.page_bytes)?;
-        self.buffer(txn, table, key, Write::Put { row, new })
+        self.buffer(txn, table, key, Write::Put { row, new }, None)
     }
 
     /// Buffers an update of a stored row, merging `changes` into the transaction's `earlier` changes to it.
@@ -293,6 +293,7 @@ impl<V: Volume> Engine<V> {
     ) -> Attempt<()> {
         txn.writes
             .note_infinity(changes.iter().map(|(_, value)| value));
+        let unchanged = earlier.is_empty().then_some(stored);
         let mut all = earlier;
         for (column, value) in changes {
             match all.iter_mut().find(|(earlier, _)| *earlier == column) {
@@ -325,18 +326,26 @@ impl<V: Volume> Engine<V> {
                 changes: all,
                 spill: columns,
             },
+            unchanged,
         )
     }
 
     #[inline(never)]
-    fn buffer(&self, txn: &mut Txn, table: &Arc<Table>, key: KeyBuf, write: Write) -> Attempt<()> {
+    fn buffer(
+        &self,
+        txn: &mut Txn,
+        table: &Arc<Table>,
+        key: KeyBuf,
+        write: Write,
+        unchanged: Option<&RowView>,
+    ) -> Attempt<()> {
         self.spill_if_full(txn)?;
         let limits = self.limits_of(txn);
         txn.writes.since.get_or_insert_with(|| self.published());
         if !table.has_indexes_or_constraints() {
             return Ok(txn.writes.put(table, key, write, limits)?);
         }
-        let entries = self.lock_and_check(txn, table, &key, &write)?;
+        let entries = self.lock_and_check(txn, table, &key, &write, unchanged)?;
         txn.writes
             .check_change_fits(table, &key, &write, &entries, limits)?;
         txn.writes.put(table, key, write, limits)?;
