@@ -195,6 +195,22 @@ fn only_writers_of_its_pages_wait() {
 }
 
 #[test]
+fn a_table_in_which_it_changes_few_rows_stays_open() {
+    let fixture = Fixture::new();
+    let (log, mut model) = fixture.filled("log", &indexed(true), 3);
+    let (table, _) = fixture.filled("t", &indexed(false), 0);
+    let mut txn = fixture.write(&table, &set(0..300, |id| id)).unwrap();
+    (fixture.db)
+        .run(|engine| engine.insert(&mut txn, &log, row(3, 3)))
+        .unwrap();
+    fixture.step_past_upload(&mut txn);
+    assert!(fixture.commits(&log, &[(4, Some(4))]));
+    assert!(fixture.finish(&mut txn).unwrap());
+    apply(&mut model, &set(3..5, |id| id));
+    fixture.assert_has(&log, &model);
+}
+
+#[test]
 fn an_append_waits_even_if_it_leaves_the_claimed_leaf_unchanged() {
     // For one of these sizes, the last leaf is full.
     for rows in 100..130 {

@@ -53,8 +53,8 @@ impl SpilledClaims {
 
     /// Begins claims that last as long as `holder`, and returns their id, which is never 0.
     ///
-    /// Waits for any spilled commit that writes one of `tables`, or one that a foreign key has `related` to them. A
-    /// commit therefore never waits for another while it has claims, and no deadlock can arise.
+    /// Waits for any spilled commit that writes one of `tables`, or one that a foreign key has `related` to them. Two
+    /// commits therefore never claim the same page.
     pub fn begin(
         &mut self,
         holder: &Arc<Upload>,

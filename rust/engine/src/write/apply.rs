@@ -19,7 +19,7 @@ use crate::storage::btree::{Found, Pages};
 use crate::storage::edit::Edit;
 use crate::storage::overflow::{Chains, var_bytes};
 use crate::txn::changed_keys::ChangedKeys;
-use crate::txn::{Isolation, Row, Txn, Write};
+use crate::txn::{Isolation, Row, Txn, Write, Writes};
 use crate::write::publish::Published;
 
 /// The newest definitions of the tables that a transaction has written.
@@ -30,14 +30,15 @@ impl<V: Volume> Engine<V> {
     pub(crate) fn apply_writes(
         &self,
         edit: &mut Edit<'_>,
-        (txn, chains): (&Txn, &mut Chains),
+        txn: &Txn,
+        (writes, chains): (&Writes, &mut Chains),
         heads: &Definitions,
         published: &Published,
     ) -> Attempt<ChangedKeys> {
         edit.require_number(txn)?;
-        let (writes, since) = (&txn.writes, txn.loads_since());
+        let since = txn.loads_since();
         let mut noted = ChangedKeys::default();
-        let mut derived = IndexChanges::for_drafts(&writes.drafts);
+        let mut derived = IndexChanges::for_drafts(&txn.writes.drafts);
         let mut changes = writes.iter();
         // Allow the change log three times the transaction limit, because an update logs two whole row images,
         // including unchanged columns.
@@ -88,7 +89,7 @@ impl<V: Volume> Engine<V> {
         }
         applied?;
         if let Some(number) = txn.number {
-            edit.record_writer(txn, number)?;
+            edit.record_writer(txn, writes, number)?;
         }
         Ok(noted)
     }

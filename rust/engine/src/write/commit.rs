@@ -155,7 +155,7 @@ impl<V: Volume> Engine<V> {
         let txn = request.txn;
         self.commit_with(concurrency_of(txn), request, |edit, conflicts, heads| {
             let published = self.commit_drafts(edit, (txn, chains), conflicts, heads)?;
-            let keys = self.apply_writes(edit, (txn, chains), heads, &published)?;
+            let keys = self.apply_writes(edit, txn, (&txn.writes, chains), heads, &published)?;
             Ok((keys, published))
         })
     }

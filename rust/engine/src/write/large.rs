@@ -105,8 +105,13 @@ impl<V: Volume> Engine<V> {
         edit.work.detach(&claimant);
         // These definitions stay valid without the commit lock, because schema changes wait for the large commit.
         let heads = self.latest_definitions(&txn.writes, edit.at)?;
-        let mut keys =
-            self.apply_writes(&mut edit, (txn, chains), &heads, &Published::default())?;
+        let mut keys = self.apply_writes(
+            &mut edit,
+            txn,
+            (&txn.writes, chains),
+            &heads,
+            &Published::default(),
+        )?;
         let mut built = edit.work.suspend()?;
         keys.index_if_many(self.config.large_changes);
         let volume = (&self.geometry, self.volume.origin());

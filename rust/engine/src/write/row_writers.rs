@@ -28,7 +28,7 @@ use crate::storage::edit::Edit;
 use crate::storage::effects::WriterTables;
 use crate::storage::overflow::Chains;
 use crate::sync::atomic::Ordering;
-use crate::txn::{Snapshot, Txn, Write};
+use crate::txn::{Snapshot, Txn, Write, Writes};
 
 /// The labels of a writer table's annotations: its shared number, and the last LSN before the tracking began.
 const SHARED_NUMBER: &str = "shared number";
@@ -224,12 +224,12 @@ impl Edit<'_> {
     }
 
     /// Records the transaction as the writer of its rows in tracked tables.
-    pub(super) fn record_writer(&mut self, txn: &Txn, number: i64) -> Attempt<()> {
-        for table in txn.writes.tables() {
+    pub(super) fn record_writer(&mut self, txn: &Txn, writes: &Writes, number: i64) -> Attempt<()> {
+        for table in writes.tables() {
             let Some(writers) = self.writers_of(table.id) else {
                 continue;
             };
-            let rows = || txn.writes.of(table.id);
+            let rows = || writes.of(table.id);
             let recorded =
                 rows().try_for_each(|(key, write)| self.record_row(&writers, key, write, number));
             if let Err(Stop::NeedPage { .. }) = recorded {

@@ -18,6 +18,7 @@ mod entries;
 mod pages;
 mod plan;
 mod rows;
+mod side_writes;
 mod staging;
 
 use std::collections::BTreeMap;
@@ -37,8 +38,8 @@ use crate::engine::upload::Upload;
 use crate::error::{Attempt, EngineError, Stop};
 use crate::schema::table::Table;
 use crate::spill::Sorter;
-use crate::txn::changed_keys::ChangedKeys;
-use crate::txn::{Commit, Txn};
+use crate::storage::overflow::Chains;
+use crate::txn::{Commit, Txn, Writes};
 use crate::write::commit::{Request, concurrency_of};
 
 /// The most bytes of changes that are read ahead for a batch.
@@ -56,6 +57,9 @@ struct Building {
     /// The position of the current table in the plan.
     target: usize,
     pages: PrivatePages,
+    /// The changes that the last MTR applies itself, and its progress through their long values.
+    side_writes: Writes,
+    chains: Chains,
     checks: CheckList,
     /// The row images for the change log.
     spools: RowSpools,
@@ -115,8 +119,9 @@ impl<V: Volume> Engine<V> {
         };
         let is_resumable = match &stop {
             Stop::Failed(EngineError::Volume(Refused::BackPressure { .. })) => true,
-            // Waiting with claims could deadlock.
-            Stop::Failed(_) | Stop::WaitSpilledCommit(_) => false,
+            Stop::Failed(_) => false,
+            // Only the younger of two commits keeps its claims while it waits, so they cannot deadlock.
+            Stop::WaitSpilledCommit(other) if *other > commit.building.pages.claims => false,
             _ => !matches!(commit.phase, Phase::Abandoned),
         };
         if is_resumable {
@@ -127,13 +132,17 @@ impl<V: Volume> Engine<V> {
 
     fn begin_spilled(&self, txn: &mut Txn, now_us: i64) -> Attempt<SpilledCommit> {
         let plan = self.plan_now(txn, now_us)?;
-        let upload = Arc::new(Upload::new(self.spill_space()?, self.geometry));
-        let related: Vec<_> = plan.related.values().map(|table| table.id).collect();
-        let claims = (self.committing.lock().spilled).begin(&upload, plan.tables(), &related)?;
         self.spill_writes(txn)?;
+        let side_writes = side_writes::pick(txn, &plan, self.window_bytes() / 8)?;
+        let plan = plan.without(&side_writes);
+        let upload = Arc::new(Upload::new(self.spill_space()?, self.geometry));
+        let (tables, related) = (plan.tables(), plan.related_tables());
+        let claims = (self.committing.lock().spilled).begin(&upload, tables, &related)?;
         let mut building = Building {
             plan,
             target: 0,
+            side_writes,
+            chains: Chains::default(),
             pages: PrivatePages::new(upload, claims, txn.branch),
             checks: CheckList::new(self.sorter()?),
             spools: RowSpools::default(),
@@ -154,16 +163,21 @@ impl<V: Volume> Engine<V> {
             return error.into();
         }
         commit.phase = Phase::Abandoned;
-        match self.plan_now(step.txn, step.now_us) {
+        let plan = self.plan_now(step.txn, step.now_us);
+        match plan.map(|plan| plan.without(&commit.building.side_writes)) {
             Ok(plan) if commit.building.plan.matches(&plan) => error.into(),
             Ok(_) => Stop::Yield,
             Err(stop) => stop,
         }
     }
 
+    fn window_bytes(&self) -> u64 {
+        self.config.tx_spill_bytes.min(WINDOW_BYTES_MAX)
+    }
+
     /// Runs one batch. Returns true instead if only the last MTR is left.
     fn build(&self, commit: &mut SpilledCommit, step: Step<'_>) -> Attempt<bool> {
-        let window = self.config.tx_spill_bytes.min(WINDOW_BYTES_MAX);
+        let window = self.window_bytes();
         loop {
             self.write_images(commit, step)?;
             let building = &mut commit.building;
@@ -256,16 +270,17 @@ impl<V: Volume> Engine<V> {
         let (txn, pages) = (request.txn, &building.pages);
         let committed = self.commit_with(concurrency_of(txn), request, |edit, conflicts, heads| {
             let (plan, published) = self.plan_in(edit, txn, conflicts, heads)?;
-            if !building.plan.matches(&plan) {
+            if !building.plan.matches(&plan.without(&building.side_writes)) {
                 *phase = Phase::Abandoned;
                 return Err(Stop::Yield);
             }
             edit.effects.footprint.claims = Some(pages.claims);
+            let side_writes = (&building.side_writes, &mut building.chains);
+            let mut keys = self.apply_writes(edit, txn, side_writes, heads, &published)?;
             edit.log_row_spools(&building.spools)?;
             edit.apply_deferred(pages.deferred.clone())?;
             edit.free_unread(&pages.freed)?;
             pages.upload.log_references(&mut edit.work);
-            let mut keys = ChangedKeys::default();
             for (&tree, &grown) in &building.changed {
                 skip_if_bug!(SpilledKeysNotNoted, keys.push_unlisted(tree));
                 edit.counted.extend((grown != 0).then_some((tree, grown)));

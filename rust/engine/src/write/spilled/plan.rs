@@ -16,8 +16,8 @@ use crate::schema::table::Table;
 use crate::storage::edit::Edit;
 use crate::storage::effects::Policy;
 use crate::storage::overflow::Chains;
-use crate::txn::Txn;
 use crate::txn::conflicts::Conflicts;
+use crate::txn::{Txn, Writes};
 use crate::write::apply::Definitions;
 use crate::write::commit::concurrency_of;
 use crate::write::publish::Published;
@@ -53,6 +53,12 @@ impl Target {
     }
 }
 
+/// The names of a table's parents and children.
+pub(super) fn related_names(table: &Table) -> impl Iterator<Item = &String> {
+    let parents = table.references.iter().map(|key| &key.def.parent);
+    parents.chain(&table.definition.referenced)
+}
+
 fn has_same_constraints(one: &Table, other: &Table) -> bool {
     one.objects().eq(other.objects())
         && one.definition.references == other.definition.references
@@ -71,8 +77,22 @@ impl Plan {
             && log(self) == log(later)
     }
 
+    /// Removes the tables of `side_writes` from the targets.
+    pub fn without(mut self, side_writes: &Writes) -> Plan {
+        self.targets
+            .retain(|it| side_writes.table(it.head.id).is_none());
+        self
+    }
+
     pub fn tables(&self) -> Vec<ObjectId> {
         self.targets.iter().map(|target| target.head.id).collect()
+    }
+
+    pub fn related_tables(&self) -> Vec<ObjectId> {
+        let names = self.targets.iter().flat_map(|it| related_names(&it.head));
+        names
+            .filter_map(|name| Some(self.related.get(name)?.id))
+            .collect()
     }
 }
 
@@ -112,8 +132,7 @@ impl<V: Volume> Engine<V> {
                 is_logged: edit.logs_rows_of(head),
                 writers: edit.writers_of(*id),
             });
-            let parents = head.references.iter().map(|key| &key.def.parent);
-            for name in parents.chain(&head.definition.referenced) {
+            for name in related_names(head) {
                 match self.committed_table(edit, &published, name) {
                     Ok(table) => drop(related.insert(name.clone(), table)),
                     // A missing table is an error only if a check needs it.
