@@ -29,7 +29,6 @@ SUPPORTED = """
 """.split()
 
 EXCLUDED = {
-    "materialized views are not supported": "materialized_views materialized_views_reflect_pk",
     "a constant default is stored as its value, so 3 + 5 is reflected as 8": "expression_server_defaults",
     "a foreign key cannot have a column twice": "repeated_column_foreign_keys repeated_remote_col_foreign_keys",
     "PostgreSQL does not have it either": """

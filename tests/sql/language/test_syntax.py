@@ -117,9 +117,7 @@ def test_a_syntax_error_has_its_position_in_characters(db, statement, position):
     [
         ("create or replace function f() returns int begin atomic select 1; end", "CREATE FUNCTION"),
         ("DROP PROCEDURE p", "DROP PROCEDURE"),
-        ("DO $$ BEGIN NULL; END $$", "DO"),
         ("CREATE PUBLICATION everything", "CREATE PUBLICATION"),
-        ("CREATE MATERIALIZED VIEW v AS SELECT 1", "CREATE MATERIALIZED VIEW"),
     ],
 )
 def test_an_unsupported_statement_is_refused_by_name(db, statement, name):

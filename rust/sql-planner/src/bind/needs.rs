@@ -153,7 +153,7 @@ impl Binder<'_> {
             let view = self.changed_view.as_ref();
             let is_read = compared.is_some()
                 || target.slots.iter().any(|slot| read.contains(slot))
-                || view.is_some_and(|view| view.is_read(&read));
+                || view.is_some_and(|view| view.is_read(&read) || view.is_read(&self.passed));
             self.security
                 .read_targets
                 .extend(is_read.then_some(target.slots[0]));

@@ -106,6 +106,16 @@ DELETE FROM invoked;
 ! 42501
 RESET ROLE;
 = RESET
+REVOKE SELECT ON own_cards FROM card_reader;
+= REVOKE
+SET ROLE card_reader;
+= SET
+UPDATE own_cards SET pin = 1;
+= UPDATE 1
+UPDATE own_cards SET pin = 1 RETURNING (SELECT id);
+! 42501
+RESET ROLE;
+= RESET
 DROP TABLE cards CASCADE;
 = DROP TABLE
 DROP ROLE card_reader;

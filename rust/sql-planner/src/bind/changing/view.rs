@@ -134,6 +134,10 @@ impl Binder<'_> {
         self.need(Guarded::Object(object.clone()), Privileges::SELECT);
         let Rows { plan, mut columns } = self.view_rows(object, view)?;
         set_base(&mut columns, object.oid);
+        // Only a select list of the statement itself makes it read these.
+        for column in &columns {
+            self.passed.remove(&column.slot);
+        }
         let flat = Flat::of(&plan)
             .filter(Flat::has_one_table)
             .ok_or_else(|| not_updatable(object))?;

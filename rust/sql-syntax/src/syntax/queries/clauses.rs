@@ -232,7 +232,7 @@ impl Edits<'_> {
         let Some(body) = self.level(view).find(|at| self.has(*at, "as")) else {
             return;
         };
-        // The parser needs a value for each option.
+        // The parser needs an expression as the value of each option.
         let with = (view..body)
             .find(|at| self.has(*at, "with"))
             .unwrap_or(body);
@@ -245,6 +245,8 @@ impl Edits<'_> {
                     at..at + 1,
                     [self.token(at).clone(), Token::Eq, word("TRUE")],
                 );
+            } else if self.has(at, "on") {
+                self.replace(at..at + 1, [word("TRUE")]);
             }
         }
         let end = self.check_option(view, body);
