@@ -89,7 +89,8 @@ def test_returned_rows_wait_in_a_file_and_do_not_delay_the_commit(db, session):
     [
         (f"UPDATE t SET v = 1 / (id - {ROWS})", "22012"),
         (
-            f"INSERT INTO t SELECT 1 + n % {ROWS} FROM generate_series(0, {ROWS}) n ON CONFLICT (id) DO UPDATE SET v = 0",
+            f"INSERT INTO t SELECT 1 + n % {ROWS} FROM generate_series(0, {ROWS}) n"
+            " ON CONFLICT (id) DO UPDATE SET v = 0",
             "21000",
         ),
     ],

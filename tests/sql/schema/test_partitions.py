@@ -7,7 +7,7 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 
 import aurora_engine as au
-from tests.support import size
+from tests.support import eventually, size
 
 SCHEMA = """
     CREATE TABLE jobs (queue text, id int, state int DEFAULT 0, PRIMARY KEY (queue, id)) PARTITION BY LIST (queue);
@@ -98,6 +98,16 @@ def test_workers_skip_the_jobs_of_each_other(db):
     with db.sql_session() as worker:
         worker.sql("BEGIN")
         assert [one.sql(take, ["mail"]).to_list() for one in (worker, db, db)] == [[(1,)], [(11,)], []]
+
+
+def test_an_update_follows_a_row_into_another_partition(db):
+    with ThreadPoolExecutor(1) as pool, db.sql_session() as mover:
+        run(mover, "BEGIN; UPDATE jobs SET id = 5 WHERE id = 11")
+        updating = pool.submit(db.sql, "UPDATE jobs SET state = state + 1")
+        assert eventually(lambda: not db.sql("SELECT id FROM jobs_old FOR UPDATE SKIP LOCKED").to_list())
+        mover.sql("COMMIT")
+        updating.result()
+    assert dict(db.sql("SELECT id, state FROM jobs").to_list()) == {1: 1, 2: 1, 5: 1}
 
 
 def test_partitions_are_added_beside_writers(db):

@@ -413,6 +413,13 @@ impl<V: Volume> Engine<V> {
 }
 
 impl Txn {
+    /// Notes that a row which the transaction deletes lives on under another key, or in another partition.
+    pub fn note_moved_row(&mut self, table: &Table) {
+        if !self.rekeyed.contains(&table.id) {
+            self.rekeyed.push(table.id);
+        }
+    }
+
     /// Whether the transaction has the table lock that it needs to lock keys of `tree` in `mode`. An index needs none,
     /// because locking the entry's row has already taken one.
     #[inline]

@@ -452,9 +452,7 @@ impl<V: Volume> Engine<V> {
                 *value = long_value(&self.view_of(&txn.point), table, column, *reference)?;
             }
         }
-        if !txn.rekeyed.contains(&table.id) {
-            txn.rekeyed.push(table.id);
-        }
+        txn.note_moved_row(table);
         self.delete_row(txn, table, key)?;
         self.insert(txn, table, values).map(|()| true)
     }

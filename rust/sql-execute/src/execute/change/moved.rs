@@ -43,11 +43,7 @@ impl<'p> Changer<'p> {
         let mut missed = std::mem::replace(&mut self.missed, new_queue());
         let newest = env.at_newest(|env| env.step(|_, txn| Ok(txn.hold_snapshot())))?;
         let mut candidates = new_queue();
-        let table = self.table.table();
-        if may_reread
-            && self.may_find_moved_rows()
-            && env.step(|engine, _| Ok(engine.may_have_moved_rows(table, first.at())))?
-        {
+        if may_reread && self.may_find_moved_rows() && self.may_have_moved_rows(env, first)? {
             env.advance_to(&newest)?;
             env.prepare_xmin()?;
             candidates = RowQueue::of_query(env, &change.source)?;
@@ -97,6 +93,16 @@ impl<'p> Changer<'p> {
             }
         }
         Ok(())
+    }
+
+    fn may_have_moved_rows(&self, env: &Env<'_, 'p>, since: &Snapshot) -> Result<bool> {
+        env.step(|engine, _| {
+            let leaves = self.target.routes.iter().flat_map(|of| &of.tree.leaves);
+            let mut tables = leaves
+                .map(|leaf| leaf.table.table())
+                .chain([self.table.table()]);
+            Ok(tables.any(|table| engine.may_have_moved_rows(table, since.at())))
+        })
     }
 
     /// A hidden key never changes, and a lookup of the key cannot find a row that has another one.

@@ -121,6 +121,10 @@ impl<'p> Changer<'p> {
             );
         }
         self.check_no_actions(env)?;
+        env.step(|_, txn| {
+            txn.note_moved_row(self.table.table());
+            Ok(())
+        })?;
         let old_slots = self.slots;
         self.is_moving_row = true;
         let moved = self.delete_and_insert(env, key, old);
