@@ -1,5 +1,6 @@
 //! All objects of a cluster in one state, and the indexes that find them. A copy shares everything with its original.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::mem::{Discriminant, discriminant};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -34,6 +35,17 @@ enum Key<'k> {
     RefersTo(u32),
     /// The stable id of the table that owns a sequence.
     OwnedBy(u64),
+    /// A database, and the [`last_word`] of a name that the body of a routine may call.
+    Calls(&'k str, String),
+}
+
+/// The last letters, digits and underscores of a text, in lower case. That is the same however a name is quoted or qualified.
+fn last_word(text: &str) -> String {
+    let mut words = text.rsplit(|letter: char| !letter.is_alphanumeric() && letter != '_');
+    words
+        .find(|word| !word.is_empty())
+        .unwrap_or_default()
+        .to_ascii_lowercase()
 }
 
 fn keys_of(object: &Object) -> impl Iterator<Item = u64> {
@@ -48,6 +60,11 @@ fn keys_of(object: &Object) -> impl Iterator<Item = u64> {
         ObjectBody::View(_) => {}
         ObjectBody::Sequence(_, owner) => keys.extend(owner.map(|(table, _)| Key::OwnedBy(table))),
         _ => keys.push(Key::NonRelation),
+    }
+    if let Some(routine) = object.as_routine() {
+        // The name in a call is followed by a parenthesis, or by a comment.
+        let pieces = routine.source.split(['(', '/', '-']);
+        keys.extend(pieces.map(|piece| Key::Calls(&name.database, last_word(piece))));
     }
     keys.extend(object.references().into_iter().map(Key::RefersTo));
     keys.into_iter().map(hash_of)
@@ -121,6 +138,28 @@ impl Objects {
     /// The same, after the object that has the OID.
     pub fn with_referring(&self, oid: u32) -> impl Iterator<Item = &Arc<Object>> {
         self.get(oid).into_iter().chain(self.referring(oid))
+    }
+
+    /// Some routines, and all that may call one of them, directly or not. Bodies are searched only for words.
+    pub fn with_possible_callers(&self, mut pending: Vec<Arc<Object>>) -> Vec<Arc<Object>> {
+        let (mut found, mut words) = (BTreeMap::new(), BTreeSet::new());
+        while let Some(callee) = pending.pop() {
+            let word = last_word(&callee.name.name);
+            if words.insert(word.clone()) {
+                pending.extend(
+                    self.listed(Key::Calls(&callee.name.database, word))
+                        .cloned(),
+                );
+            }
+            if found.insert(callee.oid, self.get(callee.oid)).is_none() {
+                pending.extend(
+                    self.referring(callee.oid)
+                        .filter(|of| of.as_routine().is_some())
+                        .cloned(),
+                );
+            }
+        }
+        found.into_values().flatten().cloned().collect()
     }
 
     /// The sequences that the columns of a table own.

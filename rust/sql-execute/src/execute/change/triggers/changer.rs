@@ -207,8 +207,9 @@ impl<'p> Changer<'p> {
             if let Some(old) = old {
                 restore(env.slots, self.slots, old);
             }
-            let is_stored = event != Insert && self.table.view.is_none();
-            let key = if is_stored {
+            let is_volatile = events.has_volatile_before_row(operation);
+            let may_be_changed = is_volatile && event != Insert && self.table.view.is_none();
+            let key = if may_be_changed {
                 key_in_slots(env, self.table, self.slots)?
             } else {
                 None
@@ -220,10 +221,10 @@ impl<'p> Changer<'p> {
             };
             // The statement's view shows the row as it was before the triggers of earlier rows. ON CONFLICT has read a newer one.
             let before = match self.change.kind {
-                ChangeKind::Insert { .. } if is_stored => env.at_newest(|_| own_change())?,
+                ChangeKind::Insert { .. } if may_be_changed => env.at_newest(|_| own_change())?,
                 _ => own_change()?,
             };
-            let goes_on = env.at_newest(|_| {
+            let mut fire = || {
                 let goes_on = match event {
                     Delete => events.before_row(firing, operation, Some(&row), None)?,
                     _ => events.before_row(firing, operation, old, Some(&mut row))?,
@@ -232,7 +233,12 @@ impl<'p> Changer<'p> {
                     true => Err(changed_by_trigger(event)),
                     false => Ok(goes_on),
                 }
-            })?;
+            };
+            let goes_on = if is_volatile {
+                env.at_newest(|_| fire())?
+            } else {
+                fire()?
+            };
             self.slots
                 .iter()
                 .zip(row)

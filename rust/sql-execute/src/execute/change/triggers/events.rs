@@ -236,6 +236,13 @@ impl Events {
             .is_some()
     }
 
+    /// Whether a BEFORE ROW trigger may write, and sees the writes of its statement.
+    pub(super) fn has_volatile_before_row(&self, operation: usize) -> bool {
+        let of = &self.operations[operation];
+        of.triggers(false, true)
+            .any(|index| of.set.all[index].is_volatile())
+    }
+
     /// Fires the BEFORE or INSTEAD OF triggers of a row, which may change the new one. Returns false if one skips it.
     pub(super) fn before_row(
         &self,

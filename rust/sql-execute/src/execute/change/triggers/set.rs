@@ -3,7 +3,9 @@
 use std::cell::RefCell;
 use std::sync::Arc;
 
-use aurora_datum::{CompositeField, Datum, Definition, Record, Result, SqlState, Type, UserType};
+use aurora_datum::{
+    CompositeField, Datum, Definition, Record, Result, SqlState, Type, UserType, Volatility,
+};
 
 use super::{Firing, TriggerSupport};
 use crate::catalog::{
@@ -77,6 +79,12 @@ fn fields(image: &Datum) -> &[Datum] {
 }
 
 impl Ready {
+    pub fn is_volatile(&self) -> bool {
+        self.call
+            .as_ref()
+            .is_some_and(|call| call.routine().volatility == Volatility::Volatile)
+    }
+
     /// Whether it fires in this session for an event that assigns the `updated` columns.
     pub fn applies(&self, firing: Firing<'_>, event: TriggerEvent, updated: &[String]) -> bool {
         let is_enabled = match self.trigger.mode {

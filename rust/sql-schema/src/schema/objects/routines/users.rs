@@ -5,8 +5,8 @@ use aurora_datum::{Result, Volatility};
 use crate::catalog::{Guarded, Object};
 use crate::schema::Ddl;
 use crate::schema::objects::dependents::{Item, expressions_with, tables, types_that, views_where};
+use crate::syntax::Privileges;
 use crate::syntax::routines::marked_routines;
-use crate::syntax::{ObjectKind, Privileges};
 use crate::system::Directory;
 
 /// The routines that name the type, the relation or the routine with an OID.
@@ -70,10 +70,11 @@ impl Ddl<'_> {
             return Ok(());
         }
         let (objects, inventory) = (self.objects()?, self.inventory()?);
-        for caller in objects
-            .of_kind(ObjectKind::Function)
-            .filter(|_| !object.name.is_temporary())
-        {
+        let versions = [&before, &objects]
+            .into_iter()
+            .filter_map(|of| of.get(object.oid));
+        let callers = objects.with_possible_callers(versions.cloned().collect());
+        for caller in callers.iter().filter(|_| !object.name.is_temporary()) {
             // Only SQL tests a domain whose function is not immutable, so no table has a copy of that.
             let is_copied = [Some(caller), before.get(caller.oid)]
                 .into_iter()
