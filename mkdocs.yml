@@ -67,7 +67,9 @@ nav:
       - reference/sql.md
       - reference/sql/differences.md
       - reference/sql/roles.md
+      - reference/sql/row-security.md
       - reference/sql/functions.md
+      - reference/sql/routines.md
       - reference/sql/extensions.md
       - reference/sql/changes.md
       - reference/sql/types.md
@@ -146,6 +148,7 @@ nav:
           - design/planner.md
           - design/sql-execution.md
           - design/sql-catalog.md
+          - design/calls-and-policies.md
           - design/sql-sessions.md
   - Contributing:
       - contributing/development.md

@@ -103,7 +103,6 @@ def test_what_is_not_enforced_is_refused(db):
     statements = [
         "CREATE ROLE x REPLICATION",
         f"CREATE ROLE x PASSWORD 'md5{'0' * 32}'",
-        "GRANT SELECT (n) ON t TO ann",
         "GRANT EXECUTE ON FUNCTION now TO ann",
         "GRANT USAGE ON TYPE text TO ann",
     ]

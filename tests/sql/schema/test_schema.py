@@ -227,7 +227,6 @@ def test_columns_are_widened_in_place(db):
         "CREATE TABLE u (a point)",
         "CREATE TABLE u (a text CHECK (a = current_schema))",
         "CREATE INDEX ON t USING gin (s)",
-        "ALTER TABLE t ENABLE ROW LEVEL SECURITY",
     ],
 )
 def test_what_is_not_supported_is_refused(db, statement):

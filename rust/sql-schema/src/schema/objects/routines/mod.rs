@@ -160,8 +160,10 @@ impl Ddl<'_> {
         let mut all = objects.routines(self.path(), &signature.name)?;
         if let Some(last) = signature.name.last()
             && all.is_empty()
-            && signature.name.len() == 2
-            && is_system_schema(&signature.name[0])
+            && match &signature.name[..] {
+                [schema, _] => is_system_schema(schema),
+                _ => signature.parameters.is_none(),
+            }
             && !aurora_datum::overloads(last).is_empty()
         {
             return Err(Error::unsupported("changing a built-in function"));
