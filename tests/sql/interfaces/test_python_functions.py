@@ -8,6 +8,7 @@ import pyarrow.compute as pc
 import pytest
 
 import aurora_engine as au
+from aurora_engine.exceptions import CheckViolation, DuplicateKey
 from tests.sql.statements import run, state
 
 
@@ -128,9 +129,9 @@ def test_python_writes_compute_stored_functions_after_a_restart(tmp_path):
         )
     with au.open(tmp_path) as db:
         db.insert_many("t", [{"id": 1}])
-        with pytest.raises(au.DuplicateKey):
+        with pytest.raises(DuplicateKey):
             db.insert_many("t", [{"id": 2, "a": "X"}])
-        with pytest.raises(au.CheckViolation):
+        with pytest.raises(CheckViolation):
             db.insert_many("t", [{"id": 2, "a": "NO"}])
         run(db, "CREATE OR REPLACE FUNCTION tidy(text) " + body.format("$1 || '!'"))
         db.insert_many("t", [{"id": 2}])

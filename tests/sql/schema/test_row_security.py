@@ -3,6 +3,7 @@
 import pytest
 
 import aurora_engine as au
+from aurora_engine.exceptions import DuplicateKey
 from tests.sql.statements import run, state
 
 DENIED = "42501"
@@ -62,7 +63,7 @@ def test_a_grant_on_a_column_reaches_back_to_its_commit(db):
 
 def test_errors_and_statistics_show_no_values(db):
     ann = db.sql_session(user="ann")
-    with pytest.raises(au.DuplicateKey) as caught:
+    with pytest.raises(DuplicateKey) as caught:
         run(ann, "INSERT INTO notes VALUES (4, 'ann', 'secret')")
     assert "secret" not in f"{caught.value} {caught.value.details}"
     assert run(db, "ANALYZE notes", "SELECT 1 FROM pg_stats")
@@ -141,7 +142,7 @@ def test_a_copied_database_has_its_own_policies_and_functions(db):
             "ALTER TABLE t ENABLE ROW LEVEL SECURITY",
             "GRANT ALL ON t, shown TO ann",
         )
-    run(db, "CREATE DATABASE copied TEMPLATE model", "DROP DATABASE model")
+    run(db, "CREATE DATABASE draft TEMPLATE model", "DROP DATABASE model", "ALTER DATABASE draft RENAME TO copied")
     ann = db.sql_session(user="ann", database="copied")
     insert = "INSERT INTO t DEFAULT VALUES ON CONFLICT (same(n)) DO NOTHING RETURNING n"
     assert state(ann, insert) == DENIED

@@ -90,6 +90,12 @@ enum Step {
     },
 }
 
+fn stored_copies(objects: impl Iterator<Item = Object>) -> Vec<Object> {
+    let mut copies = Vec::from_iter(objects.map(|of| of.stored_copy()));
+    copies.sort_by_key(|of| of.oid);
+    copies
+}
+
 /// The declared types of the parameters that a call with so many arguments uses.
 fn parameters(function: &Function, count: usize) -> Vec<String> {
     let all = function.parameter_lists().last().unwrap_or_default();
@@ -137,10 +143,35 @@ impl Code {
         serde_json::to_string(self).unwrap_or_default()
     }
 
-    pub fn replace_types(&mut self, replace: &dyn Fn(Type) -> Type) {
-        for text in &mut self.types {
+    pub fn replace_types(
+        &mut self,
+        replace: &dyn Fn(Type) -> Type,
+        replace_copy: &dyn Fn(&Object) -> Object,
+    ) {
+        let retype = |text: &mut String| {
             if let Some((ty, modifier)) = declared_type(text) {
                 *text = type_declaration(replace(ty), modifier);
+            }
+        };
+        self.types.iter_mut().for_each(retype);
+        for (step, ..) in &mut self.steps {
+            if let Step::Routine {
+                oid,
+                parameters,
+                result,
+                columns,
+                objects,
+            } = step
+            {
+                parameters
+                    .iter_mut()
+                    .chain([result])
+                    .chain(columns.iter_mut().map(|of| &mut of.1))
+                    .for_each(retype);
+                if let Some(called) = objects.iter().find(|of| of.oid == *oid) {
+                    *oid = replace_copy(called).oid;
+                }
+                *objects = stored_copies(objects.iter().map(replace_copy));
             }
         }
     }
@@ -249,13 +280,13 @@ impl Step {
                     .iter()
                     .map(|of| (of.name.clone(), type_declaration(of.ty, of.modifier)))
                     .collect(),
-                objects: call
-                    .embedded
-                    .as_ref()?
-                    .all()
-                    .filter(|of| of.as_role().is_none())
-                    .map(|of| Object::clone(of))
-                    .collect(),
+                objects: stored_copies(
+                    call.embedded
+                        .as_ref()?
+                        .all()
+                        .filter(|of| of.as_role().is_none())
+                        .map(|of| Object::clone(of)),
+                ),
             },
             _ => return None,
         })

@@ -14,7 +14,7 @@ use aurora_scan::expr::{DEPTH_MAX, Expr as Stored, SqlCall};
 
 pub use routine::install_sql_calls;
 
-use crate::catalog::SqlColumn;
+use crate::catalog::{Object, SqlColumn};
 use crate::execute::display_alone;
 use crate::lower::lower;
 use crate::plan::{Expr, ExprKind, KeyRule, Slot};
@@ -246,18 +246,25 @@ impl KeyForm {
     }
 }
 
-/// The same expression with other versions of the types in its calls.
-pub fn with_types(expr: &Stored, replace: &dyn Fn(Type) -> Type) -> Stored {
+/// The same expression with other versions of the types in its calls, and of the objects that those hold copies of.
+pub fn with_types(
+    expr: &Stored,
+    replace: &dyn Fn(Type) -> Type,
+    replace_copy: &dyn Fn(&Object) -> Object,
+) -> Stored {
     let retyped = |part: &Stored| {
         let Stored::Sql(call, arguments) = part else {
             return None;
         };
         let mut code = Code::parse(&call.code)?;
-        code.replace_types(replace);
+        code.replace_types(replace, replace_copy);
         let call = SqlCall::new(code.text(), call.text.clone(), call.result, call.is_key);
         Some(Stored::Sql(
             Arc::new(call),
-            arguments.iter().map(|of| with_types(of, replace)).collect(),
+            arguments
+                .iter()
+                .map(|of| with_types(of, replace, replace_copy))
+                .collect(),
         ))
     };
     let Ok(expr) = expr.replace::<Infallible>(&mut |part| Ok(retyped(part)));

@@ -230,3 +230,42 @@ DROP ROLE r_caller;
 SELECT to_regproc('early');
 : to_regproc regproc
 | NULL
+-- A view follows the columns of the table whose rows a function returns.
+CREATE TABLE staff AS SELECT 1 AS spare, 2 AS grade, 3 AS room;
+= SELECT 1
+CREATE FUNCTION all_staff() RETURNS SETOF staff LANGUAGE sql AS 'TABLE staff';
+= CREATE FUNCTION
+CREATE VIEW grades AS SELECT b, room FROM all_staff() s (a, b);
+= CREATE VIEW
+ALTER TABLE staff DROP grade;
+! 2BP01
+ALTER TABLE staff DROP spare;
+= ALTER TABLE
+ALTER TABLE staff RENAME room TO office;
+= ALTER TABLE
+TABLE grades;
+: b integer | room integer
+| 2 | 3
+-- An index follows the schema and the types of its function.
+CREATE SCHEMA kit;
+= CREATE SCHEMA
+CREATE TYPE tone AS ENUM ('low');
+= CREATE TYPE
+CREATE FUNCTION kit.initial(t tone) RETURNS text IMMUTABLE LANGUAGE plpgsql AS 'BEGIN RETURN left(t::text, 1); END';
+= CREATE FUNCTION
+CREATE TABLE tones (t tone);
+= CREATE TABLE
+CREATE UNIQUE INDEX ON tones (kit.initial(t));
+= CREATE INDEX
+ALTER TYPE tone ADD VALUE 'loud' BEFORE 'low';
+= ALTER TYPE
+INSERT INTO tones VALUES ('loud'), ('low') ON CONFLICT (kit.initial(t)) DO NOTHING RETURNING t::text;
+: t text
+| loud
+= INSERT 0 1
+ALTER SCHEMA kit RENAME TO tools;
+= ALTER SCHEMA
+INSERT INTO tones VALUES ('low') ON CONFLICT (tools.initial(t)) DO NOTHING;
+= INSERT 0 0
+DROP FUNCTION IF EXISTS uuid_generate_v4;
+= DROP FUNCTION

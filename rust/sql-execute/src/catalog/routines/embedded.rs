@@ -9,11 +9,17 @@ use std::sync::Arc;
 
 use aurora_datum::Extension;
 
-use crate::catalog::names::{PUBLIC, SearchPath};
+use crate::catalog::names::{DEFAULT_DATABASE, FullName, PUBLIC, SearchPath};
 use crate::catalog::{Object, Objects};
 use crate::syntax::routines::all_names;
 
 impl Object {
+    /// The object as a stored call holds it. All copies are in one database, so that they stay equal when theirs is renamed.
+    pub fn stored_copy(&self) -> Object {
+        let name = FullName::new(DEFAULT_DATABASE, &self.name.schema, &self.name.name);
+        Object::new(self.oid, name, self.body.clone())
+    }
+
     /// Where a function finds names if no session calls it.
     pub fn embedded_path(&self) -> SearchPath {
         let path = SearchPath {

@@ -23,7 +23,7 @@ pub(super) struct Instance {
     pub arguments: Vec<Expr>,
 }
 
-fn row_oid(table: &Table) -> u32 {
+pub(super) fn row_oid(table: &Table) -> u32 {
     hashed_oid(table, "table", "")
 }
 

@@ -3,11 +3,11 @@
 use aurora_datum::{CompositeField, Implied, Resolved, Result, SqlState, Type};
 use sqlparser::ast;
 
-use super::instance::Instance;
+use super::instance::{Instance, row_oid};
 use crate::bind::from::{Source, aliased};
 use crate::bind::scope::{Clause, Column};
 use crate::bind::{Binder, Rows, syntax_error};
-use crate::catalog::RoutineKind;
+use crate::catalog::{FullName, RoutineKind, Use, Used, UsedColumn};
 use crate::error::fail;
 use crate::plan::{Expr, Plan, RoutineCall, SetCall};
 use crate::syntax::{name_of, name_parts};
@@ -69,6 +69,7 @@ impl Binder<'_> {
             ..Column::new(own_name, slot, value.ty)
         };
         let (mut columns, computed) = self.columns_of_fields(&whole, &fields);
+        self.follow_table_columns(&name, whole.ty, &mut columns)?;
         columns.extend(fields.is_empty().then_some(whole));
         let ordinality = with_ordinality.then(|| self.new_slot("ordinality"));
         columns.extend(ordinality.map(|slot| Column::new("ordinality", slot, Type::Int8)));
@@ -81,6 +82,60 @@ impl Binder<'_> {
         let mut source = aliased(Rows::new(plan, columns), name, alias.as_ref())?;
         source.scope.relations[0].is_scalar = fields.is_empty();
         Ok(Some(source))
+    }
+
+    /// A view over a function that returns the rows of a table depends on that table's columns, as if it read the table.
+    fn follow_table_columns(
+        &mut self,
+        function: &str,
+        ty: Type,
+        columns: &mut Vec<Column>,
+    ) -> Result<()> {
+        let tables = self.assumed.iter().filter_map(|of| of.1.as_ref());
+        let Some(table) = tables
+            .rev()
+            .find(|of| ty.is_row_type() && row_oid(of) == ty.oid())
+            .cloned()
+        else {
+            return Ok(());
+        };
+        let id = |column: &Column| {
+            Some(
+                table
+                    .schema
+                    .columns()
+                    .iter()
+                    .find(|of| of.name == column.name)?
+                    .id,
+            )
+        };
+        let ids = Vec::from_iter(columns.iter().filter_map(id));
+        // No relation can be written with an empty schema.
+        let (written, target) = (
+            vec![String::new(), function.to_owned()],
+            Used::Table(table.stable_id().0),
+        );
+        if let Some(used) = self
+            .recorded(&written, false)
+            .filter(|of| of.target == target)
+        {
+            *columns = self.recorded_columns(&used, target, columns, &ids)?;
+        } else if self.views.is_empty() && self.keeps_text {
+            let known = columns.iter().zip(ids).map(|(of, id)| UsedColumn {
+                name: of.name.clone(),
+                id,
+                is_read: false,
+            });
+            let used = Use {
+                written,
+                name: FullName::of_stored(&table.name),
+                target,
+                columns: known.collect(),
+            };
+            self.uses
+                .push((used, columns.iter().map(|of| of.slot).collect()));
+        }
+        Ok(())
     }
 
     /// Takes the columns of a function that returns `record` out of its alias.

@@ -4,7 +4,7 @@ use aurora_datum::{Body, Error, Result, SqlState, Type, Volatility};
 use aurora_engine::{IndexOn, TableSpec};
 use aurora_scan::expr::{ColumnName, Expr as Stored};
 
-use crate::catalog::{Objects, SqlColumn};
+use crate::catalog::{Object, Objects, SqlColumn};
 use crate::error::fail;
 use crate::execute::{evaluate_constant, session_functions};
 use crate::plan::{Expr, ExprKind};
@@ -169,12 +169,27 @@ impl Ddl<'_> {
 
 /// Gives the SQL calls of a table the present versions of their user-defined types.
 pub(in crate::schema) fn refresh_types(spec: &mut TableSpec, objects: &Objects) {
-    replace_types(spec, &|ty| objects.type_with(ty.oid()).unwrap_or(ty));
+    // A new version of a function needs its indexes rebuilt, so that copy stays.
+    let present = |old: &Object| {
+        objects
+            .get(old.oid)
+            .filter(|of| of.as_routine().is_none())
+            .map_or_else(|| old.clone(), |of| Object::clone(of))
+    };
+    replace_types(
+        spec,
+        &|ty| objects.type_with(ty.oid()).unwrap_or(ty),
+        &present,
+    );
 }
 
 /// Replaces the types in the SQL calls of a table.
-pub(in crate::schema) fn replace_types(spec: &mut TableSpec, replace: &dyn Fn(Type) -> Type) {
-    let refresh = |expr: &mut Stored| *expr = with_types(expr, replace);
+pub(in crate::schema) fn replace_types(
+    spec: &mut TableSpec,
+    replace: &dyn Fn(Type) -> Type,
+    replace_copy: &dyn Fn(&Object) -> Object,
+) {
+    let refresh = |expr: &mut Stored| *expr = with_types(expr, replace, replace_copy);
     spec.checks
         .iter_mut()
         .for_each(|check| refresh(&mut check.condition));

@@ -148,6 +148,9 @@ impl Ddl<'_> {
                 .filter(|object| is_within(&object.name)),
         );
         let mut numbers = Renumbering::default();
+        numbers
+            .oids
+            .extend(objects.schema(to, "").map(|of| (template.oid, of.oid)));
         for object in &contents {
             numbers.oids.insert(object.oid, self.new_oid(&object.name)?);
         }

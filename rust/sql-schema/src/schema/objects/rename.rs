@@ -32,7 +32,8 @@ impl Ddl<'_> {
                     self.rename_container(&object.name, &FullName::new(to, "", ""))
                 }
                 ObjectBody::Schema => {
-                    self.rename_container(&object.name, &self.path().name(to, ""))
+                    self.rename_container(&object.name, &self.path().name(to, ""))?;
+                    self.refresh_copies(object, &*self.objects()?)
                 }
                 _ => self.move_object(object, object.name.sibling(to)),
             },

@@ -105,7 +105,7 @@ impl Renumbering {
 
     /// Changes the types and collations of a table.
     pub fn spec(&self, spec: &mut TableSpec) {
-        replace_types(spec, &|ty| self.ty(ty));
+        replace_types(spec, &|ty| self.ty(ty), &|of| self.object(of));
         for (_, column) in &mut spec.declarations {
             self.declaration(&mut column.sql_type);
             self.declaration(&mut column.collation);

@@ -162,7 +162,10 @@ impl Ddl<'_> {
             && all.is_empty()
             && match &signature.name[..] {
                 [schema, _] => is_system_schema(schema),
-                _ => signature.parameters.is_none(),
+                _ => {
+                    signature.parameters.is_none()
+                        && aurora_datum::Extension::needed_for(last).is_none()
+                }
             }
             && !aurora_datum::overloads(last).is_empty()
         {

@@ -2,7 +2,7 @@
 
 use aurora_datum::{Result, Volatility};
 
-use crate::catalog::{Guarded, Object};
+use crate::catalog::{Guarded, Object, Objects};
 use crate::schema::Ddl;
 use crate::schema::objects::dependents::{Item, expressions_with, tables, types_that, views_where};
 use crate::syntax::Privileges;
@@ -57,8 +57,7 @@ impl Ddl<'_> {
         Ok(())
     }
 
-    /// Stores a new version of a routine. Checks, indexes and generated columns hold copies of the functions that they call,
-    /// so they are declared again.
+    /// Stores a new version of a routine.
     pub(super) fn store_routine(&self, object: &Object) -> Result<()> {
         let before = self.objects()?;
         self.store(object)?;
@@ -69,11 +68,29 @@ impl Ddl<'_> {
         {
             return Ok(());
         }
+        self.refresh_copies(object, &before)
+    }
+
+    /// Declares the checks, indexes and generated columns again whose stored calls hold a copy of a changed object.
+    pub(in crate::schema) fn refresh_copies(
+        &self,
+        object: &Object,
+        before: &Objects,
+    ) -> Result<()> {
         let (objects, inventory) = (self.objects()?, self.inventory()?);
-        let versions = [&before, &objects]
+        let versions = [before, &*objects]
             .into_iter()
             .filter_map(|of| of.get(object.oid));
-        let callers = objects.with_possible_callers(versions.cloned().collect());
+        let is_schema = object.kind() == crate::syntax::ObjectKind::Schema;
+        let contents = objects
+            .get(object.oid)
+            .filter(|_| is_schema)
+            .into_iter()
+            .flat_map(|of| objects.within(&of.name.database, &of.name.schema));
+        let changed = versions
+            .chain(contents)
+            .filter(|of| of.as_routine().is_some());
+        let callers = objects.with_possible_callers(changed.cloned().collect());
         for caller in callers.iter().filter(|_| !object.name.is_temporary()) {
             // Only SQL tests a domain whose function is not immutable, so no table has a copy of that.
             let is_copied = [Some(caller), before.get(caller.oid)]
