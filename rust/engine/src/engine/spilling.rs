@@ -118,7 +118,7 @@ impl<V: Volume> Engine<V> {
 
     /// Moves all changes that are in memory to the runs.
     #[inline(never)]
-    pub(crate) fn spill_writes(&self, txn: &mut Txn) -> Result<(), EngineError> {
+    pub fn spill_writes(&self, txn: &mut Txn) -> Result<(), EngineError> {
         txn.writes.spill(&|| self.spill_space())
     }
 }

@@ -13,12 +13,12 @@
 //! ```
 //! The follower keeps its runs until it knows the outcome. After a failover it sends them again from the start.
 
-use aurora_page::{KeyBuf, ObjectId};
+use aurora_page::ObjectId;
 use serde::{Deserialize, Serialize};
 
 use crate::error::EngineError;
 use crate::remote::write_set::{ListedTable, RowChange, RowWrite, TableRef};
-use crate::txn::Txn;
+use crate::txn::{Txn, WriteCursor};
 
 /// A batch ends with the row that exceeds this many bytes. The follower applies no feed while it reads a batch.
 const BATCH_BYTES: u64 = 256 << 10;
@@ -37,9 +37,9 @@ impl RowBatch {
     }
 }
 
-/// A position in a transaction's rows: the table and key of the first row that was not sent. `None` is the start.
+/// A position in a transaction's rows: the current table, and its rows that were not sent. `None` is the start.
 #[derive(Default)]
-pub(super) struct RowStream(Option<(ObjectId, KeyBuf)>);
+pub(super) struct RowStream(Option<(ObjectId, Box<WriteCursor>)>);
 
 impl RowStream {
     /// Reads the next batch. It is no larger than the spill threshold `spill_bytes`, apart from its last row.
@@ -49,19 +49,21 @@ impl RowStream {
         unsent.sort_unstable_by_key(|table| table.id);
         let (mut tables, mut bytes) = (Vec::new(), 0);
         for table in unsent {
-            let from = self.0.take().map(|(_, key)| key).unwrap_or_default();
-            let (mut cursor, mut rows) = (txn.writes.cursor(table.id, &from)?, Vec::new());
-            while let Some((key, write)) = cursor.next()? {
-                if bytes > BATCH_BYTES.min(spill_bytes) {
-                    self.0 = Some((table.id, key));
-                    break;
-                }
+            let mut cursor = match self.0.take() {
+                Some((_, open)) => open,
+                None => Box::new(txn.writes.cursor(table.id, &[])?),
+            };
+            let mut rows = Vec::new();
+            while bytes <= BATCH_BYTES.min(spill_bytes)
+                && let Some((key, write)) = cursor.next()?
+            {
                 let change = RowChange::of(write);
                 bytes += (size_of::<RowWrite>() + key.len() + change.bytes()) as u64;
                 rows.push(RowWrite { key, change });
             }
             tables.push((TableRef::of(table), rows));
-            if self.0.is_some() {
+            if cursor.peek().is_some() {
+                self.0 = Some((table.id, cursor));
                 break;
             }
         }

@@ -105,6 +105,12 @@ impl Transaction {
             if has_large_commit(&state) {
                 self.claim_commit_memory(waiter, &mut state)?;
             }
+            if matches!(&*state, State::Open(txn) if txn.is_spilled()) && self.db.is_member() {
+                // Otherwise the changes that are still in memory would be copied for the owner.
+                let (engine, txn) = (self.db.cluster()?.engine(), state.open(&self.db)?);
+                let spilled = waiter.block(|_| Ok(engine.spill_writes(txn)?));
+                spilled.inspect_err(|_| *state = State::Ended)?;
+            }
             if let Some(forwarded) = self.forward(&mut state, limit) {
                 return Ok(Submitted(Stage::Forwarded(Arc::new(forwarded))));
             }
