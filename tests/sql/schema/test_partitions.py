@@ -2,7 +2,7 @@
 
 import random
 import re
-from concurrent.futures import ThreadPoolExecutor
+from concurrent.futures import ThreadPoolExecutor, wait
 
 import pytest
 
@@ -108,6 +108,30 @@ def test_an_update_follows_a_row_into_another_partition(db):
         mover.sql("COMMIT")
         updating.result()
     assert dict(db.sql("SELECT id, state FROM jobs").to_list()) == {1: 1, 2: 1, 5: 1}
+
+
+@pytest.mark.parametrize("form", ["{}", "BEGIN; {}; COMMIT"])
+def test_a_writer_that_has_waited_sees_the_new_partitions(db, form):
+    with ThreadPoolExecutor(1) as pool, db.sql_session() as writer, db.sql_session() as owner:
+        run(owner, "BEGIN; ALTER TABLE jobs_mail DETACH PARTITION jobs_new")
+        owner.sql("CREATE TABLE jobs_newer PARTITION OF jobs_mail DEFAULT")
+        writing = pool.submit(run, writer, form.format("INSERT INTO jobs VALUES ('fax', 3), ('mail', 12)"))
+        wait([writing], timeout=0.2)
+        owner.sql("COMMIT")
+        writing.result()
+    assert places(db)[12] == "jobs_newer"
+
+
+def test_attaching_a_table_with_a_new_foreign_key_does_not_deadlock_with_a_writer(db):
+    run(db, "CREATE TABLE queues (name text PRIMARY KEY); INSERT INTO queues VALUES ('fax')")
+    db.sql("ALTER TABLE jobs_rest ADD FOREIGN KEY (queue) REFERENCES queues")
+    with ThreadPoolExecutor(1) as pool, db.sql_session() as writer, db.sql_session() as owner:
+        run(owner, "BEGIN; CREATE TABLE post (LIKE jobs); ALTER TABLE post ADD FOREIGN KEY (queue) REFERENCES queues")
+        writing = pool.submit(run, writer, "BEGIN; INSERT INTO jobs VALUES ('fax', 3); COMMIT")
+        wait([writing], timeout=0.2)
+        run(owner, "ALTER TABLE jobs ATTACH PARTITION post FOR VALUES IN ('post'); COMMIT")
+        writing.result()
+    assert places(db)[3] == "jobs_rest"
 
 
 def test_partitions_are_added_beside_writers(db):

@@ -34,6 +34,7 @@ impl Ddl<'_> {
         let parent = self.parent_name(table.name, &key.foreign_table)?;
         let other = (parent != table.name)
             .then(|| {
+                self.lock_likely_parents(table.columns, &parent)?;
                 self.lock_checked(&parent, |parent| {
                     refuse_materialized(parent, "reference")?;
                     self.require_on_columns(parent, Privileges::REFERENCES, Vec::new())

@@ -37,6 +37,9 @@ pub(in crate::execute) fn run_compound<'p>(env: &mut Env<'_, 'p>) -> Result<(u64
     // After a schema change the statement is planned again, which is possible only before its first write.
     for part in parts(run).filter(|part| part.target.table.view.is_none()) {
         env.step(|engine, txn| engine.begin_writing(txn, part.target.table.table()))?;
+        if let Some(routes) = &part.target.routes {
+            super::partitions::hold_levels(env, &routes.tree.root)?;
+        }
     }
 
     let outcome = env.holding_view(run_parts)?;

@@ -13,14 +13,25 @@ use crate::execute::env::Env;
 use crate::execute::evaluate_alone;
 use crate::execute::lock::key_in_slots;
 use crate::execute::rows::restore;
-use crate::plan::{ChangeKind, OnConflict, UniqueKey};
+use crate::plan::{ChangeKind, OnConflict, Partition, Partitioning, UniqueKey};
+
+/// Takes a writer's lock on a partitioned table, and on the partitioned tables below it.
+pub(super) fn hold_levels(env: &Env<'_, '_>, level: &Partitioning) -> Result<()> {
+    env.step(|engine, txn| engine.begin_writing(txn, level.table.table()))?;
+    for (_, partition) in &level.partitions {
+        if let Partition::Partitioned(below) = partition {
+            hold_levels(env, below)?;
+        }
+    }
+    Ok(())
+}
 
 impl<'p> Changer<'p> {
     /// Keeps the list of partitions and their columns from changing in the middle of the statement.
     #[inline]
     pub(super) fn hold_partitions(&self, env: &Env<'_, 'p>) -> Result<()> {
-        match self.target.routes {
-            Some(_) => env.step(|engine, txn| engine.begin_writing(txn, self.target.table.table())),
+        match &self.target.routes {
+            Some(routes) => hold_levels(env, &routes.tree.root),
             None => Ok(()),
         }
     }

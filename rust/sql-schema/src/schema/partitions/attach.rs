@@ -10,7 +10,7 @@ use crate::catalog::materialized::refuse_materialized;
 use crate::catalog::partitions::{
     BOUND, BOUND_CHECK, GENERATION, Member, MemberKind, PARENT, bound_note, parent_id,
 };
-use crate::catalog::{SqlTable, constraint_name, short_name, visible_column};
+use crate::catalog::{Catalog, SqlColumn, SqlTable, constraint_name, short_name, visible_column};
 use crate::error::fail;
 use crate::schema::Ddl;
 use crate::schema::objects::{Found, no_column};
@@ -167,6 +167,35 @@ impl Ddl<'_> {
                 && self.require_owner_of(&table).is_ok()
                 && let Some(parent) = self.parent_table(&table)?
             {
+                self.try_lock(&parent.name)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Call it before a table with these columns gets a foreign key to `referenced`. If partitions with the same columns have
+    /// such a key, the table is probably about to join them. Their writers lock the partitioned table before the referenced
+    /// one, so the other order would deadlock.
+    pub(in crate::schema) fn lock_likely_parents(
+        &self,
+        columns: &[SqlColumn],
+        referenced: &str,
+    ) -> Result<()> {
+        let Some(referenced) = self.catalog()?.table(referenced)? else {
+            return Ok(());
+        };
+        let mut seen = Vec::new();
+        for name in &referenced.table().definition.referenced {
+            if let Some(sibling) = self.catalog()?.table(name)?
+                && let Some(id) = parent_id(sibling.table()).filter(|id| !seen.contains(id))
+                && sibling
+                    .columns
+                    .iter()
+                    .all(|of| of.hidden || visible_column(columns, &of.name).is_some())
+                && let Some(parent) = self.parent_table(sibling.table())?
+                && self.require_owner_of(&parent).is_ok()
+            {
+                seen.push(id);
                 self.try_lock(&parent.name)?;
             }
         }
