@@ -25,7 +25,7 @@ SUPPORTED = """
     window_range_non_numeric window_range_numeric create_temp_table_as has_temp_table temp_table_comment_reflection
     temp_table_names temp_table_reflection temporary_tables temporary_views
     computed_columns computed_columns_default_persisted computed_columns_reflect_persisted computed_columns_stored
-    column_collation_reflection
+    column_collation_reflection materialized_views
 """.split()
 
 EXCLUDED = {
@@ -34,7 +34,7 @@ EXCLUDED = {
     "PostgreSQL does not have it either": """
         dbapi_lastrowid fetch_percent foreign_keys_reflect_as_index json_deserializer_binary
         legacy_unconditional_json_extract nvarchar_types reflect_indexes_with_ascdesc_as_expression
-        unique_index_reflect_as_unique_constraints computed_columns_virtual""",
+        unique_index_reflect_as_unique_constraints computed_columns_virtual materialized_views_reflect_pk""",
 }
 
 
