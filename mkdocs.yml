@@ -77,6 +77,8 @@ nav:
       - reference/sql/collations.md
       - reference/sql/tables.md
       - reference/sql/partitions.md
+      - reference/sql/views.md
+      - reference/sql/plpgsql.md
       - reference/sql/triggers.md
       - reference/sql/catalog.md
       - reference/compatibility.md
@@ -150,6 +152,7 @@ nav:
           - design/sql-catalog.md
           - design/calls-and-policies.md
           - design/sql-sessions.md
+          - design/routines.md
   - Contributing:
       - contributing/development.md
       - contributing/releasing.md

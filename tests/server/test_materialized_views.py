@@ -75,13 +75,14 @@ def test_the_python_api_only_reads_it():
     with au.open(memory=True) as db:
         for statement in SETUP:
             db.sql(statement)
-        assert db.query("m").count() == 1
+        assert list(db.scan(db.table("m", rows="tuple"))) == [(1, 10)]
         with pytest.raises(au.exceptions.AuroraError, match="materialized view"):
-            db.table("m").insert({"id": 2, "n": 2})
+            db.insert_many(db.table("m"), [(2, 2)])
 
 
 def test_pg_dump_and_psql_treat_it_as_in_postgresql(served, tmp_path):
     more = [
+        "ALTER SCHEMA public OWNER TO clerk",
         "CREATE VIEW v WITH (security_barrier = true, security_invoker = true) AS SELECT id, n FROM m",
         "ALTER VIEW v ALTER n SET DEFAULT 5",
         "CREATE MATERIALIZED VIEW above WITH (fillfactor = 70) AS SELECT sum(n) AS total FROM v",
