@@ -107,3 +107,11 @@ def test_pg_dump_and_psql_treat_it_as_in_postgresql(served, tmp_path):
         assert dump(load("theirs", dump(ours))) == dump(theirs)
         for command in [r"\dm", r"\d m", r"\d v", r"\dp m"]:
             assert twins.psql(ours, "-c", command) == twins.psql(theirs, "-c", command)
+
+
+@pytest.mark.parametrize("change", ["ALTER COLLATION plain RENAME TO other", "ALTER TYPE pair RENAME ATTRIBUTE a TO c"])
+def test_a_change_that_would_break_its_query_is_refused(connection, change):
+    connection.execute('CREATE COLLATION plain FROM "C"; CREATE TYPE pair AS (a int, b int)')
+    connection.execute("CREATE MATERIALIZED VIEW m AS SELECT ('(1,2)'::pair).a WHERE 'a' < 'b' COLLATE plain")
+    with pytest.raises(errors.FeatureNotSupported):
+        connection.execute(change)

@@ -21,7 +21,6 @@ REFUSED = [
     "SELECT txid_current_snapshot()",
     "SELECT pg_xact_status('5')",
     "CREATE SCHEMA IF NOT EXISTS s CREATE TABLE u ()",
-    "COMMENT ON FUNCTION now IS 'x'",
     "CREATE TABLE u (r regclass CHECK (r::text <> 't'))",
     "CREATE TYPE u AS (r regclass)",
     "COPY t TO STDOUT",

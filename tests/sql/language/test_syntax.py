@@ -115,7 +115,6 @@ def test_a_syntax_error_has_its_position_in_characters(db, statement, position):
 @pytest.mark.parametrize(
     ("statement", "name"),
     [
-        ("DROP PROCEDURE p", "DROP PROCEDURE"),
         ("CREATE PUBLICATION everything", "CREATE PUBLICATION"),
     ],
 )

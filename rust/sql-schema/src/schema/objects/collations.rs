@@ -5,6 +5,7 @@ use aurora_engine::{Subject, Table};
 use sqlparser::ast;
 
 use super::Item;
+use crate::catalog::materialized::query_of;
 use crate::catalog::{ADMIN, FullName, Locale, Object, ObjectBody, Rights, TextCollation, note};
 use crate::error::{already_exists, fail};
 use crate::schema::Ddl;
@@ -149,6 +150,7 @@ impl Ddl<'_> {
                 .flat_map(|of| &of.generation);
             !members_with(table, old, false).is_empty()
                 || generations.any(|of| is_named(&of.text, old))
+                || query_of(table).is_some_and(|view| is_named(&view.query, old))
         };
         let is_written = self.objects()?.all().any(|of| is_in_view(of))
             || self.tables()?.iter().any(|of| is_in_table(of));

@@ -195,8 +195,8 @@ pub(super) fn views_where(directory: &Directory, is_wanted: impl Fn(&View) -> bo
     items
 }
 
-/// The views that name a type which is built from the one with an OID, or that read or give a value of such a type.
-pub(super) fn views_with_type(directory: &Directory, oid: u32) -> Vec<&Arc<Object>> {
+/// The name of a view that names a type which is built from the one with an OID, or that reads or gives such a value.
+pub(super) fn view_with_type(directory: &Directory, oid: u32) -> Option<String> {
     let has_it = |relation: &Relation| relation.attributes.iter().any(|of| of.ty.uses(oid));
     let brings_it = |used: &Use| match used.target {
         Used::Type(own) => directory.type_with(own).is_some_and(|ty| ty.uses(oid)),
@@ -204,12 +204,13 @@ pub(super) fn views_with_type(directory: &Directory, oid: u32) -> Vec<&Arc<Objec
         Used::Relation(own) => directory.relation(own).is_some_and(has_it),
         Used::Collation(_) | Used::System => false,
     };
-    objects(directory)
-        .filter(|of| {
-            of.as_view()
-                .is_some_and(|view| view.uses.iter().any(brings_it))
-        })
-        .collect()
+    let uses_it = |view: &View| view.uses.iter().any(brings_it);
+    let plain = objects(directory).find(|of| of.as_view().is_some_and(uses_it));
+    plain.map(|view| view.name.name.clone()).or_else(|| {
+        let (_, table) =
+            tables(directory).find(|(_, table)| query_of(table).as_ref().is_some_and(uses_it))?;
+        Some(short_name(&table.name).to_string())
+    })
 }
 
 /// The domains, their checks, and the fields of composite types that have one of some types or expressions.

@@ -135,6 +135,10 @@ impl Ddl<'_> {
             let typed = SqlColumn::new(name.to_owned(), ty, modifier)?;
             column.default = match value.map(|value| self.default(value, &typed)).transpose()? {
                 Some(ColumnDefault::Expression(text)) => Some(text),
+                Some(ColumnDefault::Value(Datum::Int(number))) if ty.is_integer() => {
+                    Some(number.to_string())
+                }
+                Some(ColumnDefault::Value(Datum::Bool(flag))) => Some(flag.to_string()),
                 Some(ColumnDefault::Value(value)) => value
                     .to_text(&Context::default())
                     .map(|text| format!("'{}'", text.replace('\'', "''"))),

@@ -8,7 +8,7 @@ use crate::catalog::{FullName, Object, SqlColumn, short_name};
 use crate::error::{OrSql, already_exists, fail, repeated_column};
 use crate::schema::Ddl;
 use crate::schema::create::check_width;
-use crate::schema::objects::dependents::views_with_type;
+use crate::schema::objects::dependents::view_with_type;
 use crate::schema::objects::sequences::no_column;
 use crate::syntax::{DomainAction, FieldAction};
 
@@ -160,8 +160,8 @@ impl Ddl<'_> {
             .with_hint("drop that first"))
         };
         let directory = self.directory()?;
-        if let Some(view) = views_with_type(&directory, changed.oid()).first() {
-            return refuse(format!("view \"{}\"", view.name.name));
+        if let Some(view) = view_with_type(&directory, changed.oid()) {
+            return refuse(format!("view \"{view}\""));
         }
         for ty in directory
             .objects
