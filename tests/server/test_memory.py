@@ -99,7 +99,7 @@ TOO_LARGE = {
     "scrolling cursor": f"DECLARE c SCROLL CURSOR WITH HOLD FOR {WIDE}",
     "write buffer": f"INSERT INTO notes {WIDE} ON CONFLICT DO NOTHING",
     "variable": "DO $$ DECLARE v text := 'x'; BEGIN LOOP v := v || v; END LOOP; END $$",
-    "array variable": "DO $$ DECLARE v text[]; BEGIN FOR i IN 1..1e6 LOOP v[i] := repeat(i::text, 99999); END LOOP; END $$",
+    "elements": "DO $$ DECLARE v text[]; BEGIN FOR i IN 1..1e6 LOOP v[i] := repeat(i::text, 99999); END LOOP; END $$",
     "long statement": f"SELECT 0 IN ({'1,' * 1_000_000} 1)",
 }
 

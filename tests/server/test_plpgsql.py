@@ -216,3 +216,26 @@ def test_mutated_bodies_cause_no_internal_error(connection):
             if error.sqlstate in (None, "XX000"):
                 pytest.fail(f"{error} in {' '.join(body)}")
     assert ran > 10
+
+
+def test_a_replica_runs_a_volatile_function_until_it_writes(cluster_dir):
+    with au.open(cluster_dir, shared=True) as db:
+        db.sql("CREATE TABLE t AS SELECT 1 AS id")
+        body = "BEGIN IF writes THEN DELETE FROM t; END IF; RETURN id FROM t; EXCEPTION WHEN no_data_found THEN END"
+        db.sql(function("look(writes bool) RETURNS int", body))
+        with au.open(cluster_dir, shared=True, role="replica") as replica:
+            assert replica.sql("SELECT look(false)").to_list() == [(1,)]
+            with pytest.raises(au.exceptions.AuroraError) as raised:
+                replica.sql("SELECT look(true)")
+            assert raised.value.sqlstate == "25006"
+
+
+@pytest.mark.parametrize("options", ["VOLATILE", "STABLE SECURITY DEFINER"])
+def test_a_function_reads_the_past_of_its_caller(served, connection, options):
+    connection.execute("CREATE TABLE t AS SELECT 1 AS id")
+    connection.execute(function(f"look() RETURNS int {options}", "BEGIN RETURN id FROM t; END"))
+    before = served.db.vdl
+    connection.execute("UPDATE t SET id = 2")
+    assert value(connection, "SELECT look()") == 2
+    connection.execute(f"SET aurora_read_at = {before}")
+    assert value(connection, "SELECT look()") == 1
