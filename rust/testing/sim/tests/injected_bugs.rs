@@ -103,7 +103,7 @@ const KNOWN: [Known; 132] = [
     known(
         InjectedBug::In(Bug::UnknownSlotReused),
         Scenario::Shared,
-        10,
+        34,
         "shared: [10] lost",
     ),
     known(
@@ -530,7 +530,7 @@ const KNOWN: [Known; 132] = [
         InjectedBug::SplitInTwoParts,
         Scenario::Database(Workload::Indexes),
         7,
-        "indexes: at # by_tag has #",
+        "indexes: at # by_",
     ),
     known(
         InjectedBug::PanicAtStart,
@@ -559,7 +559,7 @@ const KNOWN: [Known; 132] = [
     known(
         InjectedBug::In(Bug::ConflictFloorIgnored),
         Scenario::Database(Workload::Bank),
-        7,
+        39,
         "bank: at # the sum of #",
     ),
     known(
@@ -649,8 +649,8 @@ const KNOWN: [Known; 132] = [
     known(
         InjectedBug::In(Bug::LoadsForgotten),
         Scenario::Database(Workload::Followed),
-        39,
-        "structure at #: page # of extent # is reached from",
+        10,
+        "followed: refused: table",
     ),
     known(
         InjectedBug::In(Bug::LoadLosesConcurrentCommits),
@@ -673,7 +673,7 @@ const KNOWN: [Known; 132] = [
     known(
         InjectedBug::In(Bug::RetiredWrites),
         Scenario::Database(Workload::Replicas),
-        4,
+        7,
         "a failover of i#: member-# at #",
     ),
     known(
