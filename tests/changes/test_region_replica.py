@@ -503,3 +503,22 @@ def test_rows_arrive_although_they_fail_a_check_by_now(source, replica):
     assert rows_of(replica, "select count(*) from seen") == [(5000,)]
     with pytest.raises(ex.CheckViolation):
         replica.sql("update seen set n = null")
+
+
+def test_functions_and_policies_arrive(source, replica):
+    for statement in (
+        "create function initial(s text) returns text immutable language plpgsql as 'begin return left(s, 1); end'",
+        "create unique index on t (initial(body))",
+        "create user ann",
+        "grant select (body) on t to ann",
+        "create policy p on t using (initial(body) = 'a')",
+        "alter table t enable row level security",
+        "insert into t (body) values ('apple')",
+    ):
+        source.sql(statement)
+    catch_up(replica, source)
+    with replica.sql_session(user="ann") as ann:
+        assert rows_of(ann, "select body from t") == [("apple",)]
+    replica.promote()
+    with pytest.raises(ex.DuplicateKey):
+        replica.sql("insert into t (body) values ('acorn')")

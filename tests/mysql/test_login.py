@@ -151,3 +151,17 @@ def test_a_region_replica_refuses_writes(tmp_path):
             connection = server.connect(autocommit=False)
             statements = ["select a from t", "insert into t values (1)", "create table u (a int)"]
             assert [refusal(connection, statement) for statement in statements] == [None, 1290, 1290]
+
+
+def test_policies_and_column_grants_hold_for_a_client(served):
+    for statement in (
+        "create user cy",
+        "create table notes as select 'cy' as author, 1 as hidden union select 'di', 2",
+        "grant select (author) on notes to cy",
+        "create policy own on notes using (author = current_user)",
+        "alter table notes enable row level security",
+    ):
+        served.db.sql(statement)
+    with served.connect(user="cy") as cy:
+        assert ask(cy, "select author from aurora.notes") == [("cy",)]
+        assert refusal(cy, "select hidden from aurora.notes") == 1142

@@ -135,6 +135,6 @@ def test_python_writes_compute_stored_functions_after_a_restart(tmp_path):
             db.insert_many("t", [{"id": 2, "a": "NO"}])
         run(db, "CREATE OR REPLACE FUNCTION tidy(text) " + body.format("$1 || '!'"))
         db.insert_many("t", [{"id": 2}])
-        session, query = db.sql_session(), "SELECT a FROM t WHERE key_of(a) IN ('x!', 'X!!') ORDER BY id"
+        session, query = db.sql_session(), "SELECT a FROM t WHERE key_of(a) IN ('x!', 'X!!') ORDER BY a DESC"
         assert run(session, "SET aurora_access_paths = force", query) == [("x",), ("X!",)]
         assert "t_key_of_idx" in str(run(session, f"EXPLAIN {query}"))
