@@ -1,0 +1,157 @@
+"""SQL sessions wait where PostgreSQL's do, also when they hold many locks or an old snapshot."""
+
+import contextlib
+import random
+from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
+
+import pytest
+
+import aurora_engine as au
+from tests.server.running import Running, serving
+from tests.transactions.interleavings import DEADLOCK, NOT_SERIALIZABLE, SCHEMA, WAITS, Sessions
+
+
+@pytest.fixture(scope="module", params=["embedded", "shared"])
+def served(request, tmp_path_factory) -> Iterator[Running]:
+    """The small budgets let a few thousand rows overflow the conflict index, the write buffer and the lock bitmaps."""
+    options = {"shared": request.param == "shared", "conflict_bytes": 16 << 10, "transaction_spill_bytes": 64 << 10}
+    with au.open(tmp_path_factory.mktemp("locks") / "db", **options) as db, serving(db) as running:
+        yield running
+
+
+@pytest.fixture
+def sessions(served) -> Iterator[Sessions]:
+    with contextlib.closing(Sessions(served.connect, 4)) as opened:
+        opened.monitor.execute(f"{SCHEMA}; DROP TABLE IF EXISTS big; CREATE TABLE big (id int PRIMARY KEY, v int)")
+        yield opened
+        opened.end_all()
+
+
+def fill(rows: int, id: str = "g") -> str:
+    return f"INSERT INTO big SELECT {id}, 0 FROM generate_series(1, {rows}) g"
+
+
+def test_a_child_blocks_the_delete_of_its_parent_but_no_update(sessions):
+    sessions.step(0, "BEGIN; INSERT INTO child VALUES (2, 1)")
+    assert sessions.step(1, "UPDATE parent SET v = 1, code = 10 WHERE id = 1") == {1: "UPDATE 1"}
+    assert sessions.step(1, "BEGIN; DELETE FROM parent WHERE id = 1") == {1: WAITS}
+    assert sessions.step(0, "COMMIT") == {0: "COMMIT", 1: "23503"}
+
+
+def test_a_view_keeps_the_strength_of_its_lock(sessions):
+    sessions.step(0, "BEGIN; UPDATE parent SET v = 1")
+    sessions.step(1, "BEGIN; CREATE VIEW kept AS SELECT id FROM parent p WHERE id = 1 FOR KEY SHARE OF p")
+    assert sessions.step(1, "TABLE kept") == {1: [[b"1"]]}
+    assert b"FOR KEY SHARE OF p" in sessions.step(1, "SELECT pg_get_viewdef('kept')")[1][0][0]
+
+
+@pytest.mark.parametrize("end", ["ROLLBACK TO s", "SELECT 1 / 0"])
+def test_a_savepoint_releases_only_later_locks(sessions, end):
+    sessions.monitor.execute(fill(1500))
+    sessions.step(0, "BEGIN; SELECT FROM big WHERE id = 1 FOR SHARE; SAVEPOINT s; DELETE FROM big")
+    assert sessions.step(1, "UPDATE big SET v = 1 WHERE id = 1400") == {1: WAITS}
+    assert sessions.step(0, end)[1] == "UPDATE 1"
+    assert sessions.step(1, "SELECT id FROM big WHERE id = 1 FOR SHARE") == {1: [[b"1"]]}
+    assert sessions.step(1, "DELETE FROM big WHERE id = 1") == {1: WAITS}
+
+
+def test_a_table_can_be_altered_after_its_writer_has_rolled_back_to_a_savepoint(sessions):
+    sessions.step(0, "BEGIN; UPDATE parent SET v = 1; SAVEPOINT s; INSERT INTO big VALUES (1, 1); ROLLBACK TO s")
+    assert sessions.step(1, "ALTER TABLE big ADD COLUMN w int") == {1: "ALTER TABLE"}
+    assert sessions.step(0, "INSERT INTO big VALUES (1, 1, 1); COMMIT") == {0: "COMMIT"}
+
+
+@pytest.mark.parametrize("lock", ["UPDATE parent SET v = v + 1 WHERE id = 1", "SELECT pg_advisory_xact_lock(1)"])
+def test_waiters_are_served_in_order(sessions, lock):
+    order = [2, 0, 3, 1]
+    for session in order:
+        sessions.step(session, f"BEGIN; {lock}")
+    for at, session in enumerate(order):
+        assert list(sessions.running) == order[at + 1 :]
+        assert sessions.step(session, "COMMIT")[session] == "COMMIT"
+
+
+def test_one_cycle_passes_through_an_advisory_lock_a_row_and_a_table(sessions):
+    sessions.step(0, "SELECT pg_advisory_lock(1)")
+    sessions.step(1, "BEGIN; DELETE FROM parent WHERE id = 1")
+    sessions.step(2, "BEGIN; LOCK TABLE big")
+    sessions.step(0, "UPDATE parent SET v = 1 WHERE id = 1")
+    sessions.step(1, "INSERT INTO big VALUES (1, 1)")
+    assert sessions.step(2, "SELECT pg_advisory_lock(1)") == {0: WAITS, 1: "INSERT 0 1", 2: DEADLOCK}
+
+
+def test_a_delete_that_has_waited_leaves_new_rows_alone(sessions):
+    sessions.monitor.execute(fill(3))
+    sessions.step(0, "BEGIN; DELETE FROM big; INSERT INTO big VALUES (7, 0)")
+    assert sessions.step(1, "BEGIN; DELETE FROM big") == {1: WAITS}
+    assert sessions.step(0, "COMMIT") == {0: "COMMIT", 1: "DELETE 0"}
+    assert sessions.step(0, "INSERT INTO big VALUES (1, 0)") == {0: "INSERT 0 1"}
+
+
+@pytest.mark.parametrize("change", ["ADD COLUMN w int", "ALTER id TYPE bigint USING id + 0"])
+def test_a_cascade_waits_for_a_schema_change_of_the_child(sessions, change):
+    sessions.step(0, f"BEGIN; ALTER TABLE part {change}")
+    assert sessions.step(1, "BEGIN; DELETE FROM parent WHERE id < 3; COMMIT") == {1: WAITS}
+    assert sessions.step(0, "COMMIT") == {0: "COMMIT", 1: "COMMIT"}
+    assert sessions.monitor.execute("TABLE part").fetchall() == []
+
+
+def test_large_updates_of_alternating_rows_do_not_wait(sessions):
+    sessions.monitor.execute(fill(3000))
+    for session in (0, 1):
+        update = f"BEGIN; UPDATE big SET v = v + 1 WHERE id % 2 = {session}"
+        assert sessions.step(session, update) == {session: "UPDATE 1500"}
+    assert sessions.step(2, "UPDATE big SET v = v + 1 WHERE id = 2999 RETURNING v") == {2: WAITS}
+    assert sessions.step(0, "COMMIT") == {0: "COMMIT", 2: WAITS}
+    assert sessions.step(1, "COMMIT") == {1: "COMMIT", 2: [[b"2"]]}
+
+
+def test_scattered_keys_beyond_the_bitmaps(sessions):
+    for session in (0, 1):
+        assert sessions.step(session, "BEGIN; " + fill(6000, f"g * 1000 + {session}")) == {session: "INSERT 0 6000"}
+    assert sessions.step(2, "INSERT INTO big VALUES (6000001, 0)") == {2: "INSERT 0 1"}
+    assert sessions.step(0, "COMMIT") | sessions.step(1, "COMMIT") == {0: "COMMIT", 1: "23505"}
+    assert sessions.step(0, "BEGIN; UPDATE big SET v = 1 WHERE id <= 5900000") == {0: "UPDATE 5900"}
+    assert sessions.step(1, "DELETE FROM big WHERE id > 5900000") == {1: "DELETE 101"}
+    assert sessions.step(1, "DELETE FROM big WHERE id = 5800000 RETURNING v") == {1: WAITS}
+    assert sessions.step(0, "COMMIT") == {0: "COMMIT", 1: [[b"1"]]}
+
+
+@pytest.mark.parametrize(
+    ("level", "change", "outcome"),
+    [
+        ("REPEATABLE READ", "UPDATE big SET v = 1 WHERE id = 4", "COMMIT"),
+        ("REPEATABLE READ", "UPDATE big SET v = 1 WHERE id = 2", NOT_SERIALIZABLE),
+        ("SERIALIZABLE", "UPDATE big SET v = 1 WHERE id = 12", "COMMIT"),
+        ("SERIALIZABLE", "UPDATE big SET v = 1 WHERE id = 4", NOT_SERIALIZABLE),
+        ("SERIALIZABLE", "INSERT INTO big VALUES (5, 0)", NOT_SERIALIZABLE),
+    ],
+)
+@pytest.mark.parametrize("rows", [300, 1500], ids=["evicted", "spilled"])
+def test_only_a_real_conflict_fails_an_old_snapshot(sessions, level, change, outcome, rows):
+    sessions.monitor.execute(fill(rows, "2 * g"))
+    sessions.step(0, f"BEGIN ISOLATION LEVEL {level}; SELECT sum(v) FROM big WHERE id < 10")
+    sessions.monitor.execute(f"{change}; UPDATE big SET v = 2 WHERE id > 20")
+    assert sessions.step(0, "UPDATE big SET v = 3 WHERE id = 2; COMMIT") == {0: outcome}
+
+
+@pytest.mark.parametrize(("key", "values"), [("id", "{few}, {many}"), ("v", "{many}, {few}")])
+def test_upserts_do_not_deadlock_with_a_delete_of_all_rows(served, sessions, key, values):
+    sessions.monitor.execute("ALTER TABLE big ADD UNIQUE (v), ADD n int DEFAULT 0")
+    upsert = f"INSERT INTO big VALUES ({values}) ON CONFLICT ({key}) DO UPDATE SET n = big.n + 1"
+
+    def work(client: int) -> int:
+        rng, removed = random.Random(client), 0
+        with served.connect() as connection:
+            for turn in range(60):
+                with connection.transaction():
+                    if client < 2:
+                        removed += sum(n for (n,) in connection.execute("DELETE FROM big RETURNING n + 1"))
+                    else:
+                        connection.execute(upsert.format(few=rng.randrange(3), many=client * 100 + turn))
+        return removed
+
+    with ThreadPoolExecutor(6) as pool:
+        removed = sum(pool.map(work, range(6)))
+    assert removed + sum(n for (n,) in sessions.monitor.execute("SELECT n + 1 FROM big")) == 4 * 60
