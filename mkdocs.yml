@@ -65,6 +65,7 @@ nav:
       - reference/files.md
       - reference/expressions.md
       - reference/sql.md
+      - reference/sql/locks.md
       - reference/sql/differences.md
       - reference/sql/roles.md
       - reference/sql/row-security.md
@@ -131,6 +132,7 @@ nav:
           - design/encodings.md
       - Engine:
           - design/engine.md
+          - design/locks.md
           - design/write-buffer.md
           - design/large-transactions.md
           - design/loads-and-schema.md

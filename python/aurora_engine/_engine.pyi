@@ -1053,7 +1053,7 @@ class Transaction:
             DuplicateKey: The primary key or a unique index value already exists.
             CheckViolation, ForeignKeyViolation: The row violates a constraint.
             LockTimeout, Deadlock: The lock was not granted in time, or waiting would deadlock.
-            WriteConflict, SnapshotTooOld: The key has changed since the snapshot, or that can no longer be checked.
+            WriteConflict: The key has changed since the snapshot.
             TypeMismatch, ValueOutOfRange, NullViolation: A value is not valid for its column.
             KeyTooLong, RowTooLarge, TransactionTooLarge: A size limit is exceeded.
         """
@@ -1072,7 +1072,7 @@ class Transaction:
             DuplicateKey: A primary key or a unique index value already exists, or occurs twice in ``rows``.
             CheckViolation, ForeignKeyViolation: A row violates a constraint.
             LockTimeout, Deadlock: A lock was not granted in time, or waiting would deadlock.
-            WriteConflict, SnapshotTooOld: A key has changed since the snapshot, or that can no longer be checked.
+            WriteConflict: A key has changed since the snapshot.
             TypeMismatch, ValueOutOfRange, NullViolation, KeyTooLong, RowTooLarge: A value is invalid or too large.
                 ``row`` is the position of its row.
             TransactionTooLarge: In a cluster in memory, the call has over 128 MiB or 1,000,000 rows.

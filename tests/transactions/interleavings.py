@@ -217,3 +217,32 @@ def interleave(ours: Sessions, theirs: Sessions, topic: str, level: str, seed: i
             return run
     assert ours.tables() == theirs.tables(), run
     return run
+
+
+def known_difference(run: Run, level: str) -> str | None:
+    """Names the reason for a run's difference, if it is PostgreSQL's timing or docs/reference/sql/locks.md lists it."""
+    (_, _, before), (_, _, outcome) = run.steps[-2:]
+    ours, theirs = list(outcome.values()), list(run.expected.values())
+    if level == "READ COMMITTED" and NOT_SERIALIZABLE in ours:
+        return None
+    if list(before.values()).count(WAITS) > 1 and any(outcome[of] != WAITS for of in before if before[of] == WAITS):
+        return "two waiters race"
+    if DEADLOCK in ours and DEADLOCK in theirs:
+        return "PostgreSQL's timer chose another victim"
+    last = {session: statement for session, statement, _ in run.steps}
+    differing = [last[session] for session in outcome if outcome[session] != run.expected[session]]
+    if any("SET code" in last[session] and before[session] == WAITS for session in before):
+        return "an update of a unique value holds the row while it waits"
+    earlier = [statement for _, statement, _ in run.steps]
+    if NOT_SERIALIZABLE in ours + theirs:
+        if level == "SERIALIZABLE":
+            return "reads are validated at the commit"
+        if NOT_SERIALIZABLE in ours and any(text.startswith("ALTER") for text in earlier):
+            return "a schema change with an old snapshot"
+        if NOT_SERIALIZABLE in ours and any(text.startswith("INSERT INTO parent") for text in differing):
+            return "the key was freed since the snapshot"
+        checks = ("child", "part", "DELETE FROM parent", "SET code")
+        has_children = any("INTO part " in text or " child " in text for text in earlier)
+        if NOT_SERIALIZABLE in theirs and has_children and any(word in text for word in checks for text in differing):
+            return "a foreign key check meets a newer row"
+    return None

@@ -322,8 +322,8 @@ async def test_the_awaitable_side_has_the_same_levels() -> None:
             await skew("serializable")
 
 
-def test_long_snapshots_do_not_stall_writers_and_grow_too_old(tmp_path: Any) -> None:
-    """A snapshot that stays open costs a bounded memory of changes: over it, the snapshot ends, not the writers."""
+def test_long_snapshots_do_not_stall_writers_and_still_find_conflicts(tmp_path: Any) -> None:
+    """A snapshot that stays open costs a bounded memory of changes: over it, it compares row versions."""
     with au.open(memory=True, conflict_bytes=64 * 1024) as db:
         items = World(db, "snapshot").items
         with ExitStack() as stack:
@@ -334,12 +334,12 @@ def test_long_snapshots_do_not_stall_writers_and_grow_too_old(tmp_path: Any) -> 
                 with db.transaction() as tx:
                     for number in range(first, first + 500):
                         tx.upsert(items, Item(number, number))
-            # It reads as before; it cannot know any more whether a row was changed that it wants to change.
+            # It reads as before.
             assert [row.value for row in old.range(items)] == [10, 20]
             assert [row.value for row in view.range(items)] == [10, 20]
-            with pytest.raises(ex.SnapshotTooOld) as caught:
+            with pytest.raises(ex.WriteConflict) as caught:
                 old.update(items, 2, value=0)
-            assert caught.value.snapshot < caught.value.floor
+            assert caught.value.snapshot < caught.value.by
             old.rollback()
         assert db.run(lambda tx: tx.update(items, 2, value=0)) is None
 

@@ -192,7 +192,7 @@ def open(  # noqa: A001 - `au.open` reads like the built-in it is modelled on
             ``Cluster.add_replica`` for a permanent one.
         detection: How long after a writer crash a replica takes over: 1 second by default, and at least 10 ms.
         conflict_bytes: The memory budget for tracking keys that changed since the oldest open transaction began. When
-            it is exceeded, old transactions that write get ``SnapshotTooOld``.
+            it is exceeded, old transactions find conflicts by comparing rows, which is slower.
         transaction_spill_bytes: The size at which a transaction's changes move from memory to a temporary file. The
             default is the environment variable ``AURORA_TRANSACTION_SPILL_BYTES``, or else 32 MiB. A value above
             128 MiB counts as 128 MiB.

@@ -527,7 +527,7 @@ fn a_serializable_transaction_that_only_reads_never_fails() {
 }
 
 #[test]
-fn a_snapshot_is_too_old_once_changes_are_forgotten() {
+fn rows_are_compared_once_changes_are_forgotten() {
     let config = aurora_engine::EngineConfig {
         conflict_bytes: 64 * 20,
         ..common::config()
@@ -541,21 +541,20 @@ fn a_snapshot_is_too_old_once_changes_are_forgotten() {
     assert_eq!(fixture.get(&mut reader, 1).unwrap(), Some(100));
     assert!(fixture.set(&mut old, 2, 0).unwrap());
     assert!(fixture.set(&mut reader, 8, 0).unwrap());
+    fixture.set_alone(4, 0);
     for round in 0..30 {
         fixture.set_alone(3, round);
     }
-    let error = fixture.set(&mut old, 1, 0).unwrap_err();
+    assert!(fixture.set(&mut old, 5, 0).unwrap());
+    let error = fixture.set(&mut old, 4, 0).unwrap_err();
     assert!(
-        matches!(error, EngineError::SnapshotTooOld { .. }),
+        matches!(error, EngineError::WriteConflict { .. }),
         "{error}"
     );
     // The snapshot is still readable, and rows that were locked earlier can still be committed.
     assert_eq!(fixture.get(&mut old, 3).unwrap(), Some(100));
     fixture.commit(&mut old).unwrap();
-    assert!(matches!(
-        fixture.commit(&mut reader),
-        Err(EngineError::SnapshotTooOld { .. })
-    ));
+    fixture.commit(&mut reader).unwrap();
 }
 
 #[test]

@@ -326,7 +326,8 @@ def test_a_sort_with_a_limit_keeps_only_the_first_rows(db):
 def test_a_key_update_never_sets_off_the_delete_action_for_a_concurrent_child(db, holder, action):
     db.sql(f"CREATE TABLE cards (id int PRIMARY KEY, account int REFERENCES accounts ON DELETE {action})")
     holder.sql("UPDATE accounts SET id = 9 WHERE id = 1")
-    db.sql("INSERT INTO cards VALUES (1, 1)")
+    with db.transaction() as tx:  # It takes no lock on the parent.
+        tx.sql("INSERT INTO cards VALUES (1, 1)")
     with pytest.raises(au.AuroraError):
         holder.sql("COMMIT")
     assert db.sql("SELECT c.id FROM cards c JOIN accounts a ON a.id = c.account").to_list() == [(1,)]

@@ -48,10 +48,11 @@ def test_the_python_api_has_the_present_time(members):
 def test_a_schema_change_notices_a_parent_that_was_deleted_meanwhile(members, change):
     db, other = members
     run(db, *FAMILY)
-    with db.sql_session() as session:
-        run(session, "BEGIN", "INSERT INTO child VALUES (1)")
+    with db.transaction() as tx:  # Unlike a SQL session, it takes no lock on the parent.
+        run(tx, "INSERT INTO child VALUES (1)")
         other.sql("DELETE FROM parent")
-        assert state(session, change) == "23503"
+        assert state(tx, change) == "40001"
+        tx.rollback()
 
 
 def test_enabled_triggers_protect_the_parents_of_later_rows(members):

@@ -64,6 +64,13 @@ impl<V: Volume> Engine<V> {
         how: (LockMode, LockWaitPolicy),
     ) -> Attempt<Option<RowView>> {
         self.prepare(txn, table, "get for update")?;
+        if txn.deferred.waits_for_constraints
+            && !txn.reads_newest()
+            && !matches!(how.0, LockMode::KeyShare | LockMode::AwaitWriter)
+        {
+            // A row that has already changed fails the statement in any case, so do not wait for its next holder.
+            self.current(txn, table, key)?;
+        }
         if self.lock_as(txn, table, key, how)? == Acquisition::Skipped {
             return Ok(None);
         }

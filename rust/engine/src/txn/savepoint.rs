@@ -96,6 +96,11 @@ impl Txn {
             // Others may now alter the remaining tables, which must not fail this transaction's commit.
             self.writes.tables.retain(|id, _| trees.contains(id));
             self.locks.release_since(savepoint.0);
+            // Checking the violations of the undone writes would take locks again.
+            let truncated = (self.deferred.pending.lock())
+                .truncate_to_last(|pending| pending.savepoints < savepoint.0);
+            truncated.inspect_err(|_| self.close())?;
+            self.deferred.seen = self.deferred.seen.min(self.deferred.pending.lock().len());
         }
         self.deferred.action_progress = None;
         self.attached

@@ -193,7 +193,7 @@ impl<V: Volume> Engine<V> {
             .filter(|(index, _)| index.def.timing == Timing::Immediate)
         {
             self.await_duplicates(txn, table, index, entry)?;
-            if !is_duplicate {
+            if !txn.reads_newest() {
                 self.check_unique_at_newest(txn, table, index, entry)?;
             }
         }
@@ -263,7 +263,7 @@ impl<V: Volume> Engine<V> {
         Ok(())
     }
 
-    /// Fails if a commit after the snapshot has added a unique value that the transaction has now locked.
+    /// Fails if a unique value that the transaction has locked was added or removed since its snapshot.
     fn check_unique_at_newest(
         &self,
         txn: &mut Txn,
@@ -271,14 +271,22 @@ impl<V: Volume> Engine<V> {
         index: &Index,
         entry: &Entry,
     ) -> Attempt<()> {
-        match self.check_at_newest(txn, |txn| self.recheck_collisions(txn, table, index, entry)) {
-            Err(Stop::Failed(EngineError::DuplicateKey { seen, .. }))
-                if txn.isolation == Isolation::Serializable =>
-            {
-                let key = index.row_key(table, |at| Ok(entry.values[at].as_ref()))?;
-                Err(table.write_conflict(&key, txn.snapshot(), seen).into())
+        let check = |txn: &Txn| match self.recheck_collisions(txn, table, index, entry) {
+            Err(Stop::Failed(duplicate @ EngineError::DuplicateKey { .. })) => Ok(Some(duplicate)),
+            checked => checked.map(|()| None),
+        };
+        match (check(txn)?, self.check_at_newest(txn, check)?) {
+            // The caller reports a duplicate that the snapshot shows too, with the values of the row.
+            (None, None) | (Some(_), Some(_)) => Ok(()),
+            (None, Some(duplicate)) if txn.isolation == Isolation::Snapshot => {
+                Err(duplicate.into())
             }
-            checked => checked,
+            _ => {
+                let key = index.row_key(table, |at| Ok(entry.values[at].as_ref()))?;
+                Err(table
+                    .write_conflict(&key, txn.snapshot(), txn.newest_read())
+                    .into())
+            }
         }
     }
 

@@ -334,12 +334,12 @@ fn a_planned_failover_does_not_believe_a_writer_that_has_crashed() {
     cluster
         .wait_until_visible(&again, commit.lsn, Some(WITHIN), &never)
         .unwrap();
-    // The conflict history was lost with the writer. After a hand-over, this would be a write conflict.
+    // The conflict history was lost with the writer, so the row's versions show the conflict.
     let refused = cluster.run(&never, |e| e.upsert(&mut open, &table, row(1, 10)));
     assert!(
         matches!(
             refused,
-            Err(Error::Engine(EngineError::SnapshotTooOld { .. }))
+            Err(Error::Engine(EngineError::WriteConflict { .. }))
         ),
         "{refused:?}"
     );
