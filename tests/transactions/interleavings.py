@@ -142,6 +142,8 @@ class Sessions:
 
     def _are_all_blocked(self) -> bool:
         """Whether all waits lead to idle sessions. The server has yet to break any cycle."""
+        # A follower sends its releases without waiting for a reply. This lock request arrives after them.
+        self.monitor.execute("SELECT pg_advisory_xact_lock(0)")
         pids = [self.connections[session].info.backend_pid for session in self.running]
         query = "SELECT " + ", ".join(f"pg_blocking_pids({pid})" for pid in pids)
         blockers = self.monitor.execute(query).fetchone()

@@ -5,10 +5,12 @@ import random
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 
+import psycopg
 import pytest
 
 import aurora_engine as au
 from tests.server.running import Running, serving
+from tests.support import PATIENCE_S
 from tests.transactions.interleavings import DEADLOCK, NOT_SERIALIZABLE, SCHEMA, WAITS, Sessions
 
 
@@ -28,8 +30,8 @@ def sessions(served) -> Iterator[Sessions]:
         opened.end_all()
 
 
-def fill(rows: int, id: str = "g") -> str:
-    return f"INSERT INTO big SELECT {id}, 0 FROM generate_series(1, {rows}) g"
+def fill(rows: int, key: str = "g") -> str:
+    return f"INSERT INTO big SELECT {key}, 0 FROM generate_series(1, {rows}) g"
 
 
 def test_a_child_blocks_the_delete_of_its_parent_but_no_update(sessions):
@@ -155,3 +157,56 @@ def test_upserts_do_not_deadlock_with_a_delete_of_all_rows(served, sessions, key
     with ThreadPoolExecutor(6) as pool:
         removed = sum(pool.map(work, range(6)))
     assert removed + sum(n for (n,) in sessions.monitor.execute("SELECT n + 1 FROM big")) == 4 * 60
+
+
+def test_read_committed_never_fails_to_serialize_beside_schema_changes(served, sessions):
+    writes = [
+        "INSERT INTO parent (id, code, v) VALUES ({k}, {k}0, 0) ON CONFLICT DO NOTHING",
+        "INSERT INTO part (id, code) VALUES ({n}, {k}0)",
+        "INSERT INTO part (id, code) SELECT {n} * 100 + id, code FROM parent",
+        "UPDATE parent SET v = (SELECT count(*) FROM part) WHERE id >= {k}",
+        "UPDATE part SET code = {k}0 WHERE id % 3 = 0",
+        "DELETE FROM parent WHERE id >= {k}",
+    ]
+    changes = [
+        "ALTER TABLE {table} ADD COLUMN c{n} int",
+        "ALTER TABLE {table} ADD COLUMN c{n} float DEFAULT random()",
+        "CREATE INDEX ON {table} (code)",
+        "TRUNCATE part",
+    ]
+
+    def work(client: int) -> list[str]:
+        rng, unexpected = random.Random(client), []
+        with served.connect() as connection:
+            for turn in range(100 if client else 25):
+                fields = {"k": rng.randint(4, 6), "n": client * 1000 + turn, "table": rng.choice(["parent", "part"])}
+                statement = rng.choice(writes if client else changes).format(**fields)
+                try:
+                    with connection.transaction():
+                        connection.execute(statement)
+                except psycopg.Error as error:
+                    if error.sqlstate not in ("23503", DEADLOCK):
+                        unexpected.append(f"{statement}: {error.sqlstate} {error}")
+        return unexpected
+
+    with ThreadPoolExecutor(4) as pool:
+        assert [error for errors in pool.map(work, range(4)) for error in errors] == []
+    assert sessions.monitor.execute("SELECT code FROM part EXCEPT SELECT code FROM parent").fetchall() == []
+
+
+def test_packed_locks_savepoints_and_lock_groups_survive_a_hand_over(tmp_path):
+    options = {"shared": True, "lease": PATIENCE_S}
+    with (
+        au.open(tmp_path / "db", **options) as owner,
+        au.open(tmp_path / "db", **options) as db,
+        serving(db) as served,
+        contextlib.closing(Sessions(served.connect)) as sessions,
+    ):
+        sessions.monitor.execute("CREATE TABLE big (id int PRIMARY KEY, v int); " + fill(3000))
+        sessions.step(0, "BEGIN; DELETE FROM big WHERE id <= 1500; SAVEPOINT s; DELETE FROM big")
+        sessions.step(1, "SELECT pg_advisory_lock(1)")
+        owner.close()
+        assert sessions.step(1, "DELETE FROM big WHERE id = 1500") == {1: WAITS}
+        assert sessions.step(2, "DELETE FROM big WHERE id = 3000") == {1: WAITS, 2: WAITS}
+        assert sessions.step(0, "SELECT pg_advisory_lock(1)") == {0: DEADLOCK, 1: WAITS, 2: "DELETE 1"}
+        assert sessions.step(0, "ROLLBACK TO s; COMMIT") == {0: "COMMIT", 1: "DELETE 0"}

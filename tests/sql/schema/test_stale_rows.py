@@ -5,7 +5,7 @@ import datetime as dt
 import pytest
 
 import aurora_engine as au
-from aurora_engine.exceptions import CheckViolation
+from aurora_engine.exceptions import CheckViolation, WriteConflict
 from tests.sql.statements import run, state
 
 FAMILY = [
@@ -69,10 +69,11 @@ def test_enabled_triggers_protect_the_parents_of_later_rows(members):
 def test_the_commit_still_checks_other_tables(members):
     db, other = members
     run(db, *FAMILY, "CREATE TABLE tree (id int PRIMARY KEY, up int REFERENCES tree)", "INSERT INTO tree VALUES (1)")
-    with db.sql_session() as session:
-        run(session, "BEGIN", *ORPHAN, "INSERT INTO tree VALUES (2, 1)")
+    with db.transaction() as tx:
+        run(tx, *ORPHAN, "INSERT INTO tree VALUES (2, 1)")
         other.sql("DELETE FROM tree")
-        assert state(session, "COMMIT") == "40001"
+        with pytest.raises(WriteConflict):
+            tx.commit()
 
 
 def test_a_bulk_statement_checks_only_its_own_rows():
