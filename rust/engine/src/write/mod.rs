@@ -239,6 +239,30 @@ impl<V: Volume> Engine<V> {
         self.check_live(txn, table).map(drop)
     }
 
+    /// As [`Engine::begin_writing`]. At READ COMMITTED it also fails if the table's annotation with this label has changed.
+    pub fn begin_writing_with_note(
+        &self,
+        txn: &mut Txn,
+        table: &Arc<Table>,
+        label: &str,
+    ) -> Attempt<()> {
+        self.begin_writing(txn, table)?;
+        let (live, subject) = (self.check_live(txn, table)?, || crate::Subject::Table);
+        if txn.isolation == crate::Isolation::ReadCommitted
+            && live.version > table.version
+            && live.definition.annotation(subject(), label)
+                != table.definition.annotation(subject(), label)
+        {
+            return Err(crate::EngineError::SchemaChanged {
+                table: table.name.clone(),
+                since: table.since,
+                by: self.published(),
+            }
+            .into());
+        }
+        Ok(())
+    }
+
     /// The first step of every write: checks that the transaction is writable and the table exists. Returns the latest
     /// definition.
     #[inline(never)]

@@ -7,7 +7,7 @@ use aurora_page::{KeyBuf, Value};
 use super::Changer;
 use super::hooks::RowEvent;
 use super::write::{Write, assign_auto_increment};
-use crate::catalog::partitions::whole_key;
+use crate::catalog::partitions::{GENERATION, whole_key};
 use crate::catalog::{Catalog, EngineCatalog};
 use crate::execute::env::Env;
 use crate::execute::evaluate_alone;
@@ -15,9 +15,10 @@ use crate::execute::lock::key_in_slots;
 use crate::execute::rows::restore;
 use crate::plan::{ChangeKind, OnConflict, Partition, Partitioning, UniqueKey};
 
-/// Takes a writer's lock on a partitioned table, and on the partitioned tables below it.
+/// Takes a writer's lock on a partitioned table, and on the partitioned tables below it. If their partitions have changed
+/// during the wait, it fails so that the statement is planned again.
 pub(super) fn hold_levels(env: &Env<'_, '_>, level: &Partitioning) -> Result<()> {
-    env.step(|engine, txn| engine.begin_writing(txn, level.table.table()))?;
+    env.step(|engine, txn| engine.begin_writing_with_note(txn, level.table.table(), GENERATION))?;
     for (_, partition) in &level.partitions {
         if let Partition::Partitioned(below) = partition {
             hold_levels(env, below)?;

@@ -220,6 +220,10 @@ impl Ddl<'_> {
         clause: &str,
         supply: &mut dyn FnMut(&mut InsertRow<'_>) -> Result<()>,
     ) -> Result<RowsWritten> {
+        // Supplied rows cannot be read again for a new plan, so any wait comes first.
+        self.step(|engine, txn| {
+            engine.lock_table(txn, table.name(), LockMode::Write, LockWaitPolicy::Wait)
+        })?;
         let text = format!(
             "INSERT INTO {} DEFAULT VALUES {clause}",
             super::partitions::qualified(table.table())
