@@ -15,7 +15,7 @@ impl Conflicts {
         self.note(&keys, Lsn(lsn));
     }
 
-    fn key_since(&self, key: u8, snapshot: u64) -> Verdict {
+    fn byte_since(&self, key: u8, snapshot: u64) -> Verdict {
         self.since(key_hash(ObjectId(1), &[key]), Lsn(snapshot))
     }
 
@@ -60,15 +60,15 @@ fn large_notes_answer_as_single_ones_and_leave_in_order() {
     conflicts.note_key(2, 14);
     assert_eq!(conflicts.log.len(), 2);
     for (key, lsn) in [(1, 12), (2, 14), (3, 13), (4, 13)] {
-        assert_eq!(conflicts.key_since(key, 10), Verdict::Changed(Lsn(lsn)));
-        assert_eq!(conflicts.key_since(key, lsn), Verdict::Unchanged);
+        assert_eq!(conflicts.byte_since(key, 10), Verdict::Changed(Lsn(lsn)));
+        assert_eq!(conflicts.byte_since(key, lsn), Verdict::Unchanged);
         let mut hashes = [key, 8, 9].map(|key| key_hash(ObjectId(1), &[key]));
         hashes.sort_unstable();
         assert!(!conflicts.are_unchanged(&hashes, Lsn(lsn - 1)));
         assert!(conflicts.are_unchanged(&hashes, Lsn(lsn)));
     }
     conflicts.note_rows(&[5, 6], 15);
-    assert_eq!(conflicts.key_since(1, 11), Verdict::Unknown(Lsn(12)));
+    assert_eq!(conflicts.byte_since(1, 11), Verdict::Unknown(Lsn(12)));
     conflicts.trim(Lsn(13));
     assert!(conflicts.covers(Lsn(13)) && !conflicts.covers(Lsn(12)));
     assert_eq!((conflicts.log.len(), conflicts.large_entries), (1, 2));
@@ -121,19 +121,19 @@ fn ranges_over_budget_are_unknown() {
 #[test]
 fn first_committer_wins_and_old_snapshots_are_unknown() {
     let mut conflicts = Conflicts::new(3 * ENTRY_BYTES, Lsn(10));
-    assert_eq!(conflicts.key_since(1, 9), Verdict::Unknown(Lsn(10)));
-    assert_eq!(conflicts.key_since(1, 10), Verdict::Unchanged);
+    assert_eq!(conflicts.byte_since(1, 9), Verdict::Unknown(Lsn(10)));
+    assert_eq!(conflicts.byte_since(1, 10), Verdict::Unchanged);
     conflicts.note_key(1, 12);
-    assert_eq!(conflicts.key_since(1, 11), Verdict::Changed(Lsn(12)));
-    assert_eq!(conflicts.key_since(1, 12), Verdict::Unchanged);
-    assert_eq!(conflicts.key_since(2, 11), Verdict::Unchanged);
+    assert_eq!(conflicts.byte_since(1, 11), Verdict::Changed(Lsn(12)));
+    assert_eq!(conflicts.byte_since(1, 12), Verdict::Unchanged);
+    assert_eq!(conflicts.byte_since(2, 11), Verdict::Unchanged);
     conflicts.note_key(1, 13);
     conflicts.note_key(2, 14);
     conflicts.note_key(3, 15);
     // The note at LSN 12 was evicted, so snapshot 11 only gets an answer for keys with a newer note.
-    assert_eq!(conflicts.key_since(4, 11), Verdict::Unknown(Lsn(12)));
-    assert_eq!(conflicts.key_since(1, 11), Verdict::Changed(Lsn(13)));
-    assert_eq!(conflicts.key_since(4, 12), Verdict::Unchanged);
+    assert_eq!(conflicts.byte_since(4, 11), Verdict::Unknown(Lsn(12)));
+    assert_eq!(conflicts.byte_since(1, 11), Verdict::Changed(Lsn(13)));
+    assert_eq!(conflicts.byte_since(4, 12), Verdict::Unchanged);
 }
 
 #[test]
@@ -142,8 +142,8 @@ fn trimming_does_not_raise_the_floor() {
     conflicts.note_key(1, 12);
     conflicts.note_key(2, 13);
     conflicts.trim(Lsn(12));
-    assert_eq!(conflicts.key_since(2, 12), Verdict::Changed(Lsn(13)));
-    assert_eq!(conflicts.key_since(1, 12), Verdict::Unchanged);
+    assert_eq!(conflicts.byte_since(2, 12), Verdict::Changed(Lsn(13)));
+    assert_eq!(conflicts.byte_since(1, 12), Verdict::Unchanged);
     assert_eq!(conflicts.log.len(), 1);
 }
 
