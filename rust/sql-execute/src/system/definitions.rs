@@ -7,8 +7,8 @@ use super::directory::{Attribute, ConstraintKind, Directory, IndexEntry, IndexPa
 use crate::catalog::{FullName, ObjectBody, OwnRange, PG_CATALOG};
 use crate::plan::SortKey;
 use crate::syntax::{
-    called_function, marked_types, parenthesized, type_of, with_function_names, with_relations,
-    with_types, without_type_marks,
+    called_function, marked_types, parenthesized, shown_condition, type_of, with_function_names,
+    with_relations, with_types, without_type_marks,
 };
 
 type FindType<'a> = dyn Fn(&[String], Option<&str>) -> Option<Type> + 'a;
@@ -155,6 +155,18 @@ impl Directory {
         })
     }
 
+    /// The condition of a table's check or index.
+    pub(super) fn member_condition(&self, table: u32, text: &str, is_pretty: bool) -> String {
+        shown_condition(&self.member_text(table, text), is_pretty, &|name| {
+            let column = self
+                .relation(table)?
+                .attributes
+                .iter()
+                .find(|of| of.name == name)?;
+            Some((column.ty, self.type_text(column.ty, Modifier::None)))
+        })
+    }
+
     /// The statement that creates the rule of a view.
     pub fn rule_definition(&self, view: &Relation) -> Option<String> {
         let (name, query) = (qualified(&view.name), self.view_definition(view)?);
@@ -216,8 +228,8 @@ pub fn constraint_definition(directory: &Directory, oid: u32, is_pretty: bool) -
         ConstraintKind::Trigger => "TRIGGER".to_owned(),
         ConstraintKind::Unique => format!("UNIQUE{nulls} ({columns}){included}"),
         ConstraintKind::Check(text) => {
-            let text = directory.member_text(of.table, text);
-            format!("CHECK ({})", condition_text(text, is_pretty))
+            let text = directory.member_condition(of.table, text, is_pretty);
+            format!("CHECK ({text})")
         }
         ConstraintKind::ForeignKey(key) => {
             let parent = directory.referred(of)?;
@@ -314,8 +326,8 @@ pub fn index_definition(
         qualified(&directory.relation(index.table)?.name)
     };
     let condition = index.condition.as_ref().map(|text| {
-        let text = directory.member_text(index.table, text);
-        format!(" WHERE {}", condition_text(text, is_pretty))
+        let text = directory.member_condition(index.table, text, is_pretty);
+        format!(" WHERE {text}")
     });
     let only = only_word(directory, relation);
     let (method, clauses) = (

@@ -88,7 +88,7 @@ pub(super) const RELATIONS: &[Declaration] = &[
         }).collect()),
     relation(FIRST + 9, "check_constraints", "constraint_catalog:name constraint_schema:name constraint_name:name check_clause:varchar",
         |d| constraints(d).filter_map(|(name, _, of)| match &of.kind {
-            ConstraintKind::Check(text) => Some(named(&name, row![format!("(({}))", d.member_text(of.table, text))])),
+            ConstraintKind::Check(text) => Some(named(&name, row![format!("({})", d.member_condition(of.table, text, false))])),
             _ => None,
         }).chain(d.domain_checks().map(|(of, check)| named(&of.name.sibling(&check.name), row![format!("(({}))", d.domain_text(&check.condition))])))
             .chain(not_nulls(d).map(|(name, _, column)| named(&name, row![format!("{} IS NOT NULL", column.name)]))).collect()),

@@ -32,7 +32,6 @@ use crate::catalog::materialized::is_populated;
 use crate::catalog::partitions::parent_id;
 use crate::catalog::policies::{ENABLED, FORCED};
 use crate::catalog::tuning;
-use crate::syntax::parenthesized;
 
 /// The relations whose objects belong to the whole cluster.
 const SHARED: [u32; 2] = [PG_DATABASE, PG_AUTHID];
@@ -336,7 +335,7 @@ fn indexes(d: &Directory) -> Rows {
             index
                 .condition
                 .as_deref()
-                .map(|text| parenthesized(&d.member_text(index.table, text))),
+                .map(|text| d.member_condition(index.table, text, false)),
         ]
     });
     entries.collect()
@@ -353,9 +352,7 @@ fn constraints(d: &Directory) -> Rows {
             ConstraintKind::Trigger => ("t", None),
             ConstraintKind::Unique => ("u", None),
             ConstraintKind::ForeignKey(..) => ("f", None),
-            ConstraintKind::Check(text) => {
-                ("c", Some(parenthesized(&d.member_text(of.table, text))))
-            }
+            ConstraintKind::Check(text) => ("c", Some(d.member_condition(of.table, text, false))),
         };
         let (parent, index, referred, [on_update, on_delete, matching]) = match d.referred(of) {
             Some(Referred {

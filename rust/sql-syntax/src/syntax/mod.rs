@@ -48,7 +48,9 @@ pub use extensions::with_function_names;
 pub use faults::{FaultStatement, Simulated};
 pub use from_items::{Mentions, with_from_items};
 pub use identity::sequence_name;
-pub use keys::{CollationSource, conflict_elements, names_collation, with_collations};
+pub use keys::{
+    CollationSource, conflict_elements, names_collation, shown_condition, with_collations,
+};
 pub use labels::with_literals;
 pub use limits::with_large_stack;
 pub use literals::lift_literals;

@@ -6,7 +6,7 @@ use super::call::{Scalar, flag, integer, oid, optional, text};
 use crate::catalog::{ObjectBody, TemporarySchema, no_relation};
 use crate::error::no_column_in;
 use crate::execute::env::Env;
-use crate::syntax::{parse_type, split_names, type_of, unparenthesized};
+use crate::syntax::{parse_type, shown_condition, split_names, type_of};
 use crate::system::{Directory, constraint_definition, descriptions, index_definition};
 
 #[rustfmt::skip]
@@ -45,7 +45,7 @@ pub(super) const FUNCTIONS: &[(&str, Scalar)] = &[
     ("pg_get_userbyid(oid) name stable", |env, a| Ok(Datum::text(env.directory()?.role_name(oid(&a[0]))))),
     ("pg_get_expr(text, oid, bool?) text stable", |env, a| {
         let text = env.directory()?.readable(text(&a[0]));
-        Ok(Datum::text(if flag(a.get(2)) == Some(true) { unparenthesized(&text) } else { text }))
+        Ok(Datum::text(if flag(a.get(2)) == Some(true) { shown_condition(&text, true, &|_| None) } else { text }))
     }),
     ("pg_get_constraintdef(oid, bool?) text stable", |env, a| {
         Ok(optional(constraint_definition(&*env.directory()?, oid(&a[0]), flag(a.get(1)) == Some(true))))

@@ -2,8 +2,10 @@
 
 mod collations;
 mod columns;
+mod conditions;
 mod conflict;
 
 pub use collations::{CollationSource, names_collation, with_collations};
+pub use conditions::shown_condition;
 pub use conflict::conflict_elements;
 pub(super) use conflict::respell_conflict_targets;
