@@ -162,8 +162,9 @@ impl Outgoing {
                 let base = column.base.unwrap_or_default();
                 out.put_u32(base.relation);
                 out.put_u16(base.number);
-                out.put_u32(column.ty.oid());
-                out.put_i16(column.ty.length());
+                let (oid, length) = column.postgres_type();
+                out.put_u32(oid);
+                out.put_i16(length);
                 out.put_i32(column.modifier.code());
                 out.put_i16((binary.get(index) == Some(&true)).into());
             }

@@ -88,6 +88,8 @@ pub struct Shape {
     pub collation: Derivation,
     /// The domain that the value, or each of its elements, was declared with.
     pub domain: Option<&'static UserType>,
+    /// Whether a text is the result of a function that returns `void`.
+    pub is_void: bool,
 }
 
 /// A result column as MySQL's protocol describes it.
@@ -136,6 +138,14 @@ impl Shape {
 }
 
 impl OutputColumn {
+    /// The OID and the length of its type, for a PostgreSQL client.
+    pub fn postgres_type(&self) -> (u32, i16) {
+        match self.shape.is_void && self.ty == Type::Text {
+            true => (aurora_datum::Declared::Void.oid(), 4),
+            false => (self.ty.oid(), self.ty.length()),
+        }
+    }
+
     /// Its description for a MySQL client.
     pub fn mysql_field(&self) -> MySqlField {
         const CHAR_BYTES_MAX: u32 = 4;

@@ -68,6 +68,7 @@ fn count_parts(expr: &Expr, parts: &mut usize) {
 impl Binder<'_> {
     /// Casts a value. The caller has checked that the cast exists.
     pub(crate) fn cast(&mut self, mut value: Expr, to: Type) -> Result<Expr> {
+        value.shape.is_void = false;
         if value.ty != to && to.element().unwrap_or(to).is_object_name() {
             return self.object_name(value, to);
         }

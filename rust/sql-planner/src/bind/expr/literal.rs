@@ -163,6 +163,9 @@ impl Binder<'_> {
         tree: &ast::Expr,
         data_type: &ast::DataType,
     ) -> Result<Expr> {
+        if is_void(data_type) {
+            return self.void_cast(tree);
+        }
         let ty = self.type_of(data_type)?.0;
         let value = match (tree, ty.vector_as_array().element()) {
             // Only a constructor becomes a vector, by way of its text.
@@ -177,6 +180,21 @@ impl Binder<'_> {
             _ => self.expr(tree)?,
         };
         self.cast_to_written(value, data_type)
+    }
+
+    /// Any string becomes the one value of `void`, which is an empty text here.
+    fn void_cast(&mut self, tree: &ast::Expr) -> Result<Expr> {
+        let value = self.expr(tree)?;
+        let value = self.typed(value)?;
+        if !value.ty.is_string() {
+            return fail(
+                SqlState::CANNOT_COERCE,
+                format!("cannot cast type {} to void", value.ty),
+            );
+        }
+        let mut empty = self.call("left", vec![value, integer_constant(0)])?;
+        empty.shape.is_void = true;
+        Ok(empty)
     }
 
     pub(crate) fn cast_to_written(
@@ -248,4 +266,12 @@ impl Binder<'_> {
 pub(crate) fn array_of(ty: Type) -> Result<Type> {
     ty.array()
         .ok_or_else(|| Error::unsupported(format_args!("an array of {ty}")))
+}
+
+fn is_void(data_type: &ast::DataType) -> bool {
+    let ast::DataType::Custom(name, _) = data_type else {
+        return false;
+    };
+    crate::syntax::name_parts(name)
+        .is_ok_and(|parts| parts == ["void"] || parts == ["pg_catalog", "void"])
 }

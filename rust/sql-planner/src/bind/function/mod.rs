@@ -308,6 +308,10 @@ impl Binder<'_> {
             }
             ("row", _) => record(arguments.to_vec()),
             ("grouping", [_, ..]) => self.grouping(arguments)?,
+            ("pg_typeof", [value]) if value.shape.is_void => {
+                let (oid, name) = aurora_datum::Declared::Void.described();
+                Expr::constant(Datum::label(oid.into(), name), Type::RegType)
+            }
             ("pg_typeof", [value]) => {
                 let (ty, _) = value.shape.declared(value.ty, Modifier::None);
                 Expr::constant(Datum::label(ty.oid().into(), ty.to_string()), Type::RegType)

@@ -68,8 +68,10 @@ pub(super) type ProcedureCall = (Arc<RoutineCall>, Vec<Expr>, Vec<Option<usize>>
 
 fn call_expr(call: RoutineCall, arguments: Vec<Expr>) -> Expr {
     let (ty, domain) = (call.result.base(), call.result.scalar_domain());
+    let is_void = call.routine().result == Declared::Void;
     Expr::new(ExprKind::Routine(Arc::new(call), arguments), ty).with_shape(Shape {
         domain,
+        is_void,
         ..Shape::default()
     })
 }
