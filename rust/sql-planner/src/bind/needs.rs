@@ -82,9 +82,7 @@ impl Binder<'_> {
         for (need, slots) in self.scanned.drain(..) {
             let positions = (0..slots.len()).filter(|position| read.contains(&slots[*position]));
             let need = &mut self.needs.privileges[need];
-            // A change through a view has made it another privilege.
-            (need.columns, need.is_by_column) =
-                (positions.collect(), need.any_of == Privileges::SELECT);
+            (need.columns, need.is_by_column) = (positions.collect(), true);
         }
     }
 
@@ -108,10 +106,32 @@ impl Binder<'_> {
     }
 
     /// Through a view, the user needs a privilege on the view, and each view's owner on the relation below it.
-    fn need_on_target(&mut self, table: &SqlTable, any_of: Privileges, columns: Vec<usize>) {
-        match self.changed_view.as_ref().map(|view| view.needs.clone()) {
-            Some(layers) => layers.for_each(|layer| self.need_also(layer, any_of)),
-            None => self.need_on_columns(table, any_of, columns),
+    fn need_on_target(
+        &mut self,
+        table: &SqlTable,
+        any_of: Privileges,
+        columns: Vec<usize>,
+        read: &SlotSet,
+        is_first: bool,
+    ) {
+        let Some(view) = &self.changed_view else {
+            return self.need_on_columns(table, any_of, columns);
+        };
+        let mut read = read.clone();
+        read.extend(&self.passed);
+        for layer in view.needs.clone() {
+            let own = view.needed_columns(layer, any_of, &columns, &read);
+            let need = Need {
+                any_of,
+                is_by_column: own.is_some(),
+                columns: own.unwrap_or_default(),
+                ..self.needs.privileges[layer].clone()
+            };
+            // The view was bound as if it were read, which has noted SELECT on each of its layers.
+            match is_first {
+                true => self.needs.privileges[layer] = need,
+                false => self.needs.privileges.push(need),
+            }
         }
     }
 
@@ -158,11 +178,7 @@ impl Binder<'_> {
                 .read_targets
                 .extend(is_read.then_some(target.slots[0]));
             wanted.extend((is_read || wanted.is_empty()).then_some(Privileges::SELECT));
-            // The view was bound as if it were read, which has noted SELECT on each of its layers.
-            for layer in view.map_or(0..0, |view| view.needs.clone()) {
-                self.needs.privileges[layer].any_of = wanted[0];
-            }
-            for any_of in wanted {
+            for (index, any_of) in wanted.into_iter().enumerate() {
                 let columns = match any_of {
                     Privileges::INSERT => inserted.clone(),
                     Privileges::UPDATE => kind
@@ -175,7 +191,7 @@ impl Binder<'_> {
                         .filter(|at| read.contains(&target.slots[*at]))
                         .collect(),
                 };
-                self.need_on_target(&target.table, any_of, columns);
+                self.need_on_target(&target.table, any_of, columns, &read, index == 0);
             }
         }
         let table = change.target.table.table().clone();

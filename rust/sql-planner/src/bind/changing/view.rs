@@ -27,6 +27,10 @@ pub(in crate::bind) struct ChangedView {
     checks: Vec<(String, Expr)>,
     /// The indexes of the privileges on the view, on the views below it, and on the table.
     pub needs: Range<usize>,
+    /// The slots of the columns of those relations, by the same indexes. A view without grants on columns may be missing.
+    layers: Vec<(usize, Vec<Slot>)>,
+    /// The slots that the queries of the views read.
+    read_within: SlotSet,
 }
 
 /// The only SELECT of a query, if that reads one table or view.
@@ -83,6 +87,33 @@ impl ChangedView {
             .any(|column| read.contains(&column.slot))
     }
 
+    /// The columns of a layer on which a change needs a privilege. `stored` has those of the table that the change names, and
+    /// `read` the slots that it reads.
+    pub fn needed_columns(
+        &self,
+        layer: usize,
+        any_of: Privileges,
+        stored: &[usize],
+        read: &SlotSet,
+    ) -> Option<Vec<usize>> {
+        let (_, slots) = self.layers.iter().find(|of| of.0 == layer)?;
+        let is_read = |slot: Slot| {
+            read.contains(&slot) || layer != self.needs.start && self.read_within.contains(&slot)
+        };
+        let is_needed = |slot: Slot| {
+            any_of == Privileges::SELECT && is_read(slot)
+                || self
+                    .flat
+                    .position_of(slot)
+                    .is_some_and(|at| stored.contains(&at))
+        };
+        Some(
+            (0..slots.len())
+                .filter(|at| is_needed(slots[*at]))
+                .collect(),
+        )
+    }
+
     /// The positions in the table of the first columns, up to one that is computed or repeated.
     pub fn leading_positions(&self) -> Vec<usize> {
         let mut seen = std::collections::BTreeSet::new();
@@ -134,6 +165,7 @@ impl Binder<'_> {
         self.need(Guarded::Object(object.clone()), Privileges::SELECT);
         let Rows { plan, mut columns } = self.view_rows(object, view)?;
         set_base(&mut columns, object.oid);
+        let read_within = self.slots_in_use(&plan);
         // Only a select list of the statement itself makes it read these.
         for column in &columns {
             self.passed.remove(&column.slot);
@@ -175,12 +207,16 @@ impl Binder<'_> {
             needs.end += 1;
         }
         let table = self.with_view_defaults(&flat)?;
+        let mut layers = vec![(first_need, columns.iter().map(|of| of.slot).collect())];
+        layers.extend(self.scanned.extract_if(.., |of| needs.contains(&of.0)));
         self.changed_view = Some(ChangedView {
             name: object.name.clone(),
             columns,
             flat,
             checks,
             needs,
+            layers,
+            read_within,
         });
         Ok(table)
     }
