@@ -5,6 +5,7 @@ use aurora_engine::{Alter, Table};
 
 use super::find::Found;
 use super::store::check_length;
+use super::types::row_oid;
 use crate::catalog::{
     FullName, Object, ObjectBody, Serial, has_key, key_name, member_relations, note,
 };
@@ -82,7 +83,8 @@ impl Ddl<'_> {
             if object.as_type().is_some_and(|ty| ty.fields().is_some()) {
                 self.claim_composite(&moved.name)?;
             }
-            return self.store_type(&moved, false);
+            self.store_type(&moved, false)?;
+            return self.rename_in_routines(object.oid, &object.name, &moved.name);
         }
         if object.as_routine().is_some() {
             return self.move_routine(&moved);
@@ -92,7 +94,8 @@ impl Ddl<'_> {
         }
         self.lock_name(&moved.name)?
             .claim_relation(&moved.name.name)?;
-        self.store(&moved)
+        self.store(&moved)?;
+        self.rename_in_routines(object.oid, &object.name, &moved.name)
     }
 
     /// Its indexes and sequences keep their names, and follow it to another schema.
@@ -117,6 +120,7 @@ impl Ddl<'_> {
         let before = self.table(&table.name)?;
         self.name_serial(table, None)?;
         self.apply_alter(&table.name, Alter::Rename { to: to.stored() })?;
+        self.rename_in_routines(row_oid(table), &FullName::of_stored(&table.name), to)?;
         self.follow_row_type(&before, &to.stored())
     }
 
@@ -144,18 +148,24 @@ impl Ddl<'_> {
             (name.database == old.database && (old.schema.is_empty() || name.schema == old.schema))
                 .then(|| FullName::new(&new.database, schema, &name.name))
         };
+        let mut moves = Vec::new();
         for object in self.objects()?.within(&old.database, &old.schema) {
             if let Some(name) = renamed(&object.name) {
                 self.edit()
                     .lock(&crate::catalog::internal_name(object.oid))
                     .or_sql()?;
+                moves.push((object.oid, object.name.clone(), name.clone()));
                 self.store(&object.with_name(name))?;
             }
         }
         for table in self.lock_within(&old.database, &old.schema)? {
             if let Some(to) = renamed(&FullName::of_stored(&table.name)) {
                 self.apply_alter(&table.name, Alter::Rename { to: to.stored() })?;
+                moves.push((row_oid(&table), FullName::of_stored(&table.name), to));
             }
+        }
+        for (oid, from, to) in moves.iter().filter(|_| !old.schema.is_empty()) {
+            self.rename_in_routines(*oid, from, to)?;
         }
         Ok(())
     }

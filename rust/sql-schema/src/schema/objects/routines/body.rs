@@ -1,12 +1,15 @@
 //! Checks the body of a new routine.
 
+use std::cell::{Cell, RefCell};
+use std::sync::Arc;
+
 use aurora_datum::{Coercion, Declared, Error, Result, Type, coercion, quoted};
 
 use super::{INVALID_DEFINITION, invalid};
 use crate::bind::{BodyStatement, Namespace, bind_body_statement};
-use crate::catalog::{FullName, Language, Object, Routine, Used};
+use crate::catalog::{FullName, Language, Object, ObjectBody, Routine, Used};
 use crate::schema::{Ddl, is_schema_change};
-use crate::syntax::routines::with_changed_tables;
+use crate::syntax::routines::{BodyForm, with_changed_tables};
 use crate::syntax::{self, Parsed, statements, with_from_items, with_types};
 
 fn qualified(name: &FullName) -> String {
@@ -51,6 +54,34 @@ fn check_result(routine: &Routine, columns: Option<&[Type]>) -> Result<()> {
         format!("return type mismatch in function declared to return {result}"),
     )
     .with_detail(detail))
+}
+
+/// A stored text after the rename of a relation or a type. A relation keeps its old name as an alias.
+fn with_new_name(text: &str, old: &FullName, new: &FullName) -> String {
+    let is_old = |parts: &[String]| matches!(parts, [schema, name] if *schema == old.schema && *name == old.name);
+    let relation = |parts: &[String], has_alias: bool| {
+        is_old(parts).then(|| match has_alias || old.name == new.name {
+            true => qualified(new),
+            false => format!("{} AS {}", qualified(new), quoted(&old.name)),
+        })
+    };
+    let statements = statements(text).map(|text| {
+        with_from_items(
+            &with_changed_tables(text.trim().trim_end_matches(';'), &relation),
+            &relation,
+        )
+    });
+    with_types(&Vec::from_iter(statements).join(";\n"), &|written, _| {
+        let is_renamed = Cell::new(false);
+        let (ty, _) = syntax::type_of(written, &|parts| {
+            is_renamed.set(is_old(parts));
+            Ok(Some(Type::Record))
+        })
+        .ok()?;
+        is_renamed
+            .get()
+            .then(|| qualified(new) + ty.element().map_or("", |_| "[]"))
+    })
 }
 
 impl Ddl<'_> {
@@ -137,7 +168,7 @@ impl Ddl<'_> {
         for statement in self.bind_body(name, routine)? {
             let BodyStatement { text, uses, .. } = statement
                 .ok_or_else(|| Error::unsupported("this statement in an unquoted function body"))?;
-            let named = std::cell::RefCell::new(Vec::new());
+            let named = RefCell::new(Vec::new());
             let relation = |parts: &[String]| {
                 let found = directory.find(parts).ok()??;
                 named.borrow_mut().push(found.oid);
@@ -149,7 +180,11 @@ impl Ddl<'_> {
                     .any(|of| of.written == parts)
                     .then(|| relation(parts))?
             });
-            texts.push(self.with_qualified_types(&with_changed_tables(&text, &relation))?);
+            texts.push(
+                self.with_qualified_types(&with_changed_tables(&text, &|parts, _| {
+                    relation(parts)
+                }))?,
+            );
             routine.uses.extend(named.take());
             routine
                 .uses
@@ -159,6 +194,34 @@ impl Ddl<'_> {
                 }));
         }
         routine.source = texts.join(";\n");
+        Ok(())
+    }
+
+    /// Gives a relation or a type its new name in unquoted bodies, and in the defaults of parameters.
+    pub(in crate::schema) fn rename_in_routines(
+        &self,
+        oid: u32,
+        old: &FullName,
+        new: &FullName,
+    ) -> Result<()> {
+        for object in self.objects()?.referring(oid) {
+            let Some(before) = object.as_routine() else {
+                continue;
+            };
+            let mut routine = before.clone();
+            let body = (routine.form != BodyForm::Quoted).then_some(&mut routine.source);
+            for text in routine
+                .parameters
+                .iter_mut()
+                .flat_map(|of| &mut of.default)
+                .chain(body)
+            {
+                *text = with_new_name(text, old, new);
+            }
+            if routine.stored_texts().ne(before.stored_texts()) {
+                self.store_routine(&object.with_body(ObjectBody::Routine(Arc::new(routine))))?;
+            }
+        }
         Ok(())
     }
 
