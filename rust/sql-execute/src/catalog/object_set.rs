@@ -30,6 +30,7 @@ enum Key<'k> {
     Name([&'k str; 3]),
     Kind(Discriminant<ObjectKind>),
     NonRelation,
+    Operation,
     /// A database and one of its schemas. The empty schema stands for the whole database.
     Within(&'k str, &'k str),
     RefersTo(u32),
@@ -62,6 +63,7 @@ fn keys_of(object: &Object) -> impl Iterator<Item = u64> {
         _ => keys.push(Key::NonRelation),
     }
     if let Some(routine) = object.as_routine() {
+        keys.extend(routine.kind.is_operation().then_some(Key::Operation));
         // The name in a call is followed by a parenthesis, or by a comment.
         let pieces = routine.source.split(['(', '/', '-']);
         keys.extend(pieces.map(|piece| Key::Calls(&name.database, last_word(piece))));
@@ -123,6 +125,11 @@ impl Objects {
             .filter(move |of| of.kind() == kind)
     }
 
+    /// The operators and casts that users have defined.
+    pub fn operations(&self) -> impl Iterator<Item = &Arc<Object>> {
+        self.listed(Key::Operation).filter(|of| of.is_operation())
+    }
+
     /// A schema with its contents. The empty schema stands for the whole database.
     pub fn within(&self, database: &str, schema: &str) -> impl Iterator<Item = &Arc<Object>> {
         self.listed(Key::Within(database, schema))
@@ -152,6 +159,13 @@ impl Objects {
                 );
             }
             if found.insert(callee.oid, self.get(callee.oid)).is_none() {
+                if callee.is_operation() {
+                    pending.extend(
+                        self.of_kind(ObjectKind::Function)
+                            .filter(|of| callee.may_apply_in(of))
+                            .cloned(),
+                    );
+                }
                 pending.extend(
                     self.referring(callee.oid)
                         .filter(|of| of.as_routine().is_some())

@@ -4,7 +4,7 @@ use aurora_datum::Extension;
 
 use super::collations::PG_COLLATION;
 use super::directory::Directory;
-use super::extensions::{PG_EXTENSION, PG_PROC, PLPGSQL_EXTENSION};
+use super::extensions::{PG_EXTENSION, PLPGSQL_EXTENSION};
 use super::oids::{
     PG_AUTHID, PG_CLASS, PG_CONSTRAINT, PG_DATABASE, PG_NAMESPACE, PG_TRIGGER, PG_TYPE,
 };
@@ -29,7 +29,7 @@ pub fn descriptions(d: &Directory) -> impl Iterator<Item = Described<'_>> {
         _ if of.name.database != d.database() => None,
         ObjectBody::Extension => Some((of.oid, PG_EXTENSION, 0, &of.comment)),
         ObjectBody::Collation(_) => Some((of.oid, PG_COLLATION, 0, &of.comment)),
-        ObjectBody::Routine(_) => Some((of.oid, PG_PROC, 0, &of.comment)),
+        ObjectBody::Routine(_) => Some((of.oid, d.routine_class(of.oid), 0, &of.comment)),
         ObjectBody::Schema => Some((of.oid, PG_NAMESPACE, 0, &of.comment)),
         ObjectBody::Enum(_) | ObjectBody::Type(_) => Some((of.oid, PG_TYPE, 0, &of.comment)),
         ObjectBody::View(_) | ObjectBody::Sequence(..) => None,

@@ -5,8 +5,8 @@ use aurora_datum::{Declared, Type};
 use super::collations::PG_COLLATION;
 use super::directory::{ConstraintKind, Directory, Relation, RelationKind};
 use super::extensions::{
-    PG_EXTENSION, PG_LANGUAGE, PG_PROC, PG_TS_DICT, PG_TS_TEMPLATE, PLPGSQL_EXTENSION,
-    PLPGSQL_LANGUAGE, UNACCENT,
+    PG_EXTENSION, PG_LANGUAGE, PG_TS_DICT, PG_TS_TEMPLATE, PLPGSQL_EXTENSION, PLPGSQL_LANGUAGE,
+    UNACCENT,
 };
 use super::oids::{
     PG_ATTRDEF, PG_CLASS, PG_CONSTRAINT, PG_NAMESPACE, PG_REWRITE, PG_TRIGGER, PG_TYPE,
@@ -15,7 +15,7 @@ use super::policies::PG_POLICY;
 use super::procedures::Defined;
 use super::rows::{Rows, row};
 use super::view_text::present_name;
-use crate::catalog::{FullName, Used, View};
+use crate::catalog::{FullName, RoutineKind, Used, View};
 use crate::syntax::routines::marked_routines;
 use crate::syntax::{Mentions, marked_types, relation_oids};
 
@@ -60,7 +60,11 @@ pub(super) fn dependencies(directory: &Directory) -> Rows {
             .conditions()
             .for_each(|of| all.add_rule((PG_POLICY, oid, 0), of));
     }
-    directory.routines().for_each(|of| all.add_routine(of));
+    directory
+        .routines()
+        .chain(directory.operations(RoutineKind::Operator))
+        .chain(directory.operations(RoutineKind::Cast))
+        .for_each(|of| all.add_routine(of));
     all.add_triggers();
     all.add_extensions();
     all.found.sort_unstable();
@@ -104,12 +108,12 @@ impl Dependencies<'_> {
 
     fn add_calls(&mut self, own: Address, routines: Vec<u32>) {
         for oid in routines {
-            self.add(own, (PG_PROC, oid, 0), NORMAL);
+            self.add(own, (self.directory.routine_class(oid), oid, 0), NORMAL);
         }
     }
 
     fn add_routine(&mut self, of: Defined<'_>) {
-        let own = (PG_PROC, of.object.oid, 0);
+        let own = (of.d.routine_class(of.object.oid), of.object.oid, 0);
         self.add_schema(own, &of.object.name);
         self.add_calls(own, of.routine.callees());
         if of.language().0 == PLPGSQL_LANGUAGE {
@@ -146,7 +150,7 @@ impl Dependencies<'_> {
                 .filter_map(|oid| directory.objects.get(oid))
             {
                 if needed.as_routine().is_some() {
-                    self.add(own, (PG_PROC, needed.oid, 0), NORMAL);
+                    self.add_calls(own, vec![needed.oid]);
                 } else if let Some(ty) = needed.as_type() {
                     self.add(own, (PG_TYPE, ty.oid(), 0), NORMAL);
                 }

@@ -5,8 +5,10 @@ pub const PG_CLASS: u32 = 1259;
 pub const PG_AUTHID: u32 = 1260;
 pub const PG_DATABASE: u32 = 1262;
 pub const PG_ATTRDEF: u32 = 2604;
+pub const PG_CAST: u32 = 2605;
 pub const PG_CONSTRAINT: u32 = 2606;
 pub const PG_NAMESPACE: u32 = 2615;
+pub const PG_OPERATOR: u32 = 2617;
 pub const PG_REWRITE: u32 = 2618;
 
 pub const HEAP: u32 = 2;

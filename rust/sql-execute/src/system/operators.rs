@@ -1,4 +1,4 @@
-//! The built-in operators and casts. No function of `pg_proc` implements them, so the columns that would name one are 0.
+//! Operators and casts. No function of `pg_proc` implements the built-in ones, so the columns that would name one are 0.
 
 use std::sync::LazyLock;
 
@@ -6,11 +6,13 @@ use aurora_datum::{Coercion, Datum, Type, built_in_functions, coercion};
 
 use super::directory::Directory;
 use super::handlers::{comparison, handler};
-use super::oids::{BTREE, CATALOG_SCHEMA, OWNER};
+use super::oids::{BTREE, CATALOG_SCHEMA, OWNER, PG_CAST, PG_OPERATOR};
+use super::procedures::Defined;
 use super::rows::{Declaration, Rows, relation, row};
 use super::select;
 use super::types::operator_classes;
-use crate::catalog::signature_oid;
+use crate::catalog::routines::CastContext;
+use crate::catalog::{RoutineKind, signature_oid};
 
 /// The OIDs in `pg_amop`, `pg_amproc` and `pg_cast` count from here, and change between releases.
 const FIRST_OID: u32 = 10_000;
@@ -38,11 +40,11 @@ const EQUALITIES: [(u32, u32, u32); 19] = [
 
 #[rustfmt::skip]
 pub(super) const RELATIONS: &[Declaration] = &[
-    relation(2617, "pg_operator",
+    relation(PG_OPERATOR, "pg_operator",
         "oid:oid oprname:name oprnamespace:oid oprowner:oid oprkind:\"char\" oprcanmerge:bool oprcanhash:bool \
          oprleft:oid oprright:oid oprresult:oid oprcom:oid oprnegate:oid oprcode:regproc oprrest:regproc \
          oprjoin:regproc",
-        |_| OPERATORS.iter().map(Operator::row).collect()),
+        |d| OPERATORS.iter().map(Operator::row).chain(d.operations(RoutineKind::Operator).map(defined_operator)).collect()),
     relation(2602, "pg_amop",
         "oid:oid amopfamily:oid amoplefttype:oid amoprighttype:oid amopstrategy:int2 amoppurpose:\"char\" amopopr:oid \
          amopmethod:oid amopsortfamily:oid",
@@ -50,9 +52,9 @@ pub(super) const RELATIONS: &[Declaration] = &[
     relation(2603, "pg_amproc",
         "oid:oid amprocfamily:oid amproclefttype:oid amprocrighttype:oid amprocnum:int2 amproc:regproc",
         support_functions),
-    relation(2605, "pg_cast",
+    relation(PG_CAST, "pg_cast",
         "oid:oid castsource:oid casttarget:oid castfunc:oid castcontext:\"char\" castmethod:\"char\"",
-        |_| casts()),
+        |d| casts().into_iter().chain(d.operations(RoutineKind::Cast).map(defined_cast)).collect()),
     // The executor has the rows.
     relation(2600, "pg_aggregate",
         "aggfnoid:regproc aggkind:\"char\" aggnumdirectargs:int2 aggtransfn:regproc aggfinalfn:regproc \
@@ -193,4 +195,29 @@ fn casts() -> Rows {
         rows.push(row![oid, from.oid(), to.oid(), 0, context, method]);
     }
     rows
+}
+
+#[rustfmt::skip]
+fn defined_operator(of: Defined<'_>) -> Vec<Datum> {
+    let (Defined { d, object, routine }, [left, right]) = (of, of.operands());
+    let function = routine.callees().pop().and_then(|oid| Some(Datum::label(oid.into(), d.routine(oid)?.name())));
+    row![
+        object.oid, object.name.name, d.schema_oid(&object.name), object.rights.owner, if left == 0 { "l" } else { "b" }, false,
+        false, left, right, of.type_oid(routine.result), 0, 0, function, handler(""), handler(""),
+    ]
+}
+
+fn defined_cast(of: Defined<'_>) -> Vec<Datum> {
+    let context = match of.routine.cast_context {
+        Some(CastContext::Implicit) => "i",
+        Some(CastContext::Assignment) => "a",
+        _ => "e",
+    };
+    let (function, method) = of
+        .routine
+        .callees()
+        .pop()
+        .map_or((0, "i"), |oid| (oid, "f"));
+    let [source, target] = of.operands();
+    row![of.object.oid, source, target, function, context, method]
 }

@@ -241,7 +241,7 @@ pub fn bind_stored_default(
     let has_routine = !crate::syntax::routines::marked_routines(text).is_empty();
     let mut binder = Binder::new(text, has_routine.then_some(names));
     (binder.dialect, binder.is_statement) = (Dialect::Postgres, has_routine);
-    binder.routines.names = Some(names);
+    binder.routines = routine::Routines::new(Some(names));
     default_for(binder, &crate::syntax::parse_expr(text)?, column)
 }
 

@@ -21,9 +21,7 @@ pub(super) fn prefixed(
         (Token::LParen | Token::Comma, Token::Word(word)) if word.keyword == Keyword::VARIADIC => {
             ("VARIADIC".to_owned(), 1, 0)
         }
-        (_, Token::CustomBinaryOperator(symbol)) if symbol == "%%" || symbol == "%#" => {
-            (symbol.clone(), 1, operator_precedence)
-        }
+        (_, Token::CustomBinaryOperator(symbol)) => (symbol.clone(), 1, operator_precedence),
         (_, Token::Word(word)) if word.keyword == Keyword::OPERATOR => {
             let (text, count) = spelled_operator(parser)?;
             (text, count, operator_precedence)
@@ -39,14 +37,16 @@ pub(super) fn prefixed(
     }))
 }
 
+/// Whether a token can be the name of an operator.
+pub(super) fn is_symbol(token: &Token) -> bool {
+    token
+        .to_string()
+        .chars()
+        .all(|c| "+-*/<>=~!@#%^&|`?".contains(c))
+}
+
 /// The text of `OPERATOR(schema.symbol)`, if that comes next, and the number of its tokens.
 fn spelled_operator(parser: &Parser<'_>) -> Option<(String, usize)> {
-    let is_symbol = |token: &Token| {
-        token
-            .to_string()
-            .chars()
-            .all(|c| "+-*/<>=~!@#%^&|`?".contains(c))
-    };
     match [1, 2, 3, 4, 5].map(|at| &parser.peek_nth_token_ref(at).token) {
         [
             Token::LParen,

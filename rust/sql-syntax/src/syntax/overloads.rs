@@ -6,16 +6,20 @@
 //!
 //! A row comparison, a BETWEEN or a CASE has several comparisons. The right operand of each one that is built in gets the
 //! mark of [`BUILT_IN`].
+//!
+//! The mark of a user's operator or cast is a call of that routine: `_aurora_routine_16390._aurora_operation(a - b)`.
 
 use sqlparser::ast::{self, Expr as Tree, Spanned};
 use sqlparser::tokenizer::Token;
 
 use super::queries::{after_prefix, plain_arguments};
-use super::stored::{edited, is_at, joined};
+use super::routines::{marked_routine, routine_mark};
+use super::stored::{Piece, edited, is_at, joined, path_at};
 use super::{parse_expr, position, query_text, with_large_stack};
 use crate::recurse;
 
 const MARK: &str = "_aurora_of_";
+const OPERATION: &str = "_aurora_operation";
 /// Stands in the place of an extension for a comparison that needs none.
 pub const BUILT_IN: &str = "pg_catalog";
 /// IN and BETWEEN repeat their operand, so nested ones would grow exponentially.
@@ -29,6 +33,8 @@ pub struct Overload {
     extension: &'static str,
     /// Set for the name of a function in FROM, where no mark can stand. The name gets this quoted schema instead.
     schema: Option<String>,
+    /// The OID of a user's operator or cast, which takes the place of the extension.
+    operation: Option<u32>,
 }
 
 /// Finds a node in the printed text from which it was parsed. Its span may leave out its first and last tokens.
@@ -51,6 +57,15 @@ impl Overload {
             end,
             extension,
             schema: None,
+            operation: None,
+        })
+    }
+
+    /// That of a node which applies a user's operator or cast.
+    pub fn of_operation(text: &str, tree: &Tree, oid: u32) -> Option<Overload> {
+        Some(Overload {
+            operation: Some(oid),
+            ..Overload::of(text, tree, "")?
         })
     }
 
@@ -100,9 +115,10 @@ pub fn with_marks(text: &str, mut overloads: Vec<Overload>) -> String {
         .iter()
         .filter(|of| of.schema.is_none())
         .map(|of| (of.end, ")".to_owned()));
-    let starts = overloads.iter().map(|of| match &of.schema {
-        Some(schema) => (of.start, format!("{schema}.")),
-        None => (of.start, format!("{MARK}{}(", of.extension)),
+    let starts = overloads.iter().map(|of| match (&of.schema, of.operation) {
+        (Some(schema), _) => (of.start, format!("{schema}.")),
+        (_, Some(oid)) => (of.start, format!("{}.{OPERATION}(", routine_mark(oid))),
+        _ => (of.start, format!("{MARK}{}(", of.extension)),
     });
     let mut insertions = Vec::from_iter(ends.chain(starts));
     insertions.sort_by_key(|(at, _)| *at);
@@ -116,13 +132,14 @@ pub fn with_marks(text: &str, mut overloads: Vec<Overload>) -> String {
 
 /// What a call encloses, if it is a mark.
 pub fn marked(call: &ast::Function) -> Option<&Tree> {
-    let ([name], ast::FunctionArguments::List(list)) = (&call.name.0[..], &call.args) else {
+    let ([.., name], ast::FunctionArguments::List(list)) = (&call.name.0[..], &call.args) else {
         return None;
     };
     let [ast::FunctionArg::Unnamed(ast::FunctionArgExpr::Expr(inner))] = &list.args[..] else {
         return None;
     };
-    name.as_ident()?.value.starts_with(MARK).then_some(inner)
+    let name = &name.as_ident()?.value;
+    (name.starts_with(MARK) || name == OPERATION).then_some(inner)
 }
 
 /// A stored text as it was written.
@@ -132,26 +149,57 @@ pub fn without_marks(text: &str) -> String {
 
 /// Removes the marks. `schema_of` gives the quoted schema of an extension whose overloads need it.
 pub fn with_overload_schemas(text: &str, schema_of: &dyn Fn(&str) -> Option<String>) -> String {
-    unmarked(text, schema_of, &mut { REPEATED_BYTES_MAX })
-}
-
-fn unmarked(text: &str, schema_of: &dyn Fn(&str) -> Option<String>, room: &mut usize) -> String {
     if !text.contains(MARK) {
         return text.to_owned();
     }
+    unmarked(
+        text,
+        &|pieces| {
+            Some((
+                1,
+                schema_of(
+                    pieces[0]
+                        .text
+                        .strip_prefix(MARK)
+                        .filter(|_| is_at(pieces, Some(1), &["("]))?,
+                ),
+            ))
+        },
+        &mut { REPEATED_BYTES_MAX },
+    )
+}
+
+/// The same for the marks of users' operators and casts. `schema_of` gets their OIDs.
+pub fn with_operation_schemas(text: &str, schema_of: &dyn Fn(u32) -> Option<String>) -> String {
+    if !text.contains(OPERATION) {
+        return text.to_owned();
+    }
+    let read = |pieces: &[Piece<'_>]| {
+        let is_mark = is_at(pieces, Some(2), &[OPERATION]) && is_at(pieces, Some(3), &["("]);
+        Some((
+            3,
+            schema_of(marked_routine(&is_mark.then(|| path_at(pieces, 0))?)?),
+        ))
+    };
+    unmarked(text, &read, &mut { REPEATED_BYTES_MAX })
+}
+
+/// If some pieces begin with a mark, it gives the number of those before the parenthesis, and the schema to show.
+type ReadMark<'a> = dyn Fn(&[Piece<'_>]) -> Option<(usize, Option<String>)> + 'a;
+
+fn unmarked(text: &str, read_mark: &ReadMark<'_>, room: &mut usize) -> String {
     edited(text, |pieces, at| {
-        let extension = pieces[at]
-            .text
-            .strip_prefix(MARK)
-            .filter(|_| is_at(pieces, Some(at + 1), &["("]))?;
+        let (length, schema) = read_mark(&pieces[at..])?;
         let mut depth = 0;
-        let count = 2 + pieces[at + 1..].iter().position(|piece| {
-            depth +=
-                i32::from(piece.token == Token::LParen) - i32::from(piece.token == Token::RParen);
-            depth == 0
-        })?;
-        let inner = joined(&pieces[at + 2..at + count - 1]);
-        let spelled = schema_of(extension).and_then(|schema| {
+        let count = length
+            + 1
+            + pieces[at + length..].iter().position(|piece| {
+                depth += i32::from(piece.token == Token::LParen)
+                    - i32::from(piece.token == Token::RParen);
+                depth == 0
+            })?;
+        let inner = joined(&pieces[at + length + 1..at + count - 1]);
+        let spelled = schema.and_then(|schema| {
             with_large_stack(|| qualified(&parse_expr(&inner).ok()?, &schema, room))
         });
         // Otherwise each dump and restore would add a pair of parentheses.
@@ -160,7 +208,7 @@ fn unmarked(text: &str, schema_of: &dyn Fn(&str) -> Option<String>, room: &mut u
         let bare = (spelled.as_deref().filter(|_| is_enclosed))
             .and_then(|text| text.strip_prefix('(')?.strip_suffix(')'));
         let text = bare.or(spelled.as_deref()).unwrap_or(&inner);
-        Some((count, recurse(|| unmarked(text, schema_of, room))))
+        Some((count, recurse(|| unmarked(text, read_mark, room))))
     })
 }
 
@@ -309,6 +357,7 @@ fn qualified(tree: &Tree, schema: &str, room: &mut usize) -> Option<String> {
     };
     Some(match tree {
         Tree::BinaryOp { left, op, right } => operation(left, (schema, &symbol_of(op)), right)?,
+        Tree::UnaryOp { op, expr } => format!("(OPERATOR({schema}.{op}) {})", operand(expr)),
         Tree::Prefixed { prefix, value } => format!(
             "(OPERATOR({schema}.{}) {})",
             prefix_symbol(prefix),

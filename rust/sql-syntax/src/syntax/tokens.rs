@@ -63,7 +63,7 @@ pub(super) fn of_statement(text: &str) -> Result<Vec<TokenWithSpan>> {
         Token::CopyData { data, .. } => !data.trim().is_empty(),
         other => !matches!(other, Token::Whitespace(_)),
     });
-    tokens.dedup_by(join_strings);
+    tokens.dedup_by(|next, first| join_strings(next, first) || join_operator(next, first));
     if tokens.iter().any(|token| matches!(&token.token, Token::CustomBinaryOperator(symbol) if symbol.ends_with(['+', '-']))) {
         tokens = tokens.into_iter().flat_map(split_signs).collect();
     }
@@ -140,7 +140,8 @@ fn check_kind_is_supported(tokens: &[TokenWithSpan]) -> Result<()> {
             .next()
             .filter(|token| is_among(token, REFUSED_OBJECTS))
         {
-            let has_two_words = is_among(object, "access default event foreign large text");
+            let has_two_words =
+                is_among(object, "access default event foreign large operator text");
             let second = words.next().filter(|_| has_two_words);
             let name: Vec<String> = [first]
                 .into_iter()
@@ -152,6 +153,19 @@ fn check_kind_is_supported(tokens: &[TokenWithSpan]) -> Result<()> {
         }
     }
     Ok(())
+}
+
+/// The tokenizer splits `===` and `==>` after the second character.
+fn join_operator(next: &TokenWithSpan, first: &mut TokenWithSpan) -> bool {
+    let joins = matches!(
+        (&first.token, &next.token),
+        (Token::DoubleEq, Token::Eq | Token::Gt)
+    ) && first.span.end == next.span.start;
+    if joins {
+        first.token = Token::CustomBinaryOperator(format!("=={}", next.token));
+        first.span.end = next.span.end;
+    }
+    joins
 }
 
 /// An operator can end in a sign only if it has a character that no operator of standard SQL has.

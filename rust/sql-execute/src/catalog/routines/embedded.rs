@@ -73,6 +73,11 @@ impl Objects {
                     .filter(|of| of.as_view().is_none())
                     .cloned(),
             );
+            pending.extend(
+                self.operations()
+                    .filter(|of| of.may_apply_in(&object))
+                    .cloned(),
+            );
             let path = object.embedded_path();
             for parts in all_names(&routine.source) {
                 pending.extend(self.routines(&path, &parts).unwrap_or_default());

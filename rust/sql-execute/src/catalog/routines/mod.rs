@@ -1,4 +1,7 @@
 //! Routines: the functions, procedures and aggregates that users define.
+//!
+//! An operator or a cast, together called operations, is a routine whose body calls its function. It thus has the overloads, the
+//! owner and the dependencies of any other.
 
 mod embedded;
 mod host;
@@ -15,7 +18,7 @@ pub use host::{HostCode, HostFunction, HostFunctions};
 use super::names::SearchPath;
 use super::objects::{Object, ObjectBody, Objects};
 use crate::error::fail;
-pub use crate::syntax::routines::{BodyForm, ParameterMode, RoutineKind};
+pub use crate::syntax::routines::{BodyForm, CAST_NAME, CastContext, ParameterMode, RoutineKind};
 use crate::syntax::routines::{marked_routine, marked_routines};
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
@@ -85,6 +88,8 @@ pub struct Routine {
     pub cost: Option<f32>,
     pub rows: Option<f32>,
     pub aggregation: Option<Aggregation>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub cast_context: Option<CastContext>,
     /// The body of a function of the embedding program.
     #[serde(skip)]
     pub code: Option<Arc<dyn HostCode>>,
@@ -111,6 +116,7 @@ impl Routine {
             cost: None,
             rows: None,
             aggregation: None,
+            cast_context: None,
             code: None,
         }
     }
@@ -175,15 +181,36 @@ impl Object {
         }
     }
 
+    pub fn is_operation(&self) -> bool {
+        self.as_routine().is_some_and(|of| of.kind.is_operation())
+    }
+
+    /// Whether it is an operation that a routine's quoted body may apply.
+    pub fn may_apply_in(&self, other: &Object) -> bool {
+        let is_named = |body: &str| {
+            body.contains(&self.name.name)
+                || self.name.name == CAST_NAME && body.to_ascii_lowercase().contains("cast")
+        };
+        self.is_operation()
+            && self.name.database == other.name.database
+            && other
+                .as_routine()
+                .is_some_and(|of| of.form == BodyForm::Quoted && is_named(&of.source))
+    }
+
     /// The name of a routine with its input types, such as `f(integer,text)`.
     pub fn signature(&self) -> String {
         let inputs = self.as_routine().into_iter().flat_map(|of| of.inputs());
         let types = Vec::from_iter(inputs.map(|of| of.ty.described().1));
-        format!(
-            "{}({})",
-            aurora_datum::quoted(&self.name.name),
-            types.join(",")
-        )
+        match self.as_routine().map(|of| of.kind) {
+            Some(RoutineKind::Cast) => format!("from {}", types.join(" to ")),
+            Some(RoutineKind::Operator) => format!("{}({})", self.name.name, types.join(",")),
+            _ => format!(
+                "{}({})",
+                aurora_datum::quoted(&self.name.name),
+                types.join(",")
+            ),
+        }
     }
 }
 

@@ -166,7 +166,10 @@ fn candidates(d: &Directory, ty: Type) -> Vec<Candidate<'_>> {
         })).collect(),
         Type::RegOper | Type::RegOperator => OPERATORS.iter().map(|of| Candidate {
             oid: of.oid, schema: PG_CATALOG, name: of.name.into(), arguments: SmallVec::from_slice(&of.operands),
-        }).collect(),
+        }).chain(d.operations(crate::catalog::RoutineKind::Operator).map(|of| Candidate {
+            oid: of.object.oid, schema: &of.object.name.schema, name: of.object.name.name.clone().into(),
+            arguments: SmallVec::from_slice(&of.operands()),
+        })).collect(),
         Type::RegCollation => select(d, "pg_collation", ["oid", "collnamespace", "collname"]).iter().filter_map(|[own, schema, name]| Some(Candidate {
             oid: oid(own), schema: d.schema_name(schema)?, name: text(name).to_owned().into(), arguments: SmallVec::new(),
         })).collect(),

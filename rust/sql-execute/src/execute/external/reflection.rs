@@ -40,8 +40,9 @@ pub(super) const FUNCTIONS: &[(&str, Scalar)] = &[
         let is_visible = directory.type_with(oid(&a[0])).map(|ty| directory.is_type_visible(ty));
         Ok(is_visible.or_else(|| directory.is_listed_type_visible(oid(&a[0]))).map_or(Datum::Null, Datum::Bool))
     }),
+    ("pg_operator_is_visible(oid) bool stable", |env, a| Ok(Datum::Bool(env.directory()?.routine(oid(&a[0])).is_none_or(|of| of.is_visible())))),
     // All of these are in `pg_catalog`, which is always searched.
-    ("pg_collation_is_visible pg_opclass_is_visible pg_opfamily_is_visible pg_operator_is_visible pg_conversion_is_visible(oid) bool stable", |_, _| Ok(Datum::Bool(true))),
+    ("pg_collation_is_visible pg_opclass_is_visible pg_opfamily_is_visible pg_conversion_is_visible(oid) bool stable", |_, _| Ok(Datum::Bool(true))),
     ("pg_get_userbyid(oid) name stable", |env, a| Ok(Datum::text(env.directory()?.role_name(oid(&a[0]))))),
     ("pg_get_expr(text, oid, bool?) text stable", |env, a| {
         let text = env.directory()?.readable(text(&a[0]));

@@ -7,13 +7,14 @@ use crate::catalog::routines::BodyForm;
 use crate::catalog::{
     FullName, Language, Object, PG_CATALOG, Parameter, ParameterMode, Routine, RoutineKind,
 };
+use crate::syntax::overloads::with_operation_schemas;
 use crate::syntax::routines::with_routine_names;
 use crate::syntax::{ObjectKind, split_names, statements};
 use crate::system::definitions::qualified;
 use crate::system::directory::Directory;
-use crate::system::extensions::PLPGSQL_LANGUAGE;
+use crate::system::extensions::{PG_PROC, PLPGSQL_LANGUAGE};
 use crate::system::handlers::handler;
-use crate::system::oids::INTERNAL_LANGUAGE;
+use crate::system::oids::{INTERNAL_LANGUAGE, PG_CAST, PG_OPERATOR};
 use crate::system::rows::row;
 
 pub(in crate::system) const SQL_LANGUAGE: u32 = 14;
@@ -43,11 +44,34 @@ impl Directory {
     pub fn routines(&self) -> impl Iterator<Item = Defined<'_>> {
         self.objects
             .of_kind(ObjectKind::Function)
+            .filter(|of| !of.is_operation())
             .filter_map(|of| self.routine(of.oid))
+    }
+
+    /// The operators or the casts of users.
+    pub fn operations(&self, kind: RoutineKind) -> impl Iterator<Item = Defined<'_>> {
+        self.objects
+            .operations()
+            .filter_map(|of| self.routine(of.oid))
+            .filter(move |of| of.routine.kind == kind)
+    }
+
+    /// The OID of the catalog's relation that lists a routine.
+    pub(in crate::system) fn routine_class(&self, oid: u32) -> u32 {
+        match self.routine(oid).map(|of| of.routine.kind) {
+            Some(RoutineKind::Operator) => PG_OPERATOR,
+            Some(RoutineKind::Cast) => PG_CAST,
+            _ => PG_PROC,
+        }
     }
 
     /// A stored text whose marked calls have the names by which the search finds them.
     pub(in crate::system) fn with_present_routines(&self, text: &str) -> String {
+        let text = &with_operation_schemas(text, &|oid| {
+            self.routine(oid)
+                .filter(|of| !of.is_visible())
+                .map(|of| quoted(&of.object.name.schema))
+        });
         with_routine_names(text, &|oid, _| Some(self.routine(oid)?.name()))
     }
 }
@@ -115,6 +139,13 @@ impl Defined<'_> {
         element
             .and_then(|of| self.d.row_type(of.oid()))
             .map_or(declared.oid(), |(_, array)| array)
+    }
+
+    /// The types of an operator's operands, or a cast's source and target. A prefix operator has 0 on the left.
+    pub fn operands(&self) -> [u32; 2] {
+        self.routine
+            .inputs()
+            .fold([0; 2], |[_, last], of| [last, self.type_oid(of.ty)])
     }
 
     fn type_text(&self, declared: Declared) -> String {
@@ -280,7 +311,7 @@ impl Defined<'_> {
     #[rustfmt::skip]
     pub fn row(&self) -> Vec<Datum> {
         let (Defined { d, object, routine: of }, all) = (self, || self.routine.parameters.iter());
-        let kind = match of.kind { RoutineKind::Function => "f", RoutineKind::Procedure => "p", RoutineKind::Aggregate => "a" };
+        let kind = match of.kind { RoutineKind::Procedure => "p", RoutineKind::Aggregate => "a", _ => "f" };
         let volatility = match of.volatility { Volatility::Immutable => "i", Volatility::Stable => "s", Volatility::Volatile => "v" };
         let repeated = all().find(|of| of.mode == ParameterMode::Variadic).and_then(|of| of.ty.element()).map_or(0, Declared::oid);
         let defaults = Vec::from_iter(all().filter_map(|of| self.default_text(of)));

@@ -9,6 +9,7 @@ use sqlparser::ast;
 use crate::bind::scope::Clause;
 use crate::bind::{Binder, mysql};
 use crate::catalog::SqlColumn;
+use crate::catalog::routines::CastContext;
 use crate::error::fail;
 use crate::execute::evaluate_constant;
 use crate::plan::{Expr, ExprKind};
@@ -182,6 +183,7 @@ impl Binder<'_> {
         if self.is_mysql() {
             return self.mysql_store(value, column);
         }
+        let value = self.unwritten_cast(value, column.ty, CastContext::Assignment)?;
         let value = self.with_fields(value, column.ty, column.modifier)?;
         if coercion(value.ty, column.ty).is_none_or(|needed| needed > Coercion::Assignment) {
             let (name, ty) = (&column.name, column.ty);

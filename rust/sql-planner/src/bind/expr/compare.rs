@@ -123,6 +123,7 @@ impl Binder<'_> {
         if self.is_mysql() {
             return mysql::compare(comparison, left, right);
         }
+        let (left, right) = self.with_implicit_cast(left, right)?;
         let (left, right) = self.comparands(left, comparison, right)?;
         if comparison == Comparison::Eq
             && let Some(search) = self.search_by_ctid(&left, &right)?

@@ -93,6 +93,11 @@ impl Binder<'_> {
         {
             return Ok(value);
         }
+        if self.routines.has_operations
+            && let Some(value) = self.defined_operation(tree)?
+        {
+            return Ok(value);
+        }
         match tree {
             Tree::Identifier(name) => match self.keyword_value(name)? {
                 Some(value) => Ok(value),

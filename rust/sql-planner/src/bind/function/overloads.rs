@@ -1,6 +1,6 @@
 //! Finds the overloads of extensions in a text that will be stored. `syntax::overloads` says why.
 
-use aurora_datum::{Extension, Result, Type, comparison_type, quoted};
+use aurora_datum::{Error, Extension, Result, Type, comparison_type, quoted};
 use rustc_hash::FxHashMap;
 use sqlparser::ast;
 
@@ -108,6 +108,18 @@ impl Binder<'_> {
         }
     }
 
+    /// Notes a node that applies a user's operator or cast.
+    pub(crate) fn note_operation(&mut self, tree: &ast::Expr, oid: u32) -> Result<()> {
+        if let Some(overloads) = &mut self.overloads {
+            let found = Overload::of_operation(self.text, tree, oid);
+            overloads.found.push(found.ok_or_else(|| {
+                Error::unsupported("storing this use of an operator or a cast")
+                    .with_hint("call its function")
+            })?);
+        }
+        Ok(())
+    }
+
     /// What the FROM clause of a subquery has used says nothing about the operator before it.
     pub(crate) fn forget_overload(&mut self) {
         if let Some(overloads) = &mut self.overloads {
@@ -164,7 +176,9 @@ pub(crate) fn marked_text(
             .routines(names.path, name)
             .is_ok_and(|of| !of.is_empty())
     };
-    if !installed.any(|of| of.as_type().is_some()) && !called_names(&text).iter().any(is_routine)
+    if !installed.any(|of| of.as_type().is_some())
+        && !called_names(&text).iter().any(is_routine)
+        && names.objects.operations().next().is_none()
         || names.path.dialect != crate::syntax::Dialect::Postgres
     {
         return Ok(None);

@@ -6,6 +6,7 @@
 //! | `instance` | the types and the arguments of that overload |
 //! | `inline` | replaces the call of a simple SQL function by its body |
 //! | `aggregate` | the steps of an aggregate |
+//! | `operations` | the operators and casts of users |
 //! | `sets` | calls in FROM, and sets in a select list |
 //! | `batches` | functions of the embedding program that take many rows at once |
 //! | `definition` | checks the parts of a new routine |
@@ -17,6 +18,7 @@ mod choice;
 mod definition;
 mod inline;
 mod instance;
+mod operations;
 mod sets;
 
 use std::sync::Arc;
@@ -47,6 +49,8 @@ pub(super) struct Routines<'a> {
     pub bound: Option<(usize, Vec<Expr>)>,
     /// Whether the text is a part of an expression that a table will store.
     is_for_table: bool,
+    /// Whether any user has defined an operator or a cast.
+    pub has_operations: bool,
     /// Whether the statement calls a function of the embedding program.
     calls_host: bool,
     /// The number of bodies and defaults that enclose the text, and the number of all so far.
@@ -58,6 +62,7 @@ impl<'a> Routines<'a> {
     pub fn new(names: Option<&'a Namespace<'a>>) -> Routines<'a> {
         Routines {
             names,
+            has_operations: names.is_some_and(|names| names.objects.operations().next().is_some()),
             ..Routines::default()
         }
     }
@@ -84,6 +89,10 @@ fn check_callable(call: &RoutineCall) -> Result<()> {
             Err(Error::new(SqlState::WRONG_OBJECT_TYPE, message)
                 .with(Field::Hint, "To call a procedure, use CALL."))
         }
+        (RoutineKind::Operator | RoutineKind::Cast, _) => fail(
+            SqlState::WRONG_OBJECT_TYPE,
+            "an operator or a cast cannot be called by name; call its function",
+        ),
         (_, Declared::Trigger) => fail(
             SqlState::FEATURE_NOT_SUPPORTED,
             "trigger functions can only be called as triggers",

@@ -78,6 +78,14 @@ impl Item {
                 format!("materialized view \"{}\"", short_name(table))
             }
             Item::Table(table) => format!("table \"{}\"", short_name(table)),
+            Item::Object(oid)
+                if directory
+                    .objects
+                    .get(*oid)
+                    .is_some_and(|of| of.is_operation()) =>
+            {
+                self.in_postgres_words(directory)
+            }
             Item::Object(oid) => directory
                 .objects
                 .get(*oid)
@@ -128,7 +136,10 @@ impl Item {
                     (ObjectKind::Function, _) => of.signature(),
                     _ => of.name.last().to_owned(),
                 };
-                format!("{} {name}", of.kind())
+                match of.as_routine().filter(|_| of.is_operation()) {
+                    Some(operation) => format!("{} {name}", operation.kind),
+                    None => format!("{} {name}", of.kind()),
+                }
             }),
         }
     }

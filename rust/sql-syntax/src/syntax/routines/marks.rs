@@ -5,6 +5,7 @@
 
 use std::collections::BTreeSet;
 
+use crate::syntax::overloads::with_operation_schemas;
 use crate::syntax::stored::{edited, is_at, path_at, pieces};
 
 const MARK: &str = "_aurora_routine_";
@@ -66,7 +67,9 @@ pub fn with_routine_names(text: &str, replace: &dyn Fn(u32, &str) -> Option<Stri
 }
 
 pub fn without_routine_marks(text: &str) -> String {
-    with_routine_names(text, &|_, name| Some(name.to_owned()))
+    with_routine_names(&with_operation_schemas(text, &|_| None), &|_, name| {
+        Some(name.to_owned())
+    })
 }
 
 pub fn renumber_routine_marks(text: &str, new_oid: &dyn Fn(u32) -> u32) -> String {

@@ -1,7 +1,8 @@
-//! The statements on functions, procedures and aggregates.
+//! The statements on functions, procedures, aggregates, operators and casts.
 
 mod create;
 mod marks;
+mod operations;
 mod tree;
 
 use aurora_datum::Result;
@@ -12,8 +13,8 @@ pub use marks::{
     with_changed_tables, with_routine_names, without_routine_marks,
 };
 pub use tree::{
-    BodyForm, NewAggregate, NewParameter, NewRoutine, ParameterMode, RoutineAction, RoutineKind,
-    RoutineOptions, RoutineStatement, Signature, TypeName,
+    BodyForm, CAST_NAME, CastContext, NewAggregate, NewParameter, NewRoutine, ParameterMode,
+    RoutineAction, RoutineKind, RoutineOptions, RoutineStatement, Signature, TypeName,
 };
 
 use super::object_tree::ObjectAction;
@@ -25,18 +26,28 @@ impl Reader<'_> {
     pub(super) fn routine_statement(&mut self) -> Result<Option<RoutineStatement>> {
         let start = self.rest;
         let verb = self.take_any(&["create or replace", "create", "alter", "drop", "comment on"]);
-        let (Some(verb), Some(kind)) = (verb, self.routine_kind()) else {
+        let (Some(verb), Some(kind)) = (
+            verb,
+            self.routine_kind()
+                .or_else(|| self.operation_kind(verb?).map(Some)),
+        ) else {
             self.rest = start;
             return self.routine_grant();
         };
         let action = match (verb, kind) {
-            ("alter", _) => self.alter_routine()?,
+            ("alter", _) => self.alter_routine(kind)?,
             ("drop", _) => RoutineAction::Drop {
                 is_optional: self.take("if exists"),
-                signatures: self.comma_separated(Self::signature)?,
+                signatures: self.comma_separated(|reader| reader.signature_of(kind))?,
                 cascade: !self.take("restrict") && self.take("cascade"),
             },
-            ("comment on", _) => RoutineAction::Comment(self.signature()?, self.comment_text()?),
+            ("comment on", _) => {
+                RoutineAction::Comment(self.signature_of(kind)?, self.comment_text()?)
+            }
+            (_, Some(RoutineKind::Operator)) => {
+                RoutineAction::Create(Box::new(self.new_operator()?))
+            }
+            (_, Some(RoutineKind::Cast)) => RoutineAction::Create(Box::new(self.new_cast()?)),
             (_, Some(kind)) => {
                 RoutineAction::Create(Box::new(self.new_routine(kind, verb != "create")?))
             }
@@ -72,15 +83,17 @@ impl Reader<'_> {
         }
     }
 
-    fn alter_routine(&mut self) -> Result<RoutineAction> {
-        let signature = self.signature()?;
-        let action = if self.take("rename to") {
+    fn alter_routine(&mut self, kind: Option<RoutineKind>) -> Result<RoutineAction> {
+        let signature = self.signature_of(kind)?;
+        let is_operator = kind == Some(RoutineKind::Operator);
+        let action = if !is_operator && self.take("rename to") {
             ObjectAction::Rename(self.identifier()?)
         } else if self.take("owner to") {
             ObjectAction::SetOwner(self.role_name()?)
         } else if self.take("set schema") {
             ObjectAction::SetSchema(self.identifier()?)
         } else {
+            super::refuse(&[(is_operator, "this form of ALTER OPERATOR")])?;
             self.refuse(&["depends on extension", "no depends on extension"])?;
             let mut options = RoutineOptions::default();
             self.routine_option(&mut options)?;

@@ -15,6 +15,28 @@ pub enum RoutineKind {
     Function,
     Procedure,
     Aggregate,
+    /// Its name is its symbol, and its parameters are its operands.
+    Operator,
+    /// Its name is [`CAST_NAME`], and its parameters have the source type and the target type.
+    Cast,
+}
+
+/// Casts belong to no schema, so they are the overloads of this name in `pg_catalog`.
+pub const CAST_NAME: &str = "::";
+
+impl RoutineKind {
+    /// Whether it only gives a function another syntax.
+    pub fn is_operation(self) -> bool {
+        matches!(self, RoutineKind::Operator | RoutineKind::Cast)
+    }
+}
+
+/// Where a cast applies. Each context includes the earlier ones.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Debug, Serialize, Deserialize)]
+pub enum CastContext {
+    Explicit,
+    Assignment,
+    Implicit,
 }
 
 impl fmt::Display for RoutineKind {
@@ -23,6 +45,8 @@ impl fmt::Display for RoutineKind {
             RoutineKind::Function => "function",
             RoutineKind::Procedure => "procedure",
             RoutineKind::Aggregate => "aggregate",
+            RoutineKind::Operator => "operator",
+            RoutineKind::Cast => "cast",
         })
     }
 }
@@ -116,6 +140,9 @@ pub struct NewRoutine {
     pub body: Option<(BodyForm, String)>,
     pub options: RoutineOptions,
     pub aggregate: NewAggregate,
+    /// The function of an operator or a cast.
+    pub function: Option<Signature>,
+    pub cast_context: Option<CastContext>,
 }
 
 /// The options that are given.

@@ -243,7 +243,7 @@ impl Ddl<'_> {
         Ok(routine)
     }
 
-    fn new_parameter(&self, written: &NewParameter) -> Result<Parameter> {
+    pub(super) fn new_parameter(&self, written: &NewParameter) -> Result<Parameter> {
         let ty = self.declared(&written.ty)?;
         let stored = |text: &String| {
             self.with_qualified_types(

@@ -6,6 +6,7 @@
 mod aggregates;
 mod body;
 mod create;
+mod operations;
 mod users;
 
 use std::sync::Arc;
@@ -34,6 +35,7 @@ fn marked_name(routine: &Object) -> Vec<String> {
 /// Whether a statement on one kind of routine applies to another. FUNCTION includes aggregates.
 fn is_of_kind(object: &Object, wanted: Option<RoutineKind>) -> bool {
     object.as_routine().is_some_and(|of| match wanted {
+        _ if of.kind.is_operation() => wanted == Some(of.kind),
         None => true,
         Some(RoutineKind::Function) => of.kind != RoutineKind::Procedure,
         Some(kind) => of.kind == kind,
@@ -59,6 +61,10 @@ impl Ddl<'_> {
                 .map(|of| marked_name(&of))
         };
         match &statement.action {
+            RoutineAction::Create(new) if kind == Some(RoutineKind::Operator) => {
+                self.create_operator(new)
+            }
+            RoutineAction::Create(new) if kind == Some(RoutineKind::Cast) => self.create_cast(new),
             RoutineAction::Create(new) => {
                 self.create_routine(kind.unwrap_or(RoutineKind::Function), new)
             }
@@ -220,6 +226,10 @@ impl Ddl<'_> {
             Some(_) => fail(
                 SqlState::WRONG_OBJECT_TYPE,
                 format!("{shown} is not a {word}"),
+            ),
+            None if word == RoutineKind::Cast => fail(
+                SqlState::UNDEFINED_OBJECT,
+                format!("cast from type {} does not exist", types.join(" to type ")),
             ),
             None => fail(
                 SqlState::UNDEFINED_FUNCTION,
