@@ -84,6 +84,13 @@ pub(super) fn run<'p>(env: &mut Env<'_, 'p>, change: &'p Change) -> Result<(u64,
     changer.hold_partitions(env)?;
     changer.before_statement(env, &change.kind)?;
     match changer.needs_view(env) {
+        true if changer.inserts_without_reading(env) => {
+            let (read_at, mut rows) = (
+                env.snapshot()?,
+                env.holding_view(|env| RowQueue::of_query(env, &change.source))?,
+            );
+            changer.change_rows(env, &mut rows, read_at)?;
+        }
         true => env.holding_view(|env| changer.change_source(env))?,
         false => changer.change_source(env)?,
     }
@@ -152,6 +159,29 @@ impl<'p> Changer<'p> {
         env.run.statement.needs.routines.is_some()
             || !env.run.statement.needs.xmin_of.is_empty()
             || self.change.exprs().into_iter().any(Expr::has_subquery)
+    }
+
+    /// Whether it is a plain insert in which only the source reads the statement's view. That saves leaving the view for each
+    /// trigger and each write.
+    fn inserts_without_reading(&self, env: &Env<'_, 'p>) -> bool {
+        matches!(
+            self.change.kind,
+            ChangeKind::Insert {
+                on_conflict: None,
+                ..
+            }
+        ) && self.target.routes.is_none()
+            && env.run.statement.needs.xmin_of.is_empty()
+            && env
+                .caches
+                .trigger_events
+                .as_ref()
+                .is_some_and(|events| !events.reads_view())
+            && self
+                .change
+                .exprs()
+                .into_iter()
+                .all(|expr| !expr.has_subquery() && !expr.has_routine())
     }
 
     /// Acts on the rows of the source, which were read at `read_at`.

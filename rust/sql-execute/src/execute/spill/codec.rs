@@ -2,9 +2,11 @@
 //!
 //! A value comes back identical, not merely equal: a number keeps its scale, and an array its bounds.
 
+use std::cell::RefCell;
 use std::sync::Arc;
 
 use aurora_datum::{Array, Context, Datum, Interval, Modifier, Numeric, Record, Type};
+use smallvec::SmallVec;
 
 use crate::catalog::{declared_type, type_declaration};
 use crate::recurse;
@@ -184,13 +186,27 @@ fn take_array(from: &mut &[u8]) -> Option<Array> {
     Array::with_bounds(&bounds, items).ok()
 }
 
+thread_local! {
+/// The field names of the record that was decoded last. The next one usually has the same.
+static LAST_NAMES: RefCell<Arc<[String]>> = RefCell::new(Arc::from(Vec::new()));
+}
+
 fn take_record(from: &mut &[u8]) -> Option<Record> {
-    let (mut names, mut values) = (Vec::new(), Vec::new());
-    for _ in 0..take_length(from)? {
+    let count = take_length(from)?;
+    let (mut names, mut values) = (
+        SmallVec::<[&str; 16]>::new(),
+        Vec::with_capacity(count.min(from.len())),
+    );
+    for _ in 0..count {
         take::<1>(from)?;
-        names.push(take_text(from)?.to_owned());
+        names.push(take_text(from)?);
         values.push(decode(from)?);
     }
-    let names = names.into();
+    let names = LAST_NAMES.with_borrow_mut(|last| {
+        if last[..] != names[..] {
+            *last = names.iter().map(|name| (*name).to_owned()).collect();
+        }
+        last.clone()
+    });
     Some(Record { names, values })
 }

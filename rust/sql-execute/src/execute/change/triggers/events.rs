@@ -17,7 +17,7 @@ use aurora_engine::{ActionStep, Table};
 
 use super::Firing;
 use super::deferred::DeferredTriggers;
-use super::set::{Images, NO_ROWS, TriggerSet};
+use super::set::{Images, NO_ROWS, Ready, TriggerSet};
 use super::transition::TransitionTable;
 use crate::catalog::SqlTable;
 use crate::catalog::materialized::refuse_materialized;
@@ -234,6 +234,14 @@ impl Events {
             .triggers(is_after, true)
             .next()
             .is_some()
+    }
+
+    /// Whether a trigger may read tables as they were when the statement began.
+    pub fn reads_view(&self) -> bool {
+        self.operations
+            .iter()
+            .flat_map(|of| &of.set.all)
+            .any(Ready::reads_view)
     }
 
     /// Whether a BEFORE ROW trigger may write, and sees the writes of its statement.

@@ -14,8 +14,8 @@ use crate::catalog::{
 };
 use crate::error::fail;
 use crate::execute::rows::is_identical;
-use crate::execute::{Invocation, TriggerData, evaluating};
-use crate::plan::{Expr, RoutineCall};
+use crate::execute::{Invocation, TriggerData, evaluate_alone, evaluating};
+use crate::plan::{Expr, ExprKind, RoutineCall};
 use crate::syntax::ObjectKind;
 use crate::syntax::tables::{TriggerEvent, TriggerMode, TriggerTiming};
 
@@ -79,6 +79,14 @@ fn fields(image: &Datum) -> &[Datum] {
 }
 
 impl Ready {
+    pub fn reads_view(&self) -> bool {
+        self.call.is_some() && !self.is_volatile()
+            || self
+                .condition
+                .as_ref()
+                .is_some_and(|(condition, _)| condition.has_routine())
+    }
+
     pub fn is_volatile(&self) -> bool {
         self.call
             .as_ref()
@@ -210,13 +218,20 @@ impl TriggerSet {
         let Some((condition, slots)) = &self.all[index].condition else {
             return Ok(true);
         };
-        let mut rows = vec![Datum::Null; 2 * self.columns.len()];
+        let mut rows = vec![Datum::Null; *slots];
         self.copy_image(old, true, &mut rows);
         self.copy_image(new, true, &mut rows[self.columns.len()..]);
         let within = Some((firing.txn, firing.settings, firing.host));
-        let value = evaluating(*slots, firing.context, within, |evaluate| {
-            evaluate(condition, &rows)
-        })?;
+        let needs_session = condition.contains(&|part| {
+            part.own_volatility() != Volatility::Immutable
+                || matches!(part.kind, ExprKind::Routine(..))
+        });
+        let value = match needs_session {
+            true => evaluating(*slots, firing.context, within, |evaluate| {
+                evaluate(condition, &rows)
+            })?,
+            false => evaluate_alone(condition, &mut rows, None)?,
+        };
         Ok(matches!(value, Datum::Bool(true)))
     }
 
