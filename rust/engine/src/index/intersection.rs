@@ -4,10 +4,10 @@ use aurora_page::{LeafRef, Lsn};
 use rustc_hash::FxHashSet;
 
 use crate::error::Attempt;
+use crate::locks::key_hash;
 use crate::read::cursor::Block;
 use crate::schema::index::Index;
 use crate::schema::table::Table;
-use crate::txn::changed_keys::key_hash;
 
 /// The set of rows that some index entries point to. It stores hashes of their primary keys, so false positives are
 /// possible.

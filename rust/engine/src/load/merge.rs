@@ -26,6 +26,7 @@ use super::parents::Parents;
 use crate::engine::Engine;
 use crate::error::{Attempt, EngineError, Stop};
 use crate::index::maintain::IndexChanges;
+use crate::locks::key_hash;
 use crate::schema::table::Table;
 use crate::storage::btree::{Pages, descend};
 use crate::storage::edit::Edit;
@@ -34,7 +35,6 @@ use crate::storage::overflow::{Chains, OverflowReader, spill};
 use crate::storage::row::RowView;
 use crate::txn::Row;
 use crate::txn::changed_keys::ChangedKeys;
-use crate::txn::changed_keys::key_hash;
 use crate::txn::conflicts::Conflicts;
 use crate::write::apply::Change;
 

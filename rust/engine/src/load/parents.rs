@@ -11,9 +11,9 @@ use rustc_hash::FxHashSet;
 
 use super::Load;
 use crate::error::Attempt;
+use crate::locks::key_hash;
 use crate::schema::table::Table;
 use crate::storage::edit::Edit;
-use crate::txn::changed_keys::key_hash;
 use crate::txn::conflicts::Conflicts;
 
 /// The most parent rows that are tracked. Beyond this, every parent counts as referenced.

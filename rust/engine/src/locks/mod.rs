@@ -36,7 +36,7 @@ pub use mode::LockMode;
 pub(crate) use packed::PackingLimits;
 pub(crate) use set::TxnLockSet;
 pub use spec::ADVISORY_PREFIX;
-pub(crate) use spec::{LockId, LockSpec, key_lock, scratch_lock, table_lock};
+pub(crate) use spec::{LockId, LockSpec, key_hash, key_lock, scratch_lock, table_lock};
 pub use table::LockEntry;
 use table::LockTable;
 

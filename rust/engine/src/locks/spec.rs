@@ -1,15 +1,14 @@
 //! What a lock request names, and a transaction's record of the locks that it was granted.
 
-use std::hash::BuildHasher;
+use std::hash::{BuildHasher, Hash, Hasher};
 
 use aurora_page::ObjectId;
-use rustc_hash::FxBuildHasher;
+use rustc_hash::{FxBuildHasher, FxHasher};
 use serde::{Deserialize, Serialize};
 
 use super::gates::{COMMIT_GATE, COMMIT_GATE_ID, WRITERS_GATE, WRITERS_GATE_ID};
 use super::mode::LockMode;
 use crate::lock_wait::TxnId;
-use crate::txn::changed_keys::key_hash;
 
 /// The prefix of the names of advisory locks. The transactions of one lock group do not block each other on these.
 pub const ADVISORY_PREFIX: &str = "aurora.internal.advisory.";
@@ -66,6 +65,16 @@ pub(crate) fn scratch_lock(name: &str) -> LockSpec {
         target: Target::Scratch,
         ..table_lock(name, LockMode::Write)
     }
+}
+
+/// Hashes a key together with its table or index, for conflict detection and row locks. The last byte
+/// changes only the lowest byte of the hash, so that the locks of adjacent keys pack into one bitmap.
+pub(crate) fn key_hash(object: ObjectId, key: &[u8]) -> u64 {
+    let (last, rest) = key.split_last().unwrap_or((&0, &[]));
+    let mut hasher = FxHasher::default();
+    object.hash(&mut hasher);
+    rest.hash(&mut hasher);
+    hasher.finish() ^ u64::from(*last)
 }
 
 /// Builds the lock request for a key of a table or an index.

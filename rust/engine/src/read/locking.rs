@@ -9,13 +9,13 @@ use crate::engine::Engine;
 use crate::error::{Attempt, EngineError};
 use crate::lock_wait::{LockName, LockWait};
 use crate::locks::{
-    Acquisition, LockEntry, LockMode, LockSpec, LockWaitPolicy, LockWaker, key_lock, table_lock,
+    Acquisition, LockEntry, LockMode, LockSpec, LockWaitPolicy, LockWaker, key_hash, key_lock,
+    table_lock,
 };
 use crate::read::merged;
 use crate::schema::table::Table;
 use crate::storage::btree::descend;
 use crate::storage::row::RowView;
-use crate::txn::changed_keys::key_hash;
 use crate::txn::conflicts::Verdict;
 use crate::txn::read_set::ReadRange;
 use crate::txn::{Isolation, Txn, Write};

@@ -9,7 +9,6 @@ use aurora_proto::Volume;
 
 use crate::engine::Engine;
 use crate::error::Attempt;
-use crate::index::maintain::long_value;
 use crate::pool::read_points::ReadPoint;
 use crate::schema::table::Table;
 use crate::storage::btree::descend_with;
@@ -45,8 +44,8 @@ impl<V: Volume> Engine<V> {
                     return Ok(Some(newest));
                 }
                 for (old_row, new_row) in old_rows.iter().zip(&new_rows) {
-                    let old_values = self.whole_values(table, old_row, old)?;
-                    let new_values = self.whole_values(table, new_row, new)?;
+                    let old_values = self.whole_values(old_row, old)?;
+                    let new_values = self.whole_values(new_row, new)?;
                     if !old_values.iter().zip(&new_values).all(is_identical) {
                         return Ok(Some(newest));
                     }
@@ -60,11 +59,11 @@ impl<V: Volume> Engine<V> {
     }
 
     /// A row with its long values. Equal overflow references prove nothing, because the pages may have been reused.
-    fn whole_values(&self, table: &Table, row: &RowView, point: &ReadPoint) -> Attempt<Vec<Value>> {
+    fn whole_values(&self, row: &RowView, point: &ReadPoint) -> Attempt<Vec<Value>> {
         let mut values = row.values()?;
-        for (column, value) in (0..).zip(&mut values) {
+        for value in &mut values {
             if let Value::Overflow(reference) = value {
-                *value = long_value(&self.view_of(point), table, column, *reference)?;
+                *value = Value::Bytes(self.read_overflow(point.at, *reference)?);
             }
         }
         Ok(values)

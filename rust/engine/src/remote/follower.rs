@@ -11,9 +11,9 @@ use crate::catalog::table_of;
 use crate::engine::Engine;
 use crate::engine::feed::{BranchUpdate, CatalogChange, MtrUpdate};
 use crate::error::{Attempt, EngineError, Stop};
+use crate::locks::key_hash;
 use crate::locks::remote::{LockReply, RemoteLocks};
 use crate::remote::write_set::WriteSet;
-use crate::txn::changed_keys::key_hash;
 use crate::txn::conflicts::Verdict;
 use crate::txn::{Commit, Txn};
 

@@ -19,8 +19,8 @@ use crate::locks::remote::{
     DirectRequest, HeldLocks, LockAction, LockReply, LockRequest, Outcome, Take,
 };
 use crate::locks::{
-    Acquisition, LockMode, LockSpec, LockWaitPolicy, LockWaker, Locks, TxnLockSet, scratch_lock,
-    table_lock,
+    Acquisition, LockMode, LockSpec, LockWaitPolicy, LockWaker, Locks, TxnLockSet, key_hash,
+    scratch_lock, table_lock,
 };
 use crate::naming::{SCRATCH_PREFIX, check_draft_name};
 use crate::pool::read_points::{ReadPoint, ReadPoints};
@@ -32,7 +32,6 @@ use crate::remote::write_set::{
 use crate::schema::table::Table;
 use crate::storage::overflow::Spill;
 use crate::sync::Mutex;
-use crate::txn::changed_keys::key_hash;
 use crate::txn::conflicts::Watch;
 use crate::txn::{Commit, Forwarded, Isolation, Row, SharedRows, Txn, Write, check_limits};
 use crate::write::{buffered_row, check_outside_key, check_values_of, check_whole_row};

@@ -1,22 +1,12 @@
 //! The keys that a commit changes, for the conflict indexes of the writer and its followers.
 
-use std::hash::{Hash, Hasher};
 use std::sync::Arc;
 
 use aurora_page::{ObjectId, wire};
 use aurora_redo::RowsRef;
-use rustc_hash::FxHasher;
 use serde::{Deserialize, Serialize};
 
-/// Hashes a key together with its table or index, for conflict detection and row locks. The last byte
-/// changes only the lowest byte of the hash, so that the locks of adjacent keys pack into one bitmap.
-pub(crate) fn key_hash(object: ObjectId, key: &[u8]) -> u64 {
-    let (last, rest) = key.split_last().unwrap_or((&0, &[]));
-    let mut hasher = FxHasher::default();
-    object.hash(&mut hasher);
-    rest.hash(&mut hasher);
-    hasher.finish() ^ u64::from(*last)
-}
+use crate::locks::key_hash;
 
 /// The initial capacity of the key buffer, enough for a typical small commit.
 const FIRST_BYTES: usize = 128;

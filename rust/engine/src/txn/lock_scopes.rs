@@ -1,8 +1,8 @@
 //! Lets a transaction release locks before it ends, and join the other transactions of its session.
 
 use crate::lock_wait::TxnId;
+use crate::locks::key_hash;
 use crate::schema::table::Table;
-use crate::txn::changed_keys::key_hash;
 use crate::txn::{Isolation, Txn};
 
 /// A position in the sequence of a transaction's locks.

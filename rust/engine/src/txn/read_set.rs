@@ -7,10 +7,10 @@ use aurora_page::{KeyBuf, Lsn, ObjectId};
 use rustc_hash::FxHashMap;
 
 use crate::error::EngineError;
+use crate::locks::key_hash;
 use crate::pool::read_points::ReadPoint;
 use crate::schema::table::Table;
 use crate::sync::Mutex;
-use crate::txn::changed_keys::key_hash;
 use crate::txn::conflicts::Watch;
 
 /// The overhead in bytes of a read set entry, excluding its key.

@@ -1,5 +1,5 @@
 use super::*;
-use crate::txn::changed_keys::key_hash;
+use crate::locks::key_hash;
 
 impl Conflicts {
     fn note_key(&mut self, key: u8, lsn: u64) {
