@@ -139,7 +139,7 @@ def test_its_region_differs_and_five_are_the_most(source, tmp_path):
 
 
 @pytest.mark.skipif(QUICK, reason="runs in the full tier")
-def test_a_large_load_over_rows_builds_the_table_again(source, replica):
+def test_a_large_load_over_existing_rows_arrives(source, replica):
     source.sql("create index on t (length(body))")
     source.sql("insert into t select g, 'kept' from generate_series(2, 99, 3) g")
     start = source.change_log().position
