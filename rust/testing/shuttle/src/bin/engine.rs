@@ -68,7 +68,7 @@ pub use engine::{Engine, EngineConfig, Prefetch};
 pub use error::{Attempt, EngineError, ErrorClass, Stop};
 pub use index::build::{BuildProgress, IndexBuild};
 pub use index::cursor::IndexCursor;
-pub use load::{Load, LoadEntry, LoadPart};
+pub use load::{Load, LoadEntry};
 pub use lock_wait::{LockName, LockWait, TxnId, WaitsFor};
 pub use locks::{LockMode, LockWaitPolicy, LockWaker};
 pub use naming::{INTERNAL_PREFIX, QUALIFIED_PREFIX, TABLE_NAME_BYTES_MAX};
@@ -78,7 +78,7 @@ pub use read::leaf_walk::{LeafInRange, LeafWalk};
 pub use schema::constraints::{Check, CheckSpec, Reference, ReferenceSpec};
 pub use schema::definition::{
     CheckDef, DefaultDef, Definition, IndexDef, IndexPart, IndexState, ReferenceAction,
-    ReferenceDef,
+    ReferenceDef, Subject,
 };
 pub use schema::evolve::{Alter, NewConstraint};
 pub use schema::index::{INDEX_NAME_BYTES_MAX, Index, IndexOn, IndexSource, IndexSpec};
@@ -86,7 +86,9 @@ pub use schema::statistics::{ColumnStatistics, Statistics};
 pub use schema::table::Table;
 pub use storage::extents::Run;
 pub use storage::overflow::{OverflowReader, VALUE_BYTES_MAX};
+pub use storage::parts::LoadPart;
 pub use storage::row::RowView;
+pub use txn::conflicts::MovedRows;
 pub use txn::savepoint::Savepoint;
 pub use txn::{Commit, Isolation, Mode, Txn};
 pub use write::batch::NewRows;
