@@ -139,9 +139,10 @@ def test_its_region_differs_and_five_are_the_most(source, tmp_path):
 
 
 @pytest.mark.skipif(QUICK, reason="runs in the full tier")
-def test_a_large_load_over_existing_rows_arrives(source, replica):
+@pytest.mark.parametrize("step", [3, 96], ids=["row by row", "by a rebuild"])
+def test_a_large_load_over_existing_rows_arrives(source, replica, step):
     source.sql("create index on t (length(body))")
-    source.sql("insert into t select g, 'kept' from generate_series(2, 99, 3) g")
+    source.sql(f"insert into t select g, 'kept' from generate_series(2, 99, {step}) g")
     start = source.change_log().position
     # A smaller load would be an ordinary transaction.
     source.load("t", pa.table({"id": range(20, 54), "body": ["b" * 2**20] * 34}), on_conflict="replace")
