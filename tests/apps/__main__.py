@@ -51,6 +51,8 @@ def _compare(app: Application, part: str, label: str, options: argparse.Namespac
     log.write_text("\n".join([*difference, got.log]))
     if passed < total:
         print(f"  see {log}")
+    if app.known_error and app.known_error in got.log:
+        return True
     return passed == total or (bool(app.parts) and set(expected.lines) - set(got.lines) <= set(app.known_failures))
 
 

@@ -32,6 +32,8 @@ class Application:
     # The tests that do not fail the run, and the missing features that make them fail.
     known_failures: list[str] = field(default_factory=list)
     lacks: str = ""
+    # For an application without a test suite: the error at which it may stop without failing the run.
+    known_error: str = ""
 
     @property
     def folder(self) -> Path:

@@ -1,0 +1,13 @@
+-- A comma may stand before the first argument of a trigger's function.
+CREATE TABLE t (note text);
+= CREATE TABLE
+CREATE FUNCTION note() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN NEW.note := TG_NARGS || TG_ARGV[0]; RETURN NEW; END';
+= CREATE FUNCTION
+CREATE TRIGGER note BEFORE INSERT ON t FOR EACH ROW EXECUTE FUNCTION note(,);
+! 42601
+CREATE TRIGGER note BEFORE INSERT ON t FOR EACH ROW EXECUTE FUNCTION note(, 'a');
+= CREATE TRIGGER
+INSERT INTO t DEFAULT VALUES RETURNING note;
+: note text
+| 1a
+= INSERT 0 1
