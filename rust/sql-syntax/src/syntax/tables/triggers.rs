@@ -265,7 +265,12 @@ impl Reader<'_> {
         self.expect_word("execute")?;
         self.expect_any(&["function", "procedure"])?;
         create.function = self.path()?;
-        create.arguments = self.bracketed_or_empty(Self::value)?;
-        Ok(())
+        self.expect(&Token::LParen)?;
+        if self.peek() != Some(&Token::RParen) {
+            // PostgreSQL's grammar admits a comma before the first argument, and generated statements have one.
+            self.take_token(&Token::Comma);
+            create.arguments = self.comma_separated(Self::value)?;
+        }
+        self.expect(&Token::RParen)
     }
 }
