@@ -165,6 +165,20 @@ impl Binder<'_> {
             self.security.compared.take(),
         );
         read.extend(compared.iter().flatten().map(|at| change.target.slots[*at]));
+        // A default or a trigger can put a value into `excluded` that the user may not read.
+        if let ChangeKind::Insert {
+            on_conflict: Some(on_conflict),
+            ..
+        } = &change.kind
+            && let ConflictAction::Update { excluded, .. } = &on_conflict.action
+            && !self.is_mysql()
+        {
+            for (proposed, stored) in excluded.iter().zip(&change.target.slots) {
+                if read.contains(proposed) {
+                    read.insert(*stored);
+                }
+            }
+        }
         for (target, kind) in change.targets() {
             if target.table.has_triggers() {
                 self.needs.routines = Some(Volatility::Volatile);
