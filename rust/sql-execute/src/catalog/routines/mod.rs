@@ -3,6 +3,7 @@
 //! An operator or a cast, together called operations, is a routine whose body calls its function. It thus has the overloads, the
 //! owner and the dependencies of any other.
 
+mod effects;
 mod embedded;
 mod host;
 mod program;
@@ -13,6 +14,7 @@ use std::sync::Arc;
 use aurora_datum::{Declared, Result, SqlState, Type, Volatility};
 use serde::{Deserialize, Serialize};
 
+pub use effects::is_writing_function;
 pub use host::{HostCode, HostFunction, HostFunctions};
 
 use super::names::SearchPath;

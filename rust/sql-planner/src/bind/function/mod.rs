@@ -220,8 +220,7 @@ impl Binder<'_> {
         self.note_overload(resolved.function.extension);
         self.note_call(resolved.function, arguments.len());
         self.needs.outbox |= resolved.function.name == "pg_notify";
-        self.writes |= matches!(resolved.function.name, "pg_notify" | "nextval" | "setval")
-            || resolved.function.name.contains("advisory_xact");
+        self.writes |= crate::catalog::is_writing_function(resolved.function.name);
         arguments
             .into_iter()
             .zip(&resolved.parameters)

@@ -245,10 +245,13 @@ impl<'a> Binder<'a> {
         {
             call.embedded = Some(Arc::new(names.objects.embedded_for(&call.object)));
         }
-        self.needs.routines = self
-            .needs
-            .routines
-            .max(Some(instance.call.routine().volatility));
+        let volatility = match self.routines.names {
+            Some(names) if names.objects.may_write(&call.object, names.path) => {
+                Volatility::Volatile
+            }
+            _ => call.routine().volatility,
+        };
+        self.needs.routines = self.needs.routines.max(Some(volatility));
         call_expr(instance.call, instance.arguments)
     }
 
