@@ -136,12 +136,17 @@ impl Execution {
     ///
     /// The caller has called `begin_statement`, and undoes the changes of a statement that fails.
     pub fn start(inputs: Inputs, host: &dyn Host) -> Result<Execution> {
-        Execution::begin(inputs, false, host)
+        Execution::begin(inputs, false, usize::MAX, host)
+    }
+
+    /// The same for a caller that reads only the first rows of a query. The others call no functions and take no locks.
+    pub fn start_for_first(inputs: Inputs, rows_max: usize, host: &dyn Host) -> Result<Execution> {
+        Execution::begin(inputs, false, rows_max, host)
     }
 
     /// Starts a query that locks no rows, and computes nothing of it before a fetch. Its transaction must stay open.
     pub fn on_demand(inputs: Inputs, host: &dyn Host) -> Result<Execution> {
-        Execution::begin(inputs, true, host)
+        Execution::begin(inputs, true, usize::MAX, host)
     }
 
     fn new(inputs: Inputs) -> Execution {
@@ -155,11 +160,16 @@ impl Execution {
         }
     }
 
-    fn begin(inputs: Inputs, is_deferred: bool, host: &dyn Host) -> Result<Execution> {
+    fn begin(
+        inputs: Inputs,
+        is_deferred: bool,
+        rows_max: usize,
+        host: &dyn Host,
+    ) -> Result<Execution> {
         let mut execution = Execution::new(inputs);
         let run = execution.state.run;
         writing_in(&run.context, &run.settings, || {
-            execution.state.start(is_deferred, host)
+            execution.state.start(is_deferred, rows_max, host)
         })?;
         Ok(execution)
     }
@@ -342,7 +352,7 @@ impl<'p> State<'p> {
         }
     }
 
-    fn start(&mut self, is_deferred: bool, host: &dyn Host) -> Result<()> {
+    fn start(&mut self, is_deferred: bool, rows_max: usize, host: &dyn Host) -> Result<()> {
         let run = self.run;
         self.changed_rows = self.enter(host, |env, output| {
             env.prune_counters()?;
@@ -377,9 +387,12 @@ impl<'p> State<'p> {
             let may_write = run.statement.calls_volatile_routine();
             *output = if may_write && !run.statement.tables.is_empty() {
                 // It must not see what its functions write.
-                Output::Stored(env.holding_view(|env| RowQueue::of_query(env, query))?, 0)
+                Output::Stored(
+                    env.holding_view(|env| RowQueue::first_of(env, query, rows_max))?,
+                    0,
+                )
             } else if may_write || run.statement.writes {
-                Output::Stored(RowQueue::of_query(env, query)?, 0)
+                Output::Stored(RowQueue::first_of(env, query, rows_max)?, 0)
             } else {
                 let mut root = Node::new(run, &query.plan);
                 root.open(env)?;

@@ -127,13 +127,17 @@ impl Frame<'_> {
             let value = self.compute(simple, &simple.expr)?;
             return self.give(value, &simple.ty);
         }
-        let wanted = if self.rows.is_some() {
+        // A query whose rows are discarded runs to its end, for the effects of its functions.
+        let is_void = self.instance.call.routine().result == Declared::Void;
+        let wanted = if is_void && !self.is_procedure() {
+            Wanted::Count
+        } else if is_void || self.rows.is_some() {
             Wanted::All
         } else {
             Wanted::First(1)
         };
         let mut answer = self.query(&Query::Written(id), wanted)?;
-        if self.instance.call.routine().result == Declared::Void && !self.is_procedure() {
+        if is_void && !self.is_procedure() {
             return Ok(());
         }
         let columns = answer.columns().unwrap_or_default();

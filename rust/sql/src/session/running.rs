@@ -422,7 +422,10 @@ impl SqlDatabase {
                 settings.memory_bytes,
             ));
         }
-        let execution = Execution::start(inputs, host)?;
+        let execution = match request.reading {
+            Reading::First(count) => Execution::start_for_first(inputs, count, host)?,
+            _ => Execution::start(inputs, host)?,
+        };
         let outcome = Outcome::start(
             statement.clone(),
             execution,

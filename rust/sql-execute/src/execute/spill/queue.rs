@@ -30,9 +30,22 @@ impl<'p> RowQueue<'p> {
 
     /// Runs a query to its end.
     pub fn of_query(env: &mut Env<'_, 'p>, query: &'p Query) -> Result<RowQueue<'p>> {
+        RowQueue::first_of(env, query, usize::MAX)
+    }
+
+    /// The same, but stops after `rows_max` rows.
+    pub fn first_of(
+        env: &mut Env<'_, 'p>,
+        query: &'p Query,
+        rows_max: usize,
+    ) -> Result<RowQueue<'p>> {
         let mut root = Node::new(env.run, &query.plan);
         root.open(env)?;
-        RowQueue::rest_of(env, &mut root, &query.slots)
+        let mut rows = RowQueue::new(env.run, query.slots.len());
+        while rows.len() < rows_max && root.next(env)? {
+            rows.push_slots(env.slots, &query.slots)?;
+        }
+        Ok(rows)
     }
 
     /// Keeps some slots of the remaining rows of an open operator.
