@@ -139,6 +139,11 @@ impl<'p> Changer<'p> {
         for (position, expr) in assignments {
             assigned.push((*position, env.value(expr)?));
         }
+        if env.run.statement.calls_volatile_routine()
+            && assignments.iter().any(|(_, expr)| expr.has_routine())
+        {
+            self.check_not_changed_by_routine(env, &key)?;
+        }
         match self.update_row(env, key, assigned)? {
             true => self.report(env),
             false => Ok(()),

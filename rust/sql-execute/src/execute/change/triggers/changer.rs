@@ -247,6 +247,23 @@ impl<'p> Changer<'p> {
         })
     }
 
+    /// Refuses to overwrite a change that a function of the same UPDATE has made to a row.
+    pub(in crate::execute::change) fn check_not_changed_by_routine(
+        &self,
+        env: &mut Env<'_, 'p>,
+        key: &[u8],
+    ) -> Result<()> {
+        if self.is_part || !matches!(self.change.kind, ChangeKind::Update { .. }) {
+            return Ok(());
+        }
+        let own_change =
+            |env: &Env<'_, 'p>| env.step(|_, txn| Ok(txn.change_of(self.table.table(), key)?));
+        match own_change(env)? == env.at_newest(|env| own_change(env))? {
+            true => Ok(()),
+            false => Err(changed_by_trigger(Update)),
+        }
+    }
+
     pub(in crate::execute::change) fn queue_after_row(
         &self,
         env: &mut Env<'_, 'p>,
