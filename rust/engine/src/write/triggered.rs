@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use aurora_page::{KeyBuf, Value};
 
-use crate::error::EngineError;
+use crate::error::{Attempt, EngineError};
 use crate::schema::definition::{ReferenceAction, Timing};
 use crate::txn::Txn;
 use crate::txn::deferred::{ParentChange, TriggeredAction};
@@ -23,6 +23,36 @@ impl Txn {
     /// The number of foreign key actions that wait for the end of the statement.
     pub fn waiting_actions(&self) -> usize {
         self.deferred.waiting.len()
+    }
+
+    /// Turns the waiting actions of one delete, which begin at `first`, into those of an update to `row`. That is for a row
+    /// that moves to another partition. `applies` chooses the foreign keys by name.
+    pub fn treat_delete_as_update(
+        &mut self,
+        first: usize,
+        row: &[Value],
+        applies: &dyn Fn(&str) -> bool,
+    ) -> Attempt<()> {
+        let mut actions = Vec::new();
+        self.deferred.waiting.retain_from(first, &mut |action| {
+            actions.push(action.clone());
+            Ok(false)
+        })?;
+        for (mut change, savepoints) in actions {
+            let key = &change.link.reference().def;
+            if applies(&key.name) {
+                let columns = change.parent.referred_columns(key.parent_index.as_deref());
+                let new = Vec::from_iter(
+                    columns
+                        .iter()
+                        .flatten()
+                        .map(|at| row[usize::from(*at)].clone()),
+                );
+                change.new = Some(new);
+            }
+            self.deferred.waiting.push_back((change, savepoints));
+        }
+        Ok(())
     }
 
     /// Whether a constraint with this name and timing is deferred to the commit at present.

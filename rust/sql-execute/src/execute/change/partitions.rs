@@ -1,14 +1,12 @@
 //! Changes of a partitioned table. [`Changer::table`] follows the partition of each row.
 
 use aurora_datum::{Datum, Error, Result, SqlState};
-use aurora_engine::ReferenceAction;
 use aurora_page::{KeyBuf, Value};
 
 use super::Changer;
 use super::hooks::RowEvent;
 use super::write::{Write, assign_auto_increment};
 use crate::catalog::partitions::{GENERATION, whole_key};
-use crate::catalog::{Catalog, EngineCatalog};
 use crate::execute::env::Env;
 use crate::execute::evaluate_alone;
 use crate::execute::lock::key_in_slots;
@@ -132,7 +130,6 @@ impl<'p> Changer<'p> {
                 error.with_hint("ON CONFLICT cannot move a row to another partition; use UPDATE")
             );
         }
-        self.check_no_actions(env)?;
         env.step(|_, txn| {
             txn.note_moved_row(self.table.table());
             Ok(())
@@ -149,39 +146,14 @@ impl<'p> Changer<'p> {
         }
     }
 
-    /// To a foreign key, a move looks like a delete. So it would run the wrong action.
-    fn check_no_actions(&self, env: &Env<'_, 'p>) -> Result<()> {
-        let acts = |action| {
-            !matches!(
-                action,
-                ReferenceAction::NoAction | ReferenceAction::Restrict
-            )
-        };
-        for name in &self.table.table().definition.referenced {
-            let child = EngineCatalog::of(env.run.transaction()?, env.waiter)?.table(name)?;
-            let keys = child
-                .iter()
-                .flat_map(|of| &of.table().definition.references);
-            if keys
-                .filter(|key| key.parent == self.table.name() && whole_key(&key.name).is_some())
-                .any(|key| acts(key.on_delete) || acts(key.on_update))
-            {
-                let error = Error::unsupported(
-                    "moving a row to another partition while a foreign key with an action references its table",
-                );
-                return Err(error.with_hint("insert the new row, update the rows that reference the old one, and delete that"));
-            }
-        }
-        Ok(())
-    }
-
     fn delete_and_insert(
         &mut self,
         env: &mut Env<'_, 'p>,
         key: KeyBuf,
         old: &[Datum],
     ) -> Result<bool> {
-        let new = self.row_in_slots(env);
+        let (new, old_table, old_slots) = (self.row_in_slots(env), self.table, self.slots);
+        let earlier_actions = env.step(|_, txn| Ok(txn.waiting_actions()))?;
         restore(env.slots, self.slots, old);
         if !self.delete_row(env, key)? {
             return Ok(false);
@@ -190,6 +162,23 @@ impl<'p> Changer<'p> {
         let mut row = Vec::new();
         if !self.prepare_insert(env, &mut row, RowEvent::Update)? {
             return Ok(false);
+        }
+        if !old_table.table().definition.referenced.is_empty() {
+            // The row has left for good only in the eyes of a foreign key to the partition itself.
+            let values = old_table
+                .columns
+                .iter()
+                .zip(old_slots)
+                .map(|(column, slot)| match column.hidden {
+                    true => Ok(Value::Null),
+                    false => column.to_value(&env.slots[*slot]),
+                });
+            let values = values.collect::<Result<Vec<_>>>()?;
+            env.step(|_, txn| {
+                txn.treat_delete_as_update(earlier_actions, &values, &|key| {
+                    whole_key(key).is_some()
+                })
+            })?;
         }
         self.insert_row(env, &Write::Insert(row)).map(|()| true)
     }

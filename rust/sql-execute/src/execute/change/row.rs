@@ -245,8 +245,8 @@ impl<'p> Changer<'p> {
     /// Returns whether the row was there. MySQL checks constraints at once, and PostgreSQL at the statement's end.
     fn write(&self, env: &mut Env<'_, 'p>, write: &Write) -> Result<bool> {
         env.at_newest(|env| match self.change.in_turn {
-            Some(_) => write.apply_with(env, self.table, false),
-            None => write.apply(env, self.table),
+            Some(_) if !self.is_moving_row => write.apply_with(env, self.table, false),
+            _ => write.apply(env, self.table),
         })
     }
 }
