@@ -19,6 +19,8 @@ pub const HAS_TRIGGERS: &str = "has triggers";
 
 /// Marks a table whose rows SQL keeps in other tables. The text says how it divides them.
 pub const PARTITION_BY: &str = "partition by";
+/// Marks one of those other tables. The text is the stable id of its parent.
+pub const PARTITION_OF: &str = "partition of";
 
 impl Definition {
     /// Looks up the annotation with this label on the index or constraint named `member`.

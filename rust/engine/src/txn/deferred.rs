@@ -144,6 +144,8 @@ impl Spillable for QueuedAction {
 /// The progress of one foreign key action.
 pub(crate) struct ActionProgress {
     pub parent_change: ParentChange,
+    /// Set if the caller makes the changes. See [`TriggeredAction::target`].
+    pub triggered_target: Option<Arc<Table>>,
     pub spellings: Option<Spellings>,
     /// One batch of the keys of the child rows that referenced the old values.
     pub keys: Vec<KeyBuf>,
@@ -159,6 +161,8 @@ pub(crate) struct ActionProgress {
 pub struct TriggeredAction {
     /// That table.
     pub child: Arc<Table>,
+    /// The table whose statement triggers fire: the same, or the partitioned table from which it has the foreign key.
+    pub target: Arc<Table>,
     /// The key of a locked row; `None` if the action has found no rows.
     pub key: Option<KeyBuf>,
     /// `None` for a delete.

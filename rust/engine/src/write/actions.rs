@@ -294,9 +294,10 @@ impl<V: Volume> Engine<V> {
         let (keys, next_after) = self.check_at_newest(txn, |txn| {
             self.affected(txn, &parent_change, spellings.as_ref(), None)
         })?;
+        let triggered_target = self.triggered_target(txn, &parent_change)?;
         if keys.is_empty() && next_after.is_none() {
-            if txn.hands_over(&parent_change) {
-                txn.hand_over_empty(&parent_change);
+            if let Some(target) = &triggered_target {
+                txn.hand_over_empty(&parent_change, target);
             }
             txn.deferred.running_actions.pop_front()?;
             return Ok(None);
@@ -304,6 +305,7 @@ impl<V: Volume> Engine<V> {
         self.count_action_rows(txn, keys.len())?;
         Ok(Some(Box::new(ActionProgress {
             parent_change,
+            triggered_target,
             spellings,
             keys,
             next_after,
@@ -389,11 +391,11 @@ impl<V: Volume> Engine<V> {
             false => reference.columns.iter().copied(),
         };
         let changes: Vec<(u16, Value)> = match (parent_change.action().0, &parent_change.new) {
-            (ReferenceAction::Cascade, None) if txn.hands_over(parent_change) => {
-                txn.hand_over(parent_change, Some(key), None);
-                return Ok(());
-            }
             (ReferenceAction::Cascade, None) => {
+                if let Some(target) = &action.triggered_target {
+                    txn.hand_over(parent_change, target, Some(key), None);
+                    return Ok(());
+                }
                 return self
                     .delete_parent(txn, child, key, &row)
                     .map(|_| txn.count_action(child, true));
@@ -406,8 +408,8 @@ impl<V: Volume> Engine<V> {
                 .collect(),
             _ => columns.map(|column| (column, Value::Null)).collect(),
         };
-        if txn.hands_over(parent_change) {
-            txn.hand_over(parent_change, Some(key), Some(changes));
+        if let Some(target) = &action.triggered_target {
+            txn.hand_over(parent_change, target, Some(key), Some(changes));
             return Ok(());
         }
         let changes = self.with_generated(txn, child, key, changes)?;

@@ -3,9 +3,13 @@
 use std::sync::Arc;
 
 use aurora_page::{KeyBuf, Value};
+use aurora_proto::Volume;
 
+use crate::engine::Engine;
 use crate::error::{Attempt, EngineError};
-use crate::schema::definition::{ReferenceAction, Timing};
+use crate::schema::definition::{ReferenceAction, Subject, Timing};
+use crate::schema::enforcement::PARTITION_OF;
+use crate::schema::table::Table;
 use crate::txn::Txn;
 use crate::txn::deferred::{ParentChange, TriggeredAction};
 
@@ -17,6 +21,36 @@ pub enum ActionStep {
     Triggered(Box<TriggeredAction>),
     /// The actions that were asked for have ended.
     Done,
+}
+
+impl<V: Volume> Engine<V> {
+    /// The [`TriggeredAction::target`] of an action that is left to the caller. An applier fires no triggers, because its source has.
+    pub(super) fn triggered_target(
+        &self,
+        txn: &Txn,
+        action: &ParentChange,
+    ) -> Attempt<Option<Arc<Table>>> {
+        if txn.applied.is_some() || action.only_checks() {
+            return Ok(None);
+        }
+        let mut target = action.link.child.clone();
+        while let Some(id) = target.definition.annotation(Subject::Table, PARTITION_OF) {
+            let id = id.parse::<u64>().ok();
+            let mut children = action
+                .parent
+                .definition
+                .referenced
+                .iter()
+                .map(|name| self.latest_linked_table(txn, &action.parent, name));
+            match children
+                .find(|child| !matches!(child, Ok(child) if Some(child.stable_id().0) != id))
+            {
+                Some(child) => target = child?,
+                None => break,
+            }
+        }
+        Ok((action.link.child.has_triggers || target.has_triggers).then_some(target))
+    }
 }
 
 impl Txn {
@@ -60,27 +94,24 @@ impl Txn {
         self.deferred.defers(constraint, timing)
     }
 
-    /// Whether an action is left to the caller. An applier fires no triggers, because its source has.
-    pub(super) fn hands_over(&self, action: &ParentChange) -> bool {
-        action.link.child.has_triggers && self.applied.is_none() && !action.only_checks()
-    }
-
     pub(super) fn hand_over(
         &mut self,
         action: &ParentChange,
+        target: &Arc<Table>,
         key: Option<&[u8]>,
         assignments: Option<Vec<(u16, Value)>>,
     ) {
         let (child, key) = (Arc::clone(&action.link.child), key.map(KeyBuf::from));
         self.deferred.triggered = Some(Box::new(TriggeredAction {
             child,
+            target: target.clone(),
             key,
             assignments,
         }));
     }
 
     /// Reports an action that has found no rows, which still fires statement triggers.
-    pub(super) fn hand_over_empty(&mut self, action: &ParentChange) {
+    pub(super) fn hand_over_empty(&mut self, action: &ParentChange, target: &Arc<Table>) {
         let deletes = action.new.is_none() && action.action().0 == ReferenceAction::Cascade;
         let columns = action
             .link
@@ -88,7 +119,7 @@ impl Txn {
             .columns
             .iter()
             .map(|column| (*column, Value::Null));
-        self.hand_over(action, None, (!deletes).then(|| columns.collect()));
+        self.hand_over(action, target, None, (!deletes).then(|| columns.collect()));
     }
 
     /// Fails if an action was left to a caller that cannot fire triggers.

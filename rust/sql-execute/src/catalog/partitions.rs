@@ -20,7 +20,7 @@ pub const STRATEGY: &str = aurora_engine::PARTITION_BY;
 /// Counts the changes of a table's list of partitions, so that each of them outdates the plans that read the table.
 pub const GENERATION: &str = "partition changes";
 /// The stable id of a partition's parent.
-pub const PARENT: &str = "partition of";
+pub const PARENT: &str = aurora_engine::PARTITION_OF;
 /// A [`StoredBound`] as JSON.
 pub const BOUND: &str = "partition bound";
 /// The names of the hidden checks.

@@ -23,6 +23,7 @@ use crate::catalog::SqlTable;
 use crate::catalog::materialized::refuse_materialized;
 use crate::execute::RowFile;
 use crate::execute::change::write::count_actions;
+use crate::settings::Settings;
 use crate::syntax::tables::{TriggerEvent, TriggerTiming};
 
 /// The triggers' state during one statement.
@@ -35,8 +36,8 @@ pub(in crate::execute) struct Events {
     actions_begun: usize,
     /// The operations that have begun since statement triggers were last queued.
     unended: Vec<usize>,
-    /// The tables that actions have changed.
-    pub(super) children: Vec<Arc<SqlTable>>,
+    /// The tables that actions have changed, each with the settings of its owner.
+    pub(super) children: Vec<(Arc<SqlTable>, Arc<Settings>)>,
 }
 
 /// One kind of change of one relation. However many parts of the statement make it, its statement triggers fire once.

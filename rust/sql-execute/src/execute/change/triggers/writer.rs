@@ -3,16 +3,17 @@
 use std::sync::Arc;
 
 use aurora_datum::{Datum, Result};
-use aurora_engine::{LockWaitPolicy, TriggeredAction};
+use aurora_engine::{LockWaitPolicy, Table, TriggeredAction};
 use aurora_page::{KeyBuf, Value};
 use aurora_session::{LongValues, RowChange, TableHandle};
 
 use super::{Events, Firing};
-use crate::catalog::{SqlTable, primary_index};
+use crate::catalog::{Catalog, Rights, SqlTable, primary_index};
 use crate::client::Event;
 use crate::error::OrSql;
 use crate::execute::rows::is_identical;
 use crate::execute::{stored_value, writing_in};
+use crate::settings::Settings;
 use crate::syntax::tables::TriggerEvent;
 
 type Assignments = Vec<(u16, Value)>;
@@ -39,6 +40,8 @@ pub fn write_rows(
         let mut writer = Writer {
             firing,
             table,
+            target: table,
+            statement: 0,
             events: &mut events,
             last_key: None,
         };
@@ -55,22 +58,11 @@ pub fn write_rows(
 impl Events {
     /// Makes the change that a foreign key's action asks of a table with triggers.
     pub(super) fn run_action(&mut self, firing: Firing<'_>, action: TriggeredAction) -> Result<()> {
-        let table = match self
-            .children
-            .iter()
-            .find(|known| known.table().id == action.child.id)
-        {
-            Some(known) => known.clone(),
-            None => {
-                let branch = firing.step(|engine, _| Ok(engine.branch()))?;
-                let table = Arc::new(SqlTable::new(TableHandle::new(
-                    firing.txn.database().clone(),
-                    action.child,
-                    branch,
-                ))?);
-                self.children.push(table.clone());
-                table
-            }
+        let (table, _) = self.child(firing, action.child)?;
+        let (target, settings) = self.child(firing, action.target)?;
+        let firing = Firing {
+            settings: &settings,
+            ..firing
         };
         let change = match action.assignments {
             Some(assignments) => RowChange::Update(action.key, assignments),
@@ -79,17 +71,52 @@ impl Events {
         Writer {
             firing,
             table: &table,
+            target: &target,
+            statement: 0,
             events: self,
             last_key: None,
         }
         .write(change)
         .map(drop)
     }
+
+    /// A table that an action changes, and the settings for its BEFORE triggers. As in PostgreSQL, those run as its owner.
+    fn child(
+        &mut self,
+        firing: Firing<'_>,
+        stored: Arc<Table>,
+    ) -> Result<(Arc<SqlTable>, Arc<Settings>)> {
+        if let Some(known) = self
+            .children
+            .iter()
+            .find(|known| known.0.table().id == stored.id)
+        {
+            return Ok(known.clone());
+        }
+        let mut settings = firing.settings.clone();
+        let objects = firing.catalog()?.objects_for(&settings.path)?.0;
+        if let Some(owner) = objects
+            .get(Rights::of_table(&stored).owner)
+            .filter(|owner| owner.oid != settings.path.user.oid)
+        {
+            let mut identity = settings.identity.clone();
+            identity.definer = Some(owner.as_user());
+            Arc::make_mut(&mut settings).set_identity(identity);
+        }
+        let branch = firing.step(|engine, _| Ok(engine.branch()))?;
+        let handle = TableHandle::new(firing.txn.database().clone(), stored, branch);
+        let child = (Arc::new(SqlTable::new(handle)?), settings);
+        self.children.push(child.clone());
+        Ok(child)
+    }
 }
 
 struct Writer<'a> {
     firing: Firing<'a>,
     table: &'a SqlTable,
+    /// The table whose statement triggers fire, which may be a partitioned table above `table`, and its latest operation.
+    target: &'a SqlTable,
+    statement: usize,
     events: &'a mut Events,
     last_key: Option<KeyBuf>,
 }
@@ -133,12 +160,12 @@ impl Writer<'_> {
                 .iter()
                 .map(|at| self.table.columns[usize::from(*at)].name.clone()),
         );
-        let operation = self
+        self.statement = self
             .events
-            .operation(self.firing, self.table, event, &names)?;
+            .operation(self.firing, self.target, event, &names)?;
+        self.events.begin(self.firing, self.statement)?;
         self.events
-            .begin(self.firing, operation)
-            .map(|()| operation)
+            .operation(self.firing, self.table, event, &names)
     }
 
     /// If its key exists, `on_conflict` has the columns that the row replaces.
@@ -269,6 +296,19 @@ impl Writer<'_> {
         Ok(Some(changed))
     }
 
+    /// A partition may have its columns in another order.
+    fn as_target_row(&self, row: &[Datum]) -> Vec<Datum> {
+        let positions = self.target.columns.iter().map(|column| {
+            self.table
+                .columns
+                .iter()
+                .position(|own| own.name == column.name)
+        });
+        positions
+            .map(|at| at.map_or(Datum::Null, |at| row[at].clone()))
+            .collect()
+    }
+
     /// Records a row that was written. Returns true.
     fn after(
         &mut self,
@@ -279,7 +319,14 @@ impl Writer<'_> {
     ) -> Result<bool> {
         self.firing.settings.count(self.table.table(), counted, 1);
         let new = new.map(|row| self.datums(row)).transpose()?;
-        self.events.capture(operation, [old, new.as_deref()])?;
+        if self.target.name() == self.table.name() {
+            self.events.capture(operation, [old, new.as_deref()])?;
+        } else if self.events.has_transition_tables(self.statement) {
+            let [old, new] =
+                [old, new.as_deref()].map(|row| row.map(|row| self.as_target_row(row)));
+            self.events
+                .capture(self.statement, [old.as_deref(), new.as_deref()])?;
+        }
         self.events
             .after_row(self.firing, operation, [old, new.as_deref()])
             .map(|()| true)
