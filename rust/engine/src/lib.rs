@@ -183,8 +183,8 @@ pub use schema::definition::{
     ReferenceAction, ReferenceDef, Subject, Timing,
 };
 pub use schema::enforcement::{
-    DELETE_SETS, FOREIGN_KEYS_DISABLED, HAS_TRIGGERS, MATCH_FULL, NOT_VALID, PARTITION_BY,
-    PARTITION_OF, VARYING,
+    DELETE_SETS, FOREIGN_KEYS_DISABLED, HAS_TRIGGERS, MATCH_FULL, NEEDS_SESSION, NOT_VALID,
+    PARTITION_BY, PARTITION_OF, VARYING,
 };
 pub use schema::evolve::{Alter, NewConstraint};
 pub use schema::generated::{Generated, Generation};

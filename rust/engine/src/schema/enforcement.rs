@@ -16,6 +16,8 @@ pub const FOREIGN_KEYS_DISABLED: &str = "foreign keys disabled";
 
 /// Marks a table whose writers must fire triggers, which only the SQL layer can run. It needs feature level 13.
 pub const HAS_TRIGGERS: &str = "has triggers";
+/// Marks a check whose functions may read tables. The SQL layer tests it, so its table counts as having triggers.
+pub const NEEDS_SESSION: &str = "needs session";
 
 /// Marks a table whose rows SQL keeps in other tables. The text says how it divides them.
 pub const PARTITION_BY: &str = "partition by";

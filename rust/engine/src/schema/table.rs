@@ -12,7 +12,9 @@ use crate::error::{Attempt, EngineError, Stop};
 use crate::schema::constraints::{Check, Reference};
 use crate::schema::counter::DraftCounter;
 use crate::schema::definition::{Definition, Subject};
-use crate::schema::enforcement::{FOREIGN_KEYS_DISABLED, HAS_TRIGGERS, PARTITION_BY};
+use crate::schema::enforcement::{
+    FOREIGN_KEYS_DISABLED, HAS_TRIGGERS, NEEDS_SESSION, PARTITION_BY,
+};
 use crate::schema::generated::Generated;
 use crate::schema::index::Index;
 use crate::sync::atomic::{AtomicU64, Ordering};
@@ -197,8 +199,9 @@ impl Table {
                 .annotation(Subject::Table, PARTITION_BY)
                 .is_some(),
             has_triggers: definition
-                .annotation(Subject::Table, HAS_TRIGGERS)
-                .is_some(),
+                .annotations
+                .keys()
+                .any(|(_, label)| label == HAS_TRIGGERS || label == NEEDS_SESSION),
             enforces_foreign_keys: definition
                 .annotation(Subject::Table, FOREIGN_KEYS_DISABLED)
                 .is_none(),

@@ -56,7 +56,8 @@ use aurora_session::{Thread, Transaction};
 
 pub use change::supplied::{InsertRow, insert_rows};
 pub use change::triggers::{
-    DeferredTriggers, Firing, RowsWritten, TriggerSupport, with_truncate_triggers, write_rows,
+    DeferredTriggers, Firing, RowsWritten, SessionCheck, TriggerSupport, with_truncate_triggers,
+    write_rows,
 };
 pub use change::write::{stored_value, with_row_if_readable};
 pub(crate) use change::writer_context::writer_context;

@@ -5,6 +5,7 @@
 
 mod code;
 mod routine;
+mod session_check;
 
 use std::convert::Infallible;
 use std::sync::Arc;

@@ -460,6 +460,9 @@ impl Ddl<'_> {
         if is_varying {
             names.note(&name, aurora_engine::VARYING, String::new());
         }
+        if crate::execute::SessionCheck::is_needed_for(&bound) {
+            names.note(&name, aurora_engine::NEEDS_SESSION, String::new());
+        }
         Ok(CheckSpec { name, condition })
     }
 }

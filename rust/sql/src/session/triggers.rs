@@ -13,7 +13,7 @@ use crate::catalog::materialized::refuse_materialized;
 use crate::catalog::{EngineCatalog, FullName, SqlTable};
 use crate::error::OrSql;
 use crate::execute::{
-    DeferredTriggers, Firing, Host, RowsWritten, Timed, TriggerSupport, Via,
+    DeferredTriggers, Firing, Host, RowsWritten, SessionCheck, Timed, TriggerSupport, Via,
     with_truncate_triggers, write_rows,
 };
 use crate::settings::Settings;
@@ -21,6 +21,7 @@ use crate::system::Inventory;
 
 pub(super) const SUPPORT: TriggerSupport = TriggerSupport {
     bind_condition: bind_trigger_condition,
+    read_checks: SessionCheck::all_of,
     at_commit,
 };
 

@@ -74,6 +74,12 @@ impl<'p> Changer<'p> {
                 return Err(Error::new(SqlState::INSUFFICIENT_PRIVILEGE, &check.message));
             }
         }
+        if self.table.has_triggers()
+            && !self.table.table().checks.is_empty()
+            && matches!(row, CheckedRow::Inserted | CheckedRow::Updated)
+        {
+            self.test_session_checks(env)?;
+        }
         Ok(())
     }
 

@@ -3,8 +3,10 @@
 use aurora_datum::{Datum, Error, Field, Result, SqlState};
 use aurora_engine::TriggeredAction;
 
+use super::set::TriggerSet;
 use super::{Events, Firing};
 use crate::execute::change::Changer;
+use crate::execute::change::write::with_failing_row;
 use crate::execute::env::Env;
 use crate::execute::lock::key_in_slots;
 use crate::execute::routine_depth;
@@ -262,6 +264,26 @@ impl<'p> Changer<'p> {
             true => Ok(()),
             false => Err(changed_by_trigger(Update)),
         }
+    }
+
+    /// Tests the new row against the checks that the engine cannot compute.
+    pub(in crate::execute::change) fn test_session_checks(
+        &self,
+        env: &mut Env<'_, 'p>,
+    ) -> Result<()> {
+        env.with_events(|env, firing, _| {
+            for check in &TriggerSet::of(firing, self.table)?.checks {
+                let row = self.row_in_slots(env);
+                let violation = match check.is_volatile() {
+                    true => env.at_newest(|_| check.test(firing, &row))?,
+                    false => check.test(firing, &row)?,
+                };
+                if let Some(error) = violation {
+                    return Err(with_failing_row(error, env, self.table, Some(row)));
+                }
+            }
+            Ok(())
+        })
     }
 
     pub(in crate::execute::change) fn queue_after_row(

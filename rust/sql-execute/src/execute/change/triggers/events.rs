@@ -241,8 +241,7 @@ impl Events {
     pub fn reads_view(&self) -> bool {
         self.operations
             .iter()
-            .flat_map(|of| &of.set.all)
-            .any(Ready::reads_view)
+            .any(|of| !of.set.checks.is_empty() || of.set.all.iter().any(Ready::reads_view))
     }
 
     /// Whether a BEFORE ROW trigger may write, and sees the writes of its statement.

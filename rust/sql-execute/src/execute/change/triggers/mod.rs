@@ -7,11 +7,13 @@
 //! |---|---|
 //! | `set` | the triggers of one relation, ready to be called |
 //! | `events`, `transition` | what one statement fires and queues, and its transition tables |
+//! | `checks` | the checks whose functions may read tables |
 //! | `deferred` | the queue of the transaction |
 //! | `changer` | the calls from INSERT, UPDATE, DELETE and MERGE, also on views |
 //! | `writer` | the writes that have no plan: those of foreign key actions and of the Python API |
 
 mod changer;
+mod checks;
 mod deferred;
 mod events;
 mod set;
@@ -21,10 +23,11 @@ mod writer;
 use std::sync::{Arc, OnceLock};
 
 use aurora_datum::{Context, Result};
-use aurora_engine::{Attempt, Txn};
+use aurora_engine::{Attempt, Table, Txn};
 use aurora_session::{CommitWork, Engine, Transaction};
 
 pub(super) use changer::Intent;
+pub use checks::SessionCheck;
 pub use deferred::DeferredTriggers;
 pub(in crate::execute) use events::Events;
 pub use events::with_truncate_triggers;
@@ -32,7 +35,9 @@ pub(in crate::execute) use set::is_within_trigger_of;
 pub(in crate::execute) use transition::TransitionTable;
 pub use writer::{RowsWritten, write_rows};
 
-use crate::catalog::{Catalog, EngineCatalog, SearchPath, TriggerCondition, TriggerTarget};
+use crate::catalog::{
+    Catalog, EngineCatalog, Objects, SearchPath, TriggerCondition, TriggerTarget,
+};
 use crate::error::OrSql;
 use crate::execute::env::internal;
 use crate::execute::{Host, Via};
@@ -45,6 +50,7 @@ type ConditionBinder =
 /// What triggers need from the layers above the executor.
 pub struct TriggerSupport {
     pub bind_condition: ConditionBinder,
+    pub read_checks: fn(&Table, &Objects) -> Result<Vec<SessionCheck>>,
     /// Fires the deferred triggers that are left when a transaction commits without a session.
     pub at_commit: CommitWork,
 }

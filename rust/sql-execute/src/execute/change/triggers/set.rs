@@ -7,7 +7,7 @@ use aurora_datum::{
     CompositeField, Datum, Definition, Record, Result, SqlState, Type, UserType, Volatility,
 };
 
-use super::{Firing, TriggerSupport};
+use super::{Firing, SessionCheck, TriggerSupport};
 use crate::catalog::{
     Catalog, FullName, SUPPRESS_REDUNDANT_UPDATES, SqlColumn, SqlTable, Trigger, TriggerTarget,
     missing,
@@ -54,6 +54,7 @@ pub(super) struct TriggerSet {
     field_names: Arc<[String]>,
     /// In the order in which they fire.
     pub all: Vec<Ready>,
+    pub checks: Vec<SessionCheck>,
 }
 
 pub(super) struct Ready {
@@ -171,6 +172,12 @@ impl TriggerSet {
             oid,
             columns,
             all,
+            checks: match &target {
+                TriggerTarget::Table(table) => {
+                    (TriggerSupport::get()?.read_checks)(table, &objects)?
+                }
+                TriggerTarget::View(_) => Vec::new(),
+            },
         })
     }
 

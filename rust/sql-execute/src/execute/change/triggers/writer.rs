@@ -7,6 +7,7 @@ use aurora_engine::{LockWaitPolicy, Table, TriggeredAction};
 use aurora_page::{KeyBuf, Value};
 use aurora_session::{LongValues, RowChange, TableHandle};
 
+use super::set::TriggerSet;
 use super::{Events, Firing};
 use crate::catalog::{Catalog, Rights, SqlTable, primary_index};
 use crate::client::Event;
@@ -293,6 +294,11 @@ impl Writer<'_> {
             }
         }
         self.table.table().generate(row).or_sql()?;
+        for check in &TriggerSet::of(self.firing, self.table)?.checks {
+            check
+                .test(self.firing, &self.datums(row)?)?
+                .map_or(Ok(()), Err)?;
+        }
         Ok(Some(changed))
     }
 
