@@ -74,7 +74,7 @@ pub(super) fn run(invocation: Invocation<'_>, arguments: Vec<Datum>) -> Result<R
     static SETTINGS: LazyLock<Arc<Settings>> = LazyLock::new(Arc::default);
     let invocation = Invocation {
         settings: if call.routine().volatility == Volatility::Immutable {
-            &*SETTINGS
+            &SETTINGS
         } else {
             invocation.settings
         },

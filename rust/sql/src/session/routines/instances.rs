@@ -20,13 +20,16 @@ const ENTRY_BYTES: usize = 1 << 10;
 /// The most instances of a routine for different argument types and search paths.
 const INSTANCES_MAX: usize = 8;
 
+/// A statement's text, its parameters and its plan.
+type KeptPlan = (String, Arc<ParameterNames>, Arc<Statement>);
+
 pub(super) struct Kept {
     pub instance: Instance,
     pub path: Arc<SearchPath>,
     /// The instance is valid for as long as this is. One that can name no table stays valid.
     pub validity: Option<Prepared>,
     /// The plans of one that can name no table, by text and parameters. Others use their database's plan cache.
-    pub plans: Mutex<Vec<(String, Arc<ParameterNames>, Arc<Statement>)>>,
+    pub plans: Mutex<Vec<KeptPlan>>,
 }
 
 #[derive(Default)]
