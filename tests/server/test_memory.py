@@ -97,7 +97,6 @@ TOO_LARGE = {
     "wide row": f"SELECT {', '.join(['v'] * 100)} FROM (SELECT repeat('x', 5000000) AS v OFFSET 0) w",
     "text of a row": f"SELECT length(ROW({', '.join(['v'] * 100)})::text) FROM repeat('x', 5000000) v",
     "scrolling cursor": f"DECLARE c SCROLL CURSOR WITH HOLD FOR {WIDE}",
-    "write buffer": f"INSERT INTO notes {WIDE} ON CONFLICT DO NOTHING",
     "variable": "DO $$ DECLARE v text := 'x'; BEGIN LOOP v := v || v; END LOOP; END $$",
     "elements": "DO $$ DECLARE v text[]; BEGIN FOR i IN 1..1e6 LOOP v[i] := repeat(i::text, 99999); END LOOP; END $$",
     "long statement": f"SELECT 0 IN ({'1,' * 1_000_000} 1)",
@@ -240,7 +239,13 @@ def test_held_cursors_are_charged(server: Watched) -> None:
         assert connection.execute("SELECT length(repeat('x', 10000000))").fetchone() == (10_000_000,)
 
 
-def test_open_transactions_are_charged(server: Watched) -> None:
+def test_a_write_buffer_that_does_not_fit_spills(server: Watched) -> None:
+    with server.within_budget(), server.guest() as connection, connection.transaction(force_rollback=True):
+        rows = "SELECT n, repeat('x', 50000) || n FROM generate_series(1, 4000) n"
+        assert connection.execute(f"INSERT INTO notes {rows} ON CONFLICT DO NOTHING").rowcount == 4000
+
+
+def test_open_transactions_spill_when_together_they_exceed_the_budget(server: Watched) -> None:
     def write_in_many(stack: contextlib.ExitStack) -> None:
         for client in range(30):
             connection = stack.enter_context(contextlib.closing(server.guest()))
@@ -249,13 +254,12 @@ def test_open_transactions_are_charged(server: Watched) -> None:
                 connection.execute("INSERT INTO notes VALUES (%s, repeat('x', 60000))", [client * 100 + row])
 
     with server.within_budget() as await_commit, contextlib.ExitStack() as stack:
-        with pytest.raises(psycopg.errors.OutOfMemory):
-            write_in_many(stack)
+        write_in_many(stack)
         await_commit()
     assert ask(server.served.url, "SELECT count(*) FROM notes") == 0
 
 
-def test_a_commit_is_charged_for_its_pages(tmp_path: Path) -> None:
+def test_a_commit_whose_pages_do_not_fit_spills(tmp_path: Path) -> None:
     with serving(tmp_path / "db", *FLAGS, "--memory-bytes", str(BUDGET)) as served:
         server = Watched(served)
         with server.within_budget(), connect(served.url) as connection:
@@ -263,10 +267,8 @@ def test_a_commit_is_charged_for_its_pages(tmp_path: Path) -> None:
             with connection.cursor().copy("COPY pages FROM STDIN") as copy:
                 copy.write("".join(f"{row}\t0\t{row}{'x' * 3500}\n" for row in range(24_000)))
             # These few rows lie in all pages of the table.
-            with pytest.raises(psycopg.errors.OutOfMemory):
-                connection.execute("UPDATE pages SET n = 1 WHERE id % 9 = 0")
-            assert connection.execute("UPDATE pages SET n = 1 WHERE id % 240 = 0").rowcount == 100
-            assert connection.execute("SELECT sum(n) FROM pages").fetchone() == (100,)
+            assert connection.execute("UPDATE pages SET n = 1 WHERE id % 9 = 0").rowcount == 2667
+            assert connection.execute("SELECT sum(n) FROM pages").fetchone() == (2667,)
 
 
 def test_a_message_that_does_not_fit_fails_alone(server: Watched) -> None:
