@@ -15,7 +15,7 @@ use crate::catalog::materialized::{QUERY, UNPOPULATED, is_populated, note_of, qu
 use crate::catalog::{FullName, Rights, SqlTable, Used, View, internal_name, no_relation};
 use crate::client::Event;
 use crate::error::{OrSql, fail, syntax_error};
-use crate::execute::{Execution, check_not_in_use};
+use crate::execute::{DeferredTriggers, Execution, check_not_in_use};
 use crate::schema::Ddl;
 use crate::schema::create_as::stored_row;
 use crate::schema::names::Names;
@@ -99,9 +99,11 @@ impl Ddl<'_> {
         }
         let mut rows = self.edit().replacement(&stored.name).or_sql()?;
         if refresh.has_data {
-            let mut query = self.start_as_owner(&table, view)?;
-            let count = query.each_row(self.waiter.0, |row| {
-                rows.push(stored_row(&table.columns, row)?).or_sql()
+            let count = DeferredTriggers::refusing_new(self.firing(), || {
+                self.start_as_owner(&table, view)?
+                    .each_row(self.waiter.0, |row| {
+                        rows.push(stored_row(&table.columns, row)?).or_sql()
+                    })
             })?;
             self.settings.count(&stored, Event::Insert, count);
         }

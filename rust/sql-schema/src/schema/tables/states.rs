@@ -10,7 +10,6 @@ use sqlparser::ast::{self, ConstraintReferenceMatchKind};
 use super::tuning::index_of;
 use crate::catalog::{has_foreign_key, is_unique_constraint, note, tuning, visible_column};
 use crate::error::{OrSql, fail};
-use crate::execute::SessionCheck;
 use crate::schema::Ddl;
 use crate::schema::alter::{Alteration, no_constraint};
 use crate::schema::constraints::{Constraint, Kind, Target, timing};
@@ -143,12 +142,7 @@ impl Alteration<'_> {
         let Some(check) = checks.iter().find(|check| check.name == name) else {
             return Ok(());
         };
-        let firing = Firing {
-            txn: ddl.txn,
-            settings: ddl.settings,
-            context: ddl.context,
-            host: ddl.waiter.0,
-        };
+        let firing = ddl.firing();
         let message = format!(
             "check constraint \"{name}\" of relation \"{}\" is violated by some row",
             table.short_name()

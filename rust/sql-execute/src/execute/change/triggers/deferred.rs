@@ -110,6 +110,24 @@ impl DeferredTriggers {
         }
     }
 
+    /// Does work as another role. It must defer no event, which would fire with the privileges of the session's role.
+    pub fn refusing_new<T>(firing: Firing<'_>, work: impl FnOnce() -> Result<T>) -> Result<T> {
+        let before = DeferredTriggers::of(firing.txn, firing.host)?;
+        let result = work()?;
+        match (before, DeferredTriggers::of(firing.txn, firing.host)?) {
+            (_, None) => Ok(result),
+            (Some(old), Some(new))
+                if Arc::ptr_eq(&old.log, &new.log) && old.pending == new.pending =>
+            {
+                Ok(result)
+            }
+            _ => fail(
+                SqlState::INSUFFICIENT_PRIVILEGE,
+                "cannot fire deferred trigger within security-restricted operation",
+            ),
+        }
+    }
+
     /// Fires the events that are no longer deferred. The commit fires all, and those that they cause.
     pub fn fire(firing: Firing<'_>, is_commit: bool) -> Result<()> {
         while let Some(state) = DeferredTriggers::of(firing.txn, firing.host)? {

@@ -114,7 +114,7 @@ impl Ddl<'_> {
         }
     }
 
-    fn firing(&self) -> Firing<'_> {
+    pub(in crate::schema) fn firing(&self) -> Firing<'_> {
         Firing {
             txn: self.txn,
             settings: self.settings,
