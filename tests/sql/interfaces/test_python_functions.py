@@ -138,3 +138,39 @@ def test_python_writes_compute_stored_functions_after_a_restart(tmp_path):
         session, query = db.sql_session(), "SELECT a FROM t WHERE key_of(a) IN ('x!', 'X!!') ORDER BY a DESC"
         assert run(session, "SET aurora_access_paths = force", query) == [("x",), ("X!",)]
         assert "t_key_of_idx" in str(run(session, f"EXPLAIN {query}"))
+
+
+def test_a_default_of_copy_sees_the_earlier_rows(db, tmp_path):
+    (tmp_path / "names").write_text("a\nb\n")
+    run(
+        db,
+        "CREATE TABLE t (id int, name text)",
+        "CREATE FUNCTION next_id() RETURNS int LANGUAGE sql AS 'SELECT count(*) + 1 FROM t'",
+        "ALTER TABLE t ALTER id SET DEFAULT next_id()",
+        f"COPY t (name) FROM '{tmp_path}/names'",
+    )
+    assert run(db, "SELECT * FROM t ORDER BY name") == [(1, "a"), (2, "b")]
+
+
+def test_a_check_that_reads_a_table_holds_for_every_interface(tmp_path):
+    (tmp_path / "rows").write_text("2\t9\n")
+    with au.open(tmp_path / "db") as db:
+        run(
+            db,
+            "CREATE TABLE sizes AS SELECT 1 AS size",
+            "CREATE FUNCTION known(int) RETURNS bool STABLE LANGUAGE sql AS 'SELECT $1 IN (TABLE sizes)'",
+            "CREATE TABLE t (id int PRIMARY KEY, size int CHECK (known(size)))",
+        )
+        db.sql("ALTER TABLE t MODIFY id bigint", dialect="mysql")
+    with au.open(tmp_path / "db") as db:
+        db.insert_many("t", [(1, 1)])
+        for write in (
+            lambda: db.insert_many("t", [(2, 9)]),
+            lambda: db.load("t", [(2, 9)]),
+            lambda: db.sql(f"COPY t FROM '{tmp_path}/rows'"),
+            lambda: db.sql("UPDATE t SET size = 9", dialect="mysql"),
+            lambda: db.sql("INSERT INTO t SELECT 2, 9 FROM sizes", dialect="mysql"),
+        ):
+            with pytest.raises(au.AuroraError, match="t_size_check"):
+                write()
+        assert run(db, "TABLE t") == [(1, 1)]

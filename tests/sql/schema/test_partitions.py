@@ -168,6 +168,22 @@ def test_python_writes_find_their_partition(db):
         tx.insert(db.table("jobs_old"), {"queue": "mail", "id": 15})
 
 
+def test_python_truncates_and_loads_through_the_parent(db):
+    db.truncate("jobs")
+    with pytest.raises(au.AuroraError, match="no partition"):
+        db.load("jobs", [("fax", 2, 0), ("mail", 20, 0)])
+    assert places(db) == {}
+    assert db.load("jobs", [("mail", 11, 0), ("fax", 2, 0), ("mail", 1, 0)]) == 3
+    assert places(db) == PLACES
+
+
+def test_a_row_that_mysql_moves_keeps_its_children(db):
+    key = "FOREIGN KEY (queue, id) REFERENCES jobs ON UPDATE CASCADE ON DELETE CASCADE"
+    run(db, f"CREATE TABLE notes (queue text, id int, {key}); INSERT INTO notes VALUES ('mail', 1)")
+    db.sql("UPDATE jobs SET id = 12 WHERE id = 1", dialect="mysql")
+    assert db.sql("TABLE notes").to_list() == [("mail", 12)]
+
+
 def test_python_never_reads_the_parent_as_empty(db):
     jobs = db.table("jobs")
     for read in (

@@ -311,6 +311,11 @@ impl Expr {
         self.contains(&|expr| matches!(expr.kind, ExprKind::Routine(..)))
     }
 
+    /// Whether it calls a routine that sees, and may add to, the writes of its statement.
+    pub fn is_volatile_routine(&self) -> bool {
+        matches!(&self.kind, ExprKind::Routine(call, _) if call.routine().volatility == Volatility::Volatile)
+    }
+
     pub fn has_subquery(&self) -> bool {
         self.contains(&|expr| matches!(expr.kind, ExprKind::Subquery(_)))
     }

@@ -56,3 +56,26 @@ CREATE FUNCTION locked() RETURNS bool STABLE LANGUAGE plpgsql AS 'BEGIN RETURN p
 SELECT locked();
 : locked boolean
 | t
+-- A volatile function sees the rows that its INSERT has written so far, but the source does not.
+CREATE FUNCTION next_id() RETURNS int LANGUAGE sql AS 'SELECT max(id) + 1 FROM jobs';
+= CREATE FUNCTION
+INSERT INTO jobs VALUES (next_id()), (next_id()) RETURNING id;
+: id integer
+| 4
+| 5
+= INSERT 0 2
+INSERT INTO jobs SELECT next_id(), id FROM jobs ORDER BY id RETURNING *;
+: id integer | claims integer
+| 6 | 1
+| 7 | 2
+| 8 | 3
+| 9 | 4
+| 10 | 5
+= INSERT 0 5
+ALTER TABLE jobs ALTER id SET DEFAULT next_id();
+= ALTER TABLE
+INSERT INTO jobs VALUES (DEFAULT, 1), (DEFAULT, 2) ON CONFLICT DO NOTHING RETURNING id;
+: id integer
+| 11
+| 12
+= INSERT 0 2

@@ -40,6 +40,7 @@ pub(super) use compound::{Compound, run_compound};
 pub(super) use view::View;
 
 use super::env::{Env, Run};
+use super::operator::Node;
 use super::rows::{is_identical, restore};
 use super::spill::{RowKeys, RowQueue};
 use crate::catalog::SqlTable;
@@ -84,6 +85,9 @@ pub(super) fn run<'p>(env: &mut Env<'_, 'p>, change: &'p Change) -> Result<(u64,
     changer.hold_partitions(env)?;
     changer.before_statement(env, &change.kind)?;
     match changer.needs_view(env) {
+        true if changer.source_sees_inserts() => {
+            env.holding_view(|env| changer.insert_while_reading(env))?
+        }
         true if changer.inserts_without_reading(env) => {
             let (read_at, mut rows) = (
                 env.snapshot()?,
@@ -152,6 +156,30 @@ impl<'p> Changer<'p> {
         let first = env.step(|_, txn| Ok(txn.hold_snapshot()))?;
         let mut rows = RowQueue::of_query(env, &self.change.source)?;
         self.change_all(env, &mut rows, &first)
+    }
+
+    /// In `INSERT INTO t VALUES (next_number()), (next_number())`, the second call must see the first row.
+    fn source_sees_inserts(&self) -> bool {
+        matches!(self.change.kind, ChangeKind::Insert { .. })
+            && self.table.view.is_none()
+            && self.change.source.plan.contains(&Expr::is_volatile_routine)
+    }
+
+    /// Inserts each row before it reads the next. The statement's view hides the new rows from the source's scans.
+    fn insert_while_reading(&mut self, env: &mut Env<'_, 'p>) -> Result<()> {
+        let change = self.change;
+        let mut source = Node::new(env.run, &change.source.plan);
+        source.open(env)?;
+        while let ChangeKind::Insert {
+            values,
+            on_conflict,
+        } = &change.kind
+            && source.next(env)?
+        {
+            env.tick()?;
+            self.insert(env, values, on_conflict.as_ref())?;
+        }
+        Ok(())
     }
 
     /// Whether something reads tables after the first write.

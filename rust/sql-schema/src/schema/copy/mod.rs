@@ -266,7 +266,7 @@ impl Ddl<'_> {
             end.name(),
         );
         let mut records = Reader::new(&mut *input, path, options)?;
-        let (mut lines, mut count, is_direct) = (Lines::default(), 0, !table.needs_executor());
+        let (mut lines, mut count, is_direct) = (Lines::default(), 0, !maker.needs_executor);
         let task = self.settings.begin_task("COPY FROM", Some(table.name()));
         let mut read = |insert: &mut InsertRow<'_>| {
             self.evaluating(maker.slots, |evaluate| {

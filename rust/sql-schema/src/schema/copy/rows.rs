@@ -28,8 +28,8 @@ pub(super) struct RowMaker<'a> {
     table: &'a SqlTable,
     context: &'a Context,
     is_binary: bool,
-    /// Whether the executor checks for nulls, after any triggers.
-    allows_null: bool,
+    /// Whether the executor writes the rows, one at a time. It then checks for nulls, after any triggers.
+    pub needs_executor: bool,
     sources: Vec<Source>,
     domains: Vec<(usize, Expr)>,
     condition: Option<Expr>,
@@ -80,7 +80,7 @@ impl Ddl<'_> {
             table,
             context: self.context,
             is_binary,
-            allows_null: table.needs_executor(),
+            needs_executor: table.needs_executor() || sources.iter().any(|of| matches!(of, Source::Default(expr) if expr.contains(&Expr::is_volatile_routine))),
             sources,
             domains,
             condition: condition.map(|of| of.0),
@@ -185,7 +185,7 @@ impl RowMaker<'_> {
     #[inline]
     fn stored(&self, position: usize, datum: &Datum) -> Result<Value> {
         match datum {
-            Datum::Null if self.allows_null => Ok(Value::Null),
+            Datum::Null if self.needs_executor => Ok(Value::Null),
             _ => stored_value(self.table, position, datum),
         }
     }
