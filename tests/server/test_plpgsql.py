@@ -239,3 +239,11 @@ def test_a_function_reads_the_past_of_its_caller(served, connection, options):
     assert value(connection, "SELECT look()") == 2
     connection.execute(f"SET aurora_read_at = {before}")
     assert value(connection, "SELECT look()") == 1
+
+
+@pytest.mark.parametrize("binary", [False, True])
+def test_a_client_sees_the_type_void(connection, binary):
+    connection.execute(function("idle() RETURNS void", "BEGIN END"))
+    cursor = connection.execute("SELECT idle(), n, n::text FROM idle() n", binary=binary)
+    assert [column.type_code for column in cursor.description] == [2278, 2278, 25]
+    assert [len(field) for field in cursor.fetchone()] == [0, 0, 0]
