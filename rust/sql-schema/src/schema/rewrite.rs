@@ -312,6 +312,15 @@ pub(super) fn copy_rows(
                         aurora_runtime::Error::Interrupted.into()
                     })
                 });
-        failure.map_or_else(|| rewritten.map(drop).or_sql(), Err)
+        let new = failure.map_or_else(|| rewritten.or_sql(), Err)?;
+        let is_changed = |at: &usize| !kept.contains(&new.schema.columns()[*at].id);
+        for check in &new.checks {
+            if new.definition.is_validated(&check.name)
+                && check.condition.columns().iter().any(is_changed)
+            {
+                ddl.validate_in_session(&new.name, &check.name)?;
+            }
+        }
+        Ok(())
     })
 }

@@ -10,6 +10,7 @@ use sqlparser::ast::{self, ConstraintReferenceMatchKind};
 use super::tuning::index_of;
 use crate::catalog::{has_foreign_key, is_unique_constraint, note, tuning, visible_column};
 use crate::error::{OrSql, fail};
+use crate::execute::SessionCheck;
 use crate::schema::Ddl;
 use crate::schema::alter::{Alteration, no_constraint};
 use crate::schema::constraints::{Constraint, Kind, Target, timing};
@@ -21,6 +22,38 @@ use crate::syntax::tables::{Clauses, TriggerMode, Triggers};
 use crate::syntax::{name_of, refuse};
 
 impl Ddl<'_> {
+    /// Tests all rows against a constraint, if it is a check that the engine cannot compute.
+    pub(in crate::schema) fn validate_in_session(&self, table: &str, name: &str) -> Result<()> {
+        let table = self.table(table)?;
+        let checks = SessionCheck::all_of(table.table(), &*self.objects()?)?;
+        let Some(check) = checks.iter().find(|check| check.name == name) else {
+            return Ok(());
+        };
+        let firing = self.firing();
+        let message = format!(
+            "check constraint \"{name}\" of relation \"{}\" is violated by some row",
+            table.short_name()
+        );
+        let mut failure = None;
+        let visited = self.edit().visit_rows(table.table(), &mut |row| {
+            let values = table
+                .columns
+                .iter()
+                .zip(&row)
+                .map(|(column, value)| column.to_datum(value.as_ref()));
+            failure = match values
+                .collect::<Result<Vec<_>>>()
+                .and_then(|row| check.test(firing, &row))
+            {
+                Ok(None) => return Ok(()),
+                Ok(Some(violation)) => Some(violation.with(Field::Message, message.as_str())),
+                Err(error) => Some(error),
+            };
+            Err(aurora_runtime::Error::Interrupted.into())
+        });
+        failure.map_or_else(|| visited.or_sql(), Err)
+    }
+
     /// Checks and records what a new foreign key declares beyond its spec.
     pub(in crate::schema) fn note_foreign_key(
         &self,
@@ -130,41 +163,9 @@ impl Alteration<'_> {
             self.ddl.link_partitions(table)?;
         } else if !clauses.is_not_valid {
             editor.check_rows(table, rule).or_sql()?;
-            self.validate_in_session(name)?;
+            self.ddl.validate_in_session(self.table.name(), name)?;
         }
         self.reload()
-    }
-
-    /// Tests all rows against a constraint, if it is a check that the engine cannot compute.
-    fn validate_in_session(&self, name: &str) -> Result<()> {
-        let (ddl, table) = (&self.ddl, self.ddl.table(self.table.name())?);
-        let checks = SessionCheck::all_of(table.table(), &*ddl.objects()?)?;
-        let Some(check) = checks.iter().find(|check| check.name == name) else {
-            return Ok(());
-        };
-        let firing = ddl.firing();
-        let message = format!(
-            "check constraint \"{name}\" of relation \"{}\" is violated by some row",
-            table.short_name()
-        );
-        let mut failure = None;
-        let visited = ddl.edit().visit_rows(table.table(), &mut |row| {
-            let values = table
-                .columns
-                .iter()
-                .zip(&row)
-                .map(|(column, value)| column.to_datum(value.as_ref()));
-            failure = match values
-                .collect::<Result<Vec<_>>>()
-                .and_then(|row| check.test(firing, &row))
-            {
-                Ok(None) => return Ok(()),
-                Ok(Some(violation)) => Some(violation.with(Field::Message, message.as_str())),
-                Err(error) => Some(error),
-            };
-            Err(aurora_runtime::Error::Interrupted.into())
-        });
-        failure.map_or_else(|| visited.or_sql(), Err)
     }
 
     /// The error for a constraint that is missing, or is not `expected`.
@@ -201,7 +202,7 @@ impl Alteration<'_> {
         parts_of(table, name)
             .iter()
             .try_for_each(|part| self.validate_constraint(part))?;
-        self.validate_in_session(name)?;
+        self.ddl.validate_in_session(self.table.name(), name)?;
         // The key is already enforced, so the parent needs no lock against deletes.
         self.ddl.edit().validate(table, name, &rule).or_sql()
     }
