@@ -225,3 +225,14 @@ def test_only_what_is_new_raises_the_feature_level_of_a_cluster_and_its_replica(
         db.sql("INSERT INTO t VALUES (1, 'a')")
         assert eventually(lambda: "t" in replica.tables() and rows(replica, "TABLE t") == rows(db, "TABLE t"))
     assert [level(path) for path in paths] == [10, 10]
+
+
+def test_the_function_of_an_index_cannot_use_the_transaction():
+    with au.open(memory=True) as db:
+        db.sql(
+            "CREATE FUNCTION stamp(n int) RETURNS int8 IMMUTABLE LANGUAGE plpgsql AS 'BEGIN RETURN txid_current(); END'"
+        )
+        db.sql("CREATE TABLE stamped AS SELECT 1 AS n")
+        with pytest.raises(au.AuroraError, match="using the transaction") as refusal:
+            db.sql("CREATE INDEX ON stamped (stamp(n))")
+        assert refusal.value.sqlstate == "0A000"

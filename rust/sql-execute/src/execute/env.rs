@@ -66,10 +66,11 @@ impl Run {
         self.read_locks.as_ref().filter(|locks| locks.covers(scan))
     }
 
+    /// A stored expression has none, and a function that is wrongly declared immutable can still ask for it.
     pub fn transaction(&self) -> Result<&Arc<Transaction>> {
-        self.txn
-            .as_ref()
-            .ok_or_else(|| internal("a table is read without a transaction"))
+        self.txn.as_ref().ok_or_else(|| {
+            Error::unsupported("using the transaction in a check, an index or a generated column")
+        })
     }
 }
 
