@@ -33,6 +33,15 @@ def test_the_plan_uses_keys_indexes_and_joins(db, query, present, absent):
     assert absent not in plan
 
 
+@pytest.mark.parametrize(("outer", "count"), [("EXISTS", 49), ("NOT EXISTS", 151)])
+def test_a_nested_subquery_on_the_outermost_row_leaves_only_a_semi_join(db, outer, count):
+    query = f"""SELECT count(*) FROM t a WHERE {outer} (
+        SELECT FROM t b WHERE b.v = a.v + 1 AND NOT EXISTS (SELECT FROM t c WHERE c.v = a.v + 50))"""
+    assert db.sql(query).to_list() == [(count,)]
+    plan = "\n".join(line for (line,) in db.sql(f"EXPLAIN {query}"))
+    assert plan.count("Anti Join") == 1
+
+
 def test_a_subquery_that_gives_a_key_is_planned_once(db):
     query = "SELECT 7"
     for _ in range(30):

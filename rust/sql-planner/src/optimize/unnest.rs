@@ -103,7 +103,7 @@ impl Optimizer<'_> {
                 inputs.push(input);
                 conditions.extend(equalities);
             } else if let Some(join) = semi {
-                joins.later.push(join);
+                push_with_nested(join, all, &mut joins.later);
             } else {
                 let before = joins.later.len();
                 if !condition.is_volatile() {
@@ -265,6 +265,30 @@ impl Optimizer<'_> {
             )
         })
     }
+}
+
+/// Adds a semi or anti join. A subquery within a semi join that reads only the outer row becomes a join of its own, or it
+/// would run for each pair of rows.
+fn push_with_nested(
+    (kind, plan, mut conditions): LaterJoin,
+    outer: &SlotSet,
+    later: &mut Vec<LaterJoin>,
+) {
+    let mut nested = Vec::new();
+    if kind == JoinKind::Semi {
+        let own = plan.slots();
+        conditions.retain(|condition| {
+            if condition.slots().is_disjoint(&own)
+                && let Some(join) = semi_join(condition, outer)
+            {
+                nested.push(join);
+                return false;
+            }
+            true
+        });
+    }
+    later.push((kind, plan, conditions));
+    later.extend(nested);
 }
 
 /// A correlated EXISTS, NOT EXISTS or IN as a semi or anti join.
