@@ -172,6 +172,18 @@ impl Frame<'_> {
                 self.give(record_of(&row_type, row.to_vec()), &row_type)?;
             } else {
                 let (value, ty) = field_of(row, &row_type, 0);
+                // The conversion would drop the surplus fields of a record, and fill missing ones with nulls.
+                if let (Datum::Record(record), Some(fields)) =
+                    (&value, self.instance.result.fields())
+                    && record.values.len() != fields.len()
+                {
+                    let message = format!(
+                        "the returned row has {} columns, but the function's result has {}",
+                        record.values.len(),
+                        fields.len()
+                    );
+                    return fail(SqlState::DATATYPE_MISMATCH, message);
+                }
                 self.give(value, &ty)?;
             }
         }

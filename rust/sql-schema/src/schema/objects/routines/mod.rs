@@ -214,10 +214,17 @@ impl Ddl<'_> {
                     .eq(oids.iter().copied())
         };
         let shown = format!("{name}({})", types.join(", "));
-        match all.into_iter().find(|of| {
+        all.retain(|of| {
             of.as_routine()
                 .is_some_and(|of| of.identity() == oids || lists_outputs(of))
-        }) {
+        });
+        // Within a schema, the routine with exactly these inputs wins, because it has no other spelling.
+        let exact = all.iter().find(|of| {
+            of.name.schema == all[0].name.schema
+                && is_of_kind(of, kind)
+                && of.as_routine().is_some_and(|of| of.identity() == oids)
+        });
+        match exact.or(all.first()).cloned() {
             Some(found) if is_of_kind(&found, kind) => Ok(found),
             Some(_) if word == RoutineKind::Aggregate => fail(
                 SqlState::WRONG_OBJECT_TYPE,
