@@ -209,3 +209,12 @@ def test_partitions_survive_a_restart_and_a_copy_of_their_database(tmp_path):
                 with pytest.raises(au.AuroraError, match="foreign key"):
                     session.sql("DELETE FROM jobs")
             db.sql(f"DROP DATABASE {name}")
+
+
+def test_an_inherited_foreign_key_is_altered_only_through_the_parent(db):
+    run(db, "CREATE TABLE states (id int PRIMARY KEY); INSERT INTO states VALUES (0)")
+    db.sql("ALTER TABLE jobs ADD CONSTRAINT known FOREIGN KEY (state) REFERENCES states")
+    with pytest.raises(au.SqlError, match="inherited constraint"):
+        db.sql("ALTER TABLE jobs_old ALTER CONSTRAINT known DEFERRABLE")
+    db.sql("ALTER TABLE jobs ALTER CONSTRAINT known DEFERRABLE")
+    assert db.sql("SELECT DISTINCT condeferrable FROM pg_constraint WHERE conname = 'known'").to_list() == [(True,)]

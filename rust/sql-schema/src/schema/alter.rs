@@ -138,7 +138,9 @@ impl Ddl<'_> {
                 is_concurrent,
             } => self.detach_partition(&alteration()?.table, name, *is_concurrent),
             TableAction::AlterConstraint(name, given) => {
-                alteration()?.alter_constraint(name, timing(given.as_ref())?)
+                let mut table = alteration()?;
+                table.check_constraint_is_own(name)?;
+                table.alter_constraint(name, timing(given.as_ref())?)
             }
             TableAction::DropExpression(column, if_exists) => {
                 let table = alteration()?.table;

@@ -11,7 +11,7 @@ use crate::catalog::partitions::{
     BOUND, BOUND_CHECK, GENERATION, Member, MemberKind, PARENT, bound_note, parent_id,
 };
 use crate::catalog::{Catalog, SqlColumn, SqlTable, constraint_name, short_name, visible_column};
-use crate::error::fail;
+use crate::error::{fail, repeated_column};
 use crate::schema::Ddl;
 use crate::schema::objects::{Found, no_column};
 use crate::syntax::tables::{Element, PartitionBound};
@@ -52,6 +52,7 @@ impl Ddl<'_> {
             },
             _ => None,
         };
+        let mut named = Vec::new();
         for element in added {
             let Element::Column(own, _) = element else {
                 // A check may repeat one of the parent's.
@@ -61,6 +62,10 @@ impl Ddl<'_> {
                 continue;
             };
             let name = name_of(&own.name);
+            if named.contains(&name) {
+                return repeated_column(name);
+            }
+            named.push(name.clone());
             let inherited = elements.iter_mut().find_map(|of| match of {
                 Element::Column(def, _) if name_of(&def.name) == name => Some(def),
                 _ => None,

@@ -154,7 +154,25 @@ impl Ddl<'_> {
     }
 }
 
+fn has_check(table: &Table, name: &ast::Ident) -> bool {
+    table
+        .checks
+        .iter()
+        .any(|of| constraint_name(&of.name) == name_of(name))
+}
+
 impl Alteration<'_> {
+    /// Refuses ALTER CONSTRAINT for a partition's copy of a constraint, which must stay like the original.
+    pub(in crate::schema) fn check_constraint_is_own(&self, name: &str) -> Result<()> {
+        match self.ddl.origin_of(self.table.table(), &self.member(name))? {
+            None => Ok(()),
+            Some(_) => fail(
+                SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE,
+                format!("cannot alter inherited constraint \"{name}\"; alter that of the parent"),
+            ),
+        }
+    }
+
     /// Runs an action of ALTER TABLE, also on the table's partitions unless it `is_only` for the table.
     pub(in crate::schema) fn act_on_tree(
         &mut self,
@@ -172,7 +190,7 @@ impl Alteration<'_> {
         self.check_for_partitioned(action, clauses)?;
         if is_only {
             self.act(action, clauses)?;
-            self.check_only(action)?;
+            self.check_only(action, &before)?;
         } else {
             self.act_downwards(action, clauses)?;
         }
@@ -195,13 +213,6 @@ impl Alteration<'_> {
             ddl.check_outside_partition_key(&before, &name_of(column_name), "alter")?;
         }
         self.act(action, clauses)?;
-        let is_check = |name: &ast::Ident| {
-            before
-                .table()
-                .checks
-                .iter()
-                .any(|of| constraint_name(&of.name) == name_of(name))
-        };
         let mut passed = action.clone();
         match &mut passed {
             _ if !before.table().is_partitioned => return Ok(()),
@@ -212,7 +223,7 @@ impl Alteration<'_> {
             Action::AlterColumn { .. } | Action::RenameColumn { .. } => {}
             Action::ValidateConstraint { name }
             | Action::RenameConstraint { old_name: name, .. }
-                if is_check(name) => {}
+                if has_check(before.table(), name) => {}
             Action::AddColumn { column_def, .. } => {
                 match ddl.inherited_column(&before, &name_of(&column_def.name))? {
                     Some(def) => *column_def = def,
@@ -258,7 +269,7 @@ impl Alteration<'_> {
     }
 
     /// Refuses an action with ONLY that has made a table differ from its partitions.
-    fn check_only(&mut self, action: &Action) -> Result<()> {
+    fn check_only(&mut self, action: &Action, before: &Table) -> Result<()> {
         use ast::TableConstraint::{ForeignKey, PrimaryKey, Unique};
         self.reload()?;
         let partitions = self.ddl.lock_partitions(self.table.table())?;
@@ -292,7 +303,7 @@ impl Alteration<'_> {
                 Op::SetDefault { .. } | Op::DropDefault | Op::AddGenerated { .. }
             ),
             // A dump with --clean drops keys in this way.
-            Action::DropConstraint { .. } => true,
+            Action::DropConstraint { name, .. } => !has_check(before, name),
             _ => false,
         };
         match is_allowed || partitions.is_empty() {
