@@ -53,6 +53,11 @@ CHANGES = {
         ROWS + 1,
         TOTAL + 1,
     ),
+    "materialized": (
+        "WITH kept AS MATERIALIZED (TABLE t) INSERT INTO t SELECT -id, v, pad FROM kept",
+        2 * ROWS,
+        2 * TOTAL,
+    ),
     "with": ("WITH gone AS (DELETE FROM t RETURNING *) INSERT INTO t SELECT -id, -v, pad FROM gone", ROWS, -TOTAL),
 }
 MYSQL_CHANGES = {
@@ -76,6 +81,13 @@ def test_so_is_a_change_of_mysql(db, name):
     db.sql("ALTER DATABASE aurora SET aurora_query_memory = '1MB'")
     db.sql(statement, dialect="mysql")
     assert list(totals(db)) == expected
+
+
+def test_a_change_that_reads_xmin_keeps_nothing_for_each_row(db, session):
+    db.sql("CREATE TABLE long_keys (id text PRIMARY KEY, v int)")
+    db.sql("INSERT INTO long_keys SELECT id || pad, v FROM t")
+    returned = session.sql("UPDATE long_keys SET v = 0 RETURNING xmin::text").to_list()
+    assert returned == db.sql("SELECT xmin::text FROM long_keys").to_list()
 
 
 def test_returned_rows_wait_in_a_file_and_do_not_delay_the_commit(db, session):

@@ -16,6 +16,7 @@ use super::scan::TableScan;
 use super::set::{Append, MergeAppend, Recursion, SetOperation};
 use super::sort::Sort;
 use super::sources::{FunctionScan, SharedScan, ValuesScan, WorkTableScan};
+use super::spill::RowQueue;
 use super::streaming::{Compute, Filter, Limit};
 use super::window::WindowScan;
 use super::with::{With, WithScan};
@@ -305,7 +306,7 @@ pub(super) fn output_slots(plan: &Plan) -> Vec<Slot> {
 pub(super) struct Spool<'p> {
     input: Node<'p>,
     slots: &'p [Slot],
-    rows: Rows<'p>,
+    rows: RowQueue<'p>,
     has_begun: bool,
 }
 
@@ -314,7 +315,7 @@ impl<'p> Spool<'p> {
         Spool {
             input,
             slots,
-            rows: Rows::new(&run.memory, slots.len()),
+            rows: RowQueue::new(run, slots.len()),
             has_begun: false,
         }
     }
@@ -331,7 +332,7 @@ impl<'p> Spool<'p> {
             }
             self.rows.push_slots(env.slots, self.slots)?;
         }
-        restore(env.slots, targets, self.rows.row(index));
+        restore(env.slots, targets, self.rows.row(index)?);
         Ok(true)
     }
 

@@ -25,6 +25,8 @@ pub(super) struct RowVersions {
     snapshot: Option<Arc<ForkSafe<Snapshot>>>,
     /// The writers of locked and written rows, by the first slot of their relation and their key.
     newer: FxHashMap<(Slot, KeyBuf), RowWriter>,
+    /// The same for the target of a change, which is done with each row before it locks the next.
+    present: FxHashMap<Slot, (KeyBuf, RowWriter)>,
     /// The ID of unknown writers. No other statement shows it, so their rows count as changed.
     unknown: Option<i64>,
 }
@@ -85,6 +87,13 @@ impl Env<'_, '_> {
 
     fn note_version(&mut self, row: (Slot, KeyBuf), writer: RowWriter) -> Result<()> {
         let run = self.run;
+        if run
+            .changes()
+            .any(|change| change.target.slots.contains(&row.0))
+        {
+            run.versions.lock().present.insert(row.0, (row.1, writer));
+            return Ok(());
+        }
         let bytes = size_of_val(&row) + row.1.len() + size_of::<RowWriter>();
         if run.versions.lock().newer.insert(row, writer).is_some() {
             return Ok(());
@@ -111,7 +120,9 @@ impl Env<'_, '_> {
         let row = (*relation as Slot, table.table().key(&values).or_sql()?);
         let (newer, snapshot) = {
             let versions = self.run.versions.lock();
-            (versions.newer.get(&row).copied(), versions.snapshot.clone())
+            let present = versions.present.get(&row.0).filter(|of| of.0 == row.1);
+            let newer = present.map(|of| &of.1).or_else(|| versions.newer.get(&row));
+            (newer.copied(), versions.snapshot.clone())
         };
         let snapshot = snapshot.ok_or_else(misused)?;
         let writer = match newer {

@@ -23,19 +23,25 @@ pub(in crate::execute) struct Compound<'p> {
     finished: Vec<Changer<'p>>,
 }
 
-fn parts(run: &Run) -> impl Iterator<Item = &Change> {
-    let main = match &run.statement.action {
-        Action::Change(change) => Some(&**change),
-        Action::Query(_) => None,
-    };
-    run.statement.changes.values().chain(main)
+impl Run {
+    /// The changes within WITH, and the main statement if it is a change.
+    pub(in crate::execute) fn changes(&self) -> impl Iterator<Item = &Change> {
+        let main = match &self.statement.action {
+            Action::Change(change) => Some(&**change),
+            Action::Query(_) => None,
+        };
+        self.statement.changes.values().chain(main)
+    }
 }
 
 /// Returns the number of rows that the main statement has changed, and its result.
 pub(in crate::execute) fn run_compound<'p>(env: &mut Env<'_, 'p>) -> Result<(u64, RowQueue<'p>)> {
     let run = env.run;
     // After a schema change the statement is planned again, which is possible only before its first write.
-    for part in parts(run).filter(|part| part.target.table.view.is_none()) {
+    for part in run
+        .changes()
+        .filter(|part| part.target.table.view.is_none())
+    {
         env.step(|engine, txn| engine.begin_writing(txn, part.target.table.table()))?;
         if let Some(routes) = &part.target.routes {
             super::partitions::hold_levels(env, &routes.tree.root)?;
@@ -92,7 +98,8 @@ fn run_part<'p>(
     }
     // A part may name a partition of another part's table.
     let shares_table = !run.statement.partitions.is_empty()
-        || parts(run)
+        || run
+            .changes()
             .filter(|part| *part.target.table == *table)
             .count()
             > 1;

@@ -65,6 +65,11 @@ impl<'p> RowQueue<'p> {
         self.len
     }
 
+    pub fn clear(&mut self) {
+        self.first.clear();
+        (self.len, self.rest) = (0, None);
+    }
+
     pub fn is_spilled(&self) -> bool {
         self.rest.is_some()
     }
