@@ -175,15 +175,23 @@ impl SqlDatabase {
             {
                 return Ok(outcome);
             }
-            let error = match self.run_whole(request, &prepared, txn, settings, context.clone()) {
-                Err(error)
-                    if replans > 0 && settings.modes.isolation == Isolation::ReadCommitted =>
-                {
-                    error
-                }
+            let may_replan = replans > 0 && settings.modes.isolation == Isolation::ReadCommitted;
+            // A partition is locked only when a row reaches it, so its schema change may show after the first write.
+            let savepoint =
+                (may_replan && !prepared.statement.partitions.is_empty() && prepared.writes())
+                    .then(|| txn.savepoint(Via(request.host), None))
+                    .transpose()
+                    .or_sql()?;
+            let outcome = self.run_whole(request, &prepared, txn, settings, context.clone());
+            if let Some(savepoint) = savepoint {
+                txn.leave_savepoint(Via(request.host), savepoint, outcome.is_err())
+                    .or_sql()?;
+            }
+            let error = match outcome {
+                Err(error) if may_replan => error,
                 outcome => return outcome,
             };
-            // It has waited for another transaction's schema change, and written nothing yet.
+            // It has waited for another transaction's schema change, and has left no writes.
             let has_changed = matches!(
                 cluster_cause(&error),
                 Some(ClusterError::Engine(
@@ -191,10 +199,11 @@ impl SqlDatabase {
                 ))
             );
             if !has_changed
-                || txn
-                    .step(Via(request.host), |_, txn| Attempt::Ok(txn.edits()))
-                    .or_sql()?
-                    != edits
+                || savepoint.is_none()
+                    && txn
+                        .step(Via(request.host), |_, txn| Attempt::Ok(txn.edits()))
+                        .or_sql()?
+                        != edits
             {
                 return Err(error);
             }

@@ -133,6 +133,7 @@ impl Ddl<'_> {
                 }
                 let table = self.table(&name)?;
                 refuse_materialized(table.table(), "copy to")?;
+                self.hold_partitions(table.table())?;
                 let copy =
                     || self.copy_from(&table, columns, end, &options, clauses.condition.as_ref());
                 let copied = match self.settings.checks_foreign_keys() {

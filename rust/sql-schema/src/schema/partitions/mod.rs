@@ -17,7 +17,7 @@ pub(super) mod references;
 use std::sync::Arc;
 
 use aurora_datum::{Result, quoted};
-use aurora_engine::{NewConstraint, SchemaChange, Table};
+use aurora_engine::{LockMode, LockWaitPolicy, NewConstraint, SchemaChange, Table};
 
 use super::Ddl;
 use super::constraints::unstorable;
@@ -38,6 +38,24 @@ impl Ddl<'_> {
         }
         let found = self.lock_found(|| Ok(self.inventory()?.partitions_of(table)))?;
         found.iter().map(|of| self.table(&of.name)).collect()
+    }
+
+    /// Takes a writer's lock on a partitioned table and on all below it. COPY cannot start again if one of them is altered.
+    pub(super) fn hold_partitions(&self, table: &Table) -> Result<()> {
+        if !table.is_partitioned {
+            return Ok(());
+        }
+        let hold = |name: &str| {
+            self.step(|engine, txn| {
+                engine.lock_table(txn, name, LockMode::Write, LockWaitPolicy::Wait)
+            })
+        };
+        hold(&table.name)?;
+        for partition in self.inventory()?.partitions_of(table) {
+            hold(&partition.name)?;
+            self.hold_partitions(&partition)?;
+        }
+        Ok(())
     }
 
     /// A locked table and all partitions below it, which it locks. Parents come before their partitions.
