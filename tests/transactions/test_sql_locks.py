@@ -210,3 +210,37 @@ def test_packed_locks_savepoints_and_lock_groups_survive_a_hand_over(tmp_path):
         assert sessions.step(2, "DELETE FROM big WHERE id = 3000") == {1: WAITS, 2: WAITS}
         assert sessions.step(0, "SELECT pg_advisory_lock(1)") == {0: DEADLOCK, 1: WAITS, 2: "DELETE 1"}
         assert sessions.step(0, "ROLLBACK TO s; COMMIT") == {0: "COMMIT", 1: "DELETE 0"}
+
+
+PARTITIONED = """
+    DROP TABLE big; CREATE TABLE big (id int PRIMARY KEY, v int) PARTITION BY RANGE (id);
+    CREATE TABLE low PARTITION OF big FOR VALUES FROM (0) TO (10); CREATE TABLE high PARTITION OF big DEFAULT
+"""
+
+
+@pytest.mark.parametrize("layout", ["", PARTITIONED], ids=["plain", "partitioned"])
+def test_a_delete_follows_a_moved_row_and_spares_new_ones(sessions, layout):
+    sessions.monitor.execute(f"{layout}; {fill(3)}; INSERT INTO big VALUES (4, 1)")
+    sessions.step(0, "BEGIN; UPDATE big SET id = 11 WHERE id = 1; UPDATE big SET id = 21 WHERE id = 11")
+    sessions.step(0, "SAVEPOINT s; UPDATE big SET id = 12 WHERE id = 2; ROLLBACK TO s; DELETE FROM big WHERE id = 2")
+    sessions.step(0, "INSERT INTO big VALUES (12, 0); UPDATE big SET id = 14, v = 0 WHERE id = 4")
+    assert sessions.step(1, "DELETE FROM big WHERE v = 0") == {1: WAITS}
+    assert sessions.step(0, "COMMIT")[1] == "DELETE 2"
+    assert sessions.monitor.execute("SELECT id FROM big ORDER BY id").fetchall() == [(12,), (14,)]
+
+
+def test_a_statement_goes_on_after_its_second_partition_was_altered(sessions):
+    sessions.monitor.execute(PARTITIONED)
+    sessions.step(0, "BEGIN; TRUNCATE high; ALTER TABLE high ALTER v SET NOT NULL")
+    assert sessions.step(1, f"BEGIN; {fill(20)}") == {1: WAITS}
+    assert sessions.step(0, "COMMIT")[1] == "INSERT 0 20"
+    assert sessions.step(1, "COMMIT; SELECT count(*) FROM big") == {1: [[b"20"]]}
+
+
+def test_a_copy_and_a_change_of_a_partition_both_complete(served, sessions):
+    sessions.monitor.execute(PARTITIONED)
+    with served.connect() as loader, loader.cursor().copy("COPY big FROM STDIN") as copy:
+        copy.write_row((1, 0))
+        assert sessions.step(0, "ALTER TABLE high ALTER v SET NOT NULL") == {0: WAITS}
+        copy.write_row((11, 0))
+    assert sessions.step(1, "SELECT count(*) FROM big") == {0: "ALTER TABLE", 1: [[b"2"]]}

@@ -139,12 +139,13 @@ impl<V: Volume> Engine<V> {
         })
     }
 
-    /// Whether a row that has vanished since `since` may exist under another primary key.
-    pub fn may_have_moved_rows(&self, table: &Table, since: Lsn) -> bool {
-        self.committing
-            .lock()
-            .conflicts
-            .may_be_rekeyed_since(table.id, since)
+    /// The rows of these tables whose primary keys have changed after `since`; `None` if some are unknown.
+    pub fn moved_rows(
+        &self,
+        tables: &[aurora_page::ObjectId],
+        since: Lsn,
+    ) -> Option<crate::MovedRows> {
+        self.committing.lock().conflicts.moves_since(tables, since)
     }
 
     /// Takes a shared lock on a row, and returns whether it is new. Takes no intention lock on the table, so a shared
@@ -420,13 +421,6 @@ impl<V: Volume> Engine<V> {
 }
 
 impl Txn {
-    /// Notes that a row which the transaction deletes lives on under another key, or in another partition.
-    pub fn note_moved_row(&mut self, table: &Table) {
-        if !self.rekeyed.contains(&table.id) {
-            self.rekeyed.push(table.id);
-        }
-    }
-
     /// Whether the transaction has the table lock that it needs to lock keys of `tree` in `mode`. An index needs none,
     /// because locking the entry's row has already taken one.
     #[inline]

@@ -13,6 +13,7 @@ use crate::engine::feed::StoredTable;
 use crate::error::{Attempt, EngineError};
 use crate::lock_wait::TxnId;
 use crate::schema::table::{Table, schema_changed};
+use crate::txn::conflicts::KeyMove;
 use crate::txn::drafts::Draft;
 use crate::txn::{Applied, Isolation, Row, SharedRows, Txn, Write, value_weight};
 
@@ -92,7 +93,7 @@ pub struct WriteSet {
     pub(crate) read_ranges: Vec<ReadRange>,
     pub(crate) has_ignored_foreign_keys: bool,
     pub(crate) number: Option<i64>,
-    pub(crate) rekeyed: Vec<ObjectId>,
+    pub(crate) rekeyed: Vec<KeyMove>,
 }
 
 pub(super) type ListedTable = (TableRef, Vec<RowWrite>);

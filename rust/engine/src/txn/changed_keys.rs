@@ -7,6 +7,7 @@ use aurora_redo::RowsRef;
 use serde::{Deserialize, Serialize};
 
 use crate::locks::key_hash;
+use crate::txn::conflicts::KeyMove;
 
 /// The initial capacity of the key buffer, enough for a typical small commit.
 const FIRST_BYTES: usize = 128;
@@ -29,8 +30,8 @@ pub(crate) struct ChangedKeys {
     runs: Vec<Run>,
     /// The trees in which the commit changes too many keys to list.
     unlisted: Vec<ObjectId>,
-    /// The tables in which an update changes a primary key.
-    pub rekeyed: Vec<ObjectId>,
+    /// The changes of primary keys.
+    pub rekeyed: Vec<KeyMove>,
     /// The sorted hashes of the row keys. Built only for a large commit, by [`ChangedKeys::index_if_many`].
     #[serde(skip)]
     index: Option<Arc<[u64]>>,

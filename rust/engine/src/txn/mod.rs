@@ -141,8 +141,8 @@ pub struct Txn {
     pub(crate) stagings: u8,
     pub(crate) deferred: Deferred,
     pub(crate) stale_entries: Mutex<Option<Box<StaleEntries>>>,
-    /// The tables in which an update has changed a primary key.
-    pub(crate) rekeyed: Vec<ObjectId>,
+    /// Its changes of primary keys.
+    pub(crate) rekeyed: Vec<conflicts::KeyMove>,
     /// The transaction number, which SQL shows as `xmin`. The commit stores it for each row that it writes in a table
     /// that tracks the last writer of its rows (`write::row_writers`).
     pub(crate) number: Option<i64>,

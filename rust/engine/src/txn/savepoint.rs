@@ -21,6 +21,8 @@ pub(crate) struct SavepointState {
     /// Set if a rollback releases locks: the trees that the transaction had written to before the savepoint.
     locked_trees: Option<Vec<ObjectId>>,
     attached: Attached,
+    /// The length of [`Txn::rekeyed`].
+    moves: usize,
     /// The table definitions to restore on rollback. Saved at the first schema change after the savepoint.
     pub schema: Option<(Vec<Draft>, FxHashMap<ObjectId, Written>)>,
 }
@@ -44,6 +46,7 @@ impl Txn {
             name,
             choices: self.deferred.choices.clone(),
             attached: self.attached.clone(),
+            moves: self.rekeyed.len(),
             locked_trees: None,
             schema: None,
         });
@@ -103,6 +106,7 @@ impl Txn {
             self.deferred.seen = self.deferred.seen.min(self.deferred.pending.lock().len());
         }
         self.deferred.action_progress = None;
+        self.rekeyed.truncate(self.writes.savepoint_stack[at].moves);
         self.attached
             .clone_from(&self.writes.savepoint_stack[at].attached);
         let choices = &self.writes.savepoint_stack[at].choices;

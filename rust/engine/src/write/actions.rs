@@ -445,7 +445,8 @@ impl<V: Volume> Engine<V> {
         let mut values = before.values()?;
         apply(&mut values, &changes);
         self.queue_actions(txn, table, (&before, Some(&RowView::own(values.clone()))))?;
-        if *table.key_of(&values)? == *key {
+        let new_key = table.key_of(&values)?;
+        if *new_key == *key {
             changes.retain(|(column, _)| !table.is_key(*column));
             return self.update_in_place(txn, table, key, changes);
         }
@@ -454,7 +455,7 @@ impl<V: Volume> Engine<V> {
                 *value = long_value(&self.view_of(&txn.point), table, column, *reference)?;
             }
         }
-        txn.note_moved_row(table);
+        txn.note_moved_row(table, key, table, &new_key);
         self.delete_row(txn, table, key)?;
         self.insert(txn, table, values).map(|()| true)
     }

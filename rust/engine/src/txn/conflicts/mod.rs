@@ -15,6 +15,8 @@
 //! A spilled commit lists no keys, so every key of its trees is `Unknown` to older snapshots. `read::versions` decides
 //! what is unknown here, by comparing rows.
 
+mod moves;
+
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::ops::Range;
 use std::sync::Arc;
@@ -22,6 +24,9 @@ use std::sync::Arc;
 use aurora_page::{KeyBuf, Lsn, ObjectId};
 use aurora_proto::AssignedLsns;
 use rustc_hash::FxHashMap;
+
+pub(crate) use moves::KeyMove;
+pub use moves::MovedRows;
 
 use crate::error::EngineError;
 use crate::txn::changed_keys::ChangedKeys;
@@ -91,8 +96,7 @@ pub(crate) struct Conflicts {
     began: Lsn,
     /// The LSN of each tree's latest commit whose keys are not listed.
     unlisted: FxHashMap<ObjectId, Lsn>,
-    /// The LSN of the latest update of a primary key in each table.
-    rekeyed: FxHashMap<ObjectId, Lsn>,
+    moves: moves::RecentMoves,
     /// The changed keys in key order, kept only while serializable transactions are open.
     ordered: Option<Ordered>,
     /// Each open serializable transaction holds a clone, so the reference count shows whether `ordered` is still
@@ -220,9 +224,11 @@ impl Conflicts {
         self.unlisted.values().any(|lsn| *lsn > snapshot)
     }
 
-    /// Whether an update after `snapshot` may have changed a primary key of the table.
-    pub fn may_be_rekeyed_since(&self, table: ObjectId, snapshot: Lsn) -> bool {
-        *self.rekeyed.get(&table).unwrap_or(&self.began) > snapshot
+    /// The rows of these tables whose keys have changed after `snapshot`; `None` if some are unknown.
+    pub fn moves_since(&self, tables: &[ObjectId], snapshot: Lsn) -> Option<MovedRows> {
+        self.moves
+            .since(tables, snapshot)
+            .filter(|_| self.began <= snapshot)
     }
 
     /// Whether no verdict on a key or a range since `snapshot` is [`Verdict::Unknown`].
@@ -395,8 +401,7 @@ impl Conflicts {
         self.trees.extend(keys.trees().map(|tree| (tree, lsn)));
         self.unlisted
             .extend(keys.unlisted().iter().map(|tree| (*tree, lsn)));
-        self.rekeyed
-            .extend(keys.rekeyed.iter().map(|table| (*table, lsn)));
+        self.moves.note(&keys.rekeyed, lsn);
         self.note_in_order(keys, lsn);
         self.note_for_loads(keys);
         if let Some(sorted_hashes) = keys.index().cloned() {

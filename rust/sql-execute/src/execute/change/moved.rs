@@ -1,10 +1,12 @@
 //! Finds the rows whose primary key another transaction has changed while the statement waited.
 //!
 //! Such a row looks deleted, because rows are known only by their keys. So the source is read again at the newest state,
-//! and the statement goes on with those of its rows whose keys did not exist before.
+//! and the statement goes on with those of its rows to which the missing ones have moved. If the engine no longer knows
+//! all moves, any row whose key did not exist before counts as moved.
 
 use aurora_datum::{Datum, Result};
-use aurora_engine::Snapshot;
+use aurora_engine::{MovedRows, Snapshot};
+use aurora_page::Lsn;
 
 use super::Changer;
 use crate::catalog::has_key;
@@ -23,27 +25,40 @@ impl<'p> Changer<'p> {
         first: &Snapshot,
     ) -> Result<()> {
         self.change_rows(env, rows, first.at())?;
-        let mut rereads = 0;
+        let (mut rereads, mut read_at) = (0, first.at());
         while self.missed.len() > 0 {
-            self.follow_missed(env, first, rereads < MAX_REREADS)?;
+            read_at = self.follow_missed(env, first, read_at, rereads < MAX_REREADS)?;
             rereads += 1;
         }
         Ok(())
     }
 
+    /// Follows the missed rows, which were read at `read_at`. Returns the point at which it has read them again.
     #[cold]
     fn follow_missed(
         &mut self,
         env: &mut Env<'_, 'p>,
         first: &Snapshot,
+        read_at: Lsn,
         may_reread: bool,
-    ) -> Result<()> {
+    ) -> Result<Lsn> {
         let (run, change) = (env.run, self.change);
         let new_queue = || RowQueue::new(run, change.source.slots.len());
         let mut missed = std::mem::replace(&mut self.missed, new_queue());
         let newest = env.at_newest(|env| env.step(|_, txn| Ok(txn.hold_snapshot())))?;
         let mut candidates = new_queue();
-        if may_reread && self.may_find_moved_rows() && self.may_have_moved_rows(env, first)? {
+        let mut moves = self.moves_since(env, read_at)?;
+        let mut may_have_moved = moves.is_none();
+        if let Some(moves) = &mut moves {
+            for number in 0..missed.len() {
+                env.tick()?;
+                restore(env.slots, &change.source.slots, missed.row(number)?);
+                if let Some(key) = self.locate(env)? {
+                    may_have_moved |= moves.follow(self.table.table(), &key);
+                }
+            }
+        }
+        if may_reread && self.may_find_moved_rows() && may_have_moved {
             env.advance_to(&newest)?;
             env.prepare_xmin()?;
             candidates = RowQueue::of_query(env, &change.source)?;
@@ -59,9 +74,11 @@ impl<'p> Changer<'p> {
             KeySet::new(&run.memory, width),
             KeySet::new(&run.memory, width),
         );
-        for number in 0..missed.len() {
-            env.tick()?;
-            wanted.insert(&self.joined_values(missed.row(number)?))?;
+        if candidates.len() > 0 {
+            for number in 0..missed.len() {
+                env.tick()?;
+                wanted.insert(&self.joined_values(missed.row(number)?))?;
+            }
         }
         let is_limited = change
             .source
@@ -74,7 +91,10 @@ impl<'p> Changer<'p> {
             restore(env.slots, &change.source.slots, row);
             let joined = self.joined_values(row);
             let has_room = !is_limited || moved.len() < missed.len();
-            if has_room && wanted.find(&joined).is_some() && self.has_new_key(env, first)? {
+            if has_room
+                && wanted.find(&joined).is_some()
+                && self.has_new_key(env, first, moves.as_ref())?
+            {
                 found.insert(&joined)?;
                 moved.push(row.iter().cloned())?;
             }
@@ -92,16 +112,16 @@ impl<'p> Changer<'p> {
                 }
             }
         }
-        Ok(())
+        Ok(newest.at())
     }
 
-    fn may_have_moved_rows(&self, env: &Env<'_, 'p>, since: &Snapshot) -> Result<bool> {
+    fn moves_since(&self, env: &Env<'_, 'p>, since: Lsn) -> Result<Option<MovedRows>> {
         env.step(|engine, _| {
             let leaves = self.target.routes.iter().flat_map(|of| &of.tree.leaves);
-            let mut tables = leaves
+            let tables = leaves
                 .map(|leaf| leaf.table.table())
                 .chain([self.table.table()]);
-            Ok(tables.any(|table| engine.may_have_moved_rows(table, since.at())))
+            Ok(engine.moved_rows(&Vec::from_iter(tables.map(|table| table.id)), since))
         })
     }
 
@@ -122,12 +142,19 @@ impl<'p> Changer<'p> {
             .collect()
     }
 
-    /// Whether the row in the slots has a key that another transaction has written since `first`.
-    fn has_new_key(&mut self, env: &mut Env<'_, 'p>, first: &Snapshot) -> Result<bool> {
+    /// Whether the row in the slots has a key that another transaction has given to a missed row since `first`.
+    fn has_new_key(
+        &mut self,
+        env: &mut Env<'_, 'p>,
+        first: &Snapshot,
+        moves: Option<&MovedRows>,
+    ) -> Result<bool> {
         let Some(key) = self.locate(env)? else {
             return Ok(false);
         };
-        if self.has_touched(&key)? {
+        if self.has_touched(&key)?
+            || moves.is_some_and(|moves| !moves.leads_to(self.table.table(), &key))
+        {
             return Ok(false);
         }
         env.step(|engine, txn| {

@@ -130,10 +130,6 @@ impl<'p> Changer<'p> {
                 error.with_hint("ON CONFLICT cannot move a row to another partition; use UPDATE")
             );
         }
-        env.step(|_, txn| {
-            txn.note_moved_row(self.table.table());
-            Ok(())
-        })?;
         let old_slots = self.slots;
         self.is_moving_row = true;
         let moved = self.delete_and_insert(env, key, old);
@@ -155,13 +151,19 @@ impl<'p> Changer<'p> {
         let (new, old_table, old_slots) = (self.row_in_slots(env), self.table, self.slots);
         let earlier_actions = env.step(|_, txn| Ok(txn.waiting_actions()))?;
         restore(env.slots, self.slots, old);
-        if !self.delete_row(env, key)? {
+        if !self.delete_row(env, key.clone())? {
             return Ok(false);
         }
         restore(env.slots, self.slots, &new);
         let mut row = Vec::new();
         if !self.prepare_insert(env, &mut row, RowEvent::Update)? {
             return Ok(false);
+        }
+        if let Some(new_key) = key_in_slots(env, self.table, self.slots)? {
+            env.step(|_, txn| {
+                txn.note_moved_row(old_table.table(), &key, self.table.table(), &new_key);
+                Ok(())
+            })?;
         }
         if !old_table.table().definition.referenced.is_empty() {
             // The row has left for good only in the eyes of a foreign key to the partition itself.
