@@ -95,6 +95,14 @@ impl Writes {
         let slot = match view.and_then(|view| view.replaced.get(&tree_key)) {
             Some(before) => before.as_ref(),
             None if view.is_some_and(|view| view.is_detached) => None,
+            // Inserts in key order ask for a key beyond the last, which is the longest search in a `BTreeMap`.
+            None if self
+                .rows
+                .last_key_value()
+                .is_none_or(|(last, _)| *last < tree_key) =>
+            {
+                None
+            }
             None => self.rows.get(&tree_key),
         };
         match (slot, self.visible_runs()) {
