@@ -108,7 +108,8 @@ impl Arithmetic {
         }
     }
 
-    #[inline]
+    /// The recursion goes through [`Operator::apply`], so that a constant or a variable costs no call.
+    #[inline(always)]
     pub fn value(&self, variables: &[Datum]) -> Option<i64> {
         match self {
             Arithmetic::Constant(number) => Some(*number),
@@ -121,6 +122,7 @@ impl Arithmetic {
 }
 
 impl Operator {
+    #[inline(never)]
     fn apply(self, [left, right]: &[Arithmetic; 2], variables: &[Datum]) -> Option<i64> {
         let (left, right) = (left.value(variables)?, right.value(variables)?);
         match self {

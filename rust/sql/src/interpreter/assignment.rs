@@ -29,7 +29,11 @@ impl Frame<'_> {
                 && simple.ty.ty.is_integer()
                 && let Some(number) = self.number(simple).filter(|number| fits(*number, largest))
             {
-                self.values[target.variable] = Datum::Int(number);
+                match &mut self.values[target.variable] {
+                    // This saves the call that drops the old value.
+                    Datum::Int(old) => *old = number,
+                    other => *other = Datum::Int(number),
+                }
                 return Ok(());
             }
             if declared.ty.element().is_some() && self.change_array(target.variable, simple)? {
@@ -184,6 +188,7 @@ impl Frame<'_> {
     pub fn convert(&mut self, value: Datum, from: &ValueType, to: &ValueType) -> Result<Datum> {
         match from.ty == to.ty && to.modifier == Modifier::None && to.ty.scalar() != Type::Record {
             true => Ok(value),
+            false if matches!(value, Datum::Null) && !to.ty.is_constrained() => Ok(value),
             false => self.convert_slowly(value, from, to),
         }
     }

@@ -14,7 +14,7 @@ use super::instance::Variant;
 use super::simple::{Simple, Source};
 use crate::bind::{Meaning, ParameterNames, ValueType, bind_named};
 use crate::error::{fail, syntax_error};
-use crate::plan::Expr;
+use crate::plan::{Expr, ExprKind};
 use crate::program::{Query, SqlId};
 use crate::syntax::{Dialect, Parsed, first_word, statements};
 
@@ -44,7 +44,6 @@ impl<'a> Frame<'a> {
     }
 
     /// The variant of a text for the present types of the variables, unless it has too many.
-    #[inline]
     fn kept_variant(&mut self, id: SqlId, is_value: bool) -> Result<Option<&'a Variant>> {
         let mut link = &self.instance.variants[id];
         for _ in 0..VARIANTS_MAX {
@@ -100,6 +99,12 @@ impl<'a> Frame<'a> {
         if self.is_outdated {
             self.renew()?;
         }
+        if let Some(first) = self.instance.variants[id].get()
+            && first.version == self.version
+            && first.fits_any_types()
+        {
+            return Ok(first.simple.as_ref());
+        }
         Ok(self
             .kept_variant(id, true)?
             .and_then(|variant| variant.simple.as_ref()))
@@ -109,6 +114,15 @@ impl<'a> Frame<'a> {
     pub fn compute(&mut self, simple: &Simple, expr: &Expr) -> Result<Datum> {
         self.evaluator
             .check_privileges(&simple.statement, self.host)?;
+        // Nearly every trigger ends with one of these, as in `RETURN NEW`.
+        match &expr.kind {
+            ExprKind::Constant(Datum::Null) => return Ok(Datum::Null),
+            ExprKind::Slot(variable) => {
+                let value = &self.values[*variable];
+                return value.spend_if_large().map(|()| value.clone());
+            }
+            _ => {}
+        }
         if self.values.len() < simple.slot_count {
             self.values.resize(simple.slot_count, Datum::Null);
         }

@@ -15,6 +15,9 @@ use crate::program::{Label, TriggerVariable, VariableType};
 /// The work of one round of a loop or of one call, in the units of [`interrupt::spend`].
 const ROUND_UNITS: usize = 64;
 
+/// The room that a frame reserves for the slots of its expressions.
+const SPARE_SLOTS: usize = 4;
+
 pub(super) struct Frame<'a> {
     pub instance: &'a Instance,
     pub backend: &'a mut dyn Backend,
@@ -62,12 +65,14 @@ pub(crate) fn run(
             "trigger functions can only be called as triggers",
         );
     }
+    let mut values = Vec::with_capacity(instance.types.len() + SPARE_SLOTS);
+    values.resize_with(instance.types.len(), || Datum::Null);
     let mut frame = Frame {
         instance,
         backend,
         host,
         trigger,
-        values: vec![Datum::Null; instance.types.len()],
+        values,
         types: Cow::Borrowed(&instance.types),
         rows: routine
             .returns_set

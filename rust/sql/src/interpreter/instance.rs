@@ -61,6 +61,11 @@ impl Variant {
                 }
             })
     }
+
+    #[inline]
+    pub fn fits_any_types(&self) -> bool {
+        self.assumptions.is_empty()
+    }
 }
 
 impl Instance {

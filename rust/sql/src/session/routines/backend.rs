@@ -212,8 +212,9 @@ impl InSession<'_> {
     }
 
     fn answer(&mut self, mut outcome: Outcome, wanted: Wanted) -> Result<Answer> {
+        // A statement without a result needs no file, and finding the cluster's directory allocates.
         let mut rows = RowFile::new(
-            self.session.begun(),
+            self.session.begun().filter(|_| outcome.columns().is_some()),
             outcome.columns().map_or(0, <[_]>::len),
         );
         loop {
