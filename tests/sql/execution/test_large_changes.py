@@ -54,7 +54,7 @@ CHANGES = {
         TOTAL + 1,
     ),
     "materialized": (
-        "WITH kept AS MATERIALIZED (TABLE t) INSERT INTO t SELECT -id, v, pad FROM kept",
+        "WITH kept AS (TABLE t) INSERT INTO t SELECT -id, v, pad FROM kept WHERE (SELECT count(pad) > 0 FROM kept)",
         2 * ROWS,
         2 * TOTAL,
     ),
