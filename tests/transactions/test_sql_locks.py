@@ -244,3 +244,9 @@ def test_a_copy_and_a_change_of_a_partition_both_complete(served, sessions):
         assert sessions.step(0, "ALTER TABLE high ALTER v SET NOT NULL") == {0: WAITS}
         copy.write_row((11, 0))
     assert sessions.step(1, "SELECT count(*) FROM big") == {0: "ALTER TABLE", 1: [[b"2"]]}
+
+
+def test_dropping_an_index_of_a_parent_does_not_lock_its_children(sessions):
+    sessions.monitor.execute("CREATE INDEX unneeded ON parent (v)")
+    sessions.step(0, "BEGIN; LOCK child IN ROW EXCLUSIVE MODE")
+    assert sessions.step(1, "DROP INDEX unneeded") == {1: "DROP INDEX"}

@@ -177,10 +177,19 @@ impl Ddl<'_> {
         cascade: bool,
         depends: impl Fn(&Table, &ReferenceDef) -> bool,
     ) -> Result<()> {
+        let is_dropped =
+            |child: &Table, key: &ReferenceDef| key.parent == parent.name && depends(child, key);
         for name in &parent.definition.referenced {
+            // A child's writers lock it before the parent, so a needless lock here would deadlock with them. Its keys to
+            // the locked parent cannot change.
+            let unlocked = self.table(name)?;
+            let mut keys = unlocked.table().definition.references.iter();
+            if !keys.any(|key| is_dropped(unlocked.table(), key)) {
+                continue;
+            }
             let child = self.lock(name)?;
             let keys = child.table().definition.references.iter();
-            for key in keys.filter(|key| key.parent == parent.name && depends(child.table(), key)) {
+            for key in keys.filter(|key| is_dropped(child.table(), key)) {
                 if !cascade {
                     let directory = self.directory()?;
                     let described =
