@@ -152,7 +152,7 @@ impl Binder<'_> {
         let columns: Vec<&SqlColumn> = parts.iter().map(|column| &**column).collect();
         let (source, mut given) = match &insert.source {
             None => (Plan::one_row(), Vec::new()),
-            Some(query) => self.inserted(&table, query, &columns, !insert.columns.is_empty())?,
+            Some(query) => self.inserted(&table, query, &columns, insert)?,
         };
         self.join_parts(&table, &insert.columns, &positions, &mut given)?;
         let values = self.inserted_row(&table, &positions, given, insert.overriding.as_ref())?;
@@ -251,8 +251,9 @@ impl Binder<'_> {
         table: &SqlTable,
         query: &ast::Query,
         columns: &[&SqlColumn],
-        is_listed: bool,
+        insert: &ast::Insert,
     ) -> Result<Inserted> {
+        let is_listed = !insert.columns.is_empty();
         if let (ast::SetExpr::Values(values), None, true) =
             (&*query.body, &query.with, Tail::of(query)?.is_empty())
         {
@@ -266,7 +267,7 @@ impl Binder<'_> {
                 Clause::Plain("VALUES")
             };
             return self.in_clause(clause, |binder| {
-                binder.inserted_values(table, rows, &columns[..width])
+                binder.inserted_values(table, rows, &columns[..width], insert.overriding.as_ref())
             });
         }
         let types: Vec<Type> = columns.iter().map(|column| column.ty).collect();
@@ -287,6 +288,7 @@ impl Binder<'_> {
         table: &SqlTable,
         written: &[ast::Parens<Vec<ast::Expr>>],
         columns: &[&SqlColumn],
+        overriding: Option<&ast::InsertOverriding>,
     ) -> Result<Inserted> {
         let (mut rows, mut slots, mut values) =
             (vec![Vec::new(); written.len()], Vec::new(), Vec::new());
@@ -296,8 +298,12 @@ impl Binder<'_> {
                 values.push(None);
                 continue;
             }
+            // An overridden column gets its number later, so a DEFAULT here would waste one.
+            let is_overridden = matches!(overriding, Some(ast::InsertOverriding::User))
+                && column.is_always_numbered().is_some();
             for (row, tree) in rows.iter_mut().zip(trees) {
                 row.push(match is_default(tree) {
+                    true if is_overridden => Expr::null(column.ty),
                     true => self.computed_default(table, column)?,
                     false => {
                         let value = self.expr(tree)?;
