@@ -89,6 +89,10 @@ def paths(under: Path = CASES) -> list[Path]:
     return sorted(under.rglob("*.sql")) if under.is_dir() else [under]
 
 
+def _has_open_body(text: str) -> bool:
+    return "$$" in re.sub(r"(\$\w*\$).*?\1", "", text, flags=re.DOTALL)
+
+
 def read(path: Path) -> CaseFile:
     parts: list[str | Case] = []
     unfinished: list[str] = []
@@ -103,7 +107,7 @@ def read(path: Path) -> CaseFile:
             parts.append(line)
         elif not unfinished and (not line.strip() or line.startswith("--")):
             parts.append(line)
-        elif line.rstrip().endswith(";") and "\n".join([*unfinished, line]).count("$$") % 2 == 0:
+        elif line.rstrip().endswith(";") and not _has_open_body("\n".join([*unfinished, line])):
             parts.append(Case(number - len(unfinished), "\n".join([*unfinished, line.rstrip()[:-1]]), parameters))
             unfinished, parameters = [], None
         else:
