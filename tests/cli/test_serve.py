@@ -14,6 +14,7 @@ import pytest
 
 import aurora_engine as au
 from aurora_engine.cli import main
+from aurora_engine.server import Server
 from tests.cli.serving import ask, connect, get, serving
 from tests.support import PATIENCE_S, eventually
 
@@ -132,6 +133,20 @@ def test_a_faulty_password_file_creates_no_cluster(monkeypatch, tmp_path, capsys
     assert main(["serve", str(tmp_path / "shop"), "--pg-port", "0"]) == 2
     assert fault in capsys.readouterr().err
     assert not (tmp_path / "shop").exists()
+
+
+def test_the_old_password_fails_as_soon_as_the_server_accepts_logins(db, monkeypatch):
+    db.sql("ALTER ROLE admin PASSWORD 'old'")
+    start = Server.__init__
+
+    def start_and_log_in(server, *arguments):
+        start(server, *arguments)
+        with pytest.raises(psycopg.OperationalError, match="password"):
+            connect(server.url, password="old")
+
+    monkeypatch.setattr(Server, "__init__", start_and_log_in)
+    with db.serve(port=0, password="new") as server:
+        assert ask(server.url, "SELECT 1", password="new") == 1
 
 
 def test_the_password_comes_from_the_argument_or_the_environment_or_is_printed(db, monkeypatch, capsys, caplog):

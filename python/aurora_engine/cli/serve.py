@@ -41,7 +41,15 @@ from aurora_engine.server.options import (
     REPLICA_TIMEOUT_S,
     ServerOptions,
 )
-from aurora_engine.server.password import FILE_VARIABLE, VARIABLE, announcement, configured_password, provide_password
+from aurora_engine.server.password import (
+    FILE_VARIABLE,
+    VARIABLE,
+    announcement,
+    apply_password,
+    configured_password,
+    generate_missing_password,
+    provide_password,
+)
 from aurora_engine.server.starting import starting
 from aurora_engine.status.server import live_status, owner_pid
 
@@ -218,6 +226,7 @@ def _run_instance(
     with ExitStack() as stack:
         with starting(endpoint, http, tls_cert=server.tls_cert, tls_key=server.tls_key):
             db = stack.enter_context(open_instance(instance))
+            apply_password(db, None)
         stack.enter_context(Server(db, server, endpoint[0], http, *endpoint[1:]))
         _announce_own(options, db, endpoint, http)
         while True:
@@ -225,7 +234,7 @@ def _run_instance(
 
 
 def _announce_own(options: argparse.Namespace, db: Cluster, endpoint: list[Binding], http: Binding | None) -> None:
-    password = provide_password(db, None, trust=options.trust)
+    password = generate_missing_password(db, trust=options.trust)
     name, is_writable, _ = db._own_instance()  # noqa: SLF001 - made for the server
     own = {"name": name, "role": "writer" if is_writable else "replica", "pid": os.getpid()}
     _announce(options, [own], endpoint, [], http, password)

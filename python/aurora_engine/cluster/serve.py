@@ -21,7 +21,7 @@ from aurora_engine.server.options import (
     REPLICA_TIMEOUT_S,
     ServerOptions,
 )
-from aurora_engine.server.password import announcement, provide_password
+from aurora_engine.server.password import announcement, apply_password, generate_missing_password
 
 _ADDING = threading.Lock()
 
@@ -90,8 +90,9 @@ class Serving(_engine.Cluster):
             if mysql_port is not None:
                 mysql = undo.enter_context(Binding(host, mysql_port, options.check_exposed, is_mysql=True))
             http = None if http_port is None else undo.enter_context(Binding(http_host, http_port))
+            apply_password(self, password)
             server = undo.enter_context(Server(self, options, postgres, http, mysql))
-            generated = provide_password(self, password, trust=trust)
+            generated = generate_missing_password(self, trust=trust)
             if generated is not None:
                 print(announcement(generated), flush=True)  # noqa: T201 - a log would keep it
             undo.pop_all()

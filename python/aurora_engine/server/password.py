@@ -19,26 +19,32 @@ _log = logging.getLogger("aurora_engine.server")
 
 
 def provide_password(cluster: _engine.Cluster, password: str | None, *, trust: bool) -> str | None:
-    """Sets the password to the given one, or to that of the environment. Otherwise it generates one if none is set.
+    """Applies the chosen password, or generates and returns one if ``admin`` has none."""
+    apply_password(cluster, password)
+    return generate_missing_password(cluster, trust=trust)
 
-    Returns the generated password, which the caller must show. An instance that only reads leaves this to the writer,
-    and a cluster that follows another keeps the password that it has.
+
+def apply_password(cluster: _engine.Cluster, password: str | None) -> None:
+    """Sets the password to the given one, or to that of the environment. A server does so before its first login.
+
+    An instance that only reads leaves the environment's password to the writer, and a cluster that follows another
+    keeps the password that it has.
     """
     if password is not None:
         _set(cluster, password)
-        return None
-    _, is_writer, _ = cluster._own_instance()  # noqa: SLF001 - made for the server
-    follows = is_writer and cluster.sql("SELECT pg_is_in_recovery()").to_list() == [(True,)]
-    configured = configured_password()
-    if is_writer and not follows and configured:
-        _set(cluster, configured)
-        return None
-    if follows and configured:
-        variable = VARIABLE if os.environ.get(VARIABLE) else FILE_VARIABLE
-        _log.warning("%s has no effect while the cluster is read-only", variable)
+    elif (configured := configured_password()) and _is_writer(cluster):
+        if _follows(cluster):
+            variable = VARIABLE if os.environ.get(VARIABLE) else FILE_VARIABLE
+            _log.warning("%s has no effect while the cluster is read-only", variable)
+        else:
+            _set(cluster, configured)
+
+
+def generate_missing_password(cluster: _engine.Cluster, *, trust: bool) -> str | None:
+    """Returns a new password if ``admin`` needs one. Call it last, so that no failure keeps it from the user."""
     if trust or has_password(cluster):
         return None
-    if follows or not is_writer:
+    if not _is_writer(cluster) or _follows(cluster):
         _log.warning(
             "admin has no password and cannot log in; set one on the cluster's source or writer with ALTER ROLE"
         )
@@ -79,6 +85,15 @@ def has_password(cluster: _engine.Cluster) -> bool:
 def announcement(password: str) -> str:
     """Returns the line that shows a generated password."""
     return f"The password of admin is {password}. It is not shown again; set {VARIABLE} to replace it."
+
+
+def _is_writer(cluster: _engine.Cluster) -> bool:
+    _, is_writer, _ = cluster._own_instance()  # noqa: SLF001 - made for the server
+    return is_writer
+
+
+def _follows(cluster: _engine.Cluster) -> bool:
+    return cluster.sql("SELECT pg_is_in_recovery()").to_list() == [(True,)]
 
 
 def _set(cluster: _engine.Cluster, password: str) -> None:
