@@ -19,6 +19,14 @@ pub(crate) struct KeyRange<'k> {
     pub reverse: bool,
 }
 
+/// The first 16 bytes of a key, padded with zeros. If two prefixes differ, they have the order of their keys.
+#[inline]
+pub(crate) fn sort_prefix(key: &[u8]) -> u128 {
+    let (mut prefix, len) = ([0; 16], key.len().min(16));
+    prefix[..len].copy_from_slice(&key[..len]);
+    u128::from_be_bytes(prefix)
+}
+
 /// A record of a block.
 struct Position {
     block: Arc<Block>,
@@ -90,6 +98,8 @@ struct RunCursor {
     chunk: usize,
     index: Position,
     data: Position,
+    /// The [`sort_prefix`] of the current key, which decides most comparisons of a merge.
+    prefix: u128,
     reverse: bool,
     /// Whether the next `advance` stays at the record that the seek has found.
     stays: bool,
@@ -122,6 +132,7 @@ impl RunCursor {
             chunk,
             index,
             data,
+            prefix: 0,
             reverse,
         }))
     }
@@ -147,14 +158,17 @@ impl SortedRun for RunCursor {
 
     #[inline]
     fn advance(&mut self) -> Result<bool, EngineError> {
-        Ok(std::mem::take(&mut self.stays)
+        let has_record = std::mem::take(&mut self.stays)
             || step(&mut self.data.at, self.data.block.count(), self.reverse)
-            || self.next_block()?)
+            || self.next_block()?;
+        self.prefix = sort_prefix(self.data.record().key);
+        Ok(has_record)
     }
 
     #[inline]
     fn compare(&self, other: &RunCursor) -> Ordering {
-        let order = self.data.record().key.cmp(other.data.record().key);
+        let by_key = || self.data.record().key.cmp(other.data.record().key);
+        let order = self.prefix.cmp(&other.prefix).then_with(by_key);
         if self.reverse { order.reverse() } else { order }
     }
 }

@@ -25,7 +25,7 @@ mod space;
 pub(crate) mod store;
 mod tiers;
 
-pub(crate) use cursor::{KeyRange, RecordCursor};
+pub(crate) use cursor::{KeyRange, RecordCursor, sort_prefix};
 pub(crate) use queue::{SpillQueue, Spillable};
 pub(crate) use run::{Run, RunWriter};
 pub(crate) use sorter::Sorter;

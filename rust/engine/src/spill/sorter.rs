@@ -5,7 +5,7 @@ use std::sync::Arc;
 use aurora_page::KeyBuf;
 
 use crate::error::EngineError;
-use crate::spill::cursor::{KeyRange, RecordCursor};
+use crate::spill::cursor::{KeyRange, RecordCursor, sort_prefix};
 use crate::spill::run::{Run, RunWriter};
 use crate::spill::run_merge::MERGED_RUNS_MAX;
 use crate::spill::space::SpillSpace;
@@ -55,10 +55,8 @@ impl Sorter {
         {
             self.spill()?;
         }
-        let (mut prefix, len) = ([0; 16], key.len().min(16));
-        prefix[..len].copy_from_slice(&key[..len]);
         self.entries.push(Entry {
-            prefix: u128::from_be_bytes(prefix),
+            prefix: sort_prefix(key),
             at: self.arena.len(),
             key_len: key.len() as u32,
             value_len: value.len() as u32,
