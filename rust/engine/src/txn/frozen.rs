@@ -77,6 +77,7 @@ impl Txn {
     /// Freezes the transaction's writes so far, in constant time. Savepoints and rollbacks do not affect the result.
     pub fn freeze(&mut self) -> Frozen {
         let writes = &mut self.writes;
+        writes.end_unsorted();
         let handle = Frozen(Arc::new(()));
         let view = View {
             handle: handle.clone(),

@@ -91,19 +91,18 @@ impl Writes {
 
     fn search(&self, table: ObjectId, key: &[u8]) -> Result<Option<Cow<'_, Write>>, EngineError> {
         let tree_key = (table, KeyBuf::from_slice(key));
-        let view = self.views.current();
+        let (view, rows) = (self.views.current(), self.map_of(table));
         let slot = match view.and_then(|view| view.replaced.get(&tree_key)) {
             Some(before) => before.as_ref(),
             None if view.is_some_and(|view| view.is_detached) => None,
             // Inserts in key order ask for a key beyond the last, which is the longest search in a `BTreeMap`.
-            None if self
-                .rows
+            None if rows
                 .last_key_value()
                 .is_none_or(|(last, _)| *last < tree_key) =>
             {
                 None
             }
-            None => self.rows.get(&tree_key),
+            None => rows.get(&tree_key),
         };
         match (slot, self.visible_runs()) {
             (Some(slot), _) => Ok(slot.as_ref().map(Cow::Borrowed)),
@@ -120,7 +119,7 @@ impl Writes {
 
     /// The latest changes of a tree whose keys are at least `from`. The cursor copies those that are in memory.
     pub fn cursor(&self, tree: ObjectId, from: &[u8]) -> Result<WriteCursor, EngineError> {
-        cursor_from((&self.rows, self.runs.as_ref()), tree, from)
+        cursor_from((self.map_of(tree), self.runs.as_ref()), tree, from)
     }
 
     /// The changes within a range; `None` if there are none. They are complete only as far as a scan of `limit` rows
@@ -155,7 +154,7 @@ impl Writes {
             return Vec::new();
         };
         let Some(view) = self.views.current() else {
-            return reachable(self.rows.range(keys), range.reverse, limit);
+            return reachable(self.map_of(tree).range(keys), range.reverse, limit);
         };
         let replaced = view.replaced.range(keys.clone());
         let replaced = replaced.filter_map(|(key, before)| Some((key, before.as_ref()?)));
@@ -170,7 +169,7 @@ impl Writes {
 
     /// Inclusive bounds for the changed keys of a tree. Reads no file.
     pub fn key_bounds(&self, tree: ObjectId) -> Option<(KeyBuf, KeyBuf)> {
-        let keys = || slots_of(&self.rows, tree).map(|(key, _)| key);
+        let keys = || slots_of(self.map_of(tree), tree).map(|(key, _)| key);
         let runs = self.runs.iter().flat_map(|runs| runs.of(tree));
         let bounds =
             (runs.filter_map(|run| run.bounds())).chain(keys().next().zip(keys().next_back()));

@@ -17,6 +17,7 @@ mod spill;
 pub(crate) mod suspended;
 mod undo;
 pub(crate) mod unreconciled;
+mod unsorted;
 mod writes;
 
 use std::any::Any;

@@ -20,7 +20,7 @@ use crate::schema::index::Index;
 use crate::spill::{KeyRange, RecordCursor, Run, RunWriter, SpillSpace, damaged};
 use crate::txn::runs::Runs;
 use crate::txn::undo::{MemoryState, UndoLog};
-use crate::txn::writes::{Rows, Writes, slots_of};
+use crate::txn::writes::{Rows, Slot, Writes, slots_of};
 
 /// The changes that were in memory at a spill, with the undo logs that applied to them.
 pub(super) struct Image {
@@ -93,6 +93,10 @@ impl Writes {
         (self.saved, self.spills_early) = (0, false);
         let mut merged = Ok(());
         for (tree, run) in &image.trees {
+            let is_index = self.table(*tree).is_some_and(|it| it.index_of.is_some());
+            if is_index && self.unique_index(*tree).is_none() {
+                self.unsorted.entry(*tree).or_default();
+            }
             let tiers = runs.trees.entry(*tree).or_default();
             tiers.push(run);
             let merges = self.merges.entry(*tree).or_default();
@@ -115,8 +119,16 @@ impl Writes {
     fn write_image(&self, runs: &mut Runs) -> Result<Image, EngineError> {
         let (mut trees, mut from) = (Vec::new(), ObjectId(0));
         while let Some(((tree, _), _)) = self.rows.range((from, KeyBuf::new())..).next() {
-            trees.push((*tree, self.write_tree(runs, *tree)?));
+            trees.push((
+                *tree,
+                self.write_tree(runs, *tree, &mut slots_of(&self.rows, *tree))?,
+            ));
             from = ObjectId(tree.0 + 1);
+        }
+        for (tree, list) in &self.unsorted {
+            if !list.changes.is_empty() {
+                trees.push((*tree, self.write_tree(runs, *tree, &mut list.sorted())?));
+            }
         }
         let (mut writer, mut value) = (RunWriter::new(&runs.space), Vec::new());
         for (depth, undo) in self.undo_stack.iter().enumerate().rev() {
@@ -143,11 +155,16 @@ impl Writes {
         Ok(Image { files, trees, undo })
     }
 
-    fn write_tree(&self, runs: &mut Runs, tree: ObjectId) -> Result<Arc<Run>, EngineError> {
+    fn write_tree(
+        &self,
+        runs: &mut Runs,
+        tree: ObjectId,
+        slots: &mut dyn Iterator<Item = (&KeyBuf, &Slot)>,
+    ) -> Result<Arc<Run>, EngineError> {
         let is_table = self.table(tree).is_some_and(|it| it.index_of.is_none());
         let unique = self.unique_index(tree);
         let (mut writer, mut value) = (RunWriter::new(&runs.space), Vec::new());
-        for (key, slot) in slots_of(&self.rows, tree) {
+        for (key, slot) in slots {
             // The filter holds what each write looks up: the row's key, and its values in unique indexes.
             let filtered = match unique {
                 Some(index) => indexed_prefix(index, key),
@@ -176,6 +193,7 @@ impl Writes {
 
     /// Forgets all changes of a tree.
     pub(super) fn remove_tree(&mut self, tree: ObjectId) {
+        self.end_unsorted();
         let keys: Vec<KeyBuf> = slots_of(&self.rows, tree)
             .map(|(key, _)| key.clone())
             .collect();

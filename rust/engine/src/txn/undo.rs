@@ -37,6 +37,7 @@ fn entry_weight((key, before): (&TreeKey, &Option<Slot>)) -> u64 {
 impl Writes {
     /// Marks the present state, and returns the mark's depth.
     pub fn begin_undo(&mut self) -> usize {
+        self.end_unsorted();
         let memory = match self.rows.is_empty() && !self.logs_undo() {
             true => MemoryState::Empty,
             false => MemoryState::Log(UndoLog::default()),
@@ -80,6 +81,7 @@ impl Writes {
 
     /// Returns to the state at the mark, and forgets the later marks. Fails without effect if the file is unreadable.
     pub fn undo_to(&mut self, depth: usize) -> Result<(), EngineError> {
+        self.end_unsorted();
         let has_same_runs = self.has_runs_of(&self.undo_stack[depth]);
         match &self.undo_stack[depth].memory {
             MemoryState::Empty => {

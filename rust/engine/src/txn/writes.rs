@@ -22,6 +22,7 @@ use crate::txn::savepoint::SavepointState;
 use crate::txn::shareable::Shareable;
 use crate::txn::undo::Undo;
 use crate::txn::unreconciled::Unreconciled;
+use crate::txn::unsorted::Unsorted;
 
 /// A change of one row, not yet committed.
 #[derive(Clone, Debug, PartialEq)]
@@ -161,6 +162,8 @@ impl SharedRows {
 pub(crate) struct Writes {
     /// The changes in memory.
     pub(super) rows: Shareable<Rows>,
+    /// The indexes whose changes in memory are not in `rows`.
+    pub(super) unsorted: BTreeMap<ObjectId, Unsorted>,
     pub(super) runs: Option<Arc<Runs>>,
     pub(super) merges: FxHashMap<ObjectId, Merges>,
     /// Whether the next spill comes at half the threshold. A rollback that reads changes back into memory sets this.
@@ -170,7 +173,7 @@ pub(crate) struct Writes {
     /// One mark for each savepoint, and one for the batch that is being written.
     pub(super) undo_stack: Vec<Undo>,
     pub(super) tables: FxHashMap<ObjectId, Written>,
-    /// The size of `rows`.
+    /// The size of `rows` and `unsorted`.
     pub(super) bytes: u64,
     /// The number of index entries that the commit will remove, but whose removal is not in `rows`. They count toward
     /// the limit on changes.
@@ -288,6 +291,7 @@ impl Writes {
 
     /// Moves the changes into an `Arc`, so that [`Writes::shared`] need not copy them.
     pub fn share(&mut self) {
+        self.end_unsorted();
         self.rows.share();
     }
 
@@ -307,6 +311,7 @@ impl Writes {
     /// Replaces this buffer's changes with a follower's. The commit applies only those of `tables`.
     pub fn adopt(&mut self, shared: &SharedRows, tables: &[Arc<Table>]) {
         self.rows = Shareable::Shared(shared.rows.clone());
+        self.unsorted.clear();
         self.runs.clone_from(&shared.runs);
         (self.bytes, self.unbuffered) = (shared.bytes, shared.unbuffered);
         self.tables = tables
@@ -321,7 +326,18 @@ impl Writes {
     }
 
     pub(super) fn latest_len(&self) -> usize {
-        self.rows.len() + self.unbuffered + self.runs.as_ref().map_or(0, |runs| runs.records)
+        let unsorted = || {
+            self.unsorted
+                .values()
+                .map(|list| list.changes.len())
+                .sum::<usize>()
+        };
+        self.rows.len()
+            + self.unbuffered
+            + self
+                .runs
+                .as_ref()
+                .map_or(0, |runs| runs.records + unsorted())
     }
 
     /// Stores a key's slot in memory, or with `None` removes it. Returns the previous one.
@@ -349,9 +365,20 @@ impl Writes {
             self.views.current().is_none(),
             "a write during a frozen read"
         );
+        self.edits += 1;
+        if let Some(list) = self.unsorted.get_mut(&tree_key.0) {
+            if !list.was_read()
+                && let Some(slot) = slot
+            {
+                self.bytes += weight_of(&tree_key.1, slot.as_ref());
+                list.changes.push((tree_key.1, slot));
+                debug_assert!(!self.logs_undo() && self.views.attached().next().is_none());
+                return;
+            }
+            self.end_unsorted();
+        }
         let before = self.replace(&tree_key, slot);
         self.log_undo(tree_key, before);
-        self.edits += 1;
     }
 
     /// Replaces all changes in memory. The caller takes care of the undo logs.
@@ -363,6 +390,7 @@ impl Writes {
             .map(|((_, key), slot)| weight_of(key, slot.as_ref()))
             .sum();
         self.rows = Shareable::Own(rows);
+        self.unsorted.clear();
     }
 
     /// Buffers a change, replacing any earlier one of the same key. Fails without effect if that would exceed a limit.
@@ -396,6 +424,7 @@ impl Writes {
         table: &Arc<Table>,
         rows: impl Iterator<Item = (KeyBuf, Write)>,
     ) -> Result<(), EngineError> {
+        self.end_unsorted();
         if !self.rows.is_empty() || self.logs_undo() || self.unreconciled.is_some() {
             let mut rows = rows;
             return rows
