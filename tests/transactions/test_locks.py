@@ -661,7 +661,7 @@ def test_two_that_wait_for_each_other_for_unique_values_are_a_deadlock() -> None
         assert [row.id for row in db.scan(coded)] == [1, 3]
 
 
-def test_a_value_that_does_not_change_is_not_waited_for() -> None:
+def test_only_a_duplicate_of_its_value_waits_for_the_writer_of_a_row() -> None:
     with au.open(memory=True) as db:
         coded = db.create_table("coded", Coded)
         db.insert_many(coded, [Coded(1, "one"), Coded(2, None)])
@@ -670,7 +670,8 @@ def test_a_value_that_does_not_change_is_not_waited_for() -> None:
             with db.transaction(isolation="read committed", lock_timeout=0) as second:
                 second.upsert(coded, Coded(2, None))
                 second.insert(coded, Coded(3, "three"))
-                with pytest.raises(ex.DuplicateKey):
+                # As in PostgreSQL, since the first transaction may still delete the row.
+                with pytest.raises(ex.LockTimeout):
                     second.insert(coded, Coded(4, "one"))
 
 

@@ -64,10 +64,14 @@ def test_a_list_differs_only_in_its_sizes(twins, command):
     assert size.sub(",size,", ours) == size.sub(",size,", theirs)
 
 
-def test_a_view_and_a_check_are_shown_as_they_were_written(twins):
-    shown = twins.psql(twins.ours, "--command", r"\d+ happy", "--command", r"\d parts")
+def test_a_view_is_shown_as_it_was_written(twins):
+    shown = twins.psql(twins.ours, "--command", r"\d+ happy")
     assert "View definition:\n SELECT id, name FROM customer WHERE mood <> 'sad'::mood;" in shown
-    assert """"parts_code_check" CHECK (code IN ('a', 'b', 'c'))""" in shown
+
+
+def test_a_list_in_a_check_is_shown_as_in_postgresql(twins):
+    query = "SELECT pg_get_constraintdef(oid, true) FROM pg_constraint WHERE conname = 'parts_code_check'"
+    assert twins.psql(twins.ours, "--command", query) == twins.psql(twins.theirs, "--command", query)
 
 
 @pytest.mark.parametrize("options", ["", "(FORMAT csv, HEADER)", "(FORMAT binary)"])
