@@ -17,7 +17,7 @@
 //! | branch | A counter that rises with each switch of timeline, so that stale state can be detected. |
 //! | draft | An uncommitted private copy: of a page in an MTR, or of a table definition in a transaction. |
 //! | object | A table or an index, as the owner of a tree and its extents. |
-//! | run | Consecutive extents of one object. |
+//! | run | Consecutive extents of one object. In a spill, an immutable sequence of records in key order. |
 //! | rank | A row's position in its leaf, in key order. |
 //! | fences | The bounds of a leaf's keys, as given by the separators in its ancestors. |
 //! | sort key | Bytes that an index stores in place of a value whose stored form does not sort correctly. |
@@ -35,7 +35,10 @@
 //! | attachment | Change-log data stored outside a commit's entry: table definitions, or the rows of a bulk load. |
 //! | scratch table | A hidden table in which a schema change builds a new tree before it commits. |
 //! | large commit | A commit that builds its pages without holding the commit lock. |
-//! | claim | A large commit's hold on a page that it has read. No other MTR may change that page. |
+//! | spill | To move data that outgrows memory, such as a write buffer, to a temporary file. |
+//! | spilled commit | A commit too large for memory. It builds its pages in a temporary file and stores them in blobs. |
+//! | frozen view | A snapshot of a transaction's write buffer, which hides its later writes from a statement. |
+//! | claim | A large or spilled commit's hold on a page that it has read. No other MTR may change that page. |
 //! | blob | An immutable file of pages, written outside the redo log. A *reference record* points a page at it. |
 //! | link | To make the extents that a bulk load or a large commit has filled part of their object's tree. |
 //! | repack | Moving leaves into a blob, where they are stored by column. Their rows do not change. |

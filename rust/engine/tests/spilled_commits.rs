@@ -356,7 +356,7 @@ fn the_last_mtr_has_no_record_for_most_overflow_pages() {
         apply(&mut model, &long_rows(count));
         fixture.assert_has(&table, &model);
     }
-    // Without staging and the sweep, each replaced page would take five.
+    // Without staging and the sweep, each replaced page would take five records.
     assert!(
         records < 2 * check::page_count(&fixture.db, &table),
         "{records}"

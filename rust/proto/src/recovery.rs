@@ -177,7 +177,7 @@ pub struct Recovery {
     released: BTreeMap<(PgId, NodeId), Lsn>,
     accepts_loss: bool,
     /// Nodes that may have lost the ends of their logs.
-    doubtful: NodeSet,
+    possibly_truncated: NodeSet,
     /// The VDL at which the last writer closed the volume, if it did.
     closed_at: Option<Lsn>,
 }
@@ -215,7 +215,7 @@ impl Recovery {
             manifest: manifest.clone(),
             released: BTreeMap::new(),
             accepts_loss: false,
-            doubtful: NodeSet::EMPTY,
+            possibly_truncated: NodeSet::EMPTY,
             closed_at: None,
         })
     }
@@ -228,7 +228,7 @@ impl Recovery {
 
     /// Reports that a node has crashed, and has not since been shown to have all records that it acknowledged.
     pub fn on_crash_reported(&mut self, node: NodeId) {
-        self.doubtful.insert(node);
+        self.possibly_truncated.insert(node);
     }
 
     /// Reports that the last writer closed the volume cleanly at `vdl`, so that no later commit was acknowledged.
@@ -397,8 +397,8 @@ impl Recovery {
             let mut hydrating = NodeSet::EMPTY;
             for target in targets.filter(|target| target.scl < tail) {
                 if target.is_tail() {
-                    let shared = self.full_copies_complete_lsn(full, &holdings, tail);
-                    let jobs = jobs_for_tail(pg, target, &holdings, (shared, tail, floor));
+                    let complete_lsn = self.full_copies_complete_lsn(full, &holdings, tail);
+                    let jobs = jobs_for_tail(pg, target, &holdings, (complete_lsn, tail, floor));
                     plan.jobs.extend(jobs);
                 } else {
                     let before = plan.jobs.len();
@@ -458,13 +458,14 @@ impl Recovery {
         if self.closed_at.is_some() && !is_commit_missing {
             return NodeSet::EMPTY;
         }
-        let doubtful = if is_commit_missing {
+        let possibly_truncated = if is_commit_missing {
             NodeSet::ALL
         } else {
-            self.doubtful
+            self.possibly_truncated
         };
         let groups = self.members_and_counted();
-        let possibly_ahead = groups.map(|(pg, counted)| pg.possibly_ahead(counted, doubtful));
+        let possibly_ahead =
+            groups.map(|(pg, counted)| pg.possibly_ahead(counted, possibly_truncated));
         possibly_ahead.fold(NodeSet::EMPTY, NodeSet::union)
     }
 
@@ -686,13 +687,13 @@ impl Plan {
 
     /// Whether the volume could open once every job is done.
     pub fn can_open(&self) -> bool {
-        let mut reach = self.complete.clone();
+        let mut complete_after_jobs = self.complete.clone();
         for job in &self.jobs {
-            reach[job.pg.0 as usize].insert(job.to);
+            complete_after_jobs[job.pg.0 as usize].insert(job.to);
         }
         self.opening
             .iter()
-            .zip(&reach)
+            .zip(&complete_after_jobs)
             .all(|(members, nodes)| members.write_quorum().satisfied(*nodes))
     }
 

@@ -37,7 +37,7 @@ _NAMES: Final = (
     "text", "bytes", "uuid", "json",
 )  # fmt: skip
 _WIDTHS: Final = {1: 1, 2: 1, 3: 2, 4: 4, 5: 8, 6: 4, 7: 8, 8: 16, 9: 4, 10: 8, 11: 8, 14: 16}
-_CHECKED: Final = frozenset(("bool", "text", "json", "time"))
+_TYPES_WITH_VALUE_RULES: Final = frozenset(("bool", "text", "json", "time"))
 _SIGNED: Final = frozenset((2, 3, 4, 5, 8, 9, 10, 11))
 
 
@@ -132,7 +132,7 @@ def float_of(cell: int, width: int) -> float:
 
 def check_cells(cells: Sequence[Cell], kind: DataType, *, nullable: bool) -> None:
     """Checks the rules that the encoding does not enforce: nullability, UTF-8, and the ranges of bools and times."""
-    if kind.name in _CHECKED:
+    if kind.name in _TYPES_WITH_VALUE_RULES:
         for cell in cells:
             _check_cell(cell, kind)
     if not nullable and None in cells:

@@ -132,7 +132,7 @@ impl Driver for ClusterDriver {
         let available = snapshots.filter(|it| usable && Lsn(it.lsn) <= covered);
         self.source.state().progress.update(|upload_state| {
             upload_state.covered = covered;
-            upload_state.whole = status.is_whole;
+            upload_state.is_contiguous = status.is_whole;
             upload_state.history = era.map(|era| era.history);
             upload_state.metadata = status.cluster.map(metadata_of).unwrap_or_default();
             upload_state.pinned = status.pinned;

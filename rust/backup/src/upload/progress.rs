@@ -35,10 +35,10 @@ impl MetadataVersion {
 pub(super) struct UploadState {
     pub(super) state: State,
     pub(super) last_error: Option<String>,
-    /// Every commit of `history` up to this LSN can be restored, provided that `whole` is true.
+    /// Every commit of `history` up to this LSN can be restored, provided that `is_contiguous` is true.
     pub(super) covered: Lsn,
     /// False if there is a gap between the last base and the log.
-    pub(super) whole: bool,
+    pub(super) is_contiguous: bool,
     /// The backup's newest timeline. The volume may have switched to another since.
     pub(super) history: Option<History>,
     /// The version of the metadata in the backup.
@@ -70,11 +70,11 @@ pub(super) enum State {
 }
 
 impl UploadState {
-    /// Whether the timeline `present` can be restored up to `lsn`. Comparing LSNs is not enough: a backtrack moves
+    /// Whether the timeline `current` can be restored up to `lsn`. Comparing LSNs is not enough: a backtrack moves
     /// below `covered`, and until the new timeline is uploaded, a restore would bring back the undone commits.
-    pub(super) fn covers(&self, lsn: Lsn, present: &History) -> bool {
-        let is_present = self.history.as_ref() == Some(present);
-        self.restorable.is_some() && self.whole && is_present && self.covered >= lsn
+    pub(super) fn covers(&self, lsn: Lsn, current: &History) -> bool {
+        let is_current = self.history.as_ref() == Some(current);
+        self.restorable.is_some() && self.is_contiguous && is_current && self.covered >= lsn
     }
 
     /// Like [`UploadState::covers`], but also requires the metadata. A snapshot creates no commit, so a wait for
@@ -82,9 +82,9 @@ impl UploadState {
     pub(super) fn has_all(
         &self,
         (lsn, metadata): (Lsn, MetadataVersion),
-        present: &History,
+        current: &History,
     ) -> bool {
-        self.covers(lsn, present) && self.metadata.has(metadata)
+        self.covers(lsn, current) && self.metadata.has(metadata)
     }
 
     /// Whether every base that was asked for is in the backup.
@@ -99,7 +99,7 @@ pub(super) enum WaitError {
     Closed,
     Interrupted,
     /// The wait timed out or the backup was rejected. Holds the last upload error.
-    Late(Option<String>),
+    TimedOutOrRejected(Option<String>),
 }
 
 /// The state that the uploader shares with waiting callers and with the thread that closes the cluster.
@@ -211,7 +211,9 @@ impl Progress {
             }
             let left = limit.saturating_sub(begun.elapsed());
             if left.is_zero() || upload_state.state == State::Refused {
-                return Err(WaitError::Late(upload_state.last_error.clone()));
+                return Err(WaitError::TimedOutOrRejected(
+                    upload_state.last_error.clone(),
+                ));
             }
             let waited = self
                 .changed

@@ -90,7 +90,7 @@ impl BackupWait<'_> {
         waited.map_err(|ended| match ended {
             WaitError::Closed => Error::Closed,
             WaitError::Interrupted => Error::Interrupted,
-            WaitError::Late(error) => {
+            WaitError::TimedOutOrRejected(error) => {
                 let late = || format!("timed out after {limit:?}");
                 self.options.failed(error.unwrap_or_else(late))
             }

@@ -1,4 +1,4 @@
-//! Writes row changes to the change log ahead of their commit, because they are too many for the commit's own MTR.
+//! Writes row changes to the change log ahead of their commit, because they do not fit in the commit's own MTR.
 //!
 //! The changes go into an attachment over several MTRs. No consumer sees them until a commit's entry names the
 //! attachment, and a purge deletes an attachment that was abandoned.
@@ -163,7 +163,7 @@ impl<V: Volume> Engine<V> {
 }
 
 impl Edit<'_> {
-    /// Makes the written attachments of a spilled commit a part of this MTR's entry.
+    /// Refers to a spilled commit's attachments from this MTR's change-log entry.
     pub fn log_row_spools(&mut self, spools: &RowSpools) -> Attempt<()> {
         for (table, attachment) in &spools.attachments {
             if !attachment.is_for(&self.effects.policy) {

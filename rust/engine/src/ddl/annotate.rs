@@ -1,4 +1,4 @@
-//! Changes a table's annotations outside of any transaction.
+//! Changes a table's annotations (text that the SQL layer stores in its definition) outside of any transaction.
 
 use std::sync::Arc;
 
@@ -18,8 +18,8 @@ use crate::txn::conflicts::Conflicts;
 pub type AnnotationChange = ((Subject, String), Option<String>);
 
 impl<V: Volume> Engine<V> {
-    /// Sets or removes annotations at once. Open writers of the table neither wait nor fail, so the annotations must
-    /// not affect what a write does.
+    /// Sets or removes annotations in a commit of their own. Open transactions that write to the table neither wait nor
+    /// fail, so the annotations must not affect what a write does.
     pub fn annotate(
         &self,
         table: &Table,
@@ -30,11 +30,11 @@ impl<V: Volume> Engine<V> {
         let mut chains = Chains::default();
         let store = |edit: &mut Edit<'_>, _: &Conflicts| {
             let head = self.check_still_live(&known, edit.at)?;
-            let table = Arc::new(head.redefined(|of| {
-                for (about, text) in changes {
+            let table = Arc::new(head.redefined(|definition| {
+                for (key, text) in changes {
                     match text {
-                        Some(text) => of.annotations.insert(about.clone(), text.clone()),
-                        None => of.annotations.remove(about),
+                        Some(text) => definition.annotations.insert(key.clone(), text.clone()),
+                        None => definition.annotations.remove(key),
                     };
                 }
             })?);

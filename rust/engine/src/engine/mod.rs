@@ -643,7 +643,7 @@ impl<V: Volume> Engine<V> {
             Ok(made) => made,
             Err(stop) => {
                 edit.abandon();
-                making.ended();
+                making.disarm();
                 return Err(stop);
             }
         };
@@ -657,7 +657,7 @@ impl<V: Volume> Engine<V> {
             self.published.store(commit.lsn.0, Ordering::Release);
             self.locks.newest.store(commit.lsn.0, Ordering::Release);
         }
-        making.ended();
+        making.disarm();
         Ok((made, commit))
     }
 }

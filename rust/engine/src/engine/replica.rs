@@ -115,7 +115,7 @@ pub(crate) struct CrashGuard<'e> {
 
 impl CrashGuard<'_> {
     /// Disarms the guard, after the MTR has succeeded or failed without a panic.
-    pub fn ended(mut self) {
+    pub fn disarm(mut self) {
         self.armed = false;
     }
 }
@@ -148,7 +148,7 @@ impl<V: Volume> Engine<V> {
                 writer: writer.to_string(),
             }
             .into()),
-            other => Err(moved(other).into()),
+            other => Err(writer_moved_error(other).into()),
         }
     }
 
@@ -170,7 +170,7 @@ impl<V: Volume> Engine<V> {
             let role = &self.role;
             return Ok(CrashGuard { role, armed: true });
         }
-        Err(moved(&self.role.role.read()).into())
+        Err(writer_moved_error(&self.role.role.read()).into())
     }
 
     /// Ends this engine's role as the writer, and returns the state for its successor. On return, no change is in
@@ -254,7 +254,8 @@ impl<V: Volume> Engine<V> {
         let mut replaced = FxHashSet::default();
         for record in redo.records() {
             // Evict a page whose new content is in a blob, because the redo does not contain it. The next read fetches
-            // it from storage. A spilled commit has millions of such pages, so their records are not collected.
+            // it from storage. A spilled commit (`write::spilled`) can have millions of such pages, so keep their
+            // records out of `by_page`.
             if Op::blob_in(&record.op).is_some() && !record.is_repack() {
                 skip_if_bug!(
                     ReplicaKeepsReplacedPage,
@@ -287,13 +288,13 @@ impl<V: Volume> Engine<V> {
 
     /// Takes a replica's next step in the redo stream, and returns whether anything has changed.
     ///
-    /// `taken` is called with each LSN that the replica reaches. Its second argument is the applied MTR and the number
+    /// `on_progress` is called with each LSN that the replica reaches. Its second argument is the applied MTR and the number
     /// of pages changed, or `None` if the replica skipped ahead with an empty cache.
     pub fn follow_redo(
         &self,
         next: Next,
         vdl: Lsn,
-        mut taken: impl FnMut(Lsn, Option<(&Redo, usize)>),
+        mut on_progress: impl FnMut(Lsn, Option<(&Redo, usize)>),
     ) -> bool {
         match next {
             Next::Nothing => {
@@ -304,11 +305,11 @@ impl<V: Volume> Engine<V> {
             }
             Next::Rejoin(tip) => {
                 self.rejoin(tip);
-                taken(tip, None);
+                on_progress(tip, None);
             }
             Next::Apply(mtrs) => {
                 for redo in &mtrs {
-                    taken(redo.numbered.last, Some((redo, self.apply(redo))));
+                    on_progress(redo.numbered.last, Some((redo, self.apply(redo))));
                 }
             }
         }
@@ -353,7 +354,7 @@ impl<V: Volume> Engine<V> {
     }
 }
 
-fn moved(role: &Role) -> EngineError {
+fn writer_moved_error(role: &Role) -> EngineError {
     let (what, writer) = match role {
         Role::Writer => ("has just taken over", None),
         Role::Replica { writer } => ("has handed over", Some(writer.to_string())),

@@ -1,7 +1,7 @@
 //! Keeps the private pages of spilled commits (`write::spilled`) valid while other commits continue.
 //!
-//! A spilled commit can take an hour, so it excludes less than a large commit does (`engine::claims`). Any number of
-//! them run at once on unrelated tables, and an MTR on another table never waits.
+//! A spilled commit can take an hour, so it blocks fewer MTRs than a large commit does (`engine::claims`). Any number
+//! of them run at once on unrelated tables, and an MTR on another table never waits.
 //!
 //! | The spilled commit | Another MTR that changes it |
 //! |---|---|
@@ -27,7 +27,7 @@ use crate::storage::free_space::FreeSpace;
 /// The claims of one spilled commit.
 pub(crate) struct CommitClaims {
     id: u64,
-    /// The claims lapse when the commit drops this.
+    /// The claims expire when the commit drops its `Upload`.
     holder: Weak<Upload>,
     /// The tables that the commit writes.
     tables: Vec<ObjectId>,
@@ -53,8 +53,8 @@ impl SpilledClaims {
 
     /// Begins claims that last as long as `holder`, and returns their id, which is never 0.
     ///
-    /// Waits for any spilled commit that writes one of `tables`, or one that a foreign key has `related` to them. Two
-    /// commits therefore never claim the same page.
+    /// Waits for any spilled commit that writes one of `tables`, or one of their foreign key parents and children
+    /// (`related`). Two commits therefore never claim the same page.
     pub fn begin(
         &mut self,
         holder: &Arc<Upload>,

@@ -9,10 +9,10 @@ use crate::error::EngineError;
 use crate::spill::{Sorter, SpillQueue, SpillSpace, SpillStore, Spillable};
 use crate::txn::Txn;
 
-/// A smaller buffer stays in memory even when memory is short, because a spilled commit needs more than this.
+/// A smaller buffer stays in memory even when memory is short, because a spilled commit needs more memory than this.
 const CROWDING_BYTES_MIN: u64 = 512 << 10;
-/// A queue spills as a write buffer would with this many bytes for each item. That is about eight times an item's size,
-/// so the queues together stay well below the threshold.
+/// The bytes that each queued item counts toward the spill threshold. That is about eight times an item's size, so the
+/// queues together stay well below the threshold.
 const QUEUE_ITEM_WEIGHT: u64 = 2048;
 /// A queue never spills fewer items.
 const QUEUE_ITEMS_MIN: u64 = 8;
@@ -76,7 +76,7 @@ impl<V: Volume> Engine<V> {
         }
     }
 
-    /// Spills the queued foreign key actions and the postponed violations, if they are many.
+    /// Spills the queued foreign key actions and the postponed violations, if their queues are too long.
     #[inline]
     pub(crate) fn spill_queues_if_full(&self, txn: &mut Txn) -> Result<(), EngineError> {
         self.spill_queue_if_full(&mut txn.deferred.waiting)?;

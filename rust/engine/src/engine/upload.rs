@@ -14,14 +14,15 @@ use crate::sync::Mutex;
 /// Receives blobs that no record will ever refer to. It must not block.
 type Discard = Box<dyn FnOnce(Vec<BlobId>) + Send>;
 
-/// Pages of different groups never share a blob.
+/// The category of an uploaded page. Pages of different groups never share a blob.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum PageGroup {
     /// Overflow pages whose references are logged before the last MTR.
     Staged,
     /// Leaves, and the other overflow pages.
     Rows,
-    /// An inner page often outlives its leaves, and would keep their whole blob on disk.
+    /// Inner pages. They are stored separately because one often outlives its leaves, and would keep their whole blob
+    /// on disk.
     Inner,
 }
 
@@ -51,7 +52,8 @@ struct Blobs {
     /// The number of staged pages without a reference.
     staged: usize,
     is_stored: bool,
-    /// Set while an MTR with references is appended, so that the blobs are kept if the writer crashes within that.
+    /// Set while an MTR with references is appended, so that the blobs are kept if the writer crashes during the
+    /// append.
     may_be_referenced: bool,
     discard: Option<Discard>,
 }
@@ -109,8 +111,8 @@ impl Upload {
         (state.pages, state.serial) = (pages, serial);
     }
 
-    /// Begins at the first page. `random` makes the blob ids unique. If the commit never happens, `discard` receives
-    /// the blobs that the driver must remove.
+    /// Starts or restarts the upload at the first page. `random` makes the blob ids unique. If the commit never
+    /// happens, `discard` receives the blobs that the driver must remove.
     pub fn begin(&self, random: u64, discard: Discard) {
         let mut state = self.state.lock();
         state.blobs = Some(Blobs {

@@ -165,7 +165,7 @@ impl<V: Volume> Engine<V> {
             }
         }
         let spill = spill(table, key, &values, self.geometry.page_bytes)?;
-        Ok(Some(Row::Spilled { values, spill }))
+        Ok(Some(Row::Overflowing { values, spill }))
     }
 
     /// Reapplies the changes since the base to the new tree and its indexes. Must run after the roots are replaced.

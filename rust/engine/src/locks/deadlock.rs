@@ -5,7 +5,7 @@
 //!   the search from T3 reaches T1, then T2, then T3: the request of T3 is a deadlock
 //! ```
 //!
-//! A cycle that depends on the order of a queue is no deadlock, because the order can change:
+//! A cycle that depends on the order of a queue is not a deadlock, because the order can change:
 //!
 //! ```text
 //!   T1 shares a; T2 waits for a exclusively; T3 holds b, and waits behind T2 to share a; T1 now requests b
@@ -30,8 +30,9 @@ struct Edge {
 }
 
 impl LockTable {
-    /// Reorders queues until no cycle passes through the new waiter `start`. Fails with a cycle of holders, which no
-    /// order resolves. The graph was acyclic before, so there are no other cycles.
+    /// Reorders queues until no cycle passes through the new waiter `start`. Fails with the cycle if each transaction
+    /// in it waits for a lock holder, because no reordering can break that cycle. The graph was acyclic before, so
+    /// there are no other cycles.
     pub(super) fn resolve_cycles(
         &mut self,
         start: TxnId,
@@ -88,7 +89,7 @@ impl LockTable {
         })
     }
 
-    /// Searches breadth first for a way from `start` back to itself.
+    /// Searches breadth first for a path from `start` back to itself.
     fn shortest_cycle(&self, start: TxnId, follows_queues: bool) -> Option<Vec<Edge>> {
         // A cycle that passes through a queue leaves it at a holder, and usually no holder is waiting.
         let spec = self.waits.get(&start)?.spec;

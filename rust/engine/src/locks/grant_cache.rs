@@ -1,5 +1,5 @@
 //! A follower's copy of the locks that one of its transactions holds. It answers a repeated request without a round
-//! trip, and lets the follower claim the locks from the next sequencer.
+//! trip, and lets the follower restore the locks on a new sequencer after a failover.
 
 use rustc_hash::FxHashMap;
 use serde::{Deserialize, Serialize};
@@ -24,8 +24,9 @@ pub(super) struct GrantCache {
     pub held: TxnGrants,
     /// An index of `held.grants`.
     listed: FxHashMap<LockId, ModeSet>,
-    /// The latest locks that no bitmap of `held.packed` has, in a newer and an older generation. A key range does not
-    /// prove that a lock is held, and a retried step must find the locks that it has just been granted.
+    /// The most recent locks that did not fit in the bitmaps of `held.packed`, in a newer and an older generation. A
+    /// key range does not prove that a lock is held, and a retried step must find the locks that it has just been
+    /// granted.
     recent: [FxHashMap<LockId, ModeSet>; 2],
 }
 

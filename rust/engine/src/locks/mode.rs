@@ -26,7 +26,7 @@ pub enum LockMode {
     Exclusive,
     /// The table mode `ACCESS SHARE`.
     AccessShare,
-    /// The intention lock on a table whose rows the transaction shares: `ROW SHARE`.
+    /// The intention lock on a table whose rows the transaction locks in a shared mode: `ROW SHARE`.
     RowShare,
     /// The table mode `SHARE UPDATE EXCLUSIVE`, which admits writers.
     ShareUpdateExclusive,
@@ -34,9 +34,9 @@ pub enum LockMode {
     ShareRowExclusive,
     /// The table mode `EXCLUSIVE`, which admits only `ACCESS SHARE`.
     ExclusiveButReads,
-    /// Keeps a row and its keys in place: `FOR KEY SHARE`, and a child row's lock on its parent.
+    /// Prevents the deletion of a row and changes to its keys: `FOR KEY SHARE`, and a child row's lock on its parent.
     KeyShare,
-    /// PostgreSQL's `FOR SHARE`. Unlike `Share`, it joins other sharers even while a writer waits.
+    /// PostgreSQL's `FOR SHARE`. Unlike `Share`, it is granted alongside other shared locks even while a writer waits.
     ForShare,
     /// PostgreSQL's `FOR NO KEY UPDATE`.
     ForNoKeyUpdate,
@@ -98,7 +98,7 @@ impl ModeSet {
         all.any(|mode| other.contains(mode) && self.blocks(mode))
     }
 
-    /// Whether the holder of these modes has no need to ask for `mode`.
+    /// Whether these modes are at least as strong as `mode`, so that their holder need not request it.
     #[inline]
     pub fn includes(self, mode: LockMode) -> bool {
         let keeps_row = modes!(Share | ForShare | ForNoKeyUpdate | Update | ForUpdate);
@@ -111,7 +111,7 @@ impl ModeSet {
         self.intersects(stronger | modes!(Exclusive) | mode.into())
     }
 
-    /// Whether these modes of a row already exclude everybody whom the write mode `mode` would wait for.
+    /// Whether these modes of a row already exclude every transaction that the write mode `mode` would wait for.
     pub fn reserves(self, mode: LockMode) -> bool {
         match mode {
             LockMode::Update => self.intersects(modes!(ForNoKeyUpdate | ForUpdate)),
@@ -182,12 +182,12 @@ impl LockMode {
         }
     }
 
-    /// Whether a new request that no holder blocks is granted although others wait. PostgreSQL's row locks are.
+    /// Whether a request that conflicts with no holder may bypass the wait queue, as PostgreSQL's row locks do.
     pub(crate) fn passes_waiters(self) -> bool {
         modes!(KeyShare | ForShare | ForNoKeyUpdate | Update | AwaitWriter).contains(self)
     }
 
-    /// Whether the mode announces no change.
+    /// Whether the mode implies no intent to write.
     pub(crate) fn only_reads(self) -> bool {
         modes!(Share | AccessShare | RowShare | KeyShare | ForShare | AwaitWriter).contains(self)
     }

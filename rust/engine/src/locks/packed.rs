@@ -16,15 +16,15 @@ use serde::{Deserialize, Serialize};
 use super::mode::{LockMode, ModeSet};
 use super::spec::{KeyPrefix, LockId, LockSpec, Target};
 
-/// The most layers of one mode. Every lookup searches all layers.
+/// The maximum number of layers of one mode. Every lookup searches all layers.
 const LAYERS_MAX: usize = 8;
 
-/// When a transaction's row locks change their form.
+/// The thresholds at which a transaction's row locks switch to bitmaps, and then to key ranges.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct PackingLimits {
     /// Row locks are packed after this many grants since the last savepoint. At least 1.
     pub grants: usize,
-    /// The most bitmaps of a transaction, and the number of words in its Bloom filter. At least 1.
+    /// The maximum number of bitmaps of a transaction, and the number of words in its Bloom filter. At least 1.
     pub bitmaps: usize,
 }
 
@@ -83,7 +83,7 @@ pub(crate) struct PackedLocks {
     layers: Vec<Layer>,
     /// The Bloom filter of the locks in the ranges. It is empty while there are none.
     filter: Vec<u64>,
-    /// Whether the bitmaps have ever been too few for a lock.
+    /// Whether any lock has failed to fit in the bitmap budget.
     pub has_overflowed: bool,
 }
 
@@ -179,7 +179,8 @@ impl PackedLocks {
     }
 
     /// Merges the two middle layers of a mode that has too many. A rollback to a savepoint between them then keeps the
-    /// locks of both. Applications return to their latest savepoints or to their first ones, which stay exact.
+    /// locks of both. Applications usually roll back to their latest savepoints or to their first ones, which stay
+    /// exact.
     fn limit_layers(&mut self, mode: LockMode) {
         let of_mode: Vec<usize> = (0..self.layers.len())
             .filter(|at| self.layers[*at].mode == mode)

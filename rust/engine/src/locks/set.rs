@@ -1,4 +1,4 @@
-//! The locks of one transaction. In a follower, each call goes on to the sequencer's table through `remote`.
+//! The locks of one transaction. In a follower, each call is forwarded to the sequencer's table through `remote`.
 
 use std::sync::Arc;
 
@@ -64,7 +64,8 @@ impl TxnLockSet {
         }
     }
 
-    /// Restores the locks that a follower's transaction held under the previous sequencer, unless one is taken.
+    /// Restores the locks that a follower's transaction held under the previous sequencer. Returns `None` if one
+    /// conflicts with another transaction's lock.
     pub fn restore(locks: &Arc<Locks>, txn: TxnId, held: &TxnGrants) -> Option<TxnLockSet> {
         let mut set = TxnLockSet::of(locks, txn);
         set.set_context(held.context);
@@ -342,7 +343,7 @@ impl TxnLockSet {
             .map_or(self.grants.0.len(), |remote| remote.grant_count(self.txn))
     }
 
-    /// Releases the grants on keys from position `from` on: those of one lock, or all.
+    /// Releases the key locks among the grants from index `from` on. If `only` is set, releases only that lock.
     pub fn unlock_keys(&mut self, from: usize, only: Option<LockId>) {
         if let Some(remote) = &self.locks.remote {
             return remote.unlock_keys(self.txn, from, only);
@@ -352,7 +353,7 @@ impl TxnLockSet {
         self.release_grants(&released);
     }
 
-    /// In the sequencer: releases the grants that a follower has given up.
+    /// In the sequencer: releases the grants that a follower has released.
     pub fn unlock(&mut self, grants: &[Grant]) {
         self.end_wait();
         let released: Vec<_> = grants

@@ -1,4 +1,4 @@
-//! What a lock request names, and a transaction's record of the locks that it was granted.
+//! Lock requests, and a transaction's record of the locks that it was granted.
 
 use std::hash::{BuildHasher, Hash, Hasher};
 
@@ -96,7 +96,7 @@ pub(crate) struct RequestContext {
     /// The number of the latest savepoint that releases locks; 0 before the first. It never decreases, so a rollback to
     /// savepoint `n` releases exactly the locks whose scope is at least `n`.
     pub scope: u64,
-    /// The transaction's *lock group*: the transactions of one session, which all stand still while one of them waits.
+    /// The transaction's *lock group*: the transactions of one session, which are all blocked while one of them waits.
     pub group: Option<TxnId>,
 }
 
@@ -143,7 +143,8 @@ impl Grants {
         count >= scope_max && (self.0[count - scope_max].scope == scope || count >= 64 * scope_max)
     }
 
-    /// Removes and returns the grants on keys from position `from` on: those of one lock, or all.
+    /// Removes and returns the key locks among the grants from index `from` on. If `only` is set, removes only that
+    /// lock.
     pub fn remove_keys(&mut self, from: usize, only: Option<LockId>) -> Vec<Grant> {
         let is_meant =
             |grant: &mut Grant| grant.is_key && only.is_none_or(|id| id == grant.lock_id);

@@ -201,7 +201,7 @@ pub(crate) fn merged(
 /// The values of a row in a write buffer.
 pub(crate) fn row_values(table: &Table, row: &Row) -> Attempt<Vec<Value>> {
     match row {
-        Row::Spilled { values, .. } => Ok(values.clone()),
+        Row::Overflowing { values, .. } => Ok(values.clone()),
         Row::Inline(bytes) => decode_row(&table.schema, bytes).map_err(corrupt_row),
     }
 }

@@ -44,7 +44,8 @@ impl OwnChanges {
         )
     }
 
-    /// Reads the next window, if the scan has reached the end of this one. `position` is the bound that the scan moves.
+    /// Reads the next window, if the scan has reached the end of this one. `position` is the bound of the key range
+    /// that advances with the scan.
     pub fn slide_to(&mut self, position: Option<&KeyBuf>) -> Result<(), EngineError> {
         if !self.window.is_empty() && self.edge().is_none_or(|edge| Some(edge) != position) {
             return Ok(());

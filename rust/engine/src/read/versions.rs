@@ -1,6 +1,6 @@
 //! Compares the rows at two read points. This decides the conflicts that the conflict index cannot, because it has
-//! evicted a commit's keys or never listed them. Old page versions are on disk, so no amount of other work fails a
-//! transaction. A row that was changed, but has its old values again, counts as unchanged.
+//! evicted a commit's keys or never listed them. Old page versions are on disk, so unrelated commits never abort a
+//! transaction, however many there are. A row that was changed, but has its old values again, counts as unchanged.
 
 use std::sync::Arc;
 
@@ -17,8 +17,8 @@ use crate::txn::Txn;
 use crate::txn::read_set::{ReadRange, Verification};
 
 impl<V: Volume> Engine<V> {
-    /// Returns an LSN at which the rows of `range` differ from those at `old`, if they do at `new`. Shortens the range
-    /// from its low end as it goes, so that a retry resumes there.
+    /// Compares the rows of `range` at `old` and at `new`. If they differ, returns an LSN at which the difference is
+    /// visible. Shortens the range from its low end as it goes, so that a retry resumes there.
     pub(crate) fn find_difference(
         &self,
         range: &mut ReadRange,

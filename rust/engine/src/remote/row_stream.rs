@@ -20,7 +20,8 @@ use crate::error::EngineError;
 use crate::remote::write_set::{ListedTable, RowChange, RowWrite, TableRef};
 use crate::txn::{Txn, WriteCursor};
 
-/// A batch ends with the row that exceeds this many bytes. The follower applies no feed while it reads a batch.
+/// A batch ends with the row that exceeds this many bytes. The follower cannot apply commits from the feed while it
+/// reads a batch.
 const BATCH_BYTES: u64 = 256 << 10;
 
 /// Consecutive rows of a spilled transaction, in the order of table ids and keys.

@@ -481,7 +481,7 @@ fn auto_value_of(table: &Table, write: &Write) -> Option<i64> {
     let value = match write {
         Write::Put { row, .. } => match row {
             Row::Inline(row) => return table.auto_value_in_row(row),
-            Row::Spilled { values, .. } => values.get(usize::from(auto))?,
+            Row::Overflowing { values, .. } => values.get(usize::from(auto))?,
         },
         Write::Update { changes, .. } => &changes.iter().find(|(column, _)| *column == auto)?.1,
         Write::Delete => return None,

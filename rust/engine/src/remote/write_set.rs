@@ -272,7 +272,7 @@ impl RowChange {
                 new,
             } => RowChange::PutEncoded { row, new },
             Write::Put {
-                row: Row::Spilled { values, .. },
+                row: Row::Overflowing { values, .. },
                 new,
             } => RowChange::Put { values, new },
             Write::Update { changes, spill } => RowChange::Update {

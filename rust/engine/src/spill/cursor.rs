@@ -137,7 +137,7 @@ impl RunCursor {
         }))
     }
 
-    /// Reads past the cache, so that a scan does not evict the blocks of lookups.
+    /// Moves to the next data block. Bypasses the cache, so that a scan does not evict the blocks of lookups.
     fn next_block(&mut self) -> Result<bool, EngineError> {
         let (chunks, reverse) = (&self.run.chunks, self.reverse);
         let space = chunks[self.chunk].space();

@@ -7,7 +7,7 @@
 //! | `store` | the driver's interface for temporary files, and its implementation in memory |
 //! | `block` | the unit of reading and writing |
 //! | `space` | one file, with its size limit and its block cache |
-//! | `filter` | the Bloom filter that spares a lookup of an absent key its reads |
+//! | `filter` | the Bloom filter that avoids reads for absent keys |
 //! | `run` | how a run is written and searched |
 //! | `run_merge`, `cursor` | reading several runs in key order |
 //! | `tiers` | keeping the number of runs small |

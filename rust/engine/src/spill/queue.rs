@@ -229,7 +229,8 @@ impl<T: Spillable> SpillQueue<T> {
         Ok(false)
     }
 
-    /// Removes the items from index `from` on that fail `is_kept`. If that stops, the item and all later ones stay.
+    /// Removes the items from index `from` on that fail `is_kept`. If `is_kept` returns a `Stop`, the current item and
+    /// all later ones are kept.
     pub fn retain_from(
         &mut self,
         from: usize,

@@ -20,7 +20,8 @@ use crate::spill::filter::{self, Filter};
 use crate::spill::space::SpillSpace;
 use crate::spill::store::SpillBlock;
 
-/// A chunk has one data block for this many bytes of the block size, so its index is about one block long.
+/// The estimated size of an index entry. A chunk has about `block_bytes / INDEX_ENTRY_BYTES` data blocks, so its index
+/// is about one block long.
 const INDEX_ENTRY_BYTES: usize = 32;
 
 /// Consecutive blocks of a file, which are freed when this is dropped.

@@ -14,7 +14,7 @@ use crate::spill::space::SpillSpace;
 
 /// The number of runs that one merge reads.
 const FAN_IN: usize = 8;
-/// The fewest records by which a spill advances a merge.
+/// The minimum number of records by which a spill advances a merge.
 const STEP_RECORDS_MIN: u64 = 64;
 
 /// The runs of one tree with their tiers, the oldest first. The tiers never rise along the list.
@@ -58,7 +58,8 @@ impl Merges {
         self.0.retain(|merge| tiers.position_of(merge).is_some());
     }
 
-    /// Does the merging that a spill of `spilled` records pays for. An error abandons merges, and loses no record.
+    /// Advances the merges in proportion to `spilled`, the number of records just spilled. An error abandons merges,
+    /// and loses no record.
     pub fn advance(
         &mut self,
         tiers: &mut Tiers,

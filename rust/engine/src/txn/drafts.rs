@@ -6,7 +6,7 @@ use aurora_page::{Lsn, ObjectId};
 use serde::{Deserialize, Serialize};
 
 use crate::schema::table::Table;
-use crate::txn::{Txn, Writes, Written};
+use crate::txn::{Txn, Writes, WrittenTable};
 
 /// This bit is set in the `Table::since` LSN of every uncommitted definition. No real LSN is this high.
 const DRAFT_SINCE: u64 = 1 << 63;
@@ -157,7 +157,7 @@ impl Writes {
             && let Some(written) = self.tables.get_mut(&after.id)
         {
             let is_new = |id: &ObjectId| before.objects().all(|old| old != *id);
-            let mut next = Written::new(after);
+            let mut next = WrittenTable::new(after);
             next.maintained_indexes
                 .retain(|id| is_new(id) || written.maintained_indexes.contains(id));
             *written = next;

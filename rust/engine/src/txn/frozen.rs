@@ -1,7 +1,7 @@
 //! Frozen views of the write buffer, through which a statement reads without seeing its own later writes.
 //!
-//! Freezing copies nothing. The view shares the runs, and each later write gives it the change that it replaces in
-//! memory. A spill gives it the rest.
+//! Freezing copies nothing. The view shares the runs, and is copy-on-write for the changes in memory: each later write
+//! saves the entry that it replaces in the view. A spill copies all remaining entries into the view.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -10,7 +10,7 @@ use crate::txn::Txn;
 use crate::txn::runs::Runs;
 use crate::txn::writes::{Rows, Slot, TreeKey, Writes};
 
-/// A transaction's own writes up to one moment. Writes cost more until it is dropped.
+/// A snapshot of a transaction's own writes. Writes cost more until it is dropped.
 #[derive(Clone)]
 pub struct Frozen(Arc<()>);
 
@@ -18,7 +18,7 @@ pub(super) struct View {
     handle: Frozen,
     pub runs: Option<Arc<Runs>>,
     pub changes: usize,
-    /// What the memory had for the keys that have changed since. `None` if it did not have the key.
+    /// The original in-memory entry of each key that has changed since the freeze. `None` if the key had no entry.
     pub replaced: BTreeMap<TreeKey, Option<Slot>>,
     /// Whether `replaced` is complete, so that the present changes in memory do not matter.
     pub is_detached: bool,
@@ -91,7 +91,7 @@ impl Txn {
         handle
     }
 
-    /// Makes all reads see the frozen writes, or with `None` the latest ones. Returns the previous choice. The choice
+    /// Makes all reads see the frozen writes, or with `None` the latest ones. Returns the previous setting. The setting
     /// must be `None` while the transaction locks a row, writes or commits.
     pub fn read_frozen(&mut self, frozen: Option<Frozen>) -> Option<Frozen> {
         std::mem::replace(&mut self.writes.views.reading, frozen)

@@ -1,4 +1,4 @@
-//! Lets a transaction release locks before it ends, and join the other transactions of its session.
+//! Lets a transaction release locks before it ends, and join its session's lock group.
 
 use crate::lock_wait::TxnId;
 use crate::locks::key_hash;
@@ -10,8 +10,8 @@ use crate::txn::{Isolation, Txn};
 pub struct LockMark(usize);
 
 impl Txn {
-    /// Declares that the transaction stands still while any other one of the `group` waits, as the transactions of one
-    /// session do. Deadlock detection then follows their waits, and they share their advisory locks.
+    /// Declares that the transaction is blocked whenever another transaction in `group` waits, as happens within one
+    /// session. Deadlock detection then follows their waits, and they share their advisory locks.
     pub fn join_lock_group(&mut self, group: TxnId) {
         self.locks.join_group(group);
     }
@@ -33,14 +33,14 @@ impl Txn {
     }
 
     /// Releases the locks on rows and unique values that were taken since the mark. The transaction must have written
-    /// nothing since. A large transaction may keep them.
+    /// nothing since. A large transaction may keep them, because packed locks are not released individually.
     pub fn unlock_keys_since(&mut self, mark: LockMark) {
         self.locks.unlock_keys(mark.0, None);
     }
 
     /// Releases the lock on a row that turned out to be deleted by another transaction. A large transaction may keep it.
     pub fn unlock_missing_row(&mut self, table: &Table, key: &[u8]) {
-        /// A statement may have locked a batch of other rows since.
+        /// How many recent grants to search. The statement may have locked a batch of other rows since.
         const SEARCHED_MAX: usize = 1024;
         if matches!(self.writes.get(table, key), Ok(None)) {
             let from = self.locks.grant_count().saturating_sub(SEARCHED_MAX);

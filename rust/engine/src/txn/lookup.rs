@@ -1,4 +1,5 @@
-//! Reads of the write buffer. They combine its memory with its runs, and obey the frozen view.
+//! Reads of the write buffer. They combine the changes in memory with the spilled runs, and use the frozen view if one
+//! is selected.
 
 use std::borrow::Cow;
 use std::sync::Arc;
@@ -50,7 +51,7 @@ pub(super) fn cursor_from(
     WriteCursor::open(memory.unwrap_or_default(), runs, (tree, range), &|_| true)
 }
 
-/// The changes of one table at one moment.
+/// A snapshot of one table's buffered changes.
 pub(crate) struct TableChanges {
     table: ObjectId,
     memory: Vec<(KeyBuf, Slot)>,

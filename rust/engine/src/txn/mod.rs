@@ -48,7 +48,7 @@ pub(crate) use lookup::TableChanges;
 pub(crate) use runs::WriteCursor;
 pub use writes::OwnChange;
 pub(crate) use writes::{
-    EntryWrites, Row, SharedRows, Write, Writes, Written, check_limits, value_weight, weight,
+    EntryWrites, Row, SharedRows, Write, Writes, WrittenTable, check_limits, value_weight, weight,
 };
 
 /// A transaction's access mode and read point.

@@ -1,4 +1,5 @@
-//! The spilled part of a write buffer, and the cursor that merges it with the part in memory.
+//! The part of a write buffer that has spilled to sorted runs in a temporary file, and the cursor that merges it with
+//! the part in memory.
 //!
 //! A change in memory overrides those in the runs, and one in a newer run overrides those in older runs. Each change is
 //! complete, so a read never combines two of them.
@@ -14,20 +15,21 @@ use crate::spill::{KeyRange, RecordCursor, Run, SpillBlock, SpillSpace, Tiers, d
 use crate::txn::writes::{Row, Slot, Write};
 
 /// The first byte of an encoded [`Slot`].
-const FORGOTTEN: u8 = 0;
+const TOMBSTONE: u8 = 0;
 const DELETE: u8 = 1;
 const UPDATE: u8 = 2;
 const INSERT: u8 = 3;
 const REPLACE: u8 = 4;
 const LONG_ROW: u8 = 5;
 /// The address of a block that holds the encoded slot.
-const ELSEWHERE: u8 = 6;
+const OUT_OF_LINE: u8 = 6;
 
 /// A larger change gets a block of its own, so that merges and the lookups of its neighbors do not read it. That block
 /// stays until the file is closed.
 const RECORD_BYTES_MAX: usize = 64 << 10;
 
-/// The runs of each tree. Savepoints, frozen views and cursors keep earlier versions alive.
+/// The sorted runs of each tree. Savepoints, cursors and snapshots of the write buffer (`txn::frozen`) keep earlier
+/// versions of this set alive.
 #[derive(Clone)]
 pub(super) struct Runs {
     pub space: Arc<SpillSpace>,
@@ -70,7 +72,7 @@ impl Runs {
     pub fn encode(&mut self, slot: &Slot, out: &mut Vec<u8>) -> Result<(), EngineError> {
         out.clear();
         match slot {
-            None => out.push(FORGOTTEN),
+            None => out.push(TOMBSTONE),
             Some(Write::Delete) => out.push(DELETE),
             Some(Write::Update { changes, spill }) => {
                 serialize(&(UPDATE, changes, &spill[..]), out)?
@@ -80,7 +82,7 @@ impl Runs {
                     out.push(if *new { INSERT } else { REPLACE });
                     out.extend_from_slice(bytes);
                 }
-                Row::Spilled { values, spill } => {
+                Row::Overflowing { values, spill } => {
                     serialize(&(LONG_ROW, values, &spill[..], new), out)?
                 }
             },
@@ -91,7 +93,7 @@ impl Runs {
                 none => none.insert(self.space.sibling()?),
             };
             let block = space.append(out)?;
-            *out = vec![ELSEWHERE];
+            *out = vec![OUT_OF_LINE];
             block.encode(out);
         }
         Ok(())
@@ -100,7 +102,7 @@ impl Runs {
     pub fn decode(&self, bytes: &[u8]) -> Result<Slot, EngineError> {
         let (tag, body) = bytes.split_first().ok_or_else(damaged)?;
         Ok(Some(match (*tag, &self.long_values) {
-            (FORGOTTEN, _) => return Ok(None),
+            (TOMBSTONE, _) => return Ok(None),
             (DELETE, _) => Write::Delete,
             (UPDATE, _) => {
                 let (changes, spill): (Vec<(u16, Value)>, Vec<u16>) =
@@ -116,10 +118,10 @@ impl Runs {
                 let (values, spill, new): (Vec<Value>, Vec<u16>, bool) =
                     postcard::from_bytes(body).map_err(|_| damaged())?;
                 let spill = spill.into();
-                let row = Row::Spilled { values, spill };
+                let row = Row::Overflowing { values, spill };
                 Write::Put { row, new }
             }
-            (ELSEWHERE, Some(space)) => {
+            (OUT_OF_LINE, Some(space)) => {
                 return self.decode(&space.read(SpillBlock::decode(body)?)?);
             }
             _ => return Err(damaged()),
@@ -193,8 +195,8 @@ impl WriteCursor {
             return Ok(self.memory.next());
         };
         let precedes_memory = |key: &[u8]| match self.memory.as_slice().first() {
-            Some((own, _)) if self.reverse => key > &own[..],
-            Some((own, _)) => key < &own[..],
+            Some((memory_key, _)) if self.reverse => key > &memory_key[..],
+            Some((memory_key, _)) => key < &memory_key[..],
             None => true,
         };
         let next = match records.peek().filter(|(key, _)| precedes_memory(key)) {

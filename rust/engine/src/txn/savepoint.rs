@@ -7,7 +7,7 @@ use crate::error::EngineError;
 use crate::txn::attached::Attached;
 use crate::txn::deferred::{ConstraintModes, QueuedAction};
 use crate::txn::drafts::Draft;
-use crate::txn::{Txn, Writes, Written};
+use crate::txn::{Txn, Writes, WrittenTable};
 
 /// A savepoint of a transaction.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -24,7 +24,7 @@ pub(crate) struct SavepointState {
     /// The length of [`Txn::rekeyed`].
     moves: usize,
     /// The table definitions to restore on rollback. Saved at the first schema change after the savepoint.
-    pub schema: Option<(Vec<Draft>, FxHashMap<ObjectId, Written>)>,
+    pub schema: Option<(Vec<Draft>, FxHashMap<ObjectId, WrittenTable>)>,
 }
 
 impl SavepointState {

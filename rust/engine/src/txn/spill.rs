@@ -1,8 +1,8 @@
 //! Moves the changes in memory to sorted runs, and brings them back for a rollback to a savepoint.
 //!
-//! A savepoint keeps the runs of its time, which never change, and an undo log of the changes in memory. A spill writes
-//! that log to the file together with those changes. From then on the savepoint costs later writes nothing, and a
-//! rollback to it reads at most one buffer's worth of data.
+//! A savepoint keeps the immutable runs that existed when it was created, and an undo log of the changes in memory. A
+//! spill writes that log to the file together with those changes. From then on the savepoint costs later writes
+//! nothing, and a rollback to it reads at most one buffer's worth of data.
 //!
 //! ```text
 //!   put a, SAVEPOINT s, put b    memory: a b    runs: none      s: no runs; undo b
@@ -90,7 +90,7 @@ impl Writes {
         // Drop this reference first, so that a run that nobody else holds is extended in place.
         self.runs = None;
         self.replace_memory(Rows::new());
-        (self.saved, self.spills_early) = (0, false);
+        (self.undo_bytes, self.spills_early) = (0, false);
         let mut merged = Ok(());
         for (tree, run) in &image.trees {
             let is_index = self.table(*tree).is_some_and(|it| it.index_of.is_some());

@@ -10,7 +10,7 @@ use crate::txn::{Frozen, Txn};
 pub struct SuspendedStatement(Deferred, Option<Frozen>);
 
 impl Txn {
-    /// Sets the running statement aside. The end of an inner statement then checks only that one's writes.
+    /// Suspends the running statement. The checks at the end of a nested statement then cover only its own writes.
     pub fn suspend_statement(&mut self) -> SuspendedStatement {
         let mut outer = Deferred {
             seen: self.deferred.seen,
@@ -21,7 +21,7 @@ impl Txn {
         SuspendedStatement(outer, self.read_frozen(None))
     }
 
-    /// Goes on with a statement that was set aside. Call it once.
+    /// Resumes a suspended statement. Call it once.
     pub fn resume_statement(&mut self, SuspendedStatement(outer, view): &mut SuspendedStatement) {
         self.read_frozen(view.take());
         swap_statements(&mut self.deferred, outer);

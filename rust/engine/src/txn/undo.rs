@@ -1,4 +1,4 @@
-//! Takes back changes of the write buffer, for savepoints and for batches that fail.
+//! Undoes changes to the write buffer, for savepoints and for batches that fail.
 
 use std::sync::Arc;
 
@@ -7,12 +7,13 @@ use rustc_hash::FxHashMap;
 use crate::error::EngineError;
 use crate::txn::runs::Runs;
 use crate::txn::spill::Image;
-use crate::txn::writes::{Rows, Slot, TreeKey, Writes, weight_of};
+use crate::txn::writes::{Rows, Slot, TreeKey, Writes, slot_weight};
 
-/// For each changed key, what the memory had for it before its first change. `None` if it did not have the key.
+/// For each changed key, its in-memory entry before the first change. `None` if it had no entry.
 pub(super) type UndoLog = FxHashMap<TreeKey, Option<Slot>>;
 
-/// The state of the write buffer at one point. Its index in [`Writes::undo_stack`] is its *depth*.
+/// A *mark*: a state of the write buffer that a rollback can restore. Its index in [`Writes::undo_stack`] is its
+/// *depth*.
 pub(super) struct Undo {
     pub runs: Option<Arc<Runs>>,
     pub memory: MemoryState,
@@ -31,7 +32,7 @@ pub(super) enum MemoryState {
 }
 
 fn entry_weight((key, before): (&TreeKey, &Option<Slot>)) -> u64 {
-    weight_of(&key.1, before.as_ref().and_then(Option::as_ref))
+    slot_weight(&key.1, before.as_ref().and_then(Option::as_ref))
 }
 
 impl Writes {
@@ -61,7 +62,7 @@ impl Writes {
     pub(super) fn log_undo(&mut self, tree_key: TreeKey, before: Option<Slot>) {
         if let Some(MemoryState::Log(log)) = self.undo_stack.last_mut().map(|it| &mut it.memory) {
             log.entry(tree_key).or_insert_with_key(|tree_key| {
-                self.saved += entry_weight((tree_key, &before));
+                self.undo_bytes += entry_weight((tree_key, &before));
                 before
             });
         }
@@ -72,7 +73,7 @@ impl Writes {
         for undo in self.undo_stack.split_off(depth) {
             if let MemoryState::Log(log) = undo.memory {
                 for (tree_key, before) in log {
-                    self.saved -= entry_weight((&tree_key, &before));
+                    self.undo_bytes -= entry_weight((&tree_key, &before));
                     self.log_undo(tree_key, before);
                 }
             }
@@ -89,7 +90,7 @@ impl Writes {
                     self.rows.keys().for_each(|key| unreconciled.insert(key));
                 }
                 self.replace_memory(Rows::new());
-                self.saved = 0;
+                self.undo_bytes = 0;
             }
             MemoryState::Log(_) => self.apply_logs(depth),
             MemoryState::Spilled(image) => self.reload(depth, &image.clone())?,
@@ -108,7 +109,7 @@ impl Writes {
         for newest in (depth..self.undo_stack.len()).rev() {
             if let MemoryState::Log(log) = &mut self.undo_stack[newest].memory {
                 let log = std::mem::take(log);
-                self.saved -= log.iter().map(entry_weight).sum::<u64>();
+                self.undo_bytes -= log.iter().map(entry_weight).sum::<u64>();
                 self.apply_log(log);
             }
         }
@@ -130,7 +131,7 @@ impl Writes {
         for log in logs.split_off(&depth).into_values().rev() {
             self.apply_log(log);
         }
-        self.saved = logs.values().flatten().map(entry_weight).sum();
+        self.undo_bytes = logs.values().flatten().map(entry_weight).sum();
         for (depth, undo) in self.undo_stack[..=depth].iter_mut().enumerate().rev() {
             if !matches!(&undo.memory, MemoryState::Spilled(own) if Arc::ptr_eq(own, image)) {
                 break;

@@ -1,4 +1,4 @@
-//! The rows that a transaction has changed since its last repeatable read (`write::repeatable`).
+//! The rows that a transaction has changed since it last read from its REPEATABLE READ snapshot (`write::repeatable`).
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -19,7 +19,7 @@ pub(crate) struct Unreconciled {
 }
 
 impl Unreconciled {
-    /// Returns one of the keys. If only ranges are left, it first lists some of their changes.
+    /// Returns one of the keys. If only ranges are left, it first expands part of a range into individual keys.
     pub fn next(&mut self, writes: &Writes) -> Result<Option<TreeKey>, EngineError> {
         while self.keys.is_empty()
             && let Some(mut range) = self.ranges.first_entry()
@@ -61,7 +61,7 @@ impl Unreconciled {
 }
 
 impl Writes {
-    /// Marks every change, after a rollback that does not know which keys it has restored.
+    /// Marks every buffered change as unreconciled, after a rollback that does not know which keys it has restored.
     pub(super) fn unreconcile_all(&mut self) {
         if self.unreconciled.is_some() {
             let range = |tree: &ObjectId| Some((*tree, self.key_bounds(*tree)?));

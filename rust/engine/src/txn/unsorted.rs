@@ -11,7 +11,7 @@ use std::sync::OnceLock;
 use aurora_page::{KeyBuf, ObjectId};
 
 use crate::spill::sort_prefix;
-use crate::txn::writes::{Rows, Slot, Writes, weight_of};
+use crate::txn::writes::{Rows, Slot, Writes, slot_weight};
 
 /// The changes of one index since the last spill.
 #[derive(Default)]
@@ -61,7 +61,7 @@ impl Writes {
     pub(super) fn end_unsorted(&mut self) {
         while let Some((tree, list)) = self.unsorted.pop_first() {
             for (key, slot) in list.changes {
-                self.bytes -= weight_of(&key, slot.as_ref());
+                self.bytes -= slot_weight(&key, slot.as_ref());
                 self.replace(&(tree, key), Some(slot));
             }
         }

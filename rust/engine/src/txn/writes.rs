@@ -62,7 +62,7 @@ pub(crate) enum Row {
     /// The row, encoded as its leaf stores it.
     Inline(Vec<u8>),
     /// A row whose `spill` columns move to overflow pages at commit.
-    Spilled { values: Vec<Value>, spill: Spill },
+    Overflowing { values: Vec<Value>, spill: Spill },
 }
 
 /// The changes of index entries that follow from one change of a row.
@@ -75,7 +75,7 @@ pub(crate) struct EntryWrites {
 
 /// A table that a transaction changes.
 #[derive(Clone)]
-pub(crate) struct Written {
+pub(crate) struct WrittenTable {
     /// The table's definition at the first change.
     table: Arc<Table>,
     /// The indexes that have buffered entries for all changes. An index created or dropped between two changes is
@@ -83,9 +83,9 @@ pub(crate) struct Written {
     pub(super) maintained_indexes: Vec<ObjectId>,
 }
 
-impl Written {
-    pub(super) fn new(table: &Arc<Table>) -> Written {
-        Written {
+impl WrittenTable {
+    pub(super) fn new(table: &Arc<Table>) -> WrittenTable {
+        WrittenTable {
             table: table.clone(),
             maintained_indexes: table.indexes.iter().map(|index| index.tree.id).collect(),
         }
@@ -170,9 +170,10 @@ pub(crate) struct Writes {
     /// Otherwise a loop of small writes and rollbacks near the threshold would spill and read them each time.
     pub spills_early: bool,
     pub(super) views: Views,
-    /// One mark for each savepoint, and one for the batch that is being written.
+    /// The states that a rollback can restore: one for each savepoint, and one for the start of a multi-row write in
+    /// progress.
     pub(super) undo_stack: Vec<Undo>,
-    pub(super) tables: FxHashMap<ObjectId, Written>,
+    pub(super) tables: FxHashMap<ObjectId, WrittenTable>,
     /// The size of `rows` and `unsorted`.
     pub(super) bytes: u64,
     /// The number of index entries that the commit will remove, but whose removal is not in `rows`. They count toward
@@ -183,7 +184,7 @@ pub(crate) struct Writes {
     /// The number of savepoints ever created.
     pub savepoints: u64,
     /// The bytes of the savepoints' undo data.
-    pub saved: u64,
+    pub undo_bytes: u64,
     /// The latest LSN at the time of the first change.
     pub since: Option<Lsn>,
     /// Tables that are locked for schema changes.
@@ -191,7 +192,8 @@ pub(crate) struct Writes {
     /// The names of the hidden tables in which the transaction's DDL builds new trees. A rollback to a savepoint keeps
     /// them.
     pub scratch: Vec<String>,
-    /// The rows changed since the last repeatable read (`write::repeatable`). `None` if there has been no such read.
+    /// The rows changed since the transaction last read from its REPEATABLE READ snapshot (`write::repeatable`). `None`
+    /// if there has been no such read.
     pub unreconciled: Option<Unreconciled>,
     /// A counter that increases with every change.
     pub(super) edits: u64,
@@ -203,7 +205,7 @@ impl Row {
     pub(crate) fn weight(&self) -> usize {
         match self {
             Row::Inline(bytes) => bytes.len(),
-            Row::Spilled { values, .. } => values.iter().map(value_weight).sum(),
+            Row::Overflowing { values, .. } => values.iter().map(value_weight).sum(),
         }
     }
 }
@@ -243,7 +245,7 @@ pub(crate) fn weight(key: &KeyBuf, write: &Write) -> u64 {
 }
 
 /// The bytes of a slot or of an undo entry.
-pub(super) fn weight_of(key: &KeyBuf, write: Option<&Write>) -> u64 {
+pub(super) fn slot_weight(key: &KeyBuf, write: Option<&Write>) -> u64 {
     (CHANGE_BYTES + key.len() + write.map_or(0, Write::weight)) as u64
 }
 
@@ -281,7 +283,7 @@ impl Writes {
     /// The size of the changes and undo logs in memory.
     #[inline]
     pub fn memory_bytes(&self) -> u64 {
-        self.bytes + self.saved
+        self.bytes + self.undo_bytes
     }
 
     /// The size of the changes in memory and in files.
@@ -316,7 +318,7 @@ impl Writes {
         (self.bytes, self.unbuffered) = (shared.bytes, shared.unbuffered);
         self.tables = tables
             .iter()
-            .map(|table| (table.id, Written::new(table)))
+            .map(|table| (table.id, WrittenTable::new(table)))
             .collect();
     }
 
@@ -345,12 +347,12 @@ impl Writes {
         let (tree, key) = tree_key;
         let before = match slot {
             Some(slot) => {
-                self.bytes += weight_of(key, slot.as_ref());
+                self.bytes += slot_weight(key, slot.as_ref());
                 self.rows.insert((*tree, KeyBuf::from_slice(key)), slot)
             }
             None => self.rows.remove(tree_key),
         };
-        self.bytes -= (before.as_ref()).map_or(0, |slot| weight_of(key, slot.as_ref()));
+        self.bytes -= (before.as_ref()).map_or(0, |slot| slot_weight(key, slot.as_ref()));
         if !self.views.is_empty() {
             for view in self.views.attached() {
                 (view.replaced.entry(tree_key.clone())).or_insert_with(|| before.clone());
@@ -370,7 +372,7 @@ impl Writes {
             if !list.was_read()
                 && let Some(slot) = slot
             {
-                self.bytes += weight_of(&tree_key.1, slot.as_ref());
+                self.bytes += slot_weight(&tree_key.1, slot.as_ref());
                 list.changes.push((tree_key.1, slot));
                 debug_assert!(!self.logs_undo() && self.views.attached().next().is_none());
                 return;
@@ -381,13 +383,13 @@ impl Writes {
         self.log_undo(tree_key, before);
     }
 
-    /// Replaces all changes in memory. The caller takes care of the undo logs.
+    /// Replaces all changes in memory. This records no undo, so the caller must keep `undo_stack` consistent.
     pub(super) fn replace_memory(&mut self, rows: Rows) {
         self.views
             .attached()
             .for_each(|view| view.detach(&self.rows));
         self.bytes = (rows.iter())
-            .map(|((_, key), slot)| weight_of(key, slot.as_ref()))
+            .map(|((_, key), slot)| slot_weight(key, slot.as_ref()))
             .sum();
         self.rows = Shareable::Own(rows);
         self.unsorted.clear();
@@ -405,7 +407,7 @@ impl Writes {
         let tree_key = (table.id, key);
         self.tables
             .entry(table.id)
-            .or_insert_with(|| Written::new(table))
+            .or_insert_with(|| WrittenTable::new(table))
             .note(table);
         if let Some(tree_keys) = self
             .unreconciled
@@ -438,7 +440,9 @@ impl Writes {
         );
         if !self.rows.is_empty() {
             let written = self.tables.entry(table.id);
-            written.or_insert_with(|| Written::new(table)).note(table);
+            written
+                .or_insert_with(|| WrittenTable::new(table))
+                .note(table);
         }
         Ok(())
     }
@@ -458,12 +462,12 @@ impl Writes {
             .iter()
             .map(|(_, key, write)| weight(key, write))
             .sum();
-        let bytes = self.bytes + self.saved + weight(key, write) + more;
+        let bytes = self.bytes + self.undo_bytes + weight(key, write) + more;
         let count = (self.len() + 1 + entries.writes.len() + entries.unbuffered) as u64;
         // The size of the replaced write costs a search, so look it up only near the limit.
         check_limits(bytes, count, limits).or_else(|_| {
             let old = self.rows.get(&(table.id, key.clone()));
-            let replaced = old.map_or(0, |old| weight_of(key, old.as_ref()));
+            let replaced = old.map_or(0, |old| slot_weight(key, old.as_ref()));
             check_limits(bytes - replaced, count - u64::from(old.is_some()), limits)
         })
     }

@@ -218,7 +218,7 @@ impl Change<'_, '_> {
             Row::Inline(bytes) => self
                 .edit
                 .insert_at(self.table, self.key, found, rank, bytes),
-            Row::Spilled { values, spill } => {
+            Row::Overflowing { values, spill } => {
                 let values = self.spilled(values, spill, None)?;
                 let bytes = encode_row(&self.table.schema, &values);
                 self.edit
@@ -240,7 +240,7 @@ impl Change<'_, '_> {
                     source,
                 })?
             }
-            Row::Spilled { values, spill } => {
+            Row::Overflowing { values, spill } => {
                 stored = self.spilled(values, spill, Some((found, rank)))?;
                 stored.iter().map(Value::as_ref).collect()
             }

@@ -176,7 +176,7 @@ impl NewRows {
         let table = &self.table;
         let values: Vec<Value> = values.iter().map(|value| (*value).to_owned()).collect();
         let spill = spill(table, key, &values, self.page_bytes)?;
-        Ok(Row::Spilled { values, spill })
+        Ok(Row::Overflowing { values, spill })
     }
 
     /// Adds a row that is encoded and checked already, with its key.
@@ -223,7 +223,7 @@ impl NewRows {
     ) -> impl Iterator<Item = Result<Vec<Value>, EngineError>> + use<> {
         let (table, page) = (self.table.clone(), self.table.root);
         self.take().into_iter().map(move |new| match new.row {
-            Row::Spilled { values, .. } => Ok(values),
+            Row::Overflowing { values, .. } => Ok(values),
             Row::Inline(bytes) => decode_row(&table.schema, &bytes)
                 .map_err(|source| EngineError::Page(PageError::Row { page, source })),
         })

@@ -34,8 +34,8 @@ pub(super) struct WantedLocks {
 }
 
 impl Txn {
-    /// The mode in which to lock the new keys of so many further rows. `Exclusive` saves a second request if the
-    /// transaction changes the row again, and `Insert` keeps large loads from blocking each other.
+    /// The mode in which to lock the keys of `rows` new rows. `Exclusive` saves a second request if the transaction
+    /// changes the row again, and `Insert` keeps large loads from blocking each other.
     #[inline]
     pub(super) fn insert_mode(&self, rows: usize) -> LockMode {
         const EXCLUSIVE_MAX: usize = 1024;
@@ -64,7 +64,8 @@ impl Txn {
 
 impl<V: Volume> Engine<V> {
     /// Runs a constraint's check on the latest commits, even if the transaction reads an older snapshot. Unless the
-    /// transaction waits for constraints, the check stays at the snapshot, and the commit finds what came later.
+    /// transaction waits for constraints, the check stays at the snapshot, and the commit detects conflicts with later
+    /// commits.
     pub fn check_at_newest<T>(
         &self,
         txn: &mut Txn,
@@ -238,7 +239,8 @@ impl<V: Volume> Engine<V> {
         Ok(all)
     }
 
-    /// Waits for the writers of the rows that have an entry's unique values, because they may give those up.
+    /// Waits for the writers of the rows that have an entry's unique values, because they may delete or change those
+    /// values.
     pub(super) fn await_duplicates(
         &self,
         txn: &mut Txn,
@@ -357,8 +359,8 @@ impl<V: Volume> Engine<V> {
         Ok(parent)
     }
 
-    /// Keeps schema changes away from a table that a foreign key action will read. Returns false if `child` is no
-    /// longer its definition.
+    /// Blocks schema changes to a table that a foreign key action will read. Returns false if `child` is no longer its
+    /// definition.
     pub(super) fn hold_child_table(
         &self,
         txn: &mut Txn,

@@ -387,7 +387,7 @@ pub(crate) fn buffered_row(
     let spill = spill(table, key, &values, page_bytes)?;
     Ok(match spill.is_empty() {
         true => Row::Inline(encode_row(&table.schema, &values)),
-        false => Row::Spilled { values, spill },
+        false => Row::Overflowing { values, spill },
     })
 }
 

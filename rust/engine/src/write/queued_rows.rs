@@ -80,8 +80,8 @@ impl QueuedRows {
 }
 
 impl<V: Volume> Engine<V> {
-    /// Call it after adding a row to `batch` or to `queued`. Once they are too large together, it moves all rows to the
-    /// file of `queued`. It does nothing if temporary files are in memory, so the limits of a batch apply there.
+    /// Moves all rows to the file of `queued` once `batch` and `queued` together are too large. Call it after adding a
+    /// row to either. It does nothing if temporary files are in memory, so the limits of a batch apply there.
     #[inline]
     pub fn spill_rows_if_full(
         &self,

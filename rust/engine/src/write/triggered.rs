@@ -1,4 +1,5 @@
-//! Hands the foreign key actions on a table with triggers to the caller, who makes each change between its triggers.
+//! Hands the foreign key actions on a table with triggers to the caller, which fires the triggers before and after it
+//! makes each change.
 
 use std::sync::Arc;
 
@@ -24,7 +25,8 @@ pub enum ActionStep {
 }
 
 impl<V: Volume> Engine<V> {
-    /// The [`TriggeredAction::target`] of an action that is left to the caller. An applier fires no triggers, because its source has.
+    /// The [`TriggeredAction::target`] of an action that is left to the caller. An applier fires no triggers, because
+    /// they have already fired on the source cluster.
     pub(super) fn triggered_target(
         &self,
         txn: &Txn,

@@ -178,7 +178,7 @@ impl Backups {
         };
         let source: Arc<dyn BackupSource> = self.clone();
         let mut uploads = UploadLoop::new(&source, options);
-        self.rounds.make(|| {
+        self.rounds.run(|| {
             if self.storage.is_closed() {
                 return None;
             }

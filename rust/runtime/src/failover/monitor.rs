@@ -23,7 +23,7 @@ impl Supervisor {
             (detection / CHECKS_PER_DETECTION).clamp(Duration::from_millis(1), CHECK_INTERVAL_MAX);
         let mut detector = Detector::new(signed_micros(detection));
         let (begun, mut last_us) = (Instant::now(), 0);
-        self.control.make(|| {
+        self.control.run(|| {
             if self.storage.is_closed() {
                 return None;
             }

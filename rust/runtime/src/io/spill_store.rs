@@ -23,9 +23,9 @@ impl SpillFile for TempFile {
     fn append(&self, block: &[u8]) -> Result<SpillBlock, EngineError> {
         if self.is_in_memory() && aurora_memory::is_short() {
             return Err(EngineError::TemporaryFile {
-fault: "the cluster is in memory, and memory is short; raise memory_bytes, or set AURORA_TEMP_DIR".to_owned(),
-is_full: true,
-});
+                fault: "the cluster is in memory, and memory is short; raise memory_bytes, or set AURORA_TEMP_DIR".to_owned(),
+                is_full: true,
+            });
         }
         TempFile::append(self, block).map_err(failed)
     }

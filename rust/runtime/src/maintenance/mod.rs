@@ -161,7 +161,7 @@ impl Maintenance {
             is_etcd_down: false,
             lacks_manifest: false,
         };
-        self.storage.background.rounds.make(|| {
+        self.storage.background.rounds.run(|| {
             if self.storage.is_closed() {
                 return None;
             }

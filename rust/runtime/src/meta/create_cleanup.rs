@@ -63,7 +63,7 @@ pub(crate) fn marked(disk: &dyn Disk, dir: &Path) -> io::Result<Option<Vec<Strin
 }
 
 /// Finds a listed directory that another cluster now uses. It holds a manifest, which an unfinished creation never has.
-pub(crate) fn taken(
+pub(crate) fn find_reused_dir(
     disk: &dyn Disk,
     dir: &Path,
     listed_dirs: &[String],

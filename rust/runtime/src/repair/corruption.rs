@@ -41,8 +41,8 @@ impl Repair {
             if limit.is_none() {
                 repair.restart_pass();
             }
-            let passed = self.run_pass(&node, &mut repair, limit.unwrap_or(Duration::MAX));
-            self.storage.note_failure(passed);
+            let result = self.run_pass(&node, &mut repair, limit.unwrap_or(Duration::MAX));
+            self.storage.note_failure(result);
         }
     }
 
@@ -112,10 +112,10 @@ impl Repair {
         } else if obstacle == Obstacle::Peers && is_layer && repair.lacks_source() {
             // No eligible peer can supply the layer. Record in the manifest that this node no longer has all records of
             // the abandoned timelines, so that peers that lack those records become eligible.
-            let known_as = |node: &Node| (node.id(), node.info.incarnation);
-            let (manifest, own) = (self.storage.manifest(), known_as(node));
+            let identity = |node: &Node| (node.id(), node.info.incarnation);
+            let (manifest, own) = (self.storage.manifest(), identity(node));
             let is_less_complete =
-                |peer: &Arc<Node>| !manifest.is_as_complete_as(known_as(peer), own);
+                |peer: &Arc<Node>| !manifest.is_as_complete_as(identity(peer), own);
             if self.storage.peers(node).iter().any(is_less_complete) {
                 self.storage
                     .edit(|manifest| Ok(manifest.with_incomplete_node(own)))?;
@@ -256,9 +256,9 @@ fn fetch_from(
 }
 
 fn checked_blob(store: &NodeStore, blob: BlobId) -> Result<ImmutableFile, StoreError> {
-    let sealed = store.open_blob_file(blob)?;
+    let file = store.open_blob_file(blob)?;
     store.check_blob(blob)?;
-    Ok(sealed)
+    Ok(file)
 }
 
 #[cfg(test)]
@@ -273,8 +273,8 @@ mod tests {
     use crate::util::clock::wall_us;
     use crate::{Cluster, OpenOptions};
 
-    /// Garbage collection must not drop fetched versions because the corrupt layer has a newer image: the repair
-    /// discards that image.
+    /// A newer image in the corrupt layer makes the fetched versions look obsolete. Garbage collection must keep them
+    /// anyway, because the repair discards that image.
     #[test]
     fn fetched_pages_survive_garbage_collection_until_the_repair_ends() {
         let cluster = Cluster::open(OpenOptions::memory()).unwrap();

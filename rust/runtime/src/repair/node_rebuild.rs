@@ -109,18 +109,18 @@ impl Rebuilds {
 
     /// The nodes that have been lost for at least `long`.
     pub(crate) fn lost_for(&self, long: Duration) -> NodeSet {
-        let known = self.0.lock();
-        let long_unavailable = known.iter().filter(|(_, known)| {
-            matches!(known.stage, Stage::Lost) && known.since.elapsed() >= long
+        let states = self.0.lock();
+        let long_unavailable = states.iter().filter(|(_, state)| {
+            matches!(state.stage, Stage::Lost) && state.since.elapsed() >= long
         });
         long_unavailable.map(|(id, _)| *id).collect()
     }
 
     fn nodes_being_filled(&self) -> Vec<NodeId> {
-        let known = self.0.lock();
-        let filling = known
+        let states = self.0.lock();
+        let filling = states
             .iter()
-            .filter(|(_, known)| matches!(known.stage, Stage::Hydration(_)));
+            .filter(|(_, state)| matches!(state.stage, Stage::Hydration(_)));
         filling.map(|(id, _)| *id).collect()
     }
 
@@ -133,10 +133,10 @@ impl Rebuilds {
 }
 
 impl Repair {
-    /// Advances the rebuild of every lost or hydrating node. If `now` is true, the rebuild delay and back-off are
-    /// skipped. The caller holds the maintenance lock, so the timeline cannot change.
-    pub(crate) fn rebuild_lost(&self, now: bool) {
-        self.repair_wals(now);
+    /// Advances the rebuild of every lost or hydrating node. If `skip_delay` is true, the rebuild delay and back-off
+    /// are skipped. The caller holds the maintenance lock, so the timeline cannot change.
+    pub(crate) fn rebuild_lost(&self, skip_delay: bool) {
+        self.repair_wals(skip_delay);
         let lost = self.volume.permanently_lost();
         self.note_losses(lost);
         if self.volume.failure().is_some() {
@@ -144,7 +144,8 @@ impl Repair {
             return;
         }
         if !lost.is_empty() {
-            self.storage.note_failure(self.renew(lost, now));
+            self.storage
+                .note_failure(self.recreate_lost(lost, skip_delay));
         }
         for id in self.rebuilds.nodes_being_filled() {
             self.fill(id);
@@ -158,15 +159,15 @@ impl Repair {
             let node = self.volume.node(id);
             let loss = node.as_ref().and_then(|node| node.loss());
             let since = loss.map_or(now, |loss| loss.at);
-            let mut known = self.rebuilds.0.lock();
-            let before = known.get(&id);
-            if before.is_some_and(|known| matches!(known.stage, Stage::Lost)) {
+            let mut states = self.rebuilds.0.lock();
+            let before = states.get(&id);
+            if before.is_some_and(|state| matches!(state.stage, Stage::Lost)) {
                 continue;
             }
             // A node that is lost again soon after its rebuild backs off.
             let failures = match before {
-                Some(known) if !matches!(known.stage, Stage::Complete(whole) if whole.elapsed() > STABLE_AFTER) => {
-                    known.failures + 1
+                Some(state) if !matches!(state.stage, Stage::Complete(completed_at) if completed_at.elapsed() > STABLE_AFTER) => {
+                    state.failures + 1
                 }
                 _ => 0,
             };
@@ -179,8 +180,8 @@ impl Repair {
             if failures > 0 {
                 rebuild.record_failure(now);
             }
-            known.insert(id, rebuild);
-            drop(known);
+            states.insert(id, rebuild);
+            drop(states);
             let why = loss.map_or("it was missing when the cluster was opened", |loss| {
                 &loss.why
             });
@@ -190,14 +191,14 @@ impl Repair {
     }
 
     /// Recreates the lost nodes whose disks are mounted, once a write quorum of other nodes has every durable record.
-    fn renew(&self, lost: NodeSet, now: bool) -> Result<()> {
+    fn recreate_lost(&self, lost: NodeSet, skip_delay: bool) -> Result<()> {
         let ready: NodeSet = {
-            let (known, at) = (self.rebuilds.0.lock(), Instant::now());
+            let (states, at) = (self.rebuilds.0.lock(), Instant::now());
             let lost_for = self.storage.options.rebuild_after;
             let ready = |id: &NodeId| {
-                known
+                states
                     .get(id)
-                    .is_some_and(|r| now || r.is_ready(at, lost_for))
+                    .is_some_and(|r| skip_delay || r.is_ready(at, lost_for))
             };
             lost.iter().filter(ready).collect()
         };
@@ -227,8 +228,8 @@ impl Repair {
 
     fn rebuild_failed(&self, id: NodeId, error: &Error) {
         let first = {
-            let mut known = self.rebuilds.0.lock();
-            known.get_mut(&id).is_some_and(|rebuild| {
+            let mut states = self.rebuilds.0.lock();
+            states.get_mut(&id).is_some_and(|rebuild| {
                 rebuild.record_failure(Instant::now());
                 rebuild.failures == 1
             })
@@ -333,8 +334,9 @@ impl Repair {
         self.faults.request_resend();
         self.faults.apply_faults();
         let peers = self.storage.live_nodes();
-        let has = |node: &Arc<Node>| node.store.used_bytes() + node.store.unflushed_bytes();
-        let total_bytes = peers.iter().map(has).max().unwrap_or(0);
+        let stored_bytes =
+            |node: &Arc<Node>| node.store.used_bytes() + node.store.unflushed_bytes();
+        let total_bytes = peers.iter().map(stored_bytes).max().unwrap_or(0);
         if let Some(rebuild) = self.rebuilds.0.lock().get_mut(&id) {
             rebuild.stage = Stage::Hydration(Hydration {
                 began: Instant::now(),
@@ -401,15 +403,15 @@ impl Repair {
             .rebuilds
             .with_hydration(id, |f| *f.upto.get_or_insert(vdl))
             .unwrap_or(vdl);
-        let whole = |pg: &PgId| node.has_upto(*pg, self.volume.pgcl(*pg).min(upto));
-        if node.groups().iter().all(whole) {
+        let is_complete = |pg: &PgId| node.has_upto(*pg, self.volume.pgcl(*pg).min(upto));
+        if node.groups().iter().all(is_complete) {
             self.mark_filled(id);
         }
     }
 
     fn mark_filled(&self, id: NodeId) {
-        let mut known = self.rebuilds.0.lock();
-        let Some(rebuild) = known.get_mut(&id) else {
+        let mut states = self.rebuilds.0.lock();
+        let Some(rebuild) = states.get_mut(&id) else {
             return;
         };
         let Stage::Hydration(filling) = &rebuild.stage else {
@@ -422,7 +424,7 @@ impl Repair {
         );
         rebuild.stage = Stage::Complete(Instant::now());
         let took = rebuild.since.elapsed();
-        drop(known);
+        drop(states);
         let (who, detail) = (self.volume.path_of(id), Some(detail));
         self.storage
             .events

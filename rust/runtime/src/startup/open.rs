@@ -265,7 +265,9 @@ pub(crate) fn clear_unfinished(site: &Site) -> Result<()> {
     let io = |source| Error::io(&site.dir, source);
     match create_cleanup::marked(&*site.disk, &site.dir).map_err(io)? {
         Some(dirs) => {
-            if let Some(path) = create_cleanup::taken(&*site.disk, &site.dir, &dirs).map_err(io)? {
+            if let Some(path) =
+                create_cleanup::find_reused_dir(&*site.disk, &site.dir, &dirs).map_err(io)?
+            {
                 return Err(Error::NotACluster {
                     path: site.dir.clone(),
                     expected: "another directory".into(),

@@ -38,7 +38,7 @@ use crate::storage::fault_disk::DiskFaults;
 use crate::storage::fetch::Fetcher;
 use crate::storage::growth::Growth;
 use crate::telemetry::events::Events;
-use crate::util::worker::{Rounds, Work};
+use crate::util::worker::{MaintenanceLock, Rounds};
 use crate::volume::EmbeddedVolume;
 
 /// The interval between two rounds of the maintenance thread.
@@ -76,7 +76,7 @@ pub(crate) struct Storage {
 pub(crate) struct Background {
     pub(crate) rounds: Rounds,
     /// The maintenance lock.
-    pub(crate) work: Work,
+    pub(crate) work: MaintenanceLock,
     /// Asks for a flush even though the WAL is small.
     pub(crate) flush_soon: AtomicBool,
     /// Asks the failure detector's thread for a recovery, which can rebuild nodes although the write quorum is lost.
@@ -182,10 +182,10 @@ impl Storage {
         }
     }
 
-    /// Fails in a distributed cluster. For operations that need local nodes. `fault` is the full error message.
-    pub(crate) fn check_embedded(&self, fault: &'static str) -> Result<()> {
+    /// Fails in a distributed cluster. For operations that need local nodes. `message` is the full error message.
+    pub(crate) fn check_embedded(&self, message: &'static str) -> Result<()> {
         match self.remote {
-            Some(_) => Err(Error::embedded_only("path", fault)),
+            Some(_) => Err(Error::embedded_only("path", message)),
             None => Ok(()),
         }
     }

@@ -15,7 +15,7 @@ pub(crate) struct Rounds {
 
 impl Rounds {
     /// Runs the loop. `round` returns how long to sleep, or `None` to stop.
-    pub(crate) fn make(&self, mut round: impl FnMut() -> Option<Duration>) {
+    pub(crate) fn run(&self, mut round: impl FnMut() -> Option<Duration>) {
         // Use a separate parker. Otherwise a wait for a commit within a round could consume the wake-up for the next
         // round.
         let parker = match planted("the background sleeps where committers do") {
@@ -38,9 +38,9 @@ impl Rounds {
 
 /// The maintenance lock. It serializes background work, and admits no new work once the cluster is closed.
 #[derive(Default)]
-pub(crate) struct Work(Mutex<()>);
+pub(crate) struct MaintenanceLock(Mutex<()>);
 
-impl Work {
+impl MaintenanceLock {
     /// Takes the lock. Returns `None` if the cluster is closed.
     pub(crate) fn begin(&self, is_closed: impl Fn() -> bool) -> Option<MutexGuard<'_, ()>> {
         if planted("closed is asked before the wait for the work") {

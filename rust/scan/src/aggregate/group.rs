@@ -18,7 +18,7 @@ const CODES_MAX: usize = 1 << 14;
 
 /// The approximate memory overhead of a group with an encoded key. A single integer key is not encoded.
 const GROUP_BYTES: usize = 160;
-const NUMBER_BYTES: usize = size_of::<GroupKey>();
+const GROUP_KEY_BYTES: usize = size_of::<GroupKey>();
 
 /// The keys of a group.
 #[derive(Clone, Debug)]
@@ -77,7 +77,7 @@ impl Groups {
 
     /// Returns the approximate memory of the keys and indexes, excluding aggregate states.
     pub(crate) fn bytes(&self) -> usize {
-        self.key_bytes + self.keys.len() * NUMBER_BYTES + self.numbers.bytes()
+        self.key_bytes + self.keys.len() * GROUP_KEY_BYTES + self.numbers.bytes()
     }
 
     /// Finds or creates the group for a key.
@@ -111,18 +111,20 @@ impl Groups {
     /// Sizes the integer index for a merge with `other`.
     pub(crate) fn reserve_for_merge(&mut self, other: &Groups) {
         if let Some((low, high)) = other.numbers.bounds() {
-            let known = self.keys.len() + other.keys.len();
-            self.numbers.expect(low.into(), high.into(), known);
+            let key_count = self.keys.len() + other.keys.len();
+            self.numbers
+                .reserve_range(low.into(), high.into(), key_count);
         }
     }
 
     /// Sizes the integer index for these keys.
     pub(crate) fn reserve_for_integers(&mut self, numbers: impl Iterator<Item = i64>) {
-        let (mut low, mut high, mut known) = (i64::MAX, i64::MIN, self.keys.len());
+        let (mut low, mut high, mut key_count) = (i64::MAX, i64::MIN, self.keys.len());
         for number in numbers {
-            (low, high, known) = (low.min(number), high.max(number), known + 1);
+            (low, high, key_count) = (low.min(number), high.max(number), key_count + 1);
         }
-        self.numbers.expect(low.into(), high.into(), known);
+        self.numbers
+            .reserve_range(low.into(), high.into(), key_count);
     }
 
     /// Finds or creates the group for a single integer, without encoding it.
@@ -185,7 +187,7 @@ impl Groups {
             && values.iter().all(|number| (min..=max).contains(number))
         {
             if let Values::Small { low, high, .. } = vector.values {
-                self.numbers.expect(low, high, self.keys.len());
+                self.numbers.reserve_range(low, high, self.keys.len());
                 if self.numbers.covers(low, high) {
                     return Ok(values
                         .iter()
@@ -196,7 +198,7 @@ impl Groups {
             // Rows arrive in primary key order, so a value often repeats. Reusing the last group saves a hash lookup.
             let mut last = None;
             let of = values.iter().map(|number| match last {
-                Some((known, group)) if known == *number => group,
+                Some((previous, group)) if previous == *number => group,
                 _ => {
                     let group = self.of_number(*number);
                     last = Some((*number, group));
@@ -279,18 +281,18 @@ impl Groups {
                 (1, None) => {
                     let bytes = codes.bytes();
                     for (code, at) in combined.iter_mut().zip(rows.positions) {
-                        let own = bytes.get(usize::from(*at)).copied().unwrap_or(0);
-                        *code = *code * radix as u16 + u16::from(own).min(last);
+                        let column_code = bytes.get(usize::from(*at)).copied().unwrap_or(0);
+                        *code = *code * radix as u16 + u16::from(column_code).min(last);
                     }
                 }
                 _ => {
                     for (code, at) in combined.iter_mut().zip(rows.positions) {
-                        let own = if null(*at) {
+                        let column_code = if null(*at) {
                             last
                         } else {
                             codes.get(usize::from(*at)).min(u128::from(last)) as u16
                         };
-                        *code = *code * radix as u16 + own;
+                        *code = *code * radix as u16 + column_code;
                     }
                 }
             }

@@ -22,7 +22,7 @@ pub(crate) struct IntegerIndex {
 
 impl IntegerIndex {
     /// Grows the array to cover `low..=high`, unless that would make it too sparse. `known` is the number of keys.
-    pub(crate) fn expect(&mut self, low: i128, high: i128, known: usize) {
+    pub(crate) fn reserve_range(&mut self, low: i128, high: i128, known: usize) {
         let own = i128::from(self.low)..i128::from(self.low) + self.table.len() as i128;
         if low > high || self.covers(low, high) {
             return;
@@ -118,7 +118,7 @@ mod tests {
             let (mut numbers, mut model) = (IntegerIndex::default(), FxHashMap::default());
             for (range, number) in steps {
                 if let Some((low, high)) = range {
-                    numbers.expect(low.into(), high.into(), known * model.len());
+                    numbers.reserve_range(low.into(), high.into(), known * model.len());
                 }
                 let next = model.len() as u32;
                 let expected = *model.entry(number).or_insert(next);

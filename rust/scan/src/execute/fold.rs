@@ -155,12 +155,12 @@ impl Partial {
         // because their positions are not in key order.
         let sets_cutoff =
             job.top_n().is_some() && self.cutoff.is_none() && !matches!(page, PageView::Leaf(_));
-        for some in positions.chunks(if sets_cutoff {
+        for batch in positions.chunks(if sets_cutoff {
             CUTOFF_BATCH_ROWS
         } else {
             usize::MAX
         }) {
-            self.fold_rows(&job, &Rows::new(page, &column_map, some), &mut *fetch)?;
+            self.fold_rows(&job, &Rows::new(page, &column_map, batch), &mut *fetch)?;
         }
         self.check_memory(&job)
     }
@@ -219,13 +219,13 @@ impl Partial {
             };
             let bound = &job.plan.inputs[input];
             if let (None, Some(largest)) = (groups, state.is_maximum())
-                && let Some(end) = rows.min_or_max_from_zone_map(bound.root(), largest)
+                && let Some(extreme) = rows.min_or_max_from_zone_map(bound.root(), largest)
             {
-                state.add(&end, bound, None, 1)?;
+                state.add(&extreme, bound, None, 1)?;
                 continue;
             }
-            let is_own = |(typed, _): &(&Typed, Vector)| std::ptr::eq(*typed, bound.root());
-            let index = match known.iter().position(is_own) {
+            let is_same_input = |(typed, _): &(&Typed, Vector)| std::ptr::eq(*typed, bound.root());
+            let index = match known.iter().position(is_same_input) {
                 Some(index) => index,
                 None => {
                     let known_rows = Rows {
@@ -268,18 +268,18 @@ impl Partial {
         }
         let group = self.groups.of(&job.key_types, keys);
         let len = self.groups.len();
-        let own = [group];
-        let own = PageGroups::new(&own, len);
+        let row_group = [group];
+        let row_group = PageGroups::new(&row_group, len);
         for ((input, _), state) in job.states.iter().zip(&mut self.states) {
             state.grow(len);
             let Some(input) = *input else {
-                state.add_rows(Some(&own), 1);
+                state.add_rows(Some(&row_group), 1);
                 continue;
             };
             let bound = &job.plan.inputs[input];
             let vector = Vector::of(bound.kind(), vec![value(bound.root())?]);
 
-            state.add(&vector, bound, Some(&own), 1)?;
+            state.add(&vector, bound, Some(&row_group), 1)?;
         }
         self.check_memory(&job)
     }

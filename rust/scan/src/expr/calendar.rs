@@ -58,8 +58,8 @@ pub enum TimePart {
 }
 
 /// Extracts a time field, such as the hour, from times or timestamps.
-pub(super) fn time_parts(of: &ArrayRef, part: TimePart) -> ArrayRef {
-    let times = times(of);
+pub(super) fn time_parts(array: &ArrayRef, part: TimePart) -> ArrayRef {
+    let times = times(array);
     let times = times.as_primitive::<Time64MicrosecondType>();
     Arc::new(times.unary::<_, Int64Type>(|us| match part {
         TimePart::Hour => us / 3_600_000_000,
@@ -72,7 +72,7 @@ pub(super) fn time_parts(of: &ArrayRef, part: TimePart) -> ArrayRef {
 
 /// Returns a function from days since 1970-01-01 to a date field. It uses a table for one 400-year cycle, built once,
 /// because a lookup is faster than computing the field for each row.
-pub(super) fn part_of_day(part: DatePart) -> impl Fn(i32) -> i64 {
+pub(super) fn date_part_lookup(part: DatePart) -> impl Fn(i32) -> i64 {
     static TABLES: [OnceLock<Vec<i16>>; 8] = [const { OnceLock::new() }; 8];
     let table: &[i16] = TABLES[part as usize]
         .get_or_init(|| (0..CYCLE_DAYS).map(|day| part.of(day) as i16).collect());
@@ -90,39 +90,41 @@ pub(super) fn part_of_day(part: DatePart) -> impl Fn(i32) -> i64 {
 }
 
 /// Converts timestamps to dates. Dates are returned unchanged.
-pub(super) fn dates(of: &ArrayRef) -> ArrayRef {
-    match of.as_primitive_opt::<TimestampMicrosecondType>() {
-        Some(of) => Arc::new(of.unary::<_, Date32Type>(|us| {
+pub(super) fn dates(array: &ArrayRef) -> ArrayRef {
+    match array.as_primitive_opt::<TimestampMicrosecondType>() {
+        Some(array) => Arc::new(array.unary::<_, Date32Type>(|us| {
             infinite_date(us).unwrap_or(us.div_euclid(DAY_US) as i32)
         })),
-        None => of.clone(),
+        None => array.clone(),
     }
 }
 
 /// Converts timestamps to times of day. Times are returned unchanged.
-pub(super) fn times(of: &ArrayRef) -> ArrayRef {
-    match of.as_primitive_opt::<TimestampMicrosecondType>() {
-        Some(of) if of.values().iter().any(|us| is_infinite_timestamp(*us)) => {
-            Arc::new(of.unary_opt::<_, Time64MicrosecondType>(|us| {
+pub(super) fn times(array: &ArrayRef) -> ArrayRef {
+    match array.as_primitive_opt::<TimestampMicrosecondType>() {
+        Some(array) if array.values().iter().any(|us| is_infinite_timestamp(*us)) => {
+            Arc::new(array.unary_opt::<_, Time64MicrosecondType>(|us| {
                 (!is_infinite_timestamp(us)).then_some(us.rem_euclid(DAY_US))
             }))
         }
-        Some(of) => Arc::new(of.unary::<_, Time64MicrosecondType>(|us| us.rem_euclid(DAY_US))),
-        None => of.clone(),
+        Some(array) => {
+            Arc::new(array.unary::<_, Time64MicrosecondType>(|us| us.rem_euclid(DAY_US)))
+        }
+        None => array.clone(),
     }
 }
 
 /// Maps each timestamp to another, or to null.
-pub(super) fn map_timestamps(of: &ArrayRef, map: impl Fn(i64) -> Option<i64>) -> ArrayRef {
-    let of = of.as_primitive::<TimestampMicrosecondType>();
-    Arc::new(of.unary_opt::<_, TimestampMicrosecondType>(map))
+pub(super) fn map_timestamps(array: &ArrayRef, map: impl Fn(i64) -> Option<i64>) -> ArrayRef {
+    let array = array.as_primitive::<TimestampMicrosecondType>();
+    Arc::new(array.unary_opt::<_, TimestampMicrosecondType>(map))
 }
 
 /// Extracts a date field, such as the month, from dates or timestamps.
-pub(super) fn date_parts(of: &ArrayRef, part: DatePart) -> ArrayRef {
-    let dates = dates(of);
+pub(super) fn date_parts(array: &ArrayRef, part: DatePart) -> ArrayRef {
+    let dates = dates(array);
     let dates = dates.as_primitive::<Date32Type>();
-    let part = part_of_day(part);
+    let part = date_part_lookup(part);
     Arc::new(
         match dates.values().iter().any(|day| is_infinite_date(*day)) {
             true => {
@@ -169,13 +171,18 @@ mod tests {
     #[test]
     fn one_cycle_tells_the_parts_of_all_others() {
         use DatePart::{Day, DayOfYear, IsoWeek, IsoYear, Month, Quarter, Weekday, Year};
-        let seams = (-5..5).flat_map(|cycle| cycle * CYCLE_DAYS - 9..cycle * CYCLE_DAYS + 9);
-        let days = Vec::from_iter(aurora_page::DATE_DAYS.step_by(997).chain(seams));
+        let cycle_boundaries =
+            (-5..5).flat_map(|cycle| cycle * CYCLE_DAYS - 9..cycle * CYCLE_DAYS + 9);
+        let days = Vec::from_iter(aurora_page::DATE_DAYS.step_by(997).chain(cycle_boundaries));
         for part in [
             Year, IsoYear, Quarter, Month, IsoWeek, Day, DayOfYear, Weekday,
         ] {
             for day in &days {
-                assert_eq!(part_of_day(part)(*day), part.of(*day), "{part:?} of {day}");
+                assert_eq!(
+                    date_part_lookup(part)(*day),
+                    part.of(*day),
+                    "{part:?} of {day}"
+                );
             }
         }
     }

@@ -2,7 +2,7 @@
 
 use arrow_array::types::Date32Type;
 
-use super::calendar::{DAY_US, DatePart, part_of_day};
+use super::calendar::{DAY_US, DatePart, date_part_lookup};
 
 /// A truncation interval in Polars' notation. For example, `15m` truncates 10:37 to 10:30.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -24,7 +24,7 @@ const MONDAY_US: i64 = 4 * DAY_US;
 /// Returns the first day of the `span`-month interval that contains a day.
 fn floor_months(days: i64, span: i64) -> Option<i32> {
     let day = i32::try_from(days).ok()?;
-    let part = |part| part_of_day(part)(day);
+    let part = |part| date_part_lookup(part)(day);
     let months = (part(DatePart::Year) - 1970) * 12 + part(DatePart::Month) - 1;
     match months.rem_euclid(span) {
         0 => day.checked_sub(part(DatePart::Day) as i32 - 1),

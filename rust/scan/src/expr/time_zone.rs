@@ -14,7 +14,7 @@ use aurora_page::TIMESTAMP_US;
 
 use super::Expr;
 use super::bound::{BoundExpr, Node, Typed};
-use super::calendar::{DAY_US, DatePart, part_of_day};
+use super::calendar::{DAY_US, DatePart, date_part_lookup};
 use super::datum::Kind;
 use super::every::TruncationInterval;
 use super::function::Function;
@@ -130,7 +130,7 @@ impl TimeZone {
 /// transitions.
 fn in_listed_year(instant_us: i64) -> Option<i64> {
     let day = i32::try_from(instant_us.div_euclid(DAY_US)).ok()?;
-    let year = i32::try_from(part_of_day(DatePart::Year)(day)).ok()?;
+    let year = i32::try_from(date_part_lookup(DatePart::Year)(day)).ok()?;
     if year <= LAST_LISTED_YEAR {
         return Some(instant_us);
     }

@@ -30,7 +30,7 @@ struct Batches {
 
 #[derive(Debug, Default)]
 struct Index {
-    seen: Vec<Arc<PgBatch>>,
+    indexed_batches: Vec<Arc<PgBatch>>,
     by_page: FxHashMap<PageId, SmallVec<[(u32, u32); 3]>>,
 }
 
@@ -69,7 +69,7 @@ impl MemLayer {
         let index = &mut *index;
         let new = {
             let batches = self.batches.lock();
-            batches.list[index.seen.len()..].to_vec()
+            batches.list[index.indexed_batches.len()..].to_vec()
         };
         for batch in new {
             for (i, record) in batch.records.iter().enumerate() {
@@ -77,12 +77,13 @@ impl MemLayer {
                     .by_page
                     .entry(record.page)
                     .or_default()
-                    .push((index.seen.len() as u32, i as u32));
+                    .push((index.indexed_batches.len() as u32, i as u32));
             }
-            index.seen.push(batch);
+            index.indexed_batches.push(batch);
         }
         let places = index.by_page.get(&page).into_iter().flatten();
-        let records = places.map(|(batch, i)| &index.seen[*batch as usize].records[*i as usize]);
+        let records =
+            places.map(|(batch, i)| &index.indexed_batches[*batch as usize].records[*i as usize]);
         out.extend(records.filter(|r| r.lsn > after && r.lsn <= upto).cloned());
     }
 
@@ -112,8 +113,8 @@ impl MemLayer {
         // Clone only the newer batches, because concurrent commits wait for this lock.
         let newer: Vec<Arc<PgBatch>> = {
             let batches = self.batches.lock();
-            let ended = batches.list.iter().zip(&batches.ends);
-            let newer = ended.filter(|(_, end)| **end > after);
+            let with_last_lsns = batches.list.iter().zip(&batches.ends);
+            let newer = with_last_lsns.filter(|(_, end)| **end > after);
             newer.map(|(batch, _)| batch.clone()).collect()
         };
         newer

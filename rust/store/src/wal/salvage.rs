@@ -37,7 +37,7 @@ impl WalLayout {
     }
 
     /// Reads each WAL from the start of replay up to its first corruption, and returns the entries of the WAL that
-    /// reaches furthest. Changes no record.
+    /// reaches furthest. Leaves the WALs' contents unchanged, but removes leftover temporary files.
     pub fn readable_entries(&self) -> Vec<LogEntry> {
         let read = |index| {
             let kept = self

@@ -22,7 +22,7 @@ use crate::spill::{RecordCursor, Sorter};
 use crate::storage::edit::Edit;
 use crate::txn::Txn;
 
-/// The most checks in one batch.
+/// The maximum number of checks in one batch.
 const BATCH_CHECKS: usize = 4096;
 
 /// What must hold for some values of a written table.
@@ -35,7 +35,8 @@ enum KeyCheck {
 }
 
 impl KeyCheck {
-    /// The written table's tree that holds the values. The opposite check of another transaction reads it.
+    /// The written table's tree that holds the values. Another transaction reads this tree when it checks the same
+    /// foreign key from the other side.
     fn tree(self, table: &Table) -> &Table {
         match self {
             KeyCheck::HasParent(key) => &table.indexes[table.references[key].index].tree,

@@ -108,7 +108,7 @@ impl EntryChange {
 /// The sorted index changes that are not applied yet.
 pub(super) struct PendingEntries {
     cursor: RecordCursor,
-    /// The changes before the cursor, their size, and the position of their index.
+    /// The changes read from the cursor but not applied yet, their size, and the position of their index.
     window: VecDeque<EntryChange>,
     window_bytes: u64,
     index: usize,

@@ -6,7 +6,7 @@
 //!                    writers   record the transaction's number for each row, if the table has `xmin`
 //!   upload                     the driver stores the private pages in blobs
 //!   checks                     look up the foreign keys
-//!   staging                    log what no reader can reach yet
+//!   staging                    log new extents and overflow pages, which no reader can reach yet
 //!   last MTR                   point each page at its blob, with one small record a page
 //! ```
 //! The tables change only in the last MTR, so the commit is atomic and a failure needs no undo. Until then, claims keep
@@ -42,7 +42,7 @@ use crate::storage::overflow::Chains;
 use crate::txn::{Commit, Txn, Writes};
 use crate::write::commit::{Request, concurrency_of};
 
-/// The most bytes of changes that are read ahead for a batch.
+/// The maximum size of the changes that are read ahead for a batch.
 const WINDOW_BYTES_MAX: u64 = 1 << 20;
 
 /// The state that a spilled commit keeps between its steps. Dropping it ends the claims and frees the temporary space.
@@ -76,10 +76,10 @@ enum Phase {
     Writers(PendingRows, Arc<Table>, i64),
     Upload,
     Checks(PendingChecks),
-    /// With the number of reserved extents that are done.
+    /// Holds the index of the next reserved extent to log.
     Staging(usize),
     LastMtr,
-    /// The pages are useless, and the next step starts again.
+    /// The private pages are no longer valid, so the next step restarts the commit.
     Abandoned,
 }
 

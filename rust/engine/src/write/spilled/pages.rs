@@ -55,7 +55,7 @@ pub(super) struct PrivatePages {
     saved: FxHashMap<PageId, (PageKind, SpillBlock)>,
     /// The extents that a failed batch has reserved.
     spare: Vec<Reservation>,
-    /// The most changes in the next batch.
+    /// The maximum number of changes in the next batch.
     batch_limit: usize,
 }
 
@@ -147,8 +147,8 @@ impl PrivatePages {
                 Ok((batch.done, applied))
             }
             Err(stop) => {
-                // End the next batch before the change that stopped, so that its further stops repeat no other work.
-                // A batch that another MTR has disturbed is halved, so that it fits between two such MTRs.
+                // End the next batch before the change that stopped, so that its further stops repeat no other work. If
+                // another MTR has changed a watched page, halve the batch, so that it fits between two such MTRs.
                 let divisor = if stop == Stop::Yield { 2 } else { 1 };
                 self.batch_limit = (batch.done / divisor).max(1);
                 let new = &deferred.reservations[usize::from(open_extent.is_some())..];

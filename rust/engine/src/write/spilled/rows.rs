@@ -19,7 +19,7 @@ use crate::write::apply::Change;
 /// The changes of a table that are not applied yet.
 pub(super) struct PendingRows {
     cursor: WriteCursor,
-    /// The changes before the cursor, and their size.
+    /// The changes read from the cursor but not applied yet, and their size.
     window: VecDeque<(KeyBuf, Write)>,
     window_bytes: u64,
     chains: Chains,

@@ -10,13 +10,13 @@ use crate::error::EngineError;
 use crate::schema::table::Table;
 use crate::txn::{Txn, Write, Writes, weight};
 
-/// The most changes of one table. They are applied under the commit lock.
+/// The maximum number of changes per table. It is small because they are applied under the commit lock.
 const TABLE_CHANGES_MAX: usize = 64;
 
-/// Copies the changes of those tables, up to `bytes_max` in all.
+/// Copies the changes of the tables that have only a few, up to `bytes_max` in all.
 pub(super) fn pick(txn: &Txn, plan: &Plan, bytes_max: u64) -> Result<Writes, EngineError> {
     let mut writes = Writes::default();
-    // Even a few changes may have too many pages, as when they delete long values.
+    // Even a few changes may touch too many pages, as when they delete long values.
     if txn.has_oversized_commit {
         return Ok(writes);
     }

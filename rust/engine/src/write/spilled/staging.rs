@@ -1,8 +1,8 @@
 //! Keeps the last MTR of a spilled commit to about one record for each leaf.
 //!
-//! As in a large commit (`storage::staging`), what no reader can reach yet is logged ahead: the allocation of new
-//! extents, and the references of their overflow pages. The reference of a new leaf must wait, because a writer checks
-//! for a conflict only if the leaf is newer than its snapshot.
+//! As in a large commit (`storage::staging`), changes that no reader can reach yet are logged in earlier MTRs: the
+//! allocation of new extents, and the references of their overflow pages. The reference of a new leaf must wait,
+//! because a writer checks for a conflict only if the leaf is newer than its snapshot.
 
 use aurora_proto::Volume;
 
@@ -12,7 +12,8 @@ use crate::engine::claims::MtrConcurrency;
 use crate::error::{Attempt, Stop};
 use crate::storage::edit::Edit;
 
-/// The most MTRs of one step. The next step waits until they are durable, so other commits never queue behind more.
+/// The maximum number of MTRs per step. The next step waits until they are durable, so other commits never queue behind
+/// more.
 const STEP_MTRS: usize = 8;
 
 impl<V: Volume> Engine<V> {

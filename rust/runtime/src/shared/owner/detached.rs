@@ -91,7 +91,7 @@ impl DetachedCommits {
         self.has_link_ended.load(Ordering::Acquire)
     }
 
-    /// Keeps a lock request until its transaction's commit has ended, or returns it if there is no such commit. A
+    /// Postpones a lock request until its transaction's commit has ended, or returns it if there is no such commit. A
     /// member that abandons a commit releases its locks, but the running commit still depends on them [16].
     pub fn postpone(&self, request: LockRequest) -> Option<LockRequest> {
         let mut running = self.running.lock();

@@ -84,7 +84,7 @@ impl Backup {
         let vdl = self.volume.vdl();
         self.store.lock().log = vdl;
         self.progress.update(|reached| {
-            (reached.covered, reached.whole) = (vdl, true);
+            (reached.covered, reached.is_contiguous) = (vdl, true);
             reached.history = Some((*self.volume.history()).clone());
             reached.restorable = Some((vdl, 0));
             reached.base_in_progress = base.is_some();
@@ -131,7 +131,7 @@ fn wait_for_backup() {
         let backup = backup.clone();
         thread::spawn(move || {
             let mut base = None;
-            backup.rounds.make(|| {
+            backup.rounds.run(|| {
                 backup.round(&mut base);
                 (!backup.is_closed()).then_some(LONG)
             });

@@ -13,7 +13,7 @@ use aurora_store::{LogDevice, MemDisk, NodeConfig, NodeStore, StoreError};
 use crate::node::Node;
 use crate::sync::atomic::{AtomicBool, Ordering};
 use crate::sync::{Condvar, Mutex, thread};
-use crate::util::worker::{Rounds, Work};
+use crate::util::worker::{MaintenanceLock, Rounds};
 use crate::volume::{EmbeddedVolume, Failure};
 use crate::world::{Commits, LOG, SALT, body, manifest, never, together, volume_on};
 
@@ -140,14 +140,17 @@ struct Asked {
 /// The background does what it is woken for, and nothing is written any more once the cluster is closed.
 fn close_beside_work() {
     let site = Arc::new(Site::new());
-    let (rounds, work) = (Arc::new(Rounds::default()), Arc::new(Work::default()));
+    let (rounds, work) = (
+        Arc::new(Rounds::default()),
+        Arc::new(MaintenanceLock::default()),
+    );
     let (closed, asked) = (Arc::new(AtomicBool::new(false)), Arc::new(Asked::default()));
     let background = {
         let (site, rounds, work) = (site.clone(), rounds.clone(), work.clone());
         let (closed, asked) = (closed.clone(), asked.clone());
         thread::spawn(move || {
             let is_closed = || closed.load(Ordering::Acquire);
-            rounds.make(|| {
+            rounds.run(|| {
                 if is_closed() {
                     return None;
                 }

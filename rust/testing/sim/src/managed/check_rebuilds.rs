@@ -26,15 +26,15 @@ impl Simulation {
     pub(super) fn check_losses(&mut self, writer: Option<InstanceId>) {
         let lost = self.presence().lost;
         let due = writer.map_or(NodeSet::EMPTY, |writer| self.rebuildable(writer, lost));
-        let renewed = &mut self.managed.renewed;
-        renewed.lost.note(lost);
-        renewed.due.note(due);
+        let rebuild_checker = &mut self.managed.rebuild_checker;
+        rebuild_checker.lost.note(lost);
+        rebuild_checker.due.note(due);
         // Allow one tick for becoming due, and one for a concurrent loss of another node.
-        let late = renewed.due.above(REBUILD_TICKS + 2);
+        let late = rebuild_checker.due.above(REBUILD_TICKS + 2);
         if !late.is_empty() {
             self.fail(format!("renewal: nobody rebuilds them, {late}"));
         }
-        for (id, (by, incarnation)) in std::mem::take(&mut self.managed.renewed.hydrating) {
+        for (id, (by, incarnation)) in std::mem::take(&mut self.managed.rebuild_checker.hydrating) {
             let machine = &self.machines[self.home[&id]];
             let is_same =
                 machine.incarnation(id) == Some(incarnation) && !machine.wal_is_misdirected;
@@ -43,8 +43,11 @@ impl Simulation {
             } else if is_same && !self.data_loss_nodes.contains(id) {
                 self.count(Occurrence::RebuiltNodeHydrated);
             } else if is_same {
-                self.check_counted(by, id, None);
-                self.managed.renewed.hydrating.insert(id, (by, incarnation));
+                self.check_not_overcounted(by, id, None);
+                self.managed
+                    .rebuild_checker
+                    .hydrating
+                    .insert(id, (by, incarnation));
             }
         }
     }
@@ -72,10 +75,10 @@ impl Simulation {
 
     /// Checks, just before `ids` are rebuilt, that a recovery that includes these empty nodes would lose nothing [10].
     pub(super) fn check_rebuild(&mut self, writer: InstanceId, ids: NodeSet) {
-        if !ids.is_subset(self.managed.renewed.lost.above(REBUILD_TICKS)) {
+        if !ids.is_subset(self.managed.rebuild_checker.lost.above(REBUILD_TICKS)) {
             return self.fail(format!("renewal: too early, {ids}"));
         }
-        self.managed.renewed.due = Streaks::default();
+        self.managed.rebuild_checker.due = Streaks::default();
         let Some(writing) = self.instances[&writer].written() else {
             return;
         };
@@ -89,14 +92,14 @@ impl Simulation {
             // accurate.
             let is_excused = |id: &NodeId| {
                 self.data_loss_nodes.contains(*id)
-                    && !self.managed.renewed.hydrating.contains_key(id)
+                    && !self.managed.rebuild_checker.hydrating.contains_key(id)
             };
             let has_all = |id: &NodeId| is_excused(id) || self.acked(*id, pg) >= tail;
             let others = members.nodes().difference(ids);
-            let having: NodeSet = others.iter().filter(has_all).collect();
-            if !members.write_quorum().satisfied(having) {
+            let complete: NodeSet = others.iter().filter(has_all).collect();
+            if !members.write_quorum().satisfied(complete) {
                 return self.fail(format!(
-                    "[10] renewal: no quorum of the others, only {having} have {pg} to {tail} without {ids}"
+                    "[10] renewal: no quorum of the others, only {complete} have {pg} to {tail} without {ids}"
                 ));
             }
         }
@@ -106,9 +109,9 @@ impl Simulation {
     pub(super) fn watch_rebuilt(&mut self, writer: InstanceId, info: &NodeInfo) {
         self.count(Occurrence::NodeRebuilt);
         self.count_if_tail(info.id, Occurrence::TailRebuilt);
-        let hydrating = &mut self.managed.renewed.hydrating;
+        let hydrating = &mut self.managed.rebuild_checker.hydrating;
         hydrating.insert(info.id, (writer, info.incarnation));
-        self.check_counted(writer, info.id, None);
+        self.check_not_overcounted(writer, info.id, None);
     }
 
     /// Counts a restart that replayed a WAL shared with an added or rebuilt node.
@@ -122,11 +125,17 @@ impl Simulation {
 
     /// Whether a node was rebuilt online and is still hydrating.
     pub(super) fn is_hydrating(&self, id: NodeId) -> bool {
-        self.data_loss_nodes.contains(id) && self.managed.renewed.hydrating.contains_key(&id)
+        self.data_loss_nodes.contains(id)
+            && self.managed.rebuild_checker.hydrating.contains_key(&id)
     }
 
     /// Checks that the writer counts a node as complete only as far as its current incarnation has acknowledged.
-    pub(crate) fn check_counted(&mut self, writer: InstanceId, id: NodeId, only: Option<PgId>) {
+    pub(crate) fn check_not_overcounted(
+        &mut self,
+        writer: InstanceId,
+        id: NodeId,
+        only: Option<PgId>,
+    ) {
         let Some(writing) = self.instances[&writer].written() else {
             return;
         };

@@ -186,7 +186,7 @@ pub(crate) struct Managed {
     meter: check_repairs::LeakyBucket,
     failures: BTreeMap<(PgId, NodeId), check_repairs::Failure>,
     losses: rebuilds::Losses,
-    renewed: check_rebuilds::RebuildChecker,
+    rebuild_checker: check_rebuilds::RebuildChecker,
 }
 
 impl Managed {
@@ -201,7 +201,7 @@ impl Managed {
             meter: check_repairs::LeakyBucket::default(),
             failures: BTreeMap::new(),
             losses: rebuilds::Losses::default(),
-            renewed: check_rebuilds::RebuildChecker::default(),
+            rebuild_checker: check_rebuilds::RebuildChecker::default(),
         }
     }
 }
@@ -235,7 +235,7 @@ impl Simulation {
                 self.preallocate_segment(writer);
             }
             self.remove_drained();
-            self.rearrange(writer);
+            self.advance_membership(writer);
         }
         self.repair_some(writer);
         self.queue.after(self.config.tick_us(), Event::ControlTick);

@@ -37,7 +37,7 @@ impl Simulation {
             incarnation,
             ..node_info(&self.config, id)
         };
-        if self.advance(with_node(&latest, info)) {
+        if self.write_manifest(with_node(&latest, info)) {
             self.note(format_args!("{id} is added"));
             self.count(Occurrence::NodeAdded);
             self.count_if_tail(id, Occurrence::TailAdded);
@@ -57,7 +57,7 @@ impl Simulation {
         let next = latest
             .with_nodes(latest.nodes.clone())
             .with_draining(draining);
-        if has_spare(&latest, id, draining) && self.advance(next) {
+        if has_spare(&latest, id, draining) && self.write_manifest(next) {
             self.note(format_args!("{draining} drain"));
         }
     }
@@ -69,7 +69,7 @@ impl Simulation {
         let Some(id) = drained.difference(self.hanging()).first() else {
             return;
         };
-        if self.advance(without_node(&latest, id)) {
+        if self.write_manifest(without_node(&latest, id)) {
             self.note(format_args!("{id} is removed"));
             self.count(Occurrence::NodeRemoved);
             self.lose(id);
@@ -78,7 +78,7 @@ impl Simulation {
     }
 
     /// Writes the next manifest on behalf of the writer. Returns false if there is no writer or the CAS fails.
-    pub(super) fn advance(&mut self, next: Manifest) -> bool {
+    pub(super) fn write_manifest(&mut self, next: Manifest) -> bool {
         let writer = self.writer().and_then(|id| self.instances.get_mut(&id));
         let Some(writing) = writer.and_then(Instance::writing) else {
             return false;
@@ -97,7 +97,7 @@ impl Simulation {
     }
 
     /// Prepares the next membership change, unless the previous one is still waiting for its quorums.
-    pub(super) fn rearrange(&mut self, writer: InstanceId) {
+    pub(super) fn advance_membership(&mut self, writer: InstanceId) {
         if self.is_changing_members(writer) {
             return self.ask_all_members(writer);
         }
@@ -116,14 +116,14 @@ impl Simulation {
         let has_all = |pg, id| scls.get(&(pg, id)) >= Some(&writing.writer().pgcl(pg));
         // Count a responsive node as complete in an empty group, even if it has no copy yet. The simulator creates a
         // copy at the group's first message, whereas production creates it with the segment.
-        let is_whole = |pg, id| {
+        let is_complete = |pg, id| {
             has_all(pg, id)
                 || writing.writer().pgcl(pg).is_none() && !nodes.unresponsive.contains(id)
         };
         match next_quorum_change(
             &manifest,
             self.unreachable_for(EXCLUDE_ZONE_TICKS),
-            is_whole,
+            is_complete,
         ) {
             Some(QuorumChange::ExcludeZone { nodes, .. }) if !self.may_exclude_zone(nodes) => {}
             Some(change) => return Some(Change::Zones(change)),

@@ -18,6 +18,7 @@ const POLL_US: u64 = 100_000;
 #[derive(Clone, Copy, Debug)]
 struct Rank {
     tier: u8,
+    /// The rank of the instance class. Within a tier, the highest is promoted.
     class: u8,
 }
 
@@ -135,7 +136,7 @@ impl Monitor {
     /// Chooses the replica to promote, and checks its rank.
     fn successor(&self) -> Result<usize, String> {
         let members = &self.client.session.members;
-        let beating =
+        let responsive =
             || (0..members.count()).filter(|engine_index| !self.missed.contains_key(engine_index));
         let candidate = |engine_index: usize| Candidate {
             name: members.at(engine_index).name.clone(),
@@ -146,10 +147,11 @@ impl Monitor {
             class: self.ranks[engine_index].class,
             applied: members.at(engine_index).readable(),
         };
-        let candidates: Vec<Candidate> = beating().map(candidate).collect();
+        let candidates: Vec<Candidate> = responsive().map(candidate).collect();
         let chosen = choose(&candidates).and_then(|chosen| members.index_of(&chosen.name));
         let chosen = chosen.ok_or("no replica is chosen")?;
-        beating().try_for_each(|other| self.check_rank(self.ranks[chosen], self.ranks[other]))?;
+        responsive()
+            .try_for_each(|other| self.check_rank(self.ranks[chosen], self.ranks[other]))?;
         Ok(chosen)
     }
 

@@ -131,7 +131,7 @@ impl Rebuilder for RebuildDriver<'_> {
         }
         (self
             .sim
-            .advance(self.manifest.with_rebuilt_nodes(nodes))
+            .write_manifest(self.manifest.with_rebuilt_nodes(nodes))
             .then_some(()))
         .ok_or(())
     }

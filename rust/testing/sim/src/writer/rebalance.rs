@@ -183,7 +183,7 @@ impl Simulation {
     fn check_new_members(&mut self, writer: InstanceId, newcomers: &[(PgId, NodeId)]) {
         for &(pg, to) in newcomers {
             self.repeat_old_acks(to, Some(pg));
-            self.check_counted(writer, to, Some(pg));
+            self.check_not_overcounted(writer, to, Some(pg));
         }
     }
 
