@@ -22,12 +22,17 @@
 //! | I/O step | the background data written between two write-backs |
 //! | interrupt | a callback that a blocking call polls; true cancels the call |
 //! | round, leader | one group commit, and the thread that writes it |
+//! | maintenance round, tick | one pass of the maintenance thread's loop |
 //! | `numbered` | the highest assigned LSN |
 //! | device | the WALs of one disk, with the `Host` that holds the protocol state of its nodes |
 //! | home | the cluster's directory, or its device |
 //! | `History`, branch | a timeline, and the switch to a new one |
 //! | `floor` | the GC horizon |
 //! | tail | a log-only node or copy; of a protection group, its newest record |
+//! | copy | one node's replica of a protection group; a *full* copy stores pages as well as log records |
+//! | promise, fence | a node *promises* an epoch to reject writers of earlier epochs, which *fences* those writers |
+//! | hydrate | to fill an empty copy from its peers |
+//! | salvage | an open with `salvage=True`, which accepts that the newest commits may be lost |
 //! | incarnation | a node's generation, which rises with each rebuild |
 //! | unavailable | a node that currently takes no part in commits |
 //! | excluded | a node that does not count towards quorums after a long outage of its zone |
@@ -35,12 +40,17 @@
 //! | layer (of a node) | an immutable file of redo records (a delta layer) or of page images |
 //! | blob | an immutable file of pages from a bulk load or a repack, to which redo records refer |
 //! | repack | storing existing leaves again in a blob, with unchanged rows |
+//! | extent | 64 consecutive pages, the unit in which tables get space; an *extent map* page records their use |
+//! | spilled commit | the commit of a transaction whose changes outgrew memory and moved to a temporary file |
+//! | commit gate | a lock that commits share, and that a session can take to block them |
 //! | view | a read-only handle on the database at one LSN |
 //! | lazy restore | a restore whose cluster is already in use while the backup downloads |
 //! | feature level | the volume's format version; a release refuses a volume whose level it does not know |
 //! | column run | consecutive leaves that a bulk load or a repack stored column by column |
 //! | owner | the process that holds the directory lock or the writer's lease, and serves the other processes |
 //! | member | a process's handle on a shared cluster, with its own engine; the owner's process has one too |
+//! | link (of a member) | a member's long-lived connection to the owner |
+//! | hand-over | a planned change of owner |
 //! | sequencer | the owner's engine, which holds the lock table and assigns the LSNs of all members' commits |
 //! | feed | the sequencer's stream of MTRs and timeline switches, which keeps the members' buffer pools current |
 //! | service | the callback with which the owner runs members' requests, such as DDL and bulk loads |

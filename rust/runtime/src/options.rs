@@ -99,7 +99,7 @@ pub struct OpenOptions {
     pub cache_fits_machine: bool,
     /// The size limit of the local disk cache, which holds pages that repeatedly miss the buffer pool.
     pub disk_cache_bytes: u64,
-    /// Whether leaves that queries had to read whole are rewritten as column runs in the background.
+    /// Whether to repack leaves into column runs in the background after a query had to read all of their columns.
     pub repack: bool,
     /// The scan cache's budget in bytes. With `None`, it borrows the memory that the writer's buffer pool does not use.
     pub scan_cache_bytes: Option<u64>,
@@ -345,7 +345,8 @@ impl OpenOptions {
         }
     }
 
-    /// Sets the threshold to `given`, or else to the value of `AURORA_TRANSACTION_SPILL_BYTES`, if that is set.
+    /// Sets `transaction_spill_bytes` to `given`, or else to the environment variable `AURORA_TRANSACTION_SPILL_BYTES`,
+    /// if that is set.
     pub fn set_transaction_spill_bytes(&mut self, given: Option<u64>) -> Result<()> {
         const VARIABLE: &str = "AURORA_TRANSACTION_SPILL_BYTES";
         self.transaction_spill_bytes = match (given, std::env::var(VARIABLE)) {

@@ -101,8 +101,8 @@ impl Backups {
         let base = self.flush_and_pin_files()?;
         let mut parent = base.manifest;
         if let TimelineRef::Abandoned(past) = timeline_ref {
-            let known = self.timeline.complete_nodes_of(&parent, &timeline_ref);
-            if !(base.files.iter()).all(|(_, node)| known.contains(&node.info().id)) {
+            let complete_nodes = self.timeline.complete_nodes_of(&parent, &timeline_ref);
+            if !(base.files.iter()).all(|(_, node)| complete_nodes.contains(&node.info().id)) {
                 return Err(self
                     .volume
                     .abandoned_timeline_unavailable(&parent.abandoned[past]));

@@ -187,7 +187,7 @@ impl Cluster {
         self.parts().storage.record_feature(key)
     }
 
-    /// Raises the volume's feature level before the writers of a table's rows are first recorded.
+    /// Raises the volume's feature level before a table first records which transaction wrote each row.
     pub fn allow_row_writers(&self) -> Result<()> {
         self.check_writable()?;
         let key = aurora_proto::Manifest::ROW_WRITERS_KEY;

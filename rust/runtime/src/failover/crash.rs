@@ -112,9 +112,9 @@ impl Supervisor {
         };
         if due & KEPT != 0 {
             let (begun, upto) = (Instant::now(), self.volume.last_assigned_lsn());
-            let late = || self.storage.is_closed() || begun.elapsed() > DURABLE_WAIT_MAX;
+            let should_abort = || self.storage.is_closed() || begun.elapsed() > DURABLE_WAIT_MAX;
             // Ignore a failed wait: if the commit does not become durable, the crash discards it.
-            let _ = self.volume.wait(upto, &late);
+            let _ = self.volume.wait(upto, &should_abort);
         }
         // Ignore the result, which `crash_writer` records in the event log.
         let _ = self.crash_writer("during a commit");

@@ -40,7 +40,7 @@ use crate::util::worker::Rounds;
 use crate::volume::EmbeddedVolume;
 
 /// The timeout of the hook that chooses the next writer.
-const CHOOSE_MAX: Duration = Duration::from_millis(100);
+const CHOOSER_TIMEOUT: Duration = Duration::from_millis(100);
 /// How long a planned failover waits for its target to catch up. The old writer keeps running meanwhile.
 const CATCH_UP_MAX: Duration = Duration::from_secs(10);
 
@@ -128,7 +128,10 @@ impl Supervisor {
                 format!("returned {name:?}, which is not a candidate"),
             ),
             Some(None) => {}
-            None => ignored("cluster", format!("did not return within {CHOOSE_MAX:?}")),
+            None => ignored(
+                "cluster",
+                format!("did not return within {CHOOSER_TIMEOUT:?}"),
+            ),
         }
         choose(&candidates).map(|c| c.name.clone())
     }
@@ -212,8 +215,10 @@ impl Supervisor {
         let begun = Instant::now();
         let succession = WriterFailover::begin(old.clone(), target, cause.forced);
         // Stop waiting if an injected crash is pending, because nothing becomes durable before it.
-        let ends = || interrupt() || self.storage.is_closed() || self.volume.is_halted();
-        let durable = self.volume.wait(succession.last_assigned_lsn(), &ends);
+        let should_abort = || interrupt() || self.storage.is_closed() || self.volume.is_halted();
+        let durable = self
+            .volume
+            .wait(succession.last_assigned_lsn(), &should_abort);
         let install = |target, fate| self.install_writer((&old, fate), target, (cause, begun));
         let finished = succession.finish(self, durable, install);
         // If the failover failed, wake the blocked writes, so that they continue on the old writer.
@@ -235,8 +240,8 @@ impl Supervisor {
         interrupt: &dyn Fn() -> bool,
     ) -> Result<()> {
         let died = || !old.is_responsive() || !target.is_responsive();
-        let ends = || interrupt() || self.storage.is_closed() || died();
-        match target.wait_until_visible(self.volume.vdl(), Some(CATCH_UP_MAX), &ends) {
+        let should_abort = || interrupt() || self.storage.is_closed() || died();
+        match target.wait_until_visible(self.volume.vdl(), Some(CATCH_UP_MAX), &should_abort) {
             Err(Error::Interrupted) if died() => check_target(old, target),
             caught_up => caught_up,
         }
@@ -309,7 +314,9 @@ impl Supervisor {
         };
         // Run the failover on a different thread from the interrupt callback. The callback may close the cluster, which
         // needs the `changing` lock that the failover holds.
-        run_interruptible(interrupt, |ends| self.failover(to, cause, ends))
+        run_interruptible(interrupt, |should_abort| {
+            self.failover(to, cause, should_abort)
+        })
     }
 }
 
@@ -365,7 +372,7 @@ fn ask(hook: WriterChooser, candidates: Vec<Candidate>) -> Option<Option<String>
         let _ = answer.send(hook(&candidates));
     };
     spawn_named("aurora-choose", body).ok()?;
-    answered.recv_timeout(CHOOSE_MAX).ok()
+    answered.recv_timeout(CHOOSER_TIMEOUT).ok()
 }
 
 #[cfg(test)]

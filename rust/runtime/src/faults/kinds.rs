@@ -98,7 +98,7 @@ impl Fault {
     }
 
     pub(super) fn text(&self) -> String {
-        let of = self.target().unwrap_or("all");
+        let target = self.target().unwrap_or("all");
         match self {
             Fault::DiskCongestion {
                 least,
@@ -111,13 +111,15 @@ impl Fault {
                     _ => format!("{percent} percent "),
                 };
                 let (least, most) = (least.as_millis(), most.as_millis());
-                format!("{share}disk congestion between {least} and {most} ms at {of}")
+                format!("{share}disk congestion between {least} and {most} ms at {target}")
             }
-            Fault::DiskFailure { percent, .. } => format!("{percent} percent disk failure at {of}"),
+            Fault::DiskFailure { percent, .. } => {
+                format!("{percent} percent disk failure at {target}")
+            }
             Fault::Network { delay, percent, .. } => {
-                format!("{delay:?} of delay and {percent} percent loss at {of}")
+                format!("{delay:?} of delay and {percent} percent loss at {target}")
             }
-            other => format!("{} at {of}", other.name()),
+            other => format!("{} at {target}", other.name()),
         }
     }
 

@@ -225,7 +225,7 @@ impl Instances {
     }
 
     /// The first unused name of the form `instance-N`.
-    fn free_name(&self) -> String {
+    fn unused_name(&self) -> String {
         let all = self.all();
         let name = |n: usize| format!("instance-{n}");
         let free = (1..)
@@ -248,11 +248,11 @@ pub struct ReplicaSpec {
     pub region: Option<String>,
 }
 
-/// Returns the buffer pool size for an instance class, scaled from `usual_bytes`, the size for the default class.
-pub(crate) fn cache_bytes(class: &str, usual_bytes: u64) -> u64 {
+/// Returns the buffer pool size for an instance class, scaled from the size for the default class.
+pub(crate) fn cache_bytes(class: &str, default_class_bytes: u64) -> u64 {
     const QUARTERS: [u64; CLASSES.len()] = [1, 2, 4, 8, 16, 32, 64, 96, 128, 192];
     let rank = usize::from(class_rank(class).unwrap_or(0));
-    usual_bytes.saturating_mul(QUARTERS[rank]) / 4
+    default_class_bytes.saturating_mul(QUARTERS[rank]) / 4
 }
 
 /// The error for a name that no instance has.
@@ -291,7 +291,7 @@ impl Instances {
             let expected = format!("at most {REPLICAS_MAX} replicas of one volume");
             return Err(Error::invalid("replicas", expected, count + 1));
         }
-        let name = spec.name.unwrap_or_else(|| self.free_name());
+        let name = spec.name.unwrap_or_else(|| self.unused_name());
         if name.is_empty() || name.len() > 63 {
             return Err(Error::invalid("name", "1 to 63 bytes", name.len()));
         }
@@ -486,12 +486,12 @@ impl Instances {
         interrupt: &dyn Fn() -> bool,
     ) -> Result<()> {
         let begun = Instant::now();
-        let late = || begun.elapsed() > WRITER_WAIT;
+        let is_overdue = || begun.elapsed() > WRITER_WAIT;
         let has_writer = || self.writer().is_writer();
-        let ends = || self.storage.is_closed() || late() || interrupt();
-        match self.wait_until(&has_writer, &ends) {
+        let should_abort = || self.storage.is_closed() || is_overdue() || interrupt();
+        match self.wait_until(&has_writer, &should_abort) {
             Err(_) if self.storage.is_closed() => Err(Error::Closed),
-            Err(_) if late() => Err(error.into()),
+            Err(_) if is_overdue() => Err(error.into()),
             waited => waited,
         }
     }

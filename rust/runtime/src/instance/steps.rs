@@ -111,7 +111,7 @@ impl Instances {
             }
             Stop::WaitCommit => wait_for_large_commit(instance, interrupt),
             Stop::WaitSpilledCommit(id) => {
-                // A commit on a crashed or demoted writer holds up nobody.
+                // Stop waiting if the writer has crashed or been demoted, because its commit then blocks no other.
                 while instance.is_writer() && instance.is_committing(id) {
                     check_interrupt(interrupt)?;
                     std::thread::sleep(PRESSURE_WAIT);

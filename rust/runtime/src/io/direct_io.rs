@@ -29,8 +29,8 @@ pub(crate) struct Direct {
 
 /// Whether a write is aligned, and small enough to gain from direct I/O.
 pub(crate) fn is_direct(bytes: &[u8], offset: u64) -> bool {
-    let whole = bytes.len().is_multiple_of(ALIGN) && offset.is_multiple_of(ALIGN as u64);
-    whole && (1..=BYTES_MAX).contains(&bytes.len())
+    let is_aligned = bytes.len().is_multiple_of(ALIGN) && offset.is_multiple_of(ALIGN as u64);
+    is_aligned && (1..=BYTES_MAX).contains(&bytes.len())
 }
 
 /// Returns a slice of `len` bytes in `buffer` that is aligned for direct I/O. Grows the buffer if necessary.

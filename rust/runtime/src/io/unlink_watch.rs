@@ -17,9 +17,9 @@ use crate::sync::Mutex;
 pub(crate) struct UnlinkWatch(Mutex<Option<OwnedFd>>);
 
 impl UnlinkWatch {
-    /// Starts watching the files. `present` runs once the watch is active, to rule out an earlier removal, and checks
-    /// block until it returns. If the watch cannot be set up (no inotify, too many watches, a missing file), every
-    /// check reports a possible removal.
+    /// Starts watching the files. `present` runs once the watch is active, to rule out an earlier removal. Calls of
+    /// [`Self::none_removed`] block until it returns. If the watch cannot be set up (no inotify, too many watches, a
+    /// missing file), every such call reports a possible removal.
     pub(crate) fn watch(
         &self,
         files: impl Iterator<Item = PathBuf>,

@@ -156,7 +156,7 @@ impl BulkLoad {
         input_index: Option<u64>,
         interrupt: &dyn Fn() -> bool,
     ) -> Result<()> {
-        self.step_of_row(input_index, interrupt, |engine, load| {
+        self.run_row_step(input_index, interrupt, |engine, load| {
             engine.load_push(load, row, wall_us())
         })?;
         if let (Some(index_builder), Some(load)) = (&mut self.index_builder, &self.load) {
@@ -176,7 +176,7 @@ impl BulkLoad {
     ) -> Result<()> {
         let load = self.load.as_mut().filter(|_| self.first_bad.is_empty());
         if !load.is_some_and(|load| load.push_within_leaf(key, row)) {
-            self.step_of_row(input_index, interrupt, |engine, load| {
+            self.run_row_step(input_index, interrupt, |engine, load| {
                 engine.load_push_encoded(load, key, row, wall_us())
             })?;
             self.submit_parts(interrupt)?;
@@ -313,7 +313,7 @@ impl BulkLoad {
     }
 
     /// Runs an engine step for one row, and records the row if it is invalid.
-    fn step_of_row(
+    fn run_row_step(
         &mut self,
         input_index: Option<u64>,
         interrupt: &dyn Fn() -> bool,

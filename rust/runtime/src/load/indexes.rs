@@ -28,7 +28,7 @@ const EXISTING_ROW: u64 = u64::MAX;
 const NOT_UNIQUE: u16 = u16::MAX;
 /// The size of the header before each entry in a sorter: the length of the key prefix that must be unique (u16), then
 /// the row's input position (u64).
-const HEAD_BYTES: usize = 10;
+const HEADER_BYTES: usize = 10;
 
 /// The index entries and parent keys of the rows so far.
 pub(crate) struct IndexBuilder {
@@ -172,7 +172,7 @@ fn pack(into: &mut Vec<u8>, entry: &LoadEntry, input_index: Option<u64>) {
 /// Reverses [`pack`]: returns the length of the unique prefix, the input position and the entry.
 fn unpack(row: &[u8]) -> Option<(Option<usize>, u64, &[u8])> {
     let (unique, rest) = row.split_first_chunk::<2>()?;
-    let (input_index, entry) = rest.split_first_chunk::<{ HEAD_BYTES - 2 }>()?;
+    let (input_index, entry) = rest.split_first_chunk::<{ HEADER_BYTES - 2 }>()?;
     let unique = u16::from_le_bytes(*unique);
     let unique = (unique != NOT_UNIQUE).then_some(usize::from(unique));
     Some((unique, u64::from_le_bytes(*input_index), entry))

@@ -43,10 +43,10 @@ const SAMPLE_BYTES: u64 = 8 << 20;
 /// The minimum sort memory, even when memory is short.
 const SORT_BYTES_MIN: usize = 4 << 20;
 /// A load of at most this many rows and bytes into a non-empty table runs as one transaction.
-const FEW_ROWS: u64 = 100_000;
-const FEW_BYTES: u64 = 32 << 20;
+const SMALL_LOAD_ROWS_MAX: u64 = 100_000;
+const SMALL_LOAD_BYTES_MAX: u64 = 32 << 20;
 /// The maximum number of rows plus index entries in a load that runs as one transaction.
-const FEW_CHANGES: u64 = 500_000;
+const SMALL_LOAD_CHANGES_MAX: u64 = 500_000;
 /// The maximum number of attempts for a load that conflicts with concurrent transactions.
 const TRIES: usize = 5;
 /// The number of rows between two progress reports.
@@ -307,11 +307,13 @@ impl Ingest {
         on_progress: ProgressCallback<'_>,
         interrupt: &dyn Fn() -> bool,
     ) -> Result<Commit> {
-        let mut few =
-            sorter.is_in_memory() && sorter.rows() <= FEW_ROWS && sorter.bytes() <= FEW_BYTES;
+        let mut is_small = sorter.is_in_memory()
+            && sorter.rows() <= SMALL_LOAD_ROWS_MAX
+            && sorter.bytes() <= SMALL_LOAD_BYTES_MAX;
         let mut tries = TRIES;
         loop {
-            // The one switch from a transaction to a bulk load may follow the last try.
+            // Saturate, because the loop can run once more after the last attempt: a transaction that proves too large
+            // is always retried as a bulk load.
             tries = tries.saturating_sub(1);
             self.counts = Counts::default();
             let table = self.table.clone();
@@ -321,12 +323,12 @@ impl Ingest {
             let head = self
                 .cluster
                 .run(interrupt, |engine| engine.latest_definition(&table))?;
-            few &= sorter.rows() * (1 + head.indexes.len() as u64) <= FEW_CHANGES;
+            is_small &= sorter.rows() * (1 + head.indexes.len() as u64) <= SMALL_LOAD_CHANGES_MAX;
             let on_conflict = self.options.on_conflict;
             let may_replace = !empty && on_conflict != OnConflict::Error;
             let by_transaction =
                 |engine: &Engine<InstanceVolume>| engine.loads_by_transaction(&head, may_replace);
-            let written = if (empty || !few) && !self.cluster.run(interrupt, by_transaction)? {
+            let written = if (empty || !is_small) && !self.cluster.run(interrupt, by_transaction)? {
                 let rows = Unique::new(&mut sorter, on_conflict, &table)?;
                 match empty {
                     true => self.build(rows, on_progress, interrupt),
@@ -336,7 +338,9 @@ impl Ingest {
                 self.transact(&mut sorter, interrupt)
             };
             match written {
-                Err(Error::Engine(EngineError::TransactionTooLarge { .. })) if few => few = false,
+                Err(Error::Engine(EngineError::TransactionTooLarge { .. })) if is_small => {
+                    is_small = false
+                }
                 Err(Error::Engine(error)) if tries > 0 && is_retryable(&error) => {}
                 written => return written,
             }

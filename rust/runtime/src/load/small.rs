@@ -31,7 +31,8 @@ impl Ingest {
             Err(error) => Some(error),
         };
         if let Some(error) = refused {
-            self.find_bad(sorter, &mut txn, interrupt)?.check()?;
+            self.find_first_invalid_row(sorter, &mut txn, interrupt)?
+                .check()?;
             return Err(error.into());
         }
         let commit = cluster.run(interrupt, |engine| engine.commit(&mut txn, wall_us(), None))?;
@@ -102,15 +103,15 @@ impl Ingest {
     }
 
     /// Finds the first row with a violation that no later row can resolve.
-    fn find_bad(
+    fn find_first_invalid_row(
         &mut self,
         sorter: &mut Sorter,
         txn: &mut Txn,
         interrupt: &dyn Fn() -> bool,
     ) -> Result<FirstBadRow> {
         let (rows, mut first_bad) = self.rows_to_write(sorter, txn, interrupt)?;
-        let shown = |row: &SortedRow| self.table.show_key(&row.key);
-        let keys: FxHashSet<String> = rows.iter().map(shown).collect();
+        let format_key = |row: &SortedRow| self.table.show_key(&row.key);
+        let keys: FxHashSet<String> = rows.iter().map(format_key).collect();
         let may_be_resolved = |error: &EngineError| match error {
             EngineError::ParentMissing {
                 table, parent, key, ..
@@ -120,7 +121,7 @@ impl Ingest {
             _ => false,
         };
         let broken = |row: &SortedRow, error| EngineError::RowViolation {
-            key: shown(row),
+            key: format_key(row),
             source: Box::new(error),
         };
         let (start, mut prefix) = (txn.savepoint(None)?, &rows[..]);

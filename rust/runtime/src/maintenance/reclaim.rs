@@ -61,9 +61,10 @@ impl Maintenance {
         deadline: Instant,
         interrupt: &dyn Fn() -> bool,
     ) -> Result<bool> {
-        let ends = || self.must_postpone_upkeep() || interrupt();
+        let should_abort = || self.must_postpone_upkeep() || interrupt();
         repeat_until(deadline, || {
-            self.instances.run(&ends, |engine| engine.sweep(wall_us()))
+            self.instances
+                .run(&should_abort, |engine| engine.sweep(wall_us()))
         })
     }
 
@@ -72,20 +73,22 @@ impl Maintenance {
     /// A session's locks show that it is alive. After a change of owner, this therefore does not run until the member
     /// processes have had time to reacquire their locks.
     pub(super) fn sweep_temporary_until(&self, deadline: Instant) -> Result<bool> {
-        let ends = || self.must_postpone_upkeep();
+        let should_abort = || self.must_postpone_upkeep();
         repeat_until(deadline, || {
             self.instances
-                .run(&ends, |engine| engine.sweep_temporary(wall_us()))
+                .run(&should_abort, |engine| engine.sweep_temporary(wall_us()))
         })
     }
 
     /// Deletes entries of the change log that are older than its retention. Returns whether more may be left.
     pub(super) fn purge_changes_until(&self, deadline: Instant) -> Result<bool> {
         let before = aurora_engine::PurgeBefore::RetentionAt(retention_clock_us());
-        let ends = || self.must_not_commit();
+        let should_abort = || self.must_not_commit();
         repeat_until(deadline, || {
             self.instances
-                .run(&ends, |engine| engine.purge_changes(before, wall_us()))
+                .run(&should_abort, |engine| {
+                    engine.purge_changes(before, wall_us())
+                })
                 .map(|commit| commit.is_some())
         })
     }

@@ -395,14 +395,14 @@ impl DirMetaStore {
     /// Removes a failed version from a replica. Returns whether the removal is durable.
     fn roll_back(&self, replica: &Path, version: u64) -> bool {
         let target = replica.join(name_of(version));
-        let taken = || {
+        let remove_version = || {
             match self.disk.remove_file(&target) {
                 Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
                 _ => {}
             }
             self.disk.sync_dir(replica)
         };
-        (0..ROLLBACK_TRIES).any(|_| taken().is_ok())
+        (0..ROLLBACK_TRIES).any(|_| remove_version().is_ok())
     }
 
     /// Removes all but the newest versions. A failed removal is retried at the next change.

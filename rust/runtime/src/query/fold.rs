@@ -74,8 +74,8 @@ impl ExtentEvaluator<'_> {
         }
         if skipped.is_none() {
             self.cache.extract_columns(extent_index, extent, self.job);
-            let is_own = |run: &&Arc<CachedRun>| run.table == self.table;
-            for run in extent.runs().iter().filter(is_own) {
+            let belongs_to_table = |run: &&Arc<CachedRun>| run.table == self.table;
+            for run in extent.runs().iter().filter(belongs_to_table) {
                 self.pause()?;
                 bytes += run.bytes as u64;
                 match run.serving(self.job) {
@@ -99,7 +99,7 @@ impl ExtentEvaluator<'_> {
         long: OverflowFetcher<'_>,
     ) -> Result<(), QueryError> {
         for (at, leaf) in leaves.iter().enumerate() {
-            self.look_ahead(&leaves[at + 1..]);
+            self.prefetch(&leaves[at + 1..]);
             match &**leaf {
                 ScanPage::Sealed { leaf, .. } => partial.fold_sealed(leaf, &mut *long)?,
                 ScanPage::Patched(leaf) => {
@@ -115,7 +115,7 @@ impl ExtentEvaluator<'_> {
     }
 
     /// Prefetches the next pages into the CPU cache.
-    fn look_ahead(&self, next: &[Arc<ScanPage>]) {
+    fn prefetch(&self, next: &[Arc<ScanPage>]) {
         if let Some(leaf) = next.get(3) {
             prefetch_value(&**leaf);
         }

@@ -46,7 +46,7 @@ pub(crate) struct ServerRows {
     job: Bytes,
     turn: AtomicUsize,
     prefers_pages: AtomicBool,
-    seen: Mutex<NodeStats>,
+    node_stats: Mutex<NodeStats>,
 }
 
 #[derive(Default)]
@@ -66,13 +66,13 @@ impl ServerRows {
             job: Bytes(encode_job(job)?),
             turn: AtomicUsize::new(0),
             prefers_pages: AtomicBool::new(false),
-            seen: Mutex::default(),
+            node_stats: Mutex::default(),
         })
     }
 
     pub(crate) fn by_node(&self) -> Vec<NodeReport> {
-        let seen = self.seen.lock();
-        NodeReport::of_all(seen.nodes.iter().map(|(node, done)| (&**node, *done)))
+        let node_stats = self.node_stats.lock();
+        NodeReport::of_all(node_stats.nodes.iter().map(|(node, done)| (&**node, *done)))
     }
 
     /// Asks a storage server to build the batches of a part. Returns `None` if the caller must build them itself.
@@ -106,8 +106,8 @@ impl ServerRows {
         let Some(batches) = batches.collect() else {
             return Ok(None);
         };
-        let mut seen = self.seen.lock();
-        let (pages, took_us) = seen.nodes.entry(node).or_default();
+        let mut node_stats = self.node_stats.lock();
+        let (pages, took_us) = node_stats.nodes.entry(node).or_default();
         (*pages, *took_us) = (
             *pages + rows.counters.pages,
             *took_us + micros(begun.elapsed()),
@@ -156,22 +156,22 @@ impl ServerRows {
         });
         let (work, members) = (work.encode()?, servers.client.members());
         let has_all = |node| holders.iter().all(|copies| copies.contains(node));
-        let able = (members.iter()).filter(|it| has_all(it.id()) && it.is_up(Lane::Bulk));
-        let mut routes: Vec<_> = able.collect();
+        let eligible = (members.iter()).filter(|it| has_all(it.id()) && it.is_up(Lane::Bulk));
+        let mut routes: Vec<_> = eligible.collect();
         let turn = self.turn.fetch_add(1, Ordering::Relaxed) % routes.len().max(1);
         routes.rotate_left(turn);
         let (mut exchange, leaves) = (servers.client.exchange(), part.leaves.len() as u32);
         let (mut awaited, mut sent) = (Vec::<&Route>::new(), Instant::now());
         while !is_cancelled() {
             awaited.retain(|it| it.is_up(Lane::Bulk));
-            let mut seen = self.seen.lock();
-            let expected = seen.slowest.map(|it| it * leaves);
+            let mut node_stats = self.node_stats.lock();
+            let expected = node_stats.slowest.map(|it| it * leaves);
             if awaited.is_empty() || sent.elapsed() >= late_after(expected) {
                 let late = awaited.iter().map(|it| it.id()).collect();
-                seen.slow = seen.slow.union(servers.slow).union(late);
+                node_stats.slow = node_stats.slow.union(servers.slow).union(late);
                 let nodes = routes.iter().map(|it| it.id());
                 let waited = (!awaited.is_empty()).then(|| sent.elapsed());
-                match next_copy(nodes, seen.slow, waited, expected) {
+                match next_copy(nodes, node_stats.slow, waited, expected) {
                     NextCopy::At(at) => {
                         let route = routes.remove(at);
                         sent = Instant::now();
@@ -182,16 +182,16 @@ impl ServerRows {
                     NextCopy::NoneLeft => return Ok(None),
                 }
             }
-            drop(seen);
+            drop(node_stats);
             let Some(((from, since), called)) = exchange.next(POLL_INTERVAL) else {
                 continue;
             };
             awaited.retain(|it| it.identity != from.identity);
             match result_of::<RowsResult>(&called) {
                 Some(Ok(rows)) => {
-                    let mut seen = self.seen.lock();
-                    seen.slow.remove(from.id());
-                    seen.slowest = seen.slowest.max(Some(since.elapsed() / leaves));
+                    let mut node_stats = self.node_stats.lock();
+                    node_stats.slow.remove(from.id());
+                    node_stats.slowest = node_stats.slowest.max(Some(since.elapsed() / leaves));
                     return Ok(Some((rows, from.endpoint.address.clone())));
                 }
                 Some(Err(_)) => {

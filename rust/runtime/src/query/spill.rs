@@ -60,7 +60,7 @@ pub fn spill_share(job: &Job, partials: usize) -> usize {
 }
 
 impl Scanned {
-    /// Joins the part of a result that is still in memory with what has been spilled.
+    /// Combines `rest`, the part of a result that is still in memory, with the spilled part, if any.
     pub(crate) fn of(mut rest: Partial, spill: Option<Spill>) -> Result<Scanned> {
         match spill {
             Some(mut spill) => spill.take(&mut rest).and_then(|()| spill.finish()),

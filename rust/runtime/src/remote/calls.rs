@@ -75,9 +75,10 @@ impl Remote {
             pages: pages.to_vec(),
             point,
         };
-        let own = |Scanned(id, page)| Ok((id, Arc::into_inner(page?).ok_or(NoPage::NotReady)?));
+        let into_owned =
+            |Scanned(id, page)| Ok((id, Arc::into_inner(page?).ok_or(NoPage::NotReady)?));
         let take = |answer| match answer {
-            ToInstance::Scanned { pages, .. } => pages.into_iter().map(own).collect(),
+            ToInstance::Scanned { pages, .. } => pages.into_iter().map(into_owned).collect(),
             _ => Err(NoPage::NotReady),
         };
         let found = self.read(volume, (*first, at), Lane::Bulk, request, take);
@@ -148,7 +149,7 @@ impl Remote {
         query: CommitQuery,
         history: &History,
     ) -> Result<Option<CommitPoint>> {
-        let ((read, call), informed) = (
+        let ((read, call), timeline_holders) = (
             self.client.calls.begin_read(),
             self.nodes_with_timeline(history),
         );
@@ -156,7 +157,7 @@ impl Remote {
         while !search.is_done() {
             let (request, nodes) = search.request(&volume.writer.lock(), read);
             let nodes = nodes
-                .intersection(informed)
+                .intersection(timeline_holders)
                 .difference(volume.lost().union(volume.tails()));
             call.check(volume, !nodes.is_empty(), || {
                 volume.unreadable(volume.vdl())

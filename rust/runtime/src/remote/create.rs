@@ -98,10 +98,10 @@ impl Remote {
             })?;
             self.work_on_nodes::<()>(&nodes, &Work::Adopt(seed))?;
         }
-        let mut whole = manifest.with_nodes(manifest.nodes.clone());
-        whole.config.remove(CREATING_KEY);
-        store.cas(manifest.version, &whole)?;
-        Ok(whole)
+        let mut finished = manifest.with_nodes(manifest.nodes.clone());
+        finished.config.remove(CREATING_KEY);
+        store.cas(manifest.version, &finished)?;
+        Ok(finished)
     }
 
     /// Waits for two spare servers in each of three zones, and returns them.

@@ -262,10 +262,11 @@ impl Remote {
         let (mut replace, mut chosen) = (Vec::new(), Vec::new());
         // First rebuild the nodes whose own servers respond but have lost their data. An unresponsive node may come
         // back, so replace it only if it is still needed after that.
-        for is_own in [true, false] {
+        for same_address_only in [true, false] {
             for info in &manifest.nodes {
                 let fits = |it: &Spare| {
-                    it.report.zone == info.az && (!is_own || it.endpoint.address == info.path)
+                    it.report.zone == info.az
+                        && (!same_address_only || it.endpoint.address == info.path)
                 };
                 let needs_it = |pg: &Membership| {
                     let would_help = !pg.excluded_nodes().contains(info.id)

@@ -56,20 +56,20 @@ impl Remote {
             lacking.contains(route.id()) && free.is_some_and(|free| !blob.fits_in(free))
         };
         let members = self.client.members();
-        let mut able = volume
+        let mut writable_nodes = volume
             .members_of(blob.pg)
             .difference(volume.unavailable_nodes());
         let full: Vec<&Route> = members.iter().filter(is_full).collect();
         // Check whether a quorum would exist if the full nodes had space. Include unavailable ones, since the full disk
         // may be the cause.
-        let with_free_space = able.union(full.iter().map(|it| it.id()).collect());
+        let with_free_space = writable_nodes.union(full.iter().map(|it| it.id()).collect());
         if !volume.is_write_quorum(blob.pg, with_free_space) {
             // The quorum is missing for another reason, so do not report a full disk.
             return Ok(());
         }
         for route in full {
-            able.remove(route.id());
-            if !volume.is_write_quorum(blob.pg, able) {
+            writable_nodes.remove(route.id());
+            if !volume.is_write_quorum(blob.pg, writable_nodes) {
                 return Err(Error::DiskFull {
                     path: route.endpoint.address.clone().into(),
                     shortage: Shortage::Space,

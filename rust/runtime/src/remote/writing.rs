@@ -91,8 +91,8 @@ impl Remote {
     pub(crate) fn attach(&self, volume: &Arc<EmbeddedVolume>, manifest: Manifest) -> Result<()> {
         self.volume.get_or_init(|| Arc::downgrade(volume));
         let (mut roster, mut sends) = (Roster::new(manifest), Vec::new());
-        // Send the epoch to every node. One that holds no copies now needs it too, or it would never delete the data of
-        // its former copies.
+        // Send the epoch to every node. Even a node that currently holds no copies needs it, or it would never delete
+        // the data of its former copies.
         roster.uninstalled = roster.manifest.nodes.iter().map(|info| info.id).collect();
         // Send the epoch twice. The first message installs it, and the second makes the node acknowledge its copies'
         // SCLs.
@@ -340,7 +340,7 @@ impl Remote {
     /// Returns the nodes to ask about a timeline's commits. For an abandoned timeline, these are the nodes that held
     /// all of its records.
     pub(super) fn nodes_with_timeline(&self, history: &History) -> NodeSet {
-        let informed = self.with_roster(|Roster { manifest, .. }| {
+        let timeline_holders = self.with_roster(|Roster { manifest, .. }| {
             let past = manifest
                 .abandoned
                 .iter()
@@ -350,17 +350,18 @@ impl Remote {
                 past.zip(known)
                     .is_some_and(|(past, it)| past.complete.contains(&it))
             };
-            let informed: NodeSet = manifest.members().iter().filter(had_all).collect();
+            let timeline_holders: NodeSet = manifest.members().iter().filter(had_all).collect();
             // If some group has no such node left, fall back to all nodes.
-            let available = informed.difference(self.unavailable_nodes().union(manifest.tails()));
+            let available =
+                timeline_holders.difference(self.unavailable_nodes().union(manifest.tails()));
             let is_covered = manifest
                 .pgs
                 .iter()
                 .all(|pg| available.iter().any(|id| pg.holds(id)));
-            is_covered.then_some(informed)
+            is_covered.then_some(timeline_holders)
         });
         let all = || self.client.member_ids();
-        informed.flatten().unwrap_or_else(all)
+        timeline_holders.flatten().unwrap_or_else(all)
     }
 
     /// Returns the id and incarnation of each node that has all records, after a short wait for slow nodes. No batch

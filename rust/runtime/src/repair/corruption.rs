@@ -23,7 +23,7 @@ use crate::storage::blob_transfer::{BlobCopyError, copy_blob};
 pub(crate) const REPAIR_TIME_MAX: Duration = Duration::from_millis(100);
 /// A node is marked as lost only if at most this many others are unavailable. Beyond that, a corrupt copy is better
 /// than none.
-const LOST_MAX: usize = 1;
+const OTHERS_UNAVAILABLE_MAX: usize = 1;
 
 /// An error, and whether the peers or the node's own disk caused it.
 type Failure = (Obstacle, Error);
@@ -105,7 +105,8 @@ impl Repair {
         }
         let is_layer = matches!(part, CorruptPart::Layer(_));
         repair.postpone(part, obstacle);
-        let is_dispensable = self.volume.unavailable_nodes().without(node.id()).len() <= LOST_MAX;
+        let is_dispensable =
+            self.volume.unavailable_nodes().without(node.id()).len() <= OTHERS_UNAVAILABLE_MAX;
         if obstacle == Obstacle::Disk && repair.has_failing_disk() && is_dispensable {
             let why = format!("its corruption cannot be repaired: {error}");
             self.volume.mark_lost(node, &why);

@@ -18,17 +18,18 @@ impl Repair {
     pub(crate) fn gossip(&self) {
         // Use the manifest's GC horizon, because a node that was unreachable may have an older one.
         let (floor, mut by_pages) = (self.storage.floor(), Vec::new());
-        for (pg, behind) in self.behind() {
-            for node in behind
+        for (pg, lagging_copies) in self.lagging_copies() {
+            for node in lagging_copies
                 .iter()
                 .filter(|node| !self.is_handled_by_repair_queue(node, pg))
             {
-                let whole =
+                let page_copy_job =
                     (self.storage.scl(node, pg) < floor).then(|| self.whole_group(node, pg, floor));
                 // If no full copy can supply the pages, log-only copies may still have the records.
-                if let Some(whole) = whole.filter(|job| job.is_some() || !self.storage.has_tails())
+                if let Some(page_copy_job) =
+                    page_copy_job.filter(|job| job.is_some() || !self.storage.has_tails())
                 {
-                    by_pages.extend(whole);
+                    by_pages.extend(page_copy_job);
                     continue;
                 }
                 let outcome = self.gossip_to(node, pg, floor);
@@ -42,7 +43,7 @@ impl Repair {
     }
 
     /// For each group, the available nodes whose copies lack durable records.
-    fn behind(&self) -> Vec<(PgId, Vec<Arc<Node>>)> {
+    fn lagging_copies(&self) -> Vec<(PgId, Vec<Arc<Node>>)> {
         let vdl = self.volume.vdl();
         let groups = (0..self.volume.segments() as u32).map(PgId);
         let upto = |pg| (pg, self.volume.pgcl(pg).min(vdl), Vec::new());
@@ -51,15 +52,15 @@ impl Repair {
         for node in self.storage.live_nodes().into_iter().filter(is_available) {
             for (pg, scl) in node.scls() {
                 let group = groups.get_mut(pg.0 as usize);
-                if let Some((_, _, behind)) = group.filter(|(_, upto, _)| scl < *upto) {
-                    behind.push(node.clone());
+                if let Some((_, _, lagging_copies)) = group.filter(|(_, upto, _)| scl < *upto) {
+                    lagging_copies.push(node.clone());
                 }
             }
         }
-        groups.retain(|(_, _, behind)| !behind.is_empty());
+        groups.retain(|(_, _, lagging_copies)| !lagging_copies.is_empty());
         groups
             .into_iter()
-            .map(|(pg, _, behind)| (pg, behind))
+            .map(|(pg, _, lagging_copies)| (pg, lagging_copies))
             .collect()
     }
 
@@ -98,11 +99,11 @@ impl Repair {
                 let last = self.volume.last_upto(pg, vdl).or_else(named);
                 let upto = gap.upto.min(last.unwrap_or(vdl));
                 // A peer supplies only the records that it has on disk.
-                let vouched = peer
+                let peer_durable = peer
                     .with_copy(pg, |copy| copy.complete_prefix_end(&gap))
                     .flatten();
-                let Some(upto) = vouched
-                    .map(|vouched| upto.min(vouched))
+                let Some(upto) = peer_durable
+                    .map(|peer_durable| upto.min(peer_durable))
                     .filter(|upto| *upto > gap.after)
                 else {
                     continue;

@@ -18,12 +18,12 @@ struct LockedCluster<'a> {
 }
 
 impl Repair {
-    /// Advances the running membership change by one step, if `is_own` accepts its kind (moving copies, or changing
-    /// zones). If none is running, first starts the one that `plan` returns.
+    /// Advances the running membership change by one step, if `handles_change` accepts its kind (moving copies, or
+    /// changing zones). If none is running, first starts the one that `plan` returns.
     pub(super) fn change_members(
         &self,
         meta: &mut Meta,
-        is_own: fn(&Change) -> bool,
+        handles_change: fn(&Change) -> bool,
         plan: impl FnOnce(&Manifest) -> Option<Change>,
     ) -> Result<()> {
         let (mut cluster, mut slot) = (
@@ -35,7 +35,7 @@ impl Repair {
             let begin = |change| MemberChange::begin(change, &mut cluster);
             *slot = planned.map(begin).transpose()?;
         }
-        let Some(running) = slot.as_mut().filter(|it| is_own(it.change())) else {
+        let Some(running) = slot.as_mut().filter(|it| handles_change(it.change())) else {
             return Ok(());
         };
         match (running.step(&mut cluster)?, running.change()) {

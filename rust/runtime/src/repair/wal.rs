@@ -19,10 +19,10 @@ const RETRY_AFTER: Duration = Duration::from_secs(5);
 pub(crate) struct WalFaults(Mutex<BTreeMap<PathBuf, (Instant, Option<Instant>)>>);
 
 impl Repair {
-    /// Repairs the WALs that have been faulty for `rebuild_after`, or with `now` all faulty ones. The delay lets a
-    /// moved directory come back, and keeps a directory that is being deleted from reappearing. The caller holds the
-    /// maintenance lock.
-    pub(crate) fn repair_wals(&self, now: bool) {
+    /// Repairs the WALs that have been faulty for `rebuild_after`, or all faulty ones if `skip_delay` is true. The
+    /// delay lets a moved directory come back, and keeps a directory that is being deleted from reappearing. The caller
+    /// holds the maintenance lock.
+    pub(crate) fn repair_wals(&self, skip_delay: bool) {
         let devices = self.volume.devices();
         let Some(device) = devices.iter().find(|d| d.log().layout().places.len() > 1) else {
             return;
@@ -38,8 +38,8 @@ impl Repair {
         for (index, reason) in wals.faults() {
             let dir = &wals.layout().places[index].dir;
             let (events, who) = (&self.storage.events, name_in(&self.storage.dir, dir));
-            let mut known = self.wal_faults.0.lock();
-            let (since, failed) = known.entry(dir.clone()).or_insert_with(|| {
+            let mut fault_times = self.wal_faults.0.lock();
+            let (since, failed) = fault_times.entry(dir.clone()).or_insert_with(|| {
                 events.note("WAL damaged", &who, Some(reason), None);
                 // Request a flush, so that the records are safe in layers if another WAL fails too.
                 self.storage.flush_soon();
@@ -47,13 +47,13 @@ impl Repair {
             });
             let is_due = since.elapsed() >= self.storage.options.rebuild_after
                 && failed.is_none_or(|at| at.elapsed() >= RETRY_AFTER);
-            if !now && !is_due {
+            if !skip_delay && !is_due {
                 continue;
             }
             match self.repair_wal(device, index) {
                 Ok(()) => {
                     events.note("WAL repaired", &who, None, Some(since.elapsed()));
-                    known.remove(dir);
+                    fault_times.remove(dir);
                 }
                 Err(error) => {
                     *failed = Some(Instant::now());

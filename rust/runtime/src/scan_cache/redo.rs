@@ -88,10 +88,10 @@ impl RecentRedo {
     /// the buffer is full, or there is a gap.
     pub(crate) fn collect(&self, volume: &EmbeddedVolume) {
         let mut followed = self.0.lock();
-        let ends = |followed: &mut BufferedRedo| {
+        let must_unsubscribe = |followed: &mut BufferedRedo| {
             !Arc::ptr_eq(&followed.history, &volume.history()) || !followed.extend(volume)
         };
-        if followed.take_if(ends).is_some() {
+        if followed.take_if(must_unsubscribe).is_some() {
             volume.stream.leave(FOLLOWER);
         }
     }

@@ -28,13 +28,14 @@ pub(crate) fn runs_of<'p>(
     let leaves: Vec<(ObjectId, Arc<ScanPage>)> = leaves.collect();
     let mut runs = Vec::new();
     // Split the leaves by table, because a freed extent may be reused for another table.
-    for own in leaves.chunk_by(|(table, _), (next, _)| table == next) {
-        let table = own[0].0;
-        let own: Vec<Arc<ScanPage>> = own.iter().map(|(_, leaf)| leaf.clone()).collect();
+    for table_leaves in leaves.chunk_by(|(table, _), (next, _)| table == next) {
+        let table = table_leaves[0].0;
+        let table_leaves: Vec<Arc<ScanPage>> =
+            table_leaves.iter().map(|(_, leaf)| leaf.clone()).collect();
         // If a leaf is unreadable, keep the leaves separate and let the scan report it.
-        let alone = || (0..own.len()).map(|at| at..at + 1).collect();
-        for range in with_views(&own, LeafRun::cut).unwrap_or_else(alone) {
-            let leaves = &own[range];
+        let one_run_per_leaf = || (0..table_leaves.len()).map(|at| at..at + 1).collect();
+        for range in with_views(&table_leaves, LeafRun::cut).unwrap_or_else(one_run_per_leaf) {
+            let leaves = &table_leaves[range];
             let known = earlier.iter().find(|known| known.is_of(leaves)).cloned();
             runs.push(known.unwrap_or_else(|| Arc::new(CachedRun::new(table, leaves))));
         }
@@ -62,9 +63,9 @@ impl CachedRun {
     /// costs more than one scan of the leaves.
     pub(crate) fn lacks(&self, job: &Job) -> bool {
         // Write the flag only once, so that the cores keep sharing its cache line.
-        let is_known =
+        let was_scanned =
             self.scanned.load(Ordering::Relaxed) || self.scanned.swap(true, Ordering::Relaxed);
-        is_known
+        was_scanned
             && self
                 .run
                 .as_ref()

@@ -15,7 +15,7 @@ use crate::startup::open::check_against;
 /// Cluster-wide options. `None` is an option that was left at its default.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(super) struct Settings {
-    // The manifest stores these.
+    // The options from here up to, but not including, `backup` are stored in the manifest.
     region: Option<String>,
     page_bytes: Option<usize>,
     segment_bytes: Option<u64>,

@@ -28,8 +28,10 @@ pub(crate) fn possibly_truncated_nodes(
     if !is_absent || clean_shutdown::closed_at(manifest).is_some() {
         return NodeSet::EMPTY;
     }
-    let alone = devices.iter().filter(|wals| wals.places.len() == 1);
-    alone.flat_map(|wals| wals.all_nodes()).collect()
+    let single_wal_devices = devices.iter().filter(|wals| wals.places.len() == 1);
+    single_wal_devices
+        .flat_map(|wals| wals.all_nodes())
+        .collect()
 }
 
 /// Waits up to the option `recovery_wait` for unmounted disks. A `Disk` supplied by the caller has no mounts to wait

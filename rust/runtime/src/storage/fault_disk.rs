@@ -60,14 +60,14 @@ impl DiskFaults {
 
     #[cold]
     fn inject(&self, path: &Path, writes: bool) -> io::Result<()> {
-        let of = |rule: &&DiskRule| match path.strip_prefix(&rule.dir) {
+        let applies_to_path = |rule: &&DiskRule| match path.strip_prefix(&rule.dir) {
             Ok(inside) => !inside.starts_with(LOG_DIR),
             Err(_) => false,
         };
         let mut rules = self.rules.lock();
         rules.retain(|rule| rule.until.is_none_or(|until| Instant::now() < until));
         self.on.store(!rules.is_empty(), Ordering::Release);
-        let Some(rule) = rules.iter().find(of).cloned() else {
+        let Some(rule) = rules.iter().find(applies_to_path).cloned() else {
             return Ok(());
         };
         if let Some(delay) = rule.fault.delay.and_then(|delay| self.rng.delay(delay)) {
@@ -75,7 +75,7 @@ impl DiskFaults {
             let is_slow = |rules: &mut Vec<DiskRule>| {
                 rules
                     .iter()
-                    .filter(of)
+                    .filter(applies_to_path)
                     .any(|rule| rule.fault.delay.is_some())
             };
             self.changed.wait_while_for(&mut rules, is_slow, delay);

@@ -82,7 +82,8 @@ impl Storage {
 
     /// Adds a segment with one compare-and-swap of the manifest [4]. Returns false if the volume has its maximum size.
     fn add_one(&self, meta: &mut Meta) -> Result<bool> {
-        // Only a check under the manifest's lock counts: another thread may have added the last segment meanwhile.
+        // Check the size limit under the manifest's lock, because another thread may have added the last permitted
+        // segment since the caller checked.
         if !self.volume.can_grow() {
             return Ok(false);
         }

@@ -37,11 +37,11 @@ impl ServerFaults {
 
     /// Replaces the fault, unless a newer version from the same writer has already been applied.
     pub(super) fn set(&self, version: (u64, u64), fault: Option<DiskFault>) {
-        let mut known = self.version.lock();
-        if known.0 == version.0 && known.1 > version.1 {
+        let mut applied_version = self.version.lock();
+        if applied_version.0 == version.0 && applied_version.1 > version.1 {
             return;
         }
-        *known = version;
+        *applied_version = version;
         let rule = |fault| DiskRule {
             dir: self.directory.path().into(),
             fault,

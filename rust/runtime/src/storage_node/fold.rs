@@ -61,8 +61,11 @@ impl Scanner {
         task: &Fold,
         canceled: Interrupt<'_>,
     ) -> Option<Result<Folded, String>> {
-        let has = |extent: &Extent| view.complete.contains(&view.store.group_of(extent.first));
-        let (job, number) = self.begin(task).filter(|_| task.extents.iter().all(has))?;
+        let is_readable =
+            |extent: &Extent| view.complete.contains(&view.store.group_of(extent.first));
+        let (job, number) = self
+            .begin(task)
+            .filter(|_| task.extents.iter().all(is_readable))?;
         let folded = self.fold_extents(view, task, (&job, number), canceled);
         Some(folded.map_err(|error| error.to_string()))
     }
@@ -168,8 +171,8 @@ pub(super) fn read_long(
     at: Lsn,
 ) -> Result<Vec<u8>, String> {
     let read = OverflowReader::new(reference, at).read_from(|page| {
-        let has = view.complete.contains(&view.store.group_of(page));
-        let found = has.then(|| view.store.materialise(page, at, &view.history).ok());
+        let is_readable = view.complete.contains(&view.store.group_of(page));
+        let found = is_readable.then(|| view.store.materialise(page, at, &view.history).ok());
         found
             .flatten()
             .map(Arc::new)

@@ -31,9 +31,9 @@ pub(super) fn rows(
     task: &Rows,
     canceled: Interrupt<'_>,
 ) -> Option<Result<RowsResult, String>> {
-    let has = |(page, _): &(PageId, _)| view.complete.contains(&view.store.group_of(*page));
+    let is_readable = |(page, _): &(PageId, _)| view.complete.contains(&view.store.group_of(*page));
     let job = Job::decode(&task.job.0).filter(|it| !it.plan().is_grouped())?;
-    (task.leaves.iter().all(has)).then(|| make(view, task, Arc::new(job), canceled))
+    (task.leaves.iter().all(is_readable)).then(|| make(view, task, Arc::new(job), canceled))
 }
 
 fn make(

@@ -57,9 +57,9 @@ impl EventFile {
         let mut events = Vec::new();
         let mut open = None;
         if let Ok(bytes) = atomic_file::read(&*disk, &path, BYTES_MAX) {
-            let whole = decode(&bytes, &mut events);
+            let is_intact = decode(&bytes, &mut events);
             // Append only to a fully valid file, because entries after a corrupt one would be unreadable.
-            if whole && let Ok(file) = disk.open(&path, OpenMode::ReadWrite) {
+            if is_intact && let Ok(file) = disk.open(&path, OpenMode::ReadWrite) {
                 open = Some((file, bytes.len() as u64));
             }
         }

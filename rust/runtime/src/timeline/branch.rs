@@ -293,8 +293,9 @@ impl Branching<'_> {
         let holds = |pg, id| next.membership(pg).is_some_and(|pg| pg.holds(id));
         let of_node = |node: &Arc<Node>| {
             let copies = node.with_copies(|copies| {
-                let of = |copy: &Copy| (copy.state().pg, copy.scl(), copy.scl_on_timeline(history));
-                copies.values().map(of).collect::<Vec<_>>()
+                let scls_of =
+                    |copy: &Copy| (copy.state().pg, copy.scl(), copy.scl_on_timeline(history));
+                copies.values().map(scls_of).collect::<Vec<_>>()
             });
             let of_copy = |(pg, scl, scl_on_new_timeline): (PgId, Lsn, Lsn)| {
                 let tail = volume.tail(pg);

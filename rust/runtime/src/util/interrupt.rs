@@ -36,21 +36,21 @@ pub(crate) fn run_interruptible<T: Send>(
     interrupt: &dyn Fn() -> bool,
     work: impl FnOnce(&dyn Fn() -> bool) -> Result<T> + Send,
 ) -> Result<T> {
-    let ends = AtomicBool::new(false);
+    let is_interrupted = AtomicBool::new(false);
     std::thread::scope(|scope| {
         let (done, is_done) = channel::<()>();
         let run = || {
             // Dropped when the thread ends, even by a panic.
             let _done = done;
-            work(&|| ends.load(Ordering::Acquire))
+            work(&|| is_interrupted.load(Ordering::Acquire))
         };
         let thread = Builder::new()
             .name(NAME.into())
             .spawn_scoped(scope, run)
             .map_err(|source| Error::io(Path::new(NAME), source))?;
         while let Err(RecvTimeoutError::Timeout) = is_done.recv_timeout(POLL_INTERVAL) {
-            if !ends.load(Ordering::Acquire) && interrupt() {
-                ends.store(true, Ordering::Release);
+            if !is_interrupted.load(Ordering::Acquire) && interrupt() {
+                is_interrupted.store(true, Ordering::Release);
             }
         }
         let died = |_| Error::corrupt(format!("thread {NAME} panicked"));

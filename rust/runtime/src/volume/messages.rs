@@ -35,7 +35,8 @@ impl Device {
         outs.into_iter().map(check).collect()
     }
 
-    /// Delivers messages to the device's nodes. With `io`, the entries that they accept go to the WAL in one append.
+    /// Delivers messages to the device's nodes. If the caller passes the guard of the `io` lock, the entries that the
+    /// nodes accept are written to the WAL in one append.
     ///
     /// # Errors
     /// The WAL's error. The copies then discard the records that they had accepted.

@@ -307,7 +307,9 @@ fn nodes_with_wal<'a>(
     nodes: &'a [Arc<Node>],
     device: &'a Device,
 ) -> impl Iterator<Item = &'a Arc<Node>> {
-    let of = device.nodes();
-    let on_device = nodes.iter().filter(move |node| of.contains(node.id()));
+    let device_nodes = device.nodes();
+    let on_device = nodes
+        .iter()
+        .filter(move |node| device_nodes.contains(node.id()));
     on_device.filter(|node| node.has_log())
 }

@@ -40,8 +40,7 @@ pub struct ForwardedCommit {
 pub(super) struct Progress {
     outcome: Option<Result<Commit>>,
     waiter: Option<Waiter>,
-    /// Whether the caller was interrupted. If so, the commit is aborted when it would wait for the commit gate (a lock
-    /// that holds back commits).
+    /// Whether the caller was interrupted. If so, the commit is aborted when it would wait for the commit gate.
     is_canceled: bool,
     /// The limit of the wait for the commit gate, and when that wait began.
     lock_timeout: Option<Duration>,
@@ -135,7 +134,8 @@ impl Member {
     /// Sends a transaction that has changes or an idempotency token to the owner. It does not wait for the outcome, but
     /// may wait briefly for the feed's lock. `lock_timeout` limits the commit's wait for the commit gate.
     ///
-    /// In the owner's process the commit goes on with [`Member::wait_forwarded`] or [`ForwardedCommit::send`].
+    /// If this process is the owner, the caller must then call [`Member::wait_forwarded`] or [`ForwardedCommit::send`],
+    /// or drop the result, for the commit to complete.
     pub fn forward(
         &self,
         mut txn: Txn,

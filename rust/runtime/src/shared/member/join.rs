@@ -26,7 +26,7 @@ pub(super) const RETRY: Duration = Duration::from_millis(2);
 const RETRY_REMOTE: Duration = Duration::from_millis(20);
 /// How long a new process waits for an existing member to take over. Existing members know the cluster's options, and
 /// their caches are warm.
-const ELECTION: Duration = Duration::from_secs(3);
+const MEMBER_TAKEOVER_WAIT: Duration = Duration::from_secs(3);
 
 /// The configuration with which a member finds an owner or becomes one.
 pub(super) struct OwnerFinder {
@@ -166,7 +166,9 @@ impl OwnerFinder {
                     let is_free = self.can_own() && self.is_free();
                     free_since = is_free.then(|| free_since.unwrap_or_else(Instant::now));
                     let is_due = match is_electing {
-                        true => free_since.is_some_and(|since| since.elapsed() >= ELECTION),
+                        true => {
+                            free_since.is_some_and(|since| since.elapsed() >= MEMBER_TAKEOVER_WAIT)
+                        }
                         // Try once even if the cluster seems to be owned, so that an unusable directory is reported.
                         false => is_free || !std::mem::replace(&mut has_tried, true),
                     };

@@ -119,7 +119,9 @@ impl Core {
     }
 
     fn handle_unresponsive_owner(&self, pid: u32, lease: Duration) {
-        if self.owner_finder.options.takeover && self.owner_finder.can_own() && self.end_owner(pid)
+        if self.owner_finder.options.takeover
+            && self.owner_finder.can_own()
+            && self.kill_owner_and_wait(pid)
         {
             return;
         }
@@ -128,7 +130,7 @@ impl Core {
     }
 
     /// Kills the owner, and returns whether it is gone. Another member may have killed it first.
-    fn end_owner(&self, pid: u32) -> bool {
+    fn kill_owner_and_wait(&self, pid: u32) -> bool {
         let (dir, begun) = (&self.owner_finder.dir, Instant::now());
         while !(kill_owner(dir, pid) || is_free(dir) || last_owner(dir) != Some(pid)) {
             if begun.elapsed() > DEATH_WAIT {

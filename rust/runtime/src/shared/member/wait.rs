@@ -17,7 +17,7 @@ use crate::util::waiters::Parker;
 
 /// How long the owner of a distributed cluster trusts a check that its epoch is still current. A check for each of its
 /// own transactions would double their round trips to the nodes.
-const CONFIRMED_FOR: Duration = Duration::from_millis(100);
+const EPOCH_CHECK_TTL: Duration = Duration::from_millis(100);
 
 impl Member {
     /// Whether a transaction that begins now sees every commit that was acknowledged in any process [18]. Always true
@@ -32,7 +32,7 @@ impl Member {
     }
 
     fn is_confirmed(&self) -> bool {
-        (self.core.confirmed.lock()).is_some_and(|at| at.elapsed() < CONFIRMED_FOR)
+        (self.core.confirmed.lock()).is_some_and(|at| at.elapsed() < EPOCH_CHECK_TTL)
     }
 
     /// Waits until the member has everything that is durable at the owner now.

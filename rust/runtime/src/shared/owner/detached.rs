@@ -20,7 +20,7 @@ use crate::shared::owner::slow::{Forwarded, NEVER};
 use crate::shared::socket::{POLL, malformed};
 use crate::util::interrupt::{Interrupt, check_interrupt};
 
-/// What the link's thread passes to one detached commit.
+/// The row batches and the cancellation flag that the link's thread passes to one detached commit.
 #[derive(Default)]
 pub(super) struct Mailbox {
     rows: Mutex<Option<RowBatch>>,
@@ -65,7 +65,7 @@ impl DetachedCommits {
         Some(running.iter().find(|it| it.slot == slot)?.mailbox.clone())
     }
 
-    /// Passes on a batch of rows. It is dropped if its commit has failed since it asked for the batch.
+    /// Delivers a batch of rows to the commit in `slot`. Drops the batch if that commit has failed since requesting it.
     pub fn deliver(&self, slot: u32, batch: RowBatch) -> io::Result<()> {
         if let Some(mailbox) = self.mailbox(slot) {
             if mailbox.rows.lock().replace(batch).is_some() {
@@ -130,7 +130,7 @@ impl Server {
             }
         };
         if self.spawn("aurora-commit", finish).is_err() {
-            // The member reconnects and asks for the commit's outcome.
+            // The thread could not start, so disconnect. The member reconnects and asks for the commit's outcome.
             peer.outbox.close();
         }
     }
@@ -146,7 +146,7 @@ impl Server {
         peer.send(&ToMember::SendRows { slot });
         while received.lacks_rows() {
             let batch = mailbox.take_rows(interrupt)?;
-            // The member reads the next batch while this one is checked.
+            // Request the next batch now, so that the member reads it while the engine checks this one.
             if !batch.is_last() {
                 peer.send(&ToMember::SendRows { slot });
             }

@@ -253,7 +253,8 @@ impl Server {
         match (&outcome, remote) {
             (Ok(None), _) => return Ok(false),
             (Err(Error::Interrupted), _) if is_canceled() => outcome = Ok(None),
-            // The LSNs since `before` are mostly those of other sessions if the commit took long.
+            // Tell the couriers that the LSNs since `before` belong to this session. Skip a commit that spilled or
+            // waited for a spilled one: it ran for so long that most of those LSNs belong to other sessions.
             (Ok(Some(commit)), Some((remote, before))) if !is_unbounded.get() => {
                 (remote.couriers).note_commit(peer.session, (before, commit.lsn));
             }

@@ -320,7 +320,7 @@ impl Server {
         parts.storage.remote.is_some() && parts.volume.failure().is_some_and(is_final)
     }
 
-    /// Whether a closing owner has waited long enough for a commit.
+    /// Whether the owner stopped more than `DRAIN_MAX` ago. Commits that are still running are then aborted.
     fn is_overdue(&self) -> bool {
         self.stopped
             .get()

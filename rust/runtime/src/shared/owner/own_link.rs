@@ -160,7 +160,8 @@ impl OwnLink {
         let (cluster, id_and_branch) = (&server.cluster, (*id, server.hub.engine_branch(*branch)));
         let attempt = |batch: &mut Batch| {
             let engine = cluster.engine();
-            // Rule out a failure first, because `check_writable` would retry the writes to a full disk.
+            // Check for a volume failure first, because after a full disk `check_writable` retries the pending writes,
+            // and this call must not block.
             if cluster.check_open().is_ok()
                 && cluster.parts().volume.failure().is_none()
                 && cluster.check_writable().is_ok()
@@ -209,8 +210,9 @@ impl OwnLink {
         // Apply the feed now, so that transactions waiting for this commit's locks need not wait for its fsync.
         (self.follow)(Effort::Unlimited);
         if let Some(commit) = waiting {
-            // The caller must be interruptible, but must not look for signals within `serve_apart`: a handler that
-            // closes the cluster would wait for its own thread.
+            // Continue the commit on another thread, so that the caller can wait for it interruptibly. The caller
+            // cannot poll for signals inside `serve_apart`: a signal handler that closes the cluster would wait for
+            // that call to return, and deadlock.
             server.detach(&peer, commit);
             return None;
         }

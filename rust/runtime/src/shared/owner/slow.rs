@@ -51,7 +51,8 @@ pub(super) fn is_long_wait(stop: &Stop, set: &WriteSet) -> bool {
     }
 }
 
-/// Whether the commit builds its pages in batches, or waits for one that does. That may take hours.
+/// Whether `stop` shows that the commit is spilled, and so builds its pages in batches, or that it waits for a spilled
+/// commit. Either may take hours.
 pub(super) fn is_unbounded_wait(stop: &Stop) -> bool {
     matches!(
         stop,
