@@ -102,7 +102,7 @@ impl ConstraintBuild {
 
     fn validate_row(&self, view: &View<'_>, row: &RowView) -> Attempt<()> {
         let table = &*self.table;
-        let broken = match &self.rule {
+        let result = match &self.rule {
             PreparedConstraint::Check(probe) => {
                 check_values(probe, row.values()?, |column, reference| {
                     long_value(view, table, column as u16, reference)
@@ -118,7 +118,7 @@ impl ConstraintBuild {
                 index,
             } => check_parent(view, (table, index), columns, parent, row),
         };
-        match broken {
+        match result {
             Err(Stop::Failed(source)) => {
                 let key = table.key_of(&row.values()?)?;
                 Err(row_violation(table, &key, source).into())
@@ -276,10 +276,10 @@ impl<V: Volume> Engine<V> {
             self.take_changed(build);
         }
         let left = build.changed.len() + build.parents.len();
-        let few = left <= FINAL_ROWS_TARGET || build.rounds >= ROUNDS_MAX;
+        let can_finish = left <= FINAL_ROWS_TARGET || build.rounds >= ROUNDS_MAX;
         Ok(BuildProgress {
             rows: build.rows,
-            done: build.is_scanned && build.rounds > 0 && few,
+            done: build.is_scanned && build.rounds > 0 && can_finish,
         })
     }
 
@@ -368,7 +368,7 @@ impl<V: Volume> Engine<V> {
         now_us: i64,
     ) -> Attempt<Option<(Arc<Table>, Option<Commit>)>> {
         let mut chains = Chains::default();
-        let most = if build.rounds < ROUNDS_MAX {
+        let final_rows_max = if build.rounds < ROUNDS_MAX {
             4 * FINAL_ROWS_TARGET
         } else {
             usize::MAX
@@ -389,7 +389,7 @@ impl<V: Volume> Engine<V> {
                 let (Some(own), Some(parents)) = (own, parents) else {
                     return Ok(None);
                 };
-                if own.len() + parents.len() > most {
+                if own.len() + parents.len() > final_rows_max {
                     return Ok(None);
                 }
                 let view = self.view(edit.at);

@@ -137,7 +137,8 @@ impl<V: Volume> Engine<V> {
             // because an MTR logs at least one record, for the root page, per object that it creates.
             let newest = self.volume.spent();
             if foreign.contains(&ObjectId(FIRST_USER_OBJECT + newest.0)) {
-                // These records only advance the LSN, so that the retry gets a different id.
+                // The id is taken. Write and delete a dummy counter to advance the LSN, so that the retry gets another
+                // id.
                 let nothing = ObjectId(0);
                 edit.set_sequence(nothing, 1)?;
                 edit.forget_sequence(nothing)?;

@@ -92,7 +92,7 @@ impl<V: Volume> Engine<V> {
         committing.end_lapsed_claims(&self.geometry);
         dead.retain(|(_, run)| !committing.space.is_reserved(run.first));
         drop(committing);
-        let is_all = dead.len() <= SWEEP_RUNS;
+        let fits_one_step = dead.len() <= SWEEP_RUNS;
         dead.truncate(SWEEP_RUNS);
         let free = |edit: &mut Edit<'_>, _: &_| {
             let mut cleared = 0;
@@ -107,9 +107,9 @@ impl<V: Volume> Engine<V> {
             }
             Ok(true)
         };
-        let (is_whole, _) = self.mutate_system(now_us, free, |_, _, _| {})?;
-        let has_more = !(is_all && is_whole) || next.is_some();
-        if is_all && is_whole {
+        let (has_freed_all, _) = self.mutate_system(now_us, free, |_, _, _| {})?;
+        let has_more = !(fits_one_step && has_freed_all) || next.is_some();
+        if fits_one_step && has_freed_all {
             self.committing.lock().sweep_from = next.unwrap_or_default();
         }
         let has_freed = !dead.is_empty();
@@ -128,7 +128,7 @@ impl<V: Volume> Engine<V> {
             let (page, fences) = descend_to(&view, table, &from)?;
             let leaf = LeafRef::new(&page)?;
             let names = self.names.read();
-            let under_way = |load: u32| {
+            let is_running = |load: u32| {
                 inject_bug!(SweepTakesLoads => return false);
                 names.loads.contains(&load)
             };
@@ -136,7 +136,7 @@ impl<V: Volume> Engine<V> {
                 let run = Run::of_row(&leaf, rank);
                 if let ValueRef::Int(object) = leaf.value_at(rank, 0)
                     && run.load != 0
-                    && !under_way(run.load)
+                    && !is_running(run.load)
                 {
                     dead.push((ObjectId(object as u64), run));
                 }

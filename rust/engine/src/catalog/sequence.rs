@@ -342,13 +342,13 @@ impl<V: Volume> Engine<V> {
         }
     }
 
-    /// Durably advances the counter by one range. `noted` receives the range under the commit lock.
+    /// Durably advances the counter by one range. `on_reserved` receives the range under the commit lock.
     fn reserve_range(
         &self,
         id: ObjectId,
         (least, count): (i64, i64),
         now_us: i64,
-        noted: impl FnOnce(Range),
+        on_reserved: impl FnOnce(Range),
     ) -> Attempt<Range> {
         let reserve = |edit: &mut Edit<'_>, _: &_| {
             let mut next = edit.sequence(id)?.unwrap_or(1);
@@ -369,7 +369,7 @@ impl<V: Volume> Engine<V> {
             end,
             reserved,
         };
-        let note = |_: &mut _, lsn: Lsn, ends: &(i64, i64)| noted(range(lsn, *ends));
+        let note = |_: &mut _, lsn: Lsn, ends: &(i64, i64)| on_reserved(range(lsn, *ends));
         let (ends, commit) =
             self.mutate_system_with(MtrConcurrency::Concurrent, now_us, reserve, note)?;
         Ok(range(commit.map_or(Lsn::NONE, |commit| commit.lsn), ends))

@@ -3,6 +3,8 @@
 //! The name of a temporary table includes that of its owner, and a session holds a lock on the owner's name. No lock
 //! survives its process, so the sweep can drop every table whose owner is not locked. That covers a crash, a failover,
 //! a clone and a restore alike.
+//!
+//! In this module, an *owner* is the name under which one session keeps its temporary tables.
 
 use aurora_page::{Lsn, ObjectId};
 use aurora_proto::Volume;

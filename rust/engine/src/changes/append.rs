@@ -23,8 +23,9 @@ use crate::txn::Txn;
 /// when an old copy is no longer referenced.
 const DEFINITION_ENTRIES: u64 = 1 << 16;
 
-/// The positions jump after an entry with this many bytes of attachments. A jump starts a new file of the MySQL binary
-/// log, whose offsets have only 32 bits.
+/// After an entry with at least this many bytes of attachments, the next entry uses its commit time as its log
+/// position, instead of the next integer. Such a gap starts a new file of the MySQL binary log, whose offsets have only
+/// 32 bits.
 const JUMP_AFTER_BYTES: u64 = 128 << 20;
 
 /// The entry position and the definitions that an MTR has added to the change log.
@@ -67,7 +68,8 @@ impl<V: Volume> Engine<V> {
             .map_or(Ok(()), |error| Err(error.into()))
     }
 
-    /// Updates the cached head of the change log. Called under the commit lock, once the MTR has its LSN.
+    /// Updates the cached last position and definition locations of the change log. Called under the commit lock, once
+    /// the MTR has its LSN.
     #[inline]
     pub(crate) fn advance_log(
         &self,

@@ -96,12 +96,12 @@ pub struct LogEntry {
     pub events: Vec<LogEvent>,
 }
 
-fn sides(has_before: bool, has_after: bool) -> u8 {
+fn image_flags(has_before: bool, has_after: bool) -> u8 {
     u8::from(has_before) * BEFORE + u8::from(has_after) * AFTER
 }
 
 pub(crate) fn put_row_change(out: &mut Vec<u8>, before: Option<&[u8]>, after: Option<&[u8]>) {
-    out.push(sides(before.is_some(), after.is_some()));
+    out.push(image_flags(before.is_some(), after.is_some()));
     for row in before.into_iter().chain(after) {
         put_length_prefixed(out, row);
     }
@@ -134,7 +134,7 @@ pub(crate) fn put_schema_change(
     (before, after): (Option<&[u8]>, Option<&[u8]>),
     is_emptied: bool,
 ) {
-    let flags = sides(before.is_some(), after.is_some()) + u8::from(is_emptied) * EMPTIED;
+    let flags = image_flags(before.is_some(), after.is_some()) + u8::from(is_emptied) * EMPTIED;
     out.extend([tag::SCHEMA, flags]);
     for definition in before.into_iter().chain(after) {
         out.extend_from_slice(definition);
@@ -233,9 +233,9 @@ pub fn decode_row_changes(
     let (mut input, mut rows, mut used) = (Input(bytes, "row change"), Vec::new(), 0);
     let decode = |row: &[u8]| {
         let values = decode_row(&table.schema, row).ok();
-        let is_whole =
+        let has_no_overflow =
             |values: &Vec<Value>| !values.iter().any(|v| matches!(v, Value::Overflow(_)));
-        values.filter(is_whole).ok_or(Malformed("row"))
+        values.filter(has_no_overflow).ok_or(Malformed("row"))
     };
     while let Ok([before, after]) = input.row_change() {
         rows.push(RowImages {

@@ -47,7 +47,10 @@ impl<V: Volume> Engine<V> {
             };
             let view = self.view(edit.at);
             let (table, keys) = match old_entries(&view, &log.entries, position, time_us)? {
-                keys if keys.is_empty() => (&log.attachments, self.unused(&view, &log, time_us)?),
+                keys if keys.is_empty() => (
+                    &log.attachments,
+                    self.unused_attachment_chunks(&view, &log, time_us)?,
+                ),
                 keys => (&log.entries, keys),
             };
             edit.count(table.id, -(keys.len() as i64));
@@ -61,7 +64,12 @@ impl<V: Volume> Engine<V> {
 
     /// Finds the oldest attachment begun before `before_us` that is neither referenced nor still being written, or
     /// else a later one that was abandoned. Returns the keys of a batch of its chunks.
-    fn unused(&self, view: &View<'_>, log: &LogTables, before_us: i64) -> Attempt<Keys> {
+    fn unused_attachment_chunks(
+        &self,
+        view: &View<'_>,
+        log: &LogTables,
+        before_us: i64,
+    ) -> Attempt<Keys> {
         let (first, _) = entry_from(view, &log.entries, 0)?;
         let mut from = 0;
         while let Some(chunk) = first_from(view, &log.attachments, (from, 0))?
@@ -76,12 +84,17 @@ impl<V: Volume> Engine<V> {
             }
             from = chunk.id + 1;
         }
-        self.abandoned(view, log, from)
+        self.abandoned_attachment_chunks(view, log, from)
     }
 
-    /// Finds an attachment whose commit has failed, which need not wait for the end of the retention. Each finished
-    /// attachment is passed only once.
-    fn abandoned(&self, view: &View<'_>, log: &LogTables, from: i64) -> Attempt<Keys> {
+    /// Returns a batch of chunk keys of an attachment whose commit has failed. They can be deleted before the retention
+    /// period ends. The search remembers its position, so it examines each committed attachment only once.
+    fn abandoned_attachment_chunks(
+        &self,
+        view: &View<'_>,
+        log: &LogTables,
+        from: i64,
+    ) -> Attempt<Keys> {
         for _ in 0..CHUNKS_MAX {
             let from = from.max(self.names.read().attachments_checked);
             match first_from(view, &log.attachments, (from, 0))? {

@@ -142,12 +142,14 @@ impl Spool {
 impl<V: Volume> Engine<V> {
     /// Returns the replication settings: whether the change log is on, and whether the cluster is read-only. If they
     /// are not cached, an empty MTR reads them.
-    pub(crate) fn policy(&self, turn: MtrConcurrency, now_us: i64) -> Attempt<Policy> {
+    pub(crate) fn policy(&self, concurrency: MtrConcurrency, now_us: i64) -> Attempt<Policy> {
         if let Some(head) = &self.committing.lock().log {
             return Ok(head.policy.clone());
         }
         let read = |edit: &mut Edit<'_>, _: &_| Ok(edit.effects.policy.clone());
-        Ok(self.mutate_system_with(turn, now_us, read, |_, _, _| {})?.0)
+        Ok(self
+            .mutate_system_with(concurrency, now_us, read, |_, _, _| {})?
+            .0)
     }
 
     /// Creates a comparison side that scans each of `trees` in turn, as of `at`.
@@ -210,12 +212,17 @@ impl<V: Volume> Engine<V> {
             if is_empty_leaf(&*self.view(at).page(table.root)?) {
                 continue;
             }
-            let is_alike = |base: &&Arc<Table>| {
+            let has_same_definition = |base: &&Arc<Table>| {
                 (&base.name, &base.definition.referenced)
                     == (&table.name, &table.definition.referenced)
                     && TableSpec::of(base) == TableSpec::of(table)
             };
-            let base: Vec<_> = draft.base.iter().filter(is_alike).cloned().collect();
+            let base: Vec<_> = draft
+                .base
+                .iter()
+                .filter(has_same_definition)
+                .cloned()
+                .collect();
             let old = self.side_at(table, &base, at)?;
             let new = ComparedRows::new(
                 table,

@@ -41,8 +41,8 @@ impl<V: Volume> Engine<V> {
         let SchemaChange::DropConstraint(constraint) = change else {
             return self.apply_change(txn, name, change);
         };
-        // The constraint's deferred violations must not block its drop. They stay, because a rollback to a savepoint may
-        // bring the constraint back.
+        // The constraint's deferred violations must not block its drop. They remain recorded, because a rollback to a
+        // savepoint may bring the constraint back.
         txn.deferred.dropping = Some((name.to_owned(), constraint.clone()));
         let changed = self.apply_change(txn, name, change);
         txn.deferred.dropping = None;

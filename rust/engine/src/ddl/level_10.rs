@@ -11,7 +11,7 @@ use crate::schema::evolve::NewConstraint;
 use crate::schema::index::{IndexOn, IndexSpec};
 use crate::txn::Txn;
 
-fn mark(level: u8) -> (Subject, String) {
+fn level_annotation(level: u8) -> (Subject, String) {
     (Subject::Table, format!("feature level {level}"))
 }
 
@@ -21,7 +21,8 @@ impl Txn {
         self.needs_level_10 = true;
     }
 
-    /// The same for level 13, which routines, triggers and policies need.
+    /// Annotates every table that the transaction redefines from now on as needing level 13, which routines, triggers
+    /// and row security policies require.
     pub fn require_level_13(&mut self) {
         self.needs_level_13 = true;
     }
@@ -34,8 +35,14 @@ impl Txn {
 
     /// Adds the annotation for the level that the transaction needs, if any.
     pub fn mark_level(&self, annotations: &mut Annotations) {
-        annotations.extend(self.needs_level_10.then(|| (mark(10), String::new())));
-        annotations.extend(self.needs_level_13.then(|| (mark(13), String::new())));
+        annotations.extend(
+            self.needs_level_10
+                .then(|| (level_annotation(10), String::new())),
+        );
+        annotations.extend(
+            self.needs_level_13
+                .then(|| (level_annotation(13), String::new())),
+        );
     }
 }
 
@@ -63,12 +70,12 @@ impl NewConstraint {
 impl TableSpec {
     /// Whether a transaction has annotated the table as needing feature level 13.
     pub fn needs_level_13(&self) -> bool {
-        self.annotations.contains_key(&mark(13))
+        self.annotations.contains_key(&level_annotation(13))
     }
 
     /// Whether storing the table definition needs feature level 10.
     pub fn needs_level_10(&self) -> bool {
-        self.annotations.contains_key(&mark(10))
+        self.annotations.contains_key(&level_annotation(10))
             || self.declarations.iter().any(|(_, of)| of.is_extended())
             || self
                 .checks

@@ -180,7 +180,8 @@ impl RowScan {
         step
     }
 
-    /// Checks rows against a check or NOT NULL that is to be added, or against a foreign key that the table has.
+    /// Validates the next batch of rows against a check or NOT NULL constraint that is being added, or against one of
+    /// the table's foreign keys.
     ///
     /// `is_excused` receives the key of each violating row, and returns true to ignore the violation.
     pub fn check<V: Volume>(

@@ -32,7 +32,7 @@ const LARGE_COMMIT: u64 = 0;
 pub(crate) struct Claimed {
     /// The pages that the large commit has read.
     pages: FxHashSet<PageId>,
-    /// The claims lapse when the commit drops this.
+    /// The large commit holds the strong reference. Its claims expire when it drops that reference.
     holder: Weak<()>,
     /// The last LSN of the new pages that the large commit has logged in advance.
     staged_to: Lsn,
@@ -43,7 +43,7 @@ pub(crate) struct Claimed {
 pub(crate) enum MtrConcurrency {
     /// The MTR may change definitions or whole trees, so it waits for the large commit.
     Serial,
-    /// The MTR overtakes the large commit, unless it changes a claimed page.
+    /// The MTR may commit before the large commit, unless it changes a claimed page.
     Concurrent,
     /// The MTR is part of the large commit.
     Large,
@@ -169,7 +169,7 @@ impl<V: Volume> Engine<V> {
         (self.committing.lock().claims(&self.geometry)).is_some_and(|it| it.staged_to != Lsn::NONE)
     }
 
-    /// Begins claims that last as long as `holder`. The caller has the lock of the large commit.
+    /// Begins claims that last as long as `holder`. The caller must hold the `large_commit` mutex.
     pub(crate) fn begin_claims(
         &self,
         holder: &Arc<()>,

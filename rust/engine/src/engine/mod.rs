@@ -49,8 +49,8 @@ pub struct EngineConfig {
     /// The most bytes in a transaction that has not spilled, and in one batch of rows. Must be well below the volume's
     /// limit on bytes in flight.
     pub tx_bytes_max: u64,
-    /// The most changes in such a transaction or batch. Must be well below the LSN allocation limit, because one change
-    /// can take several redo records.
+    /// The most changes in a transaction that has not spilled, and in one batch of rows. Must be well below the LSN
+    /// allocation limit, because one change can take several redo records.
     pub tx_records_max: u64,
     /// A write buffer of this size spills to a temporary file, if the engine has a [`SpillStore`].
     pub tx_spill_bytes: u64,
@@ -95,7 +95,8 @@ impl Default for EngineConfig {
 }
 
 impl EngineConfig {
-    /// A transaction's row locks get about as much memory as its write buffer.
+    /// The limits for storing a large transaction's row locks as bitmaps. They give the locks about as much memory as
+    /// the write buffer.
     fn packing_limits(&self) -> PackingLimits {
         const BITMAP_BYTES: u64 = 16;
         const BITMAPS_MIN: usize = 4096;
@@ -525,20 +526,20 @@ impl<V: Volume> Engine<V> {
         &self,
         now_us: i64,
         make: impl FnOnce(&mut Edit<'_>, &Conflicts) -> Attempt<T>,
-        noted: impl FnOnce(&mut Conflicts, Lsn, &T),
+        on_commit: impl FnOnce(&mut Conflicts, Lsn, &T),
     ) -> Attempt<(T, Option<Commit>)> {
-        self.mutate_system_with(MtrConcurrency::Serial, now_us, make, noted)
+        self.mutate_system_with(MtrConcurrency::Serial, now_us, make, on_commit)
     }
 
     /// [`Engine::mutate_system`] with an explicit [`MtrConcurrency`].
     pub(crate) fn mutate_system_with<T>(
         &self,
-        turn: MtrConcurrency,
+        concurrency: MtrConcurrency,
         now_us: i64,
         make: impl FnOnce(&mut Edit<'_>, &Conflicts) -> Attempt<T>,
-        noted: impl FnOnce(&mut Conflicts, Lsn, &T),
+        on_commit: impl FnOnce(&mut Conflicts, Lsn, &T),
     ) -> Attempt<(T, Option<Commit>)> {
-        let made = self.mutate(turn, now_us, make, noted);
+        let made = self.mutate(concurrency, now_us, make, on_commit);
         match &made {
             Ok((_, Some(_))) => self.pins.lock().release(),
             // A step that had nothing to do must not unpin the pages of other steps. With a small pool, a sweep would
@@ -576,17 +577,17 @@ impl<V: Volume> Engine<V> {
         }
     }
 
-    /// Builds and appends one MTR under the commit lock. `make` fills it, and `noted` receives its LSN before the lock
-    /// is released. An empty MTR is not appended and has no commit.
+    /// Builds and appends one MTR under the commit lock. `make` fills it, and `on_commit` receives its LSN before the
+    /// lock is released. An empty MTR is not appended and has no commit.
     pub(crate) fn mutate<T>(
         &self,
-        turn: MtrConcurrency,
+        concurrency: MtrConcurrency,
         now_us: i64,
         make: impl FnOnce(&mut Edit<'_>, &Conflicts) -> Attempt<T>,
-        noted: impl FnOnce(&mut Conflicts, Lsn, &T),
+        on_commit: impl FnOnce(&mut Conflicts, Lsn, &T),
     ) -> Attempt<(T, Option<Commit>)> {
         let mut committing = self.committing.lock();
-        let making = self.begin_change()?;
+        let crash_guard = self.begin_change()?;
         committing.end_lapsed_claims(&self.geometry);
         let CommitState {
             space,
@@ -602,8 +603,8 @@ impl<V: Volume> Engine<V> {
         let time_us = now_us.max(last_time_us.saturating_add(1));
         inject_bug!(ClockTrusted => let time_us = now_us);
         let mut edit = self.edit(space, time_us, *branch);
-        let (mut fed, mut writers) = (None, None);
-        let made = turn.take(claimed.as_ref(), &mut edit, |edit| {
+        let (mut feed_update, mut writers) = (None, None);
+        let made = concurrency.take(claimed.as_ref(), &mut edit, |edit| {
             let head = match log {
                 Some(head) => head,
                 None => log.insert(edit.read_log_head()?),
@@ -623,7 +624,7 @@ impl<V: Volume> Engine<V> {
             let mtr = self.feed.is_on().then(|| edit.work.mtr(time_us));
             let mtr = mtr.transpose()?;
             let (numbered, pages) = edit.work.append(&*self.volume, time_us, mtr.is_some())?;
-            fed = mtr.map(|mtr| (numbered, mtr, pages));
+            feed_update = mtr.map(|mtr| (numbered, mtr, pages));
             *last_time_us = time_us;
             counts.add(&edit.counted);
             if let Some(head) = log.as_mut() {
@@ -643,13 +644,13 @@ impl<V: Volume> Engine<V> {
             Ok(made) => made,
             Err(stop) => {
                 edit.abandon();
-                making.disarm();
+                crash_guard.disarm();
                 return Err(stop);
             }
         };
         if let Some(commit) = commit {
-            noted(conflicts, commit.lsn, &made);
-            if let Some((numbered, mtr, pages)) = fed {
+            on_commit(conflicts, commit.lsn, &made);
+            if let Some((numbered, mtr, pages)) = feed_update {
                 self.feed
                     .publish_mtr(numbered, self.volume.origin(), mtr, pages);
             }
@@ -657,7 +658,7 @@ impl<V: Volume> Engine<V> {
             self.published.store(commit.lsn.0, Ordering::Release);
             self.locks.newest.store(commit.lsn.0, Ordering::Release);
         }
-        making.disarm();
+        crash_guard.disarm();
         Ok((made, commit))
     }
 }

@@ -159,7 +159,8 @@ impl<V: Volume> Engine<V> {
         Ok(entries)
     }
 
-    /// At READ COMMITTED, waits for whoever is writing a value of a unique index, and keeps others from writing it.
+    /// At READ COMMITTED, locks a value of a unique index: waits for any transaction that is writing it, and blocks
+    /// others from writing it.
     pub fn lock_unique_value(&self, txn: &mut Txn, index: &Index, value: &[u8]) -> Attempt<()> {
         if txn.isolation == Isolation::ReadCommitted {
             self.lock(txn, &index.tree, value, LockWaitPolicy::Wait)?;
@@ -193,7 +194,7 @@ impl<V: Volume> Engine<V> {
         index.entry(table, self.geometry.page_bytes, value)
     }
 
-    /// Checks, at the end of a batch, that a contested unique value belongs to only one row.
+    /// Checks, at the end of a batch, that a unique value that collided earlier now belongs to only one row.
     pub(crate) fn recheck_collisions(
         &self,
         txn: &Txn,
@@ -295,7 +296,7 @@ impl<V: Volume> Engine<V> {
     }
 
     /// Reads up to `limit` entries of an ascending range that follow the entry `after`, and appends the primary keys of
-    /// those that are current. Returns the last entry if it has reached the limit.
+    /// the rows that still match their entries. Returns the last entry if it has reached the limit.
     pub(crate) fn append_rows_in(
         &self,
         txn: &Txn,

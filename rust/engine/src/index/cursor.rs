@@ -42,8 +42,8 @@ pub struct IndexCursor {
     /// The keys of changed rows that were already returned. Such a row may revert to its stored entry further along the
     /// range, and must not be returned twice.
     returned_keys: FxHashSet<KeyBuf>,
-    /// The table's changes at the moment when `returned_keys` became too large to grow further. From then on, a row is
-    /// returned only at the entry that it had at that moment.
+    /// A copy of the transaction's buffered changes to the table, taken when `returned_keys` became too large to grow
+    /// further. From then on, a row is returned only at the entry that it had at that moment.
     baseline: Option<Box<TableChanges>>,
     /// If set, only rows in this set are looked up, because the caller's filter would discard all others anyway.
     row_filter: Option<Arc<RowSet>>,
@@ -316,7 +316,7 @@ impl IndexCursor {
         Ok(None)
     }
 
-    /// Whether the row had this entry in the baseline, if there is one.
+    /// Whether the row had this index entry when `baseline` was taken. True if there is no baseline.
     fn matches_baseline<V: Volume>(
         &self,
         engine: &Engine<V>,

@@ -169,12 +169,12 @@ impl<'t> IndexChanges<'t> {
     }
 
     /// Applies the index changes and checks foreign keys against the latest state. Adds the changed index keys to
-    /// `noted`, for conflict detection.
+    /// `changed_keys`, for conflict detection.
     pub fn apply(
         &mut self,
         edit: &mut Edit<'_>,
         snapshot: Lsn,
-        noted: &mut ChangedKeys,
+        changed_keys: &mut ChangedKeys,
         heads: &DefinitionLookup<'_>,
     ) -> Attempt<()> {
         sort_entries(&mut self.removed, |(index, key)| (index.tree.id, key));
@@ -184,12 +184,12 @@ impl<'t> IndexChanges<'t> {
         for (index, key) in &self.removed {
             let found = edit.find(&index.tree, key)?;
             edit.remove_entry_at(index, key, &found)?;
-            noted.push_entry(index.tree.id, key);
+            changed_keys.push_entry(index.tree.id, key);
         }
         for (table, index, entry) in &self.added {
             edit.check_unique(table, index, entry, snapshot)?;
             edit.add_entry(index, entry)?;
-            noted.push_entry(index.tree.id, &entry.key);
+            changed_keys.push_entry(index.tree.id, &entry.key);
         }
         for (reference, values) in &self.parents {
             let parent = heads(edit, &reference.def.parent)?;
@@ -363,7 +363,7 @@ impl Edit<'_> {
         }
     }
 
-    /// Removes the entry that [`Edit::find`] has looked for.
+    /// Removes an index entry. `found` is the result of [`Edit::find`] for its key.
     pub fn remove_entry_at(&mut self, index: &Index, key: &[u8], found: &Found) -> Attempt<()> {
         match found.rank {
             Ok(rank) => self.delete_at(&index.tree, found, rank),
@@ -380,7 +380,7 @@ impl Edit<'_> {
         self.add_entry_at(index, (&entry.key, &row), &found)
     }
 
-    /// As [`Edit::add_entry`], for an encoded entry that [`Edit::find`] has looked for.
+    /// As [`Edit::add_entry`], for an encoded entry. `found` is the result of [`Edit::find`] for its key.
     pub fn add_entry_at(
         &mut self,
         index: &Index,

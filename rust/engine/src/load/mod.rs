@@ -156,11 +156,11 @@ impl Load {
 
     fn check(
         &self,
-        due: State,
+        required: State,
         expected: &'static str,
         got: &'static str,
     ) -> Result<(), EngineError> {
-        if self.state == due {
+        if self.state == required {
             return Ok(());
         }
         Err(self.out_of_order(expected, got))
@@ -428,8 +428,8 @@ impl<V: Volume> Engine<V> {
     /// off.
     pub fn load_stored(&self, load: &mut Load, blob: BlobId, now_us: i64) -> Attempt<Commit> {
         loop {
-            let (commit, is_whole) = self.log_reference_batch(load, blob, now_us)?;
-            if is_whole {
+            let (commit, is_fully_referenced) = self.log_reference_batch(load, blob, now_us)?;
+            if is_fully_referenced {
                 return Ok(commit);
             }
         }
@@ -477,10 +477,10 @@ impl<V: Volume> Engine<V> {
         };
         let (_, commit) = self.mutate_system(now_us, refer, |_, _, _| {})?;
         let referred = pages.len();
-        let is_whole = load.parts.mark_referenced(blob, referred);
+        let is_fully_referenced = load.parts.mark_referenced(blob, referred);
         let commit = commit.unwrap_or(load.unchanged(now_us));
         load.referenced = load.referenced.max(commit.lsn);
-        Ok((commit, is_whole))
+        Ok((commit, is_fully_referenced))
     }
 
     /// Ends the input. The caller must then store the remaining parts from [`Load::take_part`].

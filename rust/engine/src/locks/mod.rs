@@ -61,8 +61,8 @@ pub trait LockWaker: Send + Sync {
     fn wake(&self, granted: &[TxnId]);
 }
 
-/// The locks of a volume: all its instances share them, so that a transaction keeps its locks when another one becomes
-/// the writer.
+/// The locks of a volume. All its instances share them, so that a transaction keeps its locks when another instance
+/// becomes the writer.
 #[derive(Default)]
 pub(crate) struct Locks {
     pub table: Mutex<LockTable>,

@@ -5,6 +5,9 @@
 //! lock has already applied the previous holder's changes.
 //!
 //! A follower in the sequencer's own process first tries to take the lock by a call, which saves three thread switches.
+//!
+//! A lock's *scope* is the number of the latest lock-releasing savepoint when the lock was taken. A rollback to
+//! savepoint `n` releases the locks whose scope is at least `n`.
 
 use std::sync::Arc;
 
@@ -61,7 +64,8 @@ pub(crate) enum LockAction {
     Take(Take),
     /// Cancels the wait, unless the lock was already granted. Holds the milliseconds waited, for the timeout error.
     CancelWait(u64),
-    /// Records a write to a row that the transaction has locked for one. Nobody can be in the way, so there is no reply.
+    /// Upgrades a row lock that was taken for update to the matching write mode. No other transaction can hold a
+    /// conflicting lock, so there is no reply.
     MarkWritten(RequestContext, LockSpec),
     JoinGroup(TxnId),
     Unlock(Vec<Grant>),
@@ -122,12 +126,13 @@ struct TxnLocks {
     /// Whether a lock was granted and the snapshot has not been refreshed since.
     has_new_grant: bool,
     requests: u64,
-    /// No lock that the sequencer may hold for the transaction has a later scope.
+    /// An upper bound on the scopes of the locks that the sequencer may hold for the transaction.
     scope_max: u64,
-    /// Whether the release of some locks may still be on its way. A direct request would overtake it and lose its lock,
-    /// so there is none until the next reply.
+    /// Whether a message that releases locks may still be in flight. A [`DirectRequest`] could overtake it, and the
+    /// message would then release the new lock. So no direct request is made until the next reply.
     is_releasing: bool,
-    /// The scope of such a [`LockAction::ReleaseSince`], which is sent again after a reconnect.
+    /// The earliest scope of any [`LockAction::ReleaseSince`] that may still be in flight. That release is sent again
+    /// after a reconnect.
     unconfirmed_release: Option<u64>,
     open: Option<OpenRequest>,
 }
@@ -374,7 +379,8 @@ impl RemoteLocks {
         }
     }
 
-    /// Reports a new lock group, if the sequencer knows the transaction. Otherwise its first request does.
+    /// Tells the sequencer that the transaction has joined a lock group (the transactions of one session). If the
+    /// transaction has made no request yet, its first request carries the group instead.
     pub(super) fn join_group(&self, txn: TxnId, group: TxnId) {
         if let Some(locks) = self.txns.lock().get_mut(&txn) {
             locks.granted.held.context.group = Some(group);

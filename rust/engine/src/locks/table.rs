@@ -2,6 +2,12 @@
 //!
 //! A request waits for the holders whose modes conflict with it, and for the conflicting requests that are ahead of it
 //! in the queue. Methods that can end other transactions' waits add those transactions to their `woken` argument.
+//!
+//! *Packed* locks are a large transaction's row locks, stored as bitmaps and, beyond a memory budget, as key ranges. A
+//! range can include rows that were never locked, so a transaction holds a lock either *certainly* or only *possibly*.
+//!
+//! A *lock group* is the transactions of one session. A *gate* is a lock with which a session blocks all commits or all
+//! writers.
 
 use std::collections::hash_map::Entry;
 
@@ -165,7 +171,7 @@ impl LockTable {
     }
 
     /// Adds a row lock to the transaction's packed locks, and returns whether it is new. Returns `None` if the lock
-    /// needs [`LockTable::request`], because it is no row's, or is busy, or has waiters.
+    /// needs [`LockTable::request`], because it is not a row lock, or is busy, or has waiters.
     pub(super) fn try_pack(
         &mut self,
         txn: TxnId,
@@ -194,7 +200,7 @@ impl LockTable {
     /// Restores the locks that a transaction held in the previous sequencer's table. Returns false, and restores none,
     /// if another transaction has got one of them.
     pub(super) fn restore(&mut self, txn: TxnId, grants: &[Grant], packed: &PackedLocks) -> bool {
-        let has_rival = |lock_id: LockId, own: ModeSet| {
+        let has_conflicting_holder = |lock_id: LockId, own: ModeSet| {
             let packed = self
                 .packed
                 .iter()
@@ -208,12 +214,12 @@ impl LockTable {
         };
         let is_lost = grants
             .iter()
-            .any(|grant| has_rival(grant.lock_id, grant.mode.into()))
+            .any(|grant| has_conflicting_holder(grant.lock_id, grant.mode.into()))
             || !packed.is_empty()
                 && self
                     .locks
                     .keys()
-                    .any(|id| has_rival(*id, packed.certain_modes(*id)))
+                    .any(|id| has_conflicting_holder(*id, packed.certain_modes(*id)))
             || self
                 .packed
                 .iter()
@@ -301,7 +307,8 @@ impl LockTable {
         self.blocking_waiters(spec, place.unwrap_or(0))
     }
 
-    /// A new request goes to the end of the queue, but before any request that waits for the requester itself.
+    /// Returns the queue position for a new request: the end, or else just before the first request that the
+    /// requester's own locks block.
     fn place_in_queue(&self, txn: TxnId, spec: LockSpec) -> usize {
         let queue = self.queue_of(spec.lock_id);
         if queue.is_empty() {
@@ -415,14 +422,14 @@ impl LockTable {
                 .is_some_and(|locks| locks.has_overflowed)
     }
 
-    /// Whether anybody holds this lock of a table.
+    /// Whether any transaction holds this table lock.
     pub fn is_held(&self, lock_id: LockId) -> bool {
         self.locks.contains_key(&lock_id)
     }
 
     /// Releases grants of the transaction. `newest` is the LSN of the latest commit.
     pub fn release(&mut self, txn: TxnId, grants: &[Grant], newest: Lsn, woken: &mut Vec<TxnId>) {
-        // From the newest on, so that a row is released before its table.
+        // Release in reverse order of acquisition, so that a row is released before its table.
         for &Grant { lock_id, mode, .. } in grants.iter().rev() {
             let Entry::Occupied(mut entry) = self.locks.entry(lock_id) else {
                 continue;

@@ -124,8 +124,8 @@ impl Frame {
     }
 
     fn lookup_older(&self, at: Lsn) -> Lookup {
-        let right = |version: &&Version| version.page.lsn() <= at && at <= version.upto;
-        if let Some(version) = self.old.iter().find(right) {
+        let covers_read_point = |version: &&Version| version.page.lsn() <= at && at <= version.upto;
+        if let Some(version) = self.old.iter().find(covers_read_point) {
             return Lookup::Hit(version.page.clone());
         }
         let end = self.tail.count_upto(at);
@@ -247,8 +247,8 @@ impl Frame {
             self.tail.drop_upto(base.lsn());
             self.base = Some(base);
         }
-        let awaits_the_disk = is_long && self.recent.is_some();
-        if self.tail.len() >= HOT_TAIL_MIN && !awaits_the_disk {
+        let awaits_durability = is_long && self.recent.is_some();
+        if self.tail.len() >= HOT_TAIL_MIN && !awaits_durability {
             self.recent = Some(version);
         }
     }

@@ -48,7 +48,7 @@ pub(super) struct Shard {
     /// Pages whose latest version bypassed the pool, with its LSN. Once that is durable, the entry is folded into
     /// `floor`.
     superseded: FxHashMap<PageId, Lsn>,
-    /// The lowest LSN in `superseded`, or a lower one.
+    /// A lower bound on the LSNs in `superseded`.
     superseded_from: Lsn,
     /// The engine's count of timeline switches. Pages fetched under another count are discarded.
     branch: u64,
@@ -196,8 +196,8 @@ impl Shard {
         self.superseded_from = self.superseded_from.min(lsn);
     }
 
-    /// Folds the durable entries of `superseded` into the floor. One MTR can add millions, so they are visited only if
-    /// one is durable.
+    /// Removes the durable entries of `superseded`, and raises the floor to their highest LSN. One MTR can add millions
+    /// of entries, so the map is scanned only if some entry may be durable.
     fn fold_superseded(&mut self, vdl: Lsn) {
         if vdl < self.superseded_from {
             return;
@@ -344,10 +344,10 @@ impl Shard {
 
     /// The number of frames that can be evicted in whole or in part.
     fn droppable(&self, vdl: Lsn) -> usize {
-        let may = |frame: &&Frame| {
+        let is_droppable = |frame: &&Frame| {
             (frame.is_durable(vdl) || frame.has_old()) && !self.pins.contains_key(&frame.page())
         };
-        self.frames.iter().filter(may).count()
+        self.frames.iter().filter(is_droppable).count()
     }
 
     fn remove(&mut self, at: usize) {

@@ -68,7 +68,8 @@ impl<V: Volume> Engine<V> {
             && !txn.reads_newest()
             && !matches!(how.0, LockMode::KeyShare | LockMode::AwaitWriter)
         {
-            // A row that has already changed fails the statement in any case, so do not wait for its next holder.
+            // If the row has changed since the snapshot, the statement fails anyway. Check that now, before waiting for
+            // the lock.
             self.current(txn, table, key)?;
         }
         if self.lock_as(txn, table, key, how)? == Acquisition::Skipped {
@@ -80,7 +81,8 @@ impl<V: Volume> Engine<V> {
         self.current(txn, table, key)
     }
 
-    /// Whether a row of an older snapshot still exists, with the same unique values.
+    /// Whether the row in the transaction's snapshot still exists in the latest state, with the same values in all
+    /// columns that unique indexes use. Always false if the transaction reads the latest state.
     pub(crate) fn keeps_keys(&self, txn: &Txn, table: &Table, key: &[u8]) -> Attempt<bool> {
         if txn.reads_newest() {
             return Ok(false);
@@ -139,7 +141,8 @@ impl<V: Volume> Engine<V> {
         })
     }
 
-    /// The rows of these tables whose primary keys have changed after `since`; `None` if some are unknown.
+    /// The rows of these tables whose primary keys have changed after `since`. `None` if the conflict index may lack
+    /// some of those changes.
     pub fn moved_rows(
         &self,
         tables: &[aurora_page::ObjectId],
@@ -231,11 +234,12 @@ impl<V: Volume> Engine<V> {
         let taken = match txn.may_lock_keys_of(table, mode) {
             true => txn.locks.take(row, waiting, name)?,
             false => {
-                let whole = (
+                let table_intention = (
                     (table.id, table.since),
                     table_lock(&table.name, mode.intention()),
                 );
-                txn.locks.take_with_table(whole, row, waiting, &name)?
+                txn.locks
+                    .take_with_table(table_intention, row, waiting, &name)?
             }
         };
         self.refresh_after_lock(txn, taken);

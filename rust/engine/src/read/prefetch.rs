@@ -317,13 +317,13 @@ impl<V: Volume> Engine<V> {
     /// Rewalking each chain from its start would take quadratic time.
     fn missing_after(&self, arrived: &[PageId]) -> Vec<PageId> {
         let mut search = self.search();
-        let is_of_value = |id: &PageId| {
+        let is_overflow_page = |id: &PageId| {
             search
                 .heads
                 .page(*id)
                 .is_ok_and(|page| page.kind() == PageKind::Overflow)
         };
-        if arrived.iter().all(is_of_value) {
+        if arrived.iter().all(is_overflow_page) {
             arrived.iter().for_each(|page| search.visit_chain(*page));
         }
         self.still_missing(search.missing)
@@ -381,20 +381,20 @@ pub(crate) fn leaves_after<P: Pages>(
     end: Option<&KeyBuf>,
     count: usize,
 ) -> Attempt<PrefetchList> {
-    let mut coming = PrefetchList::new();
+    let mut upcoming_leaves = PrefetchList::new();
     let Some((parent, pos)) = above_leaf(pages, table, choose)? else {
-        return Ok(coming);
+        return Ok(upcoming_leaves);
     };
     let inner = InnerRef::new(&parent)?;
     if reverse {
         // The keys of child `pos` are all below separator `pos`.
         let within = |pos: &usize| end.is_none_or(|low| inner.key(*pos) > &low[..]);
         let before = (0..pos).rev().take_while(within);
-        coming.extend(before.take(count).map(|pos| inner.child(pos)));
+        upcoming_leaves.extend(before.take(count).map(|pos| inner.child(pos)));
     } else {
         let within = |pos: &usize| end.is_none_or(|high| inner.key(*pos - 1) < &high[..]);
         let after = (pos + 1..=inner.len()).take_while(within);
-        coming.extend(after.take(count).map(|pos| inner.child(pos)));
+        upcoming_leaves.extend(after.take(count).map(|pos| inner.child(pos)));
     }
-    Ok(coming)
+    Ok(upcoming_leaves)
 }

@@ -156,7 +156,8 @@ impl<V: Volume> Engine<V> {
                 continue;
             }
             if txn.is_spilled() {
-                // Its locks protect its rows from everything but a load, and reading them here would stall the feed.
+                // Check a spilled transaction only against bulk loads. Its row locks exclude all other writers, and
+                // reading its rows from disk here would stall the feed.
                 match load.zip(txn.writes.key_bounds(id)) {
                     Some((by, (key, _))) => {
                         return Err(head.write_conflict(&key, since, by).into());

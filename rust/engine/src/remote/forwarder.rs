@@ -49,7 +49,8 @@ pub enum CommitRequest {
     Resolve(CommitId),
     /// The next rows of the spilled commit in this slot; see [`Forwarder::send_rows`].
     Rows(u32, RowBatch),
-    /// Aborts the spilled commit in this slot, unless it has its LSN. Only the commit gets a reply.
+    /// Aborts the spilled commit in this slot, unless it has already been assigned its LSN. This request has no reply
+    /// of its own: the reply to the commit reports the outcome.
     Cancel(u32),
 }
 

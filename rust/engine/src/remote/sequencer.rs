@@ -153,7 +153,8 @@ impl Guest {
         })
     }
 
-    /// Serves a request that has no reply, unless its transaction has ended. The follower has abandoned any wait.
+    /// Applies a lock request that needs no reply. Does nothing if the transaction has ended. Such a request means that
+    /// the transaction is no longer waiting, so its entry in `queued` is removed.
     fn update(&self, txn: TxnId, change: impl FnOnce(&mut TxnLockSet)) -> Option<LockReply> {
         self.queued.lock().remove(&txn);
         change(self.txns.lock().get_mut(&txn)?);

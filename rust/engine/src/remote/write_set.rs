@@ -83,7 +83,8 @@ pub struct WriteSet {
     /// The follower has validated the transaction against every commit up to this LSN.
     pub(crate) validated: Lsn,
     pub(crate) rows: SetRows,
-    /// Whether the rows are in temporary files. They are then shared or streamed, and never listed.
+    /// Whether the rows are in temporary files. If so, `rows` holds no copies of them: a sequencer in the same process
+    /// shares the files, and any other receives the rows in later messages.
     pub(crate) is_spilled: bool,
     pub(crate) drafts: Vec<Draft<StoredTable>>,
     pub(crate) scratch: Vec<String>,

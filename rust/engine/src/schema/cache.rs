@@ -34,7 +34,7 @@ pub(crate) struct DefinitionCache {
     pub missed_upto: Lsn,
     /// For each timeline switch, the LSN up to which cached state stayed valid.
     valid_upto: Vec<Lsn>,
-    /// For each timeline switch, the end of the past that the old and the new timeline share.
+    /// For each timeline switch, the LSN up to which the old and the new timeline are identical.
     common: Vec<Lsn>,
     /// The bulk loads in progress, which survive a failover. The sweep must not free their extents.
     pub loads: FxHashSet<u32>,
@@ -121,8 +121,8 @@ impl DefinitionCache {
         later_switches.all(|valid_upto| table.since <= *valid_upto)
     }
 
-    /// Whether the definition is in the shared past of every branch since `found_on`. If so, its id denotes the same
-    /// table on the current branch, even if that was altered there.
+    /// Whether the definition predates the fork point of every timeline switch since `found_on`. If so, its id denotes
+    /// the same table on the current branch, even if that was altered there.
     pub fn is_shared(&self, table: &Table, found_on: u64) -> bool {
         let mut later_switches = self.common.iter().skip(found_on as usize);
         later_switches.all(|common| table.since <= *common)

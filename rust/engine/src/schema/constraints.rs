@@ -186,14 +186,14 @@ impl Check {
     }
 
     pub(crate) fn resolve(table: &Table, def: &CheckDef) -> Result<Check, EngineError> {
-        let damaged = |got: String| {
+        let corrupt = |got: String| {
             let expected = format!("a condition on the table's columns in check {:?}", def.name);
             table.corrupt_definition(expected, got)
         };
-        let expr = Expr::decode(&def.expr).map_err(|error| damaged(error.to_string()))?;
+        let expr = Expr::decode(&def.expr).map_err(|error| corrupt(error.to_string()))?;
         let condition = expr
             .bind(&table.schema)
-            .map_err(|error| damaged(error.to_string()))?;
+            .map_err(|error| corrupt(error.to_string()))?;
         let name = def.name.clone();
         Ok(Check {
             text_limit: None,

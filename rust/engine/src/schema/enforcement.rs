@@ -1,4 +1,7 @@
 //! The labels of the annotations that change how the engine enforces constraints. Each needs feature level 10.
+//!
+//! An *annotation* is a labeled text that a table's definition stores for the table, a column, an index or a
+//! constraint.
 
 use crate::schema::definition::{Definition, Subject};
 
@@ -19,9 +22,10 @@ pub const HAS_TRIGGERS: &str = "has triggers";
 /// Marks a check whose functions may read tables. The SQL layer tests it, so its table counts as having triggers.
 pub const NEEDS_SESSION: &str = "needs session";
 
-/// Marks a table whose rows SQL keeps in other tables. The text says how it divides them.
+/// Marks a partitioned table, whose rows the SQL layer stores in its partitions. The annotation's text describes how
+/// the rows are partitioned.
 pub const PARTITION_BY: &str = "partition by";
-/// Marks one of those other tables. The text is the stable id of its parent.
+/// Marks a partition. The annotation's text is the [`crate::Table::stable_id`] of the partitioned table.
 pub const PARTITION_OF: &str = "partition of";
 
 impl Definition {

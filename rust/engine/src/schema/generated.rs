@@ -46,19 +46,19 @@ impl Generated {
 
 impl Definition {
     pub(crate) fn generated_columns(&self, table: &Table) -> Result<Vec<Generated>, EngineError> {
-        let damaged = |got: String| {
+        let corrupt = |got: String| {
             table.corrupt_definition("the expression of a generated column".to_owned(), got)
         };
         let mut columns = Vec::new();
         for (id, declaration) in &self.declarations {
             if let Some(generation) = &declaration.generation {
                 let expr =
-                    Expr::decode(&generation.expr).map_err(|error| damaged(error.to_string()))?;
+                    Expr::decode(&generation.expr).map_err(|error| corrupt(error.to_string()))?;
                 columns.push(Generated {
                     position: column_of(table, *id, "a generated column")?.into(),
                     expr: expr
                         .bind(&table.schema)
-                        .map_err(|error| damaged(error.to_string()))?,
+                        .map_err(|error| corrupt(error.to_string()))?,
                 });
             }
         }

@@ -81,7 +81,8 @@ impl Index {
                     let values = [&prefix[..], &[column.key_with(value, suffix)]].concat();
                     self.tree.key(&values).ok()
                 };
-                // A suffix can make the key too long for an index.
+                // Appending a space can make the key too long for an index. No entry can then have that padding, so
+                // skip the range.
                 if let Some(least) = key(" ").map(Bound::Included) {
                     let most = key(ABOVE_PADDING).map_or(Bound::Unbounded, Bound::Included);
                     all.push(if descending {

@@ -53,7 +53,7 @@ pub struct Table {
     pub enforces_foreign_keys: bool,
     /// Whether its writers must fire triggers.
     pub has_triggers: bool,
-    /// Whether SQL keeps its rows in other tables.
+    /// Whether the table is partitioned. The SQL layer then stores its rows in separate tables, the partitions.
     pub is_partitioned: bool,
     /// The position of the auto-increment column.
     pub auto: Option<u16>,
@@ -123,7 +123,8 @@ impl PartialEq for DropMark {
 impl Eq for DropMark {}
 
 impl Table {
-    /// A definition that has no tree, and must never be read or written.
+    /// Creates a placeholder definition, such as one for a view. It has no tree, so its rows must never be read or
+    /// written.
     pub fn stand_in(name: String, schema: Schema) -> Table {
         Table::plain(ObjectId(u64::MAX), name, schema, PageId(0), Lsn::NONE)
     }

@@ -45,7 +45,7 @@ impl TableList {
         found.filter(|_| drafted(0).is_none())
     }
 
-    /// Lists another definition in place of the one with its name.
+    /// Replaces the definition of the same name in this list with `table`, or adds `table` if there is none.
     pub fn replace(&mut self, table: Arc<Table>) {
         let before = self.get(&table.name).cloned();
         let mut drafted = self

@@ -42,7 +42,8 @@ pub(crate) struct Spooled {
     pub is_difference: bool,
 }
 
-/// What decides, besides its changed pages, whether an MTR must wait for a spilled commit (`engine::spilled_claims`).
+/// The facts about an MTR that, together with its changed pages, decide whether it must wait for a spilled commit
+/// (`engine::spilled_claims`).
 #[derive(Default)]
 pub(crate) struct Footprint {
     /// The leaves that the MTR has split. An append narrows the key range of a full leaf without changing that page.

@@ -91,7 +91,7 @@ impl Edit<'_> {
         Ok(page)
     }
 
-    /// Reserves the extent that [`Edit::allocate`] would use, for the commit with these claims.
+    /// Reserves the extent that [`Edit::allocate`] would use, for the commit whose claims have the id `claims`.
     pub fn reserve_extent(
         &mut self,
         object: ObjectId,
@@ -197,7 +197,9 @@ impl Edit<'_> {
                 self.list_run(object, run)
             }
             ExtentState::Linked if entry.owner == object => Ok(()),
-            _ => Err(self.no_entry(extent, "was chosen for a new page, but has another owner")),
+            _ => {
+                Err(self.corrupt_extent(extent, "was chosen for a new page, but has another owner"))
+            }
         }
     }
 
@@ -372,15 +374,15 @@ impl Edit<'_> {
     /// Frees an object's extents, up to the limits for one MTR. Returns whether all are now freed.
     pub fn free_runs(&mut self, object: ObjectId) -> Attempt<bool> {
         let runs = self.runs_of(object, FREE_RUNS_MAX + 1)?;
-        let (mut cleared, mut is_whole) = (0, true);
+        let (mut cleared, mut is_run_freed) = (0, true);
         for run in runs.iter().take(FREE_RUNS_MAX) {
-            is_whole = self.free_run(object, *run, &mut cleared)?;
-            if !is_whole {
+            is_run_freed = self.free_run(object, *run, &mut cleared)?;
+            if !is_run_freed {
                 break;
             }
         }
         self.space.forget_object(object);
-        Ok(is_whole && runs.len() <= FREE_RUNS_MAX)
+        Ok(is_run_freed && runs.len() <= FREE_RUNS_MAX)
     }
 
     /// Clears and frees a run's extents until `cleared` reaches the MTR's page limit. Returns whether the whole run was
@@ -531,7 +533,7 @@ impl Edit<'_> {
             None => Run::default(),
         };
         if !run.contains(extent) {
-            return Err(self.no_entry(extent, "has no run in aurora.extents"));
+            return Err(self.corrupt_extent(extent, "has no run in aurora.extents"));
         }
         let (before, after) = (extent - run.first, run.first + run.count - extent - 1);
         if before == 0 {
@@ -545,7 +547,7 @@ impl Edit<'_> {
         Ok(())
     }
 
-    fn no_entry(&self, extent: u64, fault: &str) -> Stop {
+    fn corrupt_extent(&self, extent: u64, fault: &str) -> Stop {
         let (map, index) = self.geometry.map_position(extent);
         let fault = format!("extent {extent} (entry {index}) {fault}");
         EngineError::inconsistent(map, self.at, fault)

@@ -200,7 +200,7 @@ impl FreeSpace {
         self.runs.insert(object, (first, count));
     }
 
-    /// Reserves an extent for the commit with these claims, so that no other MTR allocates in it.
+    /// Reserves an extent for the commit whose claims have the id `claims`, so that no other MTR allocates in it.
     pub fn reserve(&mut self, object: ObjectId, extent: u64, claims: u64) {
         self.reserved.insert(extent, (object, claims));
     }
@@ -210,7 +210,7 @@ impl FreeSpace {
         self.reserved.contains_key(&extent)
     }
 
-    /// Ends a commit's reservations. Searches treated those extents as full, so they are offered again.
+    /// Ends a commit's reservations. Searches treated those extents as full, so the hints are reset to include them.
     pub fn end_reservations(&mut self, claims: u64, geometry: &Geometry) {
         let mut ended = Vec::new();
         self.reserved.retain(|extent, (object, of)| {

@@ -158,7 +158,7 @@ pub(crate) struct LastLeaf {
 pub(crate) struct MtrBuilder<'p> {
     pool: &'p Pool,
     claimant: Option<&'p dyn Claimant>,
-    /// False if only the drafts are wanted, and no records.
+    /// Whether changes produce redo records. If false, they only modify the page drafts.
     is_logged: bool,
     vdl: Lsn,
     origin: VolumeId,
@@ -289,7 +289,7 @@ impl<'p> MtrBuilder<'p> {
             Some(index) => Prev::InMtr(index as u32),
             None => Prev::Lsn(draft.page.lsn()),
         };
-        let begins_run = comes_last(&draft.page, op);
+        let begins_run = inserts_at_end(&draft.page, op);
         // Match `redo::apply`: freeing clears the header, but the page must still link to its previous record.
         let before = draft.page.lsn();
         apply_op(&mut draft.page, op)?;
@@ -320,7 +320,7 @@ impl<'p> MtrBuilder<'p> {
             return Ok(false);
         };
         let newest = Lsn(PROVISIONAL_LSN_BASE + run.record as u64);
-        if run.page != id || draft.page.lsn() != newest || !comes_last(&draft.page, op) {
+        if run.page != id || draft.page.lsn() != newest || !inserts_at_end(&draft.page, op) {
             return Ok(false);
         }
         apply_op(&mut draft.page, op)?;
@@ -507,7 +507,7 @@ fn restamp(page: &mut Page, origin: VolumeId, lsn_of: impl Fn(u64) -> Lsn) {
 }
 
 /// Whether `op` inserts a row after the last row of `leaf`.
-fn comes_last(leaf: &Page, op: &Op<'_>) -> bool {
+fn inserts_at_end(leaf: &Page, op: &Op<'_>) -> bool {
     let Op::LeafInsert { rank, .. } = op else {
         return false;
     };

@@ -64,7 +64,7 @@ struct OpenBlob {
 /// A complete blob, and how many of its pages have reference records.
 struct CompleteBlob {
     blob_pages: Vec<BlobPage>,
-    referred: usize,
+    referenced: usize,
 }
 
 /// The finished pages of a load.
@@ -72,7 +72,7 @@ pub(crate) struct Parts {
     geometry: Geometry,
     /// An LSN that is unique to this load. It forms the high half of each blob id.
     serial: u64,
-    begun: u64,
+    next_blob_number: u64,
     /// Pages that are in no blob yet, by segment. A segment with an open blob always has some, so the last part is
     /// never empty.
     held: BTreeMap<u64, Vec<Page>>,
@@ -89,7 +89,7 @@ impl Parts {
         Parts {
             geometry,
             serial,
-            begun: 0,
+            next_blob_number: 0,
             held: BTreeMap::new(),
             newest: 0,
             open: BTreeMap::new(),
@@ -101,15 +101,16 @@ impl Parts {
     /// blob ids unique.
     pub fn of_repack(serial: u64, random: u64, geometry: Geometry) -> Parts {
         Parts {
-            begun: BlobId::REPACK | random >> 2,
+            next_blob_number: BlobId::REPACK | random >> 2,
             ..Parts::new(serial, geometry)
         }
     }
 
-    /// Creates the state for a spilled commit. Its `serial` may repeat too.
+    /// Creates the state for a spilled commit. As in a repack, `serial` may repeat, and `random` keeps the blob ids
+    /// unique.
     pub fn of_commit(serial: u64, random: u64, geometry: Geometry) -> Parts {
         Parts {
-            begun: BlobId::COMMIT | random >> 3,
+            next_blob_number: BlobId::COMMIT | random >> 3,
             ..Parts::new(serial, geometry)
         }
     }
@@ -135,11 +136,11 @@ impl Parts {
     pub fn take(&mut self, all: bool) -> Option<LoadPart> {
         let (segment, ends) = match all {
             true => self.held.keys().next().map(|segment| (*segment, true)),
-            false => self.due(),
+            false => self.next_to_flush(),
         }?;
         let mut pages = self.held.remove(&segment)?;
-        let is_rest = pages.len() <= PART_PAGES;
-        if !is_rest {
+        let takes_all_held = pages.len() <= PART_PAGES;
+        if !takes_all_held {
             let end = self.part_end(&pages);
             self.held.insert(segment, pages.split_off(end));
         }
@@ -154,11 +155,11 @@ impl Parts {
             blob.blob_pages.extend(block.iter().map(blob_page));
             blob.blocks += 1;
         }
-        let is_last = blob.blob_pages.len() + PART_PAGES > BLOB_PAGES || (ends && is_rest);
+        let is_last = blob.blob_pages.len() + PART_PAGES > BLOB_PAGES || (ends && takes_all_held);
         if is_last {
             let waiting = CompleteBlob {
                 blob_pages: blob.blob_pages,
-                referred: 0,
+                referenced: 0,
             };
             self.waiting.insert(id, waiting);
         } else {
@@ -185,8 +186,8 @@ impl Parts {
     }
 
     fn begin(&mut self) -> OpenBlob {
-        let id = BlobId(u128::from(self.serial) << 64 | u128::from(self.begun));
-        self.begun += 1;
+        let id = BlobId(u128::from(self.serial) << 64 | u128::from(self.next_blob_number));
+        self.next_blob_number += 1;
         OpenBlob {
             id,
             blob_pages: Vec::new(),
@@ -195,7 +196,7 @@ impl Parts {
     }
 
     /// The segment to flush next while the input continues, and whether that ends its blob.
-    fn due(&self) -> Option<(u64, bool)> {
+    fn next_to_flush(&self) -> Option<(u64, bool)> {
         let full = |(_, pages): &(&u64, &Vec<Page>)| pages.len() > PART_PAGES;
         if let Some((segment, _)) = self.held.iter().find(full) {
             return Some((*segment, false));
@@ -216,10 +217,10 @@ impl Parts {
     pub fn unreferenced_pages(&self, blob: BlobId) -> Option<&[BlobPage]> {
         let CompleteBlob {
             blob_pages,
-            referred,
+            referenced,
         } = self.waiting.get(&blob)?;
-        let end = blob_pages.len().min(referred + REFERENCES_MAX);
-        Some(&blob_pages[*referred..end])
+        let end = blob_pages.len().min(referenced + REFERENCES_MAX);
+        Some(&blob_pages[*referenced..end])
     }
 
     /// The complete blobs that are not fully referenced, the oldest first, with all their pages.
@@ -231,7 +232,7 @@ impl Parts {
 
     /// The complete blobs that have no referenced page.
     pub fn unused(&self) -> Vec<BlobId> {
-        let unused = self.waiting.iter().filter(|(_, blob)| blob.referred == 0);
+        let unused = self.waiting.iter().filter(|(_, blob)| blob.referenced == 0);
         unused.map(|(id, _)| *id).collect()
     }
 
@@ -240,11 +241,11 @@ impl Parts {
         let Some(waiting) = self.waiting.get_mut(&blob) else {
             return true;
         };
-        waiting.referred += pages;
-        let is_whole = waiting.referred >= waiting.blob_pages.len();
-        if is_whole {
+        waiting.referenced += pages;
+        let is_fully_referenced = waiting.referenced >= waiting.blob_pages.len();
+        if is_fully_referenced {
             self.waiting.remove(&blob);
         }
-        is_whole
+        is_fully_referenced
     }
 }

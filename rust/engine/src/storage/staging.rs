@@ -133,7 +133,8 @@ impl Edit<'_> {
         self.mark_all_used(extent, bits)
     }
 
-    /// Lists an extent so that scans skip it, and the sweep frees it once it is not reserved.
+    /// Records an extent as belonging to the pseudo load [`STAGING_LOAD`]. Scans then skip it, and the sweep frees it
+    /// once it is no longer reserved.
     fn list_unlinked(&mut self, object: ObjectId, extent: u64) -> Attempt<()> {
         let run = Run {
             load: STAGING_LOAD,
@@ -143,8 +144,8 @@ impl Edit<'_> {
         self.list_run(object, run)
     }
 
-    /// Frees sorted pages without reading them. An extent that loses all its pages is left to the sweep, which saves
-    /// this MTR three records a page.
+    /// Frees `pages`, which must be sorted, without reading them. An extent that loses all its pages is left to the
+    /// sweep, which saves this MTR three records a page.
     pub fn free_unread(&mut self, pages: &[PageId]) -> Attempt<()> {
         let geometry = self.geometry;
         for pages in pages.chunk_by(|a, b| geometry.extent_of(*a) == geometry.extent_of(*b)) {

@@ -144,7 +144,8 @@ impl Spillable for QueuedAction {
 /// The progress of one foreign key action.
 pub(crate) struct ActionProgress {
     pub parent_change: ParentChange,
-    /// Set if the caller makes the changes. See [`TriggeredAction::target`].
+    /// Set if the child table has triggers, so that the engine's caller must change the child rows. See
+    /// [`TriggeredAction::target`].
     pub triggered_target: Option<Arc<Table>>,
     pub spellings: Option<Spellings>,
     /// One batch of the keys of the child rows that referenced the old values.
@@ -157,15 +158,17 @@ pub(crate) struct ActionProgress {
     pub has_waited: bool,
 }
 
-/// The change that a foreign key's action asks of a table with triggers.
+/// A row change that a foreign key action requires in a child table with triggers. The engine cannot fire triggers, so
+/// its caller makes the change.
 pub struct TriggeredAction {
-    /// That table.
+    /// The child table.
     pub child: Arc<Table>,
-    /// The table whose statement triggers fire: the same, or the partitioned table from which it has the foreign key.
+    /// The table whose statement triggers fire: `child`, or the partitioned table from which `child` inherits the
+    /// foreign key.
     pub target: Arc<Table>,
-    /// The key of a locked row; `None` if the action has found no rows.
+    /// The primary key of the child row, which is already locked. `None` if the action has found no rows.
     pub key: Option<KeyBuf>,
-    /// `None` for a delete.
+    /// The new values, by column position. `None` for a delete.
     pub assignments: Option<Vec<(u16, Value)>>,
 }
 
@@ -186,7 +189,7 @@ pub(crate) struct Deferred {
     pub running_actions: SpillQueue<QueuedAction>,
     /// The progress of the first running action. If `None`, its child rows are looked up again.
     pub action_progress: Option<Box<ActionProgress>>,
-    /// What the last step of an action has left to the caller.
+    /// The row change that the latest step of an action requires the engine's caller to make.
     pub triggered: Option<Box<TriggeredAction>>,
     /// The number of child rows that actions have found since `running_actions` was last empty.
     pub action_row_count: u64,
@@ -194,9 +197,10 @@ pub(crate) struct Deferred {
     pub action_counts: FxHashMap<(u64, bool), u64>,
     /// Foreign keys and deferrable unique indexes are checked at the end of the present statement.
     pub until_statement_ends: bool,
-    /// While `until_statement_ends` is set, it applies to all unique indexes.
+    /// Whether `until_statement_ends` also postpones the checks of unique indexes that are not deferrable.
     pub uniques_wait: bool,
-    /// The table and the name of a constraint that is being dropped, whose violations are not due meanwhile.
+    /// The table and the name of a constraint that is being dropped. Its pending violations are not checked during the
+    /// drop.
     pub dropping: Option<(String, String)>,
     pub choices: ConstraintModes,
     pub pending: Mutex<SpillQueue<Pending>>,
@@ -208,7 +212,8 @@ pub(crate) struct Deferred {
     pub has_ignored_foreign_keys: bool,
     /// Whether single-row writes take shared locks on the rows that their foreign key checks depend on.
     pub waits_for_foreign_keys: bool,
-    /// Set by [`Txn::wait_for_constraints`].
+    /// Whether constraint checks take locks, and so wait for concurrent writers, instead of leaving conflicts to the
+    /// commit. Set by [`Txn::wait_for_constraints`].
     pub waits_for_constraints: bool,
 }
 

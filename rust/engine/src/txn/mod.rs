@@ -142,7 +142,7 @@ pub struct Txn {
     pub(crate) stagings: u8,
     pub(crate) deferred: Deferred,
     pub(crate) stale_entries: Mutex<Option<Box<StaleEntries>>>,
-    /// Its changes of primary keys.
+    /// The primary key changes that the transaction has made.
     pub(crate) rekeyed: Vec<conflicts::KeyMove>,
     /// The transaction number, which SQL shows as `xmin`. The commit stores it for each row that it writes in a table
     /// that tracks the last writer of its rows (`write::row_writers`).
@@ -301,8 +301,9 @@ impl Txn {
         }
     }
 
-    /// The LSN up to which the constraint checks of a commit at `latest` count other commits as seen. At READ COMMITTED,
-    /// a duplicate from a later commit is a duplicate key error, not a write conflict.
+    /// Returns the LSN that the commit's constraint checks treat as the snapshot. At READ COMMITTED this is `latest`,
+    /// the newest commit, so a duplicate that was committed concurrently is a duplicate key error, not a write
+    /// conflict.
     pub(crate) fn seen_at_commit(&self, latest: Lsn) -> Lsn {
         match self.isolation {
             Isolation::ReadCommitted => latest,
@@ -410,11 +411,12 @@ impl Txn {
 /// The keys that a commit changes in indexes or looks up for foreign keys, each with its tree.
 pub(crate) type Probes = Vec<(Arc<Table>, KeyBuf)>;
 
-/// The progress of the latest index search through entries whose rows the transaction has changed.
+/// How far the latest index search has skipped over stale entries: those that no longer match their rows, because the
+/// transaction has changed or deleted the rows.
 pub(crate) struct StaleEntries {
     /// The index and the lower bound, with the snapshot and the [`Txn::edits`] for which the result holds.
     pub search: (ObjectId, Bound<KeyBuf>, Lsn, u64),
-    /// No entry up to this one is current.
+    /// All entries from the lower bound up to this index key are stale.
     pub last: KeyBuf,
 }
 

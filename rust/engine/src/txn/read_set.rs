@@ -69,7 +69,8 @@ impl ReadSetEntries {
     }
 }
 
-/// A running comparison of reads with the state at `point` (`read::versions`).
+/// The progress of validating reads that the conflict index cannot decide. Their rows are compared with the rows at
+/// `point` (`read::versions`).
 pub(crate) struct Verification {
     pub point: Arc<ReadPoint>,
     pub undecided: Vec<ReadRange>,
@@ -77,7 +78,7 @@ pub(crate) struct Verification {
 
 /// The keys and ranges that a transaction has read, within a budget. Shared with its cursors.
 pub(crate) struct Reads {
-    noted: Mutex<ReadSetEntries>,
+    entries: Mutex<ReadSetEntries>,
     pub verification: Mutex<Option<Verification>>,
     bytes_max: u64,
     /// Makes the conflict index keep the ordered keys that the ranges are validated against.
@@ -87,7 +88,7 @@ pub(crate) struct Reads {
 impl Reads {
     pub fn new(bytes_max: u64, watch: Watch) -> Reads {
         Reads {
-            noted: Mutex::default(),
+            entries: Mutex::default(),
             verification: Mutex::default(),
             bytes_max,
             _watch: watch,
@@ -96,34 +97,34 @@ impl Reads {
 
     /// The latest LSN at which all reads are known to be as they were at `snapshot`.
     pub fn valid_at(&self, snapshot: Lsn) -> Lsn {
-        self.noted
+        self.entries
             .lock()
             .valid_at
             .map_or(snapshot, |at| at.max(snapshot))
     }
 
     pub fn set_valid_at(&self, at: Lsn) {
-        self.noted.lock().valid_at = Some(at);
+        self.entries.lock().valid_at = Some(at);
     }
 
     /// Records a point read.
     pub fn note_key(&self, table: &Arc<Table>, key: &[u8]) {
-        let mut noted = self.noted.lock();
-        noted.valid_at = None;
+        let mut entries = self.entries.lock();
+        entries.valid_at = None;
         let hash = key_hash(table.id, key);
-        if noted.keys.contains_key(&hash) {
+        if entries.keys.contains_key(&hash) {
             return;
         }
-        self.charge(&mut noted, key.len());
+        self.charge(&mut entries, key.len());
         let key = KeyBuf::from_slice(key);
-        noted.keys.insert(hash, (table.clone(), key));
+        entries.keys.insert(hash, (table.clone(), key));
     }
 
     /// Records a range read, merging it with the previous range if they are adjacent.
     pub fn note_range(&self, range: ReadRange) {
-        let mut noted = self.noted.lock();
-        noted.valid_at = None;
-        if let Some(last) = noted.ranges.last_mut()
+        let mut entries = self.entries.lock();
+        entries.valid_at = None;
+        if let Some(last) = entries.ranges.last_mut()
             && last.table.id == range.table.id
         {
             if last.high.is_some() && last.high == range.low {
@@ -135,28 +136,31 @@ impl Reads {
                 return;
             }
         }
-        self.charge(&mut noted, range.key_bytes());
-        noted.ranges.push(range);
+        self.charge(&mut entries, range.key_bytes());
+        entries.ranges.push(range);
     }
 
-    fn charge(&self, noted: &mut ReadSetEntries, key_bytes: usize) {
-        if noted.bytes > self.bytes_max.max(2 * noted.coarsened_bytes) {
-            noted.coarsen();
+    fn charge(&self, entries: &mut ReadSetEntries, key_bytes: usize) {
+        if entries.bytes > self.bytes_max.max(2 * entries.coarsened_bytes) {
+            entries.coarsen();
         }
-        noted.bytes += ENTRY_OVERHEAD_BYTES + key_bytes as u64;
+        entries.bytes += ENTRY_OVERHEAD_BYTES + key_bytes as u64;
     }
 
     /// Returns the hashes of the keys read, and the ranges read.
     pub fn list(&self) -> (Vec<u64>, Vec<ReadRange>) {
-        let noted = self.noted.lock();
-        (noted.keys.keys().copied().collect(), noted.ranges.clone())
+        let entries = self.entries.lock();
+        (
+            entries.keys.keys().copied().collect(),
+            entries.ranges.clone(),
+        )
     }
 
     /// The tables that were read, directly or through an index.
     pub fn tables(&self) -> BTreeSet<ObjectId> {
-        let noted = self.noted.lock();
-        let trees = (noted.keys.values().map(|(tree, _)| tree))
-            .chain(noted.ranges.iter().map(|range| &range.table));
+        let entries = self.entries.lock();
+        let trees = (entries.keys.values().map(|(tree, _)| tree))
+            .chain(entries.ranges.iter().map(|range| &range.table));
         trees.map(|tree| tree.index_of.unwrap_or(tree.id)).collect()
     }
 
@@ -166,12 +170,12 @@ impl Reads {
         key: impl Fn(u64, &Arc<Table>, &KeyBuf) -> Result<(), E>,
         range: impl Fn(&ReadRange) -> Result<(), E>,
     ) -> Result<(), E> {
-        let noted = self.noted.lock();
-        noted
+        let entries = self.entries.lock();
+        entries
             .keys
             .iter()
             .try_for_each(|(hash, (table, read))| key(*hash, table, read))?;
-        noted.ranges.iter().try_for_each(range)
+        entries.ranges.iter().try_for_each(range)
     }
 }
 

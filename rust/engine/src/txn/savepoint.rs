@@ -13,7 +13,8 @@ use crate::txn::{Txn, Writes, WrittenTable};
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Savepoint(u64);
 
-/// An active savepoint. Its mark in the undo stack has the same index.
+/// An active savepoint. It has the same index in `Writes::savepoint_stack` as its undo data has in
+/// `Writes::undo_stack`.
 pub(crate) struct SavepointState {
     id: u64,
     name: Option<String>,
@@ -21,7 +22,7 @@ pub(crate) struct SavepointState {
     /// Set if a rollback releases locks: the trees that the transaction had written to before the savepoint.
     locked_trees: Option<Vec<ObjectId>>,
     attached: Attached,
-    /// The length of [`Txn::rekeyed`].
+    /// The length of [`Txn::rekeyed`] when the savepoint was created.
     moves: usize,
     /// The table definitions to restore on rollback. Saved at the first schema change after the savepoint.
     pub schema: Option<(Vec<Draft>, FxHashMap<ObjectId, WrittenTable>)>,
@@ -96,10 +97,11 @@ impl Txn {
         }
         self.writes.savepoint_stack.truncate(at + 1);
         if let Some(trees) = &self.writes.savepoint_stack[at].locked_trees {
-            // Others may now alter the remaining tables, which must not fail this transaction's commit.
+            // Forget the tables that were first written after the savepoint. Once their locks are released, other
+            // transactions may alter them, and that must not fail this transaction's commit.
             self.writes.tables.retain(|id, _| trees.contains(id));
             self.locks.release_since(savepoint.0);
-            // Checking the violations of the undone writes would take locks again.
+            // Discard the pending violations of the undone writes, because checking them would take locks again.
             let truncated = (self.deferred.pending.lock())
                 .truncate_to_last(|pending| pending.savepoints < savepoint.0);
             truncated.inspect_err(|_| self.close())?;

@@ -38,7 +38,7 @@ const LOCKS_AHEAD: usize = 4096;
 const ROWS_AHEAD: usize = 32;
 /// The most rows that actions process per call, so that the caller can check for an interrupt.
 const ROWS_AT_ONCE: usize = 256;
-/// How often a long cascade may visit a row on average.
+/// The most child rows that a long cascade may visit per buffered change. Beyond that, it is assumed to be a cycle.
 const VISITS_PER_CHANGE_MAX: u64 = 8;
 
 /// Writes that happen together or not at all. They may violate foreign keys in between.
@@ -171,7 +171,8 @@ impl<V: Volume> Engine<V> {
         }
     }
 
-    /// The same for a caller that fires triggers. `begun` counts the postponed actions, and stops at `count`.
+    /// As [`Engine::advance_actions`], but returns a change to a table with triggers for the caller to make. Increments
+    /// `begun` for each postponed action that it starts, and starts no more once `begun` reaches `count`.
     pub fn advance_waiting(
         &self,
         txn: &mut Txn,
@@ -239,7 +240,7 @@ impl<V: Volume> Engine<V> {
         {
             let (change, spellings) = (&action.parent_change, action.spellings.as_ref());
             (action.keys, action.next_after) = self.check_at_newest(txn, |txn| {
-                self.affected(txn, change, spellings, Some(after))
+                self.affected_child_keys(txn, change, spellings, Some(after))
             })?;
             action.done = 0;
             return self.count_action_rows(txn, action.keys.len());
@@ -265,8 +266,8 @@ impl<V: Volume> Engine<V> {
                 action.parent_change.child_lock_mode(),
             );
         }
-        let action_row_count = self.act(txn, action, key);
-        match &action_row_count {
+        let result = self.apply_action_to_child(txn, action, key);
+        match &result {
             Ok(()) => action.done += 1,
             Err(Stop::WaitLock(_)) => action.has_waited = true,
             Err(Stop::NeedPage { page, .. }) => {
@@ -275,7 +276,7 @@ impl<V: Volume> Engine<V> {
             }
             Err(_) => {}
         }
-        action_row_count
+        result
     }
 
     /// Finds the child rows of the first queued action. If there are none, dequeues it.
@@ -285,14 +286,15 @@ impl<V: Volume> Engine<V> {
         };
         let (link, old) = (&parent_change.link, &parent_change.old);
         let spellings = self.spellings(txn, link, old)?;
-        // `NO ACTION` takes this lock when its postponed check is due, except in MySQL's dialect, which postpones nothing.
+        // `RESTRICT` locks a child row now. `NO ACTION` does so only when its postponed check runs, except in MySQL's
+        // dialect, which postpones nothing.
         let checks_now = txn.deferred.waits_for_foreign_keys
             || parent_change.action().0 == ReferenceAction::Restrict;
         if checks_now && parent_change.only_checks() && txn.waits_for_constraints() {
             self.lock_a_child(txn, link, old)?;
         }
         let (keys, next_after) = self.check_at_newest(txn, |txn| {
-            self.affected(txn, &parent_change, spellings.as_ref(), None)
+            self.affected_child_keys(txn, &parent_change, spellings.as_ref(), None)
         })?;
         let triggered_target = self.triggered_target(txn, &parent_change)?;
         if keys.is_empty() && next_after.is_none() {
@@ -314,7 +316,8 @@ impl<V: Volume> Engine<V> {
         })))
     }
 
-    /// Ends a cycle of cascading updates, which visits far more rows than it changes.
+    /// Counts the child rows that actions visit, and fails above a limit. This stops a cycle of cascading updates,
+    /// which visits far more rows than it changes.
     fn count_action_rows(&self, txn: &mut Txn, rows: usize) -> Attempt<()> {
         txn.deferred.action_row_count += rows as u64;
         let limit = (self.config.tx_records_max).max(VISITS_PER_CHANGE_MAX * txn.changes() as u64);
@@ -327,7 +330,7 @@ impl<V: Volume> Engine<V> {
 
     /// One batch of the rows that an action changes ([`Engine::child_key_batch`]). `RESTRICT` and `NO ACTION` change
     /// none, and are checked here.
-    fn affected(
+    fn affected_child_keys(
         &self,
         txn: &Txn,
         parent_change: &ParentChange,
@@ -364,7 +367,12 @@ impl<V: Volume> Engine<V> {
         Ok((if only_checks { Vec::new() } else { keys }, last))
     }
 
-    fn act(&self, txn: &mut Txn, action: &ActionProgress, key: &[u8]) -> Attempt<()> {
+    fn apply_action_to_child(
+        &self,
+        txn: &mut Txn,
+        action: &ActionProgress,
+        key: &[u8],
+    ) -> Attempt<()> {
         let (parent_change, spellings) = (&action.parent_change, action.spellings.as_ref());
         let (child, reference) = (&parent_change.link.child, parent_change.link.reference());
         self.lock_as(
@@ -488,7 +496,7 @@ impl<V: Volume> Engine<V> {
             };
             let new = after.map(values_of).transpose()?;
             let tree = link.reference().target(parent)?;
-            let is_lost = match &new {
+            let is_old_key_removed = match &new {
                 None => true,
                 // Compare encoded keys, because different values, such as 0 and -0, can have the same key.
                 Some(new) if link.reference().keys.is_empty() => {
@@ -497,7 +505,7 @@ impl<V: Volume> Engine<V> {
                 // As in PostgreSQL, a change from 1.0 to 1.00 runs the action.
                 Some(new) => *new != values_of(before)?,
             };
-            if is_lost {
+            if is_old_key_removed {
                 if !self.hold_child_table(txn, parent, &link.child)? {
                     return self.queue_actions(txn, parent, (before, after));
                 }

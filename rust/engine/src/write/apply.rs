@@ -37,7 +37,7 @@ impl<V: Volume> Engine<V> {
     ) -> Attempt<ChangedKeys> {
         edit.require_number(txn)?;
         let since = txn.loads_since();
-        let mut noted = ChangedKeys::default();
+        let mut changed_keys = ChangedKeys::default();
         let mut derived = IndexChanges::for_drafts(&txn.writes.drafts);
         let mut changes = writes.iter();
         // Allow the change log three times the transaction limit, because an update logs two whole row images,
@@ -58,7 +58,7 @@ impl<V: Volume> Engine<V> {
                 if taken > 0 {
                     let others = changes.by_ref().take(taken - 1);
                     for (_, key, write) in std::iter::once((object, key, write)).chain(others) {
-                        noted.push_row(object, key);
+                        changed_keys.push_row(object, key);
                         if is_logged {
                             edit.log_row(head, (None, new_row(write)), log_bytes_max)?;
                         }
@@ -74,15 +74,15 @@ impl<V: Volume> Engine<V> {
             };
             let outputs = (&mut derived, is_logged.then_some(log_bytes_max));
             change.apply_with_effects((txn, since), head, (found, write), outputs)?;
-            noted.push_row(object, key);
+            changed_keys.push_row(object, key);
         }
         if txn.deferred.has_ignored_foreign_keys {
             derived.ignore_foreign_keys();
         }
         let seen = txn.seen_at_commit(edit.at);
         let head_of = |edit: &Edit<'_>, name: &str| self.committed_table(edit, published, name);
-        inject_bug!(IndexNotMaintained => return Ok(noted));
-        let applied = derived.apply(edit, seen, &mut noted, &head_of);
+        inject_bug!(IndexNotMaintained => return Ok(changed_keys));
+        let applied = derived.apply(edit, seen, &mut changed_keys, &head_of);
         if let Err(Stop::NeedPage { .. }) = applied {
             let probes = derived.probes(edit, &head_of);
             *txn.probes.lock() = probes;
@@ -91,7 +91,7 @@ impl<V: Volume> Engine<V> {
         if let Some(number) = txn.number {
             edit.record_writer(txn, writes, number)?;
         }
-        Ok(noted)
+        Ok(changed_keys)
     }
 
     /// The definition that a table has once this MTR commits.
@@ -128,8 +128,8 @@ pub(crate) struct Change<'c, 'e> {
 }
 
 impl Change<'_, '_> {
-    /// Applies the change, and adds its consequences for the indexes and foreign keys of `head` to `derived`. With a
-    /// limit on the bytes of the change log, also logs the row's images.
+    /// Applies the change, and adds its consequences for the indexes and foreign keys of `head` to `derived`. If
+    /// `log_bytes_max` is set, also records the row's before and after images for the change log, within that limit.
     #[inline]
     pub(super) fn apply_with_effects<'t>(
         &mut self,
@@ -139,7 +139,8 @@ impl Change<'_, '_> {
         (derived, log_bytes_max): (&mut IndexChanges<'t>, Option<u64>),
     ) -> Attempt<()> {
         let (table, key) = (self.table, self.key);
-        // A large transaction inserts without row locks, so only the second commit of a key finds the duplicate.
+        // A large transaction inserts without row locks, so two transactions can insert the same key. The one that
+        // commits second finds the duplicate here.
         if let (Write::Put { new: true, .. }, Ok(_)) = (write, found.rank)
             && (txn.commits_in_batches() || txn.isolation == Isolation::ReadCommitted)
         {
@@ -192,7 +193,10 @@ impl Change<'_, '_> {
                 for (column, value) in changes {
                     if !spill.contains(column) {
                         stored.push((*column, value.clone()));
-                    } else if self.unchanged(&found, rank, *column, value)?.is_none() {
+                    } else if self
+                        .reusable_overflow(&found, rank, *column, value)?
+                        .is_none()
+                    {
                         stored.push((*column, self.store(value)?));
                     }
                 }
@@ -219,7 +223,7 @@ impl Change<'_, '_> {
                 .edit
                 .insert_at(self.table, self.key, found, rank, bytes),
             Row::Overflowing { values, spill } => {
-                let values = self.spilled(values, spill, None)?;
+                let values = self.with_overflow_stored(values, spill, None)?;
                 let bytes = encode_row(&self.table.schema, &values);
                 self.edit
                     .insert_at(self.table, self.key, found, rank, &bytes)
@@ -241,7 +245,7 @@ impl Change<'_, '_> {
                 })?
             }
             Row::Overflowing { values, spill } => {
-                stored = self.spilled(values, spill, Some((found, rank)))?;
+                stored = self.with_overflow_stored(values, spill, Some((found, rank)))?;
                 stored.iter().map(Value::as_ref).collect()
             }
         };
@@ -289,7 +293,7 @@ impl Change<'_, '_> {
 
     /// Moves the values of the `spill` columns to overflow pages. A value that the `old` row already has keeps its
     /// chain.
-    fn spilled(
+    fn with_overflow_stored(
         &mut self,
         values: &[Value],
         spill: &[u16],
@@ -300,7 +304,7 @@ impl Change<'_, '_> {
                 return Ok(value.clone());
             }
             if let Some((found, rank)) = old
-                && let Some(reference) = self.unchanged(found, rank, column, value)?
+                && let Some(reference) = self.reusable_overflow(found, rank, column, value)?
             {
                 return Ok(Value::Overflow(reference));
             }
@@ -310,7 +314,7 @@ impl Change<'_, '_> {
     }
 
     /// The column's existing overflow reference, if its content equals `value`.
-    fn unchanged(
+    fn reusable_overflow(
         &mut self,
         found: &Found,
         rank: usize,

@@ -75,7 +75,7 @@ struct Progress {
     is_last: Vec<bool>,
     /// The length of the prefix of `order` that is locked.
     locked: usize,
-    /// The number of rows whose constraint locks are taken, or are in `wanted_locks`.
+    /// The number of rows whose locks on unique values and parent rows are held, or are queued in `wanted_locks`.
     rows_with_locks: usize,
     wanted_locks: Vec<WantedLocks>,
     /// For each entry of `order` looked up so far, whether a row with its key exists.
@@ -166,13 +166,13 @@ impl NewRows {
         let row = if bytes <= aurora_page::row_heap_max(self.page_bytes) {
             Row::Inline(encode_row_from(&table.schema, values.iter().copied()))
         } else {
-            self.spilled(&key, values)?
+            self.overflowing_row(&key, values)?
         };
         self.add(key, row)
     }
 
     /// Prepares a row that needs overflow pages.
-    fn spilled(&self, key: &KeyBuf, values: &[ValueRef<'_>]) -> Result<Row, EngineError> {
+    fn overflowing_row(&self, key: &KeyBuf, values: &[ValueRef<'_>]) -> Result<Row, EngineError> {
         let table = &self.table;
         let values: Vec<Value> = values.iter().map(|value| (*value).to_owned()).collect();
         let spill = spill(table, key, &values, self.page_bytes)?;
@@ -299,16 +299,16 @@ impl<V: Volume> Engine<V> {
         let mode = txn.insert_mode(rows.len());
         self.lock_and_look_up(txn, &table, rows, mode)?;
         let mut new = vec![true; rows.len()];
-        let mut taken = Vec::new();
+        let mut duplicates = Vec::new();
         for (position, stored) in rows.progress.order.iter().zip(&rows.progress.stored) {
             match txn.writes.get(&table, rows.key(*position))?.as_deref() {
                 // The transaction has deleted the stored row, so the insert replaces it.
                 Some(Write::Delete) => new[*position as usize] = false,
                 None if !stored => {}
-                _ => taken.push(*position),
+                _ => duplicates.push(*position),
             }
         }
-        if let Some(position) = taken.into_iter().min() {
+        if let Some(position) = duplicates.into_iter().min() {
             return Err(self.duplicate_row(txn, rows, position).into());
         }
         self.put_many(txn, &table, rows, &new)
@@ -515,7 +515,7 @@ impl<V: Volume> Engine<V> {
         let done = self.put_checked(txn, table, rows, new);
         let undone = done.is_err().then(|| txn.writes.undo_to(mark));
         txn.writes.end_undo(mark);
-        // The transaction must not commit a part of the batch.
+        // If the undo has failed, close the transaction, so that it cannot commit a part of the batch.
         undone.transpose().inspect_err(|_| txn.close())?;
         if done.is_err() || txn.pins.count() > PINS_FOR_COMMIT_MAX {
             self.update_step_pins(txn, &done);
@@ -530,7 +530,8 @@ impl<V: Volume> Engine<V> {
         Ok(())
     }
 
-    /// Locks the unique values and the parents of all rows, many with one request. A retry resumes where it stopped.
+    /// Locks the unique values and the foreign key parents of all rows, requesting the locks in batches. A retry
+    /// resumes where it stopped.
     fn lock_constraints(
         &self,
         txn: &mut Txn,
@@ -550,7 +551,7 @@ impl<V: Volume> Engine<V> {
             }
             let row = RowView::own(row_values(table, row)?);
             match self.want_constraint_locks(txn, table, (&row, mode), &mut progress.wanted_locks) {
-                // Buffering the row reports its error, after those of earlier rows.
+                // Ignore a failure here. It recurs when the row is buffered, so errors are reported in row order.
                 Ok(()) | Err(Stop::Failed(_)) => progress.rows_with_locks += 1,
                 Err(stop) => return Err(stop),
             }
@@ -566,7 +567,7 @@ impl<V: Volume> Engine<V> {
         rows: &mut NewRows,
         new: &[bool],
     ) -> Attempt<()> {
-        let (mut collisions, mut contestants) = (UniqueCollisions::new(), Vec::new());
+        let (mut collisions, mut collision_rows) = (UniqueCollisions::new(), Vec::new());
         for (position, (row, new)) in rows.rows.iter().zip(new).enumerate() {
             // A row that a later row of the batch replaces is skipped unchecked.
             if !rows.progress.is_last[position] {
@@ -578,9 +579,9 @@ impl<V: Volume> Engine<V> {
             };
             rows.progress.checked = position;
             self.put_one(txn, table, &row.key, write, &mut collisions)?;
-            contestants.resize(collisions.len(), position);
+            collision_rows.resize(collisions.len(), position);
         }
-        for ((index, entry), position) in collisions.iter().zip(contestants) {
+        for ((index, entry), position) in collisions.iter().zip(collision_rows) {
             rows.progress.checked = position;
             self.await_duplicates(txn, table, index, entry)?;
             self.recheck_collisions(txn, table, index, entry)?;

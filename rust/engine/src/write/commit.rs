@@ -57,7 +57,7 @@ pub(super) struct Request<'r> {
     pub token: Option<&'r str>,
 }
 
-/// How the MTR of a transaction relates to another's large commit.
+/// Whether the transaction's MTR must wait for another transaction's large commit, or may run concurrently with it.
 #[inline]
 pub(super) fn concurrency_of(txn: &Txn) -> MtrConcurrency {
     match txn.has_drafts() {
@@ -182,7 +182,7 @@ impl<V: Volume> Engine<V> {
     #[inline]
     pub(super) fn commit_with(
         &self,
-        turn: MtrConcurrency,
+        concurrency: MtrConcurrency,
         Request { txn, now_us, token }: Request<'_>,
         change: impl FnOnce(
             &mut Edit<'_>,
@@ -227,7 +227,7 @@ impl<V: Volume> Engine<V> {
                 .chain(&published.restarted)
                 .for_each(|id| self.invalidate_reserved_ranges(*id, lsn));
         };
-        Ok(self.mutate(turn, now_us, make, note)?.1)
+        Ok(self.mutate(concurrency, now_us, make, note)?.1)
     }
 
     /// Runs the commit checks that read no pages, and returns the latest definitions of the written tables.
@@ -237,8 +237,8 @@ impl<V: Volume> Engine<V> {
         conflicts: &Conflicts,
         at: Lsn,
     ) -> Attempt<Definitions> {
-        // A commit in batches takes too long to be sent back for an unrelated change. Like a local commit, it relies on
-        // its locks and on the checks below.
+        // Skip `check_forwarded` for a spilled commit if the tables that it read are unchanged: it takes too long to be
+        // repeated because of an unrelated change. Like a local commit, it relies on its locks and on the checks below.
         if let Some(forwarded) = &txn.forwarded
             && !(txn.commits_in_batches() && self.has_unchanged_reads(forwarded, conflicts))
         {
@@ -338,7 +338,8 @@ impl<V: Volume> Engine<V> {
         .into())
     }
 
-    /// Fails if the conflict index has a change to the read set. Returns the reads about which it knows too little.
+    /// Fails if the conflict index shows that something in the read set has changed. Returns the reads for which the
+    /// index cannot tell.
     pub(crate) fn undecided_reads(
         &self,
         txn: &Txn,

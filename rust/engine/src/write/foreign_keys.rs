@@ -360,7 +360,8 @@ impl<V: Volume> Engine<V> {
         Ok(true)
     }
 
-    /// Checks all postponed violations. A commit does so by itself, except in a follower.
+    /// Checks all postponed violations. [`Engine::commit`] calls this, but in a follower the driver must call it before
+    /// forwarding the commit.
     pub fn check_deferred(&self, txn: &mut Txn) -> Attempt<()> {
         self.spill_if_over_limits(txn)?;
         if txn.has_pending_checks() && txn.isolation == Isolation::ReadCommitted {

@@ -232,7 +232,8 @@ impl<V: Volume> Engine<V> {
         Ok(true)
     }
 
-    /// Locks a table as its writers do, and fails if its definition has changed. It cannot change afterwards.
+    /// Takes the table's intention lock for writing, and fails if `table` is no longer its current definition. The lock
+    /// then blocks other transactions' schema changes.
     pub fn begin_writing(&self, txn: &mut Txn, table: &Arc<Table>) -> Attempt<()> {
         self.prepare(txn, table, "write")?;
         self.hold_table(txn, &table.name)?;

@@ -75,7 +75,7 @@ impl<V: Volume> Engine<V> {
             let head = head.transpose()?;
             if draft.is_changed() {
                 let after = draft.table.as_ref().map(|table| {
-                    self.finished(edit, draft, table, head.as_deref(), &mut published)
+                    self.committed_definition(edit, draft, table, head.as_deref(), &mut published)
                 });
                 let after = after.transpose()?;
                 owners.extend(head.clone());
@@ -130,7 +130,7 @@ impl<V: Volume> Engine<V> {
     }
 
     /// Converts a draft to the definition that is stored in the catalog.
-    fn finished(
+    fn committed_definition(
         &self,
         edit: &Edit<'_>,
         draft: &Draft,
@@ -173,14 +173,14 @@ impl<V: Volume> Engine<V> {
         // If the name, columns and constraints are unchanged, keep `since`, so that open transactions and handles stay
         // valid. Setting the auto-increment counter does change `since`, because an insert that waits for the table's
         // lock has taken its values from the old counter.
-        let is_alike = |head: &&Table| {
-            let rules = |of: &Definition| (of.checks.clone(), of.references.clone());
+        let keeps_since = |head: &&Table| {
+            let constraints = |of: &Definition| (of.checks.clone(), of.references.clone());
             (head.id, &head.name, &head.schema) == (table.id, &table.name, &schema)
-                && rules(&head.definition) == rules(&definition)
+                && constraints(&head.definition) == constraints(&definition)
                 && table.draft_counter.is_none()
         };
         let since = head
-            .filter(is_alike)
+            .filter(keeps_since)
             .map_or(self.volume.spent().next(), |head| head.since);
         if let Some(head) = head.filter(|head| head.id == table.id) {
             definition
@@ -232,7 +232,7 @@ fn check_base_unchanged(
         .entry(&base.name)?
         .map(|_| edit.read_table(&base.name))
         .transpose()?;
-    let rest = |table: &Table| {
+    let without_statistics = |table: &Table| {
         (
             table.id,
             table.since,
@@ -242,7 +242,7 @@ fn check_base_unchanged(
             },
         )
     };
-    let head = head.filter(|head| rest(head) == rest(base));
+    let head = head.filter(|head| without_statistics(head) == without_statistics(base));
     match (head, conflicts.tree_since(base.id, draft.locked_at)) {
         (Some(head), Verdict::Unchanged) => Ok(Arc::new(head)),
         (Some(_), _) => Err(base.load_conflict().into()),

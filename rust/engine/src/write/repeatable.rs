@@ -3,6 +3,8 @@
 //! The write buffer holds an update as a delta against the latest version of the row. If the read snapshot has an older
 //! version, that delta and its index entries do not apply there. So before such a read, the delta is replaced with the
 //! whole row.
+//!
+//! That replacement is called *reconciling* the change.
 
 use std::sync::Arc;
 
@@ -146,11 +148,11 @@ impl<V: Volume> Engine<V> {
         let (old, newest) = (values_at(earlier)?, values_at(&txn.point)?);
         // Equal overflow references do not prove equal values, because the pages may have been reused. So also check
         // whether the leaf has changed.
-        let has_long = newest
+        let has_overflow = newest
             .iter()
             .flatten()
             .any(|value| matches!(value, Value::Overflow(_)));
-        Ok(old != newest || has_long && self.leaf_has_changed(txn, table, key, earlier.at)?)
+        Ok(old != newest || has_overflow && self.leaf_has_changed(txn, table, key, earlier.at)?)
     }
 
     fn leaf_has_changed(&self, txn: &Txn, table: &Table, key: &[u8], since: Lsn) -> Attempt<bool> {

@@ -174,7 +174,7 @@ impl<V: Volume> Engine<V> {
         let def = &link.reference().def;
         // A child row may be written with the new key before its parent is, which leaves a postponed violation. Such a
         // row never referenced the old key.
-        let is_ahead = |pending: &Pending| {
+        let is_written_before_parent = |pending: &Pending| {
             pending.table.id == link.child.id
                 && matches!(&pending.violation, Violation::Orphans(values, Cause::Child) if values[..] == *new)
         };
@@ -185,7 +185,7 @@ impl<V: Volume> Engine<V> {
             && !self.exact_child_keys(txn, link, new, 1)?.is_empty()
             && let Some(spellings) = self.spellings(txn, link, old)?
             && spellings.are_equal(new, old)
-            && !txn.deferred.pending.lock().any(is_ahead)?
+            && !txn.deferred.pending.lock().any(is_written_before_parent)?
         {
             return self.exact_child_keys(txn, link, new, usize::MAX);
         }

@@ -83,7 +83,7 @@ fn annotation(writers: &Table, label: &str) -> Result<i64, EngineError> {
 }
 
 impl<V: Volume> Engine<V> {
-    /// Draws a transaction number. Returns `None` until the caller has created [`TRANSACTION_COUNTER`].
+    /// Allocates a transaction number. Returns `None` until the caller has created [`TRANSACTION_COUNTER`].
     pub fn next_transaction_number(&self, now_us: i64) -> Attempt<Option<i64>> {
         match self.table(TRANSACTION_COUNTER, self.published())? {
             Some(counter) => {
@@ -99,8 +99,8 @@ impl<V: Volume> Engine<V> {
         Ok(self.table(&writers_name(tree), self.published())?.is_some())
     }
 
-    /// Begins to track a tree, unless it is tracked or gone. `shared` is an unused transaction number. The caller has
-    /// raised the volume's feature level.
+    /// Starts to track a tree, unless it is already tracked or no longer exists. `shared` is an unused transaction
+    /// number. The caller must have raised the volume's feature level.
     pub fn track_writers(&self, tree: ObjectId, shared: i64, now_us: i64) -> Attempt<()> {
         let create = |edit: &mut Edit<'_>, _: &_| {
             let tracked = edit.name_of(tree)?.filter(|name| can_exist(name));

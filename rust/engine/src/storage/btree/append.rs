@@ -56,11 +56,11 @@ impl Edit<'_> {
 
     /// The exclusive upper bound of the leaf's keys; `None` for the rightmost leaf.
     fn upper_fence(&self, found: &Found) -> Attempt<Option<KeyBuf>> {
-        for turn in found.path.iter().rev() {
-            let page = self.page(turn.page)?;
+        for step in found.path.iter().rev() {
+            let page = self.page(step.page)?;
             let inner = InnerRef::new(&page)?;
-            if turn.pos < inner.len() {
-                return Ok(Some(KeyBuf::from_slice(inner.key(turn.pos))));
+            if step.pos < inner.len() {
+                return Ok(Some(KeyBuf::from_slice(inner.key(step.pos))));
             }
         }
         Ok(None)

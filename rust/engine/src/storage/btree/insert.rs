@@ -105,10 +105,10 @@ impl Edit<'_> {
         }
         // The longer row no longer fits. Delete and reinsert it, which may split the leaf.
         let mut values = leaf.row(rank);
-        let damaged = aurora_page::PageError::row(found.leaf);
+        let corrupt = aurora_page::PageError::row(found.leaf);
         for change in aurora_page::read_changes(changes) {
-            let change = change.map_err(damaged)?;
-            values[change.column] = change.value().map_err(damaged)?.to_owned();
+            let change = change.map_err(corrupt)?;
+            values[change.column] = change.value().map_err(corrupt)?.to_owned();
         }
         drop(page);
         let row = encode_row(&table.schema, &values);

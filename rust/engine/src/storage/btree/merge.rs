@@ -87,10 +87,10 @@ impl Edit<'_> {
             column_map(table, &left, &a)?,
             column_map(table, &right, &b)?,
         );
-        let is_old = |map: &Option<ColumnMap>, leaf: &LeafRef<'_>| {
+        let has_dropped_overflow = |map: &Option<ColumnMap>, leaf: &LeafRef<'_>| {
             map.is_some() && !dropped_values(table, leaf).is_empty()
         };
-        if is_old(&map_a, &a) || is_old(&map_b, &b) {
+        if has_dropped_overflow(&map_a, &a) || has_dropped_overflow(&map_b, &b) {
             // Merging would leak the overflow values of dropped columns. They are freed only when the leaf is upgraded
             // to the current schema.
             return Ok(false);

@@ -116,8 +116,8 @@ impl Edit<'_> {
 
     /// Whether `found` is in the tree's rightmost leaf.
     fn is_rightmost(&self, found: &Found) -> Attempt<bool> {
-        for turn in &found.path {
-            if turn.pos < InnerRef::new(&*self.page(turn.page)?)?.len() {
+        for step in &found.path {
+            if step.pos < InnerRef::new(&*self.page(step.page)?)?.len() {
                 return Ok(false);
             }
         }

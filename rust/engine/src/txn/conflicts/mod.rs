@@ -207,7 +207,9 @@ impl Conflicts {
         self.refine(self.since(hash, snapshot), tree, snapshot)
     }
 
-    /// Corrects a verdict from the listed keys with what is known of their tree.
+    /// Adjusts `listed`, a verdict based on individual keys, using the per-tree records. `Unchanged` becomes `Unknown`
+    /// if a commit after `snapshot` changed the tree without listing its keys. `Unknown` becomes `Unchanged` if the
+    /// whole tree is unchanged.
     fn refine(&self, listed: Verdict, tree: ObjectId, snapshot: Lsn) -> Verdict {
         match listed {
             Verdict::Unchanged => (self.unlisted.get(&tree).filter(|lsn| **lsn > snapshot))
@@ -224,14 +226,16 @@ impl Conflicts {
         self.unlisted.values().any(|lsn| *lsn > snapshot)
     }
 
-    /// The rows of these tables whose keys have changed after `snapshot`; `None` if some are unknown.
+    /// The rows of these tables whose primary keys have changed after `snapshot`. `None` if the index may lack some of
+    /// those changes.
     pub fn moves_since(&self, tables: &[ObjectId], snapshot: Lsn) -> Option<MovedRows> {
         self.moves
             .since(tables, snapshot)
             .filter(|_| self.began <= snapshot)
     }
 
-    /// Whether no verdict on a key or a range since `snapshot` is [`Verdict::Unknown`].
+    /// Whether the index has every key changed after `snapshot`, so that no key or range lookup returns
+    /// [`Verdict::Unknown`].
     pub fn lists_all_since(&self, snapshot: Lsn) -> bool {
         let has_ranges = self
             .ordered
@@ -240,7 +244,7 @@ impl Conflicts {
         has_ranges && self.floor <= snapshot && !self.has_unlisted_since(snapshot)
     }
 
-    /// Whether a commit after `snapshot` has listed the key.
+    /// Whether the key with this hash was changed after `snapshot`. Ignores commits that did not list their keys.
     pub fn since(&self, hash: u64, snapshot: Lsn) -> Verdict {
         let has_key = |note: &&LargeCommitKeys| note.sorted_hashes.binary_search(&hash).is_ok();
         let large = self
