@@ -325,11 +325,11 @@ impl ColumnMap {
         let map = ColumnMap::new(schema, stored)?;
         // An older leaf may lack a column that has since become non-nullable, provided that it holds no current rows. A
         // newer leaf lacks the column because it was dropped, which is an error.
-        let lost = |(column, source): &(&crate::schema::Column, &Source)| {
+        let is_missing = |(column, source): &(&crate::schema::Column, &Source)| {
             !column.nullable && matches!(source, Source::Initial(Value::Null))
         };
         let mut sources = schema.columns().iter().zip(&map.0);
-        match sources.find(lost) {
+        match sources.find(is_missing) {
             Some((column, _)) if leaf.schema_version() > schema.version => Err(MapError {
                 column: column.name.clone(),
                 expected: format!("{} or a narrower type", column.data_type),

@@ -8,7 +8,8 @@ use std::sync::Mutex;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 const SPARES_MAX: usize = 4096;
-/// How often to try the lock when freeing the spares. Other threads hold it only for one push or pop.
+/// The maximum number of attempts to lock the pool in order to free its buffers. Other threads hold the lock only for
+/// one push or pop.
 const LOCK_TRIES: usize = 10_000;
 
 static ACTIVE_GUARDS: AtomicUsize = AtomicUsize::new(0);

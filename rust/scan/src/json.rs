@@ -5,7 +5,7 @@ use std::fmt;
 use serde::de::{Deserialize, Deserializer, IgnoredAny, MapAccess, SeqAccess, Visitor};
 
 /// How many characters of the input an error message shows.
-const SHOWN: usize = 40;
+const EXCERPT_CHARS: usize = 40;
 /// The deepest nesting of arrays and objects: at least what Python's `json` writes by default.
 const LEVELS_MAX: usize = 1000;
 
@@ -28,7 +28,7 @@ pub(crate) fn check_json(text: &str) -> Result<(), String> {
         Err(_) => Err(error.to_string()),
     };
     checked.map_err(|fault| {
-        let shown: String = text.chars().take(SHOWN).collect();
+        let shown: String = text.chars().take(EXCERPT_CHARS).collect();
         format!("{shown:?}: {fault}")
     })
 }

@@ -128,7 +128,7 @@ impl Plan {
                 let bound = result.iter().map(|(_, expr)| group_scope.bind(expr));
                 computed = bound.collect::<Result<_, _>>()?;
                 columns = names_and_types(result, &computed)?;
-                if group_scope.is_all(&computed) {
+                if group_scope.is_identity_projection(&computed) {
                     computed.clear();
                 }
             }
@@ -165,7 +165,7 @@ impl GroupScope {
     }
 
     /// Whether `columns` are exactly the group keys followed by the aggregates, so that nothing needs computing.
-    fn is_all(&self, columns: &[BoundExpr]) -> bool {
+    fn is_identity_projection(&self, columns: &[BoundExpr]) -> bool {
         let mut outputs = columns.iter().enumerate();
         columns.len() == self.keys.len() + self.aggregates.len()
             && outputs.all(|(position, column)| column.root().node == Node::Column(position))

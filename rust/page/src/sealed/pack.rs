@@ -187,10 +187,10 @@ pub(super) fn pack_ordinals<T: Ordinal>(
 ) -> Entry {
     let mut has_values = true;
     if let Some(nulls) = nulls {
-        let known = nulls.iter().position(|is_null| !is_null);
-        has_values = known.is_some();
+        let first_non_null = nulls.iter().position(|is_null| !is_null);
+        has_values = first_non_null.is_some();
         // Give nulls another row's value, so that they do not widen the range.
-        let filler = known.map_or(T::default(), |row| ordinals[row]);
+        let filler = first_non_null.map_or(T::default(), |row| ordinals[row]);
         for (ordinal, _) in ordinals
             .iter_mut()
             .zip(nulls)
@@ -441,16 +441,16 @@ fn var_dictionary(
         return None;
     }
     // Assign code 0 to null rows as a placeholder, because `codes.rows` covers only the non-null values.
-    let mut known = codes.rows.iter();
+    let mut non_null_codes = codes.rows.iter();
     let code = |value: &Option<Prefixed<'_>>| {
-        let code = value.and_then(|_| known.next());
+        let code = value.and_then(|_| non_null_codes.next());
         code.map_or(0, |code| *code as u16)
     };
     let codes: Vec<u16> = values.iter().map(code).collect();
     Some(put_dictionary(body, data_type, &distinct, &codes))
 }
 
-/// Appends a code for each row, and the ascending values that the codes stand for.
+/// Appends a dictionary-encoded column: each row's code, then the distinct values in ascending order.
 pub(super) fn put_dictionary(
     body: &mut Body,
     data_type: DataType,

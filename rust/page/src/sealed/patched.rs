@@ -29,7 +29,7 @@ const PATCHES_BYTES_MIN: usize = 1024;
 /// A sealed leaf with an overlay of inserted, updated and deleted rows.
 #[derive(Clone, Debug)]
 pub struct PatchedLeaf {
-    /// The original leaf, except that the LSNs in its header follow the changes.
+    /// The original leaf. Only the origin and the LSNs in its header are updated as changes are applied.
     sealed: SealedRef<'static>,
     patches: Page,
     order: Vec<Run>,

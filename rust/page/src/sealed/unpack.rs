@@ -79,12 +79,13 @@ fn unpack_var(
     match column.data {
         SealedData::Var { offsets, bytes } => {
             let ends = checked_offsets(offsets, rows, bytes, column.data_type)?;
-            // A null must have no bytes, or they would occupy the heap without a pointer to them.
-            let has_none = |rank| !column.is_null(rank) || ends[rank] == ends[rank + 1];
-            if !(0..rows).all(has_none) {
+            // Require null rows to have zero length. Their bytes would otherwise occupy the heap with no pointer to
+            // them.
+            let is_empty_if_null = |rank| !column.is_null(rank) || ends[rank] == ends[rank + 1];
+            if !(0..rows).all(is_empty_if_null) {
                 return None;
             }
-            put_run(&ends, bytes, buffers)
+            put_concatenated(&ends, bytes, buffers)
         }
         SealedData::VarDictionary {
             codes,
@@ -134,7 +135,7 @@ fn checked_offsets(
 }
 
 /// Copies concatenated values into the heap in one piece, and writes their pointers.
-fn put_run(ends: &[u32], bytes: &[u8], buffers: &mut ColumnBuffers<'_>) -> Option<usize> {
+fn put_concatenated(ends: &[u32], bytes: &[u8], buffers: &mut ColumnBuffers<'_>) -> Option<usize> {
     let at = buffers.heap.len().checked_sub(bytes.len())?;
     buffers.heap[at..].copy_from_slice(bytes);
     let at = buffers.heap_at + at;

@@ -21,8 +21,8 @@ pub(crate) struct IntegerIndex {
 }
 
 impl IntegerIndex {
-    /// Grows the array to cover `low..=high`, unless that would make it too sparse. `known` is the number of keys.
-    pub(crate) fn reserve_range(&mut self, low: i128, high: i128, known: usize) {
+    /// Grows the array to cover `low..=high`, unless that would make it too sparse. `key_count` is the number of keys.
+    pub(crate) fn reserve_range(&mut self, low: i128, high: i128, key_count: usize) {
         let own = i128::from(self.low)..i128::from(self.low) + self.table.len() as i128;
         if low > high || self.covers(low, high) {
             return;
@@ -33,11 +33,11 @@ impl IntegerIndex {
             (low.min(own.start), (high + 1).max(own.end))
         };
         // Pages arrive in any order. Double the size, so that not every page causes a reallocation.
-        let twice = (end - first) * 2;
-        let room = if twice <= 2 * SPARSE_MAX * known as i128 {
-            twice
+        let doubled_len = (end - first) * 2;
+        let room = if doubled_len <= 2 * SPARSE_MAX * key_count as i128 {
+            doubled_len
         } else {
-            twice.min(TABLE_MAX)
+            doubled_len.min(TABLE_MAX)
         };
         let (Ok(start), true) = (i64::try_from(first), end - first <= room) else {
             return;
@@ -113,12 +113,12 @@ mod tests {
         #[test]
         fn resizing_preserves_all_entries(
             steps in prop::collection::vec((prop::option::of((number(), number())), number()), 0..200),
-            known in prop_oneof![Just(1usize), Just(10_000)],
+            key_count in prop_oneof![Just(1usize), Just(10_000)],
         ) {
             let (mut numbers, mut model) = (IntegerIndex::default(), FxHashMap::default());
             for (range, number) in steps {
                 if let Some((low, high)) = range {
-                    numbers.reserve_range(low.into(), high.into(), known * model.len());
+                    numbers.reserve_range(low.into(), high.into(), key_count * model.len());
                 }
                 let next = model.len() as u32;
                 let expected = *model.entry(number).or_insert(next);

@@ -316,7 +316,7 @@ impl State {
                         *bytes += if new { 16 } else { 0 };
                         continue;
                     }
-                    let encoded = identity(datum, data_type)?;
+                    let encoded = distinct_key(datum, data_type)?;
                     let len = encoded.len();
                     if sets[group_of(index)].insert(encoded) {
                         *bytes += 48 + if len > 32 { len } else { 0 };
@@ -337,7 +337,7 @@ impl State {
             }
             State::Sketch(sketches) => {
                 for index in (0..rows).filter(|index| !vector.is_null(*index)) {
-                    let encoded = identity(vector.datum(index, kind), data_type)?;
+                    let encoded = distinct_key(vector.datum(index, kind), data_type)?;
                     sketches[group_of(index)].add(&encoded);
                 }
             }
@@ -672,7 +672,7 @@ fn add_exact(
 }
 
 /// Encodes a value for distinct counting. A computed number is accepted even if it is out of its type's range.
-fn identity(datum: Datum<'_>, data_type: DataType) -> Result<KeyBuf, ScanError> {
+fn distinct_key(datum: Datum<'_>, data_type: DataType) -> Result<KeyBuf, ScanError> {
     if let Datum::Exact(number) = datum {
         return Ok(KeyBuf::from_slice(&number.to_le_bytes()));
     }

@@ -14,7 +14,7 @@ use arrow_buffer::{BooleanBuffer, Buffer, MutableBuffer, NullBuffer, NullBufferB
 use aurora_page::{PackedArray, SealedColumn, SealedData};
 
 /// Dictionary strings up to this length are padded to it, so that they can be copied with a fixed-size move.
-const SHORT: usize = 16;
+const PADDED_BYTES: usize = 16;
 
 /// Appends `count` zeroed values, and returns them for the caller to fill.
 pub(crate) fn grow<const WIDTH: usize>(
@@ -288,7 +288,7 @@ impl Texts<'_> {
     ) {
         let (start, count) = (self.bytes.len(), codes.len());
         let targets = grow::<4>(self.offsets, count);
-        if entries.longest > SHORT {
+        if entries.longest > PADDED_BYTES {
             for (target, code) in targets.iter_mut().zip(codes) {
                 self.bytes.extend_from_slice(entries.get(code));
                 *target = (self.bytes.len() as i32).to_le_bytes();
@@ -296,12 +296,12 @@ impl Texts<'_> {
             return;
         }
         self.bytes
-            .resize(start + count * entries.longest + SHORT, 0);
+            .resize(start + count * entries.longest + PADDED_BYTES, 0);
         let out = self.bytes.as_slice_mut();
         let mut end = start;
         for (target, code) in targets.iter_mut().zip(codes) {
             let (text, len) = entries.short(code);
-            if let Some(room) = out.get_mut(end..end + SHORT) {
+            if let Some(room) = out.get_mut(end..end + PADDED_BYTES) {
                 room.copy_from_slice(&text);
             }
             end += len;
@@ -314,8 +314,8 @@ impl Texts<'_> {
 /// The strings of a dictionary.
 struct Entries<'a> {
     texts: Vec<&'a [u8]>,
-    /// The padded strings and their lengths. Filled only if none is longer than `SHORT`.
-    short: Vec<([u8; SHORT], usize)>,
+    /// The padded strings and their lengths. Filled only if none is longer than `PADDED_BYTES`.
+    short: Vec<([u8; PADDED_BYTES], usize)>,
     longest: usize,
 }
 
@@ -329,9 +329,9 @@ impl<'a> Entries<'a> {
         }
         let longest = texts.iter().map(|text| text.len()).max().unwrap_or(0);
         let mut short = Vec::new();
-        if longest <= SHORT {
+        if longest <= PADDED_BYTES {
             short.extend(texts.iter().map(|text| {
-                let mut padded = [0; SHORT];
+                let mut padded = [0; PADDED_BYTES];
                 padded[..text.len()].copy_from_slice(text);
                 (padded, text.len())
             }));
@@ -349,7 +349,10 @@ impl<'a> Entries<'a> {
     }
 
     #[inline]
-    fn short(&self, code: usize) -> ([u8; SHORT], usize) {
-        self.short.get(code).copied().unwrap_or(([0; SHORT], 0))
+    fn short(&self, code: usize) -> ([u8; PADDED_BYTES], usize) {
+        self.short
+            .get(code)
+            .copied()
+            .unwrap_or(([0; PADDED_BYTES], 0))
     }
 }

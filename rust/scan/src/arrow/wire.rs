@@ -59,8 +59,16 @@ impl WireBatch {
         let (rows, buffer) = (self.rows as usize, |bytes: &Bytes| bytes.0.clone());
         let arrays = self.columns.iter().zip(schema.fields()).map(|(it, field)| {
             // Reject a buffer that ends in the middle of a value, because Arrow's validation would panic on it.
-            let is_cut = |(spec, bytes): (&BufferSpec, &Bytes)| matches!(spec, BufferSpec::FixedWidth { byte_width, .. } if !bytes.0.len().is_multiple_of(*byte_width));
-            if layout(field.data_type()).buffers.iter().zip(&it.buffers).any(is_cut) {
+            let is_truncated = |(spec, bytes): (&BufferSpec, &Bytes)| {
+                matches!(spec, BufferSpec::FixedWidth { byte_width, .. }
+                    if !bytes.0.len().is_multiple_of(*byte_width))
+            };
+            if layout(field.data_type())
+                .buffers
+                .iter()
+                .zip(&it.buffers)
+                .any(is_truncated)
+            {
                 return None;
             }
             let buffers = it.buffers.iter().map(buffer).collect();

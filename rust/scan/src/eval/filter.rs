@@ -352,7 +352,8 @@ pub(crate) fn keep_range(lanes: &Lanes<'_>, low: i128, high: i128, negated: bool
     }
     match *lanes {
         Lanes::Offset { base, width, bytes } => {
-            // Saturating keeps an out-of-range bound out of range.
+            // Convert the bounds to offsets from `base`. Saturate on overflow, because wrapping could move a bound into
+            // the range of the stored offsets.
             let (whole_low, whole_high) = (low, high);
             let (low, high) = (low.saturating_sub(base), high.saturating_sub(base));
             match width {

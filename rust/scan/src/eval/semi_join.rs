@@ -26,7 +26,7 @@ use crate::view::{ColumnView, Lanes, PageView};
 /// Bloom filter bits per key, for about 0.5% false positives.
 const BLOOM_BITS: usize = 12;
 /// The approximate memory per numeric key. `KEY_BYTES` is the overhead of any other key.
-const NUMBER_BYTES: usize = 18;
+const NUMERIC_KEY_BYTES: usize = 18;
 const KEY_BYTES: usize = 64;
 
 /// An encoded key. Two encodings are equal if and only if the values are.
@@ -144,7 +144,7 @@ impl KeySetBuilder {
                     Ok(number) => small.insert(number),
                     Err(_) => wide.insert(number),
                 };
-                self.bytes += if new { NUMBER_BYTES } else { 0 };
+                self.bytes += if new { NUMERIC_KEY_BYTES } else { 0 };
             }
             Keys::Encoded(set) => {
                 let encoded = encode(&key);

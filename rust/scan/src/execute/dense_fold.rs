@@ -26,9 +26,9 @@ impl Partial {
         let is_leaf = matches!(page, PageView::Leaf(_));
         let counts = |state: &State| matches!(state, State::Count(_) | State::Exact(_));
         // Without group keys or rejected rows, the general path already reads sequentially, so this one gains nothing.
-        let is_plain = job.plan().keys.is_empty() && passed == mask.len();
+        let is_already_sequential = job.plan().keys.is_empty() && passed == mask.len();
         if is_leaf
-            || is_plain
+            || is_already_sequential
             || mask.len() <= FEW_GROUPS
             || self.skips_dense_fold
             || (mask.len() - passed) * ROWS_PER_REJECTED > mask.len()

@@ -48,24 +48,25 @@ impl Partial {
         let plan = &self.job.plan;
         let columns = plan.keys.len() + plan.aggregates.len();
         let (ranges, having) = self.count_ranges(having);
-        let asked = columns_of(having.iter().copied());
-        let mut wanted = columns_of(&plan.computed);
-        wanted.retain(|column| asked.binary_search(column).is_err());
+        let having_columns = columns_of(having.iter().copied());
+        let mut remaining_columns = columns_of(&plan.computed);
+        remaining_columns.retain(|column| having_columns.binary_search(column).is_err());
         let mut rows = Vec::new();
-        // Until a group has passed, compute only the columns that the conditions read.
+        // For each group, first compute only the columns that `HAVING` reads. Compute the rest only if the group
+        // passes.
         let mut part = vec![Value::Null; columns];
         for group in 0..self.groups.len() {
             if !ranges.iter().all(|range| range.has(group)) {
                 continue;
             }
-            for column in &asked {
+            for column in &having_columns {
                 part[*column] = self.group_value(group, *column)?;
             }
             if !having.is_empty() && !holds(having.iter().copied(), &part)? {
                 continue;
             }
             if !plan.computed.is_empty() {
-                for column in &wanted {
+                for column in &remaining_columns {
                     part[*column] = self.group_value(group, *column)?;
                 }
                 rows.push(self.job.compute(&part)?);

@@ -50,8 +50,8 @@ impl Partial {
         self.counters.pages_patched += 1;
         let before = self.counters.pages_skipped;
         let kept = leaf.kept();
-        // The sealed rows and the patches have separate zone maps. The page counts as skipped only if every non-empty
-        // one of the two is.
+        // The sealed rows and the patches have separate zone maps. Count the page as skipped only if all of its
+        // non-empty parts were skipped.
         let parts = u64::from(!kept.is_empty()) + u64::from(!patches.is_empty());
         if !kept.is_empty() {
             self.fold_page(&PageView::Sealed(leaf.sealed()), Some(&kept), &mut *fetch)?;

@@ -336,10 +336,10 @@ impl Binder<'_> {
             ));
         };
         if let Node::Literal(Datum::Float(wide)) = &mut left.node {
-            *wide = self.narrow(*wide, &right);
+            *wide = self.match_float_precision(*wide, &right);
         }
         if let Node::Literal(Datum::Float(wide)) = &mut right.node {
-            *wide = self.narrow(*wide, &left);
+            *wide = self.match_float_precision(*wide, &left);
         }
         // Exact numbers are compared at their own scales, so that nothing overflows.
         let (left, right) = if kind == Kind::Float {
@@ -355,8 +355,8 @@ impl Binder<'_> {
     }
 
     /// Rounds a constant to 32 bits if it is compared with a float32 column, so that 0.1 equals a stored 0.1.
-    fn narrow(&self, wide: f64, beside: &Typed) -> f64 {
-        match beside.node {
+    fn match_float_precision(&self, wide: f64, other_operand: &Typed) -> f64 {
+        match other_operand.node {
             Node::Column(at) if self.data_type(at) == DataType::Float32 => {
                 let short = wide as f32;
                 if short.is_finite() {
@@ -392,7 +392,7 @@ impl Binder<'_> {
                     data.extend(at_scale(v, from, to).map(Datum::Exact));
                 }
                 (Kind::Float, Kind::Float, Datum::Float(wide)) => {
-                    data.push(Datum::Float(self.narrow(wide, &value)));
+                    data.push(Datum::Float(self.match_float_precision(wide, &value)));
                 }
                 (Kind::Date, to @ Kind::Timestamp { .. }, datum) => {
                     data.extend(cast::cast(datum, kind, to, None));

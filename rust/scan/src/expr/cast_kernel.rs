@@ -57,13 +57,13 @@ pub(super) fn cast_array(of: &ArrayRef, to: DataType) -> Result<ArrayRef, ArrowE
     }
 }
 
-/// Trims strings and rewrites them with `spell` into a form that Arrow parses. Other arrays are returned unchanged.
-fn normalise_strings(of: &ArrayRef, spell: fn(&str) -> Option<Cow<'_, str>>) -> ArrayRef {
+/// Trims strings and rewrites them with `rewrite` into a form that Arrow parses. Other arrays are returned unchanged.
+fn normalise_strings(of: &ArrayRef, rewrite: fn(&str) -> Option<Cow<'_, str>>) -> ArrayRef {
     let Some(texts) = of.as_string_opt::<i64>() else {
         return of.clone();
     };
     Arc::new(LargeStringArray::from_iter(
-        texts.iter().map(|text| spell(text?.trim())),
+        texts.iter().map(|text| rewrite(text?.trim())),
     ))
 }
 
@@ -84,7 +84,8 @@ fn iso_date(text: &str) -> Option<Cow<'_, str>> {
     })
 }
 
-/// The date of a timestamp that is infinite, which Arrow rejects, or in the years 1 to 9999.
+/// Converts a timestamp to a date. Unlike Arrow's cast, this accepts infinite timestamps. Returns `None` for a finite
+/// timestamp outside the years 1 to 9999.
 fn date_of(us: i64) -> Option<i32> {
     let day = us.div_euclid(DAY_US) as i32;
     infinite_date(us).or_else(|| DATE_DAYS.contains(&day).then_some(day))

@@ -48,7 +48,7 @@ impl BoundExpr {
         let value = match (value, self.root.kind, target) {
             (Datum::Exact(v), from, to) if to.scale().is_some() => {
                 let (have, want) = (from.scale().unwrap_or(0), to.scale().unwrap_or(0));
-                Datum::Exact(stored_digits(v, have, want, column.data_type)?)
+                Datum::Exact(rescale_exactly(v, have, want, column.data_type)?)
             }
             (value, from, to) => cast(value, from, to, None)?,
         };
@@ -81,7 +81,7 @@ fn check_stored(value: &Datum<'_>, to: DataType) -> Result<(), EvalError> {
 }
 
 /// Converts an unscaled value from scale `have` to scale `want`. Fails rather than rounding.
-fn stored_digits(v: i128, have: u8, want: u8, to: DataType) -> Result<i128, EvalError> {
+fn rescale_exactly(v: i128, have: u8, want: u8, to: DataType) -> Result<i128, EvalError> {
     let fits = || format!("a result that fits {to}");
     if have <= want {
         return super::number::rescale(v, want - have)

@@ -349,14 +349,14 @@ impl Function {
                     [Datum::Text(chars)] => Some(&**chars),
                     _ => None,
                 };
-                part_of(v, |v| strip(self, v, chars))
+                substring(v, |v| strip(self, v, chars))
             }
             (Function::Slice, [Datum::Text(v), Datum::Exact(offset), rest @ ..]) => {
                 let length = match rest {
                     [Datum::Exact(length)] => Some(*length),
                     _ => None,
                 };
-                part_of(v, |v| slice(v, *offset, length))
+                substring(v, |v| slice(v, *offset, length))
             }
             (Function::Floor | Function::Ceil, [Datum::Float(v)]) => Datum::Float(match self {
                 Function::Floor => v.floor(),
@@ -386,7 +386,7 @@ impl Function {
 }
 
 /// Returns a substring, without copying if the input is borrowed.
-fn part_of<'a>(text: &Cow<'a, str>, part: impl Fn(&str) -> &str) -> Datum<'a> {
+fn substring<'a>(text: &Cow<'a, str>, part: impl Fn(&str) -> &str) -> Datum<'a> {
     Datum::Text(match text {
         Cow::Borrowed(text) => Cow::Borrowed(part(text)),
         Cow::Owned(text) => Cow::Owned(part(text).to_owned()),

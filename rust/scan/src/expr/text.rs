@@ -157,7 +157,7 @@ impl PartialEq for Rewrite {
 }
 
 impl Rewrite {
-    /// Whether its result can be too long.
+    /// Whether the rewrite can raise an error. Only a replacement can, by exceeding the length limit for strings.
     pub(crate) fn can_fail(&self) -> bool {
         matches!(self.0.action, Action::Replaced { .. })
     }

@@ -144,17 +144,17 @@ impl<'a> PageView<'a> {
     pub(crate) fn has_schema(&self, schema: &Schema, shape: u64) -> bool {
         self.schema_version() == schema.version
             && match self {
-                PageView::Leaf(_) => self.is_of(schema),
+                PageView::Leaf(_) => self.columns_match(schema),
                 PageView::Sealed(sealed) => {
                     sealed.shape() == shape && sealed.column_count() == schema.columns().len()
                 }
-                PageView::Run(run) => run.shape == shape && self.is_of(schema),
+                PageView::Run(run) => run.shape == shape && self.columns_match(schema),
             }
     }
 
     /// Returns the mapping from the page's columns to those of `schema`, or `None` if they are identical.
     pub(crate) fn map(&self, schema: &Schema) -> Result<Option<ColumnMap>, MapError> {
-        if self.schema_version() == schema.version && self.is_of(schema) {
+        if self.schema_version() == schema.version && self.columns_match(schema) {
             return Ok(None);
         }
         ColumnMap::new(schema, self.stored()).map(Some)
@@ -162,7 +162,7 @@ impl<'a> PageView<'a> {
 
     /// Compares the page's columns with the schema's. Equal schema versions should imply a match, but corruption that
     /// passes the checksum must not cause a read of a missing column.
-    fn is_of(&self, schema: &Schema) -> bool {
+    fn columns_match(&self, schema: &Schema) -> bool {
         let columns = schema.columns().iter().enumerate();
         let mut columns = columns.map(|(index, column)| (index, column.id, column.data_type));
         let count = schema.columns().len();

@@ -29,7 +29,7 @@ pub(crate) const TEXTS_MAX: usize = 1024;
 pub(crate) const TEXT_BYTES_MAX: usize = 32 * 1024;
 
 /// Marks a code that is outside its leaf's dictionary.
-const UNKNOWN: u16 = u16::MAX;
+const INVALID_CODE: u16 = u16::MAX;
 
 /// The zone (minimum and maximum) of a column without non-null values.
 const ZONE_EMPTY: (u64, u64) = (u64::MAX, 0);
@@ -446,13 +446,13 @@ fn zone_of(parts: &[Part<'_>]) -> (u64, u64) {
 
 /// Dictionary-encodes strings. Returns `None` if the dictionary would be too large, or a value is in overflow pages.
 fn texts(parts: &[Part<'_>], rows: usize) -> Option<((u64, u64), RunData)> {
-    let mut known: FxHashMap<&[u8], u16> = FxHashMap::default();
+    let mut code_by_text: FxHashMap<&[u8], u16> = FxHashMap::default();
     let mut codes: Vec<u16> = Vec::with_capacity(rows);
     for part in parts {
         let mut code = |text| {
-            let next = known.len();
-            let code = *known.entry(text).or_insert(next as u16);
-            (known.len() <= TEXTS_MAX).then_some(code)
+            let next = code_by_text.len();
+            let code = *code_by_text.entry(text).or_insert(next as u16);
+            (code_by_text.len() <= TEXTS_MAX).then_some(code)
         };
         let mut cell = |cell| match cell {
             VarCell::Null => Some(0),
@@ -468,7 +468,7 @@ fn texts(parts: &[Part<'_>], rows: usize) -> Option<((u64, u64), RunData)> {
                     let table: Option<Vec<u16>> = texts.map(&mut code).collect();
                     let table = table?;
                     let mut push = |code: u128| {
-                        codes.push(table.get(code as usize).copied().unwrap_or(UNKNOWN));
+                        codes.push(table.get(code as usize).copied().unwrap_or(INVALID_CODE));
                     };
                     match &part.positions {
                         None => own.each(part.rows(), push),
@@ -490,9 +490,9 @@ fn texts(parts: &[Part<'_>], rows: usize) -> Option<((u64, u64), RunData)> {
             (None, _) => return None,
         }
     }
-    let bytes: usize = known.keys().map(|text| text.len()).sum();
-    let is_whole = bytes <= TEXT_BYTES_MAX && !codes.contains(&UNKNOWN);
-    is_whole.then(|| (zone_of(parts), dictionary(known, &codes)))
+    let bytes: usize = code_by_text.keys().map(|text| text.len()).sum();
+    let is_usable = bytes <= TEXT_BYTES_MAX && !codes.contains(&INVALID_CODE);
+    is_usable.then(|| (zone_of(parts), dictionary(code_by_text, &codes)))
 }
 
 /// Returns the entries of a column's dictionary.
@@ -507,8 +507,8 @@ fn entries<'a>(sealed: &SealedColumn<'a>, len: usize) -> impl Iterator<Item = &'
 }
 
 /// Sorts the dictionary, as in a sealed leaf, and renumbers the codes to match.
-fn dictionary(known: FxHashMap<&[u8], u16>, codes: &[u16]) -> RunData {
-    let mut entries: Vec<(&[u8], u16)> = known.into_iter().collect();
+fn dictionary(code_by_text: FxHashMap<&[u8], u16>, codes: &[u16]) -> RunData {
+    let mut entries: Vec<(&[u8], u16)> = code_by_text.into_iter().collect();
     entries.sort_unstable();
     let mut new_codes = vec![0u16; entries.len().max(1)];
     let (mut offsets, mut bytes) = (vec![0; 4], Vec::new());

@@ -52,9 +52,10 @@ pub enum Scenario {
     Outages,
     /// `Pages` or `Wide`, where the manifest is occasionally lost and rebuilt from the nodes.
     LostManifest,
-    /// Each scenario that has a workload in turn, with a threshold at which most transactions spill.
+    /// One of the scenarios that have a client workload, chosen by the seed. The write buffer is so small that most
+    /// transactions spill their changes to temporary files.
     Spilled,
-    /// `Shared` with such a threshold.
+    /// `Shared` with the small write buffer of `Spilled`.
     SpilledShared,
 }
 
@@ -417,7 +418,8 @@ impl Config {
         self.seed % 8 == 7
     }
 
-    /// The size of one part of a transfer between nodes. Repairs in managed runs expect a whole group at once.
+    /// The maximum bytes in one part of a transfer between nodes. Managed runs have no limit, because their repairs
+    /// expect to receive a whole group at once.
     pub(crate) fn part_bytes(&self) -> u64 {
         match self.stresses_reads_and_transfers() && !self.kind.is_managed() {
             true => self.gossip_reply_bytes,

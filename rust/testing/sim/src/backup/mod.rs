@@ -49,8 +49,9 @@ const DAY_US: u64 = 30_000;
 const CLOCK: i64 = 24 * 3600 * 1_000_000 / DAY_US as i64;
 /// The interval at which uploaders and restores are started.
 const MAINTENANCE_US: u64 = 2_000;
-/// The maximum number of concurrent restores, and the number of restore points tested after the faults.
+/// The maximum number of concurrent restores.
 const RESTORES_MAX: usize = 2;
+/// The number of restore points tested after the faults end.
 const RESTORES_AT_END: usize = 16;
 /// The maximum number of extra base backups requested at the end of a run to clear orphaned objects.
 const BASES_AT_END: u32 = 3;
@@ -552,7 +553,7 @@ impl Simulation {
                 }
                 // Objects orphaned by an interrupted round are deleted after the next base backup.
                 if backup.bases_at_end < BASES_AT_END
-                    && !self.leftovers().is_none_or(|o| o.is_empty())
+                    && !self.mismatched_objects().is_none_or(|o| o.is_empty())
                 {
                     if let Some(backup) = &mut self.backup {
                         backup.bases_at_end += 1;
@@ -585,7 +586,7 @@ impl Simulation {
     }
 
     /// The objects that are in the store or in the newest manifest, but not in both. `None` if there is no manifest.
-    fn leftovers(&self) -> Option<Vec<String>> {
+    fn mismatched_objects(&self) -> Option<Vec<String>> {
         let objects = self.backup.as_ref()?.store.objects().keys();
         let numbers = objects.clone().filter_map(|name| manifest_number(name));
         let manifest = self.stored_manifest(numbers.max()?)?;
@@ -601,7 +602,7 @@ impl Simulation {
 
     /// Checks that the store holds exactly the objects that the newest manifest lists.
     fn check_nothing_is_left_over(&mut self) {
-        match self.leftovers() {
+        match self.mismatched_objects() {
             None => self.fail("[backup] there is no manifest".into()),
             Some(differ) if !differ.is_empty() => self.fail(format!(
                 "[backup] the store has what no manifest names, or lacks what the newest one does: {differ:?}"

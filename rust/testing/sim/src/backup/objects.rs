@@ -89,7 +89,7 @@ pub enum Reply {
 pub struct ObjectStore {
     objects: BTreeMap<String, Content>,
     /// Each object's size and checksum at upload.
-    tails: BTreeMap<String, ObjectEntry>,
+    trailers: BTreeMap<String, ObjectEntry>,
     /// Objects that were corrupted (true) or lost (false).
     lost_or_corrupted: BTreeMap<String, bool>,
     /// Each lost or corrupted object version: its name, its manifest entry and the time at which it was uploaded again,
@@ -184,7 +184,7 @@ impl ObjectStore {
                         repaired_us.get_or_insert(now_us);
                     }
                 }
-                self.tails.insert(name.clone(), entry);
+                self.trailers.insert(name.clone(), entry);
                 self.objects.insert(name, content);
                 Reply::Done
             }
@@ -192,7 +192,7 @@ impl ObjectStore {
                 Some(content) => Reply::Content(content.clone()),
                 None => Reply::NotFound,
             },
-            Request::Trailer(name) => Reply::Trailer(self.tails.get(&name).cloned()),
+            Request::Trailer(name) => Reply::Trailer(self.trailers.get(&name).cloned()),
             Request::List(prefix) => {
                 let prefix = format!("{prefix}/");
                 let names = self.objects.keys().filter(|name| name.starts_with(&prefix));
@@ -200,7 +200,7 @@ impl ObjectStore {
             }
             Request::Delete(name) => {
                 self.deleted += u64::from(self.objects.remove(&name).is_some());
-                self.tails.remove(&name);
+                self.trailers.remove(&name);
                 self.lost_or_corrupted.remove(&name);
                 Reply::Done
             }
@@ -222,7 +222,7 @@ impl ObjectStore {
             names.drain(..names.len().saturating_sub(8));
         }
         let name = self.rng.pick(&names).clone();
-        let version = self.tails.get(&name)?.clone();
+        let version = self.trailers.get(&name)?.clone();
         let is_changed = self.rng.chance(500);
         match self.objects.get_mut(&name) {
             Some(Content::File(bytes)) if is_changed => {
@@ -235,7 +235,7 @@ impl ObjectStore {
             }
             _ => {
                 self.objects.remove(&name);
-                self.tails.remove(&name);
+                self.trailers.remove(&name);
             }
         }
         self.lost_or_corrupted.insert(name.clone(), is_changed);

@@ -26,7 +26,7 @@ use crate::env::rng::Rng;
 use crate::simulation::Simulation;
 
 /// The longest pause between successful rounds.
-const EVERY_US: u64 = 4_000;
+const ROUND_PAUSE_US_MAX: u64 = 4_000;
 /// The longest pause after a failed round.
 const BACK_OFF_US: u64 = 3_000;
 /// The length of a blob object's random prefix. It makes two uploads of the same content differ, as encryption does.
@@ -76,7 +76,7 @@ impl Owner {
         loop {
             let longest_us = match self.step(&mut uploader, rules).await {
                 Ok(()) if self.has_more.take() => 2,
-                Ok(()) => EVERY_US,
+                Ok(()) => ROUND_PAUSE_US_MAX,
                 Err(failed) => {
                     self.trace(failed.to_string());
                     if let Failed::Refused(_) = failed {

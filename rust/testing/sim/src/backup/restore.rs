@@ -101,7 +101,7 @@ impl Restore<'_> {
         );
         let (history, lsn) = self.find(&bases, target).await?;
         let parts = decide::parts(&bases, &ranges, &history, lsn);
-        let parts = parts.map_err(|lacks| self.lacks(&history, lsn, lacks));
+        let parts = parts.map_err(|lacks| self.report_missing_part(&history, lsn, lacks));
         let wanted = RestoreObjects::of(manifest, &parts.ok()?);
         let (mut layers, mut blobs) = (BTreeMap::new(), BTreeMap::new());
         for (number, name) in self.ok_or_fail(wanted.layers())? {
@@ -155,7 +155,9 @@ impl Restore<'_> {
                 };
                 let found = search.newest(commits_of).await.ok()?;
                 let found = found
-                    .map_err(|end| self.lacks(history, lsn, MissingPart::Log(end, lsn)))
+                    .map_err(|end| {
+                        self.report_missing_part(history, lsn, MissingPart::Log(end, lsn))
+                    })
                     .ok()?;
                 let wrong = format!("expected commit {lsn}, found {} of {history}", found.lsn);
                 self.ok_or_fail(
@@ -168,7 +170,7 @@ impl Restore<'_> {
     }
 
     /// Reports a missing base or log range to the checker.
-    fn lacks(&self, history: &History, lsn: Lsn, lacks: MissingPart) {
+    fn report_missing_part(&self, history: &History, lsn: Lsn, lacks: MissingPart) {
         let why = &self.why;
         let bases = Vec::from_iter(self.manifest.bases.iter().map(|it| it.floor..it.lsn));
         let log = Vec::from_iter(self.manifest.log.iter().map(|it| it.from..it.to));

@@ -255,7 +255,7 @@ impl Simulation {
                     }
                     let got_content = match self.is_database() {
                         false => read(&got),
-                        true => read_logged(&got, &expected.1),
+                        true => compare_engine_page(&got, &expected.1),
                     };
                     match got_content {
                         Ok(content) if (got.lsn(), &content) == (expected.0, &expected.1) => {}
@@ -350,7 +350,7 @@ impl Simulation {
             // Require the current epoch, except from a node that holds no group and so is never sent it. Also require a
             // full scrub, which finds corruption that no read has hit yet.
             let has_epoch = node.installed == latest.epoch || !latest.members().contains(id);
-            if known && whole && has_epoch && sound(store) {
+            if known && whole && has_epoch && passes_scrub(store) {
                 healed.insert(id);
             }
         }
@@ -391,7 +391,7 @@ impl Simulation {
         let damage = node.store.as_deref().map(|store| store.damage());
         let made = machine.incarnation(id);
         let armed = machine.has_hidden_misdirected_write(id);
-        let sound = node.store.as_deref().map(sound);
+        let sound = node.store.as_deref().map(passes_scrub);
         format!(
             "{id}: made {made:?} of {info:?}, installed {}, {scls:?}, damage {damage:?}, sound {sound:?}, armed {armed}, epoch {}",
             node.installed,
@@ -485,7 +485,7 @@ fn is_vacant(content: &Content) -> bool {
 
 /// Compares an engine's page with the model in canonical form, which ignores differences in physical layout. Returns
 /// the model's content if they match.
-fn read_logged(got: &Page, expected: &Content) -> Result<Content, String> {
+fn compare_engine_page(got: &Page, expected: &Content) -> Result<Content, String> {
     match expected {
         Content::Replayed(page) if canonical(page) == canonical(got) => Ok(expected.clone()),
         Content::Replayed(page) => Err(format!("expected {page:?}, got {got:?}")),
@@ -496,7 +496,7 @@ fn read_logged(got: &Page, expected: &Content) -> Result<Content, String> {
 
 /// Whether a full scrub finds no corruption. A repaired blob counts only once its rename is durable, because a crash
 /// could bring back the corrupt file.
-fn sound(store: &NodeStore) -> bool {
+fn passes_scrub(store: &NodeStore) -> bool {
     let is_durable = |blob: BlobId| store.has_durable_blob(blob).is_ok_and(|kept| kept);
     store.scrub(u64::MAX).is_ok()
         && store.damage().is_empty()
@@ -528,7 +528,7 @@ mod tests {
                 .unwrap();
             disk.stop_after(changes);
             let _ = store.put_blob(blob, 1, &pages);
-            if sound(&store) {
+            if passes_scrub(&store) {
                 let left = NodeStore::open(Arc::new(disk.crash(seed)), dir, CLUSTER, node, config);
                 assert_eq!(left.unwrap().blob_pages(blob).unwrap(), pages, "{changes}");
                 repaired += 1;

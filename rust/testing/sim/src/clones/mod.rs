@@ -54,7 +54,7 @@ enum State {
     Open(Box<Volume>),
     ClosedVolume(Box<ClosedVolume>),
     /// A placeholder during a state transition.
-    Between,
+    Transitioning,
 }
 
 impl Cloned {
@@ -83,10 +83,10 @@ impl Cloned {
         }
         self.boot = machine.boot;
         self.site.disk = Arc::new(machine.disk.clone());
-        let closed = match std::mem::replace(&mut self.state, State::Between) {
+        let closed = match std::mem::replace(&mut self.state, State::Transitioning) {
             State::Open(volume) => Box::new(volume.closed()),
             State::ClosedVolume(closed) => closed,
-            State::Between => return Ok(false),
+            State::Transitioning => return Ok(false),
         };
         match Volume::reopen(closed, &self.site) {
             Ok(volume) => self.state = State::Open(Box::new(volume)),

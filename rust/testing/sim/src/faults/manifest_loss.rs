@@ -46,7 +46,8 @@ enum Stage {
 }
 
 impl Simulation {
-    /// Changes the manifest, and has the store lose its data a moment later.
+    /// Schedules the loss of the metadata store's data. Usually also starts an operation that changes the manifest
+    /// shortly before that loss.
     pub(crate) fn schedule_manifest_loss(&mut self) {
         // Let the nodes' copies go stale only in runs without membership changes. The rebuild cannot detect several
         // such changes if no node has received any of them.
@@ -66,10 +67,10 @@ impl Simulation {
         }
     }
 
-    /// Sends a new manifest to the reachable nodes. With `reminder`, also resends an unchanged one.
-    pub(crate) fn hand_manifest_to_nodes(&mut self, reminder: bool) {
+    /// Sends a new manifest to the reachable nodes. With `resend`, also resends an unchanged one.
+    pub(crate) fn hand_manifest_to_nodes(&mut self, resend: bool) {
         let (count, loss) = (self.meta.count(), self.manifest_loss.as_ref());
-        if self.meta.is_lost() || loss.is_none_or(|it| it.last_sent.0 == count && !reminder) {
+        if self.meta.is_lost() || loss.is_none_or(|it| it.last_sent.0 == count && !resend) {
             return;
         }
         let (latest, unreachable) = (self.meta.latest(), self.unreachable_nodes());

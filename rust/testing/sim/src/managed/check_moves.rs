@@ -106,8 +106,8 @@ impl Simulation {
         }
         let can_move = |id: NodeId, members: NodeSet| {
             let others = self.zone_peers(id).difference(leaving);
-            // The move needs a target that is not a member yet. If the zone holds a third copy of the group, that takes
-            // one more node than usual.
+            // The move needs a target node that is not yet a member of the group. A zone that holds a third copy of the
+            // group therefore needs one more node than usual.
             let has_room =
                 others.len() >= self.copies_per_zone_and_kind() && !others.is_subset(members);
             has_room && others.intersection(nodes.unresponsive).is_empty()

@@ -29,7 +29,8 @@ impl Simulation {
         let rebuild_checker = &mut self.managed.rebuild_checker;
         rebuild_checker.lost.note(lost);
         rebuild_checker.due.note(due);
-        // Allow one tick for becoming due, and one for a concurrent loss of another node.
+        // Allow two extra ticks before a rebuild counts as overdue: one in which it becomes due, and one in case
+        // another node is lost at the same time.
         let late = rebuild_checker.due.above(REBUILD_TICKS + 2);
         if !late.is_empty() {
             self.fail(format!("renewal: nobody rebuilds them, {late}"));

@@ -19,7 +19,8 @@ use crate::injected_bug::InjectedBug;
 use crate::simulation::Simulation;
 use crate::simulation::messages::{name, payload_bytes};
 
-/// The duration of a control tick for back-off purposes. Every run uses the tick length of database runs.
+/// The time by which each control tick advances the clock for repair back-offs. It is the tick length of database runs,
+/// even in runs whose ticks have a different length.
 const TICK: Duration = Duration::from_millis(200);
 
 #[derive(Debug)]
@@ -58,7 +59,7 @@ impl Simulation {
         self.managed.repairs.queue.retain(|job| !is_over(job));
     }
 
-    /// Whether a repair of this epoch is under way during which the volume has grown.
+    /// Whether the volume has grown since any unfinished repair of the current epoch was queued.
     pub(super) fn has_grown_in_repair(&self) -> bool {
         let (repairs, latest) = (&self.managed.repairs, self.meta.latest());
         let mut jobs = repairs.queue.tasks().map(|task| task.job);

@@ -11,15 +11,15 @@ use crate::env::net::{Direction, InstanceId};
 use crate::simulation::Simulation;
 
 impl Simulation {
-    /// Repairs a log-only copy by skipping to `upto`, provided that enough full copies (`having`) hold the range.
+    /// Repairs a log-only copy by skipping to `upto`, provided that enough full copies (`holders`) hold the range.
     pub(super) fn skip_to(
         &mut self,
         tail: NodeId,
         (pg, upto): (PgId, Lsn),
-        having: NodeSet,
+        holders: NodeSet,
         writer: InstanceId,
     ) -> Option<()> {
-        if having.len() < FULL_COPIES_MIN {
+        if holders.len() < FULL_COPIES_MIN {
             return None;
         }
         let writing = self.instances[&writer].written()?.writer();

@@ -68,7 +68,7 @@ pub struct Traffic {
 pub struct CommitCosts {
     /// The number of commits.
     pub commits: u64,
-    /// Batches, each for six nodes: a commit has one for each group that it changes.
+    /// The number of record batches. A commit has one batch for each group that it changes, which goes to six nodes.
     pub batches: u64,
     /// Messages.
     pub traffic: Traffic,

@@ -75,7 +75,7 @@ pub(super) async fn run(member: Rc<Member>) {
         cluster.note(format_args!("m{number} T{txn_index}: {outcome:?}"));
         let ended = cluster.lists.borrow_mut().next();
         if !matches!(outcome, Err(Failed::Unknown)) {
-            client.record(|noted| (noted.committed, noted.ended) = (Some(outcome.is_ok()), ended));
+            client.record(|entry| (entry.committed, entry.ended) = (Some(outcome.is_ok()), ended));
         }
         match outcome {
             Err(Failed::Unknown) => cluster.report.borrow_mut().clients[1] += 1,
@@ -143,9 +143,9 @@ impl Client<'_> {
             .run(|engine| engine.begin_isolated(isolation, writes))
             .await;
         let mut txn = begun.map_err(Failed::Read)?;
-        self.record(|noted| {
-            noted.serializable = isolation == Isolation::Serializable;
-            noted.one_snapshot = isolation != Isolation::ReadCommitted;
+        self.record(|entry| {
+            entry.serializable = isolation == Isolation::Serializable;
+            entry.one_snapshot = isolation != Isolation::ReadCommitted;
         });
         let base = cluster.lists.borrow().base;
         let mut ids: Vec<i64> = (base..base + LISTS as i64).collect();
@@ -170,7 +170,7 @@ impl Client<'_> {
         }
         // Mark the transaction as in doubt first, because its outcome stays unknown if the process is killed during the
         // commit.
-        self.record(|noted| noted.committed = None);
+        self.record(|entry| entry.committed = None);
         // For about half of the commits, pass the write buffer to the sequencer directly, as a member in the owner's
         // own process does.
         if txn.changes().is_multiple_of(2) != (txn.is_spilled() && cluster.chance(500)) {
@@ -217,13 +217,13 @@ impl Client<'_> {
             read.await.map_err(Failed::Read)?
         };
         let mut list = parse(row.as_ref());
-        self.record(|noted| noted.reads.push((id, list.clone())));
+        self.record(|entry| entry.reads.push((id, list.clone())));
         if list.len() >= LONG {
             let mut lists = cluster.lists.borrow_mut();
             lists.base = lists.base.max(id + 1);
         } else if appends {
             let value = cluster.lists.borrow_mut().next() as i64;
-            self.record(|noted| noted.appends.push((id, value)));
+            self.record(|entry| entry.appends.push((id, value)));
             list.push(value);
             let row = vec![Value::Int(id), show(&list)];
             let written = member.run(|engine| engine.upsert(txn, &table, row.clone()));

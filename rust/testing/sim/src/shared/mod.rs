@@ -1,7 +1,8 @@
 //! Several processes on one cluster: forwarded commits, remote locks and changes of sequencer.
 //!
-//! The sequencer, the followers, their locks, their commits in flight and their admission are the engine's code. This
-//! module has the drivers around them. Storage is a model, because the other kinds of run test the quorums.
+//! The production engine implements the sequencer, the followers, their locks, in-flight commits and the admission of
+//! members. This module drives that code. It replaces storage with a simple model, because other scenarios test the
+//! quorums.
 //!
 //! | Module | Role |
 //! |---|---|

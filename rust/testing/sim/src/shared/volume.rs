@@ -13,7 +13,7 @@ use parking_lot::Mutex;
 use crate::simulation::ORIGIN;
 
 /// The number of LSNs that a recovery skips.
-const WINDOW: u64 = 100_000;
+const RECOVERY_LSN_GAP: u64 = 100_000;
 
 /// The volume as the owner sees it.
 pub struct ModelVolume {
@@ -118,7 +118,7 @@ impl ModelVolume {
         for versions in log.versions.values_mut() {
             versions.retain(|version| version.lsn() <= vdl);
         }
-        log.history = log.history.branch(vdl, ORIGIN, WINDOW);
+        log.history = log.history.branch(vdl, ORIGIN, RECOVERY_LSN_GAP);
     }
 
     /// Raises the GC horizon, below which no page can be read.

@@ -174,7 +174,8 @@ impl Simulation {
                 *lsn >= floor && latest.history.contains(crate::simulation::ORIGIN, *lsn)
             })
             .collect();
-        // Runs without loads draw no random number here, so this check does not affect their seeds.
+        // Keep a random sample. A run without bulk loads has no references and draws no random number here, so this
+        // check does not change its sequence of faults.
         while open.len() > SAMPLE {
             open.swap_remove(self.fault_rng.index(open.len()));
         }

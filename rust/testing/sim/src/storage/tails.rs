@@ -51,7 +51,7 @@ impl Simulation {
             with_layers: all.filter(has_layers).collect(),
             is_loading: self.is_loading(),
         };
-        let (asks, mut own) = (self.work.chance(100), Vec::new());
+        let (asks, mut trim_messages) = (self.work.chance(100), Vec::new());
         let Some(Writing {
             volume,
             roster,
@@ -62,22 +62,24 @@ impl Simulation {
             return;
         };
         let volume = volume.writer();
-        tail_trim.tick(roster, &volume, facts, &mut own);
+        tail_trim.tick(roster, &volume, facts, &mut trim_messages);
         for node in roster.manifest.members().iter().filter(|_| asks) {
             roster.ask_if_behind(&volume, node, sends);
         }
         drop(volume);
         // Drop `Skip` messages, which advance a log-only copy past records that it lacks, in managed runs. There the
         // repair queue sends them, as in an embedded cluster.
-        own.retain(|(_, it)| !(self.config.kind.is_managed() && matches!(it, ToNode::Skip { .. })));
-        for (_, message) in &own {
+        trim_messages.retain(|(_, it)| {
+            !(self.config.kind.is_managed() && matches!(it, ToNode::Skip { .. }))
+        });
+        for (_, message) in &trim_messages {
             if let ToNode::Skip { pg, upto, last, .. } = message
                 && self.writer() == Some(writer)
             {
                 self.check_skip(*pg, *last, *upto);
             }
         }
-        sends.append(&mut own);
+        sends.append(&mut trim_messages);
     }
 
     /// Makes the full copies persist a VDL now. Returns whether all running ones did.

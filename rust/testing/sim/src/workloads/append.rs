@@ -69,16 +69,16 @@ async fn transaction(client: &Client, shared: &Shared) -> Result<(), Fail> {
     let done = run(client, shared, txn_index).await;
     let mut state = shared.borrow_mut();
     let (ended, strict) = (client.context.next_order(), client.is_current());
-    let noted = &mut state.history.transactions[txn_index];
-    noted.ended = ended;
+    let entry = &mut state.history.transactions[txn_index];
+    entry.ended = ended;
     match done {
-        Ok(()) => noted.committed = Some(true),
-        Err(Fail::InDoubt) => (noted.committed, noted.ended) = (None, u64::MAX),
+        Ok(()) => entry.committed = Some(true),
+        Err(Fail::InDoubt) => (entry.committed, entry.ended) = (None, u64::MAX),
         Err(_) => {}
     }
     // Require real-time order only if the snapshot was certainly fresh: the transaction ran on the current writer, or
     // its write was acknowledged.
-    noted.strict = strict || (noted.committed == Some(true) && !noted.appends.is_empty());
+    entry.strict = strict || (entry.committed == Some(true) && !entry.appends.is_empty());
     done
 }
 
@@ -89,9 +89,9 @@ async fn run(client: &Client, shared: &Shared, txn_index: usize) -> Result<(), F
         false => client.begin_isolated(level(client)).await?,
     };
     {
-        let noted = &mut shared.borrow_mut().history.transactions[txn_index];
-        noted.serializable = txn.isolation() == Isolation::Serializable;
-        noted.one_snapshot = txn.isolation() != Isolation::ReadCommitted;
+        let entry = &mut shared.borrow_mut().history.transactions[txn_index];
+        entry.serializable = txn.isolation() == Isolation::Serializable;
+        entry.one_snapshot = txn.isolation() != Isolation::ReadCommitted;
     }
     let lists = table(client, &txn, "lists").await?;
     let mut touched: Vec<i64> = Vec::new();

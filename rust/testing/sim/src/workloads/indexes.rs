@@ -35,7 +35,7 @@ pub(super) fn start(context: &Rc<ClientContext>) -> Vec<Task> {
     };
     let mut tasks = vec![first(context, setup, verify)];
     let work = async |client: &Client| {
-        allow(match client.chance(200) {
+        allow_expected_errors(match client.chance(200) {
             true => read(client).await,
             false => write(client).await,
         })
@@ -43,14 +43,18 @@ pub(super) fn start(context: &Rc<ClientContext>) -> Vec<Task> {
     tasks.extend(clients(context, 1..=4, "indexes", work));
     tasks.push(repeat(context, 5, async |actor| {
         let client = &actor.connect().await;
-        check_refusal(client, "indexes", allow(build(client).await));
+        check_refusal(
+            client,
+            "indexes",
+            allow_expected_errors(build(client).await),
+        );
         client.pause(50_000, 3_000_000).await;
     }));
     tasks
 }
 
 /// Accepts the expected errors: a unique violation, or the absence of the second index.
-fn allow(done: Result<(), Fail>) -> Result<(), Fail> {
+fn allow_expected_errors(done: Result<(), Fail>) -> Result<(), Fail> {
     match done {
         Err(Fail::Refused(EngineError::DuplicateKey { index, .. })) if index.is_some() => Ok(()),
         Err(Fail::Refused(EngineError::UnknownIndex { index, .. })) if index == BUILT => Ok(()),

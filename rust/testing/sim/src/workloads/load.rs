@@ -155,9 +155,9 @@ async fn load(client: &Client, known: &Shared, name: &str) -> Result<(), Fail> {
     let now = client.now_us();
     let is_empty = client.step(|engine| engine.is_empty(&table)).await?;
     // Use a load that merges with existing rows if the table has any, and sometimes for an empty table too.
-    let over = !is_empty || client.chance(200);
+    let merges = !is_empty || client.chance(200);
     let mut load = client
-        .step(|engine| match over {
+        .step(|engine| match merges {
             true => engine.begin_merging_load(&table, now),
             false => engine.begin_load(&table, now),
         })

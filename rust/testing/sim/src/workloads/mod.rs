@@ -253,7 +253,8 @@ async fn make_table_with(client: &Client, name: &str, spec: TableSpec) -> Result
         .await?;
     match commit {
         Some(commit) => drop(client.acknowledged(commit).await?),
-        // Wait for durability anyway, because an earlier in-doubt attempt created the table.
+        // The table already exists, because an earlier attempt with an unknown outcome created it. Wait until that
+        // commit is durable.
         None => {
             let published = client.session.engine().published();
             client.durable(published).await?;

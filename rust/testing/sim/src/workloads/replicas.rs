@@ -15,7 +15,7 @@ use crate::database::client::Client;
 use crate::database::session::{ClientContext, Fail, Task};
 
 /// The number of clients that check read-your-writes, each on its own row.
-const OWNERS: i64 = 2;
+const READ_YOUR_WRITES_CLIENTS: i64 = 2;
 /// The maximum number of polls while a reader waits for a replica.
 const POLLS_MAX: u32 = 40;
 
@@ -37,7 +37,12 @@ pub(super) fn start(context: &Rc<ClientContext>) -> Vec<Task> {
     };
     tasks.extend(clients(context, 1..=3, "replicas", work));
     tasks.extend((4..=5).map(|number| register::incrementer(context, number, 'r', &counts)));
-    tasks.extend(clients(context, 6..=7 + OWNERS as u32, "replicas", work));
+    tasks.extend(clients(
+        context,
+        6..=7 + READ_YOUR_WRITES_CLIENTS as u32,
+        "replicas",
+        work,
+    ));
     tasks
 }
 
@@ -47,7 +52,7 @@ async fn setup(client: &Client) -> Result<(), Fail> {
     let columns = [("n", DataType::Int64)];
     let own = make_table(client, "own", &columns).await?;
     let row = |id| vec![Value::Int(id), Value::Int(0)];
-    populate(client, &own, (0..OWNERS).map(row)).await
+    populate(client, &own, (0..READ_YOUR_WRITES_CLIENTS).map(row)).await
 }
 
 /// Checks the bank on the session's engine, and that the snapshot is durable.
