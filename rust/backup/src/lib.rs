@@ -29,6 +29,9 @@
 //! - A *history* in a location is one cluster's backup. The type `History` is something else: a timeline.
 //! - The *owner* is the process that has the cluster open for writing. It runs the uploader.
 //! - An *era* is a period during which one timeline was current.
+//! - A *layer* is a node's immutable file of redo records or page images, and a *blob* an immutable file of pages.
+//! - The *VDL* (volume durable LSN) is the LSN up to which every commit is durable.
+//! - A *backtrack* rewinds a cluster in place to an earlier commit, and abandons its current timeline.
 //! - A *round* is one pass of the uploader, or of a lazy restore's background download.
 //! - A *table proof* is a table's row count and digest at a snapshot, against which a restore can be checked.
 

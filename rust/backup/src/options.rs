@@ -48,7 +48,8 @@ pub struct BackupOptions {
     pub must_exist: bool,
     /// The grace period before an obsolete object is deleted, because a running restore may still read it.
     pub delete_after: Duration,
-    /// Whether only the owner may read a new backup directory (modes 0700 and 0600). Otherwise the umask decides.
+    /// Whether only the owning OS user may read a new backup directory (modes 0700 and 0600). Otherwise the umask
+    /// decides.
     pub private: bool,
     /// An object store to use instead of `url`, for example in tests.
     #[serde(skip)]

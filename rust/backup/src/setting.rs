@@ -78,7 +78,7 @@ pub struct Opening<'a> {
 pub struct BackupSetup {
     /// The caller's options, completed from the stored setting.
     pub options: Option<BackupOptions>,
-    /// The status of a backup that uploads nothing during this open: `paused` or `stopped`.
+    /// The status of a backup that uploads nothing until the cluster is reopened: `paused` or `stopped`.
     pub inactive: Option<BackupStatus>,
     setting: Option<Setting>,
 }
@@ -139,7 +139,7 @@ impl BackupSetup {
         })
     }
 
-    /// Whether the backup makes requests during this open.
+    /// Whether the backup is configured and neither paused nor stopped, so that it contacts the object store.
     pub fn is_active(&self) -> bool {
         self.options.is_some() && self.inactive.is_none()
     }

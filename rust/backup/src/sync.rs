@@ -1,5 +1,5 @@
-//! The locks and clock of `upload::progress`. The concurrency tests compile that file against
-//! their scheduler's versions.
+//! The locks and clock of `upload::progress`. The concurrency tests compile that module with replacements for these
+//! types, so that a test scheduler controls the interleaving of threads.
 
 pub(crate) use parking_lot::{Condvar, Mutex};
 pub(crate) use std::time::Instant;

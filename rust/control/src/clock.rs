@@ -1,7 +1,7 @@
 //! Decides which times cannot be mapped to commits, because the wall clock was wrong.
 //!
-//! Commit times never fall. After the clock was ahead, every commit therefore carries a future time
-//! until the clock has caught up, and nothing records when it really happened.
+//! Commit timestamps never decrease. If the wall clock runs ahead and is then corrected, later commits therefore get
+//! future timestamps until real time catches up, and nothing records when those commits really happened.
 //!
 //! ```text
 //!   real time     A ── B ──── C ──── D ─────────────────── E      the clock is an hour ahead at B
@@ -13,7 +13,7 @@ use std::collections::BTreeMap;
 
 use aurora_page::Lsn;
 
-/// The manifest setting that lists the periods, each as `<LSN>:<from>:<until>`.
+/// The manifest setting that lists the periods of unreliable times ([`DoubtfulTimes`]), each as `<LSN>:<from>:<until>`.
 pub const DOUBTFUL_KEY: &str = "doubtful_times";
 /// A smaller error of the clock is ignored.
 const TOLERANCE_US: i64 = 1_000_000;

@@ -144,8 +144,8 @@ impl Search {
         across_zones: bool,
     ) -> Option<(NodeId, NodeId)> {
         let kind_of = |node| self.tails.contains(node);
-        // Move a copy out of a zone that has three only if another copy of the same kind (full or log-only) stays
-        // there. A single move can then still restore two copies per zone.
+        // If a zone has three of the group's copies, move one out only if another copy of the same kind (full or
+        // log-only) stays there. A single move can then still restore two copies per zone.
         let can_leave_zone = |from: &NodeId| {
             let neighbours = members.intersection(self.zone_of(*from)).without(*from);
             let has_same_kind_neighbour = neighbours

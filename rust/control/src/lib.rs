@@ -5,7 +5,10 @@
 //!
 //! # Terms
 //!
-//! `aurora_proto` defines the protocol's terms, and [`backup`] those of backups. In addition:
+//! A volume is split into *protection groups* ("groups"), each replicated as six *copies* on different nodes. A copy
+//! has every record of its group up to its *SCL*, and every commit up to the *VDL* is durable. A *backtrack* rewinds
+//! the volume in place, and *abandons* its current timeline. `aurora_proto` defines the protocol's other terms, and
+//! [`backup`] those of backups. In addition:
 //!
 //! - A *lost* node's data is gone. The node is *rebuilt*: recreated empty, then hydrated from its peers.
 //! - An *unreachable* node does not respond, but may return with its data.

@@ -210,7 +210,8 @@ fn end(
         let (next, leaves) = if has_all(pg, to) {
             (members.complete(from, to), from)
         } else if nodes.lost.union(nodes.long_unresponsive).contains(to) {
-            // Revert even to a lost source, because no node can be rebuilt while a move is in progress.
+            // Revert the move even if its source node is lost too, because no node can be rebuilt while a move is in
+            // progress.
             (members.revert(from, to), to)
         } else {
             return None;

@@ -83,7 +83,7 @@ impl Zone {
             .loads
             .iter()
             .filter(|(node, _)| !except.contains(**node));
-        free.min_by_key(|(node, load)| (**load, u64::MAX - weight(pg, **node)))
+        free.min_by_key(|(node, load)| (**load, u64::MAX - tie_break_hash(pg, **node)))
             .map(|(node, _)| *node)
     }
 
@@ -98,7 +98,7 @@ impl Zone {
 }
 
 /// Hashes a group and a node with `splitmix64`.
-fn weight(pg: PgId, node: NodeId) -> u64 {
+fn tie_break_hash(pg: PgId, node: NodeId) -> u64 {
     SplitMix(u64::from(pg.0) << 16 | u64::from(node.0)).next()
 }
 
@@ -169,7 +169,7 @@ impl Placement {
             zones: zones.collect(),
         };
         for pg in pgs {
-            holders(pg).for_each(|node| placement.count(node));
+            final_members(pg).for_each(|node| placement.count(node));
         }
         Ok(placement)
     }
@@ -236,7 +236,7 @@ pub fn without_spare(manifest: &Manifest, unreachable: NodeSet) -> NodeSet {
 }
 
 /// The members that a group will have once its running replacements complete.
-fn holders(pg: &Membership) -> impl Iterator<Item = NodeId> + '_ {
+fn final_members(pg: &Membership) -> impl Iterator<Item = NodeId> + '_ {
     pg.slots.iter().map(|slot| match *slot {
         QuorumSlot::Held(node)
         | QuorumSlot::Excluded(node)
@@ -325,7 +325,8 @@ impl Rebalance {
             let members = self.members[&pg];
             match zone.least_loaded(pg, members) {
                 Some(to) => self.shift(pg, node, to, zone),
-                // This copy is displaced from another zone, and waits until it can return there.
+                // This is an extra copy, placed here because its own zone had too few nodes. Leave it until it can move
+                // back there.
                 None if members.intersection(zone.nodes).len() > zone.copies => {}
                 None => return Err(zone.too_few(pg, 1, 0)),
             }
@@ -350,7 +351,12 @@ impl Rebalance {
     fn pick_group_to_move(&self, from: NodeId, to: NodeId) -> Option<PgId> {
         let groups = self.groups.get(&from)?.iter().copied();
         let free = groups.filter(|pg| !self.members[pg].contains(to));
-        free.max_by_key(|pg| (self.from.contains_key(&(*pg, from)), weight(*pg, to)))
+        free.max_by_key(|pg| {
+            (
+                self.from.contains_key(&(*pg, from)),
+                tie_break_hash(*pg, to),
+            )
+        })
     }
 
     fn shift(&mut self, pg: PgId, from: NodeId, to: NodeId, zone: &mut Zone) {

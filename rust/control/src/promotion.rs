@@ -91,8 +91,8 @@ impl Detector {
     /// reaches the limit.
     ///
     /// The next check then restarts the timer, so a failed failover is retried after another detection time.
-    pub fn check(&mut self, name: &str, is_heard: bool, now_us: i64) -> Option<i64> {
-        match is_heard {
+    pub fn check(&mut self, name: &str, has_heartbeat: bool, now_us: i64) -> Option<i64> {
+        match has_heartbeat {
             true => self.record_heartbeat(name, now_us),
             false => self.watch(name, now_us),
         }

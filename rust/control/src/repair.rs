@@ -65,18 +65,20 @@ pub fn opening(
             .find(|(node, _)| *node == id)
             .map_or(ProbeResult::Unknown, |(_, seen)| *seen)
     };
-    let living: NodeSet = manifest
+    let surviving: NodeSet = manifest
         .nodes
         .iter()
         .map(|n| n.id)
         .filter(|id| found(*id) == ProbeResult::Intact)
         .collect();
-    let missing = manifest.members().difference(living);
-    let every = |holds: &dyn Fn(&Membership) -> bool| manifest.pgs.iter().all(holds);
+    let missing = manifest.members().difference(surviving);
+    let all_groups = |holds: &dyn Fn(&Membership) -> bool| manifest.pgs.iter().all(holds);
     // Log-only copies count towards the read quorum, but each group also needs a copy with pages.
-    let full = living.difference(manifest.tails());
+    let full = surviving.difference(manifest.tails());
     let has_pages = |pg: &Membership| !pg.nodes().intersection(full).is_empty();
-    if !every(&|pg| has_pages(pg) && (policy.accept_loss || pg.read_quorum().satisfied(living))) {
+    if !all_groups(&|pg| {
+        has_pages(pg) && (policy.accept_loss || pg.read_quorum().satisfied(surviving))
+    }) {
         return OpenDecision::Refuse { missing };
     }
     let replace: Vec<Replacement> = manifest
@@ -89,13 +91,13 @@ pub fn opening(
         .collect();
     let rebuilt = replace
         .iter()
-        .fold(living, |set, replacement| set.with(replacement.lost));
+        .fold(surviving, |set, replacement| set.with(replacement.lost));
     let enough = if policy.rebuild_from_read_quorum {
         rebuilt
     } else {
-        living
+        surviving
     };
-    if !every(&|pg| pg.write_quorum().satisfied(enough)) {
+    if !all_groups(&|pg| pg.write_quorum().satisfied(enough)) {
         return OpenDecision::ReadOnly { missing };
     }
     OpenDecision::RecreateAndHydrate {
@@ -124,8 +126,8 @@ fn rebuilt_in_place(info: &NodeInfo) -> Replacement {
 /// [`Writer::forget`]: aurora_proto::Writer::forget
 pub fn rebuildable_nodes(manifest: &Manifest, lost: &[(NodeId, ProbeResult)]) -> Vec<Replacement> {
     let gone: NodeSet = lost.iter().map(|(id, _)| *id).collect();
-    let living = manifest.members().difference(gone);
-    let write = |pg: &Membership| pg.settled() && pg.write_quorum().satisfied(living);
+    let surviving = manifest.members().difference(gone);
+    let write = |pg: &Membership| pg.settled() && pg.write_quorum().satisfied(surviving);
     if !manifest.pgs.iter().all(write) {
         return Vec::new();
     }

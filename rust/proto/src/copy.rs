@@ -28,7 +28,8 @@
 //!
 //! The SCL is usually a record's LSN. It can fall between two records after the timeline is truncated below the oldest
 //! back link that the copy still tracks, or after hydration up to a VDL: in the example it could be 7. If record 9 is
-//! then truncated, the SCL drops back to 5. So nothing may depend on the range between a record and such an SCL.
+//! then truncated, the SCL drops back to 5. So callers must not assume that the SCL will keep covering the LSNs between
+//! the last record and such an SCL, here (5, 7].
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -356,8 +357,8 @@ impl Copy {
         (token.ticket() == self.fence_ticket && !self.is_open()).then(|| self.inventory())
     }
 
-    /// The inventory for `epoch`, without fencing, for a reader that does not open the volume. It may be stale if a
-    /// writer is still running.
+    /// Lists the copy's durable records as a reply to a fence at `epoch` would, but without fencing the copy. This is
+    /// for a reader that does not open the volume for writing. The result may be stale if a writer is still running.
     pub fn survey(&self, epoch: u64) -> Inventory {
         Inventory {
             epoch,

@@ -8,7 +8,7 @@
 //!
 //! 1. Add a level, and make it [`FeatureLevel::SUPPORTED`].
 //! 2. Record the feature in the manifest, and return the level for it from [`Manifest::feature_level`].
-//! 3. Store that manifest before the first byte that needs the feature.
+//! 3. Store that manifest before writing any data that uses the feature.
 
 use crate::manifest::Manifest;
 
@@ -28,23 +28,23 @@ pub enum FeatureLevel {
     ZoneWals = 5,
     /// Blobs hold column runs (adjacent leaves stored column by column). Older code would take them for corrupt pages.
     ColumnRuns = 6,
-    /// Table definitions hold SQL declarations. Older code would fail to read the catalog.
+    /// Table definitions in the catalog include their SQL declarations. Older code would fail to read the catalog.
     SqlDeclarations = 7,
     /// The volume has a change log, is a region replica, or uses MySQL's features. Older code would commit without
     /// adding to the change log.
     ChangeLog = 8,
     /// The manifest stores shared timeline prefixes only once. Older code would fail to parse the timelines.
     SharedTimelines = 9,
-    /// The schema holds SQL function calls, or types and objects introduced with them. Older code would misread or
-    /// ignore them.
+    /// The schema holds SQL function calls, or the types and objects that were added at this level. Older code would
+    /// misread or ignore them.
     SqlCalls = 10,
     /// A redo record holds several changes of a leaf. Older code would take it for a corrupt record.
     CombinedRecords = 11,
     /// Commits record the last writer of each row of some tables. Older code would change rows without recording their
     /// writer.
     RowWriters = 12,
-    /// A commit replaces live pages with those of a blob, or the schema holds routines, triggers or other objects
-    /// introduced with that. Older code would misread or ignore them.
+    /// A commit replaces live pages with those of a blob, or the schema holds routines, triggers or other objects that
+    /// were added at this level. Older code would misread or ignore them.
     SpilledCommits = 13,
 }
 
@@ -74,7 +74,7 @@ impl Manifest {
     /// The setting that a volume gets before it needs [`FeatureLevel::SqlCalls`].
     pub const SQL_CALLS_KEY: &str = "sql-calls";
 
-    /// The setting that a volume gets before its first combined record.
+    /// The setting that a volume gets before it needs [`FeatureLevel::CombinedRecords`].
     pub const COMBINED_RECORDS_KEY: &str = "combined-records";
 
     /// The setting that a volume gets before it needs [`FeatureLevel::RowWriters`].

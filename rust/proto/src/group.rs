@@ -13,7 +13,8 @@ use crate::quorum::{NodeId, NodeSet, Quorum};
 #[derive(Debug)]
 pub(crate) struct Pg {
     pub(crate) members: Membership,
-    /// The prepared next membership, whose quorum is also required.
+    /// The target of a membership change in progress. Until the change ends, a record needs a write quorum of both this
+    /// membership and the current one.
     next: Option<Membership>,
     /// The write quorum. `None` in the usual case, where any `k` of the members in `scls` suffice.
     pub(crate) joint: Option<Quorum>,

@@ -516,8 +516,8 @@ impl Manifest {
         }
     }
 
-    /// Whether `node` is complete on every abandoned timeline on which `other` is. If not, repairing `other` from
-    /// `node` makes `other` incomplete: see [`Manifest::with_incomplete_node`].
+    /// Whether `node` has all records of every abandoned timeline that `other` has in full. If not, repairing `other`
+    /// from `node` makes `other` incomplete: see [`Manifest::with_incomplete_node`].
     pub fn is_as_complete_as(&self, node: (NodeId, u64), other: (NodeId, u64)) -> bool {
         let is_no_less_complete =
             |past: &Abandoned| past.complete.contains(&node) || !past.complete.contains(&other);

@@ -167,7 +167,7 @@ struct PgFence {
 pub struct Recovery {
     manifest: Manifest,
     /// The memberships with which the volume will open.
-    opening: Vec<Membership>,
+    new_memberships: Vec<Membership>,
     /// The node list with which the volume will open.
     nodes: Vec<NodeInfo>,
     /// Nodes that were rebuilt in place. They are empty, so their replies do not count.
@@ -193,7 +193,7 @@ impl Recovery {
             });
         }
         let pairs: Vec<_> = replace.iter().map(|r| (r.lost, r.with.id)).collect();
-        let opening = manifest
+        let new_memberships = manifest
             .pgs
             .iter()
             .map(|pg| pg.replace_fenced(&pairs))
@@ -208,7 +208,7 @@ impl Recovery {
             inventories: Vec::new(),
         };
         Ok(Recovery {
-            opening,
+            new_memberships,
             nodes: replaced_nodes(&manifest.nodes, replace)?,
             rebuilt,
             pgs: manifest.pgs.iter().map(|_| fence()).collect(),
@@ -266,7 +266,7 @@ impl Recovery {
         (0..self.pgs.len()).flat_map(move |index| {
             let members = self.manifest.pgs[index]
                 .nodes()
-                .union(self.opening[index].nodes());
+                .union(self.new_memberships[index].nodes());
             let answered: NodeSet = self.pgs[index]
                 .inventories
                 .iter()
@@ -357,7 +357,7 @@ impl Recovery {
                 .members_and_counted()
                 .all(|(pg, counted)| pg.nodes() == counted),
             manifest: self.manifest.clone(),
-            opening: self.opening.clone(),
+            new_memberships: self.new_memberships.clone(),
             nodes: self.nodes.clone(),
             vcl,
             vdl,
@@ -384,7 +384,7 @@ impl Recovery {
                 return Err(RecoveryError::Hole { pg, after, upto });
             }
             let tail = end_of(&holdings);
-            let members = self.opening[index].nodes();
+            let members = self.new_memberships[index].nodes();
             let targets = holdings
                 .iter()
                 .filter(|holding| members.contains(holding.node));
@@ -555,7 +555,7 @@ fn replaced_nodes(
 #[derive(Debug)]
 pub struct Plan {
     manifest: Manifest,
-    opening: Vec<Membership>,
+    new_memberships: Vec<Membership>,
     nodes: Vec<NodeInfo>,
     vcl: Lsn,
     vdl: Lsn,
@@ -660,7 +660,7 @@ impl Plan {
     pub fn on_ack(&mut self, ack: &Ack) {
         let index = ack.pg.0 as usize;
         let member = self
-            .opening
+            .new_memberships
             .get(index)
             .is_some_and(|members| members.nodes().contains(ack.node));
         if member && ack.epoch == self.manifest.epoch && ack.scl >= self.tails[index] {
@@ -676,7 +676,7 @@ impl Plan {
     /// The first group that is not ready, with its incomplete members. If no job remains, the volume cannot open until
     /// enough of these members return.
     pub fn unready(&self) -> Option<(PgId, NodeSet)> {
-        let groups = self.opening.iter().zip(&self.complete).enumerate();
+        let groups = self.new_memberships.iter().zip(&self.complete).enumerate();
         groups
             .filter(|(_, (members, complete))| !members.write_quorum().satisfied(**complete))
             .map(|(index, (members, complete))| {
@@ -691,7 +691,7 @@ impl Plan {
         for job in &self.jobs {
             complete_after_jobs[job.pg.0 as usize].insert(job.to);
         }
-        self.opening
+        self.new_memberships
             .iter()
             .zip(&complete_after_jobs)
             .all(|(members, nodes)| members.write_quorum().satisfied(*nodes))
@@ -704,7 +704,7 @@ impl Plan {
             "a volume opens when a write quorum of every group has everything"
         );
         self.manifest
-            .opened(self.vdl, self.opening.clone(), self.nodes.clone())
+            .opened(self.vdl, self.new_memberships.clone(), self.nodes.clone())
     }
 
     /// The writer's initial state, once the manifest from [`Plan::opened`] is stored.

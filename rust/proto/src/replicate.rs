@@ -86,8 +86,8 @@ impl CopyRecords {
     }
 
     /// The highest LSN that this copy knows the group to have reached. `Lsn::NONE` if the copy trimmed all its records
-    /// and the timeline was then truncated. The full copies decide in that case, because they have the last surviving
-    /// record.
+    /// and the timeline was then truncated. The group's end is then taken from the full copies, because they have the
+    /// last surviving record.
     fn highest_known_lsn(&self) -> Lsn {
         match self.links.last() {
             Some((lsn, _)) if *lsn > self.scl => *lsn,
@@ -104,7 +104,7 @@ impl CopyRecords {
     }
 
     /// The end of the gapless range that this copy has above `at`, or `None` if that range is empty.
-    fn reach(&self, at: Lsn) -> Option<Lsn> {
+    fn gapless_end(&self, at: Lsn) -> Option<Lsn> {
         if self.scl > at {
             return Some(self.scl);
         }
@@ -151,13 +151,13 @@ pub(crate) fn jobs_for(
 ) -> Result<(), RecoveryError> {
     let mut at = target.scl;
     while at < tail {
-        if let Some(reached) = target.reach(at) {
+        if let Some(reached) = target.gapless_end(at) {
             at = reached;
             continue;
         }
         let candidates = sources.iter().filter(|source| source.from <= at);
         let best = candidates
-            .filter_map(|source| Some((source.reach(at)?.min(tail), source)))
+            .filter_map(|source| Some((source.gapless_end(at)?.min(tail), source)))
             .max_by_key(|(upto, source)| (*upto, !source.is_tail));
         let (upto, source) = best.ok_or(RecoveryError::Hole {
             pg,
@@ -180,21 +180,21 @@ pub(crate) fn jobs_for(
 
 /// Like [`jobs_for`], for a log-only target, which takes no pages.
 ///
-/// The target does not need the records up to `shared`, which all full copies have. It skips them if it is empty or if
-/// no source still has them, and gets the rest as records. If the sources cannot supply the rest, there are no jobs,
-/// and the target waits for a node that can.
+/// The target does not need the records up to `full_copies_lsn`, which all full copies have. It skips them if it is
+/// empty or if no source still has them, and gets the rest as records. If the sources cannot supply the rest, there are
+/// no jobs, and the target waits for a node that can.
 pub(crate) fn jobs_for_tail(
     pg: PgId,
     target: &CopyRecords,
     sources: &[CopyRecords],
-    (shared, tail, floor): (Lsn, Lsn, Lsn),
+    (full_copies_lsn, tail, floor): (Lsn, Lsn, Lsn),
 ) -> Vec<Job> {
     let (mut at, mut jobs) = (target.scl, Vec::new());
-    let skip_upto = shared.min(tail);
+    let skip_upto = full_copies_lsn.min(tail);
     let full = sources.iter().filter(|source| !source.is_tail);
     let full = full.max_by_key(|source| source.scl);
     while at < tail {
-        if let Some(reached) = target.reach(at) {
+        if let Some(reached) = target.gapless_end(at) {
             at = reached;
             continue;
         }
@@ -204,7 +204,7 @@ pub(crate) fn jobs_for_tail(
         };
         let candidates = sources.iter().filter(has_records);
         let best = candidates
-            .filter_map(|source| Some((source.reach(at)?.min(tail), source)))
+            .filter_map(|source| Some((source.gapless_end(at)?.min(tail), source)))
             .max_by_key(|(upto, source)| (*upto, !source.is_tail));
         let skips = skip_upto > at && (at.is_none() || best.is_none());
         let (from, upto) = match (best, full) {

@@ -34,8 +34,8 @@ impl Manifest {
 
     /// Whether the timelines use the shared-prefix encoding.
     pub(crate) fn shares_timelines(&self) -> bool {
-        let present = self.history.intervals().len();
-        present > UNSHARED_CURRENT_MAX || self.intervals() - present > UNSHARED_OTHERS_MAX
+        let current = self.history.intervals().len();
+        current > UNSHARED_CURRENT_MAX || self.intervals() - current > UNSHARED_OTHERS_MAX
     }
 }
 
@@ -58,21 +58,24 @@ fn encode_sharing(intervals: &[Interval], bases: [&[Interval]; 2]) -> Vec<u8> {
         let pairs = base.iter().zip(intervals);
         pairs.take_while(|(a, b)| a == b).count()
     };
-    let [with_present, with_previous] = bases.map(common);
-    let (shared, own) = intervals.split_at(with_present.max(with_previous));
-    let mut out = vec![SHARED_PREFIX_MARKER, u8::from(with_previous > with_present)];
+    let [shared_with_current, shared_with_previous] = bases.map(common);
+    let (shared, own) = intervals.split_at(shared_with_current.max(shared_with_previous));
+    let mut out = vec![
+        SHARED_PREFIX_MARKER,
+        u8::from(shared_with_previous > shared_with_current),
+    ];
     put_u64(&mut out, shared.len() as u64);
     put_u64(&mut out, own.len() as u64);
-    let ((mut origin, mut above), mut distance) = (end_of(shared), 0);
+    let ((mut origin, mut previous_last), mut distance) = (end_of(shared), 0);
     for it in own {
         let length = match it.is_open() {
             true => 0,
             false => it.last.0 - it.first.0 + 1,
         };
         put_u64(&mut out, it.origin.0 ^ origin);
-        put_u64(&mut out, (it.first.0 - above) ^ distance);
+        put_u64(&mut out, (it.first.0 - previous_last) ^ distance);
         put_u64(&mut out, length);
-        (origin, distance, above) = (it.origin.0, it.first.0 - above, it.last.0);
+        (origin, distance, previous_last) = (it.origin.0, it.first.0 - previous_last, it.last.0);
     }
     out
 }
@@ -86,7 +89,7 @@ fn end_of(intervals: &[Interval]) -> (u64, u64) {
 /// Reads the timelines of one manifest, in their order.
 #[derive(Default)]
 pub(crate) struct Decoder {
-    present: Option<History>,
+    current: Option<History>,
     previous: History,
 }
 
@@ -96,7 +99,7 @@ impl Decoder {
             [SHARED_PREFIX_MARKER, base, rest @ ..] => self.decode_sharing(*base, rest)?,
             whole => History::decode(whole)?,
         };
-        self.present.get_or_insert_with(|| self.previous.clone());
+        self.current.get_or_insert_with(|| self.previous.clone());
         Ok(self.previous.clone())
     }
 
@@ -104,7 +107,7 @@ impl Decoder {
         let what = "History";
         let invalid = |field, got| RedoError::OutOfRange { what, field, got };
         let base = match base {
-            0 => self.present.as_ref().unwrap_or(&self.previous),
+            0 => self.current.as_ref().unwrap_or(&self.previous),
             1 => &self.previous,
             other => return Err(invalid("base", other.into())),
         };
@@ -112,21 +115,21 @@ impl Decoder {
         let count: usize = reader.narrow("shared intervals")?;
         let shared = base.intervals().get(..count);
         let shared = shared.ok_or(invalid("shared intervals", count as u64))?;
-        let ((mut origin, mut above), mut distance) = (end_of(shared), 0);
+        let ((mut origin, mut previous_last), mut distance) = (end_of(shared), 0);
         let mut intervals = shared.to_vec();
         for _ in 0..reader.length()? {
             origin ^= reader.u64()?;
             distance ^= reader.u64()?;
-            let first = above.checked_add(distance);
+            let first = previous_last.checked_add(distance);
             let first = first.ok_or(invalid("first LSN", distance))?;
-            above = match reader.u64()? {
+            previous_last = match reader.u64()? {
                 0 => Lsn::MAX.0,
                 length => (first.checked_add(length - 1)).ok_or(invalid("last LSN", length))?,
             };
             intervals.push(Interval {
                 origin: VolumeId(origin),
                 first: Lsn(first),
-                last: Lsn(above),
+                last: Lsn(previous_last),
             });
         }
         reader.finish()?;

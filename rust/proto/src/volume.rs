@@ -13,7 +13,8 @@ pub trait Volume: Send + Sync {
     fn origin(&self) -> VolumeId;
     /// The volume durable LSN, which read-only work uses as its read point.
     fn vdl(&self) -> Lsn;
-    /// The newest LSN as of which a page can be fetched. Storage has pages up to the VDL.
+    /// The newest LSN as of which a page can be fetched. The default is the VDL, because storage can serve page
+    /// versions up to there.
     fn fetchable(&self) -> Lsn {
         self.vdl()
     }

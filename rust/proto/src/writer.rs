@@ -307,7 +307,8 @@ impl Writer {
         }
     }
 
-    /// Handles an acknowledgement, and returns the new VDL if it advanced. Other epochs do not count [12].
+    /// Handles an acknowledgement, and returns the new VDL if it advanced. An acknowledgement from another epoch counts
+    /// towards no quorum, and one from a newer epoch fences this writer [12].
     pub fn on_ack(&mut self, from: NodeId, ack: &Ack) -> Option<Lsn> {
         if ack.epoch != self.epoch || ack.node != from || self.fenced_by.is_some() {
             if ack.epoch > self.epoch {
@@ -353,8 +354,8 @@ impl Writer {
             let pgcl = self.pgs[run.pg as usize].pgcl;
             if pgcl < run.last {
                 // A run's LSNs are consecutive, so the VCL can advance into the run as far as the PGCL.
-                let first_open = self.vcl.next().max(self.first);
-                if pgcl >= first_open {
+                let first_incomplete = self.vcl.next().max(self.first);
+                if pgcl >= first_incomplete {
                     self.vcl = pgcl;
                 }
                 break;
@@ -537,7 +538,8 @@ impl Writer {
         groups.any(|members| members.write_quorum().blocked(nodes))
     }
 
-    /// Whether a later writer would need one of `nodes` for a write quorum, even with the prepared membership.
+    /// Whether some group has no write quorum without `nodes`, under both its current membership and the prepared one,
+    /// if any. A later writer would then need one of these nodes, whichever membership the manifest holds.
     pub fn blocks_successors(&self, nodes: NodeSet) -> bool {
         let blocks = |members: &Membership| members.write_quorum().blocked(nodes);
         (self.pgs.iter()).any(|pg| blocks(&pg.members) && pg.next().is_none_or(blocks))

@@ -95,7 +95,8 @@ pub fn apply(page: &mut Page, record: &Record) -> Result<(), RedoError> {
     let before = page.lsn();
     apply_op(page, &op)?;
     if matches!(op, Op::Free) {
-        // Freeing clears the header. Restore the old LSN, so that the next stamp records it as the previous LSN.
+        // Freeing clears the header. Restore the old LSN, so that the final `stamp` call saves it in the header as the
+        // page's previous LSN.
         page.stamp(record.origin, before);
     }
     page.stamp(record.origin, record.lsn);
@@ -332,8 +333,8 @@ fn set_extents(
     }
     for index in first..end {
         let before = map.view().get(index)?;
-        let stays = before.owner == entry.owner && entry.state != ExtentState::Free;
-        let used = if stays { before.used } else { 0 };
+        let keeps_used_pages = before.owner == entry.owner && entry.state != ExtentState::Free;
+        let used = if keeps_used_pages { before.used } else { 0 };
         map.set(index, ExtentEntry { used, ..entry })?;
     }
     Ok(())

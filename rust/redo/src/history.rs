@@ -68,10 +68,10 @@ impl History {
 
     /// Builds a timeline, checking that the intervals ascend without overlap.
     pub fn from_intervals(intervals: Vec<Interval>) -> Result<Self, RedoError> {
-        let mut above = Lsn::NONE;
+        let mut previous_last = Lsn::NONE;
         for interval in &intervals {
             check(
-                above < interval.first,
+                previous_last < interval.first,
                 "first LSN",
                 "above the interval before",
                 interval.first,
@@ -82,7 +82,7 @@ impl History {
                 "at least the first LSN",
                 interval.last,
             )?;
-            above = interval.last;
+            previous_last = interval.last;
         }
         Ok(History(intervals.into()))
     }
@@ -150,8 +150,8 @@ impl History {
     /// Like [`History::branch`], for a backtrack or its undoing. `past` is how far the volume's current timeline has
     /// advanced: its VDL, or the LSN before its last interval if that is higher.
     ///
-    /// The last writer assigned at most `window` LSNs above its VDL, or from `start`, the first LSN of the last
-    /// interval, if nothing was durable yet. The new interval therefore begins at
+    /// Let `start` be the first LSN of the last interval. The last writer assigned at most `window` LSNs above its VDL,
+    /// or above `start - 1` if none of its records was durable yet. The new interval therefore begins at
     /// `max(at, past, start - 1) + window + 1`, and no LSN is assigned twice. With a new origin the old writer's LSNs
     /// cannot collide, so `start` is ignored.
     ///
@@ -212,10 +212,10 @@ impl History {
     pub fn encode(&self) -> Vec<u8> {
         let mut out = Vec::with_capacity(4 + 12 * self.0.len());
         put_u64(&mut out, self.0.len() as u64);
-        let mut above = Lsn::NONE;
+        let mut previous_last = Lsn::NONE;
         for i in self.intervals() {
             put_u64(&mut out, i.origin.0);
-            put_u64(&mut out, i.first.0 - above.0);
+            put_u64(&mut out, i.first.0 - previous_last.0);
             put_u64(
                 &mut out,
                 if i.is_open() {
@@ -224,7 +224,7 @@ impl History {
                     i.last.0 - i.first.0 + 1
                 },
             );
-            above = i.last;
+            previous_last = i.last;
         }
         out
     }
@@ -234,10 +234,10 @@ impl History {
         let mut reader = Reader::new("History", bytes);
         let count = reader.length()?;
         let mut intervals = Vec::with_capacity(count);
-        let mut above = Lsn::NONE;
+        let mut previous_last = Lsn::NONE;
         for _ in 0..count {
             let origin = VolumeId(reader.u64()?);
-            let first = sum("first LSN", above.0, reader.u64()?)?;
+            let first = sum("first LSN", previous_last.0, reader.u64()?)?;
             let last = match reader.u64()? {
                 0 => Lsn::MAX,
                 len => Lsn(sum("last LSN", first, len - 1)?),
@@ -247,7 +247,7 @@ impl History {
                 first: Lsn(first),
                 last,
             });
-            above = last;
+            previous_last = last;
         }
         reader.finish()?;
         History::from_intervals(intervals)

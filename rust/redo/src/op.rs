@@ -24,7 +24,8 @@ pub struct BlobId(pub u128);
 impl BlobId {
     /// The id bit that marks a repack: a blob that stores existing pages again, with unchanged rows.
     pub const REPACK: u64 = 1 << 63;
-    /// The id bit that marks the blob of a spilled commit, which stores new versions of existing pages.
+    /// The id bit that marks the blob of a spilled commit: a large commit that writes new versions of existing pages to
+    /// a blob, and logs references to them.
     pub const COMMIT: u64 = 1 << 62;
 
     /// Whether a record that refers to this blob can make a live page's earlier versions obsolete. A bulk load fills

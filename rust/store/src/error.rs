@@ -344,10 +344,10 @@ impl StoreError {
     pub(crate) fn io(path: &Path) -> impl FnOnce(io::Error) -> StoreError {
         move |source| {
             let path = path.to_path_buf();
-            let away = source
+            let not_restored = source
                 .get_ref()
                 .and_then(|inner| inner.downcast_ref::<NotRestoredYet>());
-            match away.cloned() {
+            match not_restored.cloned() {
                 Some(source) => StoreError::NotRestoredYet { path, source },
                 None if is_full(&source) => StoreError::Full { path, source },
                 None => StoreError::Io { path, source },
@@ -415,11 +415,11 @@ mod tests {
             let error = StoreError::io(Path::new("layer"))(source);
             assert!(matches!(error, StoreError::Full { .. }), "{error:?}");
         }
-        let away = NotRestoredYet {
+        let not_restored = NotRestoredYet {
             from: "s3://bucket".into(),
             detail: "base/1: no answer".into(),
         };
-        let error = StoreError::io(Path::new("layer"))(io::Error::other(away));
+        let error = StoreError::io(Path::new("layer"))(io::Error::other(not_restored));
         assert!(error.is_not_restored_yet(), "{error:?}");
         let error = StoreError::io(Path::new("layer"))(io::ErrorKind::NotFound.into());
         assert!(matches!(error, StoreError::Io { .. }), "{error:?}");

@@ -84,7 +84,7 @@ impl Destination {
 }
 
 impl NodeDir {
-    fn known_as(&self) -> (u16, u64) {
+    fn id_and_incarnation(&self) -> (u16, u64) {
         (self.identity.node.0, self.identity.incarnation)
     }
 }
@@ -158,7 +158,7 @@ impl LazyRestore {
             .unwrap_or_else(|| from.url.clone());
         let cluster = to.cluster.to_string();
         let mut plan = Plan::new(url, from.key.is_some(), cluster);
-        plan.nodes = to.page_nodes().map(NodeDir::known_as).collect();
+        plan.nodes = to.page_nodes().map(NodeDir::id_and_incarnation).collect();
         plan.objects = needed.into_iter().map(object).collect();
         let dirs = to.page_dirs();
         check_free_space(to, &dirs, plan.objects.iter().map(|o| o.entry.raw).sum())?;
@@ -200,7 +200,8 @@ impl LazyRestore {
         // the same.
         let same = |node: &&NodeDir| {
             let found = NodeIdentity::read(&*to.disk, &node.dir);
-            plan.nodes.contains(&node.known_as()) && found.is_ok_and(|found| found == node.identity)
+            plan.nodes.contains(&node.id_and_incarnation())
+                && found.is_ok_and(|found| found == node.identity)
         };
         let nodes = to.nodes.iter().filter(same);
         let dirs: Vec<PathBuf> = nodes.map(|node| node.dir.clone()).collect();
@@ -466,12 +467,12 @@ impl LazyRestore {
         plan.prefix.clone_from(&self.source.options.prefix);
         plan.nodes.clone_from(&self.nodes);
         // Capture the ranges before the sync. Later downloads may miss the sync, so the next save records them.
-        let seen = |pending: &Arc<PendingObject>| (pending.is_restored(), pending.spans());
-        let seen: Vec<_> = self.objects.iter().map(seen).collect();
+        let progress = |pending: &Arc<PendingObject>| (pending.is_restored(), pending.spans());
+        let progress: Vec<_> = self.objects.iter().map(progress).collect();
         let dirs = self.sync_written()?;
         let mut all = true;
-        for (pending, (whole, mut spans)) in self.objects.iter().zip(seen) {
-            all &= whole;
+        for (pending, (is_restored, mut spans)) in self.objects.iter().zip(progress) {
+            all &= is_restored;
             if pending.has_wrong_digest.load(Ordering::Acquire)
                 || !self.stale_files(pending).is_empty()
             {

@@ -154,7 +154,7 @@ pub(super) struct PendingObject {
     verified: AtomicBool,
     /// Whether the last complete download had the wrong SHA-256.
     pub(super) has_wrong_digest: AtomicBool,
-    whole: AtomicBool,
+    restored: AtomicBool,
     /// Whether bytes were written since the last sync.
     pub(super) needs_sync: AtomicBool,
 }
@@ -168,7 +168,7 @@ impl std::fmt::Debug for PendingObject {
 impl PendingObject {
     pub(super) fn new(object: PlanObject) -> PendingObject {
         let spans = object.spans();
-        let whole = spans.covers(&(0..object.entry.raw));
+        let restored = spans.covers(&(0..object.entry.raw));
         PendingObject {
             name: object.name,
             entry: object.entry,
@@ -180,9 +180,9 @@ impl PendingObject {
                 in_flight: Vec::new(),
             }),
             changed: Condvar::new(),
-            verified: AtomicBool::new(whole),
+            verified: AtomicBool::new(restored),
             has_wrong_digest: AtomicBool::new(false),
-            whole: AtomicBool::new(whole),
+            restored: AtomicBool::new(restored),
             needs_sync: AtomicBool::new(false),
         }
     }
@@ -198,11 +198,11 @@ impl PendingObject {
 
     /// Whether the object is verified and complete on every node. Its files are then ordinary files.
     pub(super) fn is_restored(&self) -> bool {
-        self.whole.load(Ordering::Acquire)
+        self.restored.load(Ordering::Acquire)
     }
 
     pub(super) fn set_restored(&self) {
-        self.whole.store(true, Ordering::Release);
+        self.restored.store(true, Ordering::Release);
     }
 
     pub(super) fn has(&self, range: &Range<u64>) -> bool {
@@ -240,16 +240,16 @@ impl PendingObject {
                 return ReadAction::Read;
             }
             let all = index.chunks(wanted);
-            let free = |chunk: &usize| {
-                let lacks = !download.spans.covers(&index.raw(&(*chunk..chunk + 1)));
-                lacks
+            let is_unclaimed = |chunk: &usize| {
+                let is_missing = !download.spans.covers(&index.raw(&(*chunk..chunk + 1)));
+                is_missing
                     && !download
                         .in_flight
                         .iter()
                         .any(|others| others.contains(chunk))
             };
-            if let Some(first) = all.clone().find(free) {
-                let end = (first..all.end).find(|chunk| !free(chunk));
+            if let Some(first) = all.clone().find(is_unclaimed) {
+                let end = (first..all.end).find(|chunk| !is_unclaimed(chunk));
                 let part = index.part(first, end.unwrap_or(all.end));
                 download.in_flight.push(part.clone());
                 return ReadAction::Fetch(part);

@@ -44,7 +44,7 @@ pub(super) struct Rounds {
 /// The state of the rate limiter: the bytes downloaded since the round began.
 struct RateLimiter {
     begun: Instant,
-    sent: Mutex<u64>,
+    downloaded_bytes: Mutex<u64>,
 }
 
 impl LazyRestore {
@@ -109,16 +109,16 @@ impl LazyRestore {
     fn round(&self) -> Result<()> {
         let url = &self.source.options.url;
         let (next, errors) = (AtomicUsize::new(0), Mutex::new(None));
-        let pace = RateLimiter {
+        let limiter = RateLimiter {
             begun: Instant::now(),
-            sent: Mutex::new(0),
+            downloaded_bytes: Mutex::new(0),
         };
         let worker = || -> Result<()> {
             while let Some(pending) = self.objects.get(next.fetch_add(1, Ordering::Relaxed)) {
                 if self.is_stopped() {
                     return Err(Error::Closed);
                 }
-                match self.complete_object(pending, &pace) {
+                match self.complete_object(pending, &limiter) {
                     Ok(()) => {}
                     Err(error) if error.affects_one_object() => {
                         errors.lock().get_or_insert(error);
@@ -145,13 +145,13 @@ impl LazyRestore {
     fn complete_object(
         &self,
         pending: &PendingObject,
-        pace: &RateLimiter,
+        limiter: &RateLimiter,
     ) -> Result<(), FetchError> {
         if pending.is_restored() {
             return Ok(());
         }
         if !pending.is_verified() {
-            self.download_verified(pending, pace)?;
+            self.download_verified(pending, limiter)?;
             pending.set_verified();
         }
         self.repair(pending)?;
@@ -160,16 +160,17 @@ impl LazyRestore {
     }
 
     /// Downloads and verifies an object. To compute its SHA-256, the object is read from start to end, including ranges
-    /// already fetched on demand. If an earlier process downloaded all the chunks of one request, the SHA-256 is
-    /// skipped: only the missing chunks are fetched, each verified by its CRC.
+    /// already fetched on demand. The object is read in parts, one request each. On reaching a part that an earlier
+    /// process downloaded in full, the SHA-256 check is abandoned: from there on, only the missing chunks are fetched,
+    /// each verified by its CRC.
     fn download_verified(
         &self,
         pending: &PendingObject,
-        pace: &RateLimiter,
+        limiter: &RateLimiter,
     ) -> Result<(), FetchError> {
         if pending.entry.bytes <= WHOLE_BYTES {
             self.download_whole(pending)?;
-            return self.throttle(pace, pending.entry.bytes);
+            return self.throttle(limiter, pending.entry.bytes);
         }
         let (index, pieces) = pending.index(&self.source)?;
         for (at, raw) in pieces {
@@ -187,9 +188,9 @@ impl LazyRestore {
                     let (stored, raw) = pending.fetch(&self.source, &index, &chunks)?;
                     sha.update(&stored);
                     self.write_piece(pending, index.raw(&chunks).start, &raw)?;
-                    self.throttle(pace, stored.len() as u64)?;
+                    self.throttle(limiter, stored.len() as u64)?;
                 }
-                None => self.download_missing(pending, &index, &chunks, pace)?,
+                None => self.download_missing(pending, &index, &chunks, limiter)?,
             }
         }
         let Some(mut sha) = sha else {
@@ -209,26 +210,26 @@ impl LazyRestore {
         pending: &PendingObject,
         index: &Index,
         chunks: &Range<usize>,
-        pace: &RateLimiter,
+        limiter: &RateLimiter,
     ) -> Result<(), FetchError> {
         if pending.has(&index.raw(chunks)) {
             return Ok(());
         }
         self.ensure_downloaded(pending, index.raw(chunks))?;
         let stored = index.stored(chunks);
-        self.throttle(pace, stored.end - stored.start)
+        self.throttle(limiter, stored.end - stored.start)
     }
 
     /// Counts `bytes`, and sleeps as long as the rate limit requires.
-    fn throttle(&self, pace: &RateLimiter, bytes: u64) -> Result<(), FetchError> {
-        let sent = {
-            let mut sent = pace.sent.lock();
-            *sent += bytes;
-            *sent
+    fn throttle(&self, limiter: &RateLimiter, bytes: u64) -> Result<(), FetchError> {
+        let downloaded_bytes = {
+            let mut downloaded_bytes = limiter.downloaded_bytes.lock();
+            *downloaded_bytes += bytes;
+            *downloaded_bytes
         };
         if let Some(bytes_per_s) = self.bytes_per_s {
-            let due = Duration::from_secs_f64(sent as f64 / bytes_per_s as f64);
-            let until = pace.begun + due;
+            let due = Duration::from_secs_f64(downloaded_bytes as f64 / bytes_per_s as f64);
+            let until = limiter.begun + due;
             let mut rounds = self.rounds.lock();
             self.state_changed
                 .wait_while_until(&mut rounds, |_| !self.is_stopped(), until);

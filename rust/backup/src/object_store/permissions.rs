@@ -20,7 +20,7 @@ pub(super) struct DeniedBits(u32);
 
 impl DeniedBits {
     /// Chooses the bits to withhold. An existing backup follows the mode of its `format` file. A new backup is
-    /// restricted to its owner if `private` is set.
+    /// restricted to the owning OS user if `private` is set.
     pub(super) fn of(root: &Path, private: bool) -> DeniedBits {
         DeniedBits(match mode_of(&root.join(FORMAT_NAME)) {
             // Allow the execute bit wherever the read bit is set, so that readers can also enter the directories.

@@ -47,7 +47,8 @@ pub(super) fn find(
     };
     let is_alternative = |other: &&Catalog| match to {
         RestoreAt::Lsn(_) | RestoreAt::Snapshot(_) => differs(other),
-        // Another history remains an alternative unless the chosen one contains all of it.
+        // Report another history as an alternative if it changed after the chosen one began, or if it resolves the
+        // target to a commit that is not on the chosen timeline.
         RestoreAt::Latest | RestoreAt::Time(_) => {
             changed_us(other) > begun_us(&catalog) || has_other_commits(other)
         }

@@ -150,17 +150,20 @@ impl Restore<'_> {
     /// With `hard_links`, for a disk in memory, the nodes share them.
     pub fn download(&self, to: &Destination, hard_links: bool) -> Result<()> {
         let (parts, dirs) = (self.prepare(to)?, to.page_dirs());
-        let own = if hard_links { 1 } else { dirs.len() };
+        let independent_copies = if hard_links { 1 } else { dirs.len() };
         let copies = |(part, name): &(NodeFile, String)| DownloadTarget {
             object: name.clone(),
-            files: dirs[..own].iter().map(|dir| part.path(dir)).collect(),
+            files: dirs[..independent_copies]
+                .iter()
+                .map(|dir| part.path(dir))
+                .collect(),
         };
         let copies: Vec<DownloadTarget> = parts.iter().map(copies).collect();
         self.expect(&parts)?;
         let fetch = |copy: &DownloadTarget| copy.download(&to.disk, self.catalog, self.task);
         for_each(&copies, self.task, &fetch)?;
         for (part, _) in &parts {
-            for dir in &dirs[own..] {
+            for dir in &dirs[independent_copies..] {
                 let link = part.path(dir);
                 let linked = to.disk.link(&part.path(&dirs[0]), &link);
                 linked.map_err(|source| Error::io(&link, source))?;
@@ -169,8 +172,8 @@ impl Restore<'_> {
         Ok(())
     }
 
-    /// Downloads everything, and passes it to `put` in pieces, each with its offset. Several files are under way at a
-    /// time.
+    /// Downloads everything, and passes it to `put` in pieces, each with its offset. Several files are downloaded
+    /// concurrently, so `put` is called from several threads.
     pub fn stream(&self, put: PutPiece<'_>) -> Result<()> {
         let (parts, options) = (self.files()?, &self.catalog.options);
         self.expect(&parts)?;

@@ -199,11 +199,11 @@ impl Driver for ClusterDriver {
     async fn records(
         &self,
         node: &Node,
-        stretch: (Lsn, Lsn),
+        range: (Lsn, Lsn),
         histories: &[History],
         max_bytes: u64,
     ) -> StepResult<(Vec<Record>, Lsn)> {
-        Ok(node.records_in(stretch, histories, max_bytes)?)
+        Ok(node.records_in(range, histories, max_bytes)?)
     }
 
     fn may_have_blob(node: &Node, blob: BlobId) -> bool {
@@ -238,17 +238,17 @@ impl Driver for ClusterDriver {
         let base = self.source.seal()?;
         let mut nodes = Vec::new();
         for (sealed, node) in base.files {
-            let marked = |layer: ImmutableFile| {
-                let mark = layer
+            let with_checksum = |layer: ImmutableFile| {
+                let checksum = layer
                     .footer_checksum()
                     .map_err(|error| Error::io(node.dir(), error))?;
-                Ok((layer.name.clone(), mark, layer))
+                Ok((layer.name.clone(), checksum, layer))
             };
             nodes.push(CapturedNode {
                 layers: sealed
                     .layers
                     .into_iter()
-                    .map(marked)
+                    .map(with_checksum)
                     .collect::<StepResult<_>>()?,
                 node,
                 blobs: sealed.blobs,

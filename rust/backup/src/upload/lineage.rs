@@ -81,7 +81,8 @@ pub(crate) fn newest_writer(manifest: &Manifest) -> Option<u64> {
 /// The cluster's next manifest, with `id` registered as the writer that is about to upload.
 pub(super) fn with_writer(manifest: &Manifest, backup: &BackupManifest, id: u64) -> Manifest {
     let mut writers = read(&manifest.config);
-    // Move the backup's last writer to the end, so that later writers whose uploads fail cannot evict it.
+    // Move the backup's last writer to the end, so that later writers whose uploads fail cannot push it out of the
+    // list, which keeps only the last `WRITERS_MAX` entries.
     let last = last_writer(backup);
     writers.sort_by_key(|writer| Some(writer.id) == last);
     writers.push(Writer { id, end: None });

@@ -98,7 +98,8 @@ impl UploadState {
 pub(super) enum WaitError {
     Closed,
     Interrupted,
-    /// The wait timed out or the backup was rejected. Holds the last upload error.
+    /// The wait timed out or the uploader stopped permanently because the location's content does not match this
+    /// cluster. Holds the last upload error.
     TimedOutOrRejected(Option<String>),
 }
 

@@ -86,7 +86,8 @@ impl<'a> UploadLoop<'a> {
             upload_state.state = state;
             upload_state.last_error = error;
             upload_state.rounds += 1;
-            // A rejected uploader never uploads again, so stop holding back garbage collection for it.
+            // The location's content does not match this cluster, and nothing more will be uploaded, so stop holding
+            // back garbage collection for it.
             if state == State::Refused {
                 upload_state.pinned = Some(Lsn::MAX);
             }

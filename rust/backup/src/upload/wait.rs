@@ -12,8 +12,8 @@ use crate::options::BackupOptions;
 
 /// A caller that waits for the uploader.
 ///
-/// Each wait fails with [`Error::Backup`] and the last upload error if it times out or the backup
-/// is refused, and with [`Error::Interrupted`] or [`Error::Closed`].
+/// Each wait fails with [`Error::Backup`] and the last upload error if it times out or the location's content does not
+/// match this cluster, and with [`Error::Interrupted`] or [`Error::Closed`].
 pub struct BackupWait<'a> {
     /// The cluster.
     pub source: &'a dyn BackupSource,

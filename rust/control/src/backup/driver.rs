@@ -219,11 +219,12 @@ pub trait Driver: Sized {
     fn snapshot_tables(&self, _snapshot: &Snapshot) -> Option<Vec<TableChecksum>> {
         None
     }
-    /// Fails if the backup holds anything that is not part of this cluster's past.
+    /// Fails if the backup has diverged from this cluster, for example because the cluster's files were replaced by an
+    /// older copy.
     fn check_lineage(&self, _: &Manifest, _: &BackupManifest) -> Result<(), Self::Error> {
         Ok(())
     }
-    /// Records this owner in the cluster as the next writer of a backup.
+    /// Records in the cluster's manifest that this owner is about to write to the backup.
     fn register(&self, _: &BackupManifest) -> Result<(), Self::Error> {
         Ok(())
     }
@@ -241,7 +242,7 @@ pub trait Driver: Sized {
     async fn records(
         &self,
         node: &Self::Node,
-        stretch: (Lsn, Lsn),
+        range: (Lsn, Lsn),
         histories: &[History],
         max_bytes: u64,
     ) -> Result<(Vec<Record>, Lsn), Self::Error>;

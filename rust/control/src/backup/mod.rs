@@ -150,8 +150,8 @@ fn base_covers(base: &BaseFacts, history: &History, first: Lsn, last: Lsn) -> bo
 pub fn base_end(base: &BaseFacts, history: &History, at: Lsn) -> Lsn {
     let is_closed = |kept: &&History| kept.intervals().last().is_some_and(|i| !i.is_open());
     let wanted = history.clip(history.floor(at));
-    let mut left = base.histories.iter().filter(is_closed);
-    match at > base.lsn && left.any(|kept| kept.includes(&wanted)) {
+    let mut closed_timelines = base.histories.iter().filter(is_closed);
+    match at > base.lsn && closed_timelines.any(|kept| kept.includes(&wanted)) {
         true => at,
         false => base.lsn,
     }
@@ -197,7 +197,7 @@ fn parts_of(
     at: Lsn,
     serves: impl Fn(&BaseFacts, &History, Lsn) -> bool,
 ) -> Result<RestoreParts, MissingPart> {
-    let mut lacks = MissingPart::Base;
+    let mut missing = MissingPart::Base;
     let mut candidates: Vec<usize> = (0..bases.len())
         .filter(|&i| serves(&bases[i], history, at))
         .collect();
@@ -205,7 +205,7 @@ fn parts_of(
     for base in candidates {
         let after = base_end(&bases[base], history, at);
         match uncovered(ranges, history, after, at) {
-            Some((from, to)) => lacks = MissingPart::Log(from, to),
+            Some((from, to)) => missing = MissingPart::Log(from, to),
             None => {
                 let used = |range: &RangeFacts| {
                     range.to > after && range.from < at && touches(history, range)
@@ -215,7 +215,7 @@ fn parts_of(
             }
         }
     }
-    Err(lacks)
+    Err(missing)
 }
 
 /// Whether `range` overlaps any interval of `history`.
@@ -227,9 +227,9 @@ fn touches(history: &History, range: &RangeFacts) -> bool {
 /// Whether a new base is due. `log_bytes` is the size of the log since the last one.
 pub fn base_is_due(last: Option<&BaseFacts>, log_bytes: u64, now_us: i64) -> bool {
     let Some(last) = last else { return true };
-    let outweighs = log_bytes > LOG_BYTES_MIN.max(last.bytes / 100 * LOG_PERCENT);
+    let is_log_too_large = log_bytes > LOG_BYTES_MIN.max(last.bytes / 100 * LOG_PERCENT);
     let old = now_us.saturating_sub(last.taken_us) >= BASE_EVERY_US;
-    outweighs || (old && log_bytes > 0)
+    is_log_too_large || (old && log_bytes > 0)
 }
 
 /// The first `fan_in` adjacent ranges of one level that can be merged, if any. `ranges` ascend by `from`.
@@ -253,8 +253,8 @@ pub fn mergeable(ranges: &[RangeFacts], fan_in: usize) -> Option<std::ops::Range
     None
 }
 
-/// Merges the eras that the backup has recorded with the cluster's abandoned and current ones. The cluster's version
-/// wins.
+/// Merges the eras that the backup has recorded with the cluster's abandoned and current ones. If both have an era with
+/// the same start time, the cluster's version is used.
 pub fn eras(known: &[Era], abandoned: &[Era], present: &Era) -> Vec<Era> {
     let mut all: Vec<Era> = Vec::new();
     let is_in_cluster = |era: &&Era| {
@@ -326,8 +326,8 @@ pub fn points(
     let mut points = Vec::new();
     let mut last: Option<&Era> = None;
     for era in eras {
-        let over = era.until_us.is_some_and(|until| until <= start_us);
-        if !over {
+        let is_expired = era.until_us.is_some_and(|until| until <= start_us);
+        if !is_expired {
             let begun = last.filter(|_| era.since_us > start_us);
             let lsn = begun.map_or(start, |last| last.history.common_prefix(&era.history));
             points.push((era.history.clone(), lsn));
@@ -347,8 +347,8 @@ pub struct Retained {
     pub ranges: BTreeSet<usize>,
 }
 
-/// Selects the objects needed to restore `points`. The last `snapshots` entries are single points. For the others,
-/// every later point must stay restorable too.
+/// Selects the objects needed to restore `points`. The last `snapshots` entries of `points` are snapshots, which must
+/// be restorable only at their exact LSN. For the others, every later point must stay restorable too.
 pub fn select_retained(
     bases: &[BaseFacts],
     ranges: &[RangeFacts],

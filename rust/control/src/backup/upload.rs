@@ -25,8 +25,8 @@ fn end_of(history: &History) -> Lsn {
 
 /// The highest LSN to upload: the VDL, or the end of an abandoned timeline if that is higher.
 pub fn upto(manifest: &Manifest, vdl: Lsn) -> Lsn {
-    let left = manifest.abandoned.iter().map(|past| end_of(&past.history));
-    left.fold(vdl, Lsn::max)
+    let ends = manifest.abandoned.iter().map(|past| end_of(&past.history));
+    ends.fold(vdl, Lsn::max)
 }
 
 /// The start of the next log range. `bases` yields the LSNs of finished and running bases. `None` if neither the log
@@ -51,9 +51,9 @@ pub type NodeIncarnation = (NodeId, u64);
 /// Whether `nodes`, which together hold every protection group, have all records of every abandoned timeline that ends
 /// above the LSN `above`.
 pub fn has_abandoned_timelines(manifest: &Manifest, nodes: &[NodeIncarnation], above: Lsn) -> bool {
-    let left = |past: &&Abandoned| end_of(&past.history) > above;
-    let mut left = manifest.abandoned.iter().filter(left);
-    left.all(|past| is_complete_on(past, nodes))
+    let ends_above = |past: &&Abandoned| end_of(&past.history) > above;
+    let mut abandoned_timelines = manifest.abandoned.iter().filter(ends_above);
+    abandoned_timelines.all(|past| is_complete_on(past, nodes))
 }
 
 fn is_complete_on(past: &Abandoned, nodes: &[NodeIncarnation]) -> bool {
@@ -63,8 +63,8 @@ fn is_complete_on(past: &Abandoned, nodes: &[NodeIncarnation]) -> bool {
 /// The retained timelines that the covering set `nodes` holds in full: the current one, the abandoned ones on which all
 /// these nodes are complete, and any timeline contained in those.
 pub fn known_histories(manifest: &Manifest, nodes: &[NodeIncarnation]) -> Vec<History> {
-    let left = manifest.abandoned.iter();
-    let known = left.filter(|past| is_complete_on(past, nodes));
+    let abandoned_timelines = manifest.abandoned.iter();
+    let known = abandoned_timelines.filter(|past| is_complete_on(past, nodes));
     let known = known.map(|past| &past.history).chain([&manifest.history]);
     let known: Vec<&History> = known.collect();
     let has = |history: &&History| {
@@ -148,8 +148,8 @@ pub fn needs_new_base(
     let log_bytes = since.map(|range| range.bytes).sum();
     let end = covered(bases, ranges);
     // Records after the backup's end may be garbage collected, so only a new base can continue the backup.
-    let broken = end < manifest.collection_floor && end < vdl;
-    broken
+    let has_gc_gap = end < manifest.collection_floor && end < vdl;
+    has_gc_gap
         || !is_whole(bases, ranges, &manifest.history, vdl)
         || base_is_due(last, log_bytes, now_us)
 }

@@ -134,7 +134,8 @@ impl NodeStore {
         self.blobs.check(id)
     }
 
-    /// Records corruption that an outside reader found in this node's files, so that it gets repaired.
+    /// Records corruption that a caller such as the backup uploader found while reading this node's files directly, so
+    /// that it gets repaired.
     pub fn report(&self, error: &StoreError) {
         self.record_corruption(error);
     }

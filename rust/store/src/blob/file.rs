@@ -10,7 +10,7 @@
 //! (compressed) page or one column run. This module treats both as opaque "pages".
 //!
 //! The digest is the CRC-32C of the concatenated pages, and is equal in all copies. `epoch` is the volume epoch in
-//! which the file was written. During that epoch, garbage collection keeps a blob that is not referred to yet.
+//! which the file was written. During that epoch, garbage collection keeps the blob even if no record refers to it yet.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;

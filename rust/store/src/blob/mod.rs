@@ -197,8 +197,10 @@ impl Blobs {
     /// Makes every clone link the blobs that it still borrows. One clone's failure does not stop the others.
     pub(crate) fn link_into_clones(&self) -> Result<(), StoreError> {
         let borrowers = self.borrowers.lock().clone();
-        let living = borrowers.iter().filter_map(Weak::upgrade);
-        let link_results: Vec<_> = living.map(|reader| reader.link_borrowed()).collect();
+        let live_borrowers = borrowers.iter().filter_map(Weak::upgrade);
+        let link_results: Vec<_> = live_borrowers
+            .map(|reader| reader.link_borrowed())
+            .collect();
         link_results.into_iter().collect()
     }
 

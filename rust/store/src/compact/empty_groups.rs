@@ -121,8 +121,8 @@ impl NodeStore {
         for block in &layer.meta()?.blocks {
             let first = self.pages_of(self.group_of(PageId(block.first_page)));
             let last = PageId(block.last_page.max(block.first_page));
-            let near = self.empty_map_versions_in(*first.start()..=last, roots);
-            if near.0.iter().any(|(_, at)| at.0 > block.first_lsn) {
+            let vacancies = self.empty_map_versions_in(*first.start()..=last, roots);
+            if vacancies.0.iter().any(|(_, at)| at.0 > block.first_lsn) {
                 read += u64::from(block.len);
                 if self.block_holds_vacated(layer, block, roots)? {
                     return Ok((true, read));

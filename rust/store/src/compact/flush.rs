@@ -43,10 +43,10 @@ pub fn flush_together(nodes: &[Flush<'_>]) -> Vec<Result<u64, StoreError>> {
         .collect();
     let memories: Vec<_> = nodes.iter().map(Flush::unflushed).collect();
     let mut layers: Vec<_> = nodes.iter().map(|_| Ok(None)).collect();
-    let full: Vec<usize> = (0..nodes.len())
+    let nonempty_nodes: Vec<usize> = (0..nodes.len())
         .filter(|&node| !memories[node].is_empty())
         .collect();
-    let deltas: Vec<Delta<'_>> = full
+    let deltas: Vec<Delta<'_>> = nonempty_nodes
         .iter()
         .map(|&node| {
             let map = &nodes[node].store.map;
@@ -56,7 +56,7 @@ pub fn flush_together(nodes: &[Flush<'_>]) -> Vec<Result<u64, StoreError>> {
             }
         })
         .collect();
-    for (node, layer) in full.into_iter().zip(write_deltas(&deltas)) {
+    for (node, layer) in nonempty_nodes.into_iter().zip(write_deltas(&deltas)) {
         layers[node] = layer;
     }
     let written = nodes.iter().zip(&memories).zip(layers);
@@ -94,10 +94,10 @@ impl Flush<'_> {
         // after the states were captured, but skipping them is safe because they are also still in the WAL.
         let deltas = &store.map.set().deltas;
         let newest = deltas.iter().map(|l| l.footer.last_lsn).max();
-        let settled = self.oldest_tracked_lsn.map_or(Lsn::MAX, Lsn::prev);
+        let last_untracked_lsn = self.oldest_tracked_lsn.map_or(Lsn::MAX, Lsn::prev);
         written += store.persist_state(|state| {
             state.copies = self.states.to_vec();
-            state.skippable_lsn = newest.unwrap_or(Lsn::NONE).min(settled);
+            state.skippable_lsn = newest.unwrap_or(Lsn::NONE).min(last_untracked_lsn);
         })?;
         Ok(written)
     }

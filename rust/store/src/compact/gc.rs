@@ -27,7 +27,7 @@ const GARBAGE_DIVISOR: u64 = 2;
 /// A layer is also rewritten when at least 1/N of it belongs to protection groups that moved to other nodes. The
 /// threshold is lower because a move happens once, and is meant to free space.
 const MOVED_DIVISOR: u64 = 8;
-/// The budget charged for looking up one page or image.
+/// The bytes charged to the work budget for looking up one page or image.
 const LOOKUP_BYTES: u64 = 64;
 /// The maximum number of a layer's blocks that one pass searches for blob references.
 const BLOCKS_PER_PASS: usize = 256;

@@ -5,9 +5,9 @@
 //! - *Size-tiered merging*: `fan_in` layers of similar size are merged into one, so a record is rewritten once per
 //!   tier. With flushes of 2 MiB and a fan-in of 8, the tiers are 2, 16 and 128 MiB.
 //! - *Images only when they pay off*: a page gets a new image when the records since its last image reach
-//!   `image_percent` of that image's size. At 50 percent, an image of 8 KiB is renewed after 4 KiB of records. Images
-//!   then take at most twice the bytes of the records, and a read applies about 4 KiB of records at most. A freed page
-//!   gets an image at once, because that image is tiny and makes all earlier data obsolete.
+//!   `image_percent` of that image's size. At 50 percent, an image of 8 KiB is replaced by a new one after 4 KiB of
+//!   records. Images then take at most twice the bytes of the records, and a read applies about 4 KiB of records at
+//!   most. A freed page gets an image at once, because that image is tiny and makes all earlier data obsolete.
 //!
 //! A job resumes where the last call stopped, so a call stays within its budget however large a layer is. A crash loses
 //! only the job's progress, because the output has a temporary name until it is complete.
@@ -70,7 +70,8 @@ impl NodeStore {
         Ok(used)
     }
 
-    /// Aborts the current job and removes its temporary files. The directory's next owner may use the same file names.
+    /// Aborts the current job and removes its temporary files. The next process or store that opens the directory may
+    /// use the same file names.
     pub fn abort_background_job(&self) {
         self.background.lock().job = Job::None;
     }
@@ -85,11 +86,12 @@ impl NodeStore {
             return Ok(true);
         }
         let set = self.map.set();
-        if let Some(inputs) = self.tier(&set.deltas, self.config.fan_in) {
+        if let Some(inputs) = self.full_tier(&set.deltas, self.config.fan_in) {
             *job = self.merge_job(inputs, roots, &Arc::default())?;
             return Ok(true);
         }
-        if let Some(inputs) = self.tier(&set.images, self.config.fan_in * IMAGE_FAN_IN_FACTOR) {
+        if let Some(inputs) = self.full_tier(&set.images, self.config.fan_in * IMAGE_FAN_IN_FACTOR)
+        {
             *job = self.merge_images_job(inputs, roots, &Arc::default())?;
             return Ok(true);
         }
@@ -97,7 +99,8 @@ impl NodeStore {
     }
 
     /// The layer set used to decide which data is obsolete. Excludes corrupt image layers: a repair will discard them
-    /// in whole or in part, so their images must not cause the replacement data to be dropped.
+    /// in whole or in part, so data fetched from another copy for the repair must not be dropped as obsolete because of
+    /// their images.
     pub(crate) fn covering(&self) -> Arc<LayerSet> {
         let set = self.map.set();
         let damaged = self.damaged_layers();
@@ -113,7 +116,7 @@ impl NodeStore {
     }
 
     /// The oldest `fan_in` layers of the smallest size tier that has that many.
-    fn tier(&self, layers: &[Arc<Layer>], fan_in: usize) -> Option<Vec<Arc<Layer>>> {
+    fn full_tier(&self, layers: &[Arc<Layer>], fan_in: usize) -> Option<Vec<Arc<Layer>>> {
         let fan_in = fan_in.clamp(2, crate::layer::footer::REPLACED_MAX);
         let damaged = self.damaged_layers();
         let class = |layer: &Layer| layer.bytes.max(1).ilog2() / 3;
@@ -222,8 +225,9 @@ impl NodeStore {
             };
             let mut group = job.take_group(page)?;
             read += group.iter().map(|r| 8 + r.op.len() as u64).sum::<u64>();
-            let is_searched = |r: &Record| r.lsn <= job.roots.floor && Op::blob_in(&r.op).is_some();
-            read += SEARCH_BYTES * u64::from(group.iter().any(is_searched));
+            let needs_layer_search =
+                |r: &Record| r.lsn <= job.roots.floor && Op::blob_in(&r.op).is_some();
+            read += SEARCH_BYTES * u64::from(group.iter().any(needs_layer_search));
             self.keep_needed(&set, page, &mut group, &job.roots)?;
             group
                 .iter()
@@ -258,8 +262,8 @@ impl NodeStore {
         }
         // Keep records above the persisted SCL: after a restart, they are the only evidence that the copy received
         // them.
-        let complete = self.persisted_scl(page);
-        let proves_scl = |r: &Record| r.lsn > complete && roots.contain(r.origin, r.lsn);
+        let persisted_scl = self.persisted_scl(page);
+        let proves_scl = |r: &Record| r.lsn > persisted_scl && roots.contain(r.origin, r.lsn);
         let mut needed: Vec<bool> = group.iter().map(proves_scl).collect();
         for history in &roots.histories {
             let valid = |origin, lsn| history.contains(origin, lsn);

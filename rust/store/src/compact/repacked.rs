@@ -1,8 +1,8 @@
 //! Compaction of repacked pages.
 //!
 //! A repack rewrites leaves into a column run in a blob, and logs a reference to the blob for each leaf. Like an image,
-//! that reference makes the page's earlier images and records obsolete. So does the reference of a spilled commit, which
-//! counts as a repack here.
+//! that reference makes the page's earlier images and records obsolete. A spilled commit (a large commit that writes
+//! its new page versions to a blob) logs references with the same effect, so this module treats them as repacks too.
 
 use std::sync::Arc;
 
@@ -58,9 +58,9 @@ impl NodeStore {
     ) -> Result<Lsn, StoreError> {
         let is_valid = |origin, lsn| history.contains(origin, lsn);
         let image = set.image(&self.map.cache, page, floor, is_valid)?;
-        let imaged = image.map_or(Lsn::NONE, |(_, image)| image.lsn);
-        let repacked = self.repacked_at((&[], set), page, (imaged, floor), history);
-        Ok(repacked.map_or(imaged, Lsn::prev))
+        let image_lsn = image.map_or(Lsn::NONE, |(_, image)| image.lsn);
+        let repacked = self.repacked_at((&[], set), page, (image_lsn, floor), history);
+        Ok(repacked.map_or(image_lsn, Lsn::prev))
     }
 
     /// Returns the total size of a page's records since its last repack, or `None` if it was not repacked in `(after,

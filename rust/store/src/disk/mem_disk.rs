@@ -238,10 +238,10 @@ impl MemDisk {
     /// Simulates a power cut and returns the surviving state as a new disk without faults. `seed` decides which
     /// unsynced changes survive.
     pub fn crash(&self, seed: u64) -> MemDisk {
-        let mut coin = SplitMix(seed ^ 0x9e37_79b9_7f4a_7c15);
+        let mut rng = SplitMix(seed ^ 0x9e37_79b9_7f4a_7c15);
         let names = self.names.lock();
         let mut kept = names.durable.clone();
-        let survive = coin.below(names.pending.len() as u64 + 1) as usize;
+        let survive = rng.below(names.pending.len() as u64 + 1) as usize;
         for change in &names.pending[..survive] {
             change.apply(&mut kept);
         }
@@ -250,7 +250,7 @@ impl MemDisk {
         for inode in BTreeMap::from_iter(&mut kept).into_values() {
             let copy = copies
                 .entry(Arc::as_ptr(inode))
-                .or_insert_with(|| Arc::new(inode.crash(&mut coin)));
+                .or_insert_with(|| Arc::new(inode.crash(&mut rng)));
             *inode = copy.clone();
         }
         let crashed = MemDisk::from_parts(true, kept, names.dirs.clone());

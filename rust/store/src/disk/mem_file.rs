@@ -16,7 +16,7 @@ use crate::disk::mem_disk::FaultState;
 const CHUNK_BYTES: usize = 4 << 10;
 const SECTOR_BYTES: usize = 512;
 /// The coarser unit in which a simulated write can tear, because some disks lose adjacent sectors together.
-const RUN_BYTES: usize = 4096;
+const TEAR_BLOCK_BYTES: usize = 4096;
 
 /// Sparse file content. Chunks that were never written take no memory.
 #[derive(Clone, Debug, Default)]
@@ -121,17 +121,17 @@ impl Inode {
 
     /// Simulates a power cut. Returns a copy of the file with its synced content and a random part of its unsynced
     /// changes.
-    pub(crate) fn crash(&self, coin: &mut SplitMix) -> Inode {
+    pub(crate) fn crash(&self, rng: &mut SplitMix) -> Inode {
         let content = self.content.lock();
         let mut kept = content.durable.clone();
         for change in &content.unsynced {
             match change {
                 Unsynced::SetLen(len) => {
-                    if coin.next() & 1 == 0 {
+                    if rng.next() & 1 == 0 {
                         kept.set_len(*len);
                     }
                 }
-                Unsynced::Write { offset, bytes } => tear(&mut kept, *offset, bytes, coin),
+                Unsynced::Write { offset, bytes } => tear(&mut kept, *offset, bytes, rng),
             }
         }
         let content = Content {
@@ -147,22 +147,26 @@ impl Inode {
 }
 
 /// Simulates a torn write. Keeps nothing, everything, random sectors, random 4 KiB blocks, a prefix or a suffix.
-fn tear(kept: &mut Sparse, offset: u64, bytes: &[u8], coin: &mut SplitMix) {
-    let mode = coin.below(6);
-    let cut = coin.below(bytes.len() as u64 + 1) as usize;
-    let (mut at, mut run, mut toss) = (0, usize::MAX, false);
+fn tear(kept: &mut Sparse, offset: u64, bytes: &[u8], rng: &mut SplitMix) {
+    let mode = rng.below(6);
+    let cut = rng.below(bytes.len() as u64 + 1) as usize;
+    let (mut at, mut run, mut keeps_granule) = (0, usize::MAX, false);
     while at < bytes.len() {
-        let place = offset as usize + at;
-        let n = (SECTOR_BYTES - place % SECTOR_BYTES).min(bytes.len() - at);
-        let granule = if mode == 2 { SECTOR_BYTES } else { RUN_BYTES };
-        if place / granule != run {
-            run = place / granule;
-            toss = coin.next() & 1 == 0;
+        let file_offset = offset as usize + at;
+        let n = (SECTOR_BYTES - file_offset % SECTOR_BYTES).min(bytes.len() - at);
+        let granule = if mode == 2 {
+            SECTOR_BYTES
+        } else {
+            TEAR_BLOCK_BYTES
+        };
+        if file_offset / granule != run {
+            run = file_offset / granule;
+            keeps_granule = rng.next() & 1 == 0;
         }
         let keep = match mode {
             0 => false,
             1 => true,
-            2 | 3 => toss,
+            2 | 3 => keeps_granule,
             4 => at < cut,
             _ => at >= cut,
         };

@@ -28,7 +28,7 @@ const SAME_PAGE: u8 = 1 << 3;
 /// `prev_page` is omitted because it equals the LSN of the previous record in the block.
 const CHAINED: u8 = 1 << 4;
 const ORIGIN: u8 = 1 << 5;
-const KNOWN: u8 = CPL | NO_PREV_PAGE | NO_PREV_PG | SAME_PAGE | CHAINED | ORIGIN;
+const KNOWN_FLAGS: u8 = CPL | NO_PREV_PAGE | NO_PREV_PG | SAME_PAGE | CHAINED | ORIGIN;
 
 /// The minimum distance in bytes between bookmarks, the saved positions from which decoding of a block can resume.
 /// Bookmarks add about 5% to a block's memory, which the cache does not count.
@@ -144,7 +144,8 @@ impl Block {
         Ok(())
     }
 
-    /// A reader at the last bookmark that skips no record above `(page, lsn)`.
+    /// Returns a reader that starts at the latest bookmark before the first record that sorts after `(page, lsn)`, or
+    /// at the start of the block if there is no such bookmark.
     fn reader_near(&self, page: PageId, lsn: Lsn) -> RecordReader {
         let bookmarks = self.bookmarks.lock();
         let passed =
@@ -215,7 +216,7 @@ impl RecordReader {
         let mut reader = Reader::new("layer record", &self.block[base..]);
         let last = &mut self.last;
         let flags = reader.u8()?;
-        if flags & !KNOWN != 0 {
+        if flags & !KNOWN_FLAGS != 0 {
             let expected = "known bits";
             return Err(RedoError::Unknown {
                 what: "layer record",

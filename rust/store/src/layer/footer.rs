@@ -12,8 +12,8 @@
 //! `pages`, `lsns` and `times` are each the last value minus the first. `weight` is the size of the records or images
 //! in bytes, `floor` is the GC horizon, and `filter` is a Bloom filter over page ids. A listing block holds records or
 //! image locations. An image candidate is a page for which compaction should consider writing an image, and `bytes` is
-//! the size of its records. `entries` counts the records or images. A replaced layer is the number of a layer that this
-//! one supersedes. The footer is stored twice, at the front and at the back of the file.
+//! the size of its records. `entries` counts the records or images. Each `replaced layer` field is the number of a
+//! layer that this one supersedes. The footer is stored twice, at the front and at the back of the file.
 
 use std::path::Path;
 

@@ -184,7 +184,7 @@ pub(crate) fn merged_commits(
         .map(|layer| Commits {
             layer,
             block: 0,
-            some: Vec::new().into_iter(),
+            unread: Vec::new().into_iter(),
         })
         .collect();
     let mut heads: Vec<Option<CommitPoint>> = Vec::new();
@@ -219,13 +219,13 @@ pub(crate) fn merged_commits(
 struct Commits<'a> {
     layer: &'a Layer,
     block: usize,
-    some: std::vec::IntoIter<CommitPoint>,
+    unread: std::vec::IntoIter<CommitPoint>,
 }
 
 impl Commits<'_> {
     fn next(&mut self) -> Result<Option<CommitPoint>, StoreError> {
         loop {
-            if let Some(commit) = self.some.next() {
+            if let Some(commit) = self.unread.next() {
                 return Ok(Some(commit));
             }
             let meta = self.layer.meta()?;
@@ -233,7 +233,7 @@ impl Commits<'_> {
                 return Ok(None);
             };
             self.block += 1;
-            self.some = self.layer.commits(block)?.into_iter();
+            self.unread = self.layer.commits(block)?.into_iter();
         }
     }
 }

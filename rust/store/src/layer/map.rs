@@ -211,7 +211,7 @@ impl LayerMap {
     /// loaded again at a restart.
     pub(crate) fn publish(&self, added: Vec<Layer>, removed: &[u64]) -> Result<(), StoreError> {
         let mut listing = self.listing.lock();
-        let unreplaced = added.is_empty() || !listing.is_empty();
+        let needs_dir_sync = added.is_empty() || !listing.is_empty();
         let is_shared = |layer: &&Arc<Layer>| !is_own(&self.dir, layer);
         let shared: BTreeSet<u64> = self
             .set()
@@ -235,11 +235,15 @@ impl LayerMap {
         layer_list::write(&*self.dir.disk, &self.dir.dir, &self.numbers_to_list())?;
         let to_delete = std::mem::take(&mut *listing);
         drop(listing);
-        self.remove_files(&to_delete, unreplaced)
+        self.remove_files(&to_delete, needs_dir_sync)
             .inspect_err(|_| self.listing.lock().extend(&to_delete))
     }
 
-    fn remove_files(&self, removed: &BTreeSet<u64>, unreplaced: bool) -> Result<(), StoreError> {
+    fn remove_files(
+        &self,
+        removed: &BTreeSet<u64>,
+        needs_dir_sync: bool,
+    ) -> Result<(), StoreError> {
         for number in removed {
             if self.dir.disk.exists(&self.dir.path(*number)) {
                 self.dir.remove(*number)?;
@@ -247,7 +251,7 @@ impl LayerMap {
         }
         // Sync the directory if a removed layer may have no replacement, so that it cannot reappear after a crash. A
         // replaced layer needs no sync, because its replacement's footer names it and the next open deletes it.
-        if unreplaced && !removed.is_empty() {
+        if needs_dir_sync && !removed.is_empty() {
             self.dir.sync()?;
         }
         Ok(())

@@ -81,9 +81,9 @@ impl MemLayer {
             }
             index.indexed_batches.push(batch);
         }
-        let places = index.by_page.get(&page).into_iter().flatten();
-        let records =
-            places.map(|(batch, i)| &index.indexed_batches[*batch as usize].records[*i as usize]);
+        let positions = index.by_page.get(&page).into_iter().flatten();
+        let records = positions
+            .map(|(batch, i)| &index.indexed_batches[*batch as usize].records[*i as usize]);
         out.extend(records.filter(|r| r.lsn > after && r.lsn <= upto).cloned());
     }
 

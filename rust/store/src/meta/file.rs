@@ -20,7 +20,8 @@ pub(super) fn framed(magic: &[u8], body: &[u8]) -> Vec<u8> {
     [magic, &crc32c(body).to_le_bytes(), body].concat()
 }
 
-/// Reads a file, and checks its frame and that its format is 1 to `newest`. `what` names the file in errors.
+/// Reads a file, and verifies its magic, its checksum, and that its format version is in `1..=newest`. `what` names the
+/// file in errors.
 pub(super) fn read(
     disk: &dyn Disk,
     path: &Path,

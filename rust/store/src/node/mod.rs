@@ -200,8 +200,8 @@ impl NodeStore {
             .collect()
     }
 
-    /// Persists the copies' states without flushing. Needed after a timeline branches, when the last flush and the WAL
-    /// no longer yield these states.
+    /// Persists the copies' states without flushing. Needed after a timeline branches, when a restart could no longer
+    /// rebuild these states from the last flush and the WAL.
     ///
     /// The caller guarantees that up to `skippable_lsn`, no layer has a record above its copy's `min(SCL, VDL hint)`.
     pub fn write_states(&self, states: &[CopyState], skippable_lsn: Lsn) -> Result<(), StoreError> {

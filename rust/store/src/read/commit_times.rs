@@ -27,7 +27,7 @@ impl NodeStore {
         self.lsn_at(i64::MAX, history)
     }
 
-    /// The newest commit of `history` at or below an LSN that this node knows.
+    /// The newest commit of `history` at or below `lsn`, among the commits that this node knows.
     pub fn commit_at(
         &self,
         lsn: Lsn,
@@ -111,13 +111,14 @@ fn newest_in(
     wanted: impl Fn(&CommitPoint) -> bool,
 ) -> Result<Option<CommitPoint>, StoreError> {
     let meta = layer.meta()?;
-    let may = |b: &&CommitBlock| b.first_lsn <= bound.lsn.0 && b.first_time <= bound.time_us;
+    let is_within_bound =
+        |b: &&CommitBlock| b.first_lsn <= bound.lsn.0 && b.first_time <= bound.time_us;
     for block in meta
         .commits
         .iter()
         .rev()
         .take_while(|b| b.last_lsn > after.0)
-        .filter(may)
+        .filter(is_within_bound)
     {
         let found = layer.commits(block)?.into_iter().rev().find(&wanted);
         if found.is_some() {

@@ -83,7 +83,8 @@ impl NodeStore {
         let check = |chain: &Chain| self.check_retained(chain.page, at, history);
         chains.iter().try_for_each(check)?;
         self.find_chains(chains, at, history)?;
-        // A collection may have replaced layers since the first check. It raises the horizon before it does so.
+        // Check again, because garbage collection may have replaced layers since the first check. It raises the GC
+        // horizon before replacing any, so this check detects that race.
         chains.iter().try_for_each(check)
     }
 

@@ -24,7 +24,7 @@ impl NodeStore {
     pub fn scrub(&self, budget: u64) -> Result<ScrubReport, StoreError> {
         let mut cursor = self.scrubbed.lock();
         let mut report = ScrubReport::default();
-        let known = self.damaged.lock().len();
+        let damage_count_before = self.damaged.lock().len();
         let set = self.map.set();
         let mut layers: Vec<_> = set
             .all()
@@ -44,11 +44,23 @@ impl NodeStore {
                 (cursor.layer, cursor.block) = (layer.layer + 1, 0);
             }
             if report.bytes >= budget {
-                report.found = self.damaged.lock().iter().skip(known).cloned().collect();
+                report.found = self
+                    .damaged
+                    .lock()
+                    .iter()
+                    .skip(damage_count_before)
+                    .cloned()
+                    .collect();
                 return Ok(report);
             }
         }
-        report.found = self.damaged.lock().iter().skip(known).cloned().collect();
+        report.found = self
+            .damaged
+            .lock()
+            .iter()
+            .skip(damage_count_before)
+            .cloned()
+            .collect();
         self.scrub_blobs(&mut cursor, budget, &mut report)?;
         if report.finished {
             self.repair_metadata_files()?;
@@ -146,9 +158,9 @@ impl NodeStore {
             let mut checked = begun.map_or_else(CheckProgress::default, |(_, checked)| checked);
             let left = budget - report.bytes;
             match self.blobs.check_some(blob, &mut checked, left) {
-                Ok((bytes, is_whole)) => {
+                Ok((bytes, is_finished)) => {
                     report.bytes += bytes;
-                    if !is_whole {
+                    if !is_finished {
                         cursor.begun = Some((blob, checked));
                         return Ok(());
                     }

@@ -195,7 +195,8 @@ impl LogDevice {
         Ok((log, replay))
     }
 
-    /// Opens a WAL without changing any record. The replay's repairs must be applied before the first append.
+    /// Opens and replays a WAL without writing to its files, although leftover temporary files are removed. The caller
+    /// must apply the returned `pending_repairs` before the first append.
     pub(super) fn inspect(
         disk: Arc<dyn Disk>,
         dir: &Path,

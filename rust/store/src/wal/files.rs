@@ -29,7 +29,7 @@ const PREALLOCATION_FACTOR: u64 = 4;
 const UNFILLED: &[u8; 8] = b"unfilled";
 /// The name of a WAL's first file in format version 1, which extended that file while zero-filling it. It is the only
 /// file that may be shorter than the configured size.
-const GROWING: &str = "log-00000000";
+const LEGACY_FIRST: &str = "log-00000000";
 /// The name of a new WAL's first file. Number 1 is skipped, because format version 1 used it for its first spare.
 const FIRST: &str = "log-00000002";
 
@@ -144,7 +144,7 @@ impl LogFiles {
         if len >= self.file_bytes {
             return Ok(());
         }
-        if file.path.ends_with(GROWING) && len >= FILL_BYTES {
+        if file.path.ends_with(LEGACY_FIRST) && len >= FILL_BYTES {
             // This file grows in whole fill steps, and stripes are written only where they fit entirely. Data in a
             // partial step or stripe therefore means truncation.
             let unused = (len % stripe_bytes).max(len % FILL_BYTES);
@@ -165,7 +165,8 @@ impl LogFiles {
 
     /// For a WAL without records: fails if its first file is gone, and only a spare is left.
     pub(super) fn check_first_exists(&self, files: &[LogFile]) -> Result<(), LogError> {
-        let is_first = |file: &LogFile| file.path.ends_with(FIRST) || file.path.ends_with(GROWING);
+        let is_first =
+            |file: &LogFile| file.path.ends_with(FIRST) || file.path.ends_with(LEGACY_FIRST);
         match files.iter().any(is_first) {
             true => Ok(()),
             false => Err(LogError::Missing {
@@ -201,7 +202,7 @@ impl LogFiles {
     pub(super) fn prepare(&self, used_bytes: u64) -> Result<bool, LogError> {
         let wanted = used_bytes.saturating_mul(PREALLOCATION_FACTOR);
         let _creating = self.creating.lock();
-        let (unfilled, is_spare) = {
+        let (unfilled, has_spare) = {
             let state = self.state.lock();
             let mut files = state.live.iter().map(|(_, file)| file).chain(&state.free);
             let unfilled = files.find(|file| file.filled_bytes() < self.file_bytes);
@@ -224,7 +225,7 @@ impl LogFiles {
                 return Err(self.allocation_error(file.path, io::ErrorKind::StorageFull.into()));
             }
             self.fill(&file, file.filled_bytes() + 1)?;
-        } else if is_spare {
+        } else if has_spare {
             return Ok(false);
         } else {
             // A spare file is either filled completely or not created.
@@ -240,7 +241,7 @@ impl LogFiles {
             // Lock for one step at a time, because an append may be waiting.
             let _filling = file.filled.filling.lock();
             // Check the length first, because zero-filling would re-extend a truncated file and hide the data loss.
-            if !file.path.ends_with(GROWING) {
+            if !file.path.ends_with(LEGACY_FIRST) {
                 self.check_length(file, 1)?;
             }
             let at = file.filled_bytes();

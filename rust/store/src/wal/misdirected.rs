@@ -85,7 +85,7 @@ impl MisdirectedBlocks {
         shape: &WalGeometry,
         files: &BTreeMap<u64, LogFile>,
     ) -> Option<u64> {
-        let is_free = |stripe: &&u64| {
+        let is_safe_to_restore = |stripe: &&u64| {
             let Some(file) = files.get(&shape.generation(**stripe)) else {
                 return true;
             };
@@ -97,7 +97,11 @@ impl MisdirectedBlocks {
             };
             !self.blocks.iter().any(is_needed)
         };
-        rescued.iter().find(is_free).or(rescued.first()).copied()
+        rescued
+            .iter()
+            .find(is_safe_to_restore)
+            .or(rescued.first())
+            .copied()
     }
 
     /// Takes a spare file back into use if it holds misdirected blocks of a generation (a file-sized section of the

@@ -49,8 +49,8 @@ pub struct FoundWals {
 }
 
 impl FoundWals {
-    /// Accepts the WALs: repairs their blocks and truncates torn tails. A WAL on which those writes fail is marked
-    /// faulty.
+    /// Performs the writes that replay deferred: repairs corrupt blocks and truncates torn tails. A WAL on which those
+    /// writes fail is marked faulty.
     ///
     /// # Errors
     /// If no healthy WAL remains, or if a failure is due to the host rather than the WAL.
@@ -78,7 +78,8 @@ impl WalSet {
         Ok(found)
     }
 
-    /// Replays the WALs without changing a record. Call [`FoundWals::heal`] before writing to or copying them.
+    /// Replays the WALs without writing to their files, although leftover temporary files are removed. Call
+    /// [`FoundWals::heal`] before appending to the WALs or copying them.
     ///
     /// # Errors
     /// Only failures that do not indicate corruption: a newer format, missing permissions, exhausted resources.
@@ -100,8 +101,9 @@ impl WalSet {
         let healed = |(_, replay): &(_, Replay)| replay.healed.values().sum::<u64>();
         let repaired_blocks = opened.iter().map(|wal| wal.as_ref().map_or(0, healed));
         let repaired_blocks = repaired_blocks.collect();
-        // Equally long WALs can differ: one that failed may end with an abandoned group where the others have its
-        // retry, or the entry that starts a recovery's new epoch. Break ties by majority, then by epoch.
+        // Equally long WALs can differ: a WAL that failed may end with an append that was abandoned. At that position,
+        // the others have either the retried append or the entry that starts a recovery's new epoch. Prefer the ending
+        // that most WALs share, and then the highest epoch.
         let ends: Vec<_> = opened
             .iter()
             .flatten()

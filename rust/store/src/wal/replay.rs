@@ -62,10 +62,10 @@ impl ClassifiedFiles {
         let mut free = Vec::new();
         let mut misdirected = MisdirectedBlocks::default();
         for file in files {
-            let seen = scan_headers(file, shape, &mut trimmed, &mut misdirected)?;
-            match seen.generation {
-                Some(generation) => drop(live.insert(generation, seen.file)),
-                None => free.push(seen.file),
+            let scanned = scan_headers(file, shape, &mut trimmed, &mut misdirected)?;
+            match scanned.generation {
+                Some(generation) => drop(live.insert(generation, scanned.file)),
+                None => free.push(scanned.file),
             }
         }
         let start = shape.generation(trimmed.stripe);
@@ -105,45 +105,47 @@ pub(super) fn replay(
     let all = files.open_all()?;
     let stripe_bytes = shape.stripe_bytes() as u64;
     // Read the headers before checking lengths: they may show a newer format, whose files may have other lengths.
-    let sorted = ClassifiedFiles::new(all.clone(), shape)?;
+    let classified = ClassifiedFiles::new(all.clone(), shape)?;
     all.iter()
         .try_for_each(|file| files.check_length(file, stripe_bytes))?;
-    if sorted.kept.is_empty() {
+    if classified.kept.is_empty() {
         files.check_first_exists(&all)?;
     }
-    let mut scan = Scan::new(shape, sorted.trimmed, &sorted.misdirected);
-    sorted.read(&mut scan)?;
-    let (tail, mut replay) = scan.finish(&sorted.kept)?;
-    sorted.misdirected.clear(
+    let mut scan = Scan::new(shape, classified.trimmed, &classified.misdirected);
+    classified.read(&mut scan)?;
+    let (tail, mut replay) = scan.finish(&classified.kept)?;
+    classified.misdirected.clear(
         shape,
-        sorted.trimmed,
-        &sorted.kept,
+        classified.trimmed,
+        &classified.kept,
         &mut replay.pending_repairs,
     );
     // Files after the end of the log become spares.
     let end = shape.generation(tail.stripe);
-    let (used, behind): (Vec<_>, Vec<_>) = sorted.kept.into_iter().partition(|(g, _)| *g <= end);
+    let (used, behind): (Vec<_>, Vec<_>) =
+        classified.kept.into_iter().partition(|(g, _)| *g <= end);
     for (generation, file) in &used {
         file.used_upto(match *generation == end {
             true => shape.offset(tail.stripe) + stripe_bytes,
             false => shape.file_bytes(),
         });
     }
-    let mut free = sorted.free;
+    let mut free = classified.free;
     free.extend(behind.into_iter().map(|(_, file)| file));
     files.set(used, free);
-    Ok((tail, sorted.trimmed, replay))
+    Ok((tail, classified.trimmed, replay))
 }
 
-/// Returns the entries before a WAL's first corruption, and the number of groups up to there. Changes no record.
+/// Returns the entries before a WAL's first corruption, and the number of groups up to there. Does not write to the
+/// WAL's files, but removes leftover temporary files.
 pub(super) fn readable_part(
     files: &LogFiles,
     shape: &WalGeometry,
 ) -> Result<(Vec<LogEntry>, u64), LogError> {
-    let sorted = ClassifiedFiles::new(files.open_all()?, shape)?;
-    let mut scan = Scan::new(shape, sorted.trimmed, &sorted.misdirected);
+    let classified = ClassifiedFiles::new(files.open_all()?, shape)?;
+    let mut scan = Scan::new(shape, classified.trimmed, &classified.misdirected);
     // Ignore the error, because the entries that were read before it are the result.
-    let _ = sorted.read(&mut scan);
+    let _ = classified.read(&mut scan);
     Ok((scan.replay.entries, scan.group - 1))
 }
 
@@ -258,8 +260,8 @@ struct Scan<'a> {
     /// The stripe in which the last complete group begins.
     last_group_stripe: u64,
     group_stripe: u64,
-    broken: Option<(LogFile, u64)>,
-    highest: u64,
+    first_gap: Option<(LogFile, u64)>,
+    highest_group_after_gap: u64,
     rewrite: BTreeMap<u64, Vec<u8>>,
     /// The reconstructed stripes of the newest group. Every open rewrites them, because a failed sync may have left
     /// them readable but not durable.
@@ -288,8 +290,8 @@ impl<'a> Scan<'a> {
             tail: None,
             last_group_stripe: trimmed.stripe,
             group_stripe: trimmed.stripe,
-            broken: None,
-            highest: 0,
+            first_gap: None,
+            highest_group_after_gap: 0,
             rewrite: BTreeMap::new(),
             recent: BTreeMap::new(),
         }
@@ -362,14 +364,15 @@ impl<'a> Scan<'a> {
         if fragment.group < self.group {
             // Skip a fragment of a group before the trim mark. It cannot be left from a torn write, because every open
             // erases those.
-            if self.broken.is_none() && self.index == 0 {
+            if self.first_gap.is_none() && self.index == 0 {
                 self.end = (stripe, behind);
             }
-            return Ok(self.broken.is_none());
+            return Ok(self.first_gap.is_none());
         }
-        if self.broken.is_some() || fragment.group != self.group || fragment.index != self.index {
-            self.highest = self.highest.max(fragment.group);
-            self.broken
+        if self.first_gap.is_some() || fragment.group != self.group || fragment.index != self.index
+        {
+            self.highest_group_after_gap = self.highest_group_after_gap.max(fragment.group);
+            self.first_gap
                 .get_or_insert_with(|| (file.clone(), self.shape.offset(stripe) + at as u64));
             return Ok(false);
         }
@@ -417,8 +420,8 @@ impl<'a> Scan<'a> {
             let blocks = bytes
                 .chunks_exact(BLOCK_BYTES)
                 .zip(clean.chunks_exact(BLOCK_BYTES));
-            for (node, (was, is)) in self.shape.nodes.iter().zip(blocks) {
-                if was != is {
+            for (node, (on_disk, reconstructed)) in self.shape.nodes.iter().zip(blocks) {
+                if on_disk != reconstructed {
                     *self.replay.healed.entry(node).or_default() += 1;
                 }
             }
@@ -428,12 +431,19 @@ impl<'a> Scan<'a> {
     }
 
     fn finish(mut self, files: &BTreeMap<u64, LogFile>) -> Result<(Tail, Replay), LogError> {
-        if let Some((file, offset)) = self.broken.clone().filter(|_| self.highest > self.group) {
+        if let Some((file, offset)) = self
+            .first_gap
+            .clone()
+            .filter(|_| self.highest_group_after_gap > self.group)
+        {
             return Err(LogError::Damaged {
                 path: file.path,
                 offset,
                 expected: format!("part {} of write {}", self.index, self.group),
-                got: format!("damaged data, followed by write {}", self.highest),
+                got: format!(
+                    "damaged data, followed by write {}",
+                    self.highest_group_after_gap
+                ),
             });
         }
         self.misdirected
@@ -474,7 +484,7 @@ impl<'a> Scan<'a> {
 
     /// Erases the fragments of an incomplete group from the reconstructed stripes.
     fn cut_unfinished(&mut self) {
-        self.replay.cut = self.index > 0 || self.broken.is_some();
+        self.replay.cut = self.index > 0 || self.first_gap.is_some();
         let (stripe, at) = self.end;
         let torn = self.recent.split_off(&(stripe + 1));
         let behind: Vec<u64> = self
@@ -487,8 +497,8 @@ impl<'a> Scan<'a> {
         for stripe in behind {
             self.rewrite.insert(stripe, zeros.clone());
         }
-        for forms in [&mut self.recent, &mut self.rewrite] {
-            if let Some(clean) = forms.get_mut(&stripe) {
+        for stripes in [&mut self.recent, &mut self.rewrite] {
+            if let Some(clean) = stripes.get_mut(&stripe) {
                 clean
                     .chunks_exact_mut(BLOCK_BYTES)
                     .for_each(|block| block[at..].fill(0));

@@ -93,7 +93,8 @@ impl LogDevice {
         Ok(())
     }
 
-    /// Classifies a failed write: a full disk can be retried, and any other error poisons the WAL.
+    /// Classifies a failed write: a full disk can be retried, and any other error poisons the WAL, which then rejects
+    /// all appends.
     pub(super) fn full_or_poisoned(&self, tail: &mut Tail, error: LogError) -> LogError {
         let path = self.dir.clone();
         match error {

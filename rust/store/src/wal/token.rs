@@ -1,5 +1,5 @@
-//! Proof that an append is on disk. Only this crate can create one, so code that acknowledges
-//! early does not compile [8].
+//! Proof that an append is on disk. Only this crate can create one, so code that acknowledges a write before it is
+//! durable does not compile [8].
 
 use aurora_proto::{NodeId, Persisted};
 use aurora_redo::PgId;

@@ -143,8 +143,8 @@ impl<D: Driver> Uploader<D> {
 
     async fn steps(&mut self) -> Result<(), D::Error> {
         self.driver.check_writable().await?;
-        // Register in the cluster before writing to the backup. Otherwise a crash could leave the cluster with a backup
-        // that appears to belong to another one.
+        // Record this owner in the cluster's manifest before writing to the backup. Otherwise, after a crash, the
+        // cluster would not recognise the backup's last writer, and would take the backup for another cluster's.
         if !self.registered {
             self.driver.register(&self.known)?;
             self.registered = true;
@@ -344,11 +344,11 @@ impl<D: Driver> Uploader<D> {
         cluster: &ClusterState,
     ) -> Result<(), D::Error> {
         self.check_ranges(&next)?;
-        let needs_whole = self.whole.number == 0 || self.is_full_manifest_missing().await?;
+        let needs_full_manifest = self.whole.number == 0 || self.is_full_manifest_missing().await?;
         next.number = self.known.number + 1;
         next.nonce = format!("{:016x}", self.driver.random_id()?);
         next.written_us = written_us;
-        let whole = needs_whole || next.number - self.whole.number > self.rules.changes_max;
+        let whole = needs_full_manifest || next.number - self.whole.number > self.rules.changes_max;
         let content = match whole {
             true => next.clone(),
             false => next.delta_against(&self.whole),
