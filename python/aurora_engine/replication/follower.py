@@ -14,7 +14,15 @@ import weakref
 from collections.abc import Callable, Iterator
 
 from aurora_engine import _engine
-from aurora_engine.exceptions import AuroraError, ClusterClosed, CommitUnknown, LockTimeout, Retryable, WriteConflict
+from aurora_engine.exceptions import (
+    AuroraError,
+    ClusterClosed,
+    CommitUnknown,
+    DuplicateKey,
+    LockTimeout,
+    Retryable,
+    WriteConflict,
+)
 from aurora_engine.replication import state
 from aurora_engine.replication.links import Link, LinkError
 from aurora_engine.replication.mysql_source import SCHEME, MySqlApplier
@@ -112,7 +120,7 @@ class Follower:
             self._batch = max(1, self._batch // 16)
             return 0
         cause = f"{type(error).__name__}: {error}"
-        if isinstance(error, WriteConflict):
+        if isinstance(error, WriteConflict) or (isinstance(error, DuplicateKey) and error.index is None):
             cause = f"row {error.key} of table {error.table!r} differs from the source's; create the replica again"
         self._report(stored, {state.APPLY_ERROR: cause, state.LINK_ERROR: None})
         return _RETRY_S
