@@ -261,3 +261,28 @@ def test_the_variable_must_be_a_number(monkeypatch):
     monkeypatch.setenv("AURORA_TRANSACTION_SPILL_BYTES", "lots")
     with pytest.raises(ex.InvalidOption, match="AURORA_TRANSACTION_SPILL_BYTES"):
         au.open(memory=True)
+
+
+def test_an_index_keeps_the_newest_of_its_unsorted_entries(cluster_dir):
+    """Few rows switch between few values, so keys repeat between spills. The values differ only after 16 bytes."""
+
+    class Tag(au.Row, key="id", indexes=[au.index("by_name", "name")]):
+        id: int
+        name: str
+
+    dice, model = random.Random(0), {}
+    with au.open(cluster_dir, transaction_spill_bytes=4096) as db:
+        table = db.create_table("tags", Tag)
+        with db.transaction() as tx:
+            for turn in range(40):
+                savepoint, saved = tx.savepoint(), dict(model)
+                for key in dice.choices(range(turn, turn + 12), k=dice.randrange(60)):
+                    model[key] = Tag(key, "n" * 20 + dice.choice("abc"))
+                    tx.upsert(table, model[key])
+                if turn % 5 == 4:
+                    savepoint.rollback()
+                    model = saved
+                assert list(tx.range(table.index("by_name"))) == sorted(model.values(), key=lambda it: (it.name, it.id))
+                model[turn] = Tag(turn, "after a read")
+                tx.upsert(table, model[turn])
+    assert au.verify(cluster_dir).ok
