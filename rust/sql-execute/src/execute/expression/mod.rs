@@ -421,7 +421,7 @@ impl<'p> Env<'_, 'p> {
 }
 
 /// `value IN set`, for a set of single values.
-pub(super) fn membership(set: &KeySet<'_>, value: Datum) -> Truth {
+fn membership(set: &KeySet<'_>, value: Datum) -> Truth {
     if value.is_null() {
         return (set.len() == 0).then_some(false);
     }

@@ -3,10 +3,11 @@
 use aurora_datum::{Array, Datum, Error, Result, SqlState};
 
 use crate::execute::env::{Env, address};
-use crate::execute::expression::{Truth, Verdict, membership};
+use crate::execute::expression::{Truth, Verdict};
 use crate::execute::lock::may_lock;
 use crate::execute::operator::{Node, Spool};
 use crate::execute::rows::{KeySet, Reservation, Rows, bytes_of, gather, is_identical};
+use crate::execute::spill::{KeyFile, RowQueue};
 use crate::plan::{Expr, ExprKind, Quantifier, Slot, SlotSet, Subquery, SubqueryKind};
 
 /// The size at which a subquery forgets its results. It is also at most this share of the memory limit.
@@ -36,8 +37,10 @@ pub(crate) struct Memo<'p> {
 pub(crate) struct HashedRows<'p> {
     probes: Vec<&'p Expr>,
     set: KeySet<'p>,
-    /// The numbers of the rows that have a null.
-    partial: Vec<usize>,
+    /// The rows that came after `set` was full.
+    rest: Option<Box<KeyFile>>,
+    /// The rows that have a null.
+    partial: RowQueue<'p>,
 }
 
 impl<'p> Env<'_, 'p> {
@@ -55,7 +58,9 @@ impl<'p> Env<'_, 'p> {
         }
         let state = self.take_state(subquery)?;
         let members = match &*state {
-            SubqueryState::Hashed(rows) if rows.set.bytes() <= MEMBERS_BYTES_MAX => {
+            SubqueryState::Hashed(rows)
+                if rows.rest.is_none() && rows.set.bytes() <= MEMBERS_BYTES_MAX =>
+            {
                 let values = rows.set.keys().iter().map(|row| row[0].clone());
                 Some(Array::new(values.collect()).into())
             }
@@ -234,49 +239,97 @@ impl<'p> HashedRows<'p> {
         root: &mut Node<'p>,
         pairs: &[(&'p Expr, &'p Expr)],
     ) -> Result<HashedRows<'p>> {
-        let (mut set, mut partial, mut key) = (
-            KeySet::new(&env.run.memory, pairs.len()),
-            Vec::new(),
-            Vec::new(),
-        );
+        let (width, mut key) = (pairs.len(), Vec::new());
+        let mut set = KeySet::new(&env.run.memory, width);
+        let (mut partial, mut rest) = (RowQueue::new(env.run, width), None);
+        let inner = || pairs.iter().map(|(_, inner)| *inner);
         root.open(env)?;
-        while root.next(env)? {
-            env.values(pairs.iter().map(|(_, inner)| *inner), &mut key)?;
-            if let (number, true) = set.insert(&key)?
-                && key.iter().any(Datum::is_null)
-            {
-                partial.push(number);
+        while rest.is_none() && root.next(env)? {
+            env.values(inner(), &mut key)?;
+            if set.insert(&key)?.1 && has_null(&key) {
+                partial.push(key.drain(..))?;
+            }
+            if set.keys().is_full() {
+                let file = KeyFile::new(env, width, |env, key| {
+                    let has_row = root.next(env)?;
+                    if has_row {
+                        env.values(inner(), key)?;
+                    }
+                    Ok(has_row)
+                })?;
+                rest = Some(Box::new(file));
+            }
+        }
+        if let Some(rest) = &mut rest {
+            for index in 0..rest.len() {
+                env.tick()?;
+                let key = rest.key(index)?;
+                if has_null(key) {
+                    partial.push(key.iter().cloned())?;
+                }
             }
         }
         Ok(HashedRows {
             probes: pairs.iter().map(|(outer, _)| *outer).collect(),
             set,
+            rest,
             partial,
         })
     }
 
-    fn contains(&self, env: &mut Env<'_, 'p>) -> Result<Truth> {
+    /// Whether a row is equal to the key.
+    #[inline]
+    fn has(&mut self, key: &[Datum]) -> Result<bool> {
+        if self.set.find(key).is_some() {
+            return Ok(true);
+        }
+        self.rest
+            .as_mut()
+            .map_or(Ok(false), |rest| rest.contains(key))
+    }
+
+    fn contains(&mut self, env: &mut Env<'_, 'p>) -> Result<Truth> {
         if self.set.len() == 0 {
             return Ok(Some(false));
         }
         if let [probe] = self.probes[..] {
-            return Ok(membership(&self.set, env.value(probe)?));
+            let key = [env.value(probe)?];
+            if has_null(&key) {
+                return Ok(None);
+            }
+            let is_found = self.has(&key)?;
+            return Ok((is_found || self.partial.len() == 0).then_some(is_found));
         }
-        let (key, rows) = (env.list(self.probes.iter().copied())?, self.set.keys());
+        let key = env.list(self.probes.iter().copied())?;
         let may_equal = |row: &[Datum]| {
             row.iter()
                 .zip(&key)
                 .all(|(a, b)| a.is_null() || b.is_null() || a == b)
         };
-        let is_unknown = if key.iter().any(Datum::is_null) {
-            rows.iter().any(may_equal)
-        } else if self.set.find(&key).is_some() {
-            return Ok(Some(true));
-        } else {
-            self.partial
-                .iter()
-                .any(|number| may_equal(rows.row(*number)))
-        };
-        Ok((!is_unknown).then_some(false))
+        if !has_null(&key) {
+            if self.has(&key)? {
+                return Ok(Some(true));
+            }
+            for index in 0..self.partial.len() {
+                env.tick()?;
+                if may_equal(self.partial.row(index)?) {
+                    return Ok(None);
+                }
+            }
+        } else if self.set.keys().iter().any(may_equal) {
+            return Ok(None);
+        } else if let Some(rest) = &mut self.rest {
+            for index in 0..rest.len() {
+                env.tick()?;
+                if may_equal(rest.key(index)?) {
+                    return Ok(None);
+                }
+            }
+        }
+        Ok(Some(false))
     }
+}
+
+fn has_null(row: &[Datum]) -> bool {
+    row.iter().any(Datum::is_null)
 }

@@ -1,6 +1,7 @@
 //! Rows that do not fit in `aurora_query_memory`, in temporary files.
 
 mod codec;
+mod key_file;
 mod queue;
 mod row_file;
 mod row_keys;
@@ -13,6 +14,7 @@ use aurora_datum::{Datum, Error, Result, SqlState};
 use aurora_runtime::{TempBlock, TempFile, TempFileError, TempLocation};
 use aurora_session::Transaction;
 
+pub(super) use key_file::KeyFile;
 pub(super) use queue::RowQueue;
 pub use row_file::RowFile;
 pub(super) use row_keys::RowKeys;

@@ -2,7 +2,7 @@
 
 use aurora_datum::{Datum, Result};
 
-use super::{RowFile, block_bytes};
+use super::RowFile;
 use crate::execute::env::{Env, Run};
 use crate::execute::operator::Node;
 use crate::execute::rows::Rows;
@@ -99,10 +99,38 @@ impl<'p> RowQueue<'p> {
 
     fn spill_if_full(&mut self) {
         if self.first.bytes() > self.run.memory.for_buffers() / 2 || self.first.is_full() {
-            let mut file = RowFile::new(self.run.txn.as_deref(), self.width);
-            file.block_bytes = block_bytes(self.run);
-            self.rest = Some(Box::new(file));
+            self.rest = Some(Box::new(RowFile::of_statement(self.run, self.width)));
         }
+    }
+
+    /// As `push`, for rows that are read many times. All stay in memory while they fit, and then all move to the file.
+    #[inline]
+    pub fn hold(
+        &mut self,
+        env: &mut Env<'_, 'p>,
+        row: impl IntoIterator<Item = Datum>,
+    ) -> Result<()> {
+        if self.rest.is_none() && self.first.is_full() {
+            self.spill_all(env)?;
+        }
+        self.len += 1;
+        match &mut self.rest {
+            None => self.first.push(row),
+            Some(rest) => rest.push(row),
+        }
+    }
+
+    #[cold]
+    fn spill_all(&mut self, env: &mut Env<'_, 'p>) -> Result<()> {
+        let _spilling = aurora_memory::Spilling::begin();
+        let mut file = RowFile::of_statement(self.run, self.width);
+        for row in self.first.iter() {
+            env.tick()?;
+            file.push(row.iter().cloned())?;
+        }
+        self.first.clear();
+        self.rest = Some(Box::new(file));
+        Ok(())
     }
 
     /// Hands its rows over to another statement.

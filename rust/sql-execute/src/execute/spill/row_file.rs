@@ -6,7 +6,8 @@ use aurora_datum::{Datum, Result};
 use aurora_runtime::{TempBlock, TempFile, TempLocation};
 use aurora_session::Transaction;
 
-use super::{BLOCK_BYTES_MAX, codec, damaged, failed, location_for};
+use super::{BLOCK_BYTES_MAX, block_bytes, codec, damaged, failed, location_for};
+use crate::execute::env::Run;
 use crate::execute::rows::bytes_of;
 
 /// So many blocks stay decoded, because several readers may be at different places.
@@ -46,6 +47,14 @@ impl RowFile {
             unwritten_from: 0,
             unwritten_bytes: 0,
             decoded: VecDeque::new(),
+        }
+    }
+
+    /// A file whose blocks are sized for the statement's memory.
+    pub(in crate::execute) fn of_statement(run: &Run, width: usize) -> RowFile {
+        RowFile {
+            block_bytes: block_bytes(run),
+            ..RowFile::new(run.txn.as_deref(), width)
         }
     }
 

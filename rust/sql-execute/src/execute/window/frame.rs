@@ -4,21 +4,25 @@ use std::ops::Range;
 
 use aurora_datum::{Datum, Error, Interval, Numeric, Result, SqlState};
 
-use crate::execute::env::{Env, internal};
+use super::positions::Positions;
+use crate::execute::env::{Env, Run, internal};
 use crate::execute::expression::integer_of;
-use crate::execute::rows::{Rows, restore};
+use crate::execute::rows::restore;
 use crate::execute::sort::sorter::Direction;
+use crate::execute::spill::RowQueue;
 use crate::plan::{Expr, Frame, FrameBound, FrameExclusion, FrameUnit, Window};
 
-/// The sorted rows of one partition.
-pub(crate) struct Partition<'w, 'p> {
+/// The sorted rows of one partition. They may be in a file, so each reader should move through them in order.
+pub(super) struct Partition<'p> {
     window: &'p Window,
     /// The partition keys, the sort keys, then the kept slots.
-    rows: &'w Rows<'p>,
+    rows: RowQueue<'p>,
     /// The peer group of each row.
-    pub groups: Vec<usize>,
-    /// The first row of each peer group, then the number of rows.
-    pub group_starts: Vec<usize>,
+    groups: Positions,
+    /// The first row of each peer group.
+    group_starts: Positions,
+    /// For each side of a frame, where the last search by value ended.
+    last_found: [usize; 2],
 }
 
 #[derive(Clone, Copy, PartialEq)]
@@ -77,37 +81,87 @@ fn is_invalid_offset(offset: &Datum) -> bool {
     }
 }
 
-impl<'w, 'p> Partition<'w, 'p> {
-    pub fn new(window: &'p Window, rows: &'w Rows<'p>) -> Partition<'w, 'p> {
-        let keys = |row: usize| &rows.row(row)[window.partition.len()..][..window.order.len()];
-        let (mut groups, mut group_starts) = (Vec::with_capacity(rows.len()), Vec::new());
-        for row in 0..rows.len() {
-            if row == 0 || keys(row) != keys(row - 1) {
-                group_starts.push(row);
-            }
-            groups.push(group_starts.len() - 1);
-        }
-        group_starts.push(rows.len());
+impl<'p> Partition<'p> {
+    pub fn new(run: &'p Run, window: &'p Window) -> Partition<'p> {
+        let width = window.partition.len() + window.order.len() + window.keep.len();
         Partition {
             window,
-            rows,
-            groups,
-            group_starts,
+            rows: RowQueue::new(run, width),
+            groups: Positions::default(),
+            group_starts: Positions::default(),
+            last_found: [0; 2],
         }
+    }
+
+    pub fn clear(&mut self) {
+        self.rows.clear();
+        self.groups.clear();
+        self.group_starts.clear();
+        self.last_found = [0; 2];
+    }
+
+    /// Appends a row, or returns false if the row belongs to the next partition.
+    pub fn add(&mut self, env: &mut Env<'_, 'p>, row: &[Datum]) -> Result<bool> {
+        let (number, split) = (self.len(), self.window.partition.len());
+        let mut is_peer = false;
+        if number > 0 {
+            let (last, end) = (self.rows.row(number - 1)?, split + self.window.order.len());
+            if row[..split] != last[..split] {
+                return Ok(false);
+            }
+            is_peer = row[split..end] == last[split..end];
+        }
+        self.rows.hold(env, row.iter().cloned())?;
+        if self.is_spilled() {
+            self.groups.spill(env.run);
+            self.group_starts.spill(env.run);
+        }
+        if !is_peer {
+            self.group_starts.push(number)?;
+        }
+        self.groups.push(self.group_starts.len() - 1)?;
+        Ok(true)
     }
 
     pub fn len(&self) -> usize {
         self.rows.len()
     }
 
+    pub fn is_spilled(&self) -> bool {
+        self.rows.is_spilled()
+    }
+
+    /// The number of a row's peer group.
+    #[inline]
+    pub fn group(&mut self, row: usize) -> Result<usize> {
+        self.groups.get(row)
+    }
+
+    /// The first row of a peer group. After the last group, it is the number of rows.
+    #[inline]
+    fn group_start(&mut self, group: usize) -> Result<usize> {
+        match group < self.group_starts.len() {
+            true => self.group_starts.get(group),
+            false => Ok(self.len()),
+        }
+    }
+
+    #[inline]
+    pub fn peers(&mut self, row: usize) -> Result<Range<usize>> {
+        let group = self.group(row)?;
+        Ok(self.group_start(group)?..self.group_start(group + 1)?)
+    }
+
     /// Writes a row to the slots.
-    pub fn restore(&self, env: &mut Env<'_, 'p>, row: usize) {
+    #[inline]
+    pub fn restore(&mut self, env: &mut Env<'_, 'p>, row: usize) -> Result<()> {
         let keys = self.window.partition.len() + self.window.order.len();
-        restore(env.slots, &self.window.keep, &self.rows.row(row)[keys..]);
+        restore(env.slots, &self.window.keep, &self.rows.row(row)?[keys..]);
+        Ok(())
     }
 
     pub fn frame(
-        &self,
+        &mut self,
         env: &mut Env<'_, 'p>,
         frame: &'p Frame,
         offsets: &Offsets,
@@ -125,26 +179,25 @@ impl<'w, 'p> Partition<'w, 'p> {
 
     /// The parts of a row's frame that remain: before the excluded rows, the row itself, and after them.
     pub fn without(
-        &self,
+        &mut self,
         exclusion: FrameExclusion,
         frame: Range<usize>,
         row: usize,
-    ) -> [Range<usize>; 3] {
-        let group = self.groups[row];
-        let peers = self.group_starts[group]..self.group_starts[group + 1];
+    ) -> Result<[Range<usize>; 3]> {
         let (gap, own) = match exclusion {
-            FrameExclusion::NoOthers => return [frame, 0..0, 0..0],
+            FrameExclusion::NoOthers => return Ok([frame, 0..0, 0..0]),
             FrameExclusion::CurrentRow => (row..row + 1, 0..0),
-            FrameExclusion::Group => (peers, 0..0),
-            FrameExclusion::Ties => (peers, row..row + 1),
+            FrameExclusion::Group => (self.peers(row)?, 0..0),
+            FrameExclusion::Ties => (self.peers(row)?, row..row + 1),
         };
         let within = |at: usize| at.clamp(frame.start, frame.end);
-        [0..gap.start, own, gap.end..self.len()].map(|part| within(part.start)..within(part.end))
+        Ok([0..gap.start, own, gap.end..self.len()]
+            .map(|part| within(part.start)..within(part.end)))
     }
 
     /// The first row of a frame, or the one after its last.
     fn bound(
-        &self,
+        &mut self,
         env: &mut Env<'_, 'p>,
         unit: FrameUnit,
         (bound, offset, side): (&'p FrameBound, &Datum, Side),
@@ -171,19 +224,42 @@ impl<'w, 'p> Partition<'w, 'p> {
         Ok(match unit {
             FrameUnit::Rows => moved(row, self.len()),
             FrameUnit::Range | FrameUnit::Groups => {
-                self.group_starts[moved(self.groups[row], self.group_starts.len() - 1)]
+                let group = moved(self.group(row)?, self.group_starts.len());
+                self.group_start(group)?
             }
         })
     }
 
-    /// The first row for which `is_before` is false. It must be true for all rows before that one.
-    fn first_row_not(&self, is_before: impl Fn(usize) -> bool) -> usize {
-        let starts = &self.group_starts[..self.group_starts.len() - 1];
-        self.group_starts[starts.partition_point(|row| is_before(*row))]
+    #[inline]
+    fn sort_key(&mut self, row: usize) -> Result<&Datum> {
+        Ok(&self.rows.row(row)?[self.window.partition.len()])
+    }
+
+    /// The first row for whose sort key `is_before` is false. It must be true for all rows before that one.
+    ///
+    /// A frame moves little from row to row, so the search walks from its last result. A binary search would read blocks
+    /// from all over a spilled partition.
+    fn first_row_not(
+        &mut self,
+        env: &mut Env<'_, 'p>,
+        side: Side,
+        is_before: impl Fn(&Datum) -> bool,
+    ) -> Result<usize> {
+        let mut row = self.last_found[side as usize];
+        while row > 0 && !is_before(self.sort_key(row - 1)?) {
+            env.tick()?;
+            row -= 1;
+        }
+        while row < self.len() && is_before(self.sort_key(row)?) {
+            env.tick()?;
+            row += 1;
+        }
+        self.last_found[side as usize] = row;
+        Ok(row)
     }
 
     fn bound_by_value(
-        &self,
+        &mut self,
         env: &mut Env<'_, 'p>,
         (edge, preceding, side): (&'p Expr, bool, Side),
         row: usize,
@@ -191,8 +267,7 @@ impl<'w, 'p> Partition<'w, 'p> {
         let [key] = &self.window.order[..] else {
             return Err(internal("RANGE with an offset takes one sort key"));
         };
-        let value = |number: usize| &self.rows.row(number)[self.window.partition.len()];
-        self.restore(env, row);
+        self.restore(env, row)?;
         let edge = match env.value(edge) {
             Ok(edge) => Some(edge),
             Err(error)
@@ -206,7 +281,7 @@ impl<'w, 'p> Partition<'w, 'p> {
             Err(error) => return Err(error),
         };
         // A time of day wraps around at midnight, where other types overflow.
-        let current = value(row);
+        let current = self.sort_key(row)?;
         let has_wrapped = |edge: &Datum| {
             let ordering = Direction::of(key).compare(edge, current);
             matches!(edge, Datum::Time(_))
@@ -216,27 +291,27 @@ impl<'w, 'p> Partition<'w, 'p> {
                     ordering.is_lt()
                 }
         };
-        Ok(match edge.filter(|edge| !has_wrapped(edge)) {
+        match edge.filter(|edge| !has_wrapped(edge)) {
             // Infinity less an infinite offset is no limit for any number.
             Some(edge) if is_nan(&edge) && !is_nan(current) => {
-                self.first_row_not(|number| match value(number) {
+                self.first_row_not(env, side, |value| match value {
                     Datum::Null => key.nulls_first,
                     other if is_nan(other) => key.descending,
                     _ => side == Side::End,
                 })
             }
-            Some(edge) => self.first_row_not(|number| {
-                let ordering = Direction::of(key).compare(value(number), &edge);
+            Some(edge) => self.first_row_not(env, side, |value| {
+                let ordering = Direction::of(key).compare(value, &edge);
                 ordering.is_lt() || ordering.is_eq() && side == Side::End
             }),
             // The edge lies beyond all values, but not beyond the nulls.
-            None => self.first_row_not(|number| {
-                if value(number).is_null() {
+            None => self.first_row_not(env, side, |value| {
+                if value.is_null() {
                     key.nulls_first
                 } else {
                     !preceding
                 }
             }),
-        })
+        }
     }
 }

@@ -1,6 +1,7 @@
 //! Window functions.
 
-pub(super) mod frame;
+mod frame;
+mod positions;
 
 use std::array::IntoIter;
 use std::iter::Flatten;
@@ -12,22 +13,24 @@ use super::aggregate::{Running, accumulator, skips};
 use super::env::{Env, Run};
 use super::expression::integer_of;
 use super::operator::{Node, Operator};
-use super::rows::{Rows, restore};
+use super::rows::restore;
 use super::sort::SortedRuns;
 use super::sort::sorter::{Direction, Sorted};
+use super::spill::RowQueue;
 use super::window::frame::{Offsets, Partition, offsets};
+use super::window::positions::Positions;
 use crate::plan::{Window, WindowCall, WindowFunction};
 
-/// The sort can spill, but each partition must fit in memory.
+/// It computes one partition at a time. The sort, the partition and the results can all spill.
 pub(super) struct WindowScan<'p> {
     plan: &'p Window,
     runs: SortedRuns<'p>,
     /// The rows of the run after the current partition: the partition keys, the sort keys, then the kept slots.
     sorted: Option<Sorted<'p>>,
     offsets: Vec<Offsets>,
-    /// The current partition, and the results of each call on it.
-    rows: Rows<'p>,
-    results: Vec<Rows<'p>>,
+    partition: Partition<'p>,
+    /// The results of each call on the partition. If there are fewer results than rows, the last one repeats.
+    results: Vec<RowQueue<'p>>,
     next: usize,
 }
 
@@ -44,30 +47,27 @@ impl<'p> WindowScan<'p> {
             runs: SortedRuns::new(input, keys, plan.presorted, &plan.keep),
             sorted: None,
             offsets: Vec::new(),
-            rows: Rows::new(
-                &run.memory,
-                plan.partition.len() + plan.order.len() + plan.keep.len(),
-            ),
+            partition: Partition::new(run, plan),
             results: Vec::new(),
             next: 0,
         }
     }
 
     fn discard_partition(&mut self) {
-        self.rows.clear();
+        self.partition.clear();
         self.results.clear();
         self.next = 0;
     }
 
     fn next_partition(&mut self, env: &mut Env<'_, 'p>) -> Result<bool> {
         self.discard_partition();
-        let key = ..self.plan.partition.len();
         while let Some(sorted) = &mut self.sorted {
             match sorted.peek() {
-                Some(row) if self.rows.len() > 0 && row[key] != self.rows.row(0)[key] => break,
                 Some(row) => {
                     env.tick()?;
-                    self.rows.push(row.iter().cloned())?;
+                    if !self.partition.add(env, row)? {
+                        break;
+                    }
                     sorted.advance()?;
                 }
                 None => {
@@ -76,15 +76,14 @@ impl<'p> WindowScan<'p> {
                 }
             }
         }
-        if self.rows.len() == 0 {
+        if self.partition.len() == 0 {
             return Ok(false);
         }
-        let partition = &Partition::new(self.plan, &self.rows);
         for (call, offsets) in self.plan.calls.iter().zip(&self.offsets) {
-            let calculation = Calculation {
+            let mut calculation = Calculation {
                 call,
                 offsets,
-                partition,
+                partition: &mut self.partition,
             };
             self.results.push(calculation.results(env)?);
         }
@@ -107,17 +106,13 @@ impl<'p> Operator<'p> for WindowScan<'p> {
     }
 
     fn next(&mut self, env: &mut Env<'_, 'p>) -> Result<bool> {
-        if self.next == self.rows.len() && !self.next_partition(env)? {
+        if self.next == self.partition.len() && !self.next_partition(env)? {
             return Ok(false);
         }
-        let plan = self.plan;
-        restore(
-            env.slots,
-            &plan.keep,
-            &self.rows.row(self.next)[plan.partition.len() + plan.order.len()..],
-        );
-        for (call, results) in plan.calls.iter().zip(&self.results) {
-            restore(env.slots, &[call.slot], results.row(self.next));
+        self.partition.restore(env, self.next)?;
+        for (call, results) in self.plan.calls.iter().zip(&mut self.results) {
+            let index = self.next.min(results.len() - 1);
+            restore(env.slots, &[call.slot], results.row(index)?);
         }
         self.next += 1;
         Ok(true)
@@ -128,40 +123,42 @@ impl<'p> Operator<'p> for WindowScan<'p> {
 struct Calculation<'w, 'p> {
     call: &'p WindowCall,
     offsets: &'w Offsets,
-    partition: &'w Partition<'w, 'p>,
+    partition: &'w mut Partition<'p>,
 }
 
 impl<'p> Calculation<'_, 'p> {
-    fn results(&self, env: &mut Env<'_, 'p>) -> Result<Rows<'p>> {
+    fn results(&mut self, env: &mut Env<'_, 'p>) -> Result<RowQueue<'p>> {
         if let WindowFunction::Aggregate(function) = self.call.function {
             return self.aggregate(env, function);
         }
-        let mut results = Rows::new(&env.run.memory, 1);
+        let mut results = RowQueue::new(env.run, 1);
         for row in 0..self.partition.len() {
             env.tick()?;
-            results.push([self.result(env, row)?])?;
+            let result = self.result(env, row)?;
+            results.hold(env, [result])?;
         }
         Ok(results)
     }
 
-    fn result(&self, env: &mut Env<'_, 'p>, row: usize) -> Result<Datum> {
-        let Partition {
-            groups,
-            group_starts,
-            ..
-        } = self.partition;
-        let (group, count) = (groups[row], self.partition.len());
+    fn result(&mut self, env: &mut Env<'_, 'p>, row: usize) -> Result<Datum> {
+        let count = self.partition.len();
         let target = match self.call.function {
             WindowFunction::RowNumber => return Ok(Datum::Int(row as i64 + 1)),
-            WindowFunction::Rank => return Ok(Datum::Int(group_starts[group] as i64 + 1)),
-            WindowFunction::DenseRank => return Ok(Datum::Int(group as i64 + 1)),
+            WindowFunction::Rank => {
+                return Ok(Datum::Int(self.partition.peers(row)?.start as i64 + 1));
+            }
+            WindowFunction::DenseRank => {
+                return Ok(Datum::Int(self.partition.group(row)? as i64 + 1));
+            }
             WindowFunction::PercentRank => {
                 return Ok(Datum::Float8(
-                    group_starts[group] as f64 / (count - 1).max(1) as f64,
+                    self.partition.peers(row)?.start as f64 / (count - 1).max(1) as f64,
                 ));
             }
             WindowFunction::CumeDist => {
-                return Ok(Datum::Float8(group_starts[group + 1] as f64 / count as f64));
+                return Ok(Datum::Float8(
+                    self.partition.peers(row)?.end as f64 / count as f64,
+                ));
             }
             WindowFunction::Ntile => {
                 let buckets = self.positive(
@@ -196,22 +193,22 @@ impl<'p> Calculation<'_, 'p> {
         target.map_or(Ok(Datum::Null), |target| self.argument(env, 0, target))
     }
 
-    fn frame(&self, env: &mut Env<'_, 'p>, row: usize) -> Result<[Range<usize>; 3]> {
-        let (partition, frame) = (self.partition, &self.call.frame);
+    fn frame(&mut self, env: &mut Env<'_, 'p>, row: usize) -> Result<[Range<usize>; 3]> {
+        let (partition, frame) = (&mut *self.partition, &self.call.frame);
         let bounded = partition.frame(env, frame, self.offsets, row)?;
-        Ok(partition.without(frame.exclusion, bounded, row))
+        partition.without(frame.exclusion, bounded, row)
     }
 
     fn frame_rows(
-        &self,
+        &mut self,
         env: &mut Env<'_, 'p>,
         row: usize,
     ) -> Result<Flatten<IntoIter<Range<usize>, 3>>> {
         Ok(self.frame(env, row)?.into_iter().flatten())
     }
 
-    fn argument(&self, env: &mut Env<'_, 'p>, position: usize, row: usize) -> Result<Datum> {
-        self.partition.restore(env, row);
+    fn argument(&mut self, env: &mut Env<'_, 'p>, position: usize, row: usize) -> Result<Datum> {
+        self.partition.restore(env, row)?;
         self.call
             .arguments
             .get(position)
@@ -219,7 +216,7 @@ impl<'p> Calculation<'_, 'p> {
     }
 
     fn positive(
-        &self,
+        &mut self,
         env: &mut Env<'_, 'p>,
         position: usize,
         row: usize,
@@ -234,7 +231,7 @@ impl<'p> Calculation<'_, 'p> {
         }
     }
 
-    fn neighbour(&self, env: &mut Env<'_, 'p>, row: usize, direction: i64) -> Result<Datum> {
+    fn neighbour(&mut self, env: &mut Env<'_, 'p>, row: usize, direction: i64) -> Result<Datum> {
         let Some(distance) = integer_of(&self.argument(env, 1, row)?) else {
             return Ok(Datum::Null);
         };
@@ -249,53 +246,67 @@ impl<'p> Calculation<'_, 'p> {
     }
 
     /// The accumulator is carried over from row to row while the frame only grows at its end.
-    fn aggregate(&self, env: &mut Env<'_, 'p>, function: &Function) -> Result<Rows<'p>> {
-        let (arguments, counted) = self.aggregate_inputs(env, function)?;
-        let (call, mut results) = (self.call, Rows::new(&env.run.memory, 1));
+    fn aggregate(&mut self, env: &mut Env<'_, 'p>, function: &Function) -> Result<RowQueue<'p>> {
+        let (mut arguments, mut counted) = self.aggregate_inputs(env, function)?;
+        let (call, mut results) = (self.call, RowQueue::new(env.run, 1));
         let start =
             |env: &mut Env<'_, 'p>| Running::new(env, accumulator(function)?, &call.arguments);
-        let (mut state, mut added, mut result) = (start(env)?, 0..0, None);
+        let (mut state, mut added, mut result) = (start(env)?, 0..0, Datum::Null);
         let mut has_gap = false;
         for row in 0..self.partition.len() {
             env.tick()?;
             let [frame, own, after] = self.frame(env, row)?;
             let had_gap = std::mem::replace(&mut has_gap, !(own.is_empty() && after.is_empty()));
+            let mut has_changed = row == 0;
             if had_gap || frame.start != added.start || frame.end < added.end {
-                (state, added, result) = (start(env)?, frame.start..frame.start, None);
+                (state, added, has_changed) = (start(env)?, frame.start..frame.start, true);
             }
             for part in [added.end..frame.end, own, after] {
-                for number in counted[part.start]..counted[part.end] {
+                if part.is_empty() {
+                    continue;
+                }
+                for number in counted.get(part.start)?..counted.get(part.end)? {
                     env.tick()?;
-                    state.add(env, arguments.row(number))?;
-                    result = None;
+                    state.add(env, arguments.row(number)?)?;
+                    has_changed = true;
                 }
             }
             added = frame;
-            let value = result.map_or_else(|| state.result(env), Ok)?;
-            results.push([value.clone()])?;
-            result = Some(value);
+            if has_changed {
+                // Repeats are stored only now, so an aggregate of the whole partition is stored once.
+                while results.len() < row {
+                    env.tick()?;
+                    results.hold(env, [result.clone()])?;
+                }
+                result = state.result(env)?;
+                results.hold(env, [result.clone()])?;
+            }
         }
         Ok(results)
     }
 
     /// The arguments of the rows that the aggregate takes, and how many of those come before each row and the end.
     fn aggregate_inputs(
-        &self,
+        &mut self,
         env: &mut Env<'_, 'p>,
         function: &Function,
-    ) -> Result<(Rows<'p>, Vec<usize>)> {
-        let mut arguments = Rows::new(&env.run.memory, self.call.arguments.len());
-        let (mut counted, mut values) = (vec![0], Vec::new());
+    ) -> Result<(RowQueue<'p>, Positions)> {
+        let mut arguments = RowQueue::new(env.run, self.call.arguments.len());
+        let (mut counted, mut values) = (Positions::default(), Vec::new());
+        if self.partition.is_spilled() {
+            counted.spill(env.run);
+        }
+        counted.push(0)?;
         for row in 0..self.partition.len() {
             env.tick()?;
-            self.partition.restore(env, row);
+            self.partition.restore(env, row)?;
             if env.passes(&self.call.filter)? {
                 env.values(&self.call.arguments, &mut values)?;
                 if !skips(function, &values) {
-                    arguments.push(values.drain(..))?;
+                    arguments.hold(env, values.drain(..))?;
                 }
             }
-            counted.push(arguments.len());
+            counted.push(arguments.len())?;
         }
         Ok((arguments, counted))
     }

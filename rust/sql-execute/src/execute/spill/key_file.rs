@@ -1,0 +1,71 @@
+//! A set of keys in a temporary file, which is written once and then searched.
+
+use aurora_datum::{Datum, Result};
+
+use super::RowFile;
+use crate::execute::env::Env;
+use crate::execute::rows::hash_of;
+use crate::execute::sort::sorter::{Direction, Sorter};
+
+/// Blocks are small, because each lookup decodes one.
+const BLOCK_BYTES: usize = 512;
+const KEYS_PER_SAMPLE: usize = 16;
+
+pub(in crate::execute) struct KeyFile {
+    /// The distinct keys, in the order of their hashes.
+    keys: RowFile,
+    /// The hash of one key in `KEYS_PER_SAMPLE`, starting with the first.
+    samples: Vec<u32>,
+}
+
+impl KeyFile {
+    /// `read` replaces its argument with the next key, and returns false at the end.
+    pub fn new<'p>(
+        env: &mut Env<'_, 'p>,
+        width: usize,
+        mut read: impl FnMut(&mut Env<'_, 'p>, &mut Vec<Datum>) -> Result<bool>,
+    ) -> Result<KeyFile> {
+        let order = vec![Direction::default(); 1 + width];
+        let (mut sorter, mut key) = (Sorter::new(env.run, order, 1 + width), Vec::new());
+        while read(env, &mut key)? {
+            let hash = Datum::Int(hash_of(&key).into());
+            sorter.push(env.waiter, [hash].into_iter().chain(key.drain(..)))?;
+        }
+        let mut sorted = sorter.finish(env.waiter)?;
+        let (mut keys, mut samples) = (RowFile::of_statement(env.run, width), Vec::new());
+        keys.block_bytes = BLOCK_BYTES;
+        while let Some([_, next @ ..]) = sorted.peek() {
+            env.tick()?;
+            if keys.is_empty() || key != next {
+                if keys.len().is_multiple_of(KEYS_PER_SAMPLE) {
+                    samples.push(hash_of(next));
+                }
+                keys.push(next.iter().cloned())?;
+                next.clone_into(&mut key);
+            }
+            sorted.advance()?;
+        }
+        Ok(KeyFile { keys, samples })
+    }
+
+    pub fn contains(&mut self, key: &[Datum]) -> Result<bool> {
+        let hash = hash_of(key);
+        let below = self.samples.partition_point(|sample| *sample < hash);
+        let through = self.samples.partition_point(|sample| *sample <= hash);
+        let end = self.keys.len().min(through * KEYS_PER_SAMPLE);
+        for index in below.saturating_sub(1) * KEYS_PER_SAMPLE..end {
+            if self.keys.row(index)? == key {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
+    pub fn len(&self) -> usize {
+        self.keys.len()
+    }
+
+    pub fn key(&mut self, index: usize) -> Result<&[Datum]> {
+        self.keys.row(index)
+    }
+}
