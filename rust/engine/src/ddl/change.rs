@@ -7,6 +7,7 @@ use aurora_proto::Volume;
 use crate::catalog::alter_table::check_unreferenced;
 use crate::engine::Engine;
 use crate::error::{Attempt, EngineError};
+use crate::locks::LockMode::{self, Exclusive, ShareRowExclusive};
 use crate::schema::constraints::Reference;
 use crate::schema::counter::{CounterState, DraftCounter};
 use crate::schema::definition::{Definition, Subject, Timing};
@@ -66,7 +67,10 @@ impl<V: Volume> Engine<V> {
                         .for_each(|own| own.clone_from(to));
                 };
                 let renamed = table.altered(alter)?.redefined(rename)?;
-                self.change_linked(txn, &table, parents(&table).chain(children(&table)), rename)?;
+                for child in children(&table) {
+                    self.draft(txn, child)?;
+                }
+                self.change_linked(txn, &table, table.linked(), ShareRowExclusive, rename)?;
                 renamed
             }
             SchemaChange::Alter(alter) => {
@@ -77,14 +81,17 @@ impl<V: Volume> Engine<V> {
             SchemaChange::AddConstraint(rule) => {
                 let changed = table.with_constraint(rule)?;
                 if let NewConstraint::Reference(spec) = rule {
-                    Reference::check_spec(&table, &*self.draft_existing(txn, &spec.parent)?, spec)?;
-                    self.change_linked(txn, &table, [&spec.parent], |of| of.note_child(name))?;
+                    let parent = self.draft_existing_as(txn, &spec.parent, ShareRowExclusive)?;
+                    Reference::check_spec(&table, &parent, spec)?;
+                    self.change_linked(txn, &table, [&spec.parent], ShareRowExclusive, |of| {
+                        of.note_child(name)
+                    })?;
                 }
                 changed
             }
             SchemaChange::DropConstraint(constraint) => {
                 let (changed, parent) = table.without_constraint(constraint)?;
-                self.change_linked(txn, &table, &parent, |of| of.forget_child(name))?;
+                self.change_linked(txn, &table, &parent, Exclusive, |of| of.forget_child(name))?;
                 changed
             }
             SchemaChange::DropIndex(index) => {
@@ -107,7 +114,7 @@ impl<V: Volume> Engine<V> {
                         .for_each(|own| own.clone_from(to));
                 };
                 let renamed = table.with_member_name(member, to)?.redefined(follow)?;
-                self.change_linked(txn, &table, children(&table), follow)?;
+                self.change_linked(txn, &table, children(&table), Exclusive, follow)?;
                 renamed
             }
             SchemaChange::Annotate(subject, label, text) => table.redefined(|of| {
@@ -132,7 +139,9 @@ impl<V: Volume> Engine<V> {
             })?,
             SchemaChange::Drop => {
                 check_unreferenced(&table)?;
-                self.change_linked(txn, &table, parents(&table), |of| of.forget_child(name))?;
+                self.change_linked(txn, &table, parents(&table), Exclusive, |of| {
+                    of.forget_child(name)
+                })?;
                 return self.redraft(txn, Some(&table), None).map(drop);
             }
         };
@@ -157,12 +166,13 @@ impl<V: Volume> Engine<V> {
         txn: &mut Txn,
         table: &Table,
         names: impl IntoIterator<Item = &'n String>,
+        mode: LockMode,
         change: impl Fn(&mut Definition),
     ) -> Attempt<()> {
         let mut linked: Vec<Arc<Table>> = Vec::new();
         for name in names {
             if *name != table.name && linked.iter().all(|other| other.name != *name) {
-                linked.push(self.draft_existing(txn, name)?);
+                linked.push(self.draft_existing_as(txn, name, mode)?);
             }
         }
         for before in linked {

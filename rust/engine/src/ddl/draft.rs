@@ -20,12 +20,31 @@ impl<V: Volume> Engine<V> {
     /// Locks the table name for schema changes, and returns the transaction's definition of that table, if it exists.
     /// Other transactions can still read the table.
     pub fn draft(&self, txn: &mut Txn, name: &str) -> Attempt<Option<Arc<Table>>> {
+        self.draft_as(txn, name, LockMode::Exclusive)
+    }
+
+    /// Locks a table for the sake of a foreign key that references it. Its rows cannot change, but the writers of its
+    /// other children can still lock them.
+    pub fn draft_parent(&self, txn: &mut Txn, name: &str) -> Attempt<Option<Arc<Table>>> {
+        self.draft_as(txn, name, LockMode::ShareRowExclusive)
+    }
+
+    fn draft_as(&self, txn: &mut Txn, name: &str, mode: LockMode) -> Attempt<Option<Arc<Table>>> {
         check_draft_name(name)?;
+        let is_weaker = |draft: &Draft| {
+            draft.mode != mode && draft.base.as_ref().is_some_and(|base| base.name == name)
+        };
+        if mode == LockMode::Exclusive
+            && let Some(position) = txn.writes.drafts.iter().position(is_weaker)
+        {
+            self.lock_table(txn, name, mode, LockWaitPolicy::Wait)?;
+            txn.writes.drafts_mut()[position].mode = mode;
+        }
         if let Some(drafted) = txn.drafted(name) {
             return Ok(drafted.cloned());
         }
         self.check_cluster_writable(txn, name)?;
-        self.lock_table(txn, name, LockMode::Exclusive, LockWaitPolicy::Wait)?;
+        self.lock_table(txn, name, mode, LockWaitPolicy::Wait)?;
         self.move_snapshot(txn)?;
         let Some(base) = self.table_in(txn, name)? else {
             return Ok(None);
@@ -39,6 +58,7 @@ impl<V: Volume> Engine<V> {
             base: Some(base.clone()),
             table: Some(base.clone()),
             locked_at,
+            mode,
             newly_not_null: Vec::new(),
             fresh: Vec::new(),
             is_settled: false,
@@ -48,9 +68,18 @@ impl<V: Volume> Engine<V> {
 
     /// As [`Engine::draft`], but fails if the table does not exist or has unresolved violations of deferred
     /// constraints.
-    #[inline(never)]
     pub fn draft_existing(&self, txn: &mut Txn, name: &str) -> Attempt<Arc<Table>> {
-        let table = self.draft(txn, name)?;
+        self.draft_existing_as(txn, name, LockMode::Exclusive)
+    }
+
+    #[inline(never)]
+    pub(super) fn draft_existing_as(
+        &self,
+        txn: &mut Txn,
+        name: &str,
+        mode: LockMode,
+    ) -> Attempt<Arc<Table>> {
+        let table = self.draft_as(txn, name, mode)?;
         let table = table.ok_or_else(|| EngineError::unknown_table(name, txn.snapshot()))?;
         self.check_pending(txn, 0, |_, pending| {
             let mut references = pending.table.references.iter();
@@ -139,6 +168,7 @@ impl<V: Volume> Engine<V> {
                 base: None,
                 table: None,
                 locked_at: Lsn::NONE,
+                mode: LockMode::Exclusive,
                 newly_not_null: Vec::new(),
                 fresh: Vec::new(),
                 is_settled: false,

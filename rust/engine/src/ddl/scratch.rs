@@ -13,6 +13,7 @@ use crate::catalog::spec::TableSpec;
 use crate::engine::Engine;
 use crate::error::{Attempt, EngineError};
 use crate::lock_wait::LockName;
+use crate::locks::LockMode::{Exclusive, ShareRowExclusive};
 use crate::locks::{LockWaitPolicy, scratch_lock};
 use crate::naming::SCRATCH_PREFIX;
 use crate::schema::constraints::{Reference, ReferenceSpec};
@@ -110,9 +111,18 @@ impl<V: Volume> Engine<V> {
                 .filter(|child| *child != name);
             of.referenced = others.cloned().collect();
         })?;
+        // A key that the table already has needs no lock on its parent: whoever drops, renames or rewrites the parent
+        // locks this table too.
+        let is_new = |spec: &ReferenceSpec| {
+            let mut known = before.iter().flat_map(|of| &of.definition.references);
+            !known.any(|of| of.parent == spec.parent && of.parent_index == spec.parent_index)
+        };
         for spec in references {
             let other = (spec.parent != name)
-                .then(|| self.draft_existing(txn, &spec.parent))
+                .then(|| match is_new(spec) {
+                    true => self.draft_existing_as(txn, &spec.parent, ShareRowExclusive),
+                    false => self.latest_table_for_txn(txn, &spec.parent),
+                })
                 .transpose()?;
             Reference::check_spec(&table, other.as_deref().unwrap_or(&table), spec)?;
             table = table.with_constraint(&NewConstraint::Reference(spec.clone()))?;
@@ -124,8 +134,14 @@ impl<V: Volume> Engine<V> {
         }
         let former = before.iter().flat_map(|before| parents(before));
         let former = former.filter(|parent| parents(&table).all(|kept| kept != *parent));
-        self.change_linked(txn, &table, former, |of| of.forget_child(name))?;
-        self.change_linked(txn, &table, parents(&table), |of| of.note_child(name))?;
+        self.change_linked(txn, &table, former, Exclusive, |of| of.forget_child(name))?;
+        let added = references
+            .iter()
+            .filter(|spec| is_new(spec))
+            .map(|spec| &spec.parent);
+        self.change_linked(txn, &table, added, ShareRowExclusive, |of| {
+            of.note_child(name)
+        })?;
         self.redraft(txn, before.as_ref(), Some(table))?;
         self.latest_table_for_txn(txn, name)
     }

@@ -1,9 +1,9 @@
 //! Checks the foreign keys of buffered writes ahead of the commit.
 //!
-//! A write does not lock the parent rows that it references, so the commit normally rechecks them. That recheck would
+//! Not every write locks the parent rows that it references, so the commit normally rechecks them. That recheck would
 //! wrongly fail if the table is allowed to have orphans among its buffered rows, and is impossible once a table rewrite
-//! has moved those rows out of the write buffer. In both cases the table is *settled* first: the tables linked to it by
-//! foreign keys are locked, its writes so far are checked now, and the commit skips the recheck.
+//! has moved those rows out of the write buffer. In both cases the table is *settled* first: locks protect the rows
+//! that foreign keys link to it, its writes so far are checked now, and the commit skips the recheck.
 
 use std::sync::Arc;
 
@@ -15,7 +15,7 @@ use crate::engine::Engine;
 use crate::error::Attempt;
 use crate::schema::table::Table;
 use crate::txn::deferred::{Cause, Link};
-use crate::txn::{Txn, WriteCursor};
+use crate::txn::{Isolation, Txn, WriteCursor};
 
 /// One step checks this many rows.
 const STEP_ROWS: usize = 1024;
@@ -55,8 +55,14 @@ impl<V: Volume> Engine<V> {
         let Some(table) = self.draft(txn, name)? else {
             return Ok(true);
         };
-        for linked in table.linked() {
-            self.draft(txn, linked)?;
+        for child in children(&table) {
+            self.draft(txn, child)?;
+        }
+        // At READ COMMITTED, each write locks the parent rows that it needs.
+        if txn.isolation != Isolation::ReadCommitted {
+            for parent in parents(&table) {
+                self.draft_parent(txn, parent)?;
+            }
         }
         let needs_check = table.enforces_foreign_keys
             && table.linked().next().is_some()

@@ -155,7 +155,7 @@ impl<V: Volume> Engine<V> {
     /// table lock does not block it.
     pub fn share_row(&self, txn: &mut Txn, table: &Table, key: &[u8]) -> Attempt<bool> {
         self.check_keeps_locks(txn)?;
-        if txn.has_drafted(table) {
+        if txn.has_drafted_exclusively(table) {
             return Ok(false);
         }
         let (spec, name) = row_lock(table, key, LockMode::Share);
@@ -227,7 +227,7 @@ impl<V: Volume> Engine<V> {
         (mode, waiting): (LockMode, LockWaitPolicy),
     ) -> Attempt<Acquisition> {
         self.check_keeps_locks(txn)?;
-        if txn.has_drafted(table) {
+        if txn.has_drafted_exclusively(table) {
             return Ok(Acquisition::AlreadyHeld);
         }
         let (row, name) = row_lock(table, key, mode);
@@ -274,7 +274,7 @@ impl<V: Volume> Engine<V> {
         keys: impl ExactSizeIterator<Item = &'k KeyBuf>,
         mode: LockMode,
     ) -> usize {
-        if txn.has_drafted(table) {
+        if txn.has_drafted_exclusively(table) {
             return keys.len();
         }
         let specs = keys.map(|key| key_lock(table.id, key, mode));
@@ -299,7 +299,7 @@ impl<V: Volume> Engine<V> {
         keys: impl Iterator<Item = &'k KeyBuf>,
         mode: LockMode,
     ) {
-        if !txn.has_drafted(table) {
+        if !txn.has_drafted_exclusively(table) {
             txn.locks
                 .expect(keys.map(|key| key_lock(table.id, key, mode)));
         }

@@ -285,9 +285,13 @@ impl<V: Volume> Engine<V> {
         txn.deferred.has_ignored_foreign_keys = set.has_ignored_foreign_keys;
         for draft in &set.drafts {
             let draft = draft.convert(|stored| table_of(stored, &self.names).map(Arc::new))?;
+            let mode = match draft.mode {
+                LockMode::ShareRowExclusive => LockMode::ShareRowExclusive,
+                _ => LockMode::Exclusive,
+            };
             for table in draft.base.iter().chain(&draft.table) {
                 check_draft_name(&table.name)?;
-                specs.push(table_lock(&table.name, LockMode::Exclusive));
+                specs.push(table_lock(&table.name, mode));
             }
             // Load the definition of a locked but unchanged table into the cache. The commit needs it, and this engine
             // may never have looked it up.

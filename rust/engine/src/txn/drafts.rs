@@ -5,14 +5,15 @@ use std::sync::Arc;
 use aurora_page::{Lsn, ObjectId};
 use serde::{Deserialize, Serialize};
 
+use crate::locks::LockMode;
 use crate::schema::table::Table;
 use crate::txn::{Txn, Writes, WrittenTable};
 
 /// This bit is set in the `Table::since` LSN of every uncommitted definition. No real LSN is this high.
 const DRAFT_SINCE: u64 = 1 << 63;
 
-/// A table that the transaction has locked exclusively, and may have changed. `T` is the in-memory or the serialized
-/// form of a definition.
+/// A table that the transaction has locked against writers, and may have changed. `T` is the in-memory or the
+/// serialized form of a definition.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct Draft<T = Arc<Table>> {
     /// The committed definition; `None` for a new table.
@@ -21,6 +22,8 @@ pub(crate) struct Draft<T = Arc<Table>> {
     pub table: Option<T>,
     /// The LSN at which `base` was read.
     pub locked_at: Lsn,
+    /// `Exclusive`, or `ShareRowExclusive` if only the table's list of children may change.
+    pub mode: LockMode,
     /// Ids of the columns that the transaction has made NOT NULL. The stored versions of rows that it changes may still
     /// have nulls there.
     pub newly_not_null: Vec<u16>,
@@ -53,6 +56,7 @@ impl<T> Draft<T> {
             base: self.base.as_ref().map(&convert).transpose()?,
             table: self.table.as_ref().map(&convert).transpose()?,
             locked_at: self.locked_at,
+            mode: self.mode,
             newly_not_null: self.newly_not_null.clone(),
             fresh: self.fresh.clone(),
             is_settled: self.is_settled,
@@ -101,11 +105,19 @@ impl Txn {
         Some(draft.table.as_ref())
     }
 
-    /// Whether the transaction has locked the tree's table for a schema change, so that it needs no row locks there.
+    /// Whether the transaction has locked the tree's table for a schema change, so that nobody else writes to it.
     #[inline]
     pub(crate) fn has_drafted(&self, tree: &Table) -> bool {
         let id = tree.index_of.unwrap_or(tree.id);
         self.writes.drafts.iter().any(|draft| draft.is_of(id))
+    }
+
+    /// Whether that lock also keeps others from locking rows, so that the transaction needs no row locks there.
+    #[inline]
+    pub(crate) fn has_drafted_exclusively(&self, tree: &Table) -> bool {
+        let id = tree.index_of.unwrap_or(tree.id);
+        let mut drafts = self.writes.drafts.iter();
+        drafts.any(|draft| draft.is_of(id) && draft.mode == LockMode::Exclusive)
     }
 
     /// Generates a unique pseudo-LSN for a new draft's `Table::since`, by which caches distinguish definitions.

@@ -51,6 +51,13 @@ impl<'t, W: Waiter> SchemaEditor<'t, W> {
             .ok_or_else(|| Error::UnknownTable { table: name.into() })
     }
 
+    /// Keeps writers out of a table that a foreign key references, but not out of its other children.
+    pub fn lock_parent(self, name: &str) -> Result<Arc<Table>> {
+        self.begin_changes()?;
+        self.step(|engine, txn| engine.draft_parent(txn, name))?
+            .ok_or_else(|| Error::UnknownTable { table: name.into() })
+    }
+
     /// Creates a table without rows.
     pub fn create_table(self, name: &str, spec: &TableSpec) -> Result<Arc<Table>> {
         self.new_table(name, spec.clone())?.finish()
@@ -91,7 +98,7 @@ impl<'t, W: Waiter> SchemaEditor<'t, W> {
             let apply = || self.step(|engine, txn| engine.change_schema(txn, name, change));
             match change {
                 SchemaChange::AddConstraint(rule @ NewConstraint::Reference(spec)) => {
-                    self.existing(&spec.parent)?;
+                    self.lock_parent(&spec.parent)?;
                     self.ensure_index(name, &spec.index())?;
                     apply()?;
                     self.check_rows(name, rule)
@@ -131,7 +138,7 @@ impl<'t, W: Waiter> SchemaEditor<'t, W> {
         self.atomically(|| match rule {
             // The index has the key's name, so it can carry the notes by which the key is validated.
             NewConstraint::Reference(spec) => {
-                self.existing(&spec.parent)?;
+                self.lock_parent(&spec.parent)?;
                 self.ensure_index(name, &spec.index())?;
                 annotate(&spec.name).and_then(|()| add())
             }
@@ -265,7 +272,11 @@ impl<'t, W: Waiter> SchemaEditor<'t, W> {
         rule: &NewConstraint,
         is_excused: &mut dyn FnMut(&KeyBuf) -> bool,
     ) -> Result<()> {
-        self.check_rows_of(self.existing(name)?, rule, is_excused)
+        let table = self.existing(name)?;
+        if let NewConstraint::Reference(spec) = rule {
+            self.lock_parent(&spec.parent)?;
+        }
+        self.check_rows_of(table, rule, is_excused)
     }
 
     /// The same without locking the table.

@@ -89,7 +89,6 @@ impl<'t, W: Waiter> SchemaEditor<'t, W> {
         let mut keys = Vec::new();
         for key in old.references.iter().filter(|_| old.enforces_foreign_keys) {
             let (rule, mut orphans) = (NewConstraint::Reference(key.spec()), BTreeSet::new());
-            self.lock(&key.def.parent)?;
             self.check_rows_unless(&old.name, &rule, &mut |row| {
                 orphans.insert(row.clone());
                 true

@@ -409,12 +409,10 @@ false => this.retype(visible_column(&this.table.columns, &old.name).unwrap_or(po
         let (table, mut converts) = (self.table.table(), false);
         for name in table.definition.referenced.iter().chain([&table.name]) {
             let child = self.ddl.lock(name)?;
-            for key in child
-                .table()
-                .references
-                .iter()
-                .filter(|key| *name == table.name || key.def.parent == table.name)
-            {
+            for key in child.table().references.iter().filter(|key| {
+                key.def.parent == table.name
+                    || *name == table.name && key.columns.contains(&(position as u16))
+            }) {
                 let parent = self.ddl.lock(&key.def.parent)?;
                 let referred = parent
                     .table()

@@ -16,7 +16,7 @@ use super::keys::{converted_key, needs_key, reference_key};
 use super::names::{Names, index_specs};
 use super::objects::{Item, still_needed};
 use crate::catalog::materialized::refuse_materialized;
-use crate::catalog::{ColumnDefault, SqlColumn, has_key, note, primary_key, short_name};
+use crate::catalog::{Catalog, ColumnDefault, SqlColumn, has_key, note, primary_key, short_name};
 
 use crate::error::{fail, syntax_error};
 use crate::stored::KeyForm;
@@ -35,7 +35,7 @@ impl Ddl<'_> {
         let other = (parent != table.name)
             .then(|| {
                 self.lock_likely_parents(table.columns, &parent)?;
-                self.lock_checked(&parent, |parent| {
+                self.lock_referenced(&parent, |parent| {
                     refuse_materialized(parent, "reference")?;
                     self.require_on_columns(parent, Privileges::REFERENCES, Vec::new())
                 })
@@ -54,7 +54,7 @@ impl Ddl<'_> {
         };
         let referable_columns = |index: &IndexSpec| referable_columns(index, &ids);
         // The parent may be the table that is being created.
-        let orders_rows = match self.try_lock(&parent)? {
+        let orders_rows = match self.catalog()?.table(&parent)? {
             Some(parent) => has_key(parent.table()),
             None => !names.notes.iter().any(|((of, label), text)| {
                 matches!(of, Subject::Member(_))

@@ -93,6 +93,22 @@ impl<'a> Ddl<'a> {
         check(table.table()).map(|()| table)
     }
 
+    /// The same for the table that a new foreign key references. The writers of its other children can go on.
+    pub(super) fn lock_referenced(
+        &self,
+        name: &str,
+        check: impl Fn(&Arc<Table>) -> Result<()>,
+    ) -> Result<Arc<SqlTable>> {
+        match self.catalog()?.table(name)? {
+            Some(seen) if !seen.table().is_partitioned => check(seen.table())?,
+            // A partitioned table needs the exclusive lock later, and an upgrade could deadlock.
+            _ => return self.lock_checked(name, check),
+        }
+        self.step(|engine, txn| engine.draft_parent(txn, name))?;
+        let table = self.table(name)?;
+        check(table.table()).map(|()| table)
+    }
+
     /// Keeps others from altering a table that the session owns, but not from writing to it.
     pub(super) fn lock_beside_writers(&self, name: &str) -> Result<Arc<SqlTable>> {
         self.check_table(name, |table| self.require_owner_of(table))?;

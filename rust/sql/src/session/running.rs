@@ -164,7 +164,7 @@ impl SqlDatabase {
         loop {
             let (prepared, edits) = match settings.modes.keeps_snapshot {
                 true => self.begin_repeatable(request, data, txn, &context, &settings.path)?,
-                false => self.begin_statement(request, data, txn, &context, &settings.path)?,
+                false => self.begin_locked(request, data, txn, &context, settings)?,
             };
             if request.reading == Reading::InParts
                 && edits == 0
@@ -209,6 +209,37 @@ impl SqlDatabase {
             }
             (data, replans) = (Data::Planned(prepared), replans - 1);
         }
+    }
+
+    /// As [`SqlDatabase::begin_statement`], but a change that reads other tables first locks its own. If it waits, it
+    /// then sees what the holder did to those tables. Other changes save a request by locking the table with a row.
+    #[inline]
+    fn begin_locked(
+        &self,
+        request: Request<'_>,
+        data: Data,
+        txn: &Transaction,
+        context: &Context,
+        settings: &Settings,
+    ) -> Result<(Arc<Prepared>, u64)> {
+        let (prepared, edits) =
+            self.begin_statement(request, data, txn, context, &settings.path)?;
+        if prepared.statement.tables.len() > 1
+            && let Action::Change(change) = &prepared.statement.action
+            && change.target.table.view.is_none()
+            && prepared.writes()
+            && settings.modes.isolation == Isolation::ReadCommitted
+            && !(settings.modes.read_only || txn.options.read_only || settings.is_mysql())
+        {
+            let name = change.target.table.name();
+            txn.later_step(Via(request.host), |engine, txn| {
+                engine.hold_table(txn, name)
+            })
+            .or_sql()?;
+            let data = Data::Planned(prepared.clone());
+            return self.begin_statement(request, data, txn, context, &settings.path);
+        }
+        Ok((prepared, edits))
     }
 
     /// Starts a query of a block that has changed no rows in a snapshot of its own, if that gives the same rows. Then the
@@ -308,13 +339,8 @@ impl SqlDatabase {
             begun => begun?,
         };
         let was_reading = !prepared.may_write();
-        let (prepared, _) = self.begin_statement(
-            request,
-            Data::Planned(prepared),
-            &txn,
-            &context,
-            &settings.path,
-        )?;
+        let (prepared, _) =
+            self.begin_locked(request, Data::Planned(prepared), &txn, &context, settings)?;
         if was_reading && prepared.may_write() {
             // One of its functions has become volatile.
             return self.attempt(request, prepared, settings);
