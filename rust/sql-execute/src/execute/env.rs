@@ -60,6 +60,10 @@ impl Run {
         }
     }
 
+    pub fn set_parameters(&mut self, parameters: Vec<Datum>) {
+        self.inputs.parameters = parameters;
+    }
+
     /// Where a scan notes its rows, if they are to be locked.
     #[inline]
     pub fn read_locks_of(&self, scan: &Scan) -> Option<&ReadLocks> {

@@ -64,7 +64,7 @@ pub(crate) use change::writer_context::writer_context;
 pub use change::writer_context::writing_in;
 pub use explain::{Explain, ExplainFormat, Explained};
 pub use expression::invocation::{
-    Invocation, Returned, RoutineRunner, TriggerData, check_routine_depth, in_routine,
+    Invocation, Returned, RoutineRunner, Series, TriggerData, check_routine_depth, in_routine,
     install_default_runner, routine_depth, trigger_depth,
 };
 pub use expression::nested::check_not_in_use;
@@ -256,6 +256,29 @@ impl Execution {
     /// The rows that it inserted, updated or deleted.
     pub fn changed_rows(&self) -> u64 {
         self.state.changed_rows
+    }
+}
+
+/// A change without a result, which runs many times with the same transaction and settings.
+pub struct RepeatedChange(Run);
+
+impl RepeatedChange {
+    pub fn new(inputs: Inputs) -> RepeatedChange {
+        RepeatedChange(Run::new(inputs))
+    }
+
+    pub fn inputs(&self) -> &Inputs {
+        &self.0
+    }
+
+    /// As [`Execution::start`]. Returns the number of changed rows.
+    pub fn run(&mut self, parameters: Vec<Datum>, host: &dyn Host) -> Result<u64> {
+        self.0.set_parameters(parameters);
+        let mut state = State::new(&self.0);
+        writing_in(&self.0.context, &self.0.settings, || {
+            state.start(false, usize::MAX, host)
+        })?;
+        Ok(state.changed_rows)
     }
 }
 

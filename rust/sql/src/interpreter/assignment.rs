@@ -243,6 +243,7 @@ impl Frame<'_> {
     }
 
     fn convert_by_query(&mut self, value: Datum, from: Type, to: Type) -> Result<Datum> {
+        self.require_earlier_writes()?;
         if self.is_outdated {
             self.renew()?;
         }

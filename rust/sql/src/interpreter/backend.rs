@@ -16,8 +16,8 @@ pub(crate) struct Embedded<'a> {
     pub text: &'a str,
     pub names: &'a Arc<ParameterNames>,
     pub values: Vec<Datum>,
-    /// Whether a procedure that it calls may end the transaction, provided that the routine itself may.
-    pub may_commit: bool,
+    /// False for the computed text of `EXECUTE`, in which no procedure may end the transaction.
+    pub is_written: bool,
 }
 
 /// Which rows of a statement a routine reads.

@@ -123,6 +123,9 @@ impl<'a> Frame<'a> {
             }
             _ => {}
         }
+        if !simple.is_pure {
+            self.require_earlier_writes()?;
+        }
         if self.values.len() < simple.slot_count {
             self.values.resize(simple.slot_count, Datum::Null);
         }
@@ -240,6 +243,7 @@ impl<'a> Frame<'a> {
 
     /// Does something with each statement of a query, and returns the last result. Only a computed text can have several.
     pub fn with_statements<T>(&mut self, query: &Query, action: Use<'_, T>) -> Result<T> {
+        self.require_earlier_writes()?;
         let (script, parameters) = match query {
             Query::Computed(text, parameters) => (self.text(*text)?, parameters),
             Query::Written(id) => {
@@ -261,7 +265,7 @@ impl<'a> Frame<'a> {
                     text: &instance.program.texts[*id].text,
                     names: &variant.names,
                     values,
-                    may_commit: true,
+                    is_written: true,
                 };
                 return self.hand_over(statement, &variant.line, action);
             }
@@ -291,7 +295,7 @@ impl<'a> Frame<'a> {
                     text,
                     names,
                     values: values.clone(),
-                    may_commit: false,
+                    is_written: false,
                 },
                 &line,
                 action,

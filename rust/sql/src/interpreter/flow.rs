@@ -34,6 +34,7 @@ impl Frame<'_> {
         let flow = if block.handlers.is_empty() {
             self.steps(&block.steps)?
         } else {
+            self.require_earlier_writes()?;
             self.guarded(block)?
         };
         Ok(if flow == Flow::Leave(block.label) {
@@ -63,6 +64,12 @@ impl Frame<'_> {
     }
 
     fn act(&mut self, action: &Action) -> Result<Flow> {
+        if !matches!(
+            action,
+            Action::Block(_) | Action::Choose { .. } | Action::Jump { .. } | Action::Return(_)
+        ) {
+            self.require_earlier_writes()?;
+        }
         match action {
             Action::Block(block) => return self.block(block),
             Action::Loop(label, iteration, steps) => {

@@ -1,6 +1,8 @@
 //! One call of a routine: its variables, its start and its end.
 
 use std::borrow::Cow;
+use std::mem::take;
+use std::sync::Arc;
 
 use aurora_datum::{Array, Context, Datum, Declared, Error, Result, SqlState, interrupt};
 
@@ -9,7 +11,7 @@ use super::call_stack::{Place, with_line};
 use super::instance::Instance;
 use crate::bind::ValueType;
 use crate::error::fail;
-use crate::execute::{Evaluator, Host, Returned, RowFile, TriggerData};
+use crate::execute::{Evaluator, Host, Returned, RowFile, Series, TriggerData};
 use crate::program::{Label, TriggerVariable, VariableType};
 
 /// The work of one round of a loop or of one call, in the units of [`interrupt::spend`].
@@ -23,6 +25,8 @@ pub(super) struct Frame<'a> {
     pub backend: &'a mut dyn Backend,
     pub host: &'a dyn Host,
     pub trigger: Option<&'a TriggerData<'a>>,
+    /// See [`Series::is_ahead_of_writes`].
+    is_ahead_of_writes: bool,
     /// The value of each variable. Expressions use the slots after those.
     pub values: Vec<Datum>,
     /// The type that each variable has now.
@@ -67,11 +71,13 @@ pub(crate) fn run(
     }
     let mut values = Vec::with_capacity(instance.types.len() + SPARE_SLOTS);
     values.resize_with(instance.types.len(), || Datum::Null);
+    let series = trigger.and_then(|of| of.series);
     let mut frame = Frame {
         instance,
         backend,
         host,
         trigger,
+        is_ahead_of_writes: series.is_some_and(|of| of.is_ahead_of_writes),
         values,
         types: Cow::Borrowed(&instance.types),
         rows: routine
@@ -85,13 +91,62 @@ pub(crate) fn run(
         handled: Vec::new(),
         result: None,
     };
-    frame
-        .run(arguments)
-        .map_err(|error| with_line(error, &instance.title.line(frame.place)))
+    let images = trigger.map(|of| [of.old.clone(), of.new.clone()]);
+    match series {
+        Some(series) => frame.run_series(series, images),
+        None => frame.run(arguments, images),
+    }
 }
 
 impl Frame<'_> {
-    fn run(&mut self, arguments: Vec<Datum>) -> Result<Returned> {
+    /// Runs a trigger for one row after another, until a call changes the settings or the meaning of a name.
+    fn run_series(
+        &mut self,
+        series: Series<'_>,
+        mut images: Option<[Datum; 2]>,
+    ) -> Result<Returned> {
+        let settings = self.backend.settings().clone();
+        while images.is_some() {
+            let result = match self.run(Vec::new(), images)? {
+                Returned::Value(result) => result,
+                set @ Returned::Set(_) => return Ok(set),
+            };
+            let may_follow = self.is_ahead_of_writes
+                || Arc::ptr_eq(&settings, self.backend.settings())
+                    && self.backend.has_same_names()?;
+            for value in self
+                .values
+                .iter_mut()
+                .filter(|value| !matches!(value, Datum::Null))
+            {
+                *value = Datum::Null;
+            }
+            self.types = Cow::Borrowed(&self.instance.types);
+            self.row_count = 0;
+            images = (series.next)(result, may_follow)?;
+        }
+        Ok(Returned::Value(Datum::Null))
+    }
+
+    /// Must precede whatever may read a table or have an effect outside the frame.
+    #[inline]
+    pub fn require_earlier_writes(&self) -> Result<()> {
+        match self.is_ahead_of_writes {
+            true => fail(
+                Series::NEEDS_WRITES,
+                "the trigger needs the earlier rows of its statement",
+            ),
+            false => Ok(()),
+        }
+    }
+
+    /// `images` has the old and the new row of a trigger.
+    fn run(&mut self, arguments: Vec<Datum>, images: Option<[Datum; 2]>) -> Result<Returned> {
+        self.run_body(arguments, images)
+            .map_err(|error| with_line(error, &self.instance.title.line(self.place)))
+    }
+
+    fn run_body(&mut self, arguments: Vec<Datum>, images: Option<[Datum; 2]>) -> Result<Returned> {
         let instance = self.instance;
         tick()?;
         let parameters = instance.call.routine().parameters.iter().enumerate();
@@ -101,10 +156,10 @@ impl Frame<'_> {
         {
             self.store(variable, value, &instance.types[variable])?;
         }
-        if let Some(trigger) = self.trigger {
+        if let (Some(trigger), Some(mut images)) = (self.trigger, images) {
             for (value, variable) in self.values.iter_mut().zip(&instance.program.variables) {
                 if let (VariableType::Trigger(which), true) = (&variable.ty, variable.is_used) {
-                    *value = trigger_value(trigger, *which);
+                    *value = trigger_value(trigger, &mut images, *which);
                 }
             }
         }
@@ -140,10 +195,14 @@ pub(super) fn tick() -> Result<()> {
     })
 }
 
-fn trigger_value(trigger: &TriggerData<'_>, which: TriggerVariable) -> Datum {
+fn trigger_value(
+    trigger: &TriggerData<'_>,
+    [old, new]: &mut [Datum; 2],
+    which: TriggerVariable,
+) -> Datum {
     match which {
-        TriggerVariable::New => trigger.new.clone(),
-        TriggerVariable::Old => trigger.old.clone(),
+        TriggerVariable::New => take(new),
+        TriggerVariable::Old => take(old),
         TriggerVariable::Name => Datum::text(trigger.name),
         TriggerVariable::When => Datum::text(trigger.when),
         TriggerVariable::Level => Datum::text(trigger.level),

@@ -18,6 +18,8 @@ pub(super) struct Simple {
     pub slot_count: usize,
     pub ty: ValueType,
     pub arithmetic: Option<Arithmetic>,
+    /// Whether it calls neither a routine nor a volatile function.
+    pub is_pure: bool,
     /// The `SELECT` that it was taken from, which has the privileges that it needs.
     pub statement: Arc<Statement>,
 }
@@ -56,6 +58,7 @@ impl Simple {
         read_variables(&mut expr, sources, variable_count);
         Some(Simple {
             arithmetic: Arithmetic::of(&expr, 0).filter(|_| statement.needs.privileges.is_empty()),
+            is_pure: !expr.has_routine() && !expr.is_volatile(),
             expr,
             slot_count: variable_count + statement.slot_names.len(),
             ty,

@@ -192,13 +192,7 @@ impl SqlDatabase {
                 outcome => return outcome,
             };
             // It has waited for another transaction's schema change, and has left no writes.
-            let has_changed = matches!(
-                cluster_cause(&error),
-                Some(ClusterError::Engine(
-                    EngineError::SchemaChanged { .. } | EngineError::TableDropped { .. }
-                ))
-            );
-            if !has_changed
+            if !is_from_schema_change(&error)
                 || savepoint.is_none()
                     && txn
                         .step(Via(request.host), |_, txn| Attempt::Ok(txn.edits()))
@@ -473,6 +467,15 @@ impl SqlDatabase {
             None => outcome,
         }
     }
+}
+
+pub(super) fn is_from_schema_change(error: &Error) -> bool {
+    matches!(
+        cluster_cause(error),
+        Some(ClusterError::Engine(
+            EngineError::SchemaChanged { .. } | EngineError::TableDropped { .. }
+        ))
+    )
 }
 
 pub(super) fn set_constraints(

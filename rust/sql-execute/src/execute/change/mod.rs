@@ -93,7 +93,9 @@ pub(super) fn run<'p>(env: &mut Env<'_, 'p>, change: &'p Change) -> Result<(u64,
                 env.snapshot()?,
                 env.holding_view(|env| RowQueue::of_query(env, &change.source))?,
             );
-            changer.change_rows(env, &mut rows, read_at)?;
+            if !changer.insert_in_batches(env, &mut rows)? {
+                changer.change_rows(env, &mut rows, read_at)?;
+            }
         }
         true => env.holding_view(|env| changer.change_source(env))?,
         false => changer.change_source(env)?,

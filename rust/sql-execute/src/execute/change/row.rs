@@ -25,12 +25,23 @@ impl<'p> Changer<'p> {
         values: &'p [Option<Expr>],
         on_conflict: Option<&'p OnConflict>,
     ) -> Result<()> {
+        self.compute_values(env, values)?;
+        self.insert_from_slots(env, values.iter().position(Option::is_none), on_conflict)
+    }
+
+    /// Puts the values of an insert into the target's slots.
+    #[inline]
+    pub(super) fn compute_values(
+        &self,
+        env: &mut Env<'_, 'p>,
+        values: &'p [Option<Expr>],
+    ) -> Result<()> {
         for (expr, slot) in values.iter().zip(&self.target.slots) {
             env.slots[*slot] = expr
                 .as_ref()
                 .map_or(Ok(Datum::Null), |expr| env.value(expr))?;
         }
-        self.insert_from_slots(env, values.iter().position(Option::is_none), on_conflict)
+        Ok(())
     }
 
     /// Inserts the row in the target's slots. The column at `numbered` gets the next auto-increment value.
@@ -40,6 +51,17 @@ impl<'p> Changer<'p> {
         numbered: Option<usize>,
         on_conflict: Option<&'p OnConflict>,
     ) -> Result<()> {
+        let row = self.number_row(env, numbered)?;
+        self.insert_numbered(env, row, numbered, on_conflict)
+    }
+
+    /// Puts the next auto-increment value into the slot of the column at `numbered`. Returns room for the stored row.
+    #[inline]
+    pub(super) fn number_row(
+        &self,
+        env: &mut Env<'_, 'p>,
+        numbered: Option<usize>,
+    ) -> Result<Vec<Value>> {
         let (table, slots) = (&*self.target.table, &self.target.slots);
         let mut row = vec![Value::Null; slots.len()];
         // As in PostgreSQL, a row that is rejected has still used up its number.
@@ -47,6 +69,17 @@ impl<'p> Changer<'p> {
             assign_auto_increment(env, table, &mut row)?;
             env.slots[slots[at]] = table.columns[at].to_datum(row[at].as_ref())?;
         }
+        Ok(row)
+    }
+
+    /// Inserts the row in the slots after [`Changer::number_row`].
+    pub(super) fn insert_numbered(
+        &mut self,
+        env: &mut Env<'_, 'p>,
+        mut row: Vec<Value>,
+        numbered: Option<usize>,
+        on_conflict: Option<&'p OnConflict>,
+    ) -> Result<()> {
         if !self.prepare_insert(env, &mut row, RowEvent::Insert)? {
             return Ok(());
         }
@@ -78,13 +111,7 @@ impl<'p> Changer<'p> {
                 "moving row to another partition during a BEFORE FOR EACH ROW trigger",
             ));
         }
-        row.clear();
-        for (position, slot) in self.slots.iter().enumerate() {
-            let value = stored_value(self.table, position, &env.slots[*slot]);
-            row.push(value.map_err(|error| self.with_row_in_slots(error, env))?);
-        }
-        generated::complete_row(self.table, (env.slots, self.slots), row)
-            .map_err(|error| self.with_row_in_slots(error, env))?;
+        self.store_row(env, row)?;
         if has_hooks {
             self.check_policies(
                 env,
@@ -96,6 +123,18 @@ impl<'p> Changer<'p> {
             )?;
         }
         Ok(true)
+    }
+
+    /// Computes the generated columns of the row in the slots, and puts its stored form into `row`.
+    #[inline]
+    pub(super) fn store_row(&self, env: &mut Env<'_, 'p>, row: &mut Vec<Value>) -> Result<()> {
+        row.clear();
+        for (position, slot) in self.slots.iter().enumerate() {
+            let value = stored_value(self.table, position, &env.slots[*slot]);
+            row.push(value.map_err(|error| self.with_row_in_slots(error, env))?);
+        }
+        generated::complete_row(self.table, (env.slots, self.slots), row)
+            .map_err(|error| self.with_row_in_slots(error, env))
     }
 
     #[cold]

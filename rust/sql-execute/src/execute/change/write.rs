@@ -3,7 +3,7 @@
 //! SQL checks foreign keys and deferrable unique indexes at the end of a statement, so each write postpones them.
 
 use aurora_datum::{Context, Datum, Error, Result, SqlState};
-use aurora_engine::{ActionStep, Check, EngineError, SHORT_RANGE_ROWS_MAX, Txn};
+use aurora_engine::{ActionStep, Check, EngineError, SHORT_RANGE_ROWS_MAX, Stop, Txn};
 use aurora_page::{KeyBuf, Value};
 use aurora_session::{Engine, LongValues, Waiter};
 
@@ -219,6 +219,37 @@ pub(crate) fn check_row(table: &SqlTable, row: &[Value]) -> Result<()> {
         return Ok(());
     };
     Err(check_violation(table.name(), &check.name))
+}
+
+/// Inserts rows with one request for their locks. If any is refused, they go one by one, which finds the first bad row.
+pub(super) fn insert_all(env: &Env<'_, '_>, table: &SqlTable, rows: Vec<Vec<Value>>) -> Result<()> {
+    let stored = table.table();
+    let mut batch = env.step(|engine, _| Ok(engine.new_rows(stored)))?;
+    let mut values = Vec::new();
+    let is_inserted = rows.len() > 1
+        && rows.iter().all(|row| {
+            values.clear();
+            values.extend(row.iter().map(Value::as_ref));
+            batch.push_values(&values).is_ok()
+        })
+        && env.step(|engine, txn| {
+            if txn.locks_parents_of(stored) {
+                return Ok(false);
+            }
+            txn.defer_until_statement_ends();
+            match engine.insert_many(txn, &mut batch) {
+                Err(Stop::Failed(error)) if batch.refused(&error).is_some() => Ok(false),
+                inserted => inserted.map(|()| true),
+            }
+        })?;
+    if is_inserted {
+        env.run
+            .settings
+            .count(stored, Event::Insert, rows.len() as u64);
+        return Ok(());
+    }
+    rows.into_iter()
+        .try_for_each(|row| Write::Insert(row).apply(env, table).map(drop))
 }
 
 /// Deletes rows that the statement has locked, and clears `keys`.

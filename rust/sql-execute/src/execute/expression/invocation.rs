@@ -56,6 +56,24 @@ pub struct TriggerData<'a> {
     pub new: Datum,
     /// Each has a name, and a value that `unnest` turns into its rows.
     pub transition_tables: &'a [(String, Datum)],
+    pub series: Option<Series<'a>>,
+}
+
+/// Calls of one trigger for consecutive rows, which share an inner session and a frame.
+#[derive(Clone, Copy)]
+pub struct Series<'a> {
+    /// Takes the result of each call, and whether another may follow. Returns the old and the new row for that one.
+    pub next: &'a NextRows<'a>,
+    /// Whether earlier rows are yet to be written. A call must then fail with [`Series::NEEDS_WRITES`] before it reads a
+    /// table or has any effect, so that it can be repeated after those writes.
+    pub is_ahead_of_writes: bool,
+}
+
+type NextRows<'a> = dyn Fn(Datum, bool) -> Result<Option<[Datum; 2]>> + 'a;
+
+impl Series<'_> {
+    /// No client sees this state.
+    pub const NEEDS_WRITES: SqlState = SqlState("XXW00");
 }
 
 /// One run of a routine, within a statement.

@@ -8,12 +8,13 @@ use aurora_session::Engine;
 
 use super::inner::Shared;
 use super::instances::Kept;
+use super::repeated::RepeatedChanges;
 use crate::bind::Namespace;
 use crate::catalog::{EngineCatalog, Language};
 use crate::client::{Assignment, Client, Notice};
 use crate::error::{OrSql, fail};
 use crate::execute::{Evaluator, Host, Returned, RowFile, TriggerData, Via};
-use crate::interpreter::{self, Answer, Backend, CursorUse, Embedded, Instance, Wanted};
+use crate::interpreter::{self, Answer, Backend, CursorUse, Embedded, Instance, Origin, Wanted};
 use crate::plan::{RoutineCall, Statement};
 use crate::session::connection::Session;
 use crate::session::outcome::Outcome;
@@ -43,6 +44,7 @@ struct InSession<'a> {
     is_volatile: bool,
     /// For each savepoint: its index in the block, and an inner session's changes of settings until then.
     savepoints: Vec<(usize, Vec<Assignment>)>,
+    repeated: RepeatedChanges,
 }
 
 impl Session {
@@ -63,6 +65,7 @@ impl Session {
             kept: &kept,
             is_volatile: routine.volatility == Volatility::Volatile,
             savepoints: Vec::new(),
+            repeated: RepeatedChanges::default(),
         };
         interpreter::run(
             &kept.instance,
@@ -184,7 +187,7 @@ impl InSession<'_> {
         &mut self,
         statement: Embedded<'_>,
         reading: Reading,
-        work: impl FnOnce(&mut Session, Request<'_>) -> Result<T>,
+        work: impl FnOnce(&mut Self, Request<'_>) -> Result<T>,
     ) -> Result<T> {
         let parameters = Vec::from_iter(
             statement
@@ -196,19 +199,17 @@ impl InSession<'_> {
         let embedding = Embedding {
             names: statement.names,
             is_volatile: self.is_volatile,
-            may_commit: statement.may_commit
+            may_commit: statement.is_written
                 && self.caller.may_commit
                 && self.savepoints.is_empty(),
             client: self.caller.client,
         };
-        work(
-            self.session,
-            Request {
-                reading,
-                embedding: Some(&embedding),
-                ..Request::new(statement.text, &parameters, self.caller.host)
-            },
-        )
+        let request = Request {
+            reading,
+            embedding: Some(&embedding),
+            ..Request::new(statement.text, &parameters, self.caller.host)
+        };
+        work(self, request)
     }
 
     fn answer(&mut self, mut outcome: Outcome, wanted: Wanted) -> Result<Answer> {
@@ -226,7 +227,6 @@ impl InSession<'_> {
             }
             outcome.advance(self.caller.host)?;
         }
-        self.end_statement()?;
         Ok(Answer {
             rows,
             count: outcome.row_count().unwrap_or(0),
@@ -271,8 +271,19 @@ impl Backend for InSession<'_> {
         } else {
             Reading::AtOnce
         };
-        let outcome = self.with_request(statement, reading, Session::run_command)?;
-        self.answer(outcome, wanted)
+        let is_written = statement.is_written;
+        let answer = self.with_request(statement, reading, |this, request| {
+            if let Some(answer) = this.repeated.run(this.session, request)? {
+                return Ok(answer);
+            }
+            let outcome = this.session.run_command(request)?;
+            let answer = this.answer(outcome, wanted)?;
+            if let (Origin::Plan(statement), true) = (&answer.origin, is_written) {
+                this.repeated.note(this.session, request, statement)?;
+            }
+            Ok(answer)
+        })?;
+        self.end_statement().map(|()| answer)
     }
 
     fn calling(&mut self, compute: &mut dyn FnMut() -> Result<Datum>) -> Result<Datum> {
@@ -378,8 +389,9 @@ impl Backend for InSession<'_> {
             scrolls: usage.scrolls,
             ..CursorOptions::default()
         };
-        self.with_request(query, Reading::InParts, |session, query| {
-            session.declare(name.clone(), query, options, query.text)
+        self.with_request(query, Reading::InParts, |this, query| {
+            this.session
+                .declare(name.clone(), query, options, query.text)
         })?;
         if usage.is_pinned {
             self.session.portals.pin(&name);
@@ -393,7 +405,8 @@ impl Backend for InSession<'_> {
         let outcome =
             self.session
                 .fetch(cursor, direction, wanted == Wanted::Count, self.caller.host)?;
-        self.answer(outcome, wanted)
+        let answer = self.answer(outcome, wanted)?;
+        self.end_statement().map(|()| answer)
     }
 
     fn close(&mut self, cursor: &str) -> Result<()> {

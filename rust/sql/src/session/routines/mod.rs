@@ -13,6 +13,7 @@
 //! | `instances` | the parsed bodies that are kept |
 //! | `inner` | inner sessions, and what they share with the outer one |
 //! | `backend` | runs a routine's statements in a session |
+//! | `repeated` | keeps the changes of a loop or a trigger ready to run again |
 //! | `detached` | the same for a check or an index, without a session |
 //! | `runner` | the calls from the executor |
 //! | `procedures` | `CALL` and `DO` |
@@ -22,6 +23,7 @@ mod detached;
 mod inner;
 mod instances;
 mod procedures;
+mod repeated;
 mod runner;
 
 pub(super) use backend::{check_embedded, not_volatile};

@@ -25,9 +25,9 @@ pub(in crate::execute::change) struct Intent {
 }
 
 impl Env<'_, '_> {
-    fn with_events<T>(
+    pub(super) fn with_firing<T>(
         &mut self,
-        work: impl FnOnce(&mut Self, Firing<'_>, &mut Events) -> Result<T>,
+        work: impl FnOnce(&mut Self, Firing<'_>) -> Result<T>,
     ) -> Result<T> {
         let (run, waiter) = (self.run, self.waiter);
         let firing = Firing {
@@ -41,14 +41,23 @@ impl Env<'_, '_> {
                 waiter.host
             },
         };
-        let mut events = self
-            .caches
-            .trigger_events
-            .take()
-            .unwrap_or_else(|| Box::new(Events::new(firing)));
-        let result = work(self, firing, &mut events);
-        self.caches.trigger_events = Some(events);
-        result.map_err(|error| waiter.explain(error))
+        work(self, firing).map_err(|error| waiter.explain(error))
+    }
+
+    pub(super) fn with_events<T>(
+        &mut self,
+        work: impl FnOnce(&mut Self, Firing<'_>, &mut Events) -> Result<T>,
+    ) -> Result<T> {
+        self.with_firing(|env, firing| {
+            let mut events = env
+                .caches
+                .trigger_events
+                .take()
+                .unwrap_or_else(|| Box::new(Events::new(firing)));
+            let result = work(env, firing, &mut events);
+            env.caches.trigger_events = Some(events);
+            result
+        })
     }
 
     /// Ends a statement that has triggers, or whose foreign key actions have just reached a table that has some.

@@ -136,6 +136,10 @@ fn number(value: &Datum) -> Option<usize> {
     }
 }
 
+fn images_of(entry: &[Datum]) -> Images {
+    [entry[3].clone(), entry[4].clone()]
+}
+
 impl Events {
     pub(super) fn new(firing: Firing<'_>) -> Events {
         Events {
@@ -237,6 +241,19 @@ impl Events {
             .is_some()
     }
 
+    /// The index of the only BEFORE ROW trigger, if it can run in a series. The WHEN condition of any trigger prevents that,
+    /// because within the series it would get the wrong `pg_trigger_depth()`.
+    pub(super) fn before_row_series(&self, operation: usize) -> Option<usize> {
+        let of = &self.operations[operation];
+        let mut before = of.triggers(false, true);
+        let index = before.next()?;
+        let has_condition = |index: &usize| of.set.all[*index].trigger.condition.is_some();
+        (before.next().is_none()
+            && of.set.all[index].runs_in_series()
+            && !of.active.iter().any(has_condition))
+        .then_some(index)
+    }
+
     /// Whether a trigger may read tables as they were when the statement began.
     pub fn reads_view(&self) -> bool {
         self.operations
@@ -330,8 +347,8 @@ impl Events {
     /// Ends the statement: runs the actions of foreign keys, checks the postponed constraints, and fires the queue.
     pub(super) fn finish(&mut self, firing: Firing<'_>) -> Result<()> {
         self.end_all(firing)?;
-        let mut is_checked = false;
-        for position in 0.. {
+        let (mut is_checked, mut position) = (false, 0);
+        loop {
             firing.tick(position)?;
             if !is_checked && position < self.queue.len() {
                 let count = number(&self.queue.row(position)?[2]).unwrap_or_default();
@@ -347,15 +364,46 @@ impl Events {
             let entry = self.queue.row(position)?;
             let of = &mut self.operations[number(&entry[0]).unwrap_or_default()];
             match number(&entry[1]) {
-                Some(index) => of.fire(firing, index, [entry[3].clone(), entry[4].clone()])?,
+                Some(index) if is_checked && of.set.all[index].runs_in_series() => {
+                    position = self.fire_series(firing, index, position)?;
+                }
+                Some(index) => of.fire(firing, index, images_of(entry))?,
                 None if of.ends_at == Some(position) => {
                     of.is_closed = true;
                     of.fire_statement(firing, true)?;
                 }
                 None => {}
             }
+            position += 1;
         }
         Ok(())
+    }
+
+    /// Fires the entry at a position, and those right after it that have the same trigger. Returns the position of the last.
+    fn fire_series(
+        &mut self,
+        firing: Firing<'_>,
+        index: usize,
+        mut position: usize,
+    ) -> Result<usize> {
+        let queue = &mut self.queue;
+        let entry = queue.row(position)?;
+        let (operation, first) = (number(&entry[0]), images_of(entry));
+        let of = &self.operations[operation.unwrap_or_default()];
+        of.set
+            .call_series(firing, (index, of.event), first, &mut |_, may_follow| {
+                if !may_follow || position + 1 == queue.len() {
+                    return Ok(None);
+                }
+                let entry = queue.row(position + 1)?;
+                if (number(&entry[0]), number(&entry[1])) != (operation, Some(index)) {
+                    return Ok(None);
+                }
+                position += 1;
+                firing.tick(position)?;
+                Ok(Some(images_of(entry)))
+            })?;
+        Ok(position)
     }
 
     /// Runs foreign key actions until so many have ended. If none is left, checks the constraints and returns true.

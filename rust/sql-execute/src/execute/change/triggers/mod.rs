@@ -10,8 +10,10 @@
 //! | `checks` | the checks whose functions may read tables |
 //! | `deferred` | the queue of the transaction |
 //! | `changer` | the calls from INSERT, UPDATE, DELETE and MERGE, also on views |
+//! | `batches` | INSERT ... SELECT, whose rows are written together if no trigger can tell |
 //! | `writer` | the writes that have no plan: those of foreign key actions and of the Python API |
 
+mod batches;
 mod changer;
 mod checks;
 mod deferred;

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use aurora_datum::{
     CompositeField, Datum, Definition, Record, Result, SqlState, Type, UserType, Volatility,
 };
+use aurora_engine::Timing;
 
 use super::{Firing, SessionCheck, TriggerSupport};
 use crate::catalog::{
@@ -14,7 +15,7 @@ use crate::catalog::{
 };
 use crate::error::fail;
 use crate::execute::rows::is_identical;
-use crate::execute::{Invocation, TriggerData, evaluate_alone, evaluating};
+use crate::execute::{Invocation, Series, TriggerData, evaluate_alone, evaluating};
 use crate::plan::{Expr, ExprKind, RoutineCall};
 use crate::syntax::ObjectKind;
 use crate::syntax::tables::{TriggerEvent, TriggerMode, TriggerTiming};
@@ -92,6 +93,14 @@ impl Ready {
         self.call
             .as_ref()
             .is_some_and(|call| call.routine().volatility == Volatility::Volatile)
+    }
+
+    /// Whether its calls for consecutive rows differ in nothing but those rows.
+    pub fn runs_in_series(&self) -> bool {
+        self.is_volatile()
+            && self.trigger.constraint_timing() == Timing::Immediate
+            && self.trigger.old_table.is_none()
+            && self.trigger.new_table.is_none()
     }
 
     /// Whether it fires in this session for an event that assigns the `updated` columns.
@@ -246,9 +255,37 @@ impl TriggerSet {
     pub fn call(
         &self,
         firing: Firing<'_>,
+        trigger: (usize, TriggerEvent),
+        images: Images,
+        transition_tables: &[(String, Datum)],
+    ) -> Result<Datum> {
+        self.invoke(firing, trigger, images, transition_tables, None)
+    }
+
+    /// Calls a trigger that [`Ready::runs_in_series`] for the `first` rows, and for all that `next` gives. See [`Series`].
+    pub fn call_series(
+        &self,
+        firing: Firing<'_>,
+        trigger: (usize, TriggerEvent),
+        first: Images,
+        next: &mut dyn FnMut(Datum, bool) -> Result<Option<Images>>,
+    ) -> Result<()> {
+        let next = RefCell::new(next);
+        let series = Series {
+            next: &|result, may_follow| (*next.borrow_mut())(result, may_follow),
+            is_ahead_of_writes: self.all[trigger.0].trigger.timing == TriggerTiming::Before,
+        };
+        self.invoke(firing, trigger, first, &[], Some(series))
+            .map(drop)
+    }
+
+    fn invoke(
+        &self,
+        firing: Firing<'_>,
         (index, event): (usize, TriggerEvent),
         [old, new]: Images,
         transition_tables: &[(String, Datum)],
+        series: Option<Series<'_>>,
     ) -> Result<Datum> {
         let Ready { trigger, call, .. } = &self.all[index];
         let Some(call) = call else {
@@ -268,6 +305,7 @@ impl TriggerSet {
             old,
             new,
             transition_tables,
+            series,
         };
         let Firing {
             txn,
