@@ -3,7 +3,7 @@
 //! MySQL reads the newest rows in a change. So an update or a delete first locks all its rows and computes their values,
 //! and starts again if what it has read is stale by then. It writes only after that.
 
-use aurora_datum::{Datum, Modifier, Result, SqlState, Type, cast};
+use aurora_datum::{Datum, Field, Modifier, Result, SqlState, Type, cast};
 use aurora_engine::LockMode;
 use aurora_page::{KeyBuf, Value};
 
@@ -76,7 +76,12 @@ fn took_effect(env: &Env<'_, '_>, rules: &InTurn, written: Result<bool>) -> Resu
         SqlState::CHECK_VIOLATION,
     ];
     match written {
-        Err(error) if rules.skips_violations && VIOLATIONS.contains(&error.state()) => {
+        // An error with a context comes from within a routine, whose writes so far only the statement's failure undoes.
+        Err(error)
+            if rules.skips_violations
+                && VIOLATIONS.contains(&error.state())
+                && error.field(Field::Context).is_none() =>
+        {
             // The message of the engine may show values of a row that the user cannot read.
             let number = crate::error::mysql_code(&error).0;
             env.run
@@ -196,7 +201,8 @@ fn insert<'p>(
         let (mut row, is_generated) = new_row(env, table, values, has_hooks)?;
         if has_hooks {
             restore(env.slots, &change.target.slots, &datums_of(table, &row)?);
-            if !changer.prepare_insert(env, &mut row, RowEvent::Insert)? {
+            let prepared = changer.prepare_insert(env, &mut row, RowEvent::Insert);
+            if !took_effect(env, rules, prepared)? {
                 continue;
             }
         }
