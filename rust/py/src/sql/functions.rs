@@ -103,7 +103,14 @@ impl HostCode for PythonCode {
         };
         let converted = |Parameter { value, ty }: Parameter| match coercion(ty, result) {
             _ if ty == result || value.is_null() => Ok(value),
-            Some(Coercion::Implicit | Coercion::Assignment) => cast(context, value, ty, result),
+            Some(Coercion::Implicit | Coercion::Assignment) => cast(context, value, ty, result)
+                .map_err(|error| {
+                    let message = format!(
+                        "Python function {name} returned a value that is not a valid {result}: {}",
+                        error.message()
+                    );
+                    Error::new(error.state(), message)
+                }),
             _ => Err(Error::new(
                 SqlState::DATATYPE_MISMATCH,
                 format!(
