@@ -9,6 +9,7 @@ use pyo3::types::{PyDict, PyString};
 use crate::convert::errors::{raise_engine, raise_rows};
 use crate::exceptions::at_row;
 use crate::statement::load::{Stream, located, raise_stream, stream};
+use crate::statement::many_rows::ManyRows;
 use crate::statement::ops::Write;
 use crate::table::arrow_rows::LeftOut;
 use crate::table::handle::PyTable;
@@ -17,7 +18,7 @@ use crate::table::input::{kept_columns, push_row, row_values};
 /// A method of the iterable in `aurora_engine._util.replay`.
 const STOP_RECORDING: &str = "_aurora_stop_recording";
 
-pub type WriteMany = Write<aurora_session::WriteMany>;
+pub type WriteMany = Write<ManyRows>;
 
 impl WriteMany {
     /// Inserts rows whose keys must not exist.
@@ -37,12 +38,13 @@ impl WriteMany {
     ) -> PyResult<WriteMany> {
         let (py, this) = (objects.py(), table.get());
         let engine = this.db.cluster(py)?.engine();
-        let mut rows = aurora_session::WriteMany::new(&engine, this.table.clone(), upsert)
+        let statement = aurora_session::WriteMany::new(&engine, this.table.clone(), upsert)
             .by_index(if upsert {
                 this.primary_index(py)?
             } else {
                 None
             });
+        let mut rows = ManyRows::new(py, &engine, this, statement)?;
         match stream(this, objects)? {
             Some(batches) => take_stream(py, &engine, &mut rows, this, batches)?,
             None => take_objects(&engine, &mut rows, this, objects)?,
@@ -53,7 +55,7 @@ impl WriteMany {
 
 fn take_objects(
     engine: &Engine,
-    write: &mut aurora_session::WriteMany,
+    write: &mut ManyRows,
     table: &PyTable,
     objects: &Bound<'_, PyAny>,
 ) -> PyResult<()> {
@@ -70,12 +72,12 @@ fn take_objects(
     for (index, object) in iterator.enumerate() {
         let at = |error| located(py, table, error, index as u64);
         let object = object?;
-        let kept = match write.is_upsert() {
+        let kept = match write.statement.is_upsert() {
             true => kept_columns(table, &object).map_err(at)?,
             false => Vec::new(),
         };
         let pushed = match kept.is_empty() && write.takes_encoded() {
-            true => push_row(table, &object, write.encoded()),
+            true => push_row(table, &object, write.statement.encoded()),
             false => row_values(table, &object).map(|row| write.push_keeping(row, kept)),
         };
         pushed
@@ -94,7 +96,7 @@ fn take_objects(
 fn take_stream(
     py: Python<'_>,
     engine: &Engine,
-    write: &mut aurora_session::WriteMany,
+    write: &mut ManyRows,
     table: &PyTable,
     batches: Stream,
 ) -> PyResult<()> {
@@ -108,7 +110,7 @@ fn take_stream(
         let at =
             |index: usize| move |error| at_row(py, raise_engine(py, &error), first + index as u64);
         let is_kept = |index: &usize| {
-            write.is_upsert()
+            write.statement.is_upsert()
                 && batch
                     .column_by_name(&table.columns()[*index].name)
                     .is_none()
@@ -118,10 +120,12 @@ fn take_stream(
         let kept: Vec<u16> = added.filter(is_kept).map(|index| index as u16).collect();
         let mut taken = 0;
         if left_out.is_nothing() && kept.is_empty() && write.takes_encoded() {
-            write.encoded().has_infinity |= batch.columns().iter().any(|of| has_infinity(&**of));
+            write.statement.encoded().has_infinity |=
+                batch.columns().iter().any(|of| has_infinity(&**of));
             for row in rows.iter() {
                 let row = row.map_err(unfit)?;
                 write
+                    .statement
                     .encoded()
                     .push_encoded(row.key, row.row)
                     .map_err(at(taken))?;
@@ -146,11 +150,7 @@ fn take_stream(
 }
 
 #[inline]
-fn spill_if_full(
-    py: Python<'_>,
-    engine: &Engine,
-    write: &mut aurora_session::WriteMany,
-) -> PyResult<()> {
+fn spill_if_full(py: Python<'_>, engine: &Engine, write: &mut ManyRows) -> PyResult<()> {
     // Only a full disk ends an endless iterator now, so Ctrl-C must work.
     if write.writes_in_steps() {
         py.check_signals()?;

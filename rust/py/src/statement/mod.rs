@@ -5,6 +5,7 @@ pub(crate) mod control;
 pub(crate) mod load;
 pub(crate) mod lookup;
 pub(crate) mod many;
+mod many_rows;
 pub(crate) mod ops;
 pub(crate) mod range;
 pub(crate) mod triggered;
