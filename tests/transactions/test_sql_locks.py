@@ -250,3 +250,71 @@ def test_dropping_an_index_of_a_parent_does_not_lock_its_children(sessions):
     sessions.monitor.execute("CREATE INDEX unneeded ON parent (v)")
     sessions.step(0, "BEGIN; LOCK child IN ROW EXCLUSIVE MODE")
     assert sessions.step(1, "DROP INDEX unneeded") == {1: "DROP INDEX"}
+
+
+@pytest.mark.parametrize(
+    "change",
+    [
+        "TRUNCATE part",
+        "ALTER TABLE part ADD COLUMN w float DEFAULT random()",
+        "ALTER TABLE part ALTER id TYPE text",
+        "INSERT INTO part VALUES (2, 10); ALTER TABLE part ALTER id TYPE bigint USING id + 1",
+    ],
+)
+def test_a_new_copy_of_a_child_does_not_lock_its_parent(sessions, change):
+    sessions.step(1, "BEGIN; UPDATE parent SET v = 1; INSERT INTO child VALUES (2, 1)")
+    assert sessions.step(0, f"BEGIN; {change}; INSERT INTO part VALUES (7, 20)") == {0: "INSERT 0 1"}
+    assert sessions.step(2, "INSERT INTO parent VALUES (4, 40, 0)") == {2: "INSERT 0 1"}
+    assert sessions.step(1, "DELETE FROM parent WHERE id IN (2, 4); COMMIT") == {1: WAITS}
+    assert sessions.step(0, "COMMIT") == {0: "COMMIT", 1: "COMMIT"}
+    assert sessions.monitor.execute("SELECT id FROM part WHERE code = 20").fetchall() == []
+    assert sessions.step(0, "INSERT INTO part VALUES (8, 20)") == {0: "23503"}
+
+
+def test_a_rewrite_of_a_foreign_key_column_checks_the_locked_parent(sessions):
+    sessions.step(1, "BEGIN; UPDATE parent SET v = 1")
+    assert sessions.step(0, "ALTER TABLE part ALTER code TYPE int USING code + 1") == {0: WAITS}
+    assert sessions.step(1, "COMMIT") == {0: "23503", 1: "COMMIT"}
+
+
+@pytest.fixture(
+    params=[
+        "ALTER TABLE big ADD FOREIGN KEY (v) REFERENCES parent",
+        "ALTER TABLE big ADD FOREIGN KEY (v) REFERENCES parent NOT VALID",
+        "ALTER TABLE big DROP v, ADD v int REFERENCES parent",
+        "DROP TABLE big; CREATE TABLE big (id int, v int REFERENCES parent)",
+    ]
+)
+def new_key(request, sessions) -> Iterator[str]:
+    yield request.param
+    sessions.end_all()
+    sessions.monitor.execute("DROP TABLE big")
+
+
+def test_a_new_foreign_key_blocks_the_parent_but_not_its_other_children(sessions, new_key):
+    sessions.step(1, "BEGIN; INSERT INTO child VALUES (2, 1)")
+    assert sessions.step(0, f"BEGIN; {new_key}; INSERT INTO big VALUES (1, 2)") == {0: "INSERT 0 1"}
+    assert sessions.step(2, "INSERT INTO part SELECT g, 10 FROM generate_series(2, 2001) g") == {2: "INSERT 0 2000"}
+    assert sessions.step(2, "BEGIN; DELETE FROM parent WHERE id = 2") == {2: WAITS}
+    assert sessions.step(0, "COMMIT") == {0: "COMMIT", 2: "23503"}
+    assert sessions.step(1, "INSERT INTO child VALUES (3, 1); COMMIT") == {1: "COMMIT"}
+
+
+@pytest.mark.parametrize(
+    ("change", "outcome"), [("DELETE FROM parent WHERE id = 1", "23503"), ("ALTER TABLE parent DROP v", "ALTER TABLE")]
+)
+def test_the_author_of_a_new_foreign_key_waits_to_change_the_parent(sessions, change, outcome):
+    sessions.step(0, "BEGIN; ALTER TABLE big ADD FOREIGN KEY (v) REFERENCES parent")
+    sessions.step(0, "SAVEPOINT s; ALTER TABLE parent ADD w int; ROLLBACK TO s")
+    assert sessions.step(1, "BEGIN; INSERT INTO child VALUES (2, 1)") == {1: "INSERT 0 1"}
+    assert sessions.step(0, change) == {0: WAITS}
+    assert sessions.step(1, "COMMIT") == {0: outcome, 1: "COMMIT"}
+
+
+@pytest.mark.parametrize("begin", ["", "BEGIN;"])
+@pytest.mark.parametrize("removal", ["TRUNCATE part", "DELETE FROM part"])
+def test_a_change_that_waited_for_its_table_reads_the_others_afterwards(sessions, begin, removal):
+    sessions.step(0, f"BEGIN; {removal}; LOCK parent IN SHARE MODE")
+    update = "UPDATE parent SET v = (SELECT count(*) FROM part) WHERE id = 1 RETURNING v"
+    assert sessions.step(1, f"{begin}{update}") == {1: WAITS}
+    assert sessions.step(0, "COMMIT") == {0: "COMMIT", 1: [[b"0"]]}
