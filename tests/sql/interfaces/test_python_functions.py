@@ -91,6 +91,13 @@ def test_an_exception_fails_the_statement_and_is_its_cause(db):
         run(db, "SELECT interrupt()")
 
 
+@pytest.mark.parametrize("result", ["text", b"", 1 << 70, [1], [], {}, object()], ids=lambda of: type(of).__name__)
+def test_the_error_for_a_wrong_result_names_the_function(db, result):
+    db.create_function("wrong", lambda: result, returns=int)
+    with pytest.raises(au.AuroraError, match="Python function wrong"):
+        run(db, "SELECT wrong()")
+
+
 def test_a_function_can_run_statements(db):
     db.create_function("f", lambda n: n and n + db.sql("SELECT f($1)", [n - 1]).to_list()[0][0], returns=int)
     assert run(db, "SELECT f(4)") == [(10,)]

@@ -123,6 +123,43 @@ def test_mysqls_port(db):
     assert fired(db) == ["DELETE b!", "INSERT c!", "INSERT", "UPDATE c! c!!", "DELETE c!!", "TRUNCATE"]
 
 
+@pytest.mark.parametrize("volatility", ["STABLE", "VOLATILE"])
+def test_ignore_skips_a_row_that_the_function_of_a_check_refuses(db, volatility):
+    run(
+        db,
+        f"CREATE FUNCTION known(n int) RETURNS bool {volatility} RETURN n IN (SELECT id FROM parent)",
+        "CREATE TABLE checked (id int PRIMARY KEY, n int CHECK (known(n)))",
+    )
+    with (
+        db.serve("127.0.0.1", 0, mysql_port=0, trust=True) as server,
+        pymysql.connect(
+            host="127.0.0.1", port=server.mysql_port, user="admin", database="aurora", autocommit=True
+        ) as client,
+    ):
+        assert client.query("INSERT IGNORE INTO checked VALUES (1, 1), (2, 9), (3, 1)") == 2
+        assert [code for _, code, _ in client.show_warnings()] == [3819]
+        assert client.query("UPDATE IGNORE checked SET n = 9") == 0
+        with pytest.raises(pymysql.Error, match="3819"):
+            client.query("INSERT INTO checked VALUES (2, 9)")
+    assert run(db, "SELECT * FROM checked ORDER BY id") == [(1, 1), (3, 1)]
+
+
+@pytest.mark.parametrize("rows", [[(2, "new"), (1, "b")], pa.table({"id": [2, 1], "name": ["new", "b"]})])
+def test_upsert_many_cascades_into_a_table_with_triggers(db, rows):
+    run(
+        db,
+        "CREATE TABLE names (id int PRIMARY KEY, name text UNIQUE)",
+        "CREATE TABLE uses (name text REFERENCES names (name) ON UPDATE CASCADE)",
+        "CREATE TRIGGER each_row AFTER UPDATE ON uses FOR EACH ROW EXECUTE FUNCTION note()",
+        "INSERT INTO names VALUES (1, 'a')",
+        "INSERT INTO uses VALUES ('a')",
+    )
+    with db.transaction() as txn:
+        assert txn.upsert_many("names", rows) == 2
+    assert fired(db) == ["UPDATE a b"]
+    assert run(db, "SELECT * FROM names ORDER BY id") == [(1, "b"), (2, "new")]
+
+
 def test_a_deferred_trigger_can_fail_the_commit_of_the_python_api(db):
     run(
         db,
