@@ -136,14 +136,14 @@ def test_a_cascade_that_gives_up_a_wait_changes_nothing(cluster_dir: Path) -> No
 
 
 def test_a_cascade_that_has_waited_finds_a_row_under_its_new_key(cluster_dir: Path) -> None:
-    with cold(cluster_dir, SHOP) as db, db.sql_session() as holder, ThreadPoolExecutor(1) as pool:
-        holder.sql("BEGIN")
+    # Unlike a SQL session, this holder does not lock the row's parent, so the cascade gets as far as the row.
+    with cold(cluster_dir, SHOP) as db, ThreadPoolExecutor(1) as pool, db.transaction() as holder:
         holder.sql(f"UPDATE parts SET id = -1 WHERE id = {8 * ORDERS - 4}")
         deleting = pool.submit(delete_user, db, "postgresql")
         # The cascade locks this row just before that of the holder.
         free = f"SELECT id FROM parts WHERE id = {4 * ORDERS - 4} FOR UPDATE SKIP LOCKED"
         assert eventually(lambda: not db.sql(free).to_list())
-        holder.sql("COMMIT")
+        holder.commit()
         deleting.result(PATIENCE_S)
         assert db.sql(SHOP_ROWS).to_list() == [(3 * ORDERS, 6 * ORDERS, 3 * ORDERS)]
 

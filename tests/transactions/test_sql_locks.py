@@ -318,3 +318,10 @@ def test_a_change_that_waited_for_its_table_reads_the_others_afterwards(sessions
     update = "UPDATE parent SET v = (SELECT count(*) FROM part) WHERE id = 1 RETURNING v"
     assert sessions.step(1, f"{begin}{update}") == {1: WAITS}
     assert sessions.step(0, "COMMIT") == {0: "COMMIT", 1: [[b"0"]]}
+
+
+def test_a_cascade_waits_for_a_child_whose_key_is_changing(sessions):
+    sessions.step(0, "BEGIN; UPDATE part SET id = -1")
+    assert sessions.step(1, "BEGIN; DELETE FROM parent WHERE id = 2; COMMIT") == {1: WAITS}
+    assert sessions.step(0, "COMMIT") == {0: "COMMIT", 1: "COMMIT"}
+    assert sessions.monitor.execute("TABLE part").fetchall() == []
