@@ -93,7 +93,6 @@ TOO_LARGE = {
     "jsonb_agg": f"SELECT jsonb_agg(v) IS NULL FROM ({WIDE}) w",
     "jsonb": "WITH RECURSIVE r (j) AS (SELECT '[1]'::jsonb UNION ALL SELECT j || j FROM r) SELECT count(j) FROM r",
     "doubling": "WITH RECURSIVE r (s) AS (SELECT 'x' UNION ALL SELECT s || s FROM r) SELECT max(length(s)) FROM r",
-    "window": f"SELECT max(v) FROM (SELECT lag(v) OVER () AS v FROM ({WIDE}) w) l",
     "wide row": f"SELECT {', '.join(['v'] * 100)} FROM (SELECT repeat('x', 5000000) AS v OFFSET 0) w",
     "text of a row": f"SELECT length(ROW({', '.join(['v'] * 100)})::text) FROM repeat('x', 5000000) v",
     "scrolling cursor": f"DECLARE c SCROLL CURSOR WITH HOLD FOR {WIDE}",
@@ -124,6 +123,12 @@ def test_mysql_gets_its_own_error(server: Watched, statement: str) -> None:
             cursor.execute(statement)
         assert raised.value.args[0] == MYSQL_OUT_OF_MEMORY
         assert cursor.execute("SELECT 1") == 1
+
+
+def test_a_window_spills(server: Watched) -> None:
+    query = f"SELECT count(v) FROM (SELECT lag(v) OVER () AS v FROM ({WIDE}) w) l"
+    with server.within_budget(), server.guest() as connection:
+        assert connection.execute(query).fetchone() == (14_999,)
 
 
 def test_many_sorts_spill(tmp_path: Path) -> None:

@@ -304,7 +304,6 @@ def test_statement_timeout_stops_a_query(db, query):
     [
         "SELECT n FROM {rows} n",
         "SELECT array_agg(n) FROM {rows} n",
-        "SELECT rank() OVER (ORDER BY n) FROM {rows} n",
     ],
 )
 def test_a_statement_fails_beyond_the_memory_limit(db, query):
