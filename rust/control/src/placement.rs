@@ -169,12 +169,12 @@ impl Placement {
             zones: zones.collect(),
         };
         for pg in pgs {
-            final_members(pg).for_each(|node| placement.count(node));
+            final_members(pg).for_each(|node| placement.add_copy(node));
         }
         Ok(placement)
     }
 
-    fn count(&mut self, node: NodeId) {
+    fn add_copy(&mut self, node: NodeId) {
         let loads = self.zones.iter_mut().map(|zone| &mut zone.loads);
         if let Some(load) = loads.filter_map(|loads| loads.get_mut(&node)).next() {
             *load += 1;
@@ -190,7 +190,7 @@ impl Placement {
                 members.insert(node.ok_or_else(|| zone.too_few(pg, zone.copies, got))?);
             }
         }
-        members.iter().for_each(|node| self.count(node));
+        members.iter().for_each(|node| self.add_copy(node));
         Ok(Membership::new(1, members))
     }
 
@@ -254,7 +254,7 @@ pub fn rebalance(
     draining: NodeSet,
     pgs: &[Membership],
 ) -> Result<Vec<Move>, PlacementError> {
-    moves(Placement::of(nodes, draining, pgs)?, draining, pgs)
+    plan_moves(Placement::of(nodes, draining, pgs)?, draining, pgs)
 }
 
 /// Like [`rebalance`], with a manifest's nodes, groups and log-only setting.
@@ -265,14 +265,14 @@ pub fn rebalance_volume(
     manifest: &Manifest,
     draining: NodeSet,
 ) -> Result<Vec<Move>, PlacementError> {
-    moves(
+    plan_moves(
         Placement::of_volume(manifest, draining)?,
         draining,
         &manifest.pgs,
     )
 }
 
-fn moves(
+fn plan_moves(
     mut placement: Placement,
     draining: NodeSet,
     pgs: &[Membership],
@@ -299,7 +299,7 @@ struct Rebalance {
     /// Each node's movable groups.
     groups: BTreeMap<NodeId, BTreeSet<PgId>>,
     /// Maps (group, planned target) to the copy's original node, so that successive moves collapse into one.
-    from: BTreeMap<(PgId, NodeId), NodeId>,
+    original_nodes: BTreeMap<(PgId, NodeId), NodeId>,
 }
 
 impl Rebalance {
@@ -307,7 +307,7 @@ impl Rebalance {
         let mut plan = Rebalance {
             members: BTreeMap::new(),
             groups: BTreeMap::new(),
-            from: BTreeMap::new(),
+            original_nodes: BTreeMap::new(),
         };
         for (number, members) in pgs.iter().enumerate().filter(|(_, pg)| may_move(pg)) {
             let pg = PgId(number as u32);
@@ -324,7 +324,7 @@ impl Rebalance {
         for pg in self.groups.get(&node).cloned().unwrap_or_default() {
             let members = self.members[&pg];
             match zone.least_loaded(pg, members) {
-                Some(to) => self.shift(pg, node, to, zone),
+                Some(to) => self.plan_move(pg, node, to, zone),
                 // This is an extra copy, placed here because its own zone had too few nodes. Leave it until it can move
                 // back there.
                 None if members.intersection(zone.nodes).len() > zone.copies => {}
@@ -342,7 +342,7 @@ impl Rebalance {
             && high > low + 1
             && let Some(pg) = self.pick_group_to_move(full, spare)
         {
-            self.shift(pg, full, spare, zone);
+            self.plan_move(pg, full, spare, zone);
         }
     }
 
@@ -353,13 +353,13 @@ impl Rebalance {
         let free = groups.filter(|pg| !self.members[pg].contains(to));
         free.max_by_key(|pg| {
             (
-                self.from.contains_key(&(*pg, from)),
+                self.original_nodes.contains_key(&(*pg, from)),
                 tie_break_hash(*pg, to),
             )
         })
     }
 
-    fn shift(&mut self, pg: PgId, from: NodeId, to: NodeId, zone: &mut Zone) {
+    fn plan_move(&mut self, pg: PgId, from: NodeId, to: NodeId, zone: &mut Zone) {
         if let Some(members) = self.members.get_mut(&pg) {
             *members = members.without(from).with(to);
         }
@@ -367,8 +367,8 @@ impl Rebalance {
             groups.remove(&pg);
         }
         self.groups.entry(to).or_default().insert(pg);
-        let origin = self.from.remove(&(pg, from)).unwrap_or(from);
-        self.from.insert((pg, to), origin);
+        let origin = self.original_nodes.remove(&(pg, from)).unwrap_or(from);
+        self.original_nodes.insert((pg, to), origin);
         if let Some(load) = zone.loads.get_mut(&from) {
             *load -= 1;
         }
@@ -376,7 +376,7 @@ impl Rebalance {
     }
 
     fn moves(self) -> Vec<Move> {
-        let moves = self.from.into_iter();
+        let moves = self.original_nodes.into_iter();
         let mut moves: Vec<Move> = moves
             .filter(|((_, to), from)| to != from)
             .map(|((pg, to), from)| Move { pg, from, to })

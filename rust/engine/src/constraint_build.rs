@@ -201,7 +201,7 @@ impl<V: Volume> Engine<V> {
     ) -> Attempt<PreparedConstraint> {
         match new {
             NewConstraint::Check(spec) => {
-                let check = Check::resolve(table, &Check::def_of(table, spec)?)?;
+                let check = Check::resolve(table, &Check::def_from_spec(table, spec)?)?;
                 let mut probe = (**table).clone();
                 probe.checks = vec![check];
                 Ok(PreparedConstraint::Check(Box::new(probe)))

@@ -1,8 +1,8 @@
 //! Reuses the memory of dropped pages during batch writes.
 //!
-//! A batch of scattered rows evicts thousands of pages at once, and then fetches and copies as many other pages. The
-//! allocator would return the evicted pages' memory to the system in between, and faulting it in again costs more than
-//! copying the pages.
+//! A batch write whose rows are spread over many leaves evicts thousands of pages at once, and then fetches and copies
+//! a similar number. Without reuse, the allocator would return the evicted pages' memory to the system in between, and
+//! faulting it in again costs more than copying the pages.
 
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicUsize, Ordering};

@@ -10,12 +10,12 @@ use crate::wire;
 pub struct OverflowRef {
     /// First page of the chain.
     pub first: PageId,
-    /// Bytes of the whole value.
+    /// The length of the whole value, in bytes.
     pub len: u64,
 }
 
 impl OverflowRef {
-    /// Bytes of a reference in a row or a page.
+    /// The size of an encoded reference in a row or a page, in bytes.
     pub const BYTES: usize = 16;
 
     /// Encodes the reference: first page, then length.

@@ -20,14 +20,14 @@ from aurora_engine.verifier.commits import microseconds
 _RESTORED: Final = re.compile(r"clusters/([0-9a-f]{32})/")
 
 
-class _History:
+class _ClusterStore:
     """A view of the object store that contains only one cluster's backup."""
 
     def __init__(self, store: Store, names: dict[str, int], restored: str | None) -> None:
         self.url, self._store = store.url, store
         self._prefix = "" if restored is None else f"clusters/{restored}/"
         self._names = {
-            name.removeprefix(self._prefix): size for name, size in names.items() if _owner(name) == restored
+            name.removeprefix(self._prefix): size for name, size in names.items() if _cluster_of(name) == restored
         }
 
     def names(self) -> dict[str, int]:
@@ -60,11 +60,11 @@ class _Candidate:
 def choose_history(store: Store, key: Key, cluster: str | None, at: Any) -> tuple[Store, list[str]]:
     """Returns the objects of the history to verify, and notes for the report."""
     names = store.names()
-    restored = sorted({owner for name in names if (owner := _owner(name)) and "/manifests/" in name})
+    restored = sorted({owner for name in names if (owner := _cluster_of(name)) and "/manifests/" in name})
     if cluster in restored or (cluster is None and not restored):
-        return _History(store, names, cluster), []
+        return _ClusterStore(store, names, cluster), []
     owners = [None, *restored] if FORMAT in names or not restored else [*restored]
-    candidates = [_candidate(_History(store, names, owner), key, is_first=owner is None) for owner in owners]
+    candidates = [_candidate(_ClusterStore(store, names, owner), key, is_first=owner is None) for owner in owners]
     candidates.sort(key=lambda it: (bool(it.manifest.bases), max(it.manifest.latest_us, it.begun_us)), reverse=True)
     if cluster is not None:
         named = [it.store for it in candidates if it.cluster == cluster]
@@ -85,7 +85,7 @@ def _candidate(store: Store, key: Key, *, is_first: bool) -> _Candidate:
     return _Candidate(store, backup.format.get("cluster", ""), backup.manifest, begun_us)
 
 
-def _owner(name: str) -> str | None:
+def _cluster_of(name: str) -> str | None:
     """Returns the id of the restored cluster that owns an object, or ``None`` if the first cluster owns it."""
     found = _RESTORED.match(name)
     return None if found is None else found[1]

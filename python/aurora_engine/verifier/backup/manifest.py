@@ -109,12 +109,12 @@ def _read(found: dict[int, dict[str, Any]], number: int) -> BackupManifest:
         number,
         volume["page_bytes"],
         volume["segment_pages"],
-        _each(newest["eras"], _era),
-        _each(newest["snapshots"], lambda raw: Snapshot(raw["name"], History.from_json(raw["history"]), raw["lsn"])),
+        _map(newest["eras"], _era),
+        _map(newest["snapshots"], lambda raw: Snapshot(raw["name"], History.from_json(raw["history"]), raw["lsn"])),
         {raw["name"]: _tables(raw["tables"]) for raw in newest["snapshots"]},
         max([0, *(raw["lsn"] for raw in bases.values()), *(raw["to"] for raw in log.values())]),
-        _each(list(bases.values()), _base),
-        _each(list(log.values()), _log_range),
+        _map(list(bases.values()), _base),
+        _map(list(log.values()), _log_range),
         {name: Size(raw["bytes"], raw["raw"], raw["sha256"]) for name, raw in objects.items()},
         read_doubtful_times(volume.get("config", {})),
         newest["restorable"]["from_lsn"],
@@ -122,7 +122,7 @@ def _read(found: dict[int, dict[str, Any]], number: int) -> BackupManifest:
     )
 
 
-def _each(raw: list[Any], read: Callable[[Any], T]) -> list[T]:
+def _map(raw: list[Any], read: Callable[[Any], T]) -> list[T]:
     return [read(item) for item in raw]
 
 
@@ -137,7 +137,7 @@ def _base(raw: dict[str, Any]) -> Base:
         raw["lsn"],
         raw["floor"],
         None if commit is None else Commit(*commit),
-        _each(raw["histories"], History.from_json),
+        _map(raw["histories"], History.from_json),
         list(raw["objects"]),
         _blobs(raw["blobs"]),
         _tables(raw["tables"]),

@@ -61,8 +61,8 @@ class Backup:
 
     def __init__(self, store: Store, key: Key, checks: Checks, progress: ProgressCallback) -> None:
         self._store, self._checks, self._progress = store, checks, progress
-        self._names = store.names()
-        self._unpacked: Path | None = None
+        self._object_sizes = store.names()
+        self._temp_dir: Path | None = None
         self.notes: list[str] = []
         self._layers: dict[str, Layer] = {}
         self._blobs: dict[int, Blob] = {}
@@ -76,15 +76,15 @@ class Backup:
 
     def close(self) -> None:
         """Removes the temporary files."""
-        if self._unpacked is not None:
-            shutil.rmtree(self._unpacked, ignore_errors=True)
+        if self._temp_dir is not None:
+            shutil.rmtree(self._temp_dir, ignore_errors=True)
 
     # ------------------------------------------------------------------------------------------------------ objects
 
     def _read_format(self, key: Key) -> bytes | None:
-        if FORMAT not in self._names and any(name.startswith(_MANIFESTS) for name in self._names):
+        if FORMAT not in self._object_sizes and any(name.startswith(_MANIFESTS) for name in self._object_sizes):
             raise damaged("object", "none", None, FORMAT)
-        if FORMAT not in self._names:
+        if FORMAT not in self._object_sizes:
             expected = f"a backup: an object {FORMAT!r}"
             raise NotACluster(
                 f"{self._store.url} is not a backup: it has no object {FORMAT!r}",
@@ -137,7 +137,7 @@ class Backup:
 
     def _read_manifests(self) -> BackupManifest:
         """Checks all manifests and returns the newest. A delta is merged with the full manifest that it builds on."""
-        numbers = sorted(_numbers(self._names))
+        numbers = sorted(_manifest_numbers(self._object_sizes))
         if not numbers:
             expected = "backup manifest"
             raise damaged(expected, "none", None, _MANIFESTS.rstrip("/"))
@@ -149,7 +149,7 @@ class Backup:
                 read[number] = self.one_manifest(number)
             except Damaged as error:
                 problems = [Problem.of(error)]
-            self._checks.add(name, "manifest", self._names.get(name, 0), problems)
+            self._checks.add(name, "manifest", self._object_sizes.get(name, 0), problems)
         newest = numbers[-1]
         with within(f"{_MANIFESTS}{newest:020}"):
             return read_manifest(read, newest)
@@ -181,12 +181,12 @@ class Backup:
         for done, name in enumerate(names):
             self._progress(done, len(names), name)
             problems = self.open_object(name)
-            self._checks.add(name, _kind(name), self._names.get(name, 0), problems)
+            self._checks.add(name, _kind(name), self._object_sizes.get(name, 0), problems)
         self._progress(len(names), len(names), "objects")
         for name in sorted({name for base in self.manifest.bases for name in base.objects} - set(names)):
             self._checks.problems.append(Problem(name, None, "length and SHA-256 in the manifest", "none"))
-        known = {*names, FORMAT, *(name for name in self._names if name.startswith(_MANIFESTS))}
-        unlisted = sorted(self._names.keys() - known)
+        known = {*names, FORMAT, *(name for name in self._object_sizes if name.startswith(_MANIFESTS))}
+        unlisted = sorted(self._object_sizes.keys() - known)
         if unlisted:
             self.notes.append(f"ignored objects that no manifest lists: {len(unlisted)}, such as {unlisted[0]}")
 
@@ -220,11 +220,11 @@ class Backup:
     def _spill_if_large(self, raw: bytes) -> Content:
         if len(raw) <= _IN_MEMORY_BYTES:
             return Bytes(raw)
-        if self._unpacked is None:
-            self._unpacked = Path(tempfile.mkdtemp(prefix="aurora-verify-"))
+        if self._temp_dir is None:
+            self._temp_dir = Path(tempfile.mkdtemp(prefix="aurora-verify-"))
             # Remove the files even if the caller never closes the report.
-            weakref.finalize(self, shutil.rmtree, self._unpacked, ignore_errors=True)
-        path = self._unpacked / str(len(self._layers) + len(self._blobs))
+            weakref.finalize(self, shutil.rmtree, self._temp_dir, ignore_errors=True)
+        path = self._temp_dir / str(len(self._layers) + len(self._blobs))
         path.write_bytes(raw)
         return File(path)
 
@@ -248,7 +248,7 @@ class Backup:
                 missing = [blob for blob in entry.blobs if blob not in self._blobs]
                 check(not missing, f"blob {missing[0]:032x}" if missing else "", "none")
 
-    # ------------------------------------------------------------------------------------------------------ moments
+    # ----------------------------------------------------------------------------------------------- restore points
 
     def resolve(self, at: Any) -> Moment:
         """Resolves ``at`` to a restorable commit."""
@@ -268,8 +268,8 @@ class Backup:
     def _check_covered(self, history: History, above: int, upto: int, what: str) -> None:
         """Raises unless the log ranges and bases cover all LSNs of ``history`` in ``(above, upto]``."""
         known = [(entry.first, entry.last) for entry in self.manifest.log]
-        # A base covers the LSNs from its newest commit at or below its GC horizon. Older commits may have been garbage
-        # collected.
+        # A base's coverage starts at the last commit at or below its GC horizon, because older commits may have been
+        # garbage collected.
         known += [
             (base.floor_commit.lsn - 1 if base.floor_commit else base.floor, _covered_lsn(base, history, upto))
             for base in self.manifest.bases
@@ -329,8 +329,8 @@ def _kind(name: str) -> str:
 def _covered_lsn(base: Base, history: History, upto: int) -> int:
     """Returns the LSN up to which a base backup covers the timeline ``history``.
 
-    Normally that is the base's own LSN. It is ``upto``, if that is higher and the base also stores an abandoned
-    timeline that includes ``history`` up to there.
+    Normally that is the base's own LSN. But if the base also stores an abandoned timeline that includes ``history``
+    through ``upto``, the result is the higher of the base's LSN and ``upto``.
     """
     wanted = history.clip(history.floor(upto))
     has_abandoned = any(not timeline.is_open and timeline.includes(wanted) for timeline in base.histories)
@@ -346,7 +346,7 @@ def _covers(ranges: list[LogRange], history: History, above: int) -> bool:
     return following is None
 
 
-def _numbers(names: dict[str, int]) -> Iterator[int]:
+def _manifest_numbers(names: dict[str, int]) -> Iterator[int]:
     for name in names:
         number = name.removeprefix(_MANIFESTS)
         if name.startswith(_MANIFESTS) and len(number) == 20 and number.isdigit():

@@ -59,13 +59,13 @@ class Blob:
         with within(self.name, self._block_ranges[index][0], packed="the sealed page"):
             # Cache the last column run, because its leaves are read consecutively.
             if index not in self._last_run:
-                sealed = self._sealed(index)
+                sealed = self._read_block(index)
                 if not sealed.startswith(MAGIC):
                     return read_sealed(sealed, page_id)
                 self._last_run = {index: ColumnRun(sealed)}
             return self._last_run[index].page(page_id)
 
-    def _sealed(self, index: int) -> bytes:
+    def _read_block(self, index: int) -> bytes:
         return read_block(self._content.read(*self._block_ranges[index]))
 
     def check(self) -> None:
@@ -74,7 +74,7 @@ class Blob:
         for index, (offset, length) in enumerate(self._block_ranges):
             with within(self.name, offset, packed="the sealed page"):
                 check(offset == at, f"a block at {at}", f"offset {offset}")
-                sealed = self._sealed(index)
+                sealed = self._read_block(index)
                 if sealed.startswith(MAGIC):
                     run = ColumnRun(sealed)
                     for page_id in run.page_ids:

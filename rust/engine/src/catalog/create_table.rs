@@ -33,7 +33,7 @@ impl Edit<'_> {
         };
         for check in &spec.checks {
             check_constraint_name(&table, &definition, &check.name)?;
-            definition.checks.push(Check::def_of(&table, check)?);
+            definition.checks.push(Check::def_from_spec(&table, check)?);
         }
         definition.auto = spec.auto.map(|auto| check_auto(&table, auto)).transpose()?;
         for (column, value) in &spec.defaults {
@@ -57,7 +57,7 @@ impl Edit<'_> {
                 return Err(index_exists(name, &index.name).into());
             }
             let id = ObjectId(id.0 + number);
-            let def = Index::def_of(&table, &index, id, IndexState::Ready(newest))?;
+            let def = Index::def_from_spec(&table, &index, id, IndexState::Ready(newest))?;
             definition
                 .indexes
                 .push(self.create_index_root(&table, def)?);

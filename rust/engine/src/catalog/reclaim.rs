@@ -8,7 +8,7 @@ use crate::error::Attempt;
 use crate::locks::scratch_lock;
 use crate::naming::{HIDDEN_PREFIX, SCRATCH_PREFIX};
 use crate::schema::table::{Table, tables_column};
-use crate::storage::btree::{Pages, descend_above, descend_to};
+use crate::storage::btree::{Pages, descend_at_or_above, descend_to};
 use crate::storage::edit::Edit;
 use crate::storage::extents::{Run, runs_from};
 use crate::storage::overflow::Chains;
@@ -158,7 +158,7 @@ pub(crate) fn first_named(
     from: &str,
 ) -> Attempt<Option<(String, ObjectId)>> {
     let from = tables.key(&[Value::Text(from.to_owned())])?;
-    let Some((page, rank)) = descend_above(pages, tables, &from)? else {
+    let Some((page, rank)) = descend_at_or_above(pages, tables, &from)? else {
         return Ok(None);
     };
     let leaf = LeafRef::new(&page)?;

@@ -117,7 +117,7 @@ impl TableSpec {
 
 fn constraint_difference(table: &Table, spec: &TableSpec) -> Option<String> {
     for want in &spec.checks {
-        let def = Check::def_of(table, want).ok();
+        let def = Check::def_from_spec(table, want).ok();
         if !def.is_some_and(|def| table.definition.checks.contains(&def)) {
             return Some(format!("it has no such check {:?}", want.name));
         }

@@ -12,7 +12,7 @@ use aurora_page::{
 use crate::error::{Attempt, EngineError};
 use crate::schema::definition::Subject;
 use crate::schema::table::Table;
-use crate::storage::btree::{Pages, descend_above, descend_below, descend_to};
+use crate::storage::btree::{Pages, descend_at_or_above, descend_below, descend_to};
 use crate::storage::edit::Edit;
 
 /// The table that holds one entry per commit.
@@ -84,7 +84,7 @@ pub(crate) fn first_from(
     table: &Table,
     (id, number): (i64, i64),
 ) -> Attempt<Option<Chunk>> {
-    let found = descend_above(pages, table, &key_of(table, id, number)?)?;
+    let found = descend_at_or_above(pages, table, &key_of(table, id, number)?)?;
     let chunk = found.map(|(page, rank)| Chunk::of(&LeafRef::new(&page)?, rank, pages, table));
     chunk.transpose()
 }

@@ -133,7 +133,7 @@ impl RowScan {
                 let entry = Entry {
                     key: KeyBuf::new(),
                     values: row.values()?,
-                    unique: None,
+                    unique_prefix_len: None,
                 };
                 return Err(engine.duplicate_of(txn, table, index, &entry)?.into());
             }
@@ -194,7 +194,10 @@ impl RowScan {
         let table = self.tree.clone();
         let holds: RowTest<'_> = match rule {
             NewConstraint::Check(spec) => {
-                let checks = vec![Check::resolve(&table, &Check::def_of(&table, spec)?)?];
+                let checks = vec![Check::resolve(
+                    &table,
+                    &Check::def_from_spec(&table, spec)?,
+                )?];
                 let (probe, view) = (
                     Table {
                         checks,

@@ -31,7 +31,7 @@ impl Table {
         }
         Index::resolve(
             self,
-            &Index::def_of(self, spec, ObjectId(0), IndexState::Ready(Lsn::NONE))?,
+            &Index::def_from_spec(self, spec, ObjectId(0), IndexState::Ready(Lsn::NONE))?,
         )
     }
 }

@@ -136,8 +136,10 @@ impl<V: Volume> Engine<V> {
                         None => {
                             let value =
                                 |column| Some(after.as_ref()?.value(column).ok()?.to_owned());
-                            let shown = index.readable(added, value);
-                            return Err(index.duplicate(table, &shown, txn.newest_read()).into());
+                            let shown = index.entry_for_display(added, value);
+                            return Err(index
+                                .duplicate_key_error(table, &shown, txn.newest_read())
+                                .into());
                         }
                     }
                 }
@@ -203,7 +205,9 @@ impl<V: Volume> Engine<V> {
         entry: &Entry,
     ) -> Attempt<()> {
         match self.has_duplicate(txn, table, index, entry)? {
-            true => Err(index.duplicate(table, entry, txn.newest_read()).into()),
+            true => Err(index
+                .duplicate_key_error(table, entry, txn.newest_read())
+                .into()),
             false => Ok(()),
         }
     }

@@ -69,7 +69,7 @@ impl<V: Volume> Engine<V> {
             }
             // As for tables, the id is unique because LSNs are never reused.
             let id = ObjectId(FIRST_USER_OBJECT + self.volume.spent().0);
-            let def = Index::def_of(head, spec, id, IndexState::Building)?;
+            let def = Index::def_from_spec(head, spec, id, IndexState::Building)?;
             definition.indexes.push(edit.create_index_root(head, def)?);
             let changed = head.clone().defined(head.version, definition)?;
             // Register under the commit lock, so that the sweep never mistakes the build for an abandoned one.

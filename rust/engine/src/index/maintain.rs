@@ -112,7 +112,7 @@ impl<'t> IndexChanges<'t> {
             }
             if let Some(entry) = before
                 .as_ref()
-                .filter(|entry| is_referenced && entry.unique.is_some())
+                .filter(|entry| is_referenced && entry.unique_prefix_len.is_some())
             {
                 let values = entry.values[..index.def.parts.len()].to_vec();
                 if !values.contains(&Value::Null) {
@@ -264,7 +264,7 @@ impl Edit<'_> {
                 Some(key) => Some(Entry {
                     key,
                     values: Vec::new(),
-                    unique: None,
+                    unique_prefix_len: None,
                 }),
                 None => self.entry_at(table, index, found, false)?,
             });
@@ -423,7 +423,7 @@ impl Edit<'_> {
                 .write_conflict_on(key, snapshot, seen.min(self.at))
                 .into());
         }
-        Err(index.duplicate(table, entry, self.at).into())
+        Err(index.duplicate_key_error(table, entry, self.at).into())
     }
 
     fn inconsistent(&self, index: &Index, key: &[u8], leaf: PageId, fault: &str) -> Stop {

@@ -137,7 +137,7 @@ impl LoadEntry {
         LoadEntry {
             row: encode_row(&index.tree.schema, &entry.values),
             key: entry.key,
-            unique: entry.unique,
+            unique: entry.unique_prefix_len,
         }
     }
 }
@@ -210,7 +210,7 @@ impl Load {
             |values| {
                 (
                     index.show_values(&values),
-                    index.cells(self.table(), &values),
+                    index.display_cells(self.table(), &values),
                 )
             },
         );

@@ -16,7 +16,7 @@ use crate::read::own_changes::OwnChanges;
 use crate::read::prefetch::{LEAVES_AHEAD, leaves_after};
 use crate::schema::table::Table;
 use crate::spill::KeyRange;
-use crate::storage::btree::{Fences, child_below, column_map, descend_with};
+use crate::storage::btree::{Fences, child_below, column_map, descend_choosing};
 use crate::storage::row::RowView;
 use crate::txn::read_set::{ReadRange, Reads};
 use crate::txn::{Txn, Write};
@@ -425,7 +425,7 @@ impl Cursor {
         let view = engine.view_of(&self.point);
         let mut newest = Lsn::NONE;
         let choose = |inner: &InnerRef<'_>| self.next_child(inner);
-        let (page, mut fences) = descend_with(&view, &self.table, choose, &mut newest)?;
+        let (page, mut fences) = descend_choosing(&view, &self.table, choose, &mut newest)?;
         self.point.note(newest);
         let leaf = LeafRef::new(&page)?;
         let (mut low, mut high) = (self.low.as_ref(), self.high.as_ref());

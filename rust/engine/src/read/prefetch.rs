@@ -27,7 +27,7 @@ use crate::engine::{Engine, Prefetch};
 use crate::error::{Attempt, EngineError, Stop};
 use crate::pool::read_points::ReadPoint;
 use crate::schema::table::Table;
-use crate::storage::btree::{Fences, LEVELS_MAX, Pages, descend_within, tree_page};
+use crate::storage::btree::{Fences, LEVELS_MAX, Pages, descend_recording_fences, tree_page};
 use crate::storage::edit::View;
 use crate::storage::overflow::{VALUE_BYTES_MAX, overflow_ref};
 use crate::txn::{CommitFetch, Txn, Write};
@@ -139,7 +139,8 @@ impl MissingPageSearch<'_> {
         if !self.last.as_ref().is_some_and(|last| last.has(tree, key)) {
             let mut keys = Fences::default();
             let choose = |inner: &InnerRef<'_>| inner.child_for(key).0;
-            let leaf = descend_within(&self.heads, tree, choose, &mut Lsn::default(), &mut keys);
+            let leaf =
+                descend_recording_fences(&self.heads, tree, choose, &mut Lsn::default(), &mut keys);
             let (tree, leaf) = (tree.id, self.note(leaf));
             self.last = Some(DescentResult { tree, keys, leaf });
         }

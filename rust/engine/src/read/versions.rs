@@ -11,7 +11,7 @@ use crate::engine::Engine;
 use crate::error::Attempt;
 use crate::pool::read_points::ReadPoint;
 use crate::schema::table::Table;
-use crate::storage::btree::descend_with;
+use crate::storage::btree::descend_choosing;
 use crate::storage::row::RowView;
 use crate::txn::Txn;
 use crate::txn::read_set::{ReadRange, Verification};
@@ -30,8 +30,8 @@ impl<V: Volume> Engine<V> {
             let (low, mut newest) = (range.low.clone().unwrap_or_default(), Lsn::NONE);
             let choose = |inner: &InnerRef<'_>| inner.child_for(&low).0;
             let (old_view, new_view) = (self.view_of(old), self.view_of(new));
-            let (old_leaf, old_fences) = descend_with(&old_view, table, choose, &mut newest)?;
-            let (new_leaf, new_fences) = descend_with(&new_view, table, choose, &mut newest)?;
+            let (old_leaf, old_fences) = descend_choosing(&old_view, table, choose, &mut newest)?;
+            let (new_leaf, new_fences) = descend_choosing(&new_view, table, choose, &mut newest)?;
             // Both leaves cover the keys from `low` to `end`.
             let end = [old_fences.upper, new_fences.upper, range.high.clone()]
                 .into_iter()

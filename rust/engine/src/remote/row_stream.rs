@@ -11,7 +11,7 @@
 //!                         <──     asks for rows
 //!   Rows (the last)       ──>     commits
 //! ```
-//! The follower keeps its runs until it knows the outcome. After a failover it sends them again from the start.
+//! The follower keeps its spilled rows until it knows the outcome. After a failover it resends them from the start.
 
 use aurora_page::ObjectId;
 use serde::{Deserialize, Serialize};
@@ -20,8 +20,8 @@ use crate::error::EngineError;
 use crate::remote::write_set::{ListedTable, RowChange, RowWrite, TableRef};
 use crate::txn::{Txn, WriteCursor};
 
-/// A batch ends with the row that exceeds this many bytes. The follower cannot apply commits from the feed while it
-/// reads a batch.
+/// A batch ends as soon as its size exceeds this many bytes. Batches are small because the follower cannot apply
+/// commits from the feed while it reads one.
 const BATCH_BYTES: u64 = 256 << 10;
 
 /// Consecutive rows of a spilled transaction, in the order of table ids and keys.

@@ -34,7 +34,7 @@ impl Table {
     }
 
     /// Formats `values`, labelling each with the name of the column at the matching entry of `positions`.
-    pub(crate) fn cells(
+    pub(crate) fn display_cells(
         &self,
         positions: impl Iterator<Item = u16>,
         values: &[Value],

@@ -204,7 +204,7 @@ impl Check {
     }
 
     /// Validates a specification and converts it to its stored form.
-    pub(crate) fn def_of(table: &Table, spec: &CheckSpec) -> Result<CheckDef, EngineError> {
+    pub(crate) fn def_from_spec(table: &Table, spec: &CheckSpec) -> Result<CheckDef, EngineError> {
         let wrong = |got: String| {
             constraint_error(
                 &table.name,
@@ -238,7 +238,7 @@ impl Check {
                 .key_of(row)
                 .map_or_else(|_| "of the row".to_owned(), |key| table.show_key(&key)),
             expected: self.text(table).into(),
-            row: table.cells(0.., row),
+            row: table.display_cells(0.., row),
             got: got.into(),
             fault: failure.map(EvalFault::of),
         }

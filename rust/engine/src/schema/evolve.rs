@@ -273,7 +273,7 @@ impl Table {
         match new {
             NewConstraint::Check(spec) => {
                 check_constraint_name(self, &definition, &spec.name)?;
-                definition.checks.push(Check::def_of(self, spec)?);
+                definition.checks.push(Check::def_from_spec(self, spec)?);
             }
             NewConstraint::NotNull { column } => {
                 let refused = |source| self.alter_error(source);

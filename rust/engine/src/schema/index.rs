@@ -28,7 +28,7 @@ use crate::schema::table::Table;
 pub const INDEX_NAME_BYTES_MAX: usize = 100;
 
 /// The size limit of an index key depends on the page size, but is never lower than this.
-const ENTRY_BYTES_MIN: usize = 1024;
+const KEY_LIMIT_BYTES_MIN: usize = 1024;
 
 /// An expression column of an index is named by its text, up to this length. A longer one is named "expression N".
 const EXPR_NAME_BYTES_MAX: usize = 200;
@@ -49,7 +49,8 @@ pub struct IndexSpec {
     pub name: String,
     /// Its columns, most significant first, each with a flag for descending order.
     pub parts: Vec<(IndexOn, bool)>,
-    /// Whether two rows may not have the same values, unless one of them is null.
+    /// Whether the indexed values must be unique. Rows with a null in an indexed column are exempt, unless
+    /// `nulls_equal` is set.
     pub unique: bool,
     /// Whether a unique index treats null as a value like any other.
     pub nulls_equal: bool,
@@ -131,7 +132,7 @@ pub struct Index {
     /// The source of each column of the tree.
     sources: Vec<IndexSource>,
     /// For each part of the table's key, its column in the tree.
-    key: Vec<usize>,
+    primary_key_columns: Vec<usize>,
     filter: Option<BoundExpr>,
 }
 
@@ -141,13 +142,13 @@ pub(crate) struct Entry {
     pub key: KeyBuf,
     pub values: Vec<Value>,
     /// The length in bytes of the key prefix that must be unique, if any.
-    pub unique: Option<usize>,
+    pub unique_prefix_len: Option<usize>,
 }
 
 impl Entry {
     /// The key prefix that must be unique, if any.
     pub fn unique_prefix(&self) -> Option<&[u8]> {
-        self.unique.map(|len| &self.key[..len])
+        self.unique_prefix_len.map(|len| &self.key[..len])
     }
 }
 
@@ -175,7 +176,7 @@ impl Index {
 
     /// Whether the index matches `spec`.
     pub fn matches_spec(&self, table: &Table, spec: &IndexSpec) -> bool {
-        let Ok(want) = Index::def_of(table, spec, self.def.id, self.def.state) else {
+        let Ok(want) = Index::def_from_spec(table, spec, self.def.id, self.def.state) else {
             return false;
         };
         let of = |part: &IndexPart| (part.column, part.expr.clone(), part.descending);
@@ -242,7 +243,7 @@ impl Index {
             table.corrupt_definition(expected, what)
         };
         let schema = &table.schema;
-        let mut made = Parts::default();
+        let mut made = TreeColumns::default();
         for part in &def.parts {
             if let Some(expr) = &part.expr {
                 let bound = bind(table, expr).map_err(|got| missing(&got))?;
@@ -267,7 +268,7 @@ impl Index {
                 made.push_column(table, part.column, part.descending, false);
             }
         }
-        let Parts {
+        let TreeColumns {
             sources,
             columns: tree_columns,
             parts,
@@ -285,7 +286,7 @@ impl Index {
             def: def.clone(),
             tree: Arc::new(tree),
             sources,
-            key,
+            primary_key_columns: key,
         })
     }
 
@@ -326,7 +327,7 @@ impl Index {
         };
         let key = encode_key_values(&self.tree.schema, &values).map_err(named)?;
         // Limit the key's size, because index entries cannot use overflow pages.
-        let limit = row_heap_max(page_bytes).max(ENTRY_BYTES_MIN);
+        let limit = row_heap_max(page_bytes).max(KEY_LIMIT_BYTES_MIN);
         if key.len() > limit {
             return Err(named(KeyError::TooLong {
                 limit,
@@ -337,12 +338,13 @@ impl Index {
         Ok(Some(Entry {
             key,
             values,
-            unique,
+            unique_prefix_len: unique,
         }))
     }
 
-    /// The fast path of [`Index::entry`]: returns the entry's key, and borrows its values into `values`. Returns `None`
-    /// if a condition, an expression, a long value or an error needs the full path.
+    /// The fast path of [`Index::entry`]: returns the entry's key, and fills `values` with references to its values.
+    /// Returns `None` if the caller must use [`Index::entry`]: for a partial or expression index, a long value or an
+    /// error.
     #[inline]
     pub(crate) fn entry_fast_path<'v>(
         &self,
@@ -357,7 +359,7 @@ impl Index {
             values.push(value(usize::from(*position))?);
         }
         let key = encode_key_from(&self.tree.schema, values).ok();
-        key.filter(|key| key.len() <= ENTRY_BYTES_MIN)
+        key.filter(|key| key.len() <= KEY_LIMIT_BYTES_MIN)
     }
 
     /// Whether uniqueness is enforced for these indexed values. Values with a null are exempt, unless nulls count as
@@ -425,7 +427,7 @@ impl Index {
         entry: impl Fn(usize) -> Attempt<ValueRef<'v>>,
     ) -> Attempt<KeyBuf> {
         let mut key = KeyBuf::new();
-        for (position, part) in self.key.iter().zip(table.schema.key()) {
+        for (position, part) in self.primary_key_columns.iter().zip(table.schema.key()) {
             let (value, column) = (entry(*position)?, table.schema.key_column(*part));
             column
                 .check(value)
@@ -467,7 +469,7 @@ impl Index {
         crate::schema::table::show_values(&values[..self.def.parts.len()])
     }
 
-    pub(crate) fn cells(&self, table: &Table, values: &[Value]) -> Box<[DisplayCell]> {
+    pub(crate) fn display_cells(&self, table: &Table, values: &[Value]) -> Box<[DisplayCell]> {
         let parts = self
             .sources
             .iter()
@@ -493,18 +495,27 @@ impl Index {
         cells.collect()
     }
 
-    pub(crate) fn duplicate(&self, table: &Table, entry: &Entry, seen: Lsn) -> EngineError {
+    pub(crate) fn duplicate_key_error(
+        &self,
+        table: &Table,
+        entry: &Entry,
+        seen: Lsn,
+    ) -> EngineError {
         EngineError::DuplicateKey {
             table: table.name.clone(),
             index: Some(self.def.name.clone()),
             key: self.show_values(&entry.values),
-            parts: self.cells(table, &entry.values),
+            parts: self.display_cells(table, &entry.values),
             seen,
         }
     }
 
     /// Prepares an entry for an error message, replacing opaque sort keys with the row's values.
-    pub(crate) fn readable(&self, entry: &Entry, value: impl Fn(usize) -> Option<Value>) -> Entry {
+    pub(crate) fn entry_for_display(
+        &self,
+        entry: &Entry,
+        value: impl Fn(usize) -> Option<Value>,
+    ) -> Entry {
         let mut shown = entry.clone();
         for (source, part) in self.sources.iter().zip(&mut shown.values) {
             if let IndexSource::Expr(expr) = source
@@ -513,7 +524,7 @@ impl Index {
                 && let Some(text @ Value::Text(_)) = value(*column)
             {
                 *part = text;
-            } else if let Some(keyed) = keyed_value(source, &value) {
+            } else if let Some(keyed) = sort_key_input(source, &value) {
                 *part = keyed;
             }
         }
@@ -521,7 +532,7 @@ impl Index {
     }
 
     /// Validates a specification and converts it to its stored form.
-    pub(crate) fn def_of(
+    pub(crate) fn def_from_spec(
         table: &Table,
         spec: &IndexSpec,
         id: ObjectId,
@@ -559,8 +570,9 @@ impl Index {
     }
 }
 
-/// If an index column stores sort keys, the row's value from which its key is computed.
-fn keyed_value(source: &IndexSource, value: impl Fn(usize) -> Option<Value>) -> Option<Value> {
+/// Returns the original value from which an index column's sort key is computed. Returns `None` if the column does not
+/// store sort keys, or the value cannot be computed.
+fn sort_key_input(source: &IndexSource, value: impl Fn(usize) -> Option<Value>) -> Option<Value> {
     let IndexSource::Expr(bound) = source else {
         return None;
     };
@@ -577,13 +589,13 @@ fn keyed_value(source: &IndexSource, value: impl Fn(usize) -> Option<Value>) -> 
 
 /// Collects the columns of an index's tree.
 #[derive(Default)]
-struct Parts {
+struct TreeColumns {
     sources: Vec<IndexSource>,
     columns: Vec<Column>,
     parts: Vec<KeyPart>,
 }
 
-impl Parts {
+impl TreeColumns {
     fn push_column(&mut self, table: &Table, position: u16, descending: bool, null_mark: bool) {
         let column = table.schema.columns()[usize::from(position)].clone();
         let nullable = column.nullable || null_mark;
@@ -682,8 +694,8 @@ fn check_spec(table: &Table, spec: &IndexSpec) -> Result<(), EngineError> {
             },
             IndexOn::Expr(expr) => expr.to_string(),
         };
-        // Exempt SQL calls from the duplicate check. SQL allows indexing a column twice, and passes the repeat as a
-        // call.
+        // Exempt SQL calls from the duplicate check. SQL allows an index to list a column more than once, so the SQL
+        // layer wraps each repeated column in a SQL call.
         let is_call = matches!(on, IndexOn::Expr(expr) if expr.has_sql_call());
         if !is_call
             && spec.parts[..position]

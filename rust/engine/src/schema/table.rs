@@ -359,7 +359,7 @@ impl Table {
             .iter()
             .filter(|of| of.def.name == constraint);
         EngineError::ParentMissing {
-            parts: self.cells(reference.flat_map(|of| &of.columns).copied(), values),
+            parts: self.display_cells(reference.flat_map(|of| &of.columns).copied(), values),
             table: self.name.clone(),
             constraint: constraint.to_owned(),
             parent: parent.name.clone(),

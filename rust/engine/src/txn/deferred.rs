@@ -49,7 +49,7 @@ impl Spillable for Pending {
         let violation = match self.violation.clone() {
             Violation::Orphans(values, cause) => StoredViolation::Orphans(values, cause),
             Violation::Duplicate(it) => {
-                StoredViolation::Duplicate(it.key.into_vec(), it.values, it.unique)
+                StoredViolation::Duplicate(it.key.into_vec(), it.values, it.unique_prefix_len)
             }
         };
         let (table, constraint) = (number_of(&self.table), self.constraint.clone());
@@ -63,7 +63,7 @@ impl Spillable for Pending {
             StoredViolation::Duplicate(key, values, unique) => Violation::Duplicate(Entry {
                 key: key.into(),
                 values,
-                unique,
+                unique_prefix_len: unique,
             }),
         };
         Pending {

@@ -32,7 +32,7 @@ use crate::lock_wait::TxnId;
 use crate::locks::{LockMode, LockWaitPolicy};
 use crate::read::row_values;
 use crate::schema::table::Table;
-use crate::storage::btree::descend_with;
+use crate::storage::btree::descend_choosing;
 use crate::storage::overflow::{spill, var_bytes};
 use crate::storage::row::RowView;
 use crate::txn::{EntryWrites, Row, Txn, Write, check_limits};
@@ -433,7 +433,7 @@ impl<V: Volume> Engine<V> {
         let (view, mut newest) = (self.view(at), Lsn::NONE);
         let first = key(order[stored.len()]);
         let choose = |inner: &aurora_page::InnerRef<'_>| inner.child_for(first).0;
-        let (page, fences) = descend_with(&view, table, choose, &mut newest)?;
+        let (page, fences) = descend_choosing(&view, table, choose, &mut newest)?;
         let is_changed = newest > txn.snapshot();
         if !is_changed {
             txn.point.note(newest);

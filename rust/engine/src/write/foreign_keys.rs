@@ -32,7 +32,9 @@ impl Link {
                 constraint: reference.def.name.clone(),
                 parent: parent.name.clone(),
                 key: reference.show(parent, values),
-                parts: self.child.cells(reference.columns.iter().copied(), values),
+                parts: self
+                    .child
+                    .display_cells(reference.columns.iter().copied(), values),
                 is_update: cause == Cause::ParentUpdated,
             },
         }
@@ -335,8 +337,8 @@ impl<V: Volume> Engine<V> {
             let key = index.row_key(table, |column| Ok(entry.values[column].as_ref()))?;
             row = self.get(txn, table, &key)?;
         }
-        let shown = index.readable(entry, |column| row.as_ref()?.shown(column));
-        Ok(index.duplicate(table, &shown, txn.newest_read()))
+        let shown = index.entry_for_display(entry, |column| row.as_ref()?.shown(column));
+        Ok(index.duplicate_key_error(table, &shown, txn.newest_read()))
     }
 
     /// Ends a statement: runs the actions of foreign keys, and checks the postponed violations of all constraints that

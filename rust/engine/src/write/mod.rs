@@ -490,7 +490,7 @@ fn duplicate_at(seen: Lsn, table: &Table, key: &[u8]) -> EngineError {
         table: table.name.clone(),
         index: None,
         key: table.show_key(key),
-        parts: table.cells(
+        parts: table.display_cells(
             table.key_columns(),
             &table.key_values(key).unwrap_or_default(),
         ),

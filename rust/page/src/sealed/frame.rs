@@ -52,8 +52,8 @@ const _: () = assert!(SEALED_HEADER_BYTES == 64);
 // The format and CRC fields must have the same offsets as in a plain page, because `check_stored` validates both kinds.
 const _: () = assert!(FORMAT_AT == header::FORMAT_AT && CRC_AT == header::CRC_AT);
 
-/// The maximum body size, in pages, which bounds the allocation for a corrupt length. Packed columns are hardly wider
-/// than plain ones, and their directory grows with the column count, as a plain page's descriptors do.
+/// The maximum body size, in pages, which bounds the allocation for a corrupt length. A valid body stays below it:
+/// packed columns take little more space than plain ones at worst, and both forms store metadata for each column.
 const BODY_PAGES_MAX: usize = 8;
 
 const CODEC_NONE: u8 = 0;
@@ -101,11 +101,11 @@ impl SealedHeader {
     pub(super) fn page(&self) -> Page {
         let (kind, object) = (self.kind, self.object);
         let mut page = Page::new(self.id, self.page_bytes, kind, object, self.schema_version);
-        self.stamp(&mut page);
+        self.copy_origin_and_lsns_to(&mut page);
         page
     }
 
-    pub(super) fn stamp(&self, page: &mut Page) {
+    pub(super) fn copy_origin_and_lsns_to(&self, page: &mut Page) {
         page.stamp(self.origin, self.prev_lsn);
         page.stamp(self.origin, self.lsn);
     }

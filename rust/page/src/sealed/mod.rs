@@ -160,7 +160,7 @@ impl SealedRef<'_> {
             }
         }
         filler.finish();
-        header.stamp(&mut page);
+        header.copy_origin_and_lsns_to(&mut page);
         Ok(page)
     }
 

@@ -366,7 +366,7 @@ impl Cluster {
             // Wait for durability before the lookup, because the nodes may not have received that commit yet.
             parts.volume.wait(at, interrupt)?;
         }
-        parts.timeline.whole(at)
+        parts.timeline.round_down_to_commit(at)
     }
 
     /// Begins a view at `at`, which must be the end of a commit ([`Cluster::whole`]). That LSN stays readable until the

@@ -356,7 +356,7 @@ impl Cluster {
                 .iter()
                 .collect(),
             displaced_groups: displaced_groups(manifest),
-            discarded: parts.storage.discarded(&manifest.cuts()),
+            discarded: parts.storage.discarded_log_dirs(&manifest.cuts()),
             used_bytes,
             history_bytes: (parts.maintenance.history_share.lock())
                 .map(|share| (used_bytes as f64 * share) as u64),

@@ -7,7 +7,7 @@ use crate::io::temp_file::{TempFile, TempFileError, TempLocation, configured_dir
 
 impl SpillStore for TempLocation {
     fn create(&self) -> Result<Box<dyn SpillFile>, EngineError> {
-        Ok(Box::new(TempFile::new(self).map_err(failed)?))
+        Ok(Box::new(TempFile::new(self).map_err(to_engine_error)?))
     }
 
     fn is_in_memory(&self) -> bool {
@@ -27,11 +27,11 @@ impl SpillFile for TempFile {
                 is_full: true,
             });
         }
-        TempFile::append(self, block).map_err(failed)
+        TempFile::append(self, block).map_err(to_engine_error)
     }
 
     fn read(&self, block: SpillBlock, out: &mut Vec<u8>) -> Result<(), EngineError> {
-        TempFile::read(self, block, out).map_err(failed)
+        TempFile::read(self, block, out).map_err(to_engine_error)
     }
 
     fn free(&self, first: SpillBlock, last: SpillBlock) {
@@ -39,7 +39,7 @@ impl SpillFile for TempFile {
     }
 }
 
-fn failed(error: TempFileError) -> EngineError {
+fn to_engine_error(error: TempFileError) -> EngineError {
     let (dir, source, is_full) = (error.dir.display(), &error.source, is_full(&error.source));
     let fault = match is_full {
         true => format!(

@@ -197,7 +197,7 @@ impl LocalNodes {
         Some(pages.into_iter().collect())
     }
 
-    pub(super) fn acknowledging(&self) -> Vec<(NodeId, u64)> {
+    pub(super) fn available_nodes(&self) -> Vec<(NodeId, u64)> {
         let nodes = self.volume.nodes();
         let available = nodes.iter().filter(|node| node.acknowledges());
         available

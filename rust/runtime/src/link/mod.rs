@@ -1,6 +1,7 @@
 //! An instance's interface to the storage nodes, whether they are in this process or are servers.
 //!
-//! Commits choose between local and remote nodes one layer down, in `volume`, so that an embedded commit stays inline.
+//! Commits bypass this interface. The `volume` layer below chooses between local and remote nodes for them, so that in
+//! an embedded cluster a committing thread can write the WAL itself.
 //!
 //! | module | job |
 //! |---|---|
@@ -64,8 +65,8 @@ impl NodeLink {
         }
     }
 
-    /// Reads a page as of `at` from any copy that is complete up to there. `older` is an earlier version with the LSN
-    /// up to which it is current. A node may apply later records to it.
+    /// Reads a page as of `at` from any copy that has every record up to that LSN. `older` is an earlier version of the
+    /// page, and the last LSN at which that version is known to be current. A node may apply later records to it.
     ///
     /// # Errors
     /// [`Error::Corrupt`](crate::Error::Corrupt) if every reachable copy is corrupt,
@@ -118,9 +119,9 @@ impl NodeLink {
     }
 
     /// The nodes that take part in commits now, each with its incarnation.
-    pub(crate) fn acknowledging(&self, manifest: &Manifest) -> Vec<(NodeId, u64)> {
+    pub(crate) fn available_nodes(&self, manifest: &Manifest) -> Vec<(NodeId, u64)> {
         match &self.nodes {
-            Nodes::Local(local) => local.acknowledging(),
+            Nodes::Local(local) => local.available_nodes(),
             Nodes::Remote(_) => {
                 let unavailable: NodeSet = self.volume.unavailable_nodes();
                 let available = manifest

@@ -24,7 +24,8 @@ use crate::util::interrupt::Interrupt;
 
 /// The maximum number of threads for one scan.
 const THREADS_MAX: usize = 16;
-/// The batches in memory per thread: each thread builds two ahead, and the consumer holds about as many.
+/// The number of batches in memory per thread: two that the thread builds in advance, and about two more that the
+/// consumer holds.
 const BATCHES_PER_THREAD: usize = 4;
 
 /// An error of an ordered scan.
@@ -93,33 +94,38 @@ pub(crate) trait Leaves: Send + Sync {
     ) -> Result<LoadedLeaf>;
 
     /// Reads a value from overflow pages.
-    fn long(&self, reference: OverflowRef, is_cancelled: Interrupt<'_>) -> Result<Vec<u8>>;
+    fn read_overflow(&self, reference: OverflowRef, is_cancelled: Interrupt<'_>)
+    -> Result<Vec<u8>>;
 }
 
 /// A unit of work: consecutive leaves that should fill about one batch, and the progress through them.
 pub(crate) struct Part {
     pub(crate) leaves: VecDeque<LeafInRange>,
-    open: Option<(LoadedLeaf, PageRows)>,
+    open_leaf: Option<(LoadedLeaf, PageRows)>,
     /// The initial number of leaves.
     len: usize,
 }
 
 impl Part {
     pub(crate) fn new(leaves: VecDeque<LeafInRange>) -> Part {
-        let (open, len) = (None, leaves.len());
-        Part { leaves, open, len }
+        let (open_leaf, len) = (None, leaves.len());
+        Part {
+            leaves,
+            open_leaf,
+            len,
+        }
     }
 
     /// Whether some rows of a leaf are in a batch already, and others are not.
-    pub(crate) fn is_within_leaf(&self) -> bool {
-        self.open.is_some()
+    pub(crate) fn has_partly_read_leaf(&self) -> bool {
+        self.open_leaf.is_some()
     }
 
     /// Returns the rest of the partly read leaf, as a separate part.
     pub(crate) fn into_open_leaf(self) -> Option<Part> {
-        self.open.map(|open| Part {
+        self.open_leaf.map(|open_leaf| Part {
             leaves: VecDeque::new(),
-            open: Some(open),
+            open_leaf: Some(open_leaf),
             len: 1,
         })
     }
@@ -143,7 +149,7 @@ pub(crate) struct BatchMaker {
     pub(crate) high: Option<KeyBuf>,
     pub(crate) at: Lsn,
     output: Schema,
-    share: Share,
+    memory_share: Share,
     /// The number of CPU cores. It is cached here, because each new helper thread would otherwise read the container's
     /// CPU quota from files.
     cores: usize,
@@ -163,7 +169,7 @@ impl BatchMaker {
                 .as_ref()
                 .map_or(schema, |job| job.plan().output())
                 .clone(),
-            share: Share::join(),
+            memory_share: Share::join(),
             cores: cores(),
             reader: PageReader::new(schema, job),
             table,
@@ -176,7 +182,7 @@ impl BatchMaker {
 
     /// Returns how many of the `wanted` threads fit in the scan's current share of the memory budget.
     pub(crate) fn threads(&self, wanted: usize) -> usize {
-        let fitting = self.share.bytes() / BATCHES_PER_THREAD / BatchSize::BYTES_MIN;
+        let fitting = self.memory_share.bytes() / BATCHES_PER_THREAD / BatchSize::BYTES_MIN;
         // Allow at least two threads, so that the consumer can notice an interrupt while a helper thread waits for
         // another process.
         wanted.min(fitting.clamp(2, THREADS_MAX))
@@ -185,7 +191,7 @@ impl BatchMaker {
     /// Returns the limits of the next batch.
     pub(crate) fn size(&self) -> BatchSize {
         let batches = self.threads(self.cores) * BATCHES_PER_THREAD;
-        BatchSize::within(&self.output, self.share.bytes() / batches)
+        BatchSize::within(&self.output, self.memory_share.bytes() / batches)
     }
 
     /// Builds one batch from as much of a part as fits. Stops early if the consumer has cancelled the scan.
@@ -201,11 +207,11 @@ impl BatchMaker {
         let (mut extent, mut counters, mut bytes_scanned) = (None, Counters::default(), 0);
         let long = |reference| match is_cancelled() {
             true => Err(Error::Interrupted),
-            false => source.long(reference, is_cancelled),
+            false => source.read_overflow(reference, is_cancelled),
         };
         while !builder.is_full() {
-            let (held, mut rows) = match part.open.take() {
-                Some(open) => open,
+            let (held, mut rows) = match part.open_leaf.take() {
+                Some(open_leaf) => open_leaf,
                 None => {
                     let Some(leaf_ref) = part.leaves.pop_front() else {
                         break;
@@ -232,7 +238,7 @@ impl BatchMaker {
                 Ok((self.reader).append(&mut builder, page, &mut rows, &mut &long)?)
             })?;
             if !rows.is_done() {
-                part.open = Some((held, rows));
+                part.open_leaf = Some((held, rows));
                 break;
             }
         }
@@ -241,7 +247,7 @@ impl BatchMaker {
             false => vec![builder.finish()?],
         };
         self.builders.lock().push(builder);
-        let left = part.leaves.len() + usize::from(part.open.is_some());
+        let left = part.leaves.len() + usize::from(part.open_leaf.is_some());
         let leaves = part.len - left.min(part.len);
         part.len = left;
         Ok(PartOutput {
@@ -285,21 +291,25 @@ impl BatchMaker {
                 }
                 ScanPage::Sealed { leaf, .. } => {
                     let header = leaf.header();
-                    return Err(self.wrong(header.id, header.kind, header.object).into());
+                    return Err(self
+                        .wrong_page_error(header.id, header.kind, header.object)
+                        .into());
                 }
                 ScanPage::Plain(page) => page,
                 ScanPage::Patched(_) => unreachable!("a leaf is unsealed before it is held"),
             },
         };
         if page.kind() != PageKind::Leaf || page.object() != self.table {
-            return Err(self.wrong(page.id(), page.kind(), page.object()).into());
+            return Err(self
+                .wrong_page_error(page.id(), page.kind(), page.object())
+                .into());
         }
         let leaf = LeafRef::new(page).map_err(Error::corrupt)?;
         work(&PageView::Leaf(&leaf))
     }
 
     #[cold]
-    fn wrong(&self, page: PageId, kind: PageKind, object: ObjectId) -> Error {
+    fn wrong_page_error(&self, page: PageId, kind: PageKind, object: ObjectId) -> Error {
         let detail = format!(
             "page {page} at {}: expected a leaf of object {}, got {kind:?} of {object}",
             self.at, self.table

@@ -203,7 +203,7 @@ impl Leaves for LeafPages {
         }
     }
 
-    fn long(&self, reference: OverflowRef, _: Interrupt<'_>) -> Result<Vec<u8>> {
+    fn read_overflow(&self, reference: OverflowRef, _: Interrupt<'_>) -> Result<Vec<u8>> {
         self.query.instances.read_long(reference, self.reads.at)
     }
 }

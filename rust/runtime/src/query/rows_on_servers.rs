@@ -83,7 +83,7 @@ impl ServerRows {
         part: &Part,
         is_cancelled: Interrupt<'_>,
     ) -> Result<Option<PartOutput>, OrderedError> {
-        let is_wanted = !part.is_within_leaf() && !self.prefers_pages.load(Ordering::Relaxed);
+        let is_wanted = !part.has_partly_read_leaf() && !self.prefers_pages.load(Ordering::Relaxed);
         let last = part.leaves.iter().map(|leaf| leaf.page).max();
         let Some(last) = last.filter(|_| is_wanted) else {
             return Ok(None);

@@ -1,5 +1,5 @@
-//! Waits for absent nodes before the recovery from a crash. The wait precedes any change, because the recovery may
-//! replace those nodes.
+//! Waits for absent nodes before a crash recovery. Recovery may replace those nodes, and they may hold commits that the
+//! others have lost, so it waits before it changes the manifest or any node.
 
 use std::time::Duration;
 
@@ -50,8 +50,9 @@ impl Remote {
         found
     }
 
-    /// Waits up to `limit` for a read quorum, and from then on up to `limit` for the other nodes, as long as they may
-    /// have commits that the present ones have lost. Returns the nodes that the recovery need not wait for again.
+    /// Waits for absent nodes, as long as they may have commits that the present ones have lost: up to `limit` for a
+    /// read quorum, and then up to `limit` again for the rest. Returns the nodes that recovery should give up on: those
+    /// that were awaited and are still absent, and those whose data is gone.
     pub(super) fn await_absent(&self, manifest: &Manifest, limit: Duration) -> NodeSet {
         let is_complete = || {
             self.node_states(manifest)
@@ -70,7 +71,7 @@ impl Remote {
     }
 
     /// Lists the folders in which servers preserve log records that a recovery discarded, each as `HOST:PORT:PATH`.
-    pub(crate) fn discarded(&self) -> Vec<String> {
+    pub(crate) fn discarded_log_dirs(&self) -> Vec<String> {
         let mut all = Vec::new();
         for endpoint in self.all_endpoints() {
             let folders = endpoint.report(Duration::MAX).unwrap_or_default().discarded;

@@ -115,9 +115,9 @@ fn manifest_of(cluster: &Manifest, (node, store): (&Node, &NodeStore), device: u
 
 impl Storage {
     /// The folders of discarded records that the nodes keep.
-    pub(crate) fn discarded(&self, cuts: &[Cut]) -> Vec<String> {
+    pub(crate) fn discarded_log_dirs(&self, cuts: &[Cut]) -> Vec<String> {
         if let Some(remote) = &self.remote {
-            return remote.discarded();
+            return remote.discarded_log_dirs();
         }
         let possibly_ahead = cuts.iter().map(|cut| cut.possibly_ahead);
         let possibly_ahead = possibly_ahead.fold(NodeSet::EMPTY, NodeSet::union);
@@ -131,7 +131,7 @@ impl Storage {
     /// Records an event for each folder of discarded records.
     pub(crate) fn note_discarded(&self) {
         let cuts = self.with_recent_manifest(Manifest::cuts);
-        for folder in self.discarded(&cuts) {
+        for folder in self.discarded_log_dirs(&cuts) {
             self.events.note_once("possible data loss", &folder, REMEDY);
         }
     }

@@ -107,7 +107,7 @@ impl Leaves for StoredLeaves<'_> {
         }
     }
 
-    fn long(&self, reference: OverflowRef, _: Interrupt<'_>) -> Result<Vec<u8>> {
+    fn read_overflow(&self, reference: OverflowRef, _: Interrupt<'_>) -> Result<Vec<u8>> {
         read_long(self.view, reference, self.at).map_err(Error::corrupt)
     }
 }

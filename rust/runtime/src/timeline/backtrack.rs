@@ -22,7 +22,7 @@ use crate::meta::manifest_store::WINDOW_KEY;
 use crate::options::check_window;
 use crate::storage::edit_error;
 use crate::timeline::Timeline;
-use crate::timeline::lookup::{Target, TimelineRef, history_of, unknown};
+use crate::timeline::lookup::{Target, TimelineRef, history_of, unknown_snapshot};
 use crate::timeline::space_budget::{
     CONFIGURED_WINDOW_DIVISOR, DEFAULT_WINDOW_DIVISOR, SpaceBudget,
 };
@@ -92,7 +92,8 @@ impl Timeline {
         let manifest = branching.manifest();
         let (timeline_ref, lsn) = self.resolve(manifest, to, use_earliest)?;
         let from = self.volume.vdl();
-        let to_us = self.time_in(manifest, lsn, history_of(manifest, &timeline_ref))?;
+        let to_us =
+            self.time_of_commit_or_snapshot(manifest, lsn, history_of(manifest, &timeline_ref))?;
         let from_us = self.time_of(from, &manifest.history)?;
         let done = |epoch| Backtracked {
             epoch,
@@ -175,7 +176,10 @@ impl Timeline {
         let manifest = self.storage.manifest();
         let (timeline_ref, lsn) = self.resolve(&manifest, target, false)?;
         let history = history_of(&manifest, &timeline_ref);
-        Ok((lsn, self.time_in(&manifest, lsn, history)?))
+        Ok((
+            lsn,
+            self.time_of_commit_or_snapshot(&manifest, lsn, history)?,
+        ))
     }
 
     pub(crate) fn backtrack_window(&self) -> Result<Window> {
@@ -206,7 +210,9 @@ impl Timeline {
         let manifest = self
             .storage
             .edit(|m| m.with_snapshot(name, self.volume.vdl(), now_us))?;
-        let made = manifest.snapshot(name).ok_or_else(|| unknown(name))?;
+        let made = manifest
+            .snapshot(name)
+            .ok_or_else(|| unknown_snapshot(name))?;
         self.info(made)
     }
 

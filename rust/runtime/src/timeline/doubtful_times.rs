@@ -96,7 +96,9 @@ impl Timeline {
     pub(super) fn check_reliable(&self, manifest: &Manifest, time_us: i64) -> Result<()> {
         let mut periods = DoubtfulTimes::read(&manifest.config);
         // Also check for a clock error that the manifest does not record yet. A read-only open can never record it.
-        let latest_us = self.last_us(manifest)?.max(manifest.history_since_us);
+        let latest_us = self
+            .newest_commit_us(manifest)?
+            .max(manifest.history_since_us);
         let now_us = wall_us();
         if is_ahead(latest_us, now_us) {
             let reliable = self.newest_of_any_timeline(manifest, now_us)?;

@@ -48,7 +48,9 @@ impl Timeline {
             Target::Time(time_us) => self.resolve_time(manifest, *time_us, use_earliest),
             Target::Lsn(lsn) => self.resolve_lsn(manifest, *lsn, use_earliest),
             Target::Snapshot(name) => {
-                let found = manifest.snapshot(name).ok_or_else(|| unknown(name))?;
+                let found = manifest
+                    .snapshot(name)
+                    .ok_or_else(|| unknown_snapshot(name))?;
                 Ok((
                     timeline_of_snapshot(manifest, &found.history, found.lsn, name),
                     found.lsn,
@@ -103,7 +105,7 @@ impl Timeline {
             expected: format!("{} to {}", utc(earliest_us), utc(now_us)),
             got: utc(time_us),
         };
-        if time_us > now_us.max(self.last_us(manifest)?) {
+        if time_us > now_us.max(self.newest_commit_us(manifest)?) {
             return Err(outside());
         }
         if time_us < earliest_us {
@@ -179,7 +181,7 @@ impl Timeline {
             return Vec::new();
         };
         let complete = &manifest.abandoned[*past].complete;
-        let available = self.storage.link.acknowledging(manifest).into_iter();
+        let available = self.storage.link.available_nodes(manifest).into_iter();
         let same = available.filter(|node| complete.contains(node));
         let complete_nodes: Vec<NodeId> = same.map(|(id, _)| id).collect();
         // Require a full copy in each group, because log-only copies cannot serve pages.
@@ -219,7 +221,7 @@ impl Timeline {
     }
 
     /// Rounds an LSN of the current timeline down to the end of a commit. The search includes unflushed records.
-    pub(crate) fn whole(&self, at: Lsn) -> Result<Lsn> {
+    pub(crate) fn round_down_to_commit(&self, at: Lsn) -> Result<Lsn> {
         let commit = self.commit_at(at, &self.volume.history())?;
         // Do not round to below the GC horizon. If the horizon falls between two commits, a read there sees the state
         // after the earlier commit.
@@ -242,7 +244,7 @@ impl Timeline {
     }
 
     /// The time of the newest commit.
-    pub(super) fn last_us(&self, manifest: &Manifest) -> Result<i64> {
+    pub(super) fn newest_commit_us(&self, manifest: &Manifest) -> Result<i64> {
         let last = self.commit_at(self.volume.vdl(), &manifest.history)?;
         Ok(last.map_or(manifest.created_us, |commit| commit.time_us))
     }
@@ -255,7 +257,12 @@ impl Timeline {
 
     /// Returns the time of the commit at an LSN. Unlike [`Self::time_of`], it also works for a snapshot's commit that
     /// has left the backtrack window.
-    pub(super) fn time_in(&self, manifest: &Manifest, lsn: Lsn, history: &History) -> Result<i64> {
+    pub(super) fn time_of_commit_or_snapshot(
+        &self,
+        manifest: &Manifest,
+        lsn: Lsn,
+        history: &History,
+    ) -> Result<i64> {
         let kept = manifest.snapshots.iter().find(|kept| kept.lsn == lsn);
         match kept {
             Some(snapshot) => self.time_of_snapshot(snapshot),
@@ -263,8 +270,8 @@ impl Timeline {
         }
     }
 
-    /// The time of a snapshot's last commit. Once that has left the window, returns the snapshot's creation time, at
-    /// which the commit was still the newest.
+    /// The time of a snapshot's last commit. If that commit has left the backtrack window, returns the snapshot's
+    /// creation time, at which the commit was still the newest.
     pub(crate) fn time_of_snapshot(&self, snapshot: &aurora_proto::Snapshot) -> Result<i64> {
         let commit = self.commit_at(snapshot.lsn, &snapshot.history)?;
         Ok(commit.map_or(snapshot.created_us, |commit| commit.time_us))
@@ -328,6 +335,6 @@ fn abandoned_error(what: &'static str, lsn: Lsn, got: String) -> Error {
     }
 }
 
-pub(crate) fn unknown(name: &str) -> Error {
+pub(crate) fn unknown_snapshot(name: &str) -> Error {
     Error::UnknownSnapshot { name: name.into() }
 }

@@ -23,7 +23,7 @@ use crate::volume::log_device::device_of;
 
 /// How often the delivery thread checks its stop flag.
 const STOP_POLL_INTERVAL: Duration = Duration::from_millis(50);
-/// The most delayed batches. Beyond it the earliest are dropped, and gossip fills the gap.
+/// The maximum number of delayed batches. Beyond it, those due first are dropped, and gossip fills the gap.
 const DELAYED_MAX: usize = 4096;
 
 type DelayedBatches = BTreeMap<(Instant, u64), (NodeId, Arc<PgBatch>)>;
@@ -33,7 +33,7 @@ type DelayedBatches = BTreeMap<(Instant, u64), (NodeId, Arc<PgBatch>)>;
 pub(crate) struct FaultLink {
     conditions: Mutex<BTreeMap<NodeId, Condition>>,
     rng: Rng,
-    due: Mutex<(u64, DelayedBatches)>,
+    delay_queue: Mutex<(u64, DelayedBatches)>,
     has_thread: AtomicBool,
     parker: Mutex<Option<Arc<Parker>>>,
     thread: Mutex<Option<JoinHandle<()>>>,
@@ -49,18 +49,18 @@ impl FaultLink {
     /// Returns whether a batch should be delivered to a node now. If not, the batch is dropped, or queued for delayed
     /// delivery.
     #[inline]
-    pub(super) fn passes(&self, node: &Node, batch: &Arc<PgBatch>) -> bool {
-        node.reach.is_fault_free() || self.passes_fault(node, batch)
+    pub(super) fn should_deliver_now(&self, node: &Node, batch: &Arc<PgBatch>) -> bool {
+        node.reach.is_fault_free() || self.should_deliver_despite_fault(node, batch)
     }
 
     #[cold]
-    fn passes_fault(&self, node: &Node, batch: &Arc<PgBatch>) -> bool {
+    fn should_deliver_despite_fault(&self, node: &Node, batch: &Arc<PgBatch>) -> bool {
         let condition = self.condition(node);
         if !node.reach.takes_batches() || self.rng.percent(condition.percent) {
             return false;
         }
         let late = condition.delay.and_then(|delay| self.rng.delay(delay));
-        late.map(|after| self.put(node.id(), batch.clone(), after))
+        late.map(|after| self.queue_delayed(node.id(), batch.clone(), after))
             .is_none()
     }
 
@@ -75,9 +75,9 @@ impl FaultLink {
     }
 
     /// Queues a batch for delayed delivery.
-    fn put(&self, node: NodeId, batch: Arc<PgBatch>, after: Duration) {
+    fn queue_delayed(&self, node: NodeId, batch: Arc<PgBatch>, after: Duration) {
         {
-            let (sequence, due) = &mut *self.due.lock();
+            let (sequence, due) = &mut *self.delay_queue.lock();
             *sequence += 1;
             due.insert((Instant::now() + after, *sequence), (node, batch));
             if due.len() > DELAYED_MAX {
@@ -90,14 +90,14 @@ impl FaultLink {
     }
 
     /// Whether any batch is queued for a node.
-    fn has(&self, node: NodeId) -> bool {
-        let due = &self.due.lock().1;
+    fn has_delayed(&self, node: NodeId) -> bool {
+        let due = &self.delay_queue.lock().1;
         due.values().any(|(to, _)| *to == node)
     }
 
     /// Takes the batches that are due, or else returns how long to wait.
-    fn take(&self) -> Result<Vec<(NodeId, Arc<PgBatch>)>, Duration> {
-        let due = &mut self.due.lock().1;
+    fn take_due(&self) -> Result<Vec<(NodeId, Arc<PgBatch>)>, Duration> {
+        let due = &mut self.delay_queue.lock().1;
         let now = Instant::now();
         let mut ready = Vec::new();
         while let Some(first) = due.first_entry().filter(|first| first.key().0 <= now) {
@@ -125,7 +125,9 @@ impl EmbeddedVolume {
         let link = &self.fault_link;
         let Condition { percent, delay, .. } = link.condition(node);
         // Do not resend while delayed batches are still queued.
-        if percent > 0 && link.rng.percent(percent) || delay.is_some() && link.has(node.id()) {
+        if percent > 0 && link.rng.percent(percent)
+            || delay.is_some() && link.has_delayed(node.id())
+        {
             return false;
         }
         let missed = self.missed(node);
@@ -134,15 +136,15 @@ impl EmbeddedVolume {
             None => self.deliver(node, &missed),
             Some(delay) => {
                 for batch in missed {
-                    link.put(node.id(), batch, link.rng.delay(delay).unwrap_or_default());
+                    link.queue_delayed(node.id(), batch, link.rng.delay(delay).unwrap_or_default());
                 }
             }
         }
         true
     }
 
-    /// Delivers batches to one node. Errors need no handling: a full device keeps the batches, and the volume records a
-    /// WAL failure.
+    /// Delivers batches to one node. Errors are ignored because `write_to` has already handled them: if the disk is
+    /// full, it keeps the batches in memory for a retry, and otherwise it marks the device's WALs as failed.
     fn deliver(&self, node: &Node, batches: &[Arc<PgBatch>]) {
         if let Some(device) = device_of(&self.devices(), node.id()) {
             let _ = self.write_to(device, batches, Some(node.id()));
@@ -178,7 +180,7 @@ impl EmbeddedVolume {
         let (parker, late) = (Parker::current(), &self.fault_link);
         *late.parker.lock() = Some(parker.clone());
         while !is_closed() {
-            match late.take() {
+            match late.take_due() {
                 Ok(ready) => {
                     for (id, batch) in ready {
                         if let Some(node) = self.node(id) {

@@ -186,7 +186,7 @@ impl EmbeddedVolume {
         batch: &'a Arc<PgBatch>,
     ) -> impl Iterator<Item = &'a Arc<Node>> {
         nodes_with_wal(nodes, device).filter(move |node| match only {
-            None => self.fault_link.passes(node, batch),
+            None => self.fault_link.should_deliver_now(node, batch),
             // Delayed and resent batches have already passed the fault injection.
             Some(id) => node.id() == id && node.reach.takes_batches(),
         })

@@ -185,7 +185,7 @@ impl Partial {
         self.row_bytes + self.groups.bytes() + states
     }
 
-    /// Enforces the memory limit on a result that cannot be spilled. The caller bounds the others.
+    /// Enforces the memory limit on a result that cannot be spilled. If it can be, the caller must limit its size.
     pub(crate) fn check_memory(&self, job: &Job) -> Result<(), ScanError> {
         if job.can_spill() {
             return Ok(());

@@ -42,7 +42,7 @@ pub(super) fn cast<'a>(
         (Datum::Text(v), Kind::Int | Kind::Decimal { .. }) => {
             let scale = to.scale().unwrap_or(0);
             let parsed = parse_decimal(v.trim(), 38, scale);
-            Datum::Exact(parsed.map_err(|_| unreadable(&v, to))?)
+            Datum::Exact(parsed.map_err(|_| parse_error(&v, to))?)
         }
         (Datum::Text(v), Kind::Json) if from == Kind::Text => {
             let not_json = |got| EvalError::out_of_range("a valid JSON string", got);
@@ -57,7 +57,7 @@ pub(super) fn cast<'a>(
         (value, _) => value,
     };
     match limit {
-        Some(limit) => check(cast, limit),
+        Some(limit) => fit_to_type(cast, limit),
         None => Ok(cast),
     }
 }
@@ -119,7 +119,7 @@ pub fn format_uuid(bytes: [u8; 16]) -> String {
     .join("-")
 }
 
-fn check(value: Datum<'_>, limit: DataType) -> Result<Datum<'_>, EvalError> {
+fn fit_to_type(value: Datum<'_>, limit: DataType) -> Result<Datum<'_>, EvalError> {
     match value {
         Datum::Float(v) if limit == DataType::Float32 => Ok(Datum::Float(f64::from(v as f32))),
         _ if value.is_infinite_time() => Ok(value),
@@ -133,7 +133,7 @@ fn check(value: Datum<'_>, limit: DataType) -> Result<Datum<'_>, EvalError> {
     }
 }
 
-pub(super) fn unreadable(text: &str, to: Kind) -> EvalError {
+pub(super) fn parse_error(text: &str, to: Kind) -> EvalError {
     const SHOWN: usize = 40;
     let shown: String = text.chars().take(SHOWN).collect();
     EvalError::out_of_range(

@@ -12,7 +12,7 @@ use arrow_schema::{ArrowError, DataType as Arrow};
 use aurora_page::{DATE_DAYS, DataType};
 
 use super::calendar::DAY_US;
-use super::cast::unreadable;
+use super::cast::parse_error;
 use super::datum::{Datum, Kind};
 use super::error::EvalError;
 use crate::arrow::schema::to_arrow_type;
@@ -111,7 +111,7 @@ pub(super) fn cast_error(value: &Datum<'_>, from: Kind, to: DataType) -> EvalErr
     };
     let unfit = |got| EvalError::out_of_range(format!("a result that fits {to}"), got);
     beyond.unwrap_or_else(|| match value {
-        Datum::Text(text) => unreadable(text, Kind::of(to)),
+        Datum::Text(text) => parse_error(text, Kind::of(to)),
         Datum::Exact(v) => unfit(format_decimal(*v, from.scale().unwrap_or(0))),
         Datum::Float(v) => unfit(format!("{v:?}")),
         other => unfit(format!("{other:?}")),

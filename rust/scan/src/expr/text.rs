@@ -13,7 +13,7 @@ use super::pattern::compiled;
 /// The maximum length of a computed or constant string: twice the longest stored value.
 pub const COMPUTED_BYTES_MAX: usize = 128 << 20;
 
-fn check_computed(bytes: usize) -> Result<(), EvalError> {
+fn check_result_length(bytes: usize) -> Result<(), EvalError> {
     if bytes <= COMPUTED_BYTES_MAX {
         return Ok(());
     }
@@ -23,7 +23,7 @@ fn check_computed(bytes: usize) -> Result<(), EvalError> {
 
 /// Concatenates two strings.
 pub(super) fn concat(left: &str, right: &str) -> Result<String, EvalError> {
-    check_computed(left.len() + right.len())?;
+    check_result_length(left.len() + right.len())?;
     Ok([left, right].concat())
 }
 
@@ -100,9 +100,9 @@ struct Prepared {
 #[derive(PartialEq, Debug)]
 enum Action {
     /// Replaces the first match, or all matches.
-    Replaced { by: Replacement, all: bool },
+    Replace { by: Replacement, all: bool },
     /// Extracts a capture group of the first match.
-    Group(usize),
+    ExtractGroup(usize),
 }
 
 /// A parsed replacement template.
@@ -144,9 +144,9 @@ impl Replacement {
             bytes += found.start() - read + self.literal_bytes;
             bytes += copied.map(|group| group.len()).sum::<usize>();
             read = found.end();
-            check_computed(bytes)?;
+            check_result_length(bytes)?;
         }
-        check_computed(bytes + text.len() - read)
+        check_result_length(bytes + text.len() - read)
     }
 }
 
@@ -159,7 +159,7 @@ impl PartialEq for Rewrite {
 impl Rewrite {
     /// Whether the rewrite can raise an error. Only a replacement can, by exceeding the length limit for strings.
     pub(crate) fn can_fail(&self) -> bool {
-        matches!(self.0.action, Action::Replaced { .. })
+        matches!(self.0.action, Action::Replace { .. })
     }
 
     /// Replaces the first match, or all matches. In `by`, `$1`, `${1}` and `${name}` refer to capture groups.
@@ -171,7 +171,7 @@ impl Rewrite {
         let by = Replacement::new(&regex, by);
         Ok(Rewrite(Arc::new(Prepared {
             regex,
-            action: Action::Replaced { by, all },
+            action: Action::Replace { by, all },
         })))
     }
 
@@ -192,7 +192,7 @@ impl Rewrite {
             found.ok_or_else(|| (format!("a group from 0 to {last}"), group.to_string()))?;
         Ok(Rewrite(Arc::new(Prepared {
             regex,
-            action: Action::Group(group),
+            action: Action::ExtractGroup(group),
         })))
     }
 
@@ -200,7 +200,7 @@ impl Rewrite {
     pub(super) fn apply<'t>(&self, text: Cow<'t, str>) -> Result<Option<Cow<'t, str>>, EvalError> {
         let Prepared { regex, action } = &*self.0;
         let made = match action {
-            Action::Replaced { by, all } => {
+            Action::Replace { by, all } => {
                 by.check_length(regex, &text, *all)?;
                 let limit = usize::from(!all);
                 match regex.replacen(&text, limit, by.template.as_str()) {
@@ -208,7 +208,7 @@ impl Rewrite {
                     Cow::Owned(made) => Some(made),
                 }
             }
-            Action::Group(group) => {
+            Action::ExtractGroup(group) => {
                 let Some(found) = regex.captures(&text).and_then(|groups| groups.get(*group))
                 else {
                     return Ok(None);

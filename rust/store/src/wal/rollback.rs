@@ -20,10 +20,11 @@ use crate::error::{LogError, is_full};
 pub(super) struct Rollback {
     /// The last stripe's bytes. Saved only if the group began in the next stripe, or is large.
     buf: Vec<u8>,
-    /// Whether the group is written in steps, which reuse the tail's buffer.
+    /// Whether the group is too large to buffer at once. It is then written in chunks, each of which overwrites the
+    /// tail's buffer.
     is_large: bool,
     stripe: u64,
-    at: usize,
+    block_offset: usize,
     group: u64,
     /// Stripes that may hold parts of a rolled-back group.
     dirty: Range<u64>,
@@ -37,7 +38,7 @@ impl Tail {
         if is_large {
             saved.buf.clone_from(&self.buf);
         }
-        (saved.stripe, saved.at, saved.group) = (self.stripe, self.at, self.group);
+        (saved.stripe, saved.block_offset, saved.group) = (self.stripe, self.at, self.group);
     }
 
     /// Empties the buffer for a group that begins in the next stripe, and saves the full stripe that it held for a
@@ -62,12 +63,12 @@ impl Tail {
             // there were zeros.
             self.buf.truncate(stripe_bytes);
             for block in self.buf.chunks_exact_mut(BLOCK_BYTES) {
-                block[saved.at..].fill(0);
+                block[saved.block_offset..].fill(0);
             }
         } else {
             std::mem::swap(&mut self.buf, &mut saved.buf);
         }
-        (self.stripe, self.at, self.group) = (saved.stripe, saved.at, saved.group);
+        (self.stripe, self.at, self.group) = (saved.stripe, saved.block_offset, saved.group);
     }
 }
 
@@ -83,7 +84,8 @@ impl LogDevice {
         if dirty.start == tail.stripe {
             stripes[..tail.buf.len()].copy_from_slice(&tail.buf);
         }
-        // Erase backwards, so that a crash cannot leave a gap in the sequence of files.
+        // Erase the last file first. A file whose stripes are all zeroed counts as unused, so in the opposite order a
+        // crash could leave an unused file before a used one, which replay would report as a missing WAL file.
         for piece in self.pieces(dirty)?.iter().rev() {
             if let Err(error) = piece.check(piece.write(&stripes).run()) {
                 return Err(self.full_or_poisoned(tail, error));

@@ -93,21 +93,21 @@ pub(crate) fn descend_from<'a, P: Pages>(
 }
 
 /// Descends through the children that `choose` picks. Returns the leaf and its fences.
-pub(crate) fn descend_with<'a, P: Pages>(
+pub(crate) fn descend_choosing<'a, P: Pages>(
     pages: &'a P,
     table: &Table,
     choose: impl Fn(&InnerRef<'_>) -> usize,
     newest: &mut Lsn,
 ) -> Attempt<(P::Ref<'a>, Fences)> {
     let mut fences = Fences::default();
-    let leaf = descend_within(pages, table, choose, newest, &mut fences)?;
+    let leaf = descend_recording_fences(pages, table, choose, newest, &mut fences)?;
     Ok((leaf, fences))
 }
 
-/// As [`descend_with`], writing to the caller's `fences`. After a cache miss, they hold the key range of the missing
-/// page.
+/// As [`descend_choosing`], writing to the caller's `fences`. After a cache miss, they hold the key range of the
+/// missing page.
 #[inline]
-pub(crate) fn descend_within<'a, P: Pages>(
+pub(crate) fn descend_recording_fences<'a, P: Pages>(
     pages: &'a P,
     table: &Table,
     choose: impl Fn(&InnerRef<'_>) -> usize,
@@ -142,16 +142,16 @@ pub(crate) fn descend_to<'a, P: Pages>(
     key: &[u8],
 ) -> Attempt<(P::Ref<'a>, Fences)> {
     let choose = |inner: &InnerRef<'_>| inner.child_for(key).0;
-    descend_with(pages, table, choose, &mut Lsn::default())
+    descend_choosing(pages, table, choose, &mut Lsn::default())
 }
 
 /// The leaf and the rank of the first row at or above `key`.
-pub(crate) fn descend_above<'a, P: Pages>(
+pub(crate) fn descend_at_or_above<'a, P: Pages>(
     pages: &'a P,
     table: &Table,
     key: &[u8],
 ) -> Attempt<Option<(P::Ref<'a>, usize)>> {
-    first_above(pages, table, key, |_| true)
+    descend_at_or_above_while(pages, table, key, |_| true)
 }
 
 /// The leaf and the rank of the first row whose key begins with `prefix`.
@@ -163,15 +163,15 @@ pub(crate) fn descend_to_prefix<'a, P: Pages>(
     // Enter the next leaf only if its separator has the prefix. Otherwise it cannot hold a match, and reading it might
     // cost a fetch.
     let may_have = |separator: &KeyBuf| separator.starts_with(prefix);
-    let Some((page, rank)) = first_above(pages, table, prefix, may_have)? else {
+    let Some((page, rank)) = descend_at_or_above_while(pages, table, prefix, may_have)? else {
         return Ok(None);
     };
     let has_prefix = LeafRef::new(&page)?.key_at(rank).starts_with(prefix);
     Ok(has_prefix.then_some((page, rank)))
 }
 
-/// As [`descend_above`]. It continues to a next leaf only if `enters` accepts the separator before that leaf.
-fn first_above<'a, P: Pages>(
+/// As [`descend_at_or_above`], but continues to the next leaf only if `enters` accepts the separator before it.
+fn descend_at_or_above_while<'a, P: Pages>(
     pages: &'a P,
     table: &Table,
     key: &[u8],
@@ -226,7 +226,7 @@ pub(crate) fn descend_below<'a, P: Pages>(
     let mut bound = KeyBuf::from_slice(key);
     loop {
         let choose = |inner: &InnerRef<'_>| child_below(inner, &bound);
-        let (page, fences) = descend_with(pages, table, choose, &mut Lsn::default())?;
+        let (page, fences) = descend_choosing(pages, table, choose, &mut Lsn::default())?;
         let rank = LeafRef::new(&page)?.lower_bound(key);
         if rank > 0 {
             return Ok(Some((page, rank - 1)));

@@ -27,8 +27,9 @@ mod split;
 mod upgrade;
 
 pub(crate) use descend::{
-    Fences, LEVELS_MAX, Pages, Path, child_below, descend, descend_above, descend_below,
-    descend_from, descend_to, descend_to_prefix, descend_with, descend_within, too_deep, tree_page,
+    Fences, LEVELS_MAX, Pages, Path, child_below, descend, descend_at_or_above, descend_below,
+    descend_choosing, descend_from, descend_recording_fences, descend_to, descend_to_prefix,
+    too_deep, tree_page,
 };
 pub(crate) use insert::Found;
 pub(crate) use root::Root;

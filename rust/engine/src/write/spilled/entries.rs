@@ -61,7 +61,7 @@ pub(super) fn push(
             &index.tree.schema,
             entry.values.iter().map(Value::as_ref),
         );
-        restart_with(&mut value, entry.unique.unwrap_or(0));
+        restart_with(&mut value, entry.unique_prefix_len.unwrap_or(0));
         value.extend_from_slice(&row);
         push(index, &entry.key, &value)?;
     }
@@ -97,7 +97,7 @@ impl EntryChange {
             let entry = Entry {
                 key: self.key.clone(),
                 values: values.map_err(PageError::row(found.leaf))?,
-                unique: Some(self.unique),
+                unique_prefix_len: Some(self.unique),
             };
             edit.check_unique(table, index, &entry, seen)?;
         }

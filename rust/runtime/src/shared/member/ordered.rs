@@ -89,8 +89,12 @@ impl Leaves for MemberHead {
         page.map(LoadedLeaf::Pooled)
     }
 
-    fn long(&self, reference: OverflowRef, is_cancelled: Interrupt<'_>) -> Result<Vec<u8>> {
-        if let Some(read) = self.read_own(|pages| pages.long(reference, is_cancelled)) {
+    fn read_overflow(
+        &self,
+        reference: OverflowRef,
+        is_cancelled: Interrupt<'_>,
+    ) -> Result<Vec<u8>> {
+        if let Some(read) = self.read_own(|pages| pages.read_overflow(reference, is_cancelled)) {
             return read;
         }
         let mut reader = OverflowReader::new(reference, self.at);

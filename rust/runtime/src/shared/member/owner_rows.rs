@@ -72,7 +72,7 @@ impl OwnerRows {
         is_cancelled: Interrupt<'_>,
     ) -> Result<Option<PartOutput>, OrderedError> {
         core.check_open()?;
-        if part.is_within_leaf() {
+        if part.has_partly_read_leaf() {
             return Ok(None);
         }
         let idle = self.idle.lock().pop();

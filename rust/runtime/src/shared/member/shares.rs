@@ -52,7 +52,7 @@ pub(in crate::shared) struct FragmentRequest {
 
 impl Core {
     /// Splits a query among the replicas. Returns their results, and the extents that the caller must still scan.
-    pub(super) fn share(
+    pub(super) fn split_among_replicas(
         &self,
         (table, parts, groups): (ObjectId, Vec<UsedPages>, &[PgId]),
         (job, at): (&Job, Lsn),

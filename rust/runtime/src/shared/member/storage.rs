@@ -284,7 +284,7 @@ impl Member {
         let groups = groups_of(core.volume.geometry, &parts);
         let (shares, parts) =
             match gather == Gather::All && core.owner_finder.member().share_queries {
-                true => core.share((table, parts, &groups), (job, at), interrupt)?,
+                true => core.split_among_replicas((table, parts, &groups), (job, at), interrupt)?,
                 false => (Vec::new(), parts),
             };
         let query = (job, gather, &shares[..]);

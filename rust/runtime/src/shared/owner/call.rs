@@ -102,7 +102,7 @@ impl ServedCall<'_> {
     pub fn members(&self) -> Option<Vec<InstanceStatus>> {
         self.server
             .hub
-            .members
+            .presence
             .as_ref()
             .map(|_| self.server.members())
     }

@@ -20,10 +20,10 @@ use crate::shared::presence::Presence;
 use crate::shared::socket::{Frame, Outbox, frame_of};
 
 /// A member whose queue exceeds this size, not counting its largest message, is disconnected and rejoins with an empty
-/// cache. The limit allows for the largest transaction, 128 MiB, which is sent as many messages.
+/// cache. The limit allows for the largest transaction, 128 MiB, which is split into many messages.
 const QUEUE_BYTES_MAX: usize = (64 + 128) << 20;
 /// The number of recent commit timestamps kept to compute replica lag.
-const TIMES_MAX: usize = 4096;
+const COMMIT_TIMES_MAX: usize = 4096;
 
 /// A member, as the owner knows it.
 pub(super) struct Peer {
@@ -31,19 +31,21 @@ pub(super) struct Peer {
     pub member_id: u32,
     pub name: String,
     pub role: MemberRole,
+    /// The promotion tier. Lower tiers are promoted first.
     pub tier: u8,
     pub guest: Guest,
     pub outbox: Arc<Outbox>,
     pub report: Mutex<Option<Report>>,
     /// Held by the thread that serves the link.
     pub serving: Mutex<()>,
-    /// Whether the member may take locks. True while its connection is being served, once the locks held under the
-    /// previous owner have been reclaimed.
-    pub takes_locks: RwLock<bool>,
+    /// Whether the member may take locks. True while its connection is being served. After a hand-over, it stays false
+    /// until members have reacquired the locks that they held under the previous owner, or have run out of time.
+    pub may_take_locks: RwLock<bool>,
     /// The number of lock requests and commits from the socket that have been served.
-    pub served: AtomicU64,
+    pub requests_served: AtomicU64,
     pub detached: DetachedCommits,
-    /// The feed position last sent to the member. The position is a counter that rises before commits are acknowledged.
+    /// The feed position last sent to the member. The owner advances a shared position counter before it acknowledges
+    /// commits, and a member compares that counter with its own position to detect that it is behind.
     pub sent_position: AtomicU64,
     /// Set during an injected replica failure. It is locked only under the feed's lock.
     pub withheld: Mutex<Option<Withheld>>,
@@ -80,7 +82,7 @@ impl Peer {
 pub(super) struct Feed {
     pub peers: Vec<Arc<Peer>>,
     pub publisher: Publisher<Frame>,
-    times: VecDeque<(Lsn, i64)>,
+    commit_times: VecDeque<(Lsn, i64)>,
 }
 
 /// Receives every change from the owner's engine, and queues it for the members. The engine's commit lock is taken
@@ -88,23 +90,23 @@ pub(super) struct Feed {
 pub(super) struct Hub {
     feed: Mutex<Feed>,
     /// A random offset added to the engine's timeline id (branch number), so that these ids differ between owners.
-    salt: u64,
-    pub members: Option<Arc<Presence>>,
+    branch_offset: u64,
+    pub presence: Option<Arc<Presence>>,
 }
 
 impl Hub {
-    pub fn new(salt: u64, members: Option<Arc<Presence>>) -> Hub {
-        let presence = members.clone();
-        let raise = move |last| presence.as_deref().map_or(last + 1, Presence::advance);
+    pub fn new(branch_offset: u64, presence: Option<Arc<Presence>>) -> Hub {
+        let counter = presence.clone();
+        let raise = move |last| counter.as_deref().map_or(last + 1, Presence::advance);
         let feed = Mutex::new(Feed {
             peers: Vec::new(),
             publisher: Publisher::new(raise),
-            times: VecDeque::new(),
+            commit_times: VecDeque::new(),
         });
         Hub {
             feed,
-            salt,
-            members,
+            branch_offset,
+            presence,
         }
     }
 
@@ -118,7 +120,7 @@ impl Hub {
 
     /// Converts a branch number sent by a member to the engine's own.
     pub fn engine_branch(&self, member_branch: u64) -> u64 {
-        member_branch.wrapping_sub(self.salt)
+        member_branch.wrapping_sub(self.branch_offset)
     }
 }
 
@@ -131,16 +133,17 @@ impl Feed {
         }
     }
 
-    fn note(&mut self, update: &Update, frame: Option<&Frame>) {
+    fn record_update(&mut self, update: &Update, frame: Option<&Frame>) {
         (self.publisher).publish(update, frame.map(|frame| (frame, frame.len())));
         match update {
             Update::Mtr(mtr) => {
-                if self.times.len() == TIMES_MAX {
-                    self.times.pop_front();
+                if self.commit_times.len() == COMMIT_TIMES_MAX {
+                    self.commit_times.pop_front();
                 }
-                self.times.push_back((mtr.numbered.last, mtr.time_us()));
+                self.commit_times
+                    .push_back((mtr.numbered.last, mtr.time_us()));
             }
-            Update::Branch(_) => self.times.clear(),
+            Update::Branch(_) => self.commit_times.clear(),
         }
     }
 
@@ -172,10 +175,15 @@ impl Feed {
 
     /// Returns the lag of a replica that has reached `readable`: the distance in LSNs, and the timestamp of the oldest
     /// durable commit that it has not applied.
-    pub fn behind(&self, readable: Lsn) -> (u64, Option<i64>) {
+    pub fn replica_lag(&self, readable: Lsn) -> (u64, Option<i64>) {
         let durable = self.publisher.durable();
-        let next = self.times.partition_point(|(lsn, _)| *lsn <= readable);
-        let next = self.times.get(next).filter(|(lsn, _)| *lsn <= durable);
+        let next = self
+            .commit_times
+            .partition_point(|(lsn, _)| *lsn <= readable);
+        let next = self
+            .commit_times
+            .get(next)
+            .filter(|(lsn, _)| *lsn <= durable);
         (durable.0.saturating_sub(readable.0), next.map(|it| it.1))
     }
 }
@@ -183,8 +191,9 @@ impl Feed {
 impl Subscriber for Hub {
     fn start(&self, at: Lsn, branch: u64) {
         let mut feed = self.lock();
-        feed.times.clear();
-        feed.publisher.start(at, branch.wrapping_add(self.salt));
+        feed.commit_times.clear();
+        feed.publisher
+            .start(at, branch.wrapping_add(self.branch_offset));
     }
 
     fn publish(&self, update: Update) {
@@ -197,7 +206,7 @@ impl Subscriber for Hub {
         let ToMember::Feed(update) = message else {
             return;
         };
-        feed.note(&update, frame.as_ref());
+        feed.record_update(&update, frame.as_ref());
         // The member in this process receives the update itself, unencoded, including any pages attached to it.
         let mut update = Some(update);
         for peer in &feed.peers {

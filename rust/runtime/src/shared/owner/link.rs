@@ -37,7 +37,7 @@ impl Server {
         inbox: &mut Inbox,
     ) -> io::Result<()> {
         self.gate.pass();
-        *peer.takes_locks.write() = true;
+        *peer.may_take_locks.write() = true;
         thread::scope(|scope| {
             let helpers = Helpers {
                 replies: Replies::new(self, peer, scope),
@@ -115,7 +115,8 @@ impl Server {
             }
             message => self.serve_message(peer, message, batch)?,
         }
-        peer.served.fetch_add(is_ordered.into(), Ordering::AcqRel);
+        peer.requests_served
+            .fetch_add(is_ordered.into(), Ordering::AcqRel);
         Ok(())
     }
 

@@ -164,7 +164,7 @@ impl Owner {
         is_successor: bool,
     ) -> Result<Owner> {
         let holders = hub
-            .members
+            .presence
             .as_ref()
             .map(|members| members.swap_holders(&[]));
         let server = Arc::new(Server {
@@ -186,7 +186,7 @@ impl Owner {
             acceptor: Mutex::default(),
             ticker: Mutex::default(),
         });
-        if server.hub.members.is_some() {
+        if server.hub.presence.is_some() {
             let replicas = Arc::downgrade(&server);
             let _ = server.cluster.parts().faults.remote.set(replicas);
         }
@@ -204,7 +204,7 @@ impl Owner {
 
     /// Returns the state that the owner publishes to its members, if the cluster is shared.
     pub(super) fn presence(&self) -> Option<Arc<Presence>> {
-        self.server.hub.members.clone()
+        self.server.hub.presence.clone()
     }
 
     /// Whether this owner of a distributed cluster can never commit again; see [`Server::is_replaced`].
@@ -240,12 +240,12 @@ impl Owner {
         if server.cluster.pid() != std::process::id() || server.draining.set(()).is_err() {
             return Ok(());
         }
-        if server.hub.members.is_some() {
+        if server.hub.presence.is_some() {
             wait_until(DRAIN_MAX, || server.calls.load(Ordering::SeqCst) == 0);
         }
         server.stop_serving();
         let peers = server.hub.peers();
-        if let Some(members) = &server.hub.members {
+        if let Some(members) = &server.hub.presence {
             let holders = peers.iter().filter(|peer| peer.guest.has_locks());
             members.swap_holders(&holders.map(|peer| peer.member_id).collect::<Vec<_>>());
         }
@@ -316,7 +316,7 @@ impl Server {
         // A WAL failure of an exclusive writer does not count: that writer stays open, and its readers must receive the
         // error.
         let is_final =
-            |failure| self.hub.members.is_some() || !matches!(failure, Failure::LogFailed { .. });
+            |failure| self.hub.presence.is_some() || !matches!(failure, Failure::LogFailed { .. });
         parts.storage.remote.is_some() && parts.volume.failure().is_some_and(is_final)
     }
 
@@ -372,7 +372,7 @@ impl Server {
                         let _ =
                             catch_unwind(AssertUnwindSafe(|| self.serve_link(&peer, &mut inbox)));
                         peer.detached.end_link();
-                        *peer.takes_locks.write() = false;
+                        *peer.may_take_locks.write() = false;
                         drop(serving);
                         // Keep the member registered: the hand-over records its locks, and still sends it messages.
                         if self.stage() == Stage::Stopped && !socket.is_closed() {
@@ -437,7 +437,7 @@ impl Server {
             if ticker.is_none() {
                 return;
             }
-            if self.hub.members.is_none()
+            if self.hub.presence.is_none()
                 // Check `admitting` before the member list, because a member is added while that lock is held.
                 && !self.admitting.is_locked()
                 && self.hub.peers().is_empty()

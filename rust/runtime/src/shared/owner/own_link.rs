@@ -84,9 +84,10 @@ impl OwnLink {
     /// block the link. Running it before them is safe, because it already holds all its locks.
     pub fn is_direct(&self, is_large_commit: bool) -> bool {
         self.peer.upgrade().is_some_and(|peer| {
-            let is_idle = peer.served.load(Ordering::Acquire) == self.sent.load(Ordering::Acquire);
+            let is_idle =
+                peer.requests_served.load(Ordering::Acquire) == self.sent.load(Ordering::Acquire);
             (is_large_commit || self.serves_requests && is_idle)
-                && peer.takes_locks.try_read().is_some_and(|takes| *takes)
+                && peer.may_take_locks.try_read().is_some_and(|takes| *takes)
         })
     }
 
@@ -94,8 +95,8 @@ impl OwnLink {
     /// [`aurora_engine::Guest::take_directly`].
     pub fn take(&self, request: &DirectRequest, applied: Lsn) -> bool {
         self.peer.upgrade().is_some_and(|peer| {
-            // Hold the `takes_locks` guard throughout, so that a concurrent hand-over sees the newly acquired lock.
-            let may_take = peer.takes_locks.try_read();
+            // Hold the `may_take_locks` guard throughout, so that a concurrent hand-over sees the newly acquired lock.
+            let may_take = peer.may_take_locks.try_read();
             may_take.as_deref() == Some(&true) && peer.guest.take_directly(request, applied)
         })
     }
@@ -130,7 +131,7 @@ impl OwnLink {
         }
         // Hold this guard so that the answer cannot be stale: the next owner cannot open the cluster and acknowledge
         // later commits until the guard is released.
-        let Some(_serving) = peer.takes_locks.try_read().filter(|takes| **takes) else {
+        let Some(_serving) = peer.may_take_locks.try_read().filter(|takes| **takes) else {
             return Ok(None);
         };
         let mut feed = server.hub.lock();
@@ -277,7 +278,7 @@ pub(super) fn serve_apart(
     serve: impl FnOnce(&mut Batch) -> io::Result<()>,
 ) -> Option<Batch> {
     // Hold this guard, so that a hand-over or a reconnection of the member waits until the request is done.
-    let _serving = peer.takes_locks.try_read().filter(|takes| **takes)?;
+    let _serving = peer.may_take_locks.try_read().filter(|takes| **takes)?;
     let mut batch = Batch::default();
     if !matches!(
         catch_unwind(AssertUnwindSafe(|| serve(&mut batch))),

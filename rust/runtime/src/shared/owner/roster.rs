@@ -34,7 +34,7 @@ impl Server {
         hello: &Hello,
         outbox: &Arc<Outbox>,
     ) -> Result<Arc<Peer>> {
-        if self.hub.members.is_some() && hello.session != self.own_session {
+        if self.hub.presence.is_some() && hello.session != self.own_session {
             self.wait_for_own_member();
         }
         if let Some(took_over) = self.took_over
@@ -59,7 +59,7 @@ impl Server {
         let _admitting = self.admitting.lock();
         let peer = self.new_peer(hello, outbox)?;
         let (engine, volume) = (self.cluster.engine(), &self.cluster.parts().volume);
-        if self.hub.members.is_none() && self.hub.peers().is_empty() {
+        if self.hub.presence.is_none() && self.hub.peers().is_empty() {
             engine.subscribe(Some(self.hub.clone()));
             let history = volume.history();
             self.hub.lock().publisher.set_history(&history);
@@ -79,7 +79,7 @@ impl Server {
             .chain([&peer])
             .find(|peer| peer.session == self.own_session);
         outbox.put(&Ok::<_, Error>(Welcome {
-            is_shared: self.hub.members.is_some(),
+            is_shared: self.hub.presence.is_some(),
             owner: own.map_or(engine.name(), |own| &own.name).to_owned(),
             settings: self.settings.clone(),
             member_id: peer.member_id,
@@ -122,7 +122,7 @@ impl Server {
         let remote = self.cluster.parts().storage.remote.as_ref();
         member.check()?;
         let is_reader = member.role == MemberRole::Reader;
-        if !is_reader && self.hub.members.is_none() {
+        if !is_reader && self.hub.presence.is_none() {
             let (path, pid) = (dir.clone(), Some(std::process::id()));
             return Err(match remote {
                 Some(remote) => Error::WriterExists {
@@ -136,7 +136,7 @@ impl Server {
             settings.check(&self.cluster, is_reader)?;
         }
         let peers = self.hub.peers();
-        let member_id = match (&hello.returning, &self.hub.members) {
+        let member_id = match (&hello.returning, &self.hub.presence) {
             (Some(returning), _) if returning.origin != self.cluster.parts().volume.origin() => {
                 return Err(Error::NotACluster {
                     path: dir.clone(),
@@ -165,9 +165,9 @@ impl Server {
             outbox: outbox.clone(),
             report: Mutex::default(),
             serving: Mutex::default(),
-            takes_locks: RwLock::new(false),
+            may_take_locks: RwLock::new(false),
             detached: DetachedCommits::default(),
-            served: AtomicU64::new(0),
+            requests_served: AtomicU64::new(0),
             sent_position: AtomicU64::new(0),
             withheld: Mutex::default(),
         }))
@@ -226,7 +226,7 @@ impl Server {
         drop(feed);
         peer.outbox.close();
         peer.guest.release_locks();
-        if is_last && self.hub.members.is_none() {
+        if is_last && self.hub.presence.is_none() {
             self.cluster.engine().subscribe(None);
         }
         self.send_ranks(None);
@@ -274,7 +274,7 @@ impl Server {
             // Only replicas lag. Other members catch up before they read.
             let lags = peer.role == MemberRole::Replica && !is_owner && report.is_some();
             let (lag_lsns, since_us) = if lags {
-                feed.behind(readable)
+                feed.replica_lag(readable)
             } else {
                 (0, None)
             };

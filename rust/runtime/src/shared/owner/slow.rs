@@ -150,7 +150,7 @@ impl Server {
                 false => self.detach(peer, commit),
             }
             open.lock().remove(&txn);
-            peer.served.fetch_add(1, Ordering::AcqRel);
+            peer.requests_served.fetch_add(1, Ordering::AcqRel);
             std::io::Result::Ok(finished)
         };
         for commit in queued {

@@ -28,13 +28,13 @@ const PAGES_MAX: u64 = 4;
 #[derive(Debug, Default)]
 pub(crate) struct Loads {
     rng: Rng,
-    begun: u128,
-    open: BTreeMap<BlobId, Load>,
+    started_count: u128,
+    in_progress: BTreeMap<BlobId, Load>,
 }
 
 #[derive(Debug)]
 struct Load {
-    by: InstanceId,
+    instance: InstanceId,
     upload: Upload,
     pages: Vec<(PageId, Vec<Row>)>,
 }
@@ -49,7 +49,7 @@ impl Loads {
 
     /// Is a load under way?
     pub(crate) fn is_loading(&self) -> bool {
-        !self.open.is_empty()
+        !self.in_progress.is_empty()
     }
 }
 
@@ -60,13 +60,15 @@ impl Simulation {
         let Some(mut loads) = self.loads.take() else {
             return;
         };
-        loads.open.retain(|_, load| Some(load.by) == writer);
+        loads
+            .in_progress
+            .retain(|_, load| Some(load.instance) == writer);
         if let Some(id) = writer {
-            let due: Vec<BlobId> = loads.open.keys().copied().collect();
+            let due: Vec<BlobId> = loads.in_progress.keys().copied().collect();
             for blob in due {
                 self.advance_load(&mut loads, id, blob);
             }
-            if loads.open.len() < LOADS_MAX && loads.rng.chance(60) {
+            if loads.in_progress.len() < LOADS_MAX && loads.rng.chance(60) {
                 self.begin_load(&mut loads, id);
             }
         }
@@ -95,37 +97,37 @@ impl Simulation {
             sealed.push(seal(&self.table.leaf(page, self.config.page_bytes, &rows)).into());
             pages.push((page, rows));
         }
-        loads.begun += 1;
+        loads.started_count += 1;
         let blob = Arc::new(Blob {
-            id: BlobId(loads.begun),
+            id: BlobId(loads.started_count),
             pg,
             pages: sealed,
         });
         self.note(format_args!("{id} loads blob {} into {pg}", blob.id));
         let load = Load {
-            by: id,
+            instance: id,
             upload: Upload::new(Arc::clone(&blob)),
             pages,
         };
-        loads.open.insert(blob.id, load);
+        loads.in_progress.insert(blob.id, load);
         self.advance_load(loads, id, blob.id);
     }
 
     /// Resends a load's blob. Once a write quorum has the blob, appends the MTR that points the load's pages at it.
     fn advance_load(&mut self, loads: &mut Loads, id: InstanceId, blob: BlobId) {
-        let Some(load) = loads.open.get(&blob) else {
+        let Some(load) = loads.in_progress.get(&blob) else {
             return;
         };
         if let Some(sends) = self.pending_blob_requests(id, &load.upload) {
             return self.send(id, sends);
         }
-        if let Some(load) = loads.open.remove(&blob) {
-            let draft = self.refer(load);
+        if let Some(load) = loads.in_progress.remove(&blob) {
+            let draft = self.draft_blob_references(load);
             self.append_and_record(id, draft);
         }
     }
 
-    fn refer(&mut self, load: Load) -> Draft {
+    fn draft_blob_references(&mut self, load: Load) -> Draft {
         self.commit_us += 1;
         let mut draft = Draft {
             mtr: Mtr::new(self.commit_us),
@@ -147,8 +149,8 @@ impl Simulation {
         let load = self
             .loads
             .as_mut()
-            .and_then(|loads| loads.open.get_mut(&blob));
-        if let Some(load) = load.filter(|load| load.by == to) {
+            .and_then(|loads| loads.in_progress.get_mut(&blob));
+        if let Some(load) = load.filter(|load| load.instance == to) {
             load.upload.on_stored(from.0, from.1);
         }
     }
