@@ -15,7 +15,8 @@ It shares no code with the engine, and is written to be read as the specificatio
 | ``report``, ``checked``, ``damage`` | its results |
 
 In this package, a ``History`` is a timeline, a ``Moment`` is a commit on a timeline, and a ``floor`` field is a garbage
-collection (GC) horizon. ``docs/reference/glossary.md`` defines the other terms.
+collection (GC) horizon. A record's *origin* is the volume that wrote it. In the byte layouts, a bare number is a size
+in bytes, and a field named ``zero`` is padding. ``docs/reference/glossary.md`` defines the other terms.
 """
 
 from aurora_engine.verifier.checked import Checked

@@ -35,8 +35,8 @@ def check_reliable(
 ) -> None:
     """Raises if a time is in an unreliable period. ``newest`` finds the newest commit at or before a time."""
     periods, now_us = list(recorded), time.time_ns() // 1000
-    # Also distrust timestamps in the future: the cluster may have stopped before its clock was corrected, and so never
-    # recorded the period.
+    # If the latest timestamp is in the future, add an unreliable period that ends there. The manifest may not list it,
+    # because the cluster may have stopped before its clock was corrected.
     if latest_us > now_us + _TOLERANCE_US:
         reliable = newest(now_us)
         periods.append(DoubtfulTimes(reliable.lsn if reliable else 0, reliable.time_us if reliable else 0, latest_us))

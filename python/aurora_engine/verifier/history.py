@@ -10,7 +10,7 @@ the timeline at some LSN, and continue above every LSN that may have been assign
     backtrack to 600                      a[1..104] a[205..600] a[1001..)
     a clone of it at 550, as volume b     a[1..104] a[205..550] b[651..)
 
-    bytes   count | per interval: origin, first - end of the interval before, length (0 while it is open)     varints
+    encoding, in varints   count | per interval: origin, first LSN minus the previous interval's end, length (0: open)
 """
 
 from __future__ import annotations

@@ -323,8 +323,9 @@ impl ColumnMap {
             (leaf.column_id(column), leaf.column_type(column), nullable)
         });
         let map = ColumnMap::new(schema, stored)?;
-        // An older leaf may lack a column that has since become non-nullable, provided that it holds no current rows. A
-        // newer leaf lacks the column because it was dropped, which is an error.
+        // Look for a non-nullable column that the leaf lacks and that has no initial value. This is allowed if the leaf
+        // is older than the schema: the column became non-nullable later, so the leaf can hold no current rows. If the
+        // leaf is newer than the schema, the column has been dropped, and reading it is an error.
         let is_missing = |(column, source): &(&crate::schema::Column, &Source)| {
             !column.nullable && matches!(source, Source::Initial(Value::Null))
         };

@@ -270,7 +270,8 @@ impl Geometry {
     /// The number of map pages at the start of each segment: the fewest that can describe all its extents.
     pub const fn map_pages(&self) -> u64 {
         let per_page = extents_per_map_page(self.page_bytes) as u64;
-        // m map pages suffice if the other pages hold fewer than m * per_page + 1 whole extents.
+        // m map pages describe m * per_page extents. They suffice if the remaining pages cannot hold one extent more,
+        // so find the smallest m with segment_pages - m < (m * per_page + 1) * extent_pages.
         let per_map_page = per_page * self.extent_pages + 1;
         (self.segment_pages + 1)
             .saturating_sub(self.extent_pages)

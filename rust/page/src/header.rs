@@ -40,7 +40,7 @@ pub(crate) const SCHEMA_VERSION_AT: usize = PREV_LSN_AT + 8;
 pub(crate) const PAGE_BYTES_AT: usize = SCHEMA_VERSION_AT + 4;
 pub(crate) const CRC_AT: usize = PAGE_BYTES_AT + 8;
 
-/// Bytes of the header; the body begins here.
+/// The size of the header in bytes, which is also the offset of the body.
 pub const HEADER_BYTES: usize = CRC_AT + 4;
 
 const _: () = assert!(HEADER_BYTES == 64);

@@ -5,8 +5,9 @@
 //! enable the feature `planted`. Without it, [`is_active`] is `false` at compile time and those
 //! lines compile to nothing. `grep -rn '_bug!' rust` lists them.
 //!
-//! The macros name a [`Bug`], or take a string that names a concurrency bug. They pass a string to
-//! the calling crate's `sync::planted`, which `rust/testing/shuttle` replaces.
+//! A macro's first argument is either a [`Bug`] variant or a string that names a concurrency bug. For a string, the
+//! calling crate's `sync::planted` decides whether the bug is active. The concurrency tests in `rust/testing/shuttle`
+//! replace that function.
 
 /// Makes the surrounding code misbehave while a bug is injected. Removing the line leaves the
 /// correct code.
@@ -84,7 +85,7 @@ pub enum Bug {
     PageNotMarked,
     /// Engine: a page is freed but stays marked as used.
     PageNotReleased,
-    /// Engine: a split forgets the last row that moves.
+    /// Engine: a page split loses the last of the rows that it moves.
     SplitLosesRow,
     /// Engine: commit times follow the clock even when it goes backwards.
     ClockTrusted,
@@ -129,11 +130,12 @@ pub enum Bug {
     AcknowledgedBeforePublished,
     /// Engine: a new owner collects garbage before its members have reported their read points.
     ReadPointsNotAwaited,
-    /// Engine: a merge of a spilled transaction's runs takes the oldest change of a key instead of the newest.
+    /// Engine: when a large transaction has spilled its changes to disk as sorted runs, merging them takes the oldest
+    /// change of a key instead of the newest.
     OlderRunWins,
     /// Engine: the writer keeps a cached page that a spilled commit has replaced.
     ReplacedPageStaysCached,
-    /// Engine: a replica or follower keeps a cached page that a blob's page has replaced.
+    /// Engine: a replica or follower keeps a cached page after a new version of it was stored in a blob.
     ReplicaKeepsReplacedPage,
     /// Engine: the key ranges of a spilled commit are not remembered for later conflict checks.
     SpilledKeysNotNoted,
@@ -151,7 +153,7 @@ pub enum Bug {
     SclOverGap,
     /// Protocol: recovery after an undone backtrack does not tell the copies that they hold the resumed timeline.
     ResumedTimelineNotAnnounced,
-    /// Protocol: a branch keeps one record beyond its branch point.
+    /// Protocol: a new timeline keeps one record beyond the LSN at which it branches off.
     BranchTakesNext,
     /// Store: versions are garbage collected up to the VDL, even if they are still being read.
     GcIgnoresHorizon,
@@ -185,7 +187,7 @@ pub enum Bug {
     TimeResolvedOnWrongTimeline,
     /// Backup: objects older than the retention period are dropped, even if a retained point needs them.
     RetentionDropsNeededObjects,
-    /// Backup: log upload continues after the last range, although later records were garbage collected.
+    /// Backup: the log upload resumes where it stopped, although the next records have been garbage collected.
     UploadSkipsCollectedRecords,
     /// Backup: a restored or cloned volume assigns LSNs below the GC horizon of its nodes.
     BranchBelowGcHorizon,
@@ -215,13 +217,15 @@ pub enum Bug {
     LogOnlyCopyHidesTruncation,
     /// Node: a returning node discards records that a recovery missed, and raises no alarm.
     DiscardedUnnoticed,
-    /// Coordinator: a recovery does not wait for absent nodes, although those that answer have crashed.
+    /// Coordinator: a recovery does not wait for absent nodes, although the nodes that answer have restarted after a
+    /// crash and the absent ones may have newer records.
     CrashedNodesTrusted,
-    /// Node: a copy serves a read for which it is not complete.
+    /// Node: a copy serves a read although it lacks records that the read needs.
     IncompleteCopyServes,
-    /// Coordinator: a late acknowledgement of a lost node counts for its successor.
+    /// Coordinator: a late acknowledgement from a lost node is credited to the node that replaced it.
     LateAckOfLostNode,
-    /// Coordinator: a late acknowledgement of a copy that moved away counts for the next copy on that node.
+    /// Coordinator: a late acknowledgement from a copy that has moved to another node is credited to a later copy on
+    /// the original node.
     LateAckOfMovedCopy,
     /// Coordinator: a record that refers to a blob is logged once one copy has the blob, instead of a write quorum.
     ReferenceBeforeQuorum,
@@ -239,9 +243,11 @@ pub enum Bug {
     FirstManifestTaken,
     /// Coordinator: a lost manifest is rebuilt from a copy that is older than the nodes' records.
     ManifestCopyUnchecked,
-    /// Coordinator and node: a new writer assumes that its copies have installed the epoch, and they serve without it.
+    /// Coordinator and node: a new writer assumes that the copies have adopted its epoch's timeline, and they serve
+    /// reads before they have.
     InstallAssumed,
-    /// Coordinator: members change before the durable records have met the quorums of both memberships.
+    /// Coordinator: a protection group's membership changes before all durable records have reached a quorum in both
+    /// the old and the new membership.
     MembershipChangedEarly,
     /// Coordinator: a node is rebuilt before a write quorum of the others has everything.
     RebuiltBeforeQuorum,

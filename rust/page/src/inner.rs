@@ -210,7 +210,8 @@ impl<'a> InnerRef<'a> {
     }
 }
 
-/// A key's first eight bytes as a zero-padded big-endian number. If two prefixes differ, they order their keys.
+/// A key's first eight bytes as a zero-padded big-endian number. Keys with different prefixes sort in the order of
+/// those prefixes.
 #[inline]
 fn key_prefix_at(bytes: &[u8], at: usize, len: usize) -> u64 {
     let Some(eight) = bytes.get(at..at + 8) else {

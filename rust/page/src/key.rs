@@ -20,8 +20,8 @@
 //!   (int16 -1, descending text "a")  7F FF | 9E FF FF
 //! ```
 //!
-//! No encoded part is a prefix of another value's in the same column. So the encoding of some leading values is a
-//! prefix of exactly the keys that begin with those values. Range bounds rely on this.
+//! Within a column, no value's encoding is a prefix of another's. So a key starts with the encoding of some values if
+//! and only if its leading columns have those values. Range bounds rely on this.
 
 use serde::{Deserialize, Serialize};
 use smallvec::SmallVec;
@@ -62,15 +62,15 @@ pub enum KeyError {
     Overflow {
         /// The column's name.
         column: String,
-        /// Bytes of the value.
+        /// The length of the value in bytes.
         bytes: u64,
     },
     /// More values than the key has columns.
     #[error("too many key values: expected at most {expected}, got {got}")]
     Count {
-        /// Columns of the key.
+        /// The number of key columns.
         expected: usize,
-        /// Values given.
+        /// The number of values given.
         got: usize,
     },
     /// The bytes are not a valid key for the schema.

@@ -85,7 +85,7 @@ impl Page {
     /// A page that was never written: kind free, no LSN.
     ///
     /// # Panics
-    /// If there are no pages of that size ([`is_page_bytes`]).
+    /// If `page_bytes` is not a valid page size ([`is_page_bytes`]).
     pub fn empty(id: PageId, page_bytes: usize) -> Page {
         Page::new(id, page_bytes, PageKind::Free, ObjectId(0), 0)
     }
@@ -257,7 +257,8 @@ fn check_length(bytes: &[u8], id: PageId) -> Result<(), PageError> {
     Err(PageError::length(id, expected, bytes.len()))
 }
 
-/// Checks the magic number, the format and the CRC of a stored page, plain or sealed, that has a whole header.
+/// Checks the magic number, the format and the CRC of a stored page, plain or sealed. `bytes` must be at least as long
+/// as a header.
 pub(crate) fn check_stored(
     bytes: &[u8],
     id: PageId,

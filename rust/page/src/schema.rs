@@ -7,7 +7,7 @@
 //! per column    id u16 | type code u8 | type parameter u16 | nullable u8 | name length u8 | name
 //! per key part  column u16 | descending u8
 //! in format 2   next id u32 | initials u16
-//! per initial   column id u16 | bytes u32 | a row of this one value
+//! per initial   column id u16 | length u32 | the value, encoded as a one-column row
 //! ```
 //!
 //! An *initial* value is what an added column holds in rows that predate it, and `next id` is the id for the next added
@@ -123,7 +123,7 @@ pub enum SchemaError {
         part: usize,
         /// The column index it names.
         column: u16,
-        /// Columns of the table.
+        /// The number of columns in the table.
         columns: usize,
     },
     /// The bytes are not a valid encoded schema.
@@ -142,12 +142,12 @@ pub enum SchemaError {
 /// Why a value cannot be stored in a column.
 #[derive(Clone, PartialEq, Eq, Debug, Error, Serialize, Deserialize)]
 pub enum ValueError {
-    /// The row has another number of values than the schema has columns.
+    /// The row does not have exactly one value per column.
     #[error("wrong number of values in a row: expected {expected}, got {got}")]
     Count {
-        /// Columns of the schema.
+        /// The number of columns in the schema.
         expected: usize,
-        /// Values of the row.
+        /// The number of values in the row.
         got: usize,
     },
     /// A null in a column that is not nullable.

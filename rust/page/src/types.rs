@@ -11,7 +11,7 @@
 //! | 8 | decimal | precision in the low byte, scale in the high byte |
 //! | 9 | date | 0 |
 //! | 10 | time | 0 |
-//! | 11 | timestamp | 1 with a zone, 0 without |
+//! | 11 | timestamp | 1 with a time zone, 0 without |
 //! | 12-15 | text, bytes, uuid, json | 0 |
 
 use std::fmt;
@@ -51,7 +51,7 @@ pub enum DataType {
     Float64,
     /// An exact number: an integer of at most `precision` digits, divided by ten to the `scale`.
     Decimal {
-        /// Digits in all, 1 to 38.
+        /// The total number of digits, 1 to 38.
         precision: u8,
         /// Digits after the point, at most `precision`.
         scale: u8,
@@ -76,7 +76,7 @@ pub enum DataType {
 }
 
 impl DataType {
-    /// Bytes of one value in a page, or `None` where the length varies.
+    /// The size of a stored value in bytes, or `None` for a variable-length type.
     #[inline]
     pub const fn fixed_width(self) -> Option<usize> {
         match self {

@@ -54,7 +54,8 @@ pub mod bytes {
     }
 }
 
-/// Implements serde's traits for a type with its own `encode` and `decode`, which validates what it reads.
+/// Implements serde's traits through a type's own `encode` and `decode` methods, so that `decode` validates every
+/// deserialized value.
 #[macro_export]
 macro_rules! serde_by_codec {
     ($name:ident) => {

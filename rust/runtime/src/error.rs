@@ -92,7 +92,7 @@ pub enum Error {
     QuorumLost {
         /// Available copies.
         have: usize,
-        /// Copies of the group.
+        /// The total number of copies.
         of: usize,
         /// Copies the operation needs.
         need: usize,
@@ -198,15 +198,15 @@ pub enum Error {
         "the volume is full: another segment of {segment_bytes} bytes would exceed its limit of {bytes_max} bytes; delete rows, or truncate or drop tables, to free space (reads still work)"
     )]
     VolumeFull {
-        /// Bytes the volume may have.
+        /// The volume's size limit in bytes.
         bytes_max: u64,
-        /// Bytes of a segment.
+        /// The segment size in bytes.
         segment_bytes: u64,
     },
     /// The writer crashed. Operations that had an LSN but no acknowledgement may or may not be durable.
     #[error("the writer crashed before it confirmed the operation")]
     WriterCrashed,
-    /// The owner of a shared cluster stopped during a call that changes it.
+    /// The owner of a shared cluster stopped during a call that modifies the cluster, so the call's outcome is unknown.
     #[error(
         "the cluster's owner stopped during the call, which may or may not have taken effect; check, and repeat it if necessary"
     )]
@@ -353,7 +353,8 @@ impl From<MetaError> for Error {
 }
 
 impl Error {
-    /// Wraps a system error with the path it is about; a full disk has an error of its own.
+    /// Adds the path to a system error. A full disk becomes [`Error::DiskFull`], and a read-only file system becomes
+    /// [`Error::ReadOnly`].
     pub fn io(path: &Path, source: io::Error) -> Error {
         match source.kind() {
             _ if is_full(&source) => Error::DiskFull {
@@ -401,7 +402,8 @@ impl Error {
         Error::Corrupt { detail }
     }
 
-    /// An [`Error::CommitUnknown`] for a forwarded commit, whose LSN only the owner knew.
+    /// An [`Error::CommitUnknown`] for a commit that a member forwarded to the owner. The error has no LSN, because
+    /// only the owner knew it.
     pub(crate) fn unknown_commit(source: Error) -> Error {
         let (lsn, source) = (Lsn::NONE, Box::new(source));
         Error::CommitUnknown { lsn, source }

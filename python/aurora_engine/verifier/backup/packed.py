@@ -4,8 +4,8 @@
 
     object   head, 48 | chunk 0 | chunk 1 | … | table, 12 x chunks | tail, 56
     head     magic "AUbk" | format u16 = 1 | flags u16: bit 0 = encrypted | salt, 32 bytes: zeros where not encrypted
-             | raw bytes of a chunk u32 | CRC-32C u32 of bytes 0..44
-    chunk    a zstd frame of at most that many raw bytes; where encrypted, AES-256-GCM of it, 16 bytes of tag behind it
+             | maximum raw length of a chunk u32 | CRC-32C u32 of bytes 0..44
+    chunk    one zstd frame; in an encrypted object, the frame's AES-256-GCM ciphertext and then its 16-byte tag
     table    for each chunk: stored length u32 | raw length u32 | CRC-32C u32 of the stored bytes
     tail     raw length of the whole u64 | chunks u32 | CRC-32C u32 of the table | SHA-256 of everything before the tail
              | CRC-32C u32 of tail bytes 0..48 | magic "kbUA"

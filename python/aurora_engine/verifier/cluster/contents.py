@@ -63,7 +63,8 @@ class Contents:
         found = resolve_commit(at, self.manifest, newest, self._complete_upto())
         floor = max([self.floor, *(layer.footer.floor for layer in self.layers)])
         # A commit below the GC horizon stays readable unless a newer commit at or below the horizon has replaced its
-        # pages. `found.history` ends at the commit, so look for newer ones on the timelines that continue it.
+        # pages. `found.history` is truncated at the requested commit, so look for newer commits on the full timelines
+        # that contain it.
         timelines = [era.history for era in self.manifest.eras] + [of.history for of in self.manifest.snapshots]
         later = (next_commit(self.layers, recent, of, found.lsn) for of in timelines if of.includes(found.history))
         if at is not None and found.lsn < floor and all(commit and commit.lsn <= floor for commit in later):

@@ -4,8 +4,8 @@
 
     <cluster>/owner.lock                  an OS lock, held while the cluster is open
     <cluster>/manifest-<version>          one of the manifest's seven replicas
-    <cluster>/az1/log/ … az3/log/         the WAL of each zone's nodes on this device
-    <cluster>/log/                        or one WAL that all of them share
+    <cluster>/az1/log/ … az3/log/         one WAL per zone, for its nodes on the cluster directory's device
+    <cluster>/log/                        alternatively, one WAL for all nodes on that device
     <cluster>/az1/node1/ … az3/node6/     a storage node each; there may be more than six
     <node>/log/                           the WAL of a node on a device of its own
 
@@ -108,9 +108,10 @@ class Directory:
     def best_contents(self) -> tuple[Contents | None, list[str]]:
         """Chooses the data from which to rebuild tables. Also returns notes for the report.
 
-        If every node holds every group, the best node is chosen, ranked by integrity, then newest commit, then
-        number of hydrated groups. If groups are spread over more nodes, their data is combined, without the corrupt
-        nodes if the rest cover all groups. Log-only nodes have no pages and are never used.
+        If every node holds every protection group, one node is chosen. Intact nodes are preferred, then those with the
+        newest commit, then those with the most hydrated (fully populated) groups. If each node holds only some groups,
+        the nodes' data is combined. Corrupt nodes are left out if the others cover all groups. Log-only nodes have no
+        pages and are never used.
         """
         full = [node for node in self.nodes if not node.is_tail]
         if not full:
@@ -121,7 +122,7 @@ class Directory:
         newest = max(ends.values())
         behind = [f"node {name} is behind: it ends at LSN {lsn:,}" for name, lsn in ends.items() if lsn < newest]
         # Break ties by the number of hydrated groups: a node that is still copying old data from its peers already has
-        # the newest commits.
+        # the newest commits, so its last LSN does not show that it is incomplete.
         best = max(full, key=lambda node: (node.sound, ends[node.name], node.hydrated_groups))
         return best.contents, behind
 

@@ -26,10 +26,11 @@ Each format version adds a feature:
 - 9: timelines that share a prefix, as described below.
 - 10 to 13: the settings ``sql-calls``, ``combined-records``, ``row-writers`` and ``spilled-commits``.
 
-The setting ``log:<directory>`` lists the nodes that have blocks in a WAL, and ``also:<directory>`` the nodes that use
-that WAL without blocks of their own.
+A WAL stores each write several times, in one block per node (see the ``wal`` module). The setting ``log:<directory>``
+lists those nodes. ``also:<directory>`` lists further nodes that use the same WAL without blocks of their own.
 
-A timeline may share a prefix with the current one (base 0) or the one stored before it (base 1), all in varints::
+To save space, a timeline may reuse the first intervals of a base timeline: the current timeline (base 0) or the one
+that precedes it in the manifest (base 1). A leading 0 marks this encoding, and all fields are varints::
 
     0 | base | intervals shared | count | per interval: origin, first - end of the interval before, length (0: open)
 

@@ -77,8 +77,8 @@ class NodeDirectory:
     def hydrated_groups(self) -> int:
         """The number of protection groups known to be fully populated.
 
-        An original node has all of its groups. A rebuilt node has those whose hydration from peers its state file
-        records as finished.
+        An original node has all of its groups. A rebuilt node copies them from its peers, and its state file records
+        which are complete.
         """
         return len(self.groups if self._node.incarnation == 1 else self.groups & self._state.hydrated)
 

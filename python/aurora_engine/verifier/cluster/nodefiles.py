@@ -15,8 +15,9 @@ Every listed layer must exist, or be replaced by one that does. This detects a d
 expose stale rows that look valid.
 
 In ``state``, ``epoch`` is the epoch at which a copy is fenced, ``installed`` is the epoch whose timeline the copy has
-adopted, and ``timeline`` is an index into the list of timelines. Up to the quiet LSN, no layer has a record above its
-copy's SCL or VDL hint, so startup can skip those layers.
+adopted, and ``timeline`` is an index into the list of timelines. The *VDL hint* is the newest VDL that the copy knows
+of. The stored SCLs and VDL hints already account for all layer records up to the *quiet LSN*, so startup can skip the
+layers that end at or below it.
 """
 
 from __future__ import annotations

@@ -2,12 +2,12 @@
 
 ::
 
-    file       16 MiB of stripes, a third of that in a zone's WAL; zero-filled when made, recycled when trimmed
+    file       16 MiB of stripes, a third of that in a zone's WAL; zero-filled on creation, reused once trimmed
     stripe     block of node 0 | block of node 1 | …           4 KiB each; the same fragments in every block
     block      header, 40 | fragment | fragment | … | zeros
     header     magic "AUlb" | CRC-32C u32 of the rest | format u16 | slot u8 | slots u8 | node u16 | zero u16
                | stripe u64 | trim group u64 | trim stripe u64            everything before the trim mark is in layers
-    fragment   header CRC-32C u32 | body CRC-32C u32 | length u16 | flags u16 (1 last of its group) | index u32
+    fragment   header CRC-32C u32 | body CRC-32C u32 | length u16 | flags u16 (1: last in its group) | index u32
                | group u64 | body
     group      entries, cut into fragments: kind u8 (1 batch, 2 fence, 3 install, 4 new incarnation)
                | nodes varint, a bit each | length varint | content
@@ -19,8 +19,9 @@ of the ids of the nodes that an entry applies to.
 A block header's CRC is seeded with the WAL's salt, the low 64 bits of the cluster id. A fragment's CRCs are seeded with
 the salt, the stripe number and the offset in the block, so stale data in a recycled file fails the check.
 
-A group is one write. Groups are numbered consecutively, and the log ends with the last complete one. An incomplete
-group at the end is a torn write that was never acknowledged. One that is followed by a later group is corruption.
+In this module, a *group* is one write to the WAL (a group commit), not a protection group. Groups are numbered
+consecutively, and the log ends with the last complete one. An incomplete group at the end is a torn write that was
+never acknowledged. One that is followed by a later group is corruption.
 """
 
 from __future__ import annotations

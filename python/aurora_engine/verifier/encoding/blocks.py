@@ -2,7 +2,7 @@
 
 ::
 
-    block   raw length u32 | stored length u32 | codec u32 | CRC-32C of these three and of what is stored | stored
+    block   raw length u32 | stored length u32 | codec u32 | CRC-32C of all other fields | stored bytes
     codec   0 uncompressed, 1 LZ4 (its block format, without a frame)
 """
 

@@ -1,4 +1,4 @@
-"""Rows and changes of rows as log records carry them.
+"""The encodings of rows and of row updates ("changes") in log records.
 
 ::
 

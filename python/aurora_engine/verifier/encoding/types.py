@@ -12,7 +12,7 @@ code  type                                     value in a page, little-endian   
 11    timestamp                                8 bytes, microseconds since 1970-01-01 00:00      1 if zoned
 12    text                                     UTF-8                                             0
 13    bytes                                    any                                               0
-14    uuid                                     16 bytes, in the order in which they are written  0
+14    uuid                                     16 bytes, in the same order as in the UUID text   0
 15    json                                     UTF-8                                             0
 ====  =======================================  ================================================  ==========
 

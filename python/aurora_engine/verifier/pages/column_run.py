@@ -1,6 +1,7 @@
 """A column run: adjacent leaves of a bulk load, stored column by column.
 
-``docs/reference/formats/page.md`` has the layout.
+A *chunk* is all data of one column, and a *slice* is one leaf's part of a chunk. ``docs/reference/formats/page.md`` has
+the layout.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
 """The order-preserving key encoding: comparing the bytes of two keys compares their rows.
 
 ====================================  ==========================================================================
-any, if the column is nullable        first 0 for null (and nothing more) or 1
+any, if the column is nullable        a marker byte: 0 for null, or 1 followed by the value
 bool                                  0 or 1
 integers, date, times, decimal        big-endian, with the sign bit flipped
 floats                                big-endian; a negative one with all bits inverted, any other with the sign bit

@@ -11,11 +11,11 @@ one list of cells per column, ordered by rank.
     page      header 64 | leaf header 24 | columns | key parts | zone maps | live bitmap | slots | values | heap
     header    columns u16, capacity u16, rows u16, key parts u16, heap low u32, heap live u32, heap start u32, zero u32
     column    id u16, type code u8, flags u8 (1 nullable), type parameter u16, zero u16, nulls at u16, values at u16
-    key part  column u16, + 0x8000 if it descends
+    key part  column u16, + 0x8000 if descending
     zone map  smallest u64, largest u64                                    from here on regions begin at multiples of 8
     live      a bit per slot
     slots     a slot u16 per rank
-    values    of fixed width in place; of varying length: offset u16, length u16, + 0x8000 for an overflow reference
+    values    fixed-width: inline; variable-length: heap offset u16, length u16 (+ 0x8000 for an overflow reference)
 
     layout    schema version u32, capacity u16, columns u16, key parts u16, the first 6 bytes of each column, key parts
 

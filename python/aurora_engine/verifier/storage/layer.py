@@ -17,8 +17,9 @@ blocks that list the images: page id minus the previous entry's, LSN, origin, of
 and "times" are spans: the last value minus the first.
 
 ``weight`` is the total size of the uncompressed records, or of the images. ``floor`` is the GC horizon. A listing block
-holds records in a delta layer, and the locations of images in an image layer. "Long chains, freed pages" lists the
-pages that have a long chain of records or were freed, for which compaction may write a new image.
+holds records in a delta layer, and the locations of images in an image layer. ``count, count x (…)`` is a list preceded
+by its length. "Long chains, freed pages" lists the pages that have a long chain of records or were freed, for which
+compaction may write a new image.
 """
 
 from __future__ import annotations

@@ -20,7 +20,8 @@ All other numbers are varints. Delta encoding restarts from zero in each block a
 
 Fields in brackets are optional, depending on the flags. "Last" refers to the preceding record in the block or batch,
 and "zigzag from the last" is a signed delta from that record's value. "Previous of the page" and "previous of the
-group" are the LSNs of the two back-links.
+group" are the LSNs of the two back-links. A back-link is omitted if there is no such record, or if it points to the
+preceding record and a flag says so.
 """
 
 from __future__ import annotations

@@ -12,9 +12,9 @@
                     | per part: column id u16 | flags u8: 1 descending, 2 has a null indicator byte,
                     4 an expression, which follows: length u32 | bytes
                     unique: 0 no, 1 yes, 2 yes, and nulls are equal
-    tag 10          an index as in tag 1 | timing u8 | condition: length u32 | bytes, none for all rows
+    tag 10          an index as in tag 1 | timing u8 | condition: length u32 | bytes, empty unless the index is partial
     other tags      checks, the auto-increment column, foreign keys, defaults, SQL declarations, original table id,
-                    annotations, collations, generated columns, statistics: nothing that rows depend on
+                    annotations, collations, generated columns, statistics: not needed to decode rows
     name            length u16 | UTF-8
 
 An index is a separate tree. Its key is the indexed columns, followed by the remaining primary key columns. Expression

@@ -1,7 +1,8 @@
 """The digest of a table's rows. It is independent of row order and page layout.
 
-It is the sum, modulo 2^128, over all rows of the first 16 bytes (a little-endian number) of SHA-256 of the row, written
-as 32 hex digits. A row is its columns in the order of the table's schema at that moment:
+Each row is hashed with SHA-256, and the first 16 bytes of the hash are read as a little-endian number. The digest is
+the sum of these numbers modulo 2^128, written as 32 hex digits. The input of the hash is the row's values, in the
+column order of the schema at the commit being read, each encoded as follows:
 
 ::
 

@@ -6,7 +6,7 @@
     per column    id u16 | type code u8 | type parameter u16 | nullable u8 | name length u8 | name
     per key part  column u16 | descending u8
     in format 2   next id u32 | initials u16
-    per initial   column id u16 | bytes u32 | a row of this one value
+    per initial   column id u16 | length u32 | the value, encoded as a one-column row
 
 Rows are not rewritten when columns change. Column ids are stable, and each leaf stores its own ids and types, so a leaf
 of any earlier version can be read. A stored column is widened if necessary, an added column takes its *initial* value

@@ -283,7 +283,7 @@ impl<'a> LeafRef<'a> {
         self.shape.len * self.row_fixed_bytes() + self.heap_live()
     }
 
-    /// Whether `rows` more rows fit, which need `heap_bytes` in total.
+    /// Whether the leaf has space for `rows` more rows that together need `heap_bytes` of heap.
     pub fn has_room(&self, rows: usize, heap_bytes: usize) -> bool {
         self.shape.len + rows <= self.shape.capacity
             && self.heap_live() + heap_bytes <= self.heap_capacity()

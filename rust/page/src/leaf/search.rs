@@ -21,8 +21,8 @@ impl LeafRef<'_> {
     /// Searches for an encoded key. Returns `Ok` with its rank (index in key order), or `Err` with the rank at which it
     /// would be inserted.
     ///
-    /// A key of one integer, date, time, decimal, bool or uuid that is never null is compared as a number, without
-    /// encoding the keys of rows.
+    /// If the key is a single non-nullable integer, date, time, decimal, bool or uuid column, the search compares
+    /// numbers directly instead of encoding each row's key.
     #[inline]
     pub fn search(&self, key: &[u8]) -> Result<usize, usize> {
         if self.shape.key_parts == 1 {
@@ -93,8 +93,8 @@ impl LeafRef<'_> {
     }
 
     /// Estimates a key's rank by interpolating between the column's minimum and maximum in the zone map. With 51 rows
-    /// and keys from 100 to 200, key 140 is guessed at rank 20. Most tables have sequential ids, and a cold page then
-    /// costs three cache misses instead of ten.
+    /// and keys from 100 to 200, key 140 is guessed at rank 20. Most tables have sequential ids, for which the guess is
+    /// accurate. Searching a page that is not in the CPU cache then costs three cache misses instead of ten.
     #[inline(always)]
     fn guess(&self, column: usize, target: u64, descending: bool) -> Option<usize> {
         let (low, high) = self.zone(column);
@@ -253,8 +253,8 @@ impl LeafRef<'_> {
     }
 }
 
-/// Compares up to the first eight bytes of a string with an encoded key. Returns `None` unless they differ before the
-/// string's first zero byte, which the key encoding escapes.
+/// Compares up to the first eight bytes of a string with an encoded key. Stops at a zero byte in the string, because
+/// the key encoding escapes those. Returns `None` if it found no difference.
 #[inline]
 fn compare_first_bytes(text: &[u8], key: &[u8]) -> Option<Ordering> {
     let mut pairs = text

@@ -33,7 +33,7 @@ impl Encoding {
     }
 }
 
-/// Bytes of one entry.
+/// The size of one entry in bytes.
 pub(super) const ENTRY_BYTES: usize = 72;
 
 /// A column's encoding and the offsets of its arrays. Offsets are relative to the body. An offset of 0 means that the
@@ -42,7 +42,7 @@ pub(super) const ENTRY_BYTES: usize = 72;
 pub(super) struct Entry {
     pub(super) data_type: DataType,
     pub(super) encoding: Encoding,
-    /// Bytes of one element of the array at `data_at`.
+    /// The width in bytes of each element of the array at `data_at`.
     pub(super) width: u8,
     /// The width of an offset in a variable-length dictionary.
     pub(super) offset_width: u8,

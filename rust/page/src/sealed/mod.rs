@@ -208,7 +208,7 @@ impl Cells for SealedCells<'_> {
 fn body_of(leaf: &LeafRef<'_>) -> Vec<u8> {
     let slots: Vec<u16> = leaf.slots().collect();
     let column = |body: &mut Body, column| {
-        // Reserve the plain size, which a packed leaf rarely exceeds.
+        // Reserve as much as the rows occupy in the plain leaf, because the packed form is rarely larger.
         body.bytes
             .reserve(leaf.live_bytes().saturating_sub(body.bytes.len()));
         Ok::<_, Infallible>(Entry {

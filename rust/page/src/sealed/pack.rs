@@ -1,5 +1,5 @@
-//! Packs one column of a sealed leaf with frame-of-reference or dictionary encoding, never wider than the column
-//! itself.
+//! Packs one column of a sealed leaf with frame-of-reference or dictionary encoding. A packed value is never wider than
+//! the column's type.
 //!
 //! ```text
 //!   int64  1000 1003 1001        base 1000, one-byte offsets 0 3 1

@@ -10,8 +10,8 @@
 //!   insert 2 at rank 100  sealed 0..42 | 1 patch | sealed 43..100 | 2 patches | sealed 100..170
 //! ```
 //!
-//! Changes use ranks in the merged order, and are validated as in [`LeafMut`]. After an error, discard the patched leaf
-//! and apply the changes to the plain page, whose result is authoritative.
+//! A change addresses a row by its rank among all current rows, sealed and patched, and is validated as in [`LeafMut`].
+//! After an error, discard the patched leaf and apply the changes to the plain page, whose result is authoritative.
 
 use std::ops::Range;
 

@@ -393,7 +393,7 @@ impl<'a> SealedRef<'a> {
         &self.body
     }
 
-    /// Bytes of the body, uncompressed.
+    /// The size of the uncompressed body in bytes.
     pub fn body_bytes(&self) -> usize {
         self.body.len()
     }

@@ -59,7 +59,7 @@ impl From<BackupError> for Error {
 impl From<Error> for BackupError {
     fn from(error: Error) -> BackupError {
         match error {
-            // A restore retries on this variant, so it must not be boxed.
+            // A restore retries after `BackupError::Backup`, and would not recognize it inside `BackupError::Cluster`.
             Error::Backup { url, detail } => BackupError::Backup { url, detail },
             other => BackupError::Cluster(Box::new(other)),
         }

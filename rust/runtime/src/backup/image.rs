@@ -112,8 +112,9 @@ impl Backups {
         let (mut floor, mut floor_commit) = (Lsn::NONE, None);
         let number_of = |layer: &ImmutableFile| layer.name.rsplit('-').next()?.parse::<u64>().ok();
         let all = base.files.iter().flat_map(|(sealed, _)| &sealed.layers);
-        // Within one node, a layer supersedes layers with lower numbers. Layers from several nodes therefore get fresh
-        // numbers above all existing ones, as in a restore.
+        // A layer refers to the older layers that it replaces by number, and each node has its own numbering. So when
+        // layers come from several nodes, renumber them above all existing numbers, as a restore does. Otherwise one
+        // node's layer could appear to replace another's.
         let mut unused = all.filter_map(number_of).max().unwrap_or(0) + 1..;
         let is_single_node = base.files.len() == 1;
         for (sealed, node) in base.files {

@@ -34,7 +34,7 @@ pub(crate) enum Mode {
     Lazy,
 }
 
-/// Puts the files of an image into the directories of a manifest's nodes.
+/// A callback that writes an image's files into the directories of the nodes that the manifest lists.
 type Fill<'f> = &'f dyn Fn(&mut Site, &Manifest) -> Result<()>;
 
 /// Restores a backup into a directory, or into memory.

@@ -184,7 +184,8 @@ impl Cluster {
     /// ([`Cluster::restore_status`], [`Cluster::restore_wait`]). A cluster in memory is restored in full.
     ///
     /// # Errors
-    /// As [`Cluster::restore_watched`]; reads, the status and waits report objects found missing or corrupt later.
+    /// As [`Cluster::restore_watched`]. An object that later turns out to be missing or corrupt is reported by the
+    /// reads that need it, by [`Cluster::restore_status`] and by [`Cluster::restore_wait`].
     pub fn restore_lazily(
         options: OpenOptions,
         from: &BackupOptions,
@@ -220,8 +221,8 @@ impl Cluster {
     /// Waits until a lazy restore is complete.
     ///
     /// # Errors
-    /// [`Error::Incomplete`] with the cause, if a further attempt fails or `limit` passes; the download
-    /// continues. [`Error::Interrupted`], [`Error::Closed`].
+    /// [`Error::Incomplete`] with the cause, if a download attempt that starts during this wait fails, or if `limit`
+    /// passes. The download continues in the background. [`Error::Interrupted`], [`Error::Closed`].
     pub fn restore_wait(
         &self,
         limit: Option<Duration>,
@@ -286,7 +287,8 @@ fn restore(
     })?;
     let cluster = Cluster::start(options, opened)?;
     if let Some(lazy_restore) = &cluster.parts().storage.lazy_restore {
-        // Persist which data the open has downloaded, so that the next open works without the object store.
+        // Record which data was downloaded while opening the cluster, so that it can be reopened without the object
+        // store.
         lazy_restore.save()?;
     }
     Ok((cluster, plan))

@@ -22,7 +22,7 @@ impl Cluster {
     /// Injects a fault, which lasts until [`Cluster::end_fault`] or the close.
     ///
     /// # Errors
-    /// [`Error::InvalidOption`] for an unknown node, an invalid percentage, or the writer in place of a replica;
+    /// [`Error::InvalidOption`] for an unknown node, an invalid percentage, or a replica fault that names the writer;
     /// [`Error::UnknownInstance`].
     pub fn start_fault(&self, fault: Fault) -> Result<FaultInfo> {
         self.check_open()?;
@@ -90,7 +90,7 @@ impl Cluster {
     }
 
     /// Arms a writer crash for the next transaction's commit. Returns its id for [`Cluster::cancel_armed_crash`], or
-    /// `None` if a commit has already triggered another.
+    /// `None` if a commit has already triggered an earlier crash that is still pending.
     ///
     /// # Errors
     /// [`Error::Closed`], [`Error::ReadOnly`].

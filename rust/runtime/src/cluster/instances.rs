@@ -103,7 +103,8 @@ impl Cluster {
         instance.wait_until_visible(lsn, limit, interrupt)
     }
 
-    /// The cluster's persistent replicas. A read-only open lists them, although they do not run.
+    /// The cluster's persistent replicas. They are listed even if the cluster was opened read-only, which does not
+    /// start them.
     pub fn persistent_replicas(&self) -> Vec<InstanceSpec> {
         self.parts().instances.registry.replicas()
     }
@@ -144,8 +145,8 @@ impl Cluster {
         self.parts().instances.notify_lock(wait, id);
     }
 
-    /// Times out a wait of [`Cluster::notify_lock`] after `waited`. `Ok` means that the lock was granted after all, and
-    /// its completion will arrive.
+    /// Ends a wait that [`Cluster::notify_lock`] registered, because it has timed out. `waited` is the elapsed time to
+    /// report in the error. `Ok` means that the lock was granted after all, and its completion will arrive.
     ///
     /// # Errors
     /// `EngineError::LockTimeout`: the transaction has left the queue, and gets no completion.
@@ -153,7 +154,7 @@ impl Cluster {
         self.parts().instances.cancel_lock_wait(wait, waited)
     }
 
-    /// Cancels a wait of [`Cluster::notify_lock`]. If the lock was just granted, the transaction keeps it.
+    /// Cancels a wait that [`Cluster::notify_lock`] registered. If the lock was just granted, the transaction keeps it.
     pub fn abandon_lock_wait(&self, wait: &LockWait) {
         self.parts().instances.abandon_lock_wait(wait);
     }

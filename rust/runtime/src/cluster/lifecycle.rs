@@ -221,7 +221,7 @@ impl Cluster {
             }),
         };
         if cluster.read_only().is_none() {
-            // Readers see only durable data, so wait for the system tables.
+            // Readers see only durable data, so if this creates the system tables, wait until they are durable.
             if let Some(made) = cluster.run(&|| false, |engine| engine.bootstrap(wall_us()))? {
                 cluster.wait_durable(made.lsn, &|| false)?;
             }

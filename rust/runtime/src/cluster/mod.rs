@@ -78,7 +78,7 @@ impl Cluster {
     /// # Errors
     /// [`Error::NotACluster`], [`Error::AlreadyOpen`], [`Error::NewerFormat`], [`Error::QuorumLost`],
     /// [`Error::DiskFull`], [`Error::InvalidOption`], [`Error::Corrupt`]: each says what was expected and what was
-    /// found, and has changed nothing that a later open needs.
+    /// found. A failed open changes nothing that a later open needs.
     pub fn open(options: OpenOptions) -> Result<Cluster> {
         Cluster::open_unless(options, &|| false)
     }
@@ -156,7 +156,7 @@ impl Cluster {
         self.parts().storage.read_only.as_deref()
     }
 
-    /// Where this cluster's sorts, joins and groups spill.
+    /// The location of the temporary files to which sorts, joins and aggregations spill.
     pub fn temp_location(&self) -> TempLocation {
         self.parts().storage.temp_location()
     }
@@ -209,8 +209,9 @@ impl Cluster {
         self.parts().volume.check_or_retry()
     }
 
-    /// Services the request on which a step has stopped at an instance. The caller then retries the step. If the
-    /// instance is no longer the writer, waits for the next writer, where the step must be retried.
+    /// Services the request `stop`, which a step on `instance` returned, for example by fetching a page. The caller
+    /// then retries the step. If the instance is no longer the writer, waits for the next writer, where the step must
+    /// be retried.
     ///
     /// # Errors
     /// The step's own error or a storage error. [`Error::Interrupted`] if `interrupt`, polled about every 50 ms,
@@ -290,7 +291,7 @@ impl Cluster {
         self.parts().volume.wait_to_acknowledge(lsn, interrupt)
     }
 
-    /// Waits until an operation's implicit commit is durable.
+    /// Waits until a commit that an operation made internally, such as that of a bulk load, is durable.
     ///
     /// # Errors
     /// [`Error::Interrupted`], or [`Error::CommitUnknown`] for any other failure, so that it is not mistaken for a

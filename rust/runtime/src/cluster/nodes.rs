@@ -39,8 +39,8 @@ impl Cluster {
     /// no new copies. `undo` cancels the drain.
     ///
     /// # Errors
-    /// [`Error::InvalidOption`](crate::Error::InvalidOption) for an unknown node, or if its zone lacks two other nodes
-    /// or, with log-only nodes, another of the same kind.
+    /// [`Error::InvalidOption`](crate::Error::InvalidOption) for an unknown node, or if its zone has fewer than two
+    /// other nodes. In a cluster with log-only nodes, the zone needs another node of the same kind, full or log-only.
     pub fn drain_node(&self, node: &str, undo: bool) -> Result<()> {
         self.check_writable()?;
         self.parts().repair.drain_node(node, undo)

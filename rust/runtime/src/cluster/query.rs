@@ -21,8 +21,8 @@ impl Cluster {
     /// transaction or view must keep `at` readable.
     ///
     /// `caller` holds the interrupt callback and a progress callback. The latter runs on the calling thread, and
-    /// receives how many parts of the scan have started and how many there are. The result may be `None` unless the
-    /// mode is [`Gather::All`].
+    /// receives how many parts of the scan have started and how many there are. The scan is abandoned and returns
+    /// `None` if its result is too large for the [`Gather`] mode in `job`. That never happens with [`Gather::All`].
     ///
     /// # Errors
     /// The outer `Result` has cluster errors, including [`Error::Interrupted`](crate::Error::Interrupted). The inner

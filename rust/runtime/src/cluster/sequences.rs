@@ -19,8 +19,8 @@ pub(crate) fn sequence_call_deadline() -> impl Fn() -> bool {
 }
 
 impl Cluster {
-    /// Returns auto-increment values that the writer or a member reserved but did not use to their sequences. The
-    /// result is the LSN of the commit that records this.
+    /// Gives unused auto-increment values, which the writer or a member had reserved, back to their sequences. Returns
+    /// the LSN of the commit that records this.
     ///
     /// # Errors
     /// Any error that prevents a write. The values are then never used, which leaves a gap.

@@ -160,7 +160,7 @@ pub struct InstanceStatus {
     pub rejoins: u64,
     /// Views and transactions open through its endpoints.
     pub connections: usize,
-    /// Bytes of loads and commits that it has sent to storage servers while another process was the owner.
+    /// The bytes of bulk loads and commits that it has sent directly to storage servers, instead of through the owner.
     pub direct_bytes: u64,
     /// Its buffer pool.
     pub cache: CacheStatus,
@@ -175,7 +175,7 @@ pub struct Status {
     pub path: Option<String>,
     /// Its region.
     pub region: String,
-    /// `open`, `degraded`, `read-only` or `failed` with the reason, or `closed`.
+    /// `open`, `closed`, `degraded`, `read-only` or `failed`. The last three are followed by the reason.
     pub state: String,
     /// The volume epoch of this owner.
     pub epoch: u64,
@@ -187,9 +187,9 @@ pub struct Status {
     pub segments: u64,
     /// Unused segments. Their copies drop all data pages, and they are reused before the volume grows.
     pub segments_released: u64,
-    /// Bytes of a segment.
+    /// The segment size in bytes.
     pub segment_bytes: u64,
-    /// Bytes of a page.
+    /// The page size in bytes.
     pub page_bytes: usize,
     /// The storage nodes.
     pub nodes: Vec<NodeStatus>,
@@ -201,10 +201,10 @@ pub struct Status {
     pub zone_out: Option<String>,
     /// Nodes that have been unavailable for a long time, and whose zones have no other node to take their copies.
     pub without_spare: Vec<NodeId>,
-    /// Groups with three copies in one zone, because another has too few nodes.
+    /// The number of protection groups with three copies in one zone, because another zone has too few nodes.
     pub displaced_groups: usize,
-    /// The folders in which nodes preserve log records that a recovery discarded without having seen them. They may
-    /// hold acknowledged commits.
+    /// The folders in which nodes preserve discarded log records. A recovery ran while those nodes were absent, and
+    /// truncated the log without seeing the records, which may include acknowledged commits.
     pub discarded: Vec<String>,
     /// Bytes of one copy of the volume: layers, blobs, and records that are not yet in layers.
     pub used_bytes: u64,
@@ -212,7 +212,7 @@ pub struct Status {
     pub history_bytes: Option<u64>,
     /// The size that the volume may grow to, in whole segments.
     pub volume_bytes_max: u64,
-    /// The records of the current timeline above the GC horizon, which a backtrack can undo.
+    /// The number of records on the current timeline above the GC horizon, which a backtrack can undo.
     pub change_records: u64,
     /// Bytes of the WALs that are not yet in layers, over all devices.
     pub log_bytes: u64,
@@ -283,8 +283,8 @@ impl Cluster {
         storage.with_recent_manifest(|manifest| self.status_at(manifest, vdl))
     }
 
-    /// Why the nodes cannot take a commit now, if too few of them answer. A server counts as absent after half a
-    /// second, which is sooner than the commit path marks it as unavailable.
+    /// Returns a message that names the absent nodes, if too few nodes answer to form a write quorum. A server counts
+    /// as absent after half a second, which is sooner than the commit path marks it as unavailable.
     pub fn quorum_fault(&self) -> Option<String> {
         let (volume, remote) = (&self.parts().volume, &self.parts().storage.remote);
         let members: NodeSet = volume.members.read().iter().map(|info| info.id).collect();
@@ -409,8 +409,8 @@ fn used_bytes(parts: &Parts, nodes: &[NodeStatus]) -> u64 {
     zones.into_values().max().unwrap_or(0) / full_copies
 }
 
-/// Counts the records in `(after, upto]`. Every LSN within a timeline's intervals is a record, and none between them
-/// is.
+/// Counts the records in `(after, upto]`. Every LSN within a timeline's intervals has a record. The gaps between the
+/// intervals have none.
 fn records_between(history: &History, after: Lsn, upto: Lsn) -> u64 {
     let within = |interval: &Interval| {
         let before = interval.first.prev().max(after);
@@ -471,7 +471,7 @@ fn state(cluster: &Cluster) -> String {
     }
 }
 
-/// Gives the nodes on one disk the same device number, although their file systems differ.
+/// Gives the nodes on one disk the same device number, even if they are on different file systems.
 fn merge_fault_domains(parts: &Parts, manifest: &Manifest, nodes: &mut [NodeStatus]) {
     let home = &parts.storage.dir;
     let mounted = |(node, info): (&NodeStatus, &NodeInfo)| {

@@ -16,8 +16,8 @@ use crate::volume::log_device::Device;
 
 type Body = Box<dyn FnOnce() + Send>;
 
-/// Starts a cluster's threads. On a failure, stops and joins those already started, so that none writes to an unlocked
-/// directory.
+/// Starts a cluster's threads. On a failure, stops and joins those already started, so that none writes to the
+/// directory after its lock is released.
 pub(crate) fn start(parts: &Parts) -> Result<Vec<JoinHandle<()>>> {
     start_all(bodies(parts), spawn_named, || stop(parts))
 }

@@ -180,8 +180,9 @@ impl Cluster {
         self.check_open()?;
         options.check()?;
         self.parts().storage.check_restored("a clone")?;
-        // Resolve the LSN before cloning, so that the clone contains at least the commits up to it. An error is ignored
-        // here, because `make` reports an invalid target.
+        // The clone inherits the auto-increment ranges that were reserved up to this LSN. Resolve it before cloning, so
+        // that the clone is sure to contain every commit up to it. An error is ignored here, because `make` reports an
+        // invalid target.
         let shared = at.map_or(Ok(self.vdl()), |at| self.find(at).map(|(lsn, _)| lsn));
         let clone = make(options)?;
         if let Ok(shared) = shared {

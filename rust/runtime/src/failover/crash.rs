@@ -2,7 +2,7 @@
 //!
 //! ```text
 //!   halt       stop assigning LSNs and ignore acknowledgements, which freezes the VDL
-//!   branch     write a manifest with the next epoch and the timeline cut at the VDL; copies and WALs follow [3][4]
+//!   branch     record the next epoch and the timeline cut at the VDL in the manifest, then in copies and WALs [3][4]
 //!   failover   after the detection time, a replica or the restarted writer takes over
 //! ```
 //! Records above the VDL are lost, and were never acknowledged. A crash can also let a commit become durable without
@@ -64,7 +64,7 @@ impl Supervisor {
         // Unlock only now, so that the failover's event follows the crash's.
         drop(held);
         if crashed.is_err() && self.volume.is_halted() {
-            // A commit halted the volume for this crash, which has failed. Resume commits.
+            // The triggering commit halted the volume, but the crash could not be carried out. Let commits resume.
             self.volume.resume();
         }
         self.volume.outcomes.resolve_withheld(crashed.is_ok());

@@ -2,13 +2,13 @@
 //!
 //! | | planned | forced, or after a crash |
 //! |---|---|---|
-//! | the old writer | hands over its recently changed rows and free space | is fenced, with no change under way |
+//! | the old writer | hands over its lists of recently changed keys and free space | is fenced between two changes |
 //! | open transactions | continue at the new writer | continue, or get a retryable error |
 //! | afterwards, the old writer | becomes a replica and keeps its cache | is restarted as a replica |
 //!
 //! A transaction gets that error if the new writer cannot tell whether a row has changed since its snapshot. In both
-//! cases, the old writer's records are durable before the new one writes, because the log writer belongs to the volume
-//! and not to the engine. The new writer has applied them all, and keeps its cache.
+//! kinds of failover, the old writer's records are durable before the new one writes, because the log writer belongs to
+//! the volume and not to the engine. The new writer has applied them all, and keeps its cache.
 //!
 //! [`WriterFailover`] has the procedure. This module chooses the target, waits for it to catch up, and updates the
 //! replica threads and the stored list of instances.
@@ -78,7 +78,7 @@ struct Cause<'a> {
     forced: bool,
     /// How long writes have been unavailable already.
     downtime: Duration,
-    /// The id of the unresponsive writer. No other writer may be replaced for this cause.
+    /// The id of the unresponsive writer. The failover is skipped if another instance has become the writer meanwhile.
     unresponsive_writer: Option<u64>,
 }
 
@@ -354,7 +354,7 @@ impl InstanceSet for Supervisor {
     }
 }
 
-/// Rejects the writer itself and a crashed instance, which becomes eligible after its restart.
+/// Fails if the target is already the writer, or has crashed and not yet been restarted.
 fn check_target(old: &Instance, target: &Instance) -> Result<()> {
     let what = match () {
         () if target.id == old.id => "is the writer",

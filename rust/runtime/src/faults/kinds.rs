@@ -12,8 +12,8 @@ use crate::util::rng::Delay;
 /// The longest injected delay. Use [`Fault::Pause`] to stall a node for longer.
 const DELAY_MAX: Duration = Duration::from_secs(60);
 
-/// A fault that lasts until it is ended. Nodes are named as in `Cluster::node_names`; an Availability Zone stands for
-/// its nodes, and `None` for all.
+/// A fault that lasts until it is ended. Nodes are named as in `Cluster::node_names`; the name of an Availability Zone
+/// selects its nodes, and `None` selects all nodes.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Fault {
     /// The node's process is down. It neither receives nor answers messages.

@@ -8,7 +8,7 @@
 //! | a writer crash | `failover::crash` discards its memory and continues at the VDL in a new epoch |
 //!
 //! After each change, every node's condition is recomputed from the list of active faults, so faults can overlap and
-//! end in any order. Without an active fault, each hook costs one atomic load.
+//! end in any order. Without an active fault, each check for one costs one atomic load.
 
 pub(crate) mod corrupt;
 mod kinds;
@@ -317,8 +317,8 @@ impl Faults {
                 fault,
                 until: None,
             }));
-            // If all nodes of a device are full, make the device full instead. Commits then wait for space in its WAL,
-            // and report a full disk.
+            // If a disk-full fault covers all nodes of a device, apply it to the device instead of the nodes. Commits
+            // then wait for space in its WAL, and report a full disk.
             let device = device_of(&devices, node.id());
             if device.is_some_and(|device| self.is_full(inner, device)) {
                 condition.full = false;

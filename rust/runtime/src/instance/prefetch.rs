@@ -22,9 +22,9 @@ use crate::sync::{Condvar, Instant, Mutex, planted};
 use crate::util::cpu_yield::yield_cpu;
 use crate::volume::EmbeddedVolume;
 
-/// The most concurrent prefetches.
+/// The maximum number of concurrent prefetches.
 const THREADS_MAX: usize = 4;
-/// The most queued pages. Readers fetch further ones themselves.
+/// The maximum number of queued pages. Readers fetch further ones themselves.
 const QUEUE_MAX: usize = 256;
 /// An idle thread exits after this long.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(2);
@@ -193,8 +193,9 @@ impl Prefetcher {
         }
     }
 
-    /// Handles a reader's miss. If the page is being prefetched, waits briefly and returns true once that has ended:
-    /// the reader then retries the cache. A page that is only queued is dequeued, and left to the reader.
+    /// Handles a reader's miss. If the page is being prefetched, waits briefly and returns true if the prefetch ends in
+    /// time: the reader then retries the cache. Otherwise returns false, and the reader fetches the page itself. A
+    /// prefetch that has not started yet is cancelled.
     pub(crate) fn wait_if_prefetching(&self, instance: &Instance, page: PageId, at: Lsn) -> bool {
         let request = (instance.id, page, at);
         let mut queue = self.queue.lock();

@@ -74,7 +74,8 @@ pub(crate) struct Instances {
     pub(crate) warmup: Warmup,
     /// The cache of B+tree leaves that scans have read. It borrows the memory that the writer's cache does not use.
     pub(crate) scans: ScanCache,
-    /// When a full volume last reclaimed dropped extents. Held while reclaiming, except during interrupt checks.
+    /// When the extents of dropped objects were last freed because the volume was full. The lock is held while they are
+    /// freed, except during calls to the interrupt callback.
     pub(crate) last_reclaim: Mutex<Option<Instant>>,
 }
 
@@ -364,7 +365,7 @@ impl Instances {
         Ok(instance)
     }
 
-    /// Adds a replica. A `kept` one is persisted, and any other lasts until the close.
+    /// Adds a replica. If `kept` is true, it is stored in the manifest. Otherwise it lasts until the cluster closes.
     pub(crate) fn add_replica(
         self: &Arc<Self>,
         spec: ReplicaSpec,

@@ -80,7 +80,8 @@ impl Instances {
         self.serve(|engine| engine.resume_overflow_read(&mut reader))
     }
 
-    /// Services the request on which a step has stopped. `seen` is the number of segments before the step.
+    /// Services the request on which a step has stopped. `seen` is the volume's segment count before the step, which
+    /// shows whether another thread has grown the volume since.
     pub(crate) fn settle(
         &self,
         instance: &Instance,
@@ -104,14 +105,15 @@ impl Instances {
             Stop::NeedSegment => self.grow(seen, interrupt),
             Stop::NeedFeatureLevel => {
                 // If the feature level cannot be raised, for example because etcd is down, do not fail the commit. It
-                // then does without combined records, which hold several changes of one leaf.
+                // then logs its changes separately, instead of combining those of one leaf into a single record.
                 let key = aurora_proto::Manifest::COMBINED_RECORDS_KEY;
                 instance.allow_combined_records(self.storage.record_feature(key).is_ok());
                 Ok(())
             }
             Stop::WaitCommit => wait_for_large_commit(instance, interrupt),
             Stop::WaitSpilledCommit(id) => {
-                // Stop waiting if the writer has crashed or been demoted, because its commit then blocks no other.
+                // Stop waiting if the writer has crashed or been demoted, because its spilled commit then no longer
+                // blocks other commits.
                 while instance.is_writer() && instance.is_committing(id) {
                     check_interrupt(interrupt)?;
                     std::thread::sleep(PRESSURE_WAIT);

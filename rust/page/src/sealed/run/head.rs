@@ -75,7 +75,7 @@ pub struct RunLeaf {
     pub(super) crc: u32,
 }
 
-/// The directory of a column run.
+/// The parsed header of a column run, which locates the data of each leaf and column.
 #[derive(Clone, Debug)]
 pub struct RunHeader {
     pub(super) object: ObjectId,
@@ -128,8 +128,8 @@ impl<'a> Fields<'a> {
 }
 
 impl RunHeader {
-    /// Parses and validates the header at the start of `block` [7]. Errors name `page`, which should be one of its
-    /// leaves.
+    /// Parses and validates the header at the start of `block` [7]. Errors name `page`, which should be one of the
+    /// run's leaves.
     pub fn parse(block: &[u8], page: PageId) -> Result<RunHeader, PageError> {
         let corrupt = |what, expected, got| PageError::corrupt(page, what, expected, got);
         let len = run_header_bytes(block).unwrap_or(0);
