@@ -54,10 +54,11 @@ pub const REBUILD_AFTER_DEFAULT: Duration = Duration::from_secs(1);
 pub const HUNG_AFTER_DEFAULT: Duration = Duration::from_secs(10);
 /// The default delay before a lost node's copies move to other nodes. It leaves time to rebuild the node in place.
 pub const REPLACE_AFTER_DEFAULT: Duration = Duration::from_secs(60);
-/// The default outage after which a zone is excluded from quorums. A zone that is down this long may stay down for
-/// hours, during which another node may fail.
+/// The default time for which a zone must be down before it is excluded from quorums. A zone that is down this long may
+/// stay down for hours, during which another node may fail.
 pub const EXCLUDE_ZONE_AFTER_DEFAULT: Duration = Duration::from_secs(600);
-/// The default time that a recovery waits for absent nodes. It lets similar machines all boot after a power failure.
+/// The default time that a recovery waits for absent nodes. After a power failure, that is long enough for the
+/// remaining machines to boot, if they are similar.
 pub const RECOVERY_WAIT_DEFAULT: Duration = Duration::from_secs(30);
 /// The maximum number of storage nodes.
 pub const NODES_MAX: usize = 60;
@@ -185,7 +186,7 @@ impl RemoteOptions {
     }
 }
 
-/// A process's role in a shared cluster, in order of promotion.
+/// A process's role in a shared cluster. In a failover, the roles listed first are preferred as the next owner.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum MemberRole {
     /// A named instance that reads and writes.
@@ -218,7 +219,7 @@ pub struct SharedOptions {
     pub role: MemberRole,
     /// The name of a writer or replica; the owner picks one if none is given.
     pub name: Option<String>,
-    /// The promotion tier of a writer or replica.
+    /// The failover priority of a writer or replica. A lower tier takes over first.
     pub tier: Option<u8>,
     /// How many writers the cluster may have; one by default.
     pub writers: Option<usize>,

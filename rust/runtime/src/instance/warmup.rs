@@ -1,5 +1,5 @@
-//! Cache warm-up. The pages that were cached at the last close are fetched again after an open, a few at a time. So are
-//! those of an instance that restarts after a crash or a forced failover.
+//! Cache warm-up. The pages that were cached at the last close are fetched again after an open, a few at a time. An
+//! instance that restarts after a crash or a forced failover refills its cache in the same way.
 //!
 //! ```text
 //!   <cluster>/warm    header | instance | instance | ...
@@ -55,7 +55,8 @@ impl Warmup {
         warmup
     }
 
-    /// Schedules the pages of `old` for its restarted successor. Only the page ids are trusted, not the contents.
+    /// Queues the pages that `old` had cached, to be fetched by the instance that replaces it after a restart. Only the
+    /// page ids are trusted, not the contents.
     pub(crate) fn inherit(&self, old: &Instance) {
         self.schedule(old.name().to_owned(), cached_pages(old));
     }

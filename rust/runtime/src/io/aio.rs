@@ -56,8 +56,8 @@ struct Context {
     buffer: Vec<u8>,
 }
 
-/// Performs durable writes as one batch if the kernel and the file system allow it, and otherwise one by one. Each
-/// result says whether the file still exists (has not been unlinked).
+/// Performs durable writes as one batch if the kernel and the file system allow it, and otherwise one by one. For each
+/// successful write, returns whether its file still exists (has not been unlinked).
 pub(crate) fn write_durable_batch(writes: &[DurableWrite<'_>]) -> Vec<io::Result<bool>> {
     let is_fit = |w: &DurableWrite<'_>| is_direct(w.bytes, w.offset) && w.file.direct().is_some();
     let is_batch = (2..=BATCH_MAX).contains(&writes.len()) && writes.iter().all(is_fit);

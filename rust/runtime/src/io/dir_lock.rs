@@ -4,10 +4,11 @@
 //! in an unlocked file is stale. Removing the file would let a second owner in. The owner therefore checks that the
 //! file is still in place before every acknowledgement, and stops if it is not.
 //!
-//! A copy of the directory has its own lock file, so node directories outside the cluster's directory are locked too.
+//! Node directories outside the cluster's directory are locked too. A copy of the cluster's directory has its own lock
+//! file but refers to the same nodes, so it could otherwise give them a second owner.
 //!
-//! A lock belongs to the open file, which a forked child shares and would keep after its parent has died:
-//! `ClosedInFork` closes the child's end.
+//! A forked child shares its parent's open files, and so would keep the lock after the parent has died. `ClosedInFork`
+//! prevents that by closing the descriptor in the child.
 
 use std::fs::{File, Metadata, OpenOptions, metadata, read_dir};
 use std::io::{ErrorKind, Read, Seek, SeekFrom, Write};
@@ -56,7 +57,8 @@ pub struct DirectoryLock {
 #[derive(Debug)]
 struct LockedFile(ClosedInFork<File>);
 
-/// The maximum number of node directories to lock. A second owner is excluded if it conflicts on any one of them.
+/// The maximum number of node directories to lock. They need not all be locked, because a conflict on any one of them
+/// keeps a second owner out.
 const NODES_MAX: usize = 6;
 
 impl LockedFile {
@@ -85,8 +87,8 @@ impl DirectoryLock {
         }
     }
 
-    /// Locks the node directories that are outside the cluster's, and releases any others. Skips a directory that is
-    /// missing, or whose file system cannot lock it.
+    /// Locks the node directories that are outside the cluster's, and releases the locks on directories that are no
+    /// longer among them. Skips a directory that is missing, or whose file system cannot lock it.
     ///
     /// # Errors
     /// [`Error::AlreadyOpen`] if a node is already locked.

@@ -11,7 +11,7 @@ use rustix::fs::{major, minor};
 
 use crate::io::mount_table::{self, MountEntry};
 
-/// Names of disks, pools or servers.
+/// The names of the physical disks, ZFS pools or NFS servers that back a file system.
 type Disks = BTreeSet<String>;
 
 /// Maps each device number to its fault domain, identified by the lowest device number in the domain. `devices` has one

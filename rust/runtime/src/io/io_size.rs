@@ -2,7 +2,8 @@
 //!
 //! Background work writes in chunks, called steps, and a commit waits for the step in progress. Steps are sized to take
 //! about the p99 latency of undisturbed WAL writes, which aims to keep commits within twice that p99. The right size
-//! varies between disks, and over time on a shared disk. The process has one size, so its slowest WAL disk decides.
+//! varies between disks, and over time on a shared disk. The whole process uses one step size, so the slowest of its
+//! WAL disks determines it.
 //!
 //! ```text
 //!   WAL p99 = 500 us   a step of 256 KiB takes 400 us -> the next has 272 KiB (+1/16)

@@ -1,7 +1,8 @@
 //! The file `members`, which the processes of a shared cluster map and lock.
 //!
 //! Each attached process (member) that can take over holds a shared lock on the file, so members can be detected even
-//! while the cluster has no owner. The file is an array of 64-bit words, which need not outlive the members.
+//! while the cluster has no owner. The file is an array of 64-bit words. Its contents matter only while members are
+//! attached.
 
 use std::fs::{File, OpenOptions};
 use std::io;
@@ -30,7 +31,8 @@ const POSITION: usize = 0;
 const MEMBERS: usize = 1;
 /// The index of the cluster's lease period, in microseconds.
 const LEASE: usize = 2;
-/// The start of the zero-terminated list of members that held transaction locks when the last owner handed over.
+/// The index of the first word of the zero-terminated list of members that held transaction locks when the last owner
+/// handed over.
 const HOLDERS: usize = 3;
 
 /// The mapped and locked file.
@@ -96,7 +98,7 @@ impl MembersFile {
     }
 
     /// Replaces the list of members that hold transaction locks, and returns the old list. The next owner waits for
-    /// these members to reclaim their locks.
+    /// these members to reconnect and acquire those locks again.
     pub(crate) fn swap_holders(&self, holders: &[u32]) -> Vec<u32> {
         let new = holders.iter().copied().chain(std::iter::repeat(0));
         let swap = |(word, new): (&AtomicU64, u32)| word.swap(new.into(), Ordering::AcqRel) as u32;

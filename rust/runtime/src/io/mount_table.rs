@@ -7,7 +7,7 @@ use rustix::fs::makedev;
 /// One mount.
 pub(crate) struct MountEntry {
     pub(crate) device: u64,
-    /// The directory of the file system that is mounted.
+    /// The directory within the file system that appears at the mount point.
     pub(crate) root: PathBuf,
     pub(crate) point: PathBuf,
     /// The type of the file system, such as `ext4`.

@@ -36,7 +36,8 @@ struct OsFile {
     /// Bytes written since the last write-back or sync.
     step_bytes: AtomicUsize,
     dir: PathBuf,
-    /// The write-back state. It is dropped at the sync, because a layer file stays open long afterwards.
+    /// The write-back state. It holds an extra file descriptor, so it is dropped at the sync: a layer file stays open
+    /// long afterwards.
     write_back_state: Mutex<Option<WriteBack>>,
 }
 

@@ -35,8 +35,9 @@ pub(crate) fn parallel_map<I: Sync, T: Send>(
     })
 }
 
-/// Like [`parallel_map`], for writes whose outcome the caller must learn. A panic is returned, and the threads do not
-/// inherit the caller's I/O class. The calling thread takes only an item whose thread cannot be started.
+/// Like [`parallel_map`], for writes whose outcome the caller must learn. A panic is returned as that item's result
+/// instead of being propagated, and the threads do not inherit the caller's I/O class. The calling thread takes only an
+/// item whose thread cannot be started.
 pub(crate) fn parallel_outcomes<I: Send, T: Send>(
     items: impl IntoIterator<Item = I>,
     work: impl Fn(I) -> T + Sync,

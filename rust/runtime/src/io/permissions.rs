@@ -47,8 +47,8 @@ impl ModeDisk {
         ModeDisk { disk: OsDisk, mode }
     }
 
-    /// Makes an empty directory private, such as a fresh mount point. One that belongs to another user keeps its mode;
-    /// what is created in it is still private.
+    /// Makes a directory private if it is empty, as a fresh mount point is. A directory that belongs to another user
+    /// keeps its mode; what is created in it is still private.
     fn restrict_if_empty(&self, dir: &Path) -> io::Result<()> {
         let mode = fs::metadata(dir)?.permissions().mode();
         let is_open = mode & GROUP_AND_OTHER_BITS != 0 && mode & STICKY == 0;

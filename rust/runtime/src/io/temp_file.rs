@@ -18,7 +18,8 @@ use crate::error::{AtPath, Error, Result};
 use crate::io::permissions::{FileMode, ModeDisk};
 use crate::util::random::random_u64;
 
-/// The folder of a cluster in which files are created and unlinked, if the file system lacks `O_TMPFILE`.
+/// The cluster's subdirectory for temporary files if the file system lacks `O_TMPFILE`. Each file is then created with
+/// a name, and unlinked at once.
 const NAMED_DIR: &str = "sort";
 
 /// Where temporary files go, unless the environment variable `AURORA_TEMP_DIR` names a directory.

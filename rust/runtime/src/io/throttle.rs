@@ -122,7 +122,8 @@ mod tests {
         assert_eq!(is_high, [false, false, true, true, false]);
     }
 
-    /// With 5 ms syncs, small steps and one commit a second would hold repairs to a fifth of their budget.
+    /// One commit a second is enough to keep throttling on. If a sync takes 5 ms, small steps would then limit repairs
+    /// to a fifth of their allowed rate.
     #[test]
     fn work_hurries_that_has_a_large_budget_or_cannot_spend_it() {
         let look = Duration::from_millis(100);

@@ -1,8 +1,8 @@
 //! Detects removed files without checking each file on every commit.
 //!
 //! Before every acknowledgement, the six node directories and the lock file must still exist [8]. Seven system calls
-//! would add 6 us to a commit. inotify queues its event before the unlink returns, so one empty read proves the same.
-//! After any event, each commit checks the files directly.
+//! would add 6 us to a commit. inotify queues its event before the unlink returns, so one read that finds no event
+//! proves that they all still exist. After any event, each commit checks the files directly.
 
 use std::os::fd::OwnedFd;
 use std::path::{Path, PathBuf};

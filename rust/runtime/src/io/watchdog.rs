@@ -45,8 +45,9 @@ impl Drop for Call {
 }
 
 impl Watchdog {
-    /// Registers a call that runs on the caller's thread. On a hung disk, waits for the abandoned calls instead of
-    /// failing: a late write of zeros to a WAL file must not overwrite newer records.
+    /// Registers a call that runs on the caller's thread. If the disk is marked as hung, this does not fail, but blocks
+    /// until the abandoned calls have returned. One of them may be writing zeros to a WAL file, and could otherwise
+    /// overwrite the records that the new call writes.
     pub(crate) fn begin(self: &Arc<Self>) -> Call {
         self.note(&mut self.wait_for_abandoned_calls())
     }

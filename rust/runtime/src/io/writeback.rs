@@ -49,7 +49,8 @@ impl WriteBack {
     }
 
     /// Takes the device's write-back lock, which limits the data ahead of a commit to one step. Release it before the
-    /// flush, so that the next step overlaps. Otherwise the disk is idle for a third of the time.
+    /// flush, so that another thread can write its step during the flush. Otherwise the disk is idle for a third of the
+    /// time.
     pub(crate) fn turn(&self) -> MutexGuard<'_, ()> {
         self.turn.lock()
     }

@@ -29,7 +29,7 @@ pub(crate) struct BlobUpload {
 /// Options that come with the last part of a blob.
 #[derive(Clone, Copy)]
 pub(crate) struct LastPart {
-    /// Whether the blob stays in the page cache of the nodes in this process.
+    /// Whether the blob's files stay in the operating system's page cache. Applies only to nodes in this process.
     pub(crate) stays_cached: bool,
     /// The member process that sends the blob to the storage servers on the owner's behalf, if any
     /// ([`crate::LoadOptions::courier`]).

@@ -214,8 +214,8 @@ fn read(
     at: Lsn,
     history: &History,
 ) -> Result<Fetched, StoreError> {
-    // If updating the older version fails, build the page from scratch. Only an error from that proves that this copy
-    // is at fault, rather than the older version.
+    // If updating the older version fails, build the page from scratch. The first error is ignored, because the older
+    // version may have caused it. Only a failure to build from scratch shows that this copy is at fault.
     let caught_up = older.and_then(|older| store.catch_up(older, at, history).ok());
     let (page, is_worth_keeping) = match caught_up {
         Some(CaughtUp {

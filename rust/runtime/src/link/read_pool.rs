@@ -95,8 +95,8 @@ impl Reading {
         let _ = (node.store).scan_pages(pages, (*at, history), choice.as_deref(), &mut take);
     }
 
-    /// Waits until the read ends or `should_abandon`, given the time without progress, is true. Returns the pages
-    /// so far, and whether the read has ended.
+    /// Waits until the read ends or `should_abandon` returns true. That callback receives the time since the last
+    /// progress. Returns the pages read so far, and whether the read has ended.
     fn wait(
         &self,
         should_abandon: impl Fn(Duration) -> Result<bool>,

@@ -149,7 +149,7 @@ impl BulkLoad {
     }
 
     /// Adds a row. `input_index` is its position in the input, or `None` for an existing row of the table. An invalid
-    /// input row is only recorded.
+    /// input row is recorded in `first_bad`, and does not fail this call.
     pub(crate) fn push_row(
         &mut self,
         row: &[Value],
@@ -414,8 +414,8 @@ fn is_row_error(error: &EngineError) -> bool {
     )
 }
 
-/// Every unfinished load is aborted here. The engine's background sweep frees the pages that have a logged reference,
-/// and with them their blobs. The other blobs are discarded.
+/// Every unfinished load is aborted here. The engine's background sweep frees the pages that the redo log already
+/// refers to, and with them their blobs. Blobs that the log does not refer to are discarded.
 impl Drop for BulkLoad {
     fn drop(&mut self) {
         self.parts = None;

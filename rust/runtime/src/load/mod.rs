@@ -7,11 +7,12 @@
 //! | has rows | few rows | sort, then write in one transaction |
 //! | has rows | many rows | sort, merge with the existing rows, build a new tree, and swap it in |
 //!
-//! A foreign key that refers to a unique index makes the load run as one transaction, whatever its size. Indexes are
-//! built and foreign keys are checked in the same pass (see `indexes`).
+//! A load that builds a tree also builds the indexes and checks the foreign keys in the same pass (see `indexes`). It
+//! cannot check a foreign key that refers to a unique index, so such a key makes the load run as one transaction,
+//! whatever its size.
 //!
-//! A merge reads the table as of one LSN, the *base*, while commits continue. Their changes are carried over if they do
-//! not touch the load's keys. Otherwise the merge is retried, a few times at most.
+//! A merge reads the table as of one LSN, the *base*, while commits continue. Their changes are carried over into the
+//! new tree if they do not touch the load's keys. Otherwise the merge is retried, a few times at most.
 
 pub(crate) mod bulk;
 pub(crate) mod error_row;

@@ -102,7 +102,8 @@ impl Ingest {
         }
     }
 
-    /// Finds the first row with a violation that no later row can resolve.
+    /// Finds the first invalid row in input order. A violation does not count if a later row may resolve it, for
+    /// example by supplying a missing parent key.
     fn find_first_invalid_row(
         &mut self,
         sorter: &mut Sorter,

@@ -68,7 +68,8 @@ impl Maintenance {
         self.report_short_window(&manifest, &space, shortage)?;
         let start_us = self.window_start_us(&manifest, &space)?;
         let mut meta = self.storage.meta.lock();
-        // Read under the manifest's lock, so that a view that opens later sees the new horizon.
+        // Get the oldest read point under the manifest's lock. A view is then either counted here, or opens later and
+        // sees the new horizon.
         let oldest = self.instances.oldest_read_point();
         if start_us <= meta.manifest.created_us {
             return Ok(());

@@ -3,8 +3,8 @@
 //! ```text
 //!   WAL --flush--> delta layers --compact--> larger deltas, images --collect--> versions below the GC horizon deleted
 //! ```
-//! The thread works in *rounds*, each under the maintenance lock. `aurora_node::policy` has the decisions that it
-//! shares with storage servers.
+//! The thread works in *rounds*, each under the maintenance lock. The policies that both this thread and the storage
+//! servers follow are in `aurora_node::policy`.
 
 pub(crate) mod gc_horizon;
 mod reclaim;
@@ -185,7 +185,8 @@ impl Maintenance {
         let earned =
             |bytes_per_s: u64| ((bytes_per_s as f64 * elapsed.as_secs_f64()) as u64).max(1);
         let budget = earned(self.storage.options.background_bytes_per_s);
-        // Growth comes first: it is quick, and a commit may need the new group before a long round ends.
+        // Grow the volume first: that is quick, and a commit may need the new protection group before a long round
+        // ends.
         self.storage.note_failure(self.storage.grow_ahead());
         self.storage.events.write();
         self.instances.resize_scan_cache();

@@ -1,8 +1,8 @@
 //! Rewrites (repacks) B+tree leaves as column runs, if queries had to read all of their columns. It stays within the
 //! budget for background I/O.
 //!
-//! One maintenance round both stores a blob and logs the records that refer to it. Trimming log-only copies and moving
-//! copies therefore never happen while the blob is unreferenced.
+//! A blob is stored, and the records that refer to it are logged, within one maintenance round. The maintenance thread
+//! therefore cannot trim a log-only copy, or move a copy to another node, between those two steps.
 
 use std::time::{Duration, Instant};
 

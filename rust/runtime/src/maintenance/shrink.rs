@@ -92,7 +92,8 @@ impl Maintenance {
         Ok(())
     }
 
-    /// The next groups whose use may have changed. The first group holds the catalog, and is always in use.
+    /// Returns the next groups to check: those that may have become unused, or be in use again. Skips group 0, which
+    /// holds the catalog and so is always in use.
     fn groups_due(
         &self,
         checked_groups: &CheckedGroups,

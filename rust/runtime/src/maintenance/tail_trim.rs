@@ -174,8 +174,8 @@ mod tests {
         }
     }
 
-    /// If the next record linked to one copy's higher SCL, only that copy could acknowledge the record, and losing the
-    /// copy would leave a hole in the log.
+    /// One copy's SCL may lie beyond the group's last record. If a new writer's first record named that SCL as its
+    /// predecessor, only that copy could acknowledge the record, and losing the copy would leave a hole in the log.
     #[test]
     fn a_new_writer_goes_on_from_the_last_record_of_a_group() {
         let cluster = in_two_groups();
@@ -208,8 +208,8 @@ mod tests {
         assert!(volume.tail(pg) >= last && full.has_upto(pg, last));
     }
 
-    /// Without a persisted VDL, a full copy that misses a backtrack may fall back to an earlier record, and need a
-    /// range that the log-only copies have dropped.
+    /// If a full copy misses a backtrack and has not persisted the VDL, its SCL may fall back to an earlier record. It
+    /// could then need records that the log-only copies have dropped.
     #[test]
     fn full_copies_persist_the_vdl_before_a_trim() {
         let cluster = in_two_groups();

@@ -11,8 +11,8 @@ use parking_lot::Mutex;
 
 use crate::error::Error;
 
-/// The budget in bytes for the manifest's snapshots and abandoned timelines, which a change of the manifest may have to
-/// rewrite.
+/// The limit on the encoded size of the manifest's snapshots and abandoned timelines. Any change of the manifest may
+/// have to write them all again.
 const RETAINED_BYTES_MAX: usize = 3 << 19;
 /// The largest encoded size of an *interval*: the LSN range that each recovery adds to a timeline. The longest
 /// timeline's intervals do not count towards `RETAINED_BYTES_MAX`, because the user cannot delete them.
@@ -20,8 +20,8 @@ const INTERVAL_BYTES: usize = 10;
 /// The maximum number of intervals in all timelines together. An interval that several timelines share is encoded once,
 /// but takes memory in each of them when decoded.
 const INTERVALS_MAX: usize = 3 << 19;
-/// The limit on intervals always allows this many timelines as long as the longest one, so that a long history does not
-/// rule out snapshots and backtracks.
+/// The limit on intervals is raised, if necessary, to this multiple of the longest timeline's interval count, so that a
+/// long history does not rule out snapshots and backtracks.
 const TIMELINES_MIN: usize = 12;
 /// The headroom below each limit, as a divisor of the manifest's size. A new snapshot must leave space for the
 /// manifest to grow by a half, and a backtrack by a quarter. A cluster that can take no more snapshots can then still
@@ -101,8 +101,8 @@ impl EtcdMetaStore {
         if with_headroom(bytes.saturating_sub(longest * INTERVAL_BYTES)) <= RETAINED_BYTES_MAX
             && with_headroom(next.intervals()) <= INTERVALS_MAX.max(longest * TIMELINES_MIN)
         {
-            // Also ask etcd, which may be configured with a request size limit that is too low even though a large
-            // manifest is written in parts.
+            // Also ask etcd whether it would accept the write. A large manifest is written in parts, but even a part
+            // may exceed etcd's configured request size limit.
             match self.keys().check_write(with_headroom(bytes)) {
                 Err(NetError::Refused {
                     refusal: Refusal::TooLarge,

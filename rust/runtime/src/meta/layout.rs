@@ -107,7 +107,8 @@ pub(crate) fn sync_dir_entry(disk: &dyn Disk, dir: &Path) -> io::Result<()> {
     sync_readable(disk, parent)
 }
 
-/// Syncs a directory if it is readable. An execute-only directory cannot be opened, and the cluster did not create it.
+/// Syncs a directory if it is readable. An execute-only directory cannot be opened for a sync. It is skipped, since it
+/// cannot be one that the cluster created.
 pub(crate) fn sync_readable(disk: &dyn Disk, dir: &Path) -> io::Result<()> {
     match disk.sync_dir(dir) {
         Err(error) if error.kind() == io::ErrorKind::PermissionDenied => Ok(()),
@@ -145,8 +146,8 @@ pub(crate) fn manifest_replica_dirs(cluster: &Path, nodes: &[NodeInfo]) -> Vec<P
         .collect()
 }
 
-/// The node directories that do not replicate the manifest. Each keeps the version from its creation, which identifies
-/// the cluster and lists the replicas.
+/// The node directories that do not replicate the manifest. Each keeps the manifest that was current when the node was
+/// created, which identifies the cluster and lists the replicas.
 pub(crate) fn non_replica_dirs(cluster: &Path, nodes: &[NodeInfo]) -> Vec<PathBuf> {
     let replicas = manifest_replica_dirs(cluster, nodes);
     let dirs = nodes.iter().map(|info| node_dir(cluster, info));

@@ -637,7 +637,8 @@ mod tests {
         );
     }
 
-    /// One change failed on most replicas. The next change reached only those, and some of them were then lost.
+    /// A failed change is left on three replicas. The next change, with the same version number, was committed on the
+    /// other four, but three of those were then lost.
     #[test]
     fn of_two_contents_with_one_number_that_of_the_later_epoch_counts() {
         let disk: Arc<dyn Disk> = Arc::new(MemDisk::new());

@@ -133,8 +133,9 @@ impl Mount {
             .is_ok_and(|root| root == self.device)
     }
 
-    /// Whether this mount is dedicated to the node's disk: neither the cluster's directory nor a node of another device
-    /// is below it. That rules out the root file system, and one that holds the mount points of several disks.
+    /// Whether this mount is dedicated to the node's disk: its mount point contains neither the cluster's directory nor
+    /// the directory of a node on another device. That rules out the root file system, and one that holds the mount
+    /// points of several disks.
     fn is_dedicated_to(&self, manifest: &Manifest, home: &Path, info: &NodeInfo) -> bool {
         let nodes = manifest.nodes.iter();
         let elsewhere = nodes.filter(|other| other.device != info.device);

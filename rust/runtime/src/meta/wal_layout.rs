@@ -159,7 +159,8 @@ fn home_settings(
         zones.entry(&node.az).or_default().push(node);
     }
     let mut settings = BTreeMap::new();
-    // Each block of a WAL stripe holds all of the stripe's records, so more blocks than copies would only add writes.
+    // Give at most `blocks_max` nodes a block of their own, and list the rest as extra nodes. Each block holds all of
+    // its stripe's records, so more blocks than a protection group has copies here would only add writes.
     let mut add = |key: &str, path: &str, nodes: &[&NodeInfo], blocks_max: usize| {
         let (named, also) = nodes.split_at(nodes.len().min(blocks_max));
         for (key, nodes) in [(key, named), (EXTRA_NODES_KEY, also)] {
@@ -213,7 +214,8 @@ fn zone_wal_path(node: &NodeInfo, all: &[NodeInfo], name: &str) -> Option<PathBu
 /// the cluster directory's device. `None` means that it needs its own WAL.
 ///
 /// A WAL created for one node takes no second node, unless the user chose a shared WAL. After the loss of a zone it may
-/// be alone on its device, so that a zeroed end goes undetected. That must not cost more than one copy.
+/// be the only WAL on its device, and recovery could then not detect that its last entries were zeroed. Such an
+/// undetected loss must not affect more than one copy.
 pub(crate) fn to_join(manifest: &Manifest, az: &str) -> Option<PathBuf> {
     let home = home(Path::new(""), manifest)?;
     let is_of_zone = |id| manifest.node(id).is_some_and(|node| node.az == az);

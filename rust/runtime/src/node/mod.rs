@@ -33,8 +33,9 @@ pub(crate) struct Node {
     /// The device that holds the directory.
     pub(crate) device: u64,
     pub(crate) store: Arc<NodeStore>,
-    /// Holds the node's protocol state until [`Node::join`] moves it into the device's `Host`. An empty state remains,
-    /// which this handle uses once a new incarnation has replaced the node.
+    /// Holds the node's protocol state until [`Node::join`] moves it into the device's `Host`. After that it holds an
+    /// empty placeholder. If the node is rebuilt, this stale handle uses the placeholder instead of the new
+    /// incarnation's state.
     detached: Mutex<State>,
     host: OnceLock<Arc<Mutex<Host>>>,
     lost: AtomicBool,

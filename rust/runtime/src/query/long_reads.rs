@@ -14,7 +14,8 @@ use crate::query::fold::QueryError;
 /// Tracks the memory of the overflow values that this thread reads while it evaluates a set of leaves.
 pub struct LongReads<'a> {
     interrupt: &'a dyn Fn() -> bool,
-    /// The thread's memory use, excluding these values and results computed from them.
+    /// The baseline of the thread's memory use. Anything above it is attributed to the overflow values, and to results
+    /// computed from them.
     held_before: Cell<usize>,
     /// The error that stopped the query. It is saved here because the evaluator propagates only an error's text.
     failed: Cell<Option<QueryError>>,
@@ -47,7 +48,8 @@ impl<'a> LongReads<'a> {
         }
         let expected = held() + reference.len as usize;
         let fetched = fetch();
-        // Exclude the fetched pages, which belong to the buffer pool.
+        // Add to the baseline whatever the fetch allocated besides the value. Those are pages that belong to the buffer
+        // pool.
         self.held_before
             .set((self.held_before.get() + held()).saturating_sub(expected));
         fetched.map_err(|error| error.to_string())

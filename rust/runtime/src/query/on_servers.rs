@@ -3,8 +3,8 @@
 //! ```text
 //!   extents --> tasks of adjacent extents --> sent to the copies round-robin --> partial results --> merged
 //! ```
-//! A task goes to another copy if its node fails, refuses or is late, and only the first answer counts. Every instance
-//! sends an extent to the same node, so the nodes do not cache the same data twice.
+//! A task goes to another copy if its node fails, refuses or is late, and only the first answer counts. All instances
+//! choose the same node for a given extent, so that several nodes do not cache the same data.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
@@ -387,7 +387,7 @@ impl Run<'_> {
         task.awaited.remove(node);
         let folded = result.filter(|it| (1..=extents).contains(&it.extents))?;
         task.extents.drain(..folded.extents);
-        // Prefer the node that answered for the remaining extents.
+        // If the answer covers only some of the task's extents, ask the same node first for the rest.
         let others = self.groups[&task.pg].0.without(node);
         (task.unasked, task.awaited) = ([node].into_iter().chain(others).collect(), NodeSet::EMPTY);
         if task.extents.is_empty() {

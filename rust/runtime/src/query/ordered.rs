@@ -26,7 +26,8 @@ use crate::util::cores::cores;
 use crate::util::interrupt::{Interrupt, check_interrupt};
 use crate::util::pipeline::Parts;
 
-/// The number of leaves in the first parts (units of work), before any batch size is known, and the maximum per part.
+/// The first parts (units of work) have `LEAVES_FIRST` leaves. Later parts are sized from the output so far, up to
+/// `LEAVES_MAX` leaves.
 const LEAVES_FIRST: usize = 16;
 const LEAVES_MAX: usize = 2048;
 /// The thread count for a scan on storage servers: one for each of the six copies, plus the consumer. These threads

@@ -16,14 +16,16 @@ use crate::query::head::Head;
 use crate::query::ordered::Walk;
 use crate::util::text::plural;
 
-/// The minimum number of leaves for pushdown. The instance reads fewer leaves faster than threads can start.
+/// The minimum number of leaves for pushdown. With fewer, the instance can read them all in less time than it takes to
+/// start threads.
 const PAGES_MIN: u64 = 16;
 /// Above this many pages, parallelism pays even if they are cached.
 const PAGES_POOLED_MAX: u64 = 512;
 const POOLED_PERCENT_MIN: u64 = 90;
 /// The leaves sampled to estimate the cached fraction.
 const SAMPLES: usize = 32;
-/// A row limit below this value reads only a few leaves at the start of the key range.
+/// An unfiltered, unsorted query with a row limit below this value reads only a few leaves at the start of the key
+/// range.
 const ROWS_MIN: usize = 16 << 10;
 
 /// Whether the storage nodes run queries.

@@ -4,7 +4,7 @@
 //!
 //! - Rows are sorted by their sort keys, so the merge yields the final order.
 //! - Groups are sorted by the hash of their keys, which brings all partial states of a group together. They are then
-//!   combined in one small hash table at a time. A table ends only where the hash changes, so its groups are complete.
+//!   combined in one small hash table at a time. A new table starts only between hashes, so no group is split.
 //!
 //! For example, one spill has the counts `a: 2, b: 1` and the next `a: 3`. The sort yields `a: 2, a: 3, b: 1`, which
 //! combine to `a: 5, b: 1`. The result does not depend on when the spills happen.

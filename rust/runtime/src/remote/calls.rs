@@ -244,8 +244,8 @@ impl Remote {
                 self.client.ask(lacking, (Lane::Bulk, true), &body);
                 sent = Instant::now();
             }
-            // Drain all replies before the next space check. A node that has replied already counts the blob in its
-            // disk usage.
+            // Drain all replies before the next space check. A node that has stored the blob includes it in its disk
+            // usage, and could look too full for it if its reply were still unread.
             let first = call.answers.recv_timeout(TICK);
             for reply in first.into_iter().chain(call.answers.try_iter()) {
                 upload.on_stored(reply.node, reply.incarnation);

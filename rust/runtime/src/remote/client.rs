@@ -28,7 +28,8 @@ impl Route {
         self.identity.node
     }
 
-    /// The server's report, if it is younger than `limit` and is about this node.
+    /// Returns the server's last status report, if it is younger than `limit` and shows that the server hosts this
+    /// node.
     pub(super) fn report(&self, limit: Duration) -> Option<Report> {
         let report = self.endpoint.report(limit);
         report.filter(|it| it.identity == Some(self.identity))

@@ -1,4 +1,5 @@
-//! Lets another instance send the writer's messages to the nodes, so that the six copies use its network path.
+//! Lets another instance send the writer's messages to the nodes, so that the six copies of each message use that
+//! instance's network bandwidth instead of the writer's.
 //!
 //! ```text
 //!   writer ── one copy ──> courier ── six copies ──> nodes ── answers ──> writer
@@ -61,8 +62,8 @@ impl Parcel {
 #[derive(Default)]
 pub(crate) struct Couriers {
     queues: Mutex<FxHashMap<u64, Arc<SyncSender<Vec<Parcel>>>>>,
-    /// The couriers' commits that may be unsent. A commit with LSNs in `(after, last]` is stored as `last -> (after,
-    /// ticket)`.
+    /// The commits that couriers have made, and whose records may not have been sent yet. A commit with LSNs in
+    /// `(after, last]` is stored as `last -> (after, ticket)`.
     commits: Mutex<BTreeMap<Lsn, (Lsn, u64)>>,
 }
 

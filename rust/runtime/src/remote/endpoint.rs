@@ -35,8 +35,8 @@ pub(crate) struct Endpoint {
 #[derive(Default)]
 struct LastReport {
     report: Option<Report>,
-    /// The time since the last report. It is counted in heartbeats, so that a pause of this process is not blamed on
-    /// the server.
+    /// The time since the last report. It advances with each heartbeat tick of this process, not with the clock, so
+    /// that a pause of this process does not make the server look unresponsive.
     age: Duration,
 }
 

@@ -78,7 +78,8 @@ impl Remote {
 
     /// Checks that etcd still has the version that this process wrote last, or a later one.
     pub(super) fn watch_manifest(&self) -> Result<(), Error> {
-        // Load this first, so that the read below finds at least this version unless etcd has lost it.
+        // Load the last written version before reading etcd. In the other order, a write between the two would make
+        // etcd appear to have lost that version.
         let written = self.stored.written.load(Ordering::Acquire);
         if written == 0 {
             return Ok(());

@@ -1,7 +1,7 @@
 //! The storage nodes of a distributed cluster, as its writer reaches them over the network.
 //!
 //! The volume of such a cluster has no nodes or WALs in this process. It hands its batches to [`Remote`], and gets the
-//! acknowledgements from the threads of the links.
+//! acknowledgements from the threads that serve the network connections (links).
 //!
 //! | module | job |
 //! |---|---|

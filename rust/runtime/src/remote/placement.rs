@@ -155,8 +155,8 @@ impl Remote {
         }
     }
 
-    /// Sends a manifest to servers that still hold a replaced node, so that they can check for commits that a recovery
-    /// missed.
+    /// Sends a manifest to servers that still hold a replaced node, so that they can check whether that node has
+    /// commits that a recovery discarded while it was absent.
     fn inform_replaced(&self, manifest: &Manifest) {
         for Spare { endpoint, report } in self.spares_of(manifest) {
             if report.identity.is_some() && report.reviewed < manifest.history.first_new_lsn() {

@@ -68,8 +68,8 @@ impl Remote {
                 }));
             }
             let (spare, why) = match absences.of(info.id) {
-                // Replace no node while copies are moving. Those moves will end: one whose target is lost is reverted,
-                // and any other finishes without this node.
+                // Replace no node while copies are moving. This cannot block forever: a move whose target is lost is
+                // reverted, and any other move can finish without this node.
                 _ if !manifest.pgs.iter().all(Membership::settled) => None,
                 Some(absent) => self.successor((manifest, route), absent, options),
                 None => self.corrupt_server(volume, route),
@@ -112,7 +112,7 @@ impl Remote {
         (absent >= options.replace_after).then_some((spare, "did not answer"))
     }
 
-    /// How many corrupt parts each node that answers has repaired since its start.
+    /// Returns, for each responsive node, the number of corrupt parts that it has repaired since its server started.
     pub(crate) fn repaired_parts(&self) -> Vec<(NodeId, u64)> {
         let repaired = |route: &Route| {
             let report = route.endpoint.report(self.silent_after)?;

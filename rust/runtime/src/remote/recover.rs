@@ -173,8 +173,9 @@ impl Remote {
         ))
     }
 
-    /// How long fencing waits for a node that may hold records that the others have lost. A node that has just reported
-    /// gets time to answer even if `recovery_wait` is zero.
+    /// How long a recovery waits for a node to answer its fence request, if that node may hold records that the others
+    /// have lost. It is at least `ANSWER_LIMIT`, so that a node that has just sent a status report has time to answer
+    /// even if `recovery_wait` is zero.
     fn absent_limit(&self) -> Duration {
         self.recovery_wait.max(ANSWER_LIMIT)
     }
@@ -216,7 +217,8 @@ impl Remote {
         Manifest { version, ..opening }
     }
 
-    /// Refuses a manifest that is older than one which a node has seen. It would hide commits, and reuse their LSNs.
+    /// Refuses a manifest that is older than one which a node has seen. Recovering from it would hide later commits,
+    /// and reuse their LSNs.
     fn check_is_newest(&self, manifest: &Manifest) -> Result<()> {
         let endpoints = self.all_endpoints();
         let reports: Vec<_> = (endpoints.iter())

@@ -40,8 +40,8 @@ pub struct RecoveredManifest {
 /// can be called again.
 ///
 /// # Errors
-/// [`Error::Unreachable`] for etcd or the nodes, and [`Error::Unavailable`] if the manifest is not lost or its newest
-/// copy is in doubt.
+/// [`Error::Unreachable`] for etcd or the nodes, and [`Error::Unavailable`] if the manifest is not lost, or if the
+/// newest copy found on the nodes cannot be trusted to be current.
 pub fn recover_manifest(at: &RemoteOptions) -> Result<RecoveredManifest, Error> {
     let (etcd, dialer) = reach(at)?;
     let (url, client) = (etcd.url().to_string(), NodeClient::default());

@@ -86,7 +86,8 @@ impl Remote {
             let members = self.client.member_ids();
             volume.is_blocked_without(members.difference(self.responsive_within(self.lease)))
         });
-        // Errors are ignored: `is_etcd_reachable` records them, and a process that has taken the lease fences this one.
+        // Ignore a failed renewal. If etcd is down, `is_etcd_reachable` records that. If another process has taken the
+        // lease, that process will fence this one.
         if self.list_servers().is_ok() && !is_cut_off {
             let mut claim = self.claim.lock();
             let _ = (!self.is_closed()).then(|| claim.hold(&|_| false));

@@ -60,8 +60,8 @@ impl Remote {
             .members_of(blob.pg)
             .difference(volume.unavailable_nodes());
         let full: Vec<&Route> = members.iter().filter(is_full).collect();
-        // Check whether a quorum would exist if the full nodes had space. Include unavailable ones, since the full disk
-        // may be the cause.
+        // Check whether a quorum would exist if the nodes with full disks had space. Count them even if they are
+        // unavailable, since the lack of space may be the reason.
         let with_free_space = writable_nodes.union(full.iter().map(|it| it.id()).collect());
         if !volume.is_write_quorum(blob.pg, with_free_space) {
             // The quorum is missing for another reason, so do not report a full disk.

@@ -277,8 +277,8 @@ impl Remote {
             roster.remind_of_batches(&volume.writer.lock(), &mut sends);
         }
         if is_stalled {
-            // Apply the known SCLs again, because the volume drops acknowledgements that arrive while an injected crash
-            // is pending.
+            // Pass the copies' known SCLs to the volume again as acknowledgements, because it drops those that arrive
+            // while an injected crash is pending.
             let ack = |(&(pg, node), &scl)| Ack {
                 pg,
                 node,

@@ -21,15 +21,16 @@ use crate::storage::blob_transfer::{BlobCopyError, copy_blob};
 /// The time that one maintenance round spends on a node's corruption. Nothing is flushed meanwhile, and unflushed
 /// records slow the repair down.
 pub(crate) const REPAIR_TIME_MAX: Duration = Duration::from_millis(100);
-/// A node is marked as lost only if at most this many others are unavailable. Beyond that, a corrupt copy is better
-/// than none.
+/// A node with a failing disk is marked as lost only if at most this many others are unavailable. Beyond that, a
+/// corrupt copy is better than none.
 const OTHERS_UNAVAILABLE_MAX: usize = 1;
 
 /// An error, and whether the peers or the node's own disk caused it.
 type Failure = (Obstacle, Error);
 
 impl Repair {
-    /// Repairs each node's corrupt parts. With a `limit`, each node takes at least one step, and the next call resumes.
+    /// Repairs each node's corrupt parts. `limit` bounds the time spent on each node, but at least one repair step
+    /// always runs. The next call resumes any unfinished work.
     pub(crate) fn repair_corruption(&self, limit: Option<Duration>) {
         for (id, page) in self.storage.link.take_damaged() {
             if let Some(node) = self.volume.node(id) {
@@ -111,8 +112,9 @@ impl Repair {
             let why = format!("its corruption cannot be repaired: {error}");
             self.volume.mark_lost(node, &why);
         } else if obstacle == Obstacle::Peers && is_layer && repair.lacks_source() {
-            // No eligible peer can supply the layer. Record in the manifest that this node no longer has all records of
-            // the abandoned timelines, so that peers that lack those records become eligible.
+            // A peer is eligible as a source only if it has every abandoned timeline that this node has, and no such
+            // peer can supply the layer. Record in the manifest that this node no longer has all records of those
+            // timelines, so that the other peers become eligible.
             let identity = |node: &Node| (node.id(), node.info.incarnation);
             let (manifest, own) = (self.storage.manifest(), identity(node));
             let is_less_complete =

@@ -1,5 +1,5 @@
 //! Switches the write quorum from four of six to three of four during a long zone outage, and back once the zone's
-//! nodes have everything. `control::next_quorum_change` decides, and commits go on meanwhile.
+//! nodes have caught up. `control::next_quorum_change` decides, and commits go on meanwhile.
 
 use aurora_control::{QuorumChange, next_quorum_change};
 use aurora_coordinator::Change;

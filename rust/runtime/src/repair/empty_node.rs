@@ -31,7 +31,8 @@ pub(crate) fn probe_node(
     let Some(mount) = Mount::of(disk, &dir) else {
         return ProbeResult::Unknown;
     };
-    // Device numbers change. If the mount is not recorded, a live node from the same device gives the current number.
+    // Device numbers change. In case the manifest records no mount point, get the current number from a live node that
+    // was recorded on the same device.
     let neighbour = found.iter().find(|node| node.info.device == info.device);
     let device = neighbour.map_or(info.device, |node| node.device);
     let is_mounted = mount.is_for(disk, manifest, &site.dir, info, device);
@@ -46,8 +47,8 @@ pub(crate) fn probe_node(
     }
 }
 
-/// Creates an empty node in place of a lost one. During a recovery, the node only promises the epoch and awaits its
-/// fence.
+/// Creates an empty node in place of a lost one. During a recovery, the node promises the manifest's epoch but does not
+/// start to serve it. The recovery then fences it like any other node.
 pub(crate) fn create_empty_node(site: &Site, manifest: &Manifest, info: &NodeInfo) -> Result<Node> {
     let dir = layout::node_dir(&site.dir, info);
     let io = |source| Error::io(&dir, source);
@@ -75,7 +76,8 @@ pub(crate) fn create_empty_node(site: &Site, manifest: &Manifest, info: &NodeInf
     })
 }
 
-/// Saves the records of a node whose disk has come back, if a recovery missed them. Returns whether any were saved.
+/// If a node's disk has come back with records that a recovery discarded in its absence, saves them in a separate
+/// folder before the rebuild erases the node. Returns whether any were saved.
 fn save_missed_records(
     site: &Site,
     manifest: &Manifest,

@@ -87,8 +87,8 @@ impl Exchange {
         Ok(Out::take_for_peer(&mut outs))
     }
 
-    /// The blobs that a message refers to and a node lacks. A copy must have a blob before its SCL passes the
-    /// reference.
+    /// The blobs that a message refers to and a node lacks. A copy must have a blob before its SCL advances past a
+    /// record that refers to the blob.
     pub(crate) fn missing_blobs(&self, to: NodeId, message: &ToNode) -> Result<Vec<BlobId>> {
         let store = &self.reach(to)?.0.store;
         let blobs = message.blobs().into_iter();

@@ -14,7 +14,8 @@ use crate::repair::corruption::sort_sources;
 
 impl Repair {
     /// Copies missing records from peers. A copy that lags below the GC horizon needs all pages of its group instead.
-    /// That long transfer is left to the repair queue, because it would keep the WAL from being trimmed.
+    /// That long transfer is left to the repair queue, because running it here in one go would keep the WAL from being
+    /// trimmed meanwhile.
     pub(crate) fn gossip(&self) {
         // Use the manifest's GC horizon, because a node that was unreachable may have an older one.
         let (floor, mut by_pages) = (self.storage.floor(), Vec::new());

@@ -68,7 +68,8 @@ impl Repair {
             self.storage.options.silent_after
         );
         self.storage.note_event("node silent", &node.info.path, why);
-        // Set before the watchdog aborts the calls, because their callers then ask `Node::may_retry`.
+        // Mark the node as hung before the watchdog fails its pending calls. Their callers then ask `Node::may_retry`,
+        // which reads this flag.
         node.reach.set_hung(true);
         self.volume.update_lost();
         watchdog.mark_hung();

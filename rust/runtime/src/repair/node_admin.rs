@@ -125,8 +125,8 @@ impl Repair {
         let device = device
             .ok_or_else(|| failure(&dir, "the WAL of its disk is not open; reopen the cluster"))?;
         if is_new {
-            // With several devices, each needs its own writer thread. That includes the first device, which the leader
-            // of each group commit has written until now.
+            // With several devices, each needs its own writer thread. Start one for the existing devices too: while
+            // there was only one, the leader of each group commit wrote to it directly.
             run(&device)?;
             self.volume.devices().iter().try_for_each(run)?;
         } else {

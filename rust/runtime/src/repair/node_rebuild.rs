@@ -387,7 +387,7 @@ impl Rebuilder for InPlaceRebuild<'_> {
 impl Repair {
     fn fill(&self, id: NodeId) {
         let Some(node) = self.volume.node(id).filter(|node| node.acknowledges()) else {
-            // The node is lost again, which the next round registers.
+            // The node is unavailable. If it was lost again, the next maintenance round records that.
             return;
         };
         if self.repairs(id) {

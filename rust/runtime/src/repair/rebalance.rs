@@ -156,8 +156,8 @@ mod tests {
         }
     }
 
-    /// If the state file still described the earlier copy, the node would look complete after a crash, and would serve
-    /// that copy's collected pages as never written.
+    /// If the state file still described the earlier copy, the node would look complete after a crash, although that
+    /// copy's pages were garbage-collected. It would serve them as if they had never been written.
     #[test]
     fn a_copy_that_returns_to_a_node_is_empty_after_a_crash() {
         let cluster = Cluster::open(OpenOptions::memory()).unwrap();

@@ -15,7 +15,7 @@ use crate::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use crate::sync::planted;
 use crate::volume::EmbeddedVolume;
 
-/// The volume's change information, which validates cached pages.
+/// Tells when pages last changed, so that the cache can check whether its versions are still valid.
 pub(crate) trait Changes {
     /// Returns an upper bound on the LSN of the page's last change. The bound covers at least all changes up to the
     /// scan's read point.

@@ -58,8 +58,8 @@ impl Extents {
         self.count_columns(extent);
     }
 
-    /// Recounts the bytes of an extent's extracted columns. Runs that it shares with an earlier entry may have gained
-    /// columns through that entry.
+    /// Recounts the bytes of an extent's extracted columns. The entry may share runs with the one that it replaced, and
+    /// a scan that still uses the old entry may have extracted more columns into them.
     fn count_columns(&mut self, extent: u64) {
         let Some(entry) = self.by_number.get(&extent) else {
             return;

@@ -29,8 +29,8 @@ impl Member {
         }
     }
 
-    /// Returns a value above every auto-increment value issued for a table. It is exactly the next value if only the
-    /// owner's process allocates them.
+    /// Returns a value above every auto-increment value issued for a table. It is exactly the next value, provided that
+    /// no process other than the owner allocates values.
     ///
     /// # Errors
     /// As [`Member::run`].

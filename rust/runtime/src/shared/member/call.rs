@@ -225,7 +225,8 @@ impl OpenCall {
 }
 
 impl Drop for OpenCall {
-    /// Cancels the call and waits for the owner to close its end, so that the caller finds no half-built index or load.
+    /// Cancels the call and waits for the owner to close its end, so that the owner has cleaned up any half-built index
+    /// or load before the caller continues.
     fn drop(&mut self) {
         let Some(Channel { socket, inbox, .. }) = &mut self.channel else {
             return;

@@ -42,7 +42,7 @@ pub(super) struct Progress {
     waiter: Option<Waiter>,
     /// Whether the caller was interrupted. If so, the commit is aborted when it would wait for the commit gate.
     is_canceled: bool,
-    /// The limit of the wait for the commit gate, and when that wait began.
+    /// How long the commit may wait for the commit gate. `at_gate_since` is when that wait began.
     lock_timeout: Option<Duration>,
     at_gate_since: Option<Instant>,
 }
@@ -132,7 +132,8 @@ impl ForwardedCommit {
 
 impl Member {
     /// Sends a transaction that has changes or an idempotency token to the owner. It does not wait for the outcome, but
-    /// may wait briefly for the feed's lock. `lock_timeout` limits the commit's wait for the commit gate.
+    /// may wait briefly for another thread that is applying the feed. `lock_timeout` limits the commit's wait for the
+    /// commit gate.
     ///
     /// If this process is the owner, the caller must then call [`Member::wait_forwarded`] or [`ForwardedCommit::send`],
     /// or drop the result, for the commit to complete.
@@ -204,8 +205,8 @@ impl Member {
         self.wait_durable(cause, interrupt)
     }
 
-    /// Rolls a commit back if it waits for the commit gate, now or later, or if it is spilled and has no LSN yet. Any
-    /// other commit continues.
+    /// Cancels a commit where that is still possible. It is rolled back if it is waiting for the commit gate or later
+    /// has to, or if it is a spilled commit that has no LSN yet. Any other commit continues.
     pub fn cancel_forwarded(&self, commit: &ForwardedCommit) {
         commit.progress.lock().is_canceled = true;
         let core = &*self.core;

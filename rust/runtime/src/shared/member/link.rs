@@ -29,8 +29,9 @@ use crate::util::deadline::scaled_timeout;
 use crate::util::helpers::spawn_named;
 
 const REPORT_EVERY: Duration = Duration::from_millis(100);
-/// Before it takes over, a member waits `lease / RANK_DELAY_LEASE_PART`, clamped to `RANK_DELAY`, for each rank ahead
-/// of it in the failover order. With a 10 s lease, rank 0 tries at once, rank 1 after 200 ms and rank 2 after 400 ms.
+/// Before it takes over, a member waits for `rank * delay`, where `rank` is its place in the failover order. The delay
+/// is `lease / RANK_DELAY_LEASE_PART`, clamped to `RANK_DELAY`. With a 10 s lease, rank 0 tries at once, rank 1 after
+/// 200 ms and rank 2 after 400 ms.
 const RANK_DELAY_LEASE_PART: u32 = 50;
 const RANK_DELAY: (Duration, Duration) = (Duration::from_millis(100), Duration::from_secs(1));
 /// How long requests wait for a new owner before they fail.
@@ -87,8 +88,10 @@ impl Core {
             if POLL * empty_reads < lease {
                 continue;
             }
-            // Reconnect. A child of a dead owner may have kept the connection open. In a distributed cluster only the
-            // connection may be broken, so callers keep waiting and the etcd lease decides who the owner is.
+            // The owner has been silent for a whole lease period. Reconnect if the directory is unlocked: the owner has
+            // died, and a child of it may have kept the connection open. In a distributed cluster, always reconnect,
+            // since the owner may be healthy behind a broken connection. Callers then keep waiting, and the etcd lease
+            // decides who the owner is.
             if self.owner_finder.locator.is_some() || is_free(&self.owner_finder.dir) {
                 return Err(io::ErrorKind::ConnectionAborted.into());
             }

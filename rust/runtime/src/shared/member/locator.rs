@@ -15,7 +15,7 @@ use crate::remote::{Remote, reach};
 use crate::shared::socket::Socket;
 use crate::util::helpers::spawn_named;
 
-/// The bounds of the interval at which the lease is polled, which is otherwise a tenth of the lease period.
+/// The lease is polled every tenth of the lease period, clamped to these bounds.
 const POLL_INTERVAL_BOUNDS: (Duration, Duration) =
     (Duration::from_millis(50), Duration::from_millis(250));
 
@@ -55,7 +55,7 @@ struct State {
 }
 
 impl Locator {
-    /// Starts to watch the lease, until the result is stopped or dropped.
+    /// Starts to watch the lease, until the returned locator is stopped or dropped.
     pub fn start(at: &RemoteOptions, lease: Duration) -> Result<Arc<Locator>> {
         let (etcd, dialer) = reach(at)?;
         let state = Mutex::new(State {
@@ -213,9 +213,9 @@ impl Locator {
         target.map(|it| it.process).unwrap_or_default()
     }
 
-    /// Allows this process to take the lease from the owner dialed last. An owner that has never answered may still be
-    /// recovering, and two processes could fence each other forever, so a new process displaces such an owner only
-    /// once.
+    /// Allows this process to take the lease from the owner dialed last. An owner that has never answered this process
+    /// may just be busy with its recovery. Only a process that has not joined yet may replace such an owner, and only
+    /// once. Otherwise two processes could keep fencing each other's recoveries forever.
     pub fn allow_takeover(&self) {
         let mut state = self.state.lock();
         let target = state.target.as_ref().map_or(0, |it| it.instance);

@@ -97,8 +97,8 @@ struct Core {
     position: AtomicU64,
     /// The start time of the last successful check that the owner has not been fenced by a newer epoch.
     confirmed: Mutex<Option<Instant>>,
-    /// The LSN at which the feed started. The member has not seen the schema changes up to this LSN, so it must not
-    /// read before they are durable.
+    /// The LSN at which the feed started. The member has not seen the schema changes up to this LSN, so it cannot read
+    /// at an earlier LSN, and must wait until this one is durable.
     feed_start: AtomicU64,
     /// The first LSN after the timeline's most recent branch point. Every later LSN is on the current timeline.
     last_interval_start: AtomicU64,
@@ -159,7 +159,8 @@ impl Member {
         Member::start(owner_finder, joined, owner, 0)
     }
 
-    /// Joins the same cluster in the child of a fork, as an anonymous process. It takes none of this member's locks.
+    /// Joins the same cluster in the child of a fork, as an anonymous process. It locks none of this member's mutexes,
+    /// which another thread may have held at the fork.
     ///
     /// # Errors
     /// As [`Member::open`].

@@ -36,7 +36,8 @@ pub(super) enum OwnFeed {
     Failed,
 }
 
-/// Locks the feed, unless that or applying its queue would exceed [`Effort::Brief`].
+/// Locks the feed for a thread that must not block for long ([`Effort::Brief`]). Returns `None` if the lock stays busy,
+/// or if the queue is too large to apply quickly.
 fn lock_if_brief(feed: &Mutex<OwnFeed>) -> Option<MutexGuard<'_, OwnFeed>> {
     let feed = feed.try_lock_for(BRIEF_WAIT)?;
     let is_long = matches!(&*feed, OwnFeed::On(queue) if queue.bytes() > BRIEF_BYTES_MAX);

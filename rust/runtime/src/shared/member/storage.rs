@@ -91,8 +91,8 @@ impl DirectReads {
     /// Returns the nodes of a protection group, and the SCL that a copy needs for a read at `at`.
     fn locate(&self, epoch: u64, pg: PgId, at: Lsn) -> (NodeSet, Lsn) {
         let state = self.state.lock();
-        // Use the current map, and only if it has the caller's epoch. `tails` matches this map, which may be newer than
-        // the caller's.
+        // Use the cached map instead of the one that the caller obtained. The feed may have restarted since then, and
+        // `tails` is valid only together with the cached map. That map must still have the caller's epoch.
         let map = state.map.as_ref().filter(|(map, _)| map.epoch == epoch);
         let group = map.and_then(|(map, _)| map.groups.get(pg.0 as usize));
         let followed = state.tails.get(&pg).copied().unwrap_or_default();

@@ -61,7 +61,8 @@ impl Member {
         let asked = checks_epoch.then(Instant::now);
         self.core
             .wait_synced((Lsn::NONE, checks_epoch), interrupt, |link, ticket| {
-                // Check for a failure first: a later request may have been answered without an epoch check.
+                // Check for a failure first: the answered ticket may have advanced because of a later request that
+                // needed no epoch check, so it does not prove that this check passed.
                 failure_for(&link.unconfirmed, ticket)
                     .or((link.tickets.1 >= ticket).then_some(Ok(())))
             })?;
