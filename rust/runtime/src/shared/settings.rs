@@ -12,7 +12,7 @@ use crate::meta::wal_layout::{WalMode, chosen_mode};
 use crate::options::{LEASE_DEFAULT, OpenOptions};
 use crate::startup::open::check_against;
 
-/// Cluster-wide options. `None` is an option that was left at its default.
+/// Cluster-wide options. `None` means that the option was left at its default.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(super) struct Settings {
     // The options from here up to, but not including, `backup` are stored in the manifest.

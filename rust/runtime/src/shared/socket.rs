@@ -354,7 +354,7 @@ impl Inbox {
         decode(message).map(Some)
     }
 
-    /// Waits for the next message. `should_abort` is asked after each read that does not complete it.
+    /// Waits for the next message. `should_abort` is called after each read that leaves the message incomplete.
     pub fn receive<T: DeserializeOwned>(
         &mut self,
         socket: &Socket,
@@ -383,10 +383,10 @@ pub(super) struct Outbox {
 #[derive(Default)]
 struct Queue {
     frames: VecDeque<Frame>,
-    /// Bytes of the first frame that were sent.
+    /// The number of bytes of the first frame that have been sent.
     sent: usize,
     bytes: usize,
-    /// The largest frame since the queue was last empty.
+    /// The size of the largest frame since the queue was last empty.
     largest: usize,
     has_helper: bool,
     is_broken: bool,

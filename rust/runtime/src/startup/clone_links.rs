@@ -114,8 +114,8 @@ fn random_name(before: &str) -> Result<String> {
     Ok(format!("{before}{:016x}", random_u64()?))
 }
 
-/// Returns one directory per device, next to which that device's link directories are created. It is the cluster's
-/// directory if that is on the device, and otherwise the directory of a node on the device.
+/// Returns one directory for each device. The device's link directories are created next to it. The directory is the
+/// cluster's directory if that is on the device, and otherwise the directory of a node on the device.
 pub(crate) fn homes(
     disk: &dyn Disk,
     cluster: &Path,

@@ -52,7 +52,7 @@ pub(crate) fn make_logs(site: &Site, manifest: &Manifest) -> Result<Vec<Arc<Devi
     devices.into_iter().map(create).collect()
 }
 
-/// Gives the nodes of a new cluster their WALs. `chosen` is the user's mode, if any.
+/// Gives the nodes of a new cluster their WALs. `chosen` is the WAL mode that the user chose, if any.
 pub(crate) fn assign_wals(
     site: &Site,
     options: &OpenOptions,
@@ -87,7 +87,7 @@ pub(crate) fn begin(site: &Site, manifest: &Manifest) -> Result<ManifestStore> {
     Ok(ManifestStore::Dir(meta))
 }
 
-/// Writes the creation marker, so that the leftovers of a crash can be removed. Every listed directory must be empty or
+/// Writes the creation marker, so that the leftovers of a crash can be removed. Every node directory must be empty or
 /// missing.
 pub(crate) fn write_creation_marker(site: &Site, options: &OpenOptions) -> Result<()> {
     let nodes = options.nodes.clone().unwrap_or_else(layout::default_nodes);

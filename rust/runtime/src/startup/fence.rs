@@ -15,11 +15,11 @@ use crate::repair::exchange::Exchange;
 use crate::volume::log_device::Device;
 use crate::volume::messages::answers;
 
-/// The most sources that a job can have. A *job* fetches the records that one copy lacks, and each attempt tries the
-/// next source.
+/// The maximum number of source nodes for a job. A *job* fetches the records that one copy lacks, and each attempt
+/// tries the next source.
 const SOURCES_MAX: usize = 6;
-/// The limit on immediate retries of failed jobs with their next source. Retrying at once keeps the costlier jobs later
-/// in the plan from running first.
+/// The maximum number of times that failed jobs are retried immediately, each time from the next source. Retrying at
+/// once keeps the costlier jobs later in the plan from running first.
 const RETRIES_MAX: usize = 60;
 
 /// The nodes and devices of a recovery.

@@ -1,4 +1,4 @@
-//! The errors of an open that finds too much data lost, and the losses that `salvage=True` accepts.
+//! The errors reported when a cluster has lost too much data to open, and the losses that `salvage=True` accepts.
 
 use aurora_page::Lsn;
 use aurora_proto::{Manifest, Membership, NodeInfo, NodeSet, RecoveryError};

@@ -47,7 +47,7 @@ pub(crate) struct Opened {
 }
 
 impl Opened {
-    /// A writable volume with nothing to catch up.
+    /// Describes a writable volume that has no pending catch-up jobs.
     pub(crate) fn new(
         site: Site,
         meta: ManifestStore,

@@ -197,14 +197,15 @@ fn survey(site: &Site, manifest: &Manifest, logs: &[OpenWals]) -> Result<Vec<Arc
     Ok(nodes)
 }
 
-/// Preserves records that an earlier recovery discarded in a node's absence. Returns the nodes that can take part in
-/// this recovery.
+/// Saves any records that a node still holds, but that an earlier recovery discarded while the node was absent. Returns
+/// the nodes that can take part in this recovery.
 fn review(site: &Site, manifest: &Manifest, found: Vec<Arc<Node>>) -> Result<Vec<Arc<Node>>> {
     let mut usable = Vec::new();
     for node in found {
         let location = (&site.disk, node.dir.as_path());
         let loss = node.with_state(|state| discarded::review(location, state, manifest))?;
-        // A node with conflicting records counts as lost. Its rebuild leaves the preserved records in place.
+        // If the new timeline does not exclude all those records, the node would serve different pages from its peers,
+        // so it counts as lost. Rebuilding it keeps the saved records.
         if loss.is_none_or(|it| !it.conflicts) {
             usable.push(node);
         }

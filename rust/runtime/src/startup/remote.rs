@@ -19,7 +19,7 @@ use crate::startup::open::{Opened, check_against};
 use crate::storage::site::{BYTES_IN_FLIGHT_MAX, Site};
 use crate::util::interrupt::run_interruptible;
 
-/// The most retries of an open whose manifest write conflicts with one by the previous writer.
+/// How many times an open is retried if its manifest write conflicts with a write by the previous writer.
 const RETRIES_MAX: u32 = 10;
 
 /// Opens the cluster, and creates it on empty nodes if there is none and the options allow it.

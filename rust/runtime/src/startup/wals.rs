@@ -62,8 +62,9 @@ pub(crate) fn open_all(site: &mut Site, manifest: &Manifest) -> Result<Vec<OpenW
     Ok(all)
 }
 
-/// Fails with the write error of an intact WAL, such as a full disk, if the `living` nodes do not form a write quorum.
-/// The cluster may open without such a node, but that error must not lead to further rebuilds or a salvage.
+/// Fails if an intact WAL could not be written, for example on a full disk, and the `living` nodes do not form a write
+/// quorum. With a quorum, the cluster can open without that WAL's node. Otherwise the write error is returned, because
+/// it must not lead to further rebuilds or a salvage.
 pub(crate) fn check_write_errors(
     all: &mut [OpenWals],
     manifest: &Manifest,

@@ -33,7 +33,7 @@ impl BlobCopyError {
     }
 }
 
-/// Copies a blob unless the target has an intact one. Returns the bytes of the copied pages.
+/// Copies a blob unless the target has an intact one. Returns the total size of the copied pages.
 pub(crate) fn copy_blob(
     from: &NodeStore,
     to: &NodeStore,

@@ -23,7 +23,8 @@ use crate::storage::Storage;
 use crate::util::pipeline::Parts;
 use crate::util::random::random_u64;
 
-/// The threads that help a spilled commit to compress and store its parts, and the most parts in memory.
+/// The number of threads that help a spilled commit to compress and store its parts. `COMMIT_PARTS_AHEAD` limits how
+/// many parts are in memory at once.
 const COMMIT_HELPERS: usize = 2;
 const COMMIT_PARTS_AHEAD: usize = COMMIT_HELPERS + 2;
 

@@ -1,9 +1,10 @@
-//! The disk cache: pages that the buffer pool keeps missing, in a temporary file in the cluster's directory.
+//! The disk cache: keeps pages that repeatedly miss the buffer pool in a temporary file in the cluster's directory.
 //!
-//! Storage builds a page from an image and from records in many layers. With a recent version at hand, a miss takes one
-//! read and the few records that came since. Aurora's tiered cache does the same on local NVMe.
+//! Storage builds a page from an image and from records in many layers. If a recent version is cached here, a buffer
+//! pool miss needs only one read, plus the few records written since that version. Aurora's tiered cache does the same
+//! on local NVMe.
 //!
-//! The file has no name and is never synced, so it vanishes with the process. Whatever fails here is just a miss.
+//! The file has no name and is never synced, so it vanishes with the process. Any error is treated as a cache miss.
 
 use std::fs::File;
 use std::os::unix::fs::FileExt;
@@ -20,7 +21,7 @@ use crate::io::temp_file::create_unnamed;
 
 /// The cache takes at most `1 / FREE_SPACE_DIVISOR` of the disk's free space.
 const FREE_SPACE_DIVISOR: u64 = 10;
-/// The most pages for which a first miss is remembered. A page is cached on its second miss.
+/// The maximum number of pages for which a first miss is remembered. A page is cached on its second miss.
 const MISSED_MAX: usize = 1 << 18;
 
 /// Identifies a log record by its originating volume and its LSN. Two timelines that contain it agree on everything
@@ -175,7 +176,8 @@ impl DiskCache {
         }
     }
 
-    /// Sets the size from the disk's free bytes. A cache that is too large for them is cleared.
+    /// Sets the cache's size limit from the disk's free space. Clears the cache if it uses more than twice its share of
+    /// that space.
     pub(crate) fn fit(&self, free_bytes: u64) {
         let room = free_bytes.saturating_add(self.bytes()) / FREE_SPACE_DIVISOR;
         // Allow some slack, or a full cache would be cleared whenever the data grows.
@@ -188,7 +190,7 @@ impl DiskCache {
         }
     }
 
-    /// Drops all pages, and takes none until the next [`DiskCache::fit`].
+    /// Drops all pages, and caches no more until the next [`DiskCache::fit`].
     pub(crate) fn clear(&self) {
         *self.index.lock() = Index::default();
         if let Some(Some(file)) = self.file.get() {

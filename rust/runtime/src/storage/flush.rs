@@ -81,9 +81,10 @@ impl Storage {
         Ok(())
     }
 
-    /// Before the WAL is trimmed, records that the device's lost nodes no longer hold all records of the timelines that
-    /// backtracks have abandoned, because the trim drops those nodes' unflushed records. If such a node's directory
-    /// returned at the next open, a backtrack to an abandoned timeline would otherwise rely on it.
+    /// Records in the manifest that the device's lost nodes no longer hold any abandoned timeline in full. (A backtrack
+    /// abandons a timeline, and a later one can return to it.) This must precede trimming the WAL, which drops those
+    /// nodes' unflushed records. Otherwise, if a lost node's directory reappeared at the next open, a backtrack could
+    /// rely on records that are gone.
     fn mark_abandoned_incomplete(&self, device: &Device) -> Result<()> {
         let living: NodeSet = self.live_nodes().iter().map(|node| node.id()).collect();
         let lost = device.nodes().difference(living);

@@ -22,7 +22,8 @@ use crate::meta::manifest_store::Meta;
 use crate::meta::placement;
 use crate::storage::Storage;
 
-/// For this long, a new unused segment or freshly reclaimed space satisfies all further requests to grow.
+/// For this long after space was reclaimed, or a segment was added that is still unused, further requests to grow add
+/// nothing.
 const RECENT: Duration = Duration::from_millis(200);
 
 /// The volume's recent growth.
@@ -51,7 +52,7 @@ pub(crate) fn segments_max(volume_bytes_max: u64, segment_bytes: u64) -> u64 {
 }
 
 impl Storage {
-    /// Bytes of a segment.
+    /// The size of a segment in bytes.
     pub(crate) fn segment_bytes(&self) -> u64 {
         let geometry = self.volume.geometry();
         geometry.segment_pages * geometry.page_bytes as u64

@@ -55,13 +55,14 @@ pub(crate) struct Storage {
     pub(crate) volume: Arc<EmbeddedVolume>,
     /// How instances reach the nodes.
     pub(crate) link: Arc<NodeLink>,
-    /// The nodes of a distributed cluster, for their administration. `dir` then holds only temporary files.
+    /// The handle for administering the nodes of a distributed cluster. In such a cluster, `dir` holds only temporary
+    /// files.
     pub(crate) remote: Option<Arc<Remote>>,
     pub(crate) fetcher: Arc<Fetcher>,
     pub(crate) meta: Mutex<Meta>,
     /// Why writes are rejected, if they are.
     pub(crate) read_only: Option<String>,
-    /// The lazy restore, which downloads a backup's files while the cluster runs, if one was incomplete at the open.
+    /// The lazy restore, if one was still downloading its backup when the cluster was opened.
     pub(crate) lazy_restore: Option<Arc<LazyRestore>>,
     /// Set once the cluster is closed.
     pub(crate) stop: AtomicBool,

@@ -101,8 +101,8 @@ impl Storage {
         (0..manifest.nodes.len()).map(name).collect()
     }
 
-    /// Finds disjoint subsets of `nodes` that each hold every group, according to `has`. Earlier nodes go into earlier
-    /// subsets.
+    /// Finds disjoint subsets of `nodes` that each hold every group, where `has` tells whether a node holds a group.
+    /// Nodes that come first in `nodes` go into earlier subsets.
     pub(crate) fn covers(
         &self,
         nodes: &[Arc<Node>],

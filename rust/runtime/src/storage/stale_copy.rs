@@ -2,9 +2,9 @@
 //! outside it, the copy and the original refer to the same nodes, but only one has the newest WAL. A recovery from the
 //! other would lose commits.
 //!
-//! Creation, open, flush and close record a *mark* in the manifest: the epoch and the number of writes of the WAL on
-//! the home directory's device, followed by that directory's path. Before it writes, an open rejects a WAL that is
-//! behind the mark, or behind the WAL in the directory that the mark names.
+//! Creation, open, flush and close record a *mark* in the manifest. It holds the epoch and write count of the *home
+//! WAL* (the WAL on the home directory's device), and the home directory's path. Before writing anything, an open
+//! checks its home WAL. It fails if that WAL is behind the mark, or behind the WAL found at the mark's path.
 //!
 //! ```text
 //!   /db is copied to /old      both WALs: epoch 3, 100 writes
@@ -86,8 +86,8 @@ pub(crate) fn note_new(manifest: &mut Manifest, dir: &Path) {
     manifest.config.insert(HOME_KEY.into(), mark);
 }
 
-/// Records the home WAL's progress under the new epoch, if one of its nodes is in `fenced`, which proves that the WAL
-/// holds that epoch's fence entry.
+/// Records the home WAL's progress under the new epoch. Does nothing unless a node that uses this WAL is in `fenced`,
+/// which proves that the WAL holds that epoch's fence entry.
 pub(crate) fn note_opened(
     manifest: &mut Manifest,
     dir: &Path,

@@ -157,7 +157,7 @@ pub struct ServerState {
     pub node: Option<NodeId>,
     /// `up`, `spare`, `lost`, `failed`, `corrupt`, `foreign` or `unreachable`.
     pub state: &'static str,
-    /// Bytes of its layers and blobs.
+    /// The total size of its layers and blobs.
     pub bytes: u64,
     /// Why it is unreachable or has failed, or what else needs attention.
     pub detail: Option<String>,

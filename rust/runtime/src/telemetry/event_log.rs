@@ -8,9 +8,10 @@
 //!   body      time_us i64 | took_ns u64 | what u16 | who u16 | detail u16 | the three strings
 //! ```
 //! Numbers are little-endian. `time_us` counts from 1970, and `took_ns` is the event's duration. The `u16` fields are
-//! the byte lengths of three UTF-8 strings: the event's kind, its subject and its description. All ones in `took_ns` or
-//! `detail` means none. Appends are not synced, so a power failure may lose the last entries. A file that would exceed
-//! [`BYTES_MAX`] is atomically replaced by one with only the retained events.
+//! the byte lengths of three UTF-8 strings: the event's kind, its subject and its description. If all bits of `took_ns`
+//! or `detail` are set, the event has no duration or no description, respectively. Appends are not synced, so a power
+//! failure may lose the last entries. A file that would exceed [`BYTES_MAX`] is atomically replaced by one with only
+//! the retained events.
 //!
 //! Reading stops at the first truncated or corrupt entry. Corruption and I/O errors are never reported: the readable
 //! events are kept, and the next event rewrites the file.
@@ -31,7 +32,7 @@ const TEMP: &str = "events.new";
 const MAGIC: [u8; 8] = *b"AURORAEV";
 const VERSION: u32 = 1;
 const HEADER_BYTES: usize = 16;
-/// The length and checksum that precede an entry's body.
+/// The size of the length and checksum that precede an entry's body.
 const FRAME_BYTES: usize = 8;
 /// The fixed-size part of a body.
 const FIXED_BYTES: usize = 22;

@@ -1,4 +1,4 @@
-//! Counters of volume activity. A group commit reads the clock once; a single commit costs nothing here.
+//! Counters of volume activity. The clock is read once per group commit, not for each commit in it.
 
 use std::collections::VecDeque;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -146,7 +146,8 @@ impl Meter {
         counts.samples.push_back(total);
     }
 
-    /// The activity in roughly the `period` before `age`, limited to the retained samples.
+    /// Returns the activity during roughly the last `period`, or as far back as the samples go. `age` is the time since
+    /// the open.
     pub(crate) fn within(&self, period: Duration, age: Duration) -> Activity {
         let counts = self.counts();
         let (now, start) = (self.total(&counts, age), age.saturating_sub(period));

@@ -71,7 +71,8 @@ pub struct SnapshotInfo {
     pub name: String,
     /// The LSN of the snapshot's last commit.
     pub lsn: Lsn,
-    /// The time of that commit, or the snapshot's creation time once the commit has left the window.
+    /// The time of that commit. Once the commit is older than the backtrack window, this is the snapshot's creation
+    /// time instead.
     pub time_us: i64,
     /// When it was made.
     pub created_us: i64,

@@ -153,7 +153,8 @@ impl Branching<'_> {
     /// discarded. Recovery can derive each copy's new state from its WAL, so later commits stay durable even if writing
     /// that state fails.
     ///
-    /// Unlike [`Branching::finish`], this keeps the guard, so the caller can log its event before a failover can start.
+    /// Unlike [`Branching::finish`], this does not consume `self`, so the locks stay held and the caller can log its
+    /// event before a failover can start.
     ///
     /// # Errors
     /// As [`Branching::finish`].
@@ -300,10 +301,11 @@ impl Branching<'_> {
             let of_copy = |(pg, scl, scl_on_new_timeline): (PgId, Lsn, Lsn)| {
                 let tail = volume.tail(pg);
                 if discards_in_flight && scl > at {
-                    // This copy has records beyond `at`. Let it derive its new SCL from the back link of the first such
-                    // record, which is still in memory because the record is above the copy's VDL. Do not use `at` as
-                    // the SCL: the next record would link to an LSN that is not a record of this group, and a recovery
-                    // could follow that link only with a persisted copy state.
+                    // This copy has records beyond `at`. The first of them stores the LSN of the group's previous
+                    // record (its back link), from which the copy derives its new SCL. That link is still in memory,
+                    // because the record is above the copy's VDL. Do not use `at` as the SCL: the next record would
+                    // link to an LSN that is not a record of this group, and a recovery could follow that link only
+                    // with a persisted copy state.
                     Completeness::Links(Vec::new())
                 } else if tail.is_none() && complete_nodes.is_empty() {
                     Completeness::UpTo(Lsn::NONE)

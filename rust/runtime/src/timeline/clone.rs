@@ -1,9 +1,9 @@
 //! Copy-on-write clones: new clusters that start from another cluster's state at a point in time.
 //!
 //! A clone is a branch of its parent's volume [3]. It shares the timeline up to that point, and then assigns LSNs under
-//! its own *origin*, the volume id that tells its records from the parent's. Its nodes share the parent's layers: as
-//! hard links on the same disk, or as open files for an in-memory clone. Only unflushed records are copied, and either
-//! cluster may be deleted first. See `store::fork`.
+//! its own *origin*, the volume id that distinguishes its records from the parent's. Its nodes share the parent's
+//! layers: as hard links on the same disk, or as open files for an in-memory clone. Only unflushed records are copied,
+//! and either cluster may be deleted first. See `store::fork`.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -40,7 +40,8 @@ const FLUSHED_FIRST_BYTES: u64 = 1 << 20;
 pub(crate) struct Seed {
     pub(crate) history: History,
     pub(crate) at: Lsn,
-    /// For each group, its last record in the clone, or a higher LSN with no record in between.
+    /// For each group, the LSN of its last record in the clone. A higher LSN is also valid if the group has no record
+    /// in between.
     pub(crate) tails: Vec<Lsn>,
     /// The alternative sets of parent nodes to clone from. The nodes of each set together hold all records up to `at`.
     pub(crate) sources: Vec<CoveringSet>,

@@ -29,7 +29,7 @@ pub(crate) const CONFIGURED_WINDOW_DIVISOR: u64 = 3;
 #[derive(Debug)]
 struct DiskSpace {
     free: u64,
-    /// LSNs and bytes of each delta layer.
+    /// The LSN range and size of each delta layer.
     deltas: Vec<(RangeInclusive<Lsn>, u64)>,
 }
 

@@ -22,7 +22,7 @@ pub(crate) fn retention_clock_us() -> i64 {
         .at(now, wall_us)
 }
 
-/// A wall clock that gains more than this on the monotonic clock has jumped.
+/// The wall clock is considered to have jumped if it gets this far ahead of the monotonic clock.
 const JUMP: Duration = Duration::from_secs(60);
 /// A jump that lasts this long is accepted: the clock was wrong before, or the machine slept.
 const TRUST_JUMP_AFTER: Duration = Duration::from_secs(3600);

@@ -1,4 +1,4 @@
-//! Yields the CPU from scans and compaction to keep commit latency low.
+//! Makes scans and compaction yield the CPU, to keep commit latency low.
 //!
 //! Linux lets a CPU-bound thread run for milliseconds while another is runnable. That is ten times a commit's latency.
 
@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 /// work.
 const TIME_SLICE: Duration = Duration::from_micros(100);
 /// The maximum ratio of a thread's waiting time to its working time. A CPU-bound competitor keeps the core for
-/// milliseconds, so a thread that yielded after every turn would starve.
+/// milliseconds, so a thread that yielded after every time slice (*turn*) would starve.
 const WAIT_PER_WORK: u32 = 3;
 /// The waiting time tolerated beyond that ratio, so that a short burst of competition does not stop the yielding.
 const OWED_MAX: Duration = Duration::from_millis(10);

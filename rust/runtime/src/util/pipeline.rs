@@ -1,4 +1,5 @@
-//! An ordered pipeline: helper threads work ahead, and results are returned in order.
+//! An ordered pipeline: one thread (the *reader*) queues units of work (*parts*), helper threads process them ahead of
+//! it, and the reader receives the results in order.
 //!
 //! ```text
 //!   reader pushes parts ──> | waiting | waiting | busy | done | done | ──> reader pops results in order
@@ -36,7 +37,7 @@ struct Queue<P, M> {
     /// The sequence number of the first slot.
     first: u64,
     helpers: usize,
-    /// Whether the reader leaves all parts to the helpers, if there are any.
+    /// Whether the reader leaves all parts to the helpers while at least one helper is running.
     only_waits: bool,
 }
 

@@ -39,7 +39,7 @@ impl Parker {
         })
     }
 
-    /// The calling thread's cached parker, for waits within a call.
+    /// The calling thread's cached parker, which all its blocking calls share.
     pub(crate) fn current() -> Arc<Parker> {
         PARKER.with(|parker| {
             let mut parker = parker.borrow_mut();

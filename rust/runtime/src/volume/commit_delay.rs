@@ -1,8 +1,8 @@
 //! Decides how long the leader of a group commit waits for more commits.
 //!
 //! Threads that commit in a loop split into two groups. While one group's commits are being written, the other's fill
-//! the next batch, so each commit also waits for a write that it is not part of. If the first group returns quickly,
-//! one batch for both is better:
+//! the next batch, so each commit also waits for a write that it is not part of. If the first group commits again
+//! quickly, one batch for both is better:
 //!
 //! ```text
 //!   without   A A A A │ B B B B │ A A A A │ B B B B      4 commits a write; each waits for up to two
@@ -10,7 +10,7 @@
 //! ```
 //!
 //! So the leader waits until there are as many committers as in the last round, or for half the duration of a write.
-//! The leader backs off exponentially if the committers do not return in time, as when they do other work between
+//! The leader backs off exponentially if the committers do not commit again in time, as when they do other work between
 //! commits or the disk is very fast.
 
 use std::time::Duration;
@@ -27,7 +27,7 @@ const PAUSE_MAX: u32 = 64;
 /// Statistics of the recent group commits.
 #[derive(Debug, Default)]
 pub(crate) struct CommitDelay {
-    /// The threads that the last round acknowledged or left waiting.
+    /// The number of threads that the last round acknowledged or left waiting.
     committers: usize,
     /// The end of the last round.
     ended: Option<Instant>,
@@ -75,8 +75,8 @@ impl CommitDelay {
     }
 
     /// Records how many threads arrived during the delay, and adjusts the back-off. The delay has paid off if at least
-    /// 7/8 of the expected threads came: without it, two alternating groups would commit only 3/4 of them in the same
-    /// time (one and a half writes).
+    /// 7/8 of the expected threads came. For comparison, the delay and the write together last one and a half writes.
+    /// In that time, two alternating groups without a delay would commit only 3/4 of the threads.
     pub(crate) fn record_arrivals(&mut self, threads: usize) {
         if threads * 8 >= self.committers * 7 {
             self.pause /= 2;

@@ -1,4 +1,4 @@
-//! Durable commits reported to an event loop: one wake-up per advance of the VDL, however many commits it covers.
+//! Reports durable commits to an event loop, with one wake-up per advance of the VDL, however many commits it covers.
 
 use std::io;
 use std::os::fd::{AsRawFd, OwnedFd, RawFd};
@@ -15,7 +15,7 @@ pub type Completion = (u64, Result<()>);
 
 #[derive(Default)]
 struct Inner {
-    /// Waiting for the VDL, in no order: (commit LSN, caller's id).
+    /// The commits that are not durable yet, unordered, as (commit LSN, caller's id).
     waiting: Vec<(Lsn, u64)>,
     ready: Vec<Completion>,
 }
@@ -39,7 +39,7 @@ impl CompletionQueue {
         })
     }
 
-    /// A descriptor that polls readable while [`CompletionQueue::drain`] has something to give.
+    /// A descriptor that polls readable while [`CompletionQueue::drain`] has outcomes to return.
     pub fn fd(&self) -> RawFd {
         self.event.as_raw_fd()
     }
@@ -59,7 +59,7 @@ impl CompletionQueue {
         std::mem::take(&mut inner.ready)
     }
 
-    /// True when a commit waits for the VDL to pass it.
+    /// Whether any commit is still waiting to become durable.
     pub(crate) fn is_waiting(&self) -> bool {
         !self.inner.lock().waiting.is_empty()
     }

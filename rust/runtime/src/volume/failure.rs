@@ -112,7 +112,7 @@ impl EmbeddedVolume {
         }
     }
 
-    /// The nodes whose devices are holding entries back for lack of space.
+    /// The nodes whose WAL entries are waiting in memory because their disk is full.
     fn full(&self) -> NodeSet {
         let devices = self.devices();
         let full = devices.iter().filter(|device| device.has_held());

@@ -78,9 +78,9 @@ impl EmbeddedVolume {
         sent
     }
 
-    /// Wakes the waiters whose commits are durable, and a new leader if there are unsent records. A thread that failed
-    /// to get the leader lock appended before the lock was released, so its records are visible here. Without unsent
-    /// records no leader is woken, or the waiters would keep waking each other.
+    /// Wakes the waiters whose commits are durable, and a new leader if there are unsent records. If a thread failed to
+    /// get the leader lock, it had appended its records before that lock was released, so this check sees them. Without
+    /// unsent records no leader is woken, or the waiters would keep waking each other.
     pub(super) fn pass_leadership(&self) {
         let pending = self.last_assigned_lsn().0 > self.polled.load(Ordering::Acquire)
             && !(self.remote.is_some() && self.is_round_in_flight());
@@ -88,7 +88,8 @@ impl EmbeddedVolume {
         self.waiters.advance(self.vdl(), leads);
     }
 
-    /// Sends every pending batch to every device. With one device, its acknowledgements are in when this returns.
+    /// Sends every pending batch to every device. With one device, its acknowledgements have been applied when this
+    /// returns.
     fn round(&self) -> bool {
         // A read-only volume sends nothing, even if a caller appended without checking.
         if self.is_read_only() {

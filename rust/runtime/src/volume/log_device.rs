@@ -20,8 +20,8 @@ use crate::sync::{Mutex, MutexGuard, RwLock, planted};
 use crate::util::waiters::Parker;
 use crate::volume::EmbeddedVolume;
 
-/// The most batches queued for a slow device. Beyond that, the oldest durable ones are dropped, and its copies fetch
-/// them by gossip.
+/// The maximum number of batches queued for a slow device. Beyond that, the oldest batches that are durable elsewhere
+/// are dropped, and the device's copies fetch them from their peers by gossip.
 const QUEUE_MAX: usize = 4096;
 
 /// The WAL's size limit while too few nodes can flush. Unflushed records also take memory.
@@ -55,7 +55,7 @@ pub(crate) struct Device {
     full: AtomicBool,
     /// Set if the last flush succeeded on too few nodes for a write quorum.
     unflushed: AtomicBool,
-    /// The exhausted resource, while the host holds entries that did not fit in the WAL.
+    /// Set while entries that did not fit in the WAL are *held* in memory for a retry. Names the resource that ran out.
     held: Mutex<Option<Shortage>>,
     queue: Mutex<VecDeque<Arc<PgBatch>>>,
     thread: Mutex<Option<Arc<Parker>>>,
@@ -213,7 +213,8 @@ impl Device {
         self.held.lock().unwrap_or_default()
     }
 
-    /// Takes the entries to write to the WAL next, starting with any that a full disk held back. The caller holds `io`.
+    /// Takes the entries to write to the WAL next, starting with any that could not be written earlier because the disk
+    /// was full. The caller holds `io`.
     pub(crate) fn begin_sync(&self, host: &mut Host) -> Option<Group> {
         *self.held.lock() = None;
         host.begin_sync()

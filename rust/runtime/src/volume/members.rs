@@ -143,8 +143,8 @@ impl EmbeddedVolume {
         self.no_full_copy(self.lost(), hint)
     }
 
-    /// The error for a return to an abandoned timeline, when some group has no reachable copy that is known to hold all
-    /// of it. It names the nodes whose return may help.
+    /// The error for a return to a timeline that a backtrack abandoned, when some group has no reachable copy that is
+    /// known to hold all of it. It names the nodes whose return may help.
     pub(crate) fn abandoned_timeline_unavailable(&self, past: &Abandoned) -> Error {
         let held_timeline = |info: &&NodeInfo| {
             // Prefer the open node's incarnation, because a local rebuild does not update `members`.
@@ -259,12 +259,13 @@ impl EmbeddedVolume {
         }
     }
 
-    /// Passes the set of unavailable nodes to the writer. Returns true if some group has lost its write quorum even if
-    /// all unreachable nodes return.
+    /// Passes the set of unavailable nodes to the writer. Returns true if some group would lack a write quorum even
+    /// after all unreachable nodes returned.
     pub(crate) fn update_lost(&self) -> bool {
         {
             let mut writer = self.writer.lock();
-            // Read and set under the lock, so that a stale set cannot overwrite a newer one.
+            // Read the unavailable nodes and pass them to the writer under its lock, so that a stale set cannot
+            // overwrite a newer one.
             let unavailable = self.unavailable_nodes();
             writer.set_lost(unavailable);
             *self.weakest_group_counts.write() = weakest_group_counts(&writer, unavailable);

@@ -66,8 +66,8 @@ impl Device {
         Ok(outs)
     }
 
-    /// Takes the `io` lock to write for one node. Fails while entries are held back by a full disk: they must be
-    /// written first, or a copy that waits for them could be marked as complete.
+    /// Takes the `io` lock to write for one node. Fails while earlier entries are waiting in memory because the disk is
+    /// full. They must be written first, or a copy that waits for them could be marked as complete.
     fn io_for(&self, node: &Node) -> Result<MutexGuard<'_, ()>> {
         let io = self.io_unless_stalled()?;
         // Check for a hung disk after the wait for the lock. A write to it would fail, and mark the whole WAL as

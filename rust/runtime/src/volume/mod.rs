@@ -304,7 +304,8 @@ impl EmbeddedVolume {
             *writer = install();
             self.meter.cut();
             self.in_flight.store(0, Ordering::Release);
-            // Read and set under the lock, so that a stale set cannot overwrite a newer one.
+            // Read the unavailable nodes and pass them to the writer under its lock, so that a stale set cannot
+            // overwrite a newer one.
             writer.set_lost(self.unavailable_nodes());
             if self.end_halt() {
                 // Mark these LSNs as lost before the VDL can pass them.
@@ -346,7 +347,7 @@ impl EmbeddedVolume {
         self.writer.lock().pgcl(pg)
     }
 
-    /// For each group, the SCL that a copy needs to hold all records that are durable at `vdl`.
+    /// For each group, the SCL at which a copy holds all records that are durable at `vdl`.
     pub(crate) fn durable_by_group(&self, vdl: Lsn) -> Vec<Lsn> {
         let writer = self.writer.lock();
         let groups = (0..writer.pgs() as u32).map(PgId);

@@ -17,7 +17,7 @@ use crate::util::waiters::Parker;
 
 /// How often a sleeping follower checks whether it should exit.
 const STOP_POLL_INTERVAL: Duration = Duration::from_millis(50);
-/// Bytes of MTRs that are kept for replicas that are behind, unless the memory budget is small.
+/// The maximum total size of the MTRs kept for lagging replicas. A small memory budget lowers this limit.
 const STREAM_BYTES_MAX: usize = 64 << 20;
 
 struct Inner {

@@ -1,8 +1,9 @@
 //! Group commit when the nodes are in other processes.
 //!
-//! One group commit (a *round*) is in flight at a time, and commits gather meanwhile. The thread that gets the
-//! acknowledgement which ends a round sends the next one, so no thread waits for the network while it leads. Before
-//! sending, that thread waits briefly for the last round's committers to commit again, by the rule of `commit_delay`.
+//! One group commit (a *round*) is in flight at a time, and commits gather meanwhile. The thread that receives the
+//! acknowledgement completing a round also sends the next round, so no thread holds the leader lock while it waits for
+//! the network. Before sending, that thread waits briefly for the last round's committers to commit again, by the rule
+//! of `commit_delay`.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -54,8 +54,8 @@ impl EmbeddedVolume {
         self.wait(self.last_assigned_lsn(), interrupt)
     }
 
-    /// Like [`Self::wait`] for the committer. It also fails if the commit is durable but the writer crashed before
-    /// acknowledging it.
+    /// Like [`Self::wait`], but for the thread that made the commit. It also fails if the commit is durable but the
+    /// writer crashed before acknowledging it.
     pub(crate) fn wait_to_acknowledge(&self, lsn: Lsn, interrupt: &dyn Fn() -> bool) -> Result<()> {
         self.wait_for(lsn, interrupt, true)
     }

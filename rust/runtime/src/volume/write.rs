@@ -21,7 +21,7 @@ use crate::volume::log_device::Device;
 impl EmbeddedVolume {
     /// Writes batches to one device and acknowledges them [8].
     ///
-    /// Entries that do not fit on the disk are held, and written first at the next attempt.
+    /// Entries that do not fit on the disk are kept in memory, and written first at the next attempt.
     pub(crate) fn write(&self, device: &Device, batches: &[Arc<PgBatch>]) -> Result<(), LogError> {
         self.write_to(device, batches, None)
     }
@@ -90,7 +90,8 @@ impl EmbeddedVolume {
         self.acknowledge(&acks.collect::<SmallVec<[_; 12]>>());
     }
 
-    /// Persists the copy states that a node's acknowledgements are waiting for, then applies those acknowledgements.
+    /// A copy may hold back acknowledgements until its state is durable. This persists such states for a node, and then
+    /// applies the acknowledgements.
     pub(crate) fn acknowledge_waiting(&self, node: &Node) -> Result<()> {
         node.write_owed_states()?;
         let outs = node.with_state(|state| state.take_answers());

@@ -113,8 +113,8 @@ pub(crate) enum State {
         largest: bool,
         values: Vec<Datum<'static>>,
     },
-    /// The distinct values. Exact numbers that fit in 64 bits always go to `numbers`, and all others are encoded in
-    /// `sets`.
+    /// The distinct values. Exact numbers that fit in 64 bits always go to `numbers`. All other values are encoded and
+    /// stored in `sets`.
     Distinct {
         numbers: Vec<FxHashSet<i64>>,
         sets: Vec<FxHashSet<KeyBuf>>,

@@ -29,7 +29,7 @@ const UUID_EXTENSION: &str = "arrow.uuid";
 const JSON_EXTENSION: &str = "arrow.json";
 const PERIOD_EXTENSION: &str = "pandas.period";
 
-/// Decimal digits that hold every unsigned 64-bit integer.
+/// The decimal precision needed to hold any unsigned 64-bit integer.
 const UINT64_DIGITS: u8 = 20;
 
 /// The time zone of exported timestamps.

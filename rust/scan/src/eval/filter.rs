@@ -1,5 +1,5 @@
-//! Selects the rows of a page that pass a filter. Conditions run on packed columns directly, on
-//! dictionaries once per entry, and otherwise row by row. Zone maps skip whole pages.
+//! Selects the rows of a page that pass a filter. A condition is evaluated directly on a packed column, once per entry
+//! on a dictionary column, and otherwise row by row. Zone maps skip whole pages.
 //!
 //! The selection is a *mask* with one byte per row position. Each test clears the bytes of the rows that it rejects.
 
@@ -331,8 +331,8 @@ fn keep_bits(bits: &[u8], wanted: bool, mask: &mut [u8]) {
 
 /// Keeps only the rows whose value is in `low..=high`, or outside it if `negated`.
 ///
-/// The range is translated instead of unpacking the values, so the loop vectorizes at the stored width. With base 1000
-/// and one-byte offsets, `1010..=2000` becomes `10..=255`.
+/// The bounds are converted to the packed representation and the values stay packed, so the loop vectorizes at the
+/// stored width. With base 1000 and one-byte offsets, `1010..=2000` becomes `10..=255`.
 pub(crate) fn keep_range(lanes: &Lanes<'_>, low: i128, high: i128, negated: bool, mask: &mut [u8]) {
     macro_rules! lanes_within {
         ($type:ty, $unsigned:ty, $within:ident, $bytes:expr, $low:expr, $high:expr) => {{

@@ -7,7 +7,8 @@ use std::sync::OnceLock;
 
 use crate::error::ScanError;
 
-/// The minimum length of a result that is counted. Shorter results together take about as much memory as the page.
+/// A computed string counts as *long* from this many bytes. Shorter results together take about as much memory as the
+/// page.
 const LONG_BYTES: usize = 256;
 const BYTES_PER_CHECK: usize = 1 << 20;
 

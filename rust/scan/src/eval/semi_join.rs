@@ -32,7 +32,7 @@ const KEY_BYTES: usize = 64;
 /// An encoded key. Two encodings are equal if and only if the values are.
 type Encoded = SmallVec<[u8; 24]>;
 
-/// Keeps the rows whose `on` values are in a key set or, for an anti-join, those whose values are not.
+/// Keeps the rows whose `on` values are in a key set. An anti-join keeps the other rows instead.
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
 pub struct SemiJoin {
     /// The probe expressions, whose kinds must match the key set's.

@@ -151,8 +151,8 @@ impl Partial {
             self.fold_groups(&job, &Rows::new(page, &column_map, &positions), fetch)?;
             return self.check_memory(&job);
         }
-        // Without a top-N cutoff every row is built, so use small batches to get one early. Plain leaves are not split,
-        // because their positions are not in key order.
+        // Until a top-N query has a cutoff, every row must be built, so use small batches to establish the cutoff
+        // early. Plain leaves are not split, because their positions are not in key order.
         let sets_cutoff =
             job.top_n().is_some() && self.cutoff.is_none() && !matches!(page, PageView::Leaf(_));
         for batch in positions.chunks(if sets_cutoff {

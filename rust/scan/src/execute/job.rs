@@ -41,7 +41,8 @@ pub struct Job {
 
 impl Job {
     /// Prepares a plan for execution. `memory_max` is an approximate limit in bytes. An aggregate without group keys
-    /// fails when it exceeds the limit. For any other result, the caller must spill or consume it in time.
+    /// fails when it exceeds the limit. Other queries do not: the caller must spill or consume their results to stay
+    /// within it.
     pub fn new(plan: BoundPlan, order: Option<RowOrder>, memory_max: usize) -> Job {
         let tests = tests(
             plan.filter.iter().map(|bound| bound.root().clone()),
@@ -269,7 +270,8 @@ impl Job {
         Ok(Some(Cow::Owned(column_map)))
     }
 
-    /// Returns the smallest range of a run's leaves that includes every leaf that zone maps do not rule out.
+    /// Returns the range of a run's leaves to scan. Leaves at either end are left out if their zone maps prove that no
+    /// row passes.
     pub(super) fn leaves_of(&self, run: &LeafRun) -> Range<usize> {
         let may_pass = |leaf: &usize| {
             let mut tests = self.tests.iter();

@@ -14,7 +14,8 @@ impl Job {
     /// columns that must equal a constant, and the range of the next one. The range may be too wide, so the filter
     /// still applies.
     ///
-    /// With the key `(a, b, c)`, the filter `a = 1 AND b >= 5 AND c = 2` gives the prefixes `(1, 5)` and `(1)`.
+    /// With the key `(a, b, c)`, the filter `a = 1 AND b >= 5 AND c = 2` gives the lower bound `(1, 5)` and the upper
+    /// bound `(1)`, which includes every key that starts with 1.
     pub fn key_bounds(&self) -> (Bound<KeyBuf>, Bound<KeyBuf>) {
         let schema = &self.plan().schema;
         let mut keys = [KeyBuf::new(), KeyBuf::new()];

@@ -16,7 +16,8 @@ pub struct RowOrder {
     pub limit: Option<usize>,
 }
 
-/// Sorts rows by columns; nulls come first, and last where the order descends. Rows that are equal stay in their order.
+/// Sorts rows by the given columns. Nulls come first in ascending order and last in descending order. The sort is
+/// stable.
 pub fn sort_rows(rows: &mut [Vec<Value>], by: &[(usize, bool)]) {
     rows.sort_by(|a, b| {
         by.iter()

@@ -1,7 +1,7 @@
 //! Prefetches the columns of the leaves that a scan will read next.
 //!
 //! Reading a column takes three dependent memory accesses: the leaf, the column's header, and its values. A scan
-//! therefore prefetches in stages: the leaf several leaves ahead, and the values one leaf ahead.
+//! therefore prefetches in stages: a leaf itself while it is still several leaves away, and its values when it is next.
 
 use aurora_page::{SealedData, SealedRef, prefetch};
 

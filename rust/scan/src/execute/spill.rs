@@ -17,8 +17,8 @@
 //! ```
 //! Numbers are little-endian. Only the same release reads this encoding, and it is never part of a volume.
 //!
-//! Each item comes with a sort key. A group's is the hash of its grouping key, so sorting brings its partial states
-//! together. A row's is a byte string that compares as the query orders the rows.
+//! Each item comes with a sort key. A group's sort key is the hash of its grouping key, so sorting brings its partial
+//! states together. A row's sort key is a byte string whose bytewise order matches the query's `ORDER BY`.
 
 use std::hash::Hasher;
 

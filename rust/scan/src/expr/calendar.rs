@@ -10,7 +10,7 @@ use chrono::Datelike;
 
 use crate::infinity::{infinite_date, is_infinite_date, is_infinite_timestamp};
 
-/// Microseconds of a day.
+/// The number of microseconds in a day.
 pub(super) const DAY_US: i64 = 86_400_000_000;
 
 /// The Gregorian calendar repeats, including weekdays, every 400 years (146,097 days).

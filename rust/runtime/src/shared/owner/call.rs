@@ -158,7 +158,8 @@ pub(in crate::shared) fn check_read_point(cluster: &Cluster, at: Lsn) -> Result<
     }
 }
 
-/// Reads pages for a member. The first page is required. The rest are prefetches, and end at the first failure.
+/// Reads pages for a member. The first page is required. The rest are prefetches: if one fails, the pages before it are
+/// returned.
 pub(in crate::shared) fn read_pages(
     cluster: &Cluster,
     (pages, at): (&[PageId], Lsn),
@@ -267,7 +268,7 @@ impl Server {
         Ok(())
     }
 
-    /// Sends a reply. Fails if the member leaves the socket full for a lease period.
+    /// Sends a reply. Fails if the socket stays full for a lease period because the member is not reading.
     pub(super) fn send(&self, socket: &Socket, reply: &impl Serialize) -> io::Result<()> {
         socket.send_all(&frame_of(reply)?, &self.send_abort_check())
     }
@@ -320,8 +321,8 @@ impl Server {
         self.hub.lock().publisher.note_durable(self.cluster.vdl());
     }
 
-    /// Runs a request in the [`Service`]. A result of `Interrupted` closes the connection. An owner that is handing
-    /// over returns it at once, and the member retries on the next owner.
+    /// Runs a request in the [`Service`]. A result of `Interrupted` closes the connection. During a hand-over, returns
+    /// `Interrupted` without running the request, and the member retries on the next owner.
     fn run_service(
         &self,
         socket: &Socket,

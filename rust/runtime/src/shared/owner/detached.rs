@@ -1,7 +1,7 @@
 //! Runs a commit of unbounded duration on a thread of its own, so that it delays no other commit of its member.
 //!
-//! Such a *detached* commit is a spilled one, one that waits for a spilled one, or one that a thread of the owner's
-//! process has handed off in order to stay interruptible.
+//! A commit is *detached* in this way if it is spilled, or waits for a spilled commit. A thread of the owner's process
+//! also detaches a commit that would block, so that the thread can still be interrupted.
 
 use std::io;
 use std::sync::Arc;
@@ -91,8 +91,9 @@ impl DetachedCommits {
         self.has_link_ended.load(Ordering::Acquire)
     }
 
-    /// Postpones a lock request until its transaction's commit has ended, or returns it if there is no such commit. A
-    /// member that abandons a commit releases its locks, but the running commit still depends on them [16].
+    /// Postpones a lock request until its transaction's detached commit has ended. Returns the request if there is no
+    /// such commit. A member that abandons a commit asks to release its locks, but the running commit still depends on
+    /// them [16].
     pub fn postpone(&self, request: LockRequest) -> Option<LockRequest> {
         let mut running = self.running.lock();
         let Some(commit) = running.iter_mut().find(|it| it.txn == request.txn()) else {

@@ -1,5 +1,5 @@
-//! Delays lock grants after a planned change of owner, until the members that held locks have reclaimed them. See
-//! [`LockClaims`].
+//! Delays lock grants after a planned change of owner, until the members that held locks under the previous owner have
+//! acquired them again. See [`LockClaims`].
 
 use std::time::{Duration, Instant};
 
@@ -8,8 +8,8 @@ use parking_lot::{Condvar, Mutex};
 
 use crate::util::deadline::scaled_timeout;
 
-/// How long members have to reclaim their locks. A slower member is presumed dead or suspended. If it returns, its open
-/// transactions get a retryable error.
+/// How long members have to reacquire their locks. A slower member is presumed dead or suspended. If it returns, its
+/// open transactions get a retryable error.
 const CLAIM_WITHIN: Duration = Duration::from_secs(2);
 
 pub(super) struct Gate {
@@ -27,8 +27,8 @@ impl Gate {
         }
     }
 
-    /// Lets a reconnecting member reclaim the locks that it held under the previous owner. Returns whether it still has
-    /// them. See [`LockClaims::arrive`].
+    /// Lets a reconnecting member reacquire the locks that it held under the previous owner. Returns whether it still
+    /// has them. See [`LockClaims::arrive`].
     pub fn arrive(&self, guest: &Guest, held: &HeldLocks) -> bool {
         let has_locks = self.claims.lock().arrive(guest, held);
         self.opened.notify_all();

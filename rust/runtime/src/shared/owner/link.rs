@@ -85,8 +85,8 @@ impl Server {
         Helpers { replies, slow }: &mut Helpers<'_, '_>,
     ) -> io::Result<()> {
         match &message {
-            // Let the slow commits finish first. A member that abandons a commit releases its locks, but the running
-            // commit still depends on them [16].
+            // Let the slow commits finish first. A member that abandons a commit asks to release its locks, but the
+            // running commit still depends on them [16].
             ToOwner::Lock(request) if slow.has(request.txn()) => slow.finish(),
             ToOwner::Commit(CommitRequest::Resolve(_)) => slow.finish(),
             _ => {}
@@ -105,7 +105,8 @@ impl Server {
                 } else if slow.takes(&commit.set)
                     || !self.commit(peer, &mut commit, is_long_wait, batch)?
                 {
-                    // Discard the partial work: the commit must not block other commits while it queues behind them.
+                    // Discard the commit's partial work. Keeping it could block the commits that are ahead of this one
+                    // in the queue.
                     commit.received = None;
                     let Some(mut commit) = slow.add(commit, replies) else {
                         return Ok(());
@@ -190,8 +191,8 @@ impl Server {
         }
     }
 
-    /// Runs a commit and adds its outcome to `batch`. Returns false instead if the commit reaches a wait that
-    /// `hands_off_at` selects. The next call resumes from there.
+    /// Runs a commit and adds its outcome to `batch`. Returns false instead if the commit has to wait and
+    /// `hands_off_at` returns true for that wait. Calling this again, on any thread, resumes the commit.
     pub(super) fn commit(
         &self,
         peer: &Peer,
@@ -254,8 +255,9 @@ impl Server {
         match (&outcome, remote) {
             (Ok(None), _) => return Ok(false),
             (Err(Error::Interrupted), _) if is_canceled() => outcome = Ok(None),
-            // Tell the couriers that the LSNs since `before` belong to this session. Skip a commit that spilled or
-            // waited for a spilled one: it ran for so long that most of those LSNs belong to other sessions.
+            // Attribute the LSNs since `before` to this member. If it is a courier, it will send those records to the
+            // storage nodes. Skip a commit that spilled or waited for a spilled one: it ran for so long that most of
+            // those LSNs belong to other members.
             (Ok(Some(commit)), Some((remote, before))) if !is_unbounded.get() => {
                 (remote.couriers).note_commit(peer.session, (before, commit.lsn));
             }

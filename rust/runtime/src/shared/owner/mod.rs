@@ -1,5 +1,5 @@
 //! The owner: the process that holds the directory lock or the writer's lease, and serves the others. Its threads never
-//! need the GIL.
+//! need Python's global interpreter lock (GIL).
 
 pub(crate) mod call;
 mod detached;
@@ -78,7 +78,7 @@ struct Server {
     gate: Gate,
     service: Service,
     settings: Settings,
-    /// The session of the member in this process.
+    /// The session id of the member in this process. A session id identifies a member across reconnections.
     own_session: u64,
     /// The engine of that member, which has this process's auto-increment ranges.
     own_engine: OnceLock<Weak<Instance>>,
@@ -363,7 +363,8 @@ impl Server {
             Ok(Opening::Calls(origin)) if origin == self.cluster.parts().volume.origin() => {
                 let _ = catch_unwind(AssertUnwindSafe(|| self.serve_calls(socket, &mut inbox)));
             }
-            // Ignore a join that the member has abandoned: admitting it would close the member's newer link.
+            // Ignore a join request if the member has already closed this connection. Admitting it would close the
+            // member's newer link.
             Ok(Opening::Join(hello)) if self.stage() != Stage::Stopped && !socket.is_hung_up() => {
                 let outbox = Outbox::new(socket.clone());
                 match self.admit(&hello, &outbox) {
@@ -455,9 +456,9 @@ impl Server {
 
     fn tick(&self, is_heartbeat: bool) {
         let mut feed = self.hub.lock();
-        // If the only member is in this process, publish the durable LSN only on heartbeats. Otherwise that member
-        // would appear out of date, and have to catch up with the feed, whenever one of its own commits is about to be
-        // answered.
+        // If the only member is in this process, publish the durable LSN only on heartbeats. A tick can fall between
+        // one of that member's commits becoming durable and the reply. Publishing then would make the member appear out
+        // of date, and force it to catch up with the feed.
         if is_heartbeat || feed.sole_local_member().is_none() {
             feed.publisher.note_durable(self.cluster.vdl());
         }

@@ -24,8 +24,8 @@ use crate::shared::socket::{Outbox, frame_of, without_wakeup};
 use crate::util::clock::wall_us;
 use crate::util::interrupt::Interrupt;
 
-/// [`OwnLink::try_commit`] declines a commit of at least this many rows or KiB. Running it inline would stall an event
-/// loop, and a cache miss would waste the work done.
+/// [`OwnLink::try_commit`] declines a commit of at least this many rows or KiB. Running it on the calling thread would
+/// stall an event loop, and a cache miss would waste the work done.
 const IMMEDIATE_SIZE_MAX: usize = 64;
 
 /// Applies the messages in the member's in-memory queue. Returns false if that would exceed the [`Effort`].
@@ -34,7 +34,7 @@ pub(in crate::shared) type Follow = Arc<dyn Fn(Effort) -> bool + Send + Sync>;
 /// How long a thread may spend on the member's in-memory queue.
 #[derive(Clone, Copy)]
 pub(in crate::shared) enum Effort {
-    /// The thread may hold the GIL or run an event loop.
+    /// Only briefly, because the thread might be holding Python's GIL or running an event loop.
     Brief,
     Unlimited,
 }
@@ -43,8 +43,8 @@ pub(in crate::shared) enum Effort {
 pub(in crate::shared) struct OwnLink {
     server: Weak<Server>,
     peer: Weak<Peer>,
-    /// False in a distributed cluster, where only uncontended locks and large commits bypass the socket. Network
-    /// latency dominates the other requests.
+    /// Whether ordinary requests may bypass the socket. False in a distributed cluster, where only uncontended locks
+    /// and large commits bypass the socket. Network latency dominates the other requests.
     serves_requests: bool,
     /// The number of lock requests and commits sent through the socket.
     sent: AtomicU64,
@@ -110,9 +110,9 @@ impl OwnLink {
         }
     }
 
-    /// Serves the member's request to catch up, once the LSN `durable` is durable. Returns the feed position (the
-    /// owner's progress counter) and the durable LSN that the member reaches by applying its in-memory queue, or `None`
-    /// if it must use the socket.
+    /// Lets the member catch up with the feed, after waiting for the LSN `durable` to become durable. Returns the feed
+    /// position (the owner's progress counter) and the durable LSN. The member reaches both by applying its in-memory
+    /// queue. Returns `None` if the member must send this request through the socket instead.
     ///
     /// # Errors
     /// [`Error::Interrupted`].
@@ -223,7 +223,7 @@ impl OwnLink {
     /// Waits until a commit is durable, and delivers its reply.
     ///
     /// # Errors
-    /// [`Error::Interrupted`]. The commit is answered all the same.
+    /// [`Error::Interrupted`]. The reply thread then delivers the reply.
     pub fn answer(&self, batch: Batch, interrupt: Interrupt<'_>) -> Result<()> {
         let Some((server, peer)) = self.server.upgrade().zip(self.peer.upgrade()) else {
             return Ok(());

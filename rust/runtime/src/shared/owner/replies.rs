@@ -23,10 +23,11 @@ use crate::util::helpers::spawn_named;
 #[derive(Default)]
 pub(in crate::shared) struct Batch {
     pub commits: Vec<(u32, Result<Option<Commit>>)>,
-    /// The member's requests to catch up (syncs), merged into one: the newest sequence number (ticket), and the highest
-    /// LSN that must be durable.
+    /// A *sync* is a member's request to catch up with the feed, and its *ticket* is its sequence number. Pending syncs
+    /// are merged into one: the newest ticket, and the highest LSN that must be durable.
     sync: Option<(u64, Lsn)>,
-    /// Whether the sync reply needs a check of the owner's epoch. One check serves all requests that have arrived.
+    /// Whether the owner must confirm that its epoch is still current before it answers the sync. One check serves all
+    /// requests that have arrived.
     pub checks_epoch: bool,
 }
 

@@ -23,8 +23,8 @@ use crate::util::text::plural;
 
 /// When a hand-over names a successor, this is added to every other member's failover rank, to delay their takeover.
 const RANK_AFTER_SUCCESSOR: u32 = 20;
-/// After a takeover, a new writer or replica waits this long, so that returning members reclaim their names and
-/// instance slots first.
+/// After a takeover, a new writer or replica waits this long, so that returning members first get back their names and
+/// their places within the limits on writers and replicas.
 const RETURN_WAIT: Duration = Duration::from_millis(500);
 
 impl Server {
@@ -99,8 +99,8 @@ impl Server {
         Ok(peer)
     }
 
-    /// Returns the pages changed by the previous owner's last commits, which a returning member missed. `None` if the
-    /// gap is large or storage cannot list them.
+    /// Returns the pages changed by the previous owner's last commits, which a returning member missed, and the LSN at
+    /// which those commits end. `None` if the member is too far behind or storage cannot list the pages.
     fn missed_after(&self, applied: Lsn) -> Option<(Lsn, Vec<PageId>)> {
         let storage = &self.cluster.parts().storage;
         let upto = self.hub.lock().publisher.short_gap_after(applied);
@@ -174,7 +174,7 @@ impl Server {
     }
 
     /// Chooses the member's name, and enforces the limits on writers and replicas. A returning member is never
-    /// rejected, even if a new one has taken its name or its slot.
+    /// rejected, even if a new one has taken its name or the limit has been reached.
     fn name_for(&self, hello: &Hello, peers: &[Arc<Peer>], pid: u32) -> Result<String> {
         let (member, is_new) = (&hello.member, hello.returning.is_none());
         let kind = member.role.name();

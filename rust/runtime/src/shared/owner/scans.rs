@@ -1,4 +1,4 @@
-//! Runs the queries of other processes on the storage nodes in this one.
+//! Runs queries for members in other processes, using the storage nodes in the owner's process.
 //!
 //! A change of owner does not wait for these queries. It closes their connections, and the members retry on the next
 //! owner.

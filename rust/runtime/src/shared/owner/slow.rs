@@ -36,7 +36,7 @@ pub(super) struct Forwarded {
     pub mailbox: Option<Arc<Mailbox>>,
 }
 
-/// Selects the waits at which a thread hands a commit to another thread instead of blocking.
+/// Decides what a thread does when a commit has to wait: true passes the commit to another thread, and false blocks.
 pub(super) type HandsOffAt = fn(&Stop, &WriteSet) -> bool;
 
 /// Never hands off: the thread blocks on every wait itself.
