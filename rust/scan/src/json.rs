@@ -6,7 +6,7 @@ use serde::de::{Deserialize, Deserializer, IgnoredAny, MapAccess, SeqAccess, Vis
 
 /// How many characters of the input an error message shows.
 const EXCERPT_CHARS: usize = 40;
-/// The deepest nesting of arrays and objects: at least what Python's `json` writes by default.
+/// The maximum nesting depth of arrays and objects. It admits any document that Python's `json` can write by default.
 const LEVELS_MAX: usize = 1000;
 
 /// Checks that a string is exactly one JSON document as defined by RFC 8259, so without NaN or infinity. Also rejects

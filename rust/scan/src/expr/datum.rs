@@ -63,7 +63,7 @@ impl Kind {
         }
     }
 
-    /// Returns the widest column type of this kind, or `None` for a null without type.
+    /// Returns the widest column type of this kind, or `None` for an untyped null or a duration.
     pub fn data_type(self) -> Option<DataType> {
         Some(match self {
             Kind::Null | Kind::Duration => return None,
@@ -84,7 +84,7 @@ impl Kind {
         })
     }
 
-    /// Returns digits after the point of an exact number, or `None` for other kinds.
+    /// Returns the number of decimal places of an exact kind, or `None` for other kinds.
     pub fn scale(self) -> Option<u8> {
         match self {
             Kind::Int => Some(0),

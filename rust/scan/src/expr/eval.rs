@@ -17,7 +17,8 @@ use crate::stack::recurse;
 /// Returns the value of a column by its index.
 pub type Row<'f, 'r> = dyn Fn(usize) -> ValueRef<'r> + 'f;
 
-/// Returns a kernel node's value for the current row, if it was precomputed for the whole page.
+/// Looks up the current row's result for a [`Kernel`] node (an operation on Arrow arrays). Returns `None` unless that
+/// node was already computed for the whole page.
 pub(crate) type PrecomputedLookup<'f> = dyn Fn(&Typed) -> Option<Datum<'static>> + 'f;
 
 impl BoundExpr {

@@ -95,8 +95,8 @@ impl Kernel {
         )
     }
 
-    /// Evaluates many rows at once. Never fails, because the query may not need the failing row. Such a row yields
-    /// null, as do all rows if Arrow rejects the arrays.
+    /// Evaluates many rows at once. A row that fails yields null instead of an error, because the query may not need
+    /// that row. If Arrow rejects the arrays, all rows yield null.
     pub(crate) fn on_columns(&self, arguments: &[ArrayRef]) -> ArrayRef {
         let has_values = arguments
             .iter()

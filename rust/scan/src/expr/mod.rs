@@ -268,8 +268,8 @@ impl Expr {
         }
     }
 
-    /// Whether the expression calls a SQL-only function. Storing such an expression needs the cluster feature level
-    /// (storage format version) that added SQL declarations.
+    /// Whether the expression calls a function that only SQL uses. Such an expression can be stored only if the
+    /// cluster's feature level (storage format version) is high enough for SQL declarations.
     pub fn uses_sql_function(&self) -> bool {
         let mut found = false;
         self.walk(&mut |part| {

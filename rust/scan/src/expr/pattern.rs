@@ -18,9 +18,11 @@ use crate::stack::with_large_stack;
 
 /// The maximum compiled size of a regular expression, so that `\w{1000}{1000}` cannot exhaust memory.
 const REGEX_BYTES_MAX: usize = 4 << 20;
-/// The maximum compiled size of a LIKE pattern. It is higher, because the size is only linear in the pattern's length.
+/// The maximum compiled size of a LIKE pattern. This limit can be higher than `REGEX_BYTES_MAX`, because the compiled
+/// size grows only linearly with the pattern's length.
 const LIKE_BYTES_MAX: usize = 64 << 20;
-/// The maximum length of a pattern. Parsing needs about 100 times that much memory, before the limits above apply.
+/// The maximum length of a pattern. Parsing takes about 100 bytes of memory per byte of pattern, and happens before the
+/// limits on compiled size are checked.
 const SOURCE_BYTES_MAX: usize = 4 << 20;
 
 /// The wildcards and the escape character of LIKE.
@@ -200,7 +202,8 @@ fn regex_of(like: &str) -> String {
     regex + "$"
 }
 
-/// Lowercases the strings for ILIKE, which then runs as LIKE. Arrow's own ILIKE equates more letters, such as ς and σ.
+/// Lowercases the strings for ILIKE, which then runs as LIKE. Arrow's own ILIKE is not used, because it also treats
+/// some distinct lower-case letters as equal, such as ς and σ.
 fn fold_case(function: Function, texts: &LargeStringArray) -> Cow<'_, LargeStringArray> {
     match function {
         Function::Ilike => Cow::Owned(texts.iter().map(|text| text.map(lowercase)).collect()),

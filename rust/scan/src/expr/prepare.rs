@@ -98,8 +98,9 @@ pub(super) fn call(
     Ok(node)
 }
 
-/// Returns the substring kernel, if the arguments are constants for which Arrow agrees with Polars. When a slice starts
-/// before the string, Arrow shifts it whereas Polars shortens it.
+/// Returns Arrow's substring kernel, if the arguments are constants for which it gives the same result as Polars. The
+/// two differ when a negative offset points before the start of the string: Arrow moves the slice to the start and
+/// keeps its length, whereas Polars drops the part that lies outside the string.
 fn slice(constants: &[Option<&Datum<'_>>]) -> Option<Kernel> {
     let (offset, length) = match constants {
         [Some(Datum::Exact(offset))] => (offset, None),

@@ -22,7 +22,7 @@ pub type SqlCompiler = fn(&str) -> Result<SqlRoutine, EvalError>;
 
 static COMPILER: OnceLock<SqlCompiler> = OnceLock::new();
 
-/// Lets this process compute SQL calls. Only the first call has an effect.
+/// Installs the compiler that this process uses for SQL calls. Does nothing if one is already installed.
 pub fn install_sql_compiler(compiler: SqlCompiler) {
     COMPILER.get_or_init(|| compiler);
 }
@@ -35,7 +35,8 @@ pub struct SqlCall {
     pub text: String,
     /// The result type.
     pub result: DataType,
-    /// Whether the call computes the index sort key of its only argument, whose stored form does not sort correctly.
+    /// Whether the call converts its only argument to an index sort key. An index needs such a key for types whose
+    /// stored form does not sort in SQL order.
     pub is_key: bool,
     /// The compiled code. It is compiled on first use, so that a table can be read and altered even if compilation
     /// fails.

@@ -30,9 +30,9 @@ const CACHED_DAYS: usize = 4096;
 pub struct TimeZone {
     name: Arc<str>,
     rules: Tz,
-    /// A direct-mapped cache of the offsets of UTC days that have no transition. An entry has the day in its upper 32
-    /// bits and the offset in seconds in its lower 32. A lookup in the rules costs far more than the rest of a row's
-    /// work.
+    /// A direct-mapped cache of the zone's UTC offset by UTC day. Days on which the offset changes are not cached. An
+    /// entry has the day in its upper 32 bits and the offset in seconds in its lower 32. The cache is needed because a
+    /// lookup in `rules` costs far more than the rest of the work on a row.
     offsets: Arc<[AtomicU64]>,
 }
 
@@ -73,14 +73,15 @@ impl TimeZone {
     /// Truncates an instant to the start of its interval in local time. Returns `None` outside the years 1 to 9999.
     pub(super) fn truncate(&self, instant_us: i64, every: TruncationInterval) -> Option<i64> {
         let start_us = every.floor_us(self.local_time(instant_us)?);
-        // Convert the start to UTC with the offsets before and after any nearby transition. Both results are valid if
-        // the clock was set back over the start, and neither is valid if the clock skipped the start.
+        // Convert the local start time to UTC twice: with the offset before any nearby clock change, and with the
+        // offset after it. If the change repeats that local time, both results are valid. If it skips that time,
+        // neither is.
         let before = start_us - self.offset_us(start_us - DAY_US)?;
         let after = start_us - self.offset_us(start_us + DAY_US)?;
         let is_valid = |us| self.local_time(us) == Some(start_us);
         let start = match (is_valid(before), is_valid(after)) {
-            // The start occurs twice because the clock was set back. For intervals that are not whole days, use the
-            // second occurrence if the instant is not before it. A day whose midnight repeats starts at the first.
+            // The start time can occur twice, if the clock was set back. Intervals of whole days always start at the
+            // first occurrence. Other intervals start at the second, provided that `instant_us` is at or after it.
             (true, true) if !every.is_of_days() && after <= instant_us => after,
             (true, _) => before,
             (false, true) => after,
@@ -126,8 +127,8 @@ impl TimeZone {
     }
 }
 
-/// Maps an instant after `LAST_LISTED_YEAR` to a listed year with the same weekdays from March on, and hence the same
-/// transitions.
+/// Moves an instant after `LAST_LISTED_YEAR` into an earlier year that chrono-tz covers. In the chosen year, dates from
+/// March on fall on the same weekdays, so the clocks change on the same dates.
 fn in_listed_year(instant_us: i64) -> Option<i64> {
     let day = i32::try_from(instant_us.div_euclid(DAY_US)).ok()?;
     let year = i32::try_from(date_part_lookup(DatePart::Year)(day)).ok()?;

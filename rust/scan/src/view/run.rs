@@ -187,7 +187,8 @@ impl LeafRun {
         }
     }
 
-    /// Returns a column that has been built. Check with [`serves`](Self::serves) first.
+    /// Returns a column, and panics if it has not been built. [`serves`](Self::serves) checks that all the columns that
+    /// a job reads are built.
     pub(crate) fn column(&self, column: usize) -> SealedColumn<'_> {
         match self.columns[column].get() {
             Some(Some(column)) => column.view(),

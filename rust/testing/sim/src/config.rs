@@ -125,7 +125,7 @@ impl Scenario {
         ) || self.is_embedded()
     }
 
-    /// Whether this is a managed scenario whose nodes share WALs.
+    /// Whether this is a managed scenario in which several nodes can share one machine and its WAL.
     pub(crate) fn is_embedded(self) -> bool {
         matches!(self, Scenario::Embedded | Scenario::EmbeddedLoading)
     }
@@ -167,11 +167,12 @@ impl Scenario {
 pub struct Config {
     /// The seed from which the parameters were drawn.
     pub seed: u64,
-    /// The scenario that was asked for, which replays the run.
+    /// The scenario that the caller asked for. Use this one, not `kind`, to replay the run.
     pub requested: Scenario,
-    /// The scenario that runs. It differs from `requested` only if that adds spilling to another scenario.
+    /// The scenario that actually runs. It equals `requested`, except for `Spilled` and `SpilledShared`, which run
+    /// another scenario with a small write buffer.
     pub kind: Scenario,
-    /// Storage nodes, in three zones.
+    /// The number of storage nodes. They are spread over three zones.
     pub nodes: u16,
     /// Whether each group has one log-only copy per zone.
     pub tails: bool,
@@ -196,7 +197,7 @@ pub struct Config {
     pub flush_bytes: u64,
     /// The maximum bytes of records that a node sends to a peer in one reply.
     pub gossip_reply_bytes: u64,
-    /// The repair budget per control tick, in managed runs.
+    /// The number of bytes that repairs may transfer per control tick, in managed runs.
     pub repair_bytes: u64,
     /// The size of an engine's buffer pool.
     pub cache_bytes: u64,
@@ -220,7 +221,7 @@ pub struct Config {
     pub bug: Option<InjectedBug>,
 }
 
-/// Storage nodes of most volumes.
+/// The default number of storage nodes.
 pub const NODES: u16 = 6;
 
 impl Config {

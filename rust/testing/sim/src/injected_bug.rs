@@ -26,7 +26,7 @@ pub enum InjectedBug {
     WindowNotSkipped,
     /// A recovery proceeds with only two copies.
     RecoveryFromTwo,
-    /// A recovery opens without copying anything to a write quorum.
+    /// A recovery opens the volume without first copying the recovered records to a write quorum.
     NoReplication,
     /// Some record is applied differently by one copy.
     CopyDiverges,
@@ -56,7 +56,7 @@ pub enum InjectedBug {
     HangUnnoticed,
     /// An unreachable node is replaced without a grace period.
     ReplacedAtOnce,
-    /// Moves are planned as if no node drained.
+    /// Copy moves are planned as if no node were being drained.
     DrainIgnored,
     /// Repair bytes in excess of the budget are not charged to later rounds.
     DebtForgotten,
@@ -68,8 +68,8 @@ pub enum InjectedBug {
     LossUnnoticed,
     /// A lost node's acknowledgements count for its replacement.
     LostStillCounts,
-    /// A log-only copy that skips an LSN range records the range's end as discarded, instead of the group's last record
-    /// in it.
+    /// A log-only copy that skips an LSN range gets the wrong LSN for its last discarded record: the end of the range,
+    /// instead of the LSN of the group's last record.
     GivenUpBetweenRecords,
     /// The old writer keeps committing after a backtrack has written its manifest. That would be safe only if one lock
     /// covered all nodes.

@@ -14,8 +14,8 @@ use crate::simulation::Simulation;
 /// The maximum number of runs spent on shrinking.
 const TRIES: u32 = 24;
 
-/// Returns the smallest configuration found that fails in the same way, its report and the number of attempts. That
-/// exact configuration has been run.
+/// Returns the smallest configuration that was run and failed in the same way as the original, its report, and the
+/// number of attempts.
 pub fn shrink(config: &Config, report: Report) -> (Config, Report, u32) {
     let mut best = Best {
         kind: report.kind_of_failure(),

@@ -44,7 +44,8 @@ impl Simulation {
         (machine.up && node.alive()).then_some(node)
     }
 
-    /// Picks a node that is complete up to the VDL. Prefers one that also has the abandoned timelines above `above`.
+    /// Picks a node that has every record up to the VDL. Prefers one that also has all abandoned timelines that end
+    /// after the LSN `above`.
     pub(super) fn backup_source(
         &mut self,
         id: InstanceId,

@@ -33,7 +33,8 @@ pub(super) struct Mailbox {
     pub pinned: Cell<Lsn>,
     /// Whether a base backup has been requested.
     pub base_wanted: Cell<bool>,
-    /// The LSN and timeline that the backup covers, once no upload is pending.
+    /// The LSN and timeline up to which the backup reaches. `None` before the first upload round, and while missing log
+    /// records make that point unrestorable.
     pub reached: RefCell<Option<(Lsn, History)>>,
     /// Whether an upload is in progress, or garbage objects remain to be listed or deleted.
     pub busy: Cell<bool>,

@@ -206,7 +206,8 @@ impl Simulation {
 
     fn begin_owner(&mut self, id: InstanceId) {
         self.note(format_args!("the backup of {id} begins"));
-        // Few runs write enough ranges for a merge at the production fan-in, so every eighth run merges early.
+        // `fan_in` is the number of log ranges that are merged into one. Few runs upload enough ranges to reach the
+        // production value, so every eighth seed uses a lower one.
         let fan_in = match self.config.seed % 8 {
             7 => 3,
             _ => decide::FAN_IN,
@@ -219,8 +220,8 @@ impl Simulation {
             range_bytes: backup.range_bytes,
             fan_in,
             changes_max: 7,
-            // Keep the heartbeat well below the delete delay, so that a superseded uploader notices its successor
-            // before it could delete the successor's objects.
+            // Keep the heartbeat interval much shorter than the delay before unused objects are deleted. A superseded
+            // uploader then notices its successor before it can delete the successor's objects.
             heartbeat_us: backup.delete_after_us / 4,
             gc_every_us: 12_000,
             delete_after_us: backup.delete_after_us,
@@ -385,8 +386,8 @@ impl Simulation {
         }
     }
 
-    /// Reads a manifest directly from the store. A manifest that lists only changes is applied to the earlier one that
-    /// it builds on.
+    /// Reads a backup manifest directly from the store. If it is a delta, applies it to the earlier manifest that it is
+    /// based on, and returns the result.
     fn stored_manifest(&self, number: u64) -> Option<BackupManifest> {
         let objects = self.backup.as_ref()?.store.objects();
         let Content::Manifest(found) = objects.get(&manifest_name(number))? else {

@@ -130,8 +130,8 @@ impl ObjectStore {
         }
         let mut delays = vec![self.rng.between(30, 600)];
         if self.rng.chance(self.fault_per_mille) {
-            // A very late delete would remove a newer object of the same name. No store rules that out, and the only
-            // defence is to wait before reusing a name, so deletes have a shorter maximum delay.
+            // Give deletes a shorter maximum delay. A very late delete could remove a newer object of the same name.
+            // Real stores do not prevent that, and a client's only defence is to wait before it reuses a name.
             let late = match request {
                 Request::Delete(_) => REQUEST_TIMEOUT_US,
                 _ => LATE_US,

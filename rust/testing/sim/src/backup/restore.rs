@@ -210,8 +210,8 @@ impl Restore<'_> {
         let waited_us = self.mailbox.now_us.get() - self.begun_us;
         let how = match fault {
             Fault::Corrupt => "not as the manifest says",
-            // Report a missing object only within the deletion delay. After it, garbage collection may legitimately
-            // have deleted the object.
+            // Report a missing object only if the restore has run for less than `delete_after_us`. After that, its
+            // manifest may be so old that garbage collection has legitimately deleted the object.
             Fault::Missing if waited_us < self.delete_after_us => "not there",
             _ => return None,
         };

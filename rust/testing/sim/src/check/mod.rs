@@ -286,8 +286,8 @@ impl Simulation {
         }
     }
 
-    /// Whether all extents in the page's extent map were free at some LSN after `changed` and at or below the GC
-    /// horizon. Storage may then discard the page.
+    /// Whether storage may have discarded `page`, which last changed at the LSN `changed`. That is allowed if the
+    /// extent map that covers the page showed every extent as free at some later LSN, at or below the GC horizon.
     fn was_vacated(&self, page: PageId, changed: Lsn, history: &History) -> bool {
         let latest = self.meta.latest();
         let geometry = latest.geometry();
@@ -347,8 +347,8 @@ impl Simulation {
                 let scl = node.copies.get(&pg).map_or(Lsn::NONE, |copy| copy.scl());
                 scl >= self.model.tail(self.pages_of(pg), vdl, &history)
             });
-            // Require the current epoch, except from a node that holds no group and so is never sent it. Also require a
-            // full scrub, which finds corruption that no read has hit yet.
+            // The node must have the current epoch, unless it belongs to no group, in which case it is never sent the
+            // epoch. It must also pass a full scrub, which finds corruption that no read has hit yet.
             let has_epoch = node.installed == latest.epoch || !latest.members().contains(id);
             if known && whole && has_epoch && passes_scrub(store) {
                 healed.insert(id);

@@ -60,10 +60,11 @@ pub enum Change {
     Append(Vec<Row>),
     /// Frees the page.
     Free,
-    /// Makes the page refer to a blob: its rows, the blob and its index in the blob.
+    /// Replaces the page with one that is stored in a blob. The fields are that page's rows, the blob's id and the
+    /// page's index in the blob.
     Refer(Vec<Row>, BlobId, u32),
-    /// An engine's record and the page size. Clients check its meaning; the model only checks that every copy applies
-    /// it.
+    /// A log record from a database engine, and the page size. The model checks only that every copy applies the
+    /// record. The client workloads check that the resulting data is correct.
     Logged(Box<Record>, usize),
     /// An engine's blob reference, and the page that it refers to.
     Loaded(Box<Record>, Box<Page>),
@@ -107,8 +108,8 @@ impl Change {
                 if let Content::Replayed(page) = content
                     && apply(page, record).is_err()
                 {
-                    // The record does not apply. A separate check reports that when its LSN is assigned, so only give
-                    // the page an LSN that no copy can match.
+                    // The record cannot be applied to this page. Another check reports that when the record gets its
+                    // LSN. Here, just give the page an LSN that no copy can match.
                     page.stamp(record.origin, Lsn::MAX);
                 }
             }

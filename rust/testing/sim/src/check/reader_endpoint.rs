@@ -40,8 +40,8 @@ impl Choices {
         if !replicas.contains(&chosen) {
             return Err(format!("no living replica, {:?}", members.at(chosen)));
         }
-        // Skip the check while a replica rejoins the redo stream: it briefly counts as having applied the redo that it
-        // skipped, so lags are not comparable.
+        // Skip the check while a replica that fell behind is skipping ahead in the redo stream. The endpoint then
+        // briefly treats the skipped redo as applied, so its lag figure differs from the checker's.
         if replicas
             .iter()
             .any(|engine_index| members.at(*engine_index).is_rejoining())

@@ -389,9 +389,9 @@ impl Simulation {
         })
     }
 
-    /// Returns the nodes without injected data loss that have all records of `history` up to `at`. These are the nodes
-    /// that are complete now, if `at` is on the current timeline, and those that were complete when its timeline was
-    /// abandoned.
+    /// Returns the nodes that have all records of `history` up to `at` and have suffered no injected data loss. If `at`
+    /// is on the current timeline, the nodes that are complete now qualify. If it is on an abandoned timeline, the
+    /// nodes that were complete when that timeline was abandoned qualify.
     fn nodes_with_timeline(
         &mut self,
         latest: &Manifest,

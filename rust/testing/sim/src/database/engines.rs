@@ -32,8 +32,8 @@ impl Simulation {
         let Some(writing) = self.instances.get_mut(&id).and_then(Instance::writing) else {
             return;
         };
-        // With seeds 300 to 399, 700 to 799 and so on, every commit that allocates an extent writes the extent's pages
-        // ahead of the commit itself (staging), as only very large commits normally do.
+        // With seeds 300 to 399, 700 to 799 and so on, every commit that allocates an extent is staged: it writes the
+        // new extent's pages first and commits afterwards. Normally only very large commits do that.
         let stages = self.config.seed / 100 % 4 == 3;
         // With seeds 100 to 199, 300 to 399 and so on, each large commit combines its changes to a leaf into one log
         // record.
@@ -154,7 +154,7 @@ impl Simulation {
     }
 }
 
-/// An engine's housekeeping task: purges old commit tokens and sweeps unused extents.
+/// An engine's housekeeping task: deletes old commit tokens and frees unused extents.
 async fn housekeeping(client: Client) {
     // Give clients time to resolve the in-doubt commits of an earlier writer first.
     client.sleep(TOKENS_KEPT_US as u64).await;

@@ -247,7 +247,8 @@ impl Member {
         matches!(next, Next::Rejoin(_))
     }
 
-    /// Whether the replica has skipped ahead in the stream, and has yet to publish that position at its next poll.
+    /// Whether the replica has skipped over discarded redo, but its engine has not yet advanced to the new stream
+    /// position. The engine advances at the next poll.
     pub(crate) fn is_rejoining(&self) -> bool {
         self.published() < self.consumed_lsn.get()
     }
@@ -309,7 +310,8 @@ impl Simulation {
         sessions.iter().find(|session| session.id == id).cloned()
     }
 
-    /// Compares a sample of each replica's cached pages with the model, at the replica's published LSN.
+    /// Compares a sample of each replica's cached pages with the model, as of the last commit that the replica has
+    /// applied.
     pub(crate) fn compare_replicas(&mut self) {
         let Some(database) = &self.database else {
             return;

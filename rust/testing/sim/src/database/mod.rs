@@ -323,7 +323,7 @@ impl Simulation {
         }
     }
 
-    /// Adds a segment, unless the volume already has more than `seen`. Returns false on failure.
+    /// Adds a segment, unless the volume has grown since the client saw `seen` segments. Returns false on failure.
     fn grow_for(&mut self, session: &Rc<Session>, seen: u64) -> bool {
         if session.volume.segments() > seen {
             return true;

@@ -67,7 +67,8 @@ impl Simulation {
         }
     }
 
-    /// Executes the coordinator's next step for a read. Returns the client's response if the read has failed.
+    /// Carries out the action that `aurora-coordinator` has chosen for a read: ask a node, wait or give up. If it gives
+    /// up, returns the failure response for the client.
     pub(crate) fn take_step(
         &mut self,
         (from, ticket): (InstanceId, u64),

@@ -3,7 +3,8 @@
 //! Syncs can be skipped, to inject the bug of a node that acknowledges records before they are durable. A write can be
 //! misdirected to another offset of its file, as on real disks.
 //!
-//! Every write enters the run's hash. Operations are counted, so that a slow disk can charge time for each.
+//! Every write is added to the hash that checks that a run is deterministic. Operations are counted, so that the
+//! simulator can add a delay for each one when the disk is slow.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -66,7 +67,8 @@ impl FaultyDisk {
             .store(skips_syncs, Ordering::Relaxed);
     }
 
-    /// Schedules a misdirected write in the directory `below`: after `after` writes, the next is off by `by` bytes.
+    /// Schedules a misdirected write to a file under the directory `below`. The next `after` writes there are normal,
+    /// and the one that follows lands `by` bytes from its intended offset.
     pub fn misdirect(&self, below: PathBuf, after: u64, by: u64) {
         *self.switches.misdirected.lock() = Some(MisdirectedWrite { below, after, by });
     }

@@ -7,7 +7,8 @@ use aurora_proto::{NodeId, NodeSet};
 
 use crate::env::rng::Rng;
 
-/// The loss rate, per mille, at which about one in five transfers of five messages fails.
+/// The loss rate, per mille, from which message loss counts as heavy. At this rate, a transfer that takes five messages
+/// fails about 20% of the time.
 const HEAVY_LOSS: u32 = 40;
 
 /// The network's delays and fault rates.

@@ -49,8 +49,8 @@ impl Simulation {
     /// Schedules the loss of the metadata store's data. Usually also starts an operation that changes the manifest
     /// shortly before that loss.
     pub(crate) fn schedule_manifest_loss(&mut self) {
-        // Let the nodes' copies go stale only in runs without membership changes. The rebuild cannot detect several
-        // such changes if no node has received any of them.
+        // Let the nodes' copies of the manifest go stale only in runs without membership changes. If several such
+        // changes are missing from every node's copy, the rebuild cannot detect them.
         let late = !self.config.regroup && self.fault_rng.chance(400);
         let until_us = self.queue.now_us() + self.fault_rng.below(40_000);
         let loss = self.manifest_loss.as_mut();
@@ -139,7 +139,8 @@ impl Simulation {
         Stage::Working
     }
 
-    /// Collects the reports of the reachable nodes, after fencing them with the epoch `promise` if one is given.
+    /// Asks the reachable nodes for their copies of the manifest, and for the state that shows whether a copy is stale.
+    /// If `promise` is given, first fences the nodes with that epoch.
     fn collect_reports(&mut self, loss: &ManifestLoss, promise: Option<u64>) -> Vec<Testimony> {
         let (mut all, from) = (Vec::new(), self.caller(self.newest_instance()));
         for (node, machine) in self.home.clone() {

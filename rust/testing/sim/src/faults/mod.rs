@@ -232,8 +232,8 @@ impl Simulation {
             .floor(Lsn(vdl.0.saturating_sub(self.fault_rng.below(60))));
         let latest = self.meta.latest();
         let floor = match &open_reads {
-            // Page-level runs (without an engine) that reach this code retain no abandoned timelines, so only the
-            // simulated backtrack window, the last few LSNs below the VDL, limits the horizon.
+            // This is a page-level run that retains no abandoned timelines. The only limit on the horizon is therefore
+            // the backtrack window, simulated as the last few LSNs below the VDL.
             None => window_start,
             Some(open_reads) => collection_floor(
                 &latest,

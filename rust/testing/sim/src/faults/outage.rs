@@ -75,8 +75,8 @@ impl Simulation {
         ));
     }
 
-    /// Sends each node the LSNs that its copies must reach, according to the writer. A node that has crashed may have
-    /// lost WAL writes, so recovery trusts that node again only once its copies have reached these LSNs.
+    /// Tells each node the LSN of the writer's newest record in each of the node's groups. A node that has crashed may
+    /// have lost WAL writes, so recovery trusts it again only once its copies have reached these LSNs.
     pub(crate) fn send_required_lsns(&mut self) {
         let writing = self.writer().and_then(|id| self.instances[&id].written());
         let Some(writing) = writing else { return };
@@ -141,8 +141,8 @@ impl Simulation {
     }
 }
 
-/// Overwrites the last `bytes` written bytes of a WAL with `filler`. The WAL must belong to a single node (one block
-/// per stripe).
+/// Overwrites the last `bytes` written bytes of a WAL with `filler`. The WAL must belong to a single node, because a
+/// shared WAL repeats each block once per node.
 fn overwrite_end(disk: &MemDisk, mut bytes: usize, filler: u8) -> io::Result<()> {
     let mut blocks: Vec<(u64, PathBuf, usize, usize)> = Vec::new();
     for path in disk.files(LOG_DIR.as_ref()) {

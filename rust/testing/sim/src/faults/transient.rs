@@ -222,9 +222,9 @@ impl Simulation {
         machine.disk.misdirect(node_dir(node), after, by);
     }
 
-    /// Misdirects a WAL write by a few blocks, then cuts the power, because the WAL is only read at startup. If less
-    /// than a whole stripe (one block per node, all with the same entries) is overwritten, the other nodes' blocks
-    /// repair it.
+    /// Makes a WAL write land a few blocks from its offset. Then cuts the power to expose the damage, because the WAL
+    /// is only read at startup. The WAL stores the same entries in one block per node, and these blocks form a stripe.
+    /// A stripe can be repaired as long as one of its blocks is not overwritten.
     pub(crate) fn misdirect_log(&mut self) {
         let index = self.fault_rng.index(self.machines.len());
         let machine = &self.machines[index];
@@ -276,8 +276,8 @@ impl Simulation {
     pub(crate) fn data_loss_nodes_max(&self) -> usize {
         match self.config.beyond {
             true => usize::from(self.config.nodes),
-            // Limit data loss to three nodes, so that a group keeps half of its copies even if all three are its
-            // members.
+            // Limit data loss to three nodes. Even a group with a copy on each of them then keeps three of its six
+            // copies.
             false => usize::from(NODES) / 2,
         }
     }

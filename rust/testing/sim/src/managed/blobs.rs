@@ -1,4 +1,5 @@
-//! Copies blobs ahead of the repair chunk that refers to them, from the same source, as in production.
+//! Copies the blobs that a repair needs. A repair transfers records in chunks. As in production, the blobs that a chunk
+//! refers to are copied first, from the node that supplies the chunk.
 
 use aurora_node::{Out, ToNode};
 use aurora_page::injected_bug::Bug;

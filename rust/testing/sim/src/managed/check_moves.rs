@@ -16,8 +16,9 @@ const MOVING_MAX: usize = 8;
 pub(super) struct MoveChecker {
     hanging: Streaks,
     unresponsive: Streaks,
-    /// Whether a copy has been outside its home zone since the mover (the planner of copy moves) was last idle. If so,
-    /// seemingly needless moves are allowed: the mover planned them while that copy added to the other zone's load.
+    /// Whether any group has had a copy moved into another zone since the mover (the planner of copy moves) was last
+    /// idle. If so, the checker accepts moves within a zone that is already balanced, because the mover may have
+    /// planned them while the extra copy was there.
     pub(super) was_displaced: bool,
 }
 
@@ -39,8 +40,8 @@ impl Simulation {
             seen.hanging.above(HANG_TICKS),
             self.managed.disks.declared_hung,
         );
-        // Require every overdue disk to be declared hung only while at most two nodes are unavailable, which a
-        // four-of-six quorum always tolerates.
+        // Every overdue disk must be declared hung, provided that at most two nodes are then unavailable. With more,
+        // doing so could break the four-of-six write quorum.
         let keeps_quorum =
             unresponsive.union(due).len() <= 2 && self.meta.latest().excluded_nodes().is_empty();
         if !declared_hung.is_subset(due) || keeps_quorum && declared_hung != due {

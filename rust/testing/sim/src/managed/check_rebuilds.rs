@@ -1,5 +1,5 @@
-//! Checks online node rebuilds. A rebuild must start soon after a write quorum of the other nodes is complete, and
-//! never before. The writer must not count the new node for records that it lacks.
+//! Checks online node rebuilds. A rebuild must start soon after a write quorum of the other nodes has all durable
+//! records, and never before. The writer must not assume that the rebuilt node has records that it lacks.
 
 use std::collections::BTreeMap;
 
@@ -74,7 +74,8 @@ impl Simulation {
         lost.iter().filter(is_due).collect()
     }
 
-    /// Checks, just before `ids` are rebuilt, that a recovery that includes these empty nodes would lose nothing [10].
+    /// Runs just before the nodes `ids` are recreated empty. Checks that a recovery would lose nothing even if its
+    /// quorum included them [10].
     pub(super) fn check_rebuild(&mut self, writer: InstanceId, ids: NodeSet) {
         if !ids.is_subset(self.managed.rebuild_checker.lost.above(REBUILD_TICKS)) {
             return self.fail(format!("renewal: too early, {ids}"));
@@ -88,9 +89,9 @@ impl Simulation {
             let tail = self
                 .model
                 .tail(self.pages_of(pg), vdl, &writing.roster.history);
-            // Count a node with injected data loss as complete, because it may have acknowledged the records before the
-            // fault. Make no such exception for a rebuilt node that is hydrating, because its acknowledgements are
-            // accurate.
+            // Assume that a node with injected data loss had all records: it may have acknowledged them before the
+            // fault, which erased the checker's record of its acknowledgements. A rebuilt node that is hydrating needs
+            // no such assumption, because its recorded acknowledgements are accurate.
             let is_excused = |id: &NodeId| {
                 self.data_loss_nodes.contains(*id)
                     && !self.managed.rebuild_checker.hydrating.contains_key(id)
@@ -130,7 +131,8 @@ impl Simulation {
             && self.managed.rebuild_checker.hydrating.contains_key(&id)
     }
 
-    /// Checks that the writer counts a node as complete only as far as its current incarnation has acknowledged.
+    /// Checks that the writer does not believe a node to have records beyond those that the node's current incarnation
+    /// has acknowledged.
     pub(crate) fn check_not_overcounted(
         &mut self,
         writer: InstanceId,

@@ -16,8 +16,8 @@ const CONCURRENT_MAX: usize = 4;
 /// The design's maximum back-off, in control ticks. The first back-off is one tick.
 const BACK_OFF_TICKS_MAX: u64 = 150;
 
-/// The valid range for each group's count of healthy copies. The lower bound counts copies that have every record that
-/// has reached a write quorum, and the upper bound those that are complete up to the VDL.
+/// For each group, the bounds on its number of healthy copies. The lower bound counts the copies that have all of the
+/// group's records that reached a write quorum. The upper bound requires only the records up to the VDL.
 type Health = BTreeMap<PgId, RangeInclusive<usize>>;
 
 /// A leaky bucket that checks the repair rate limit. Transferred bytes fill it, and it drains at the budgeted rate, so
@@ -102,7 +102,8 @@ impl Simulation {
         }
     }
 
-    /// Records a repair step. Checks that a failed source is not retried next if another one was available throughout.
+    /// Records a repair step. After a source node has failed, checks that the next step uses a different source,
+    /// provided that one was available at both steps.
     pub(super) fn check_step(
         &mut self,
         &Job { pg, to, .. }: &Job,

@@ -1,5 +1,5 @@
-//! Checks copies placed outside their zone: at most one per group, only if enabled, and only while their own zone has
-//! no node for them.
+//! Checks moves of copies between zones. A group normally has two copies in each zone. At most one copy may move to
+//! another zone, only if `across_zones` is set, and only for as long as its original zone has no node for it.
 
 use aurora_proto::{Manifest, NodeId, NodeSet};
 use aurora_redo::PgId;

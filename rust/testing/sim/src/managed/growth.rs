@@ -9,7 +9,7 @@ use crate::simulation::Simulation;
 
 impl Simulation {
     /// Preallocates a segment if needed. Checks that this happens exactly at the first control tick after the writer
-    /// reaches the last quarter of the last segment.
+    /// has written to the last quarter of the last segment.
     pub(super) fn preallocate_segment(&mut self, writer: InstanceId) {
         let (is_due, before) = (
             self.is_in_last_quarter(writer),

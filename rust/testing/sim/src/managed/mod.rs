@@ -156,7 +156,8 @@ pub enum Occurrence {
     CommitInDoubtFound,
     /// Shared mode: a commit that was in doubt after a lost connection had not taken effect.
     CommitInDoubtNotFound,
-    /// Shared mode: the sequencer rejected a write set because the follower's conflict check was too old.
+    /// Shared mode: the sequencer rejected a commit because it might conflict with changes made after the follower had
+    /// checked it.
     ValidationTooOld,
     /// Shared mode: a process had applied a commit that a recovery then discarded.
     AppliedCommitLost,
@@ -164,7 +165,7 @@ pub enum Occurrence {
     StagingAwaited,
     /// An engine combined several changes to a leaf into one log record for the first time.
     RecordsCombined,
-    /// A spilled commit stored its pages as blobs.
+    /// A spilled commit (one whose changes overflowed to temporary files) stored its pages as blobs.
     SpilledPagesStored,
     /// An MTR waited for a spilled commit.
     SpilledCommitAwaited,

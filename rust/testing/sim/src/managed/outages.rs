@@ -1,5 +1,5 @@
-//! Checks failover timing: a failover starts at the detection timeout, and ends in time unless another fault disturbs
-//! it.
+//! Checks failover timing. A failover must start when the detection timeout expires. It must finish within
+//! `OUTAGE_TICKS_MAX`, unless another fault interferes.
 
 use std::collections::BTreeMap;
 

@@ -12,13 +12,14 @@ use crate::database::client::Client;
 use crate::database::failover::fail_over;
 use crate::injected_bug::InjectedBug;
 
-/// The polling interval. It gives the production default of one second for detection.
+/// The polling interval. `DETECTION_TICKS` polls take one second, which is production's default detection timeout.
 const POLL_US: u64 = 100_000;
 
 #[derive(Clone, Copy, Debug)]
 struct Rank {
     tier: u8,
-    /// The rank of the instance class. Within a tier, the highest is promoted.
+    /// The size of the instance. Among replicas with the same `tier` (failover priority, lowest first), the largest is
+    /// promoted.
     class: u8,
 }
 

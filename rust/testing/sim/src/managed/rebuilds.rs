@@ -82,7 +82,7 @@ struct RebuildDriver<'w> {
     sim: &'w mut Simulation,
     writer: InstanceId,
     manifest: Manifest,
-    /// The lost nodes, until the checker has verified that rebuilding them is safe.
+    /// The nodes to rebuild. The first call to `create` checks that rebuilding them is safe, and empties this set.
     unchecked: NodeSet,
 }
 

@@ -19,14 +19,14 @@ use crate::injected_bug::InjectedBug;
 use crate::simulation::Simulation;
 use crate::simulation::messages::{name, payload_bytes};
 
-/// The time by which each control tick advances the clock for repair back-offs. It is the tick length of database runs,
-/// even in runs whose ticks have a different length.
+/// The length of a control tick on the clock that times repair back-offs. All runs use this value, which is the actual
+/// tick length of database runs.
 const TICK: Duration = Duration::from_millis(200);
 
 #[derive(Debug)]
 pub(super) struct Repairs {
-    /// A task that copies pages saves the request for its next chunk, and resumes with that request. A task that copies
-    /// records resumes at the target copy's SCL.
+    /// The pending repairs. A repair that copies pages saves its progress as the `ToNode` request for its next chunk. A
+    /// repair that copies records resumes at the target copy's SCL.
     queue: RepairQueue<ToNode>,
     /// How many groups the volume had when the repair of a copy was queued.
     groups: BTreeMap<(PgId, NodeId), usize>,

@@ -11,7 +11,8 @@ use crate::env::net::{Direction, InstanceId};
 use crate::simulation::Simulation;
 
 impl Simulation {
-    /// Repairs a log-only copy by skipping to `upto`, provided that enough full copies (`holders`) hold the range.
+    /// Repairs a log-only copy by advancing its SCL to `upto` without sending it the records. Does so only if enough
+    /// full copies (`holders`) have those records.
     pub(super) fn skip_to(
         &mut self,
         tail: NodeId,

@@ -46,7 +46,7 @@ const ROUNDS_MAX: u64 = 20;
 /// How large a volume is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Scale {
-    /// Storage nodes, in three zones.
+    /// The number of storage nodes. They are spread over three zones.
     pub nodes: u16,
     /// Protection groups.
     pub groups: u32,
@@ -99,10 +99,10 @@ pub struct RecoveryCosts {
     pub instance_s: f64,
 }
 
-/// The cost and results of the status figures that aggregate over all groups.
+/// The cost of computing the cluster status over all groups, and the figures that it reports.
 #[derive(Clone, Debug, PartialEq)]
 pub struct StatusCosts {
-    /// SCLs that were read.
+    /// The number of SCLs read.
     pub scls_read: u64,
     /// A histogram: (healthy copies, number of groups).
     pub health: Vec<(usize, u64)>,
@@ -121,7 +121,7 @@ pub struct StatusCosts {
 pub struct Costs {
     /// The volume's size.
     pub scale: Scale,
-    /// Bytes of its manifest: what each growth, recovery and membership step writes.
+    /// The manifest's size in bytes. Each new segment, recovery and membership change rewrites the whole manifest.
     pub manifest_bytes: u64,
     /// Commits.
     pub commit: CommitCosts,
@@ -243,7 +243,8 @@ impl<'a> Volume<'a> {
         })
     }
 
-    /// Delivers messages and syncs their receivers until none is left. Returns the replies.
+    /// Delivers messages and syncs the WALs of the receiving nodes. Repeats that for any messages that the nodes send
+    /// to each other. Returns the replies to the instance.
     fn deliver(&mut self, sends: Vec<Send>) -> Result<Vec<(NodeId, ToInstance)>, String> {
         let (mut queue, mut answers) = (sends, Vec::new());
         while !queue.is_empty() {

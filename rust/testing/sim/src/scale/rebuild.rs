@@ -15,8 +15,8 @@ use aurora_redo::{Mtr, Op, PgId, Prev};
 use super::{SEGMENT_PAGES, TOUCHED, Traffic, Volume};
 use crate::writer::instance::Writing;
 
-/// The maximum number of the node's groups to which a page is written before the node is lost. With 1,000 nodes, that
-/// covers all of its groups.
+/// Before the node is lost, one page is written to each of its empty groups, up to this many groups. In a cluster of
+/// 1,000 nodes, a node has fewer groups than this.
 const FILLED_MAX: usize = 100;
 
 /// What a rebuild costs.

@@ -99,9 +99,9 @@ pub(super) async fn run(member: Rc<Member>) {
     }
 }
 
-/// Why a transaction failed. Reads and writes are separate because `SnapshotTooOld` is legitimate for a write, whose
-/// snapshot may be older than the recent changes that the engine remembers for conflict detection. For a plain read, it
-/// means that a page version was garbage collected.
+/// Why a transaction failed. Reads and writes are separate, because `SnapshotTooOld` has a different meaning for each.
+/// For a write, it is a legitimate error: the engine no longer remembers enough changes to check for conflicts. For a
+/// plain read, it means that a page version was garbage collected.
 #[derive(Debug)]
 enum Failed {
     Read(EngineError),

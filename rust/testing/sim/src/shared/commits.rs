@@ -1,5 +1,5 @@
-//! The commits that an owner runs for one member. Most end in the step in which they arrive. A spilled commit takes many
-//! steps, between which other commits and faults happen.
+//! The commits that an owner runs for one member. Most finish in the simulation step in which they arrive. A spilled
+//! commit, whose changes overflowed to temporary files, takes many steps. Other commits and faults happen in between.
 
 use aurora_engine::{
     Commit, CommitId, Engine, EngineError, Guest, LockRequest, Received, Stop, TxnId,

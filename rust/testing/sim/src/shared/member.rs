@@ -34,7 +34,8 @@ const DIRECT_EVERY: u32 = 3;
 struct Sender {
     /// The outgoing messages of this step. `None` while there is no link, which drops them.
     messages: Mutex<Option<Vec<ToOwner>>>,
-    /// During a step with direct calls: the member's locks at the owner, and the LSN that it has applied.
+    /// The owner's lock state for this member, and the last LSN that the member has applied. Set only while the
+    /// member's clients may take locks by direct call instead of by message.
     direct: Mutex<Option<(Arc<Guest>, Lsn)>>,
 }
 
@@ -219,8 +220,8 @@ pub(super) struct Member {
     lapses: Cell<u64>,
     feed_start: Cell<Lsn>,
     position: Cell<u64>,
-    /// The ticket (sequence number) of the last sync request that was sent, and that of the last one answered. A sync
-    /// request asks the owner to reply, after its pending redo, once a given LSN is durable.
+    /// The tickets (sequence numbers) of the last sync request sent and of the last one answered. A sync request asks
+    /// the owner to wait until a given LSN is durable, send any queued redo, and then reply.
     tickets: Cell<(u64, u64)>,
 }
 

@@ -62,8 +62,9 @@ struct Cluster {
     owner: RefCell<Option<Owner>>,
     /// The highest member id assigned so far.
     members: Cell<u32>,
-    /// The position of the owner's redo stream (the feed), which production keeps in shared memory. The owner advances
-    /// it before it acknowledges a commit [18].
+    /// A counter that tells members whether they are up to date with the owner's redo stream. The owner increments it
+    /// before it acknowledges a commit [18]. A member that has not yet received the current value in the stream must
+    /// catch up before it begins a transaction. Production keeps the counter in shared memory.
     position: Arc<AtomicU64>,
     /// The ids of the members that held locks when the last owner exited cleanly.
     holders: RefCell<Vec<u32>>,

@@ -21,11 +21,12 @@ use crate::shared::link::{CommitError, Hello, Link, ToMember, ToOwner};
 use crate::shared::volume::ModelVolume;
 use crate::shared::{Cluster, LEASE_US};
 
-/// How long a new owner waits for members to reclaim the locks that they held under the previous owner. It grants no
-/// locks meanwhile.
+/// How long a new owner waits for members to reconnect and reacquire the locks that they held under the previous owner.
+/// It grants no other locks meanwhile.
 const CLAIM_WITHIN: Duration = Duration::from_micros(LEASE_US / 2);
 
-/// The engine's output, in order: a grant follows the commit that released the lock.
+/// Redo or a lock grant from the engine. Both share one queue, so that a grant is sent after the redo of the commit
+/// that released the lock.
 enum Event {
     Feed(Update),
     Granted(TxnId),
@@ -153,8 +154,8 @@ impl Owner {
         self.peers.iter().any(|peer| peer.guest.has_locks())
     }
 
-    /// Returns the owner's lock state for the member on `link`. `None` if it is not admitted, or while locks from the
-    /// previous owner may still be reclaimed.
+    /// Returns the owner's lock state for the member on `link`. Returns `None` if that member has not been admitted, or
+    /// while the owner is waiting for members to reacquire the locks that they held under the previous owner.
     pub fn guest_of(&self, link: &Rc<Link>) -> Option<Arc<Guest>> {
         let peer = self
             .peers
@@ -215,8 +216,8 @@ impl Owner {
         let returning = hello.returning.as_ref();
         let applied = returning.map(|(applied, _)| *applied);
         let has_locks = returning.is_some_and(|(_, held)| self.claims.arrive(&guest, held));
-        // List the pages that changed while the member was disconnected only half of the time, because real storage
-        // cannot always provide that list.
+        // A reconnecting member can be told which pages changed while it was away. Omit that list half of the time,
+        // because real storage cannot always provide it.
         let missed = applied.filter(|_| cluster.chance(500)).and_then(|applied| {
             let upto = self.publisher.short_gap_after(applied)?;
             Some((upto, cluster.volume.pages_changed(applied, upto)))

@@ -26,7 +26,7 @@ struct Log {
     versions: BTreeMap<PageId, Vec<Page>>,
     /// The last LSN and the time of each MTR.
     mtrs: Vec<(Lsn, i64)>,
-    /// The sealed pages of each blob.
+    /// The pages of each blob, in their compressed storage form.
     blobs: BTreeMap<BlobId, Vec<Bytes>>,
     history: History,
     vdl: Lsn,
@@ -210,7 +210,7 @@ pub struct FollowedVolume {
 }
 
 impl FollowedVolume {
-    /// Creates the state at the start of a feed.
+    /// Creates the view from the VDL (`durable`) and the highest assigned LSN (`numbered`) when the member connects.
     pub fn new(geometry: Geometry, durable: Lsn, numbered: Lsn) -> FollowedVolume {
         let points = Mutex::new((durable, numbered));
         FollowedVolume { geometry, points }

@@ -1,8 +1,8 @@
 //! Redelivers old acknowledgements just after their copy was replaced by an empty one. The writer must ignore them
 //! [20].
 //!
-//! Ordinary delays are far shorter than the time until a node is rebuilt or a copy returns to a node. A real network
-//! has no such bound.
+//! The simulated network never causes this by itself: its delays are far shorter than the time needed to rebuild a
+//! node, or to move a copy away and back. A real network can delay a message for that long.
 
 use std::collections::BTreeMap;
 
@@ -25,8 +25,8 @@ impl Stragglers {
 }
 
 impl Simulation {
-    /// Redelivers the last acknowledgements of a node's previous copies, just after it got an empty copy of `pg` (or of
-    /// all groups).
+    /// Redelivers the node's last acknowledgement for `pg`, or for every group if `pg` is `None`. Called just after the
+    /// node has been given new, empty copies of those groups.
     pub(crate) fn repeat_old_acks(&mut self, node: NodeId, pg: Option<PgId>) {
         let groups = (node, pg.unwrap_or(PgId(0)))..=(node, pg.unwrap_or(PgId(u32::MAX)));
         let old = self.stragglers.0.range(groups).map(|(_, reply)| reply);

@@ -66,8 +66,8 @@ impl Simulation {
         }
     }
 
-    /// Charges a slow disk for its operations since its counter was `before`, and returns the time until its backlog is
-    /// done. A healthy disk takes no time.
+    /// Adds the duration of a slow disk's latest operations to its backlog. `before` is the disk's operation count
+    /// before them. Returns the time until the backlog is done, which is 0 for a healthy disk.
     pub(crate) fn charge_disk_time(&mut self, machine: usize, before: u64) -> u64 {
         let now = self.queue.now_us();
         let running = &mut self.machines[machine];
@@ -159,8 +159,8 @@ impl Simulation {
 
     pub(crate) fn on_instance_message(&mut self, reply: Reply) {
         let (to, node) = (InstanceId::from(reply.to), reply.node);
-        // Handle replies to epoch checks even for a dead instance, which stands in for a paused writer that is unaware
-        // of its successor.
+        // Let even a dead instance receive replies to its check that its epoch is still current. This simulates a
+        // paused writer that is unaware of its successor.
         if matches!(reply.message, ToInstance::Promised { .. }) {
             return self.on_answer(reply);
         }

@@ -153,8 +153,8 @@ impl Simulation {
         None
     }
 
-    /// Whether a healthy node has deleted a blob. A blob of the newest epoch must stay until its reference arrives or
-    /// its writer is superseded.
+    /// Whether a healthy node has deleted a blob. A node must keep a blob from the current writer while the log record
+    /// that refers to it may still arrive, that is, until that writer is superseded.
     fn has_deleted_blob(&self, node: NodeId, blob: BlobId) -> bool {
         let machine = &self.machines[self.home[&node]];
         let store = machine.node_store(node);
@@ -162,8 +162,8 @@ impl Simulation {
         is_sound && store.is_some_and(|store| store.is_alive() && !store.has_blob(blob))
     }
 
-    /// Checks that no copy's SCL passes a record that refers to a blob which the copy lacks. A full copy must be able
-    /// to read the page. A log-only copy must have the blob, unless it has discarded the reference.
+    /// Checks that a copy has the blob of every blob reference at or below its SCL. A full copy must be able to read
+    /// the referenced page. A log-only copy must have the blob, unless it has discarded the record that refers to it.
     pub(crate) fn check_references(&mut self) {
         let latest = self.meta.latest();
         let floor = latest.collection_floor;

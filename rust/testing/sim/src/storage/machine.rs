@@ -47,7 +47,7 @@ pub struct Machine {
     pub(super) bugs: Bugs,
     /// Whether a sync is scheduled.
     pub(crate) syncing: bool,
-    /// The highest SCL that each copy has acknowledged and must still honour [8].
+    /// The highest SCL that each copy has acknowledged. The copy must still have those records after a crash [8].
     pub acked: BTreeMap<(NodeId, PgId), Lsn>,
     /// The epoch of the last backtrack, and the last LSN common to both timelines. Acknowledgements from earlier epochs
     /// count only up to that LSN.
@@ -297,7 +297,8 @@ impl Machine {
             if is_doubtful {
                 node.doubt();
             }
-            // Treat a node as lost if it cannot rebuild its record chains, because it cannot tell which records it has.
+            // Treat a node as lost if it cannot restore the state of its copies from its files and the WAL, because it
+            // then does not know which records it has.
             if let Err(error) = node.restore(&entries) {
                 notes.push(format!("{} is lost: {error}", node.id));
                 node.store = None;
@@ -354,8 +355,8 @@ impl Machine {
             else {
                 continue;
             };
-            // List the groups whose extent maps compaction may check for allocated pages. Exclude the first group,
-            // which holds the catalogue, and all groups of page-level runs, which have no extent maps.
+            // List the groups whose storage compaction may free if their extent maps show no page in use. Exclude the
+            // first group, which holds the catalogue, and all groups of page-level runs, which have no extent maps.
             let has_maps = self.config.kind.workload().is_some();
             let groups = node.copies.keys().filter(|pg| has_maps && pg.0 > 0);
             Compaction::new(&roots, 64 << 10)

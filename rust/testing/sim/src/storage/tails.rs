@@ -67,8 +67,8 @@ impl Simulation {
             roster.ask_if_behind(&volume, node, sends);
         }
         drop(volume);
-        // Drop `Skip` messages, which advance a log-only copy past records that it lacks, in managed runs. There the
-        // repair queue sends them, as in an embedded cluster.
+        // A `Skip` message advances a log-only copy past records that it lacks. Drop these messages in managed runs,
+        // where the repair queue sends them instead, as in an embedded cluster.
         trim_messages.retain(|(_, it)| {
             !(self.config.kind.is_managed() && matches!(it, ToNode::Skip { .. }))
         });
@@ -149,10 +149,10 @@ impl Simulation {
         known.unwrap_or(upto)
     }
 
-    /// Checks that a log-only copy that skips to `upto` gets the right discard point: `last` must be the LSN of the
-    /// group's last record up to `upto`. A higher `last` is valid in two cases: if it predates the current timeline,
-    /// because the next record then links back to `last`; or if it is at or below the GC horizon, where the log is
-    /// never truncated.
+    /// Checks a `Skip` message, which advances a log-only copy to `upto`. The copy records `last` as its last discarded
+    /// record, so `last` must be the LSN of the group's last record at or below `upto`. A higher value is valid in two
+    /// cases. One is that `last` is below the current writer's first LSN, because the group's next record then links
+    /// back to `last`. The other is that `last` is at or below the GC horizon, where the log is never truncated.
     pub(crate) fn check_skip(&mut self, pg: PgId, last: Lsn, upto: Lsn) {
         let (latest, pages) = (self.meta.latest(), self.config.segment_pages);
         let first = u64::from(pg.0) * pages;
@@ -233,7 +233,8 @@ impl Simulation {
         self.report.stopped = Some(what);
     }
 
-    /// Explains why trimming is unfinished. Empty once log-only nodes keep nothing that all full copies have.
+    /// Explains why trimming is unfinished. Returns an empty string once the log-only nodes have discarded every record
+    /// that all full copies have.
     pub(crate) fn why_not_released(&self) -> String {
         if self.tails.is_empty() {
             return String::new();

@@ -1,4 +1,5 @@
-//! Transactions that change ranges of rows and spill, concurrently with small ones, replicas and failovers.
+//! Runs transactions that change so many rows that they spill to temporary files. Small transactions, reads on replicas
+//! and failovers happen concurrently.
 //!
 //! Every transaction keeps the sum of all amounts at zero, so a reader that sees part of a commit, or a commit that
 //! overwrites another, is detected. The index must have the table's rows. A writer must read its own changes, also after
@@ -110,7 +111,7 @@ async fn write(client: &Client, width: u64) -> Result<(), Fail> {
     client.commit(&mut txn, None).await.map(drop)
 }
 
-/// Deletes or overwrites the rows before `last`, and adds the difference to row `last`.
+/// Deletes or overwrites the rows `first..last`, then sets row `last` so that the sum of all amounts is unchanged.
 async fn change_range(
     client: &Client,
     txn: &mut Txn,

@@ -1,4 +1,5 @@
-//! Sessions read through the reader endpoint during failovers, while a bank and a journal are written.
+//! Sessions read through the reader endpoint (the load balancer for replicas) during failovers. Meanwhile, other
+//! clients run the `bank` workload and append to a journal table.
 //!
 //! The journal only grows, and so fills segments. Whichever engine answers, a session must never see the journal
 //! shrink, and the bank's total must be constant.

@@ -270,7 +270,7 @@ impl History {
         Ok(())
     }
 
-    /// A shortest non-empty path that uses only edge kinds up to `limit`.
+    /// Finds a shortest non-empty path. It uses only edge kinds up to `limit`, in the order ww, wr, rt, rw.
     fn path(
         &self,
         graph: &Graph,

@@ -185,7 +185,8 @@ async fn fill_and_link(
         let id = 2 * client.below(KEYS / 2) as i64;
         new.insert(id, client.between(1, 1 << 30) as i64);
     }
-    // Keep this snapshot open, because linking reads the table as of the load's base LSN.
+    // A merging load includes the table's existing rows as of the LSN `load.base()`. Keep a snapshot open at that LSN,
+    // because linking reads the table there too.
     let at = load.base();
     let txn = match at {
         Some(_) => Some(client.begin(Mode::ReadOnly { at }).await?),

@@ -507,8 +507,8 @@ fn int(row: &[Value], column: usize) -> i64 {
     }
 }
 
-/// A random mode for reading current data: at the VDL, or at the highest assigned LSN, in which case the commit waits
-/// until that is durable.
+/// Picks a random transaction mode for reading current data. A read-only transaction sees only durable commits. A
+/// read-write transaction also sees newer ones, and its commit waits until those are durable.
 fn read_mode(client: &Client) -> Mode {
     match client.chance(500) {
         true => Mode::ReadWrite,

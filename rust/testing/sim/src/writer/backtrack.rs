@@ -113,7 +113,7 @@ impl Simulation {
         Some((Manifest::clone(&self.meta.latest()), vdl))
     }
 
-    /// Picks a recent commit in `target` that is a valid target.
+    /// Picks the LSN to backtrack to: a recent commit on the timeline of `target`, or the LSN of the snapshot.
     fn pick_target_lsn(&mut self, latest: &Manifest, target: &Target, vdl: Lsn) -> Option<Lsn> {
         let history = match target {
             Target::Current => latest.history.clip(vdl),

@@ -99,9 +99,9 @@ pub struct Instance {
     pub phase: Phase,
     /// The instance's epoch, or 0 until it has taken one.
     pub epoch: u64,
-    /// Whether recovery keeps asking copies to accept its epoch (fencing) until a write quorum has answered. Otherwise
-    /// it continues with fewer copies, stalls, and starts over much later, which is safe but too slow for the bound on
-    /// failover time.
+    /// Whether recovery keeps fencing copies until a write quorum has answered. If false, recovery may proceed with
+    /// fewer copies, stall, and start over much later. That is safe, but would exceed the failover time limit of
+    /// managed runs.
     pub(crate) awaits_quorum: bool,
     /// Whether recovery assumes that a crashed node may have lost the last writes to its WAL.
     pub(crate) distrusts_crashed_nodes: bool,

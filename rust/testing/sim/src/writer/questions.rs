@@ -1,7 +1,7 @@
-//! Queries to storage servers: recent writers confirm their epochs, and the current one looks up commits. The answers
-//! are checked against the model.
+//! Queries to storage servers. Recent writers ask whether their epochs are still current, and the current writer also
+//! looks up commits by LSN. The answers are checked against the model.
 //!
-//! A dead writer keeps confirming its epoch. It stands in for a paused writer that is unaware of its successor.
+//! A dead writer keeps asking about its epoch, to simulate a paused writer that is unaware of its successor.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -40,8 +40,8 @@ struct Open {
 
 #[derive(Debug)]
 enum ServerQuery {
-    /// A writer's check that its epoch is still current. The second field is a later epoch that had already
-    /// acknowledged a commit, if any. The check must then not succeed.
+    /// A writer's check that its epoch is still current. If a newer writer had already acknowledged a commit when the
+    /// check began, the second field holds that writer's epoch, and the check must not succeed.
     Epoch(EpochCheck, Option<u64>),
     /// A commit search and its expected result.
     Commit(CommitSearch, Lsn),

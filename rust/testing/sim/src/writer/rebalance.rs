@@ -103,7 +103,8 @@ impl Simulation {
         ids.filter(|id| self.zone_of(*id) == zone).collect()
     }
 
-    /// Whether losing this node stays within the fault model: at most half of a group's active quorum slots.
+    /// Whether losing this node stays within the fault model. A group may lose at most half of the copies that count
+    /// towards its quorum: three of six, or two of four while a zone is excluded.
     pub(crate) fn tolerates_loss(&self, node: NodeId) -> bool {
         if self.config.beyond {
             return true;
@@ -263,8 +264,8 @@ impl Simulation {
         Some(one_step(pg, next, to, true))
     }
 
-    /// Drops stale copies, whose removal a machine missed or a writer left unfinished. Production does this when it
-    /// opens a cluster.
+    /// Drops copies from nodes that are not members of their group. Such a copy remains if its machine missed the
+    /// removal, or if the writer did not finish it. Production does this cleanup when it opens a cluster.
     pub(crate) fn leave_groups(&mut self) {
         if !self.config.regroup || self.servers.is_some() {
             return;
