@@ -129,7 +129,8 @@ def test_racing_changes_leave_no_view_without_what_it_needs(members):
     with ThreadPoolExecutor(4) as pool:
         for turn in range(size(quick=8, full=200)):
             states = set().union(*pool.map(race, range(4 * turn, 4 * turn + 4)))
-            assert states <= {None, "3F000", "42P06", "42P07", "42723", "42883", "42P01", "2BP01"}
+            # Changes of two schemas whose views need each other can deadlock.
+            assert states <= {None, "3F000", "42P06", "42P07", "42723", "42883", "42P01", "2BP01", "40P01"}
             views = run(members[0], "SELECT schemaname || '.' || viewname FROM pg_views WHERE schemaname ~ '^s'")
             assert len(views) == len(set(views))
             assert all(run(members[0], f"TABLE {view}") == [(1,)] for (view,) in views)
