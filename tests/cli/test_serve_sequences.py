@@ -67,10 +67,9 @@ def test_a_crash_after_a_bulk_statement_skips_few_values(tmp_path):
             for table in tables:
                 connection.execute(f"CREATE TABLE {table} (id serial, n int); INSERT INTO {table} (n) VALUES (0)")
             connection.execute(f"INSERT INTO inserted (n) SELECT generate_series(1, {MANY})")
-            with pytest.raises(Exception, match="division by zero"):
-                connection.execute(
-                    f"INSERT INTO failed (n) SELECT 1 / ({MANY + 1} - g) FROM generate_series(1, {MANY + 1}) g"
-                )
+            connection.execute(f"ALTER TABLE failed ADD CHECK (n < {MANY})")
+            with pytest.raises(Exception, match="check constraint"):
+                connection.execute(f"INSERT INTO failed (n) SELECT generate_series(1, {MANY})")
             with connection.cursor().copy("COPY copied (n) FROM STDIN") as copy:
                 copy.write("1\n" * MANY)
         served.stop(signal.SIGKILL)
