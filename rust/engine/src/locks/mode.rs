@@ -1,6 +1,7 @@
 //! Lock modes, and which of them conflict. No mode blocks a plain read.
 //!
-//! Tables have PostgreSQL's eight modes. Rows have its four strengths (`x`: the request waits):
+//! Tables have PostgreSQL's eight modes. Rows have PostgreSQL's four row lock strengths, some in several variants,
+//! and `AwaitWriter`. Each line below is a requested row mode, and `x` means that the request waits:
 //!
 //! ```text
 //!                        held:   KeyShare  ForShare  ForNoKeyUpdate  Update  ForUpdate  Exclusive, Insert

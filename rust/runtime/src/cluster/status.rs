@@ -144,7 +144,7 @@ pub struct InstanceStatus {
     pub role: StaticText,
     /// Its promotion tier.
     pub tier: u8,
-    /// Its class.
+    /// Its instance class, a size such as `large`. In a failover, it breaks ties between equal promotion tiers.
     pub class: String,
     /// The newest LSN visible to its readers.
     pub readable: Lsn,

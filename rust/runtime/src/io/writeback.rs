@@ -5,7 +5,7 @@
 //!
 //! ```text
 //!   sync         bytes ──▶ inode, or the file system's journal ──▶ flush of the disk's cache
-//!   write-back   bytes ──▶ (a commit may pass) ──────────────────▶ flush of the disk's cache
+//!   write-back   bytes ──▶ (a commit's I/O may run here) ────────▶ flush of the disk's cache
 //! ```
 //! Without the flush, the bytes would stay in the disk's cache, and the next commit would have to flush them.
 

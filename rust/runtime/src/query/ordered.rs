@@ -246,7 +246,8 @@ impl Query {
     }
 
     /// Opens a table's leaves for an ordered scan. A scan from another process calls this once per connection. Only the
-    /// call with `is_first` counts in the query statistics and gets a new scan id from the cache.
+    /// call with `is_first` counts in the query statistics and gets a new scan id, the sequence number by which the
+    /// scan cache tracks recent use.
     pub(crate) fn open_leaves(
         self: &Arc<Self>,
         (table, at): (ObjectId, Lsn),

@@ -15,8 +15,8 @@
 //! | module | job |
 //! |---|---|
 //! | `socket` | the Unix socket, frames, and queues that never block a sender |
-//! | `presence` | what an owner publishes to its members outside their links |
-//! | `settings` | options of the whole cluster: conflicts, and inheritance by the next owner |
+//! | `presence` | the owner's counters (feed position, member ids), which local members read from shared memory |
+//! | `settings` | cluster-wide options, which a member must not contradict and the next owner inherits |
 //! | `message` | the protocol |
 //! | `scan_message` | the protocol's messages for queries |
 //! | `owner` | serves members: the feed, locks, commits, calls, and the hand-over |
@@ -27,7 +27,8 @@
 //! - The *sequencer* is the owner's engine. It holds the locks and assigns the LSNs of all commits.
 //! - A *link* is a member's long-lived connection to the owner. A *call* is a request on a separate connection.
 //! - The *feed* is the stream of MTRs and timeline changes that keeps each member's buffer pool current.
-//! - The *position* is a counter that the owner publishes. A member that has reached it has every acknowledged commit.
+//! - The *position* is a counter of the feed's progress, which the owner publishes. A member that has applied the feed
+//!   up to it has every acknowledged commit.
 //! - A *ticket* is a number that matches a reply to its request.
 //! - A *hand-over* is a planned change of owner. A member's *rank* is its place in the failover order.
 //! - A number in brackets, such as [18], refers to `docs/design/invariants.md`.

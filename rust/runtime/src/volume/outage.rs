@@ -47,7 +47,8 @@ impl EmbeddedVolume {
             .map_or(Ok(()), |outage| Err(outage.error()))
     }
 
-    /// Fails the commits that event loops wait for during a long outage. The failure detector calls it periodically.
+    /// During a long outage, reports an error to asynchronous callers (such as Python's asyncio) that await commits
+    /// through the completion queue. The failure detector calls it periodically.
     pub(crate) fn watch_outage(&self) {
         if let Some(outage) = self.long_outage() {
             self.completions

@@ -12,8 +12,8 @@
 //!   b since snapshot  9   Unknown(10): a change at LSN 10 may have been evicted
 //! ```
 //!
-//! A spilled commit lists no keys, so every key of its trees is `Unknown` to older snapshots. `read::versions` decides
-//! what is unknown here, by comparing rows.
+//! A spilled commit lists no keys, so every key of its trees is `Unknown` to older snapshots. `read::versions` resolves
+//! an `Unknown` verdict by comparing the rows at two read points.
 
 mod moves;
 

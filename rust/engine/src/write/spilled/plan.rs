@@ -30,7 +30,7 @@ pub(super) struct Target {
     pub head: Arc<Table>,
     /// Whether the change log needs its rows.
     pub is_logged: bool,
-    /// The tree that records the last writer of each of its rows.
+    /// The tree that records which transaction last wrote each of its rows (SQL's `xmin`), if that is tracked.
     pub writers: Option<Arc<Table>>,
 }
 
@@ -39,7 +39,8 @@ pub(super) struct Plan {
     pub targets: Vec<Target>,
     /// The parents and children of the targets, by name.
     pub related: BTreeMap<String, Arc<Table>>,
-    /// The last bulk load of any related table. A load's foreign key checks do not wait for the commit.
+    /// The last bulk load of any related table. A load's foreign key checks do not wait for the commit, so the commit
+    /// starts over if this LSN changes.
     related_load: Option<Lsn>,
     pub policy: Policy,
 }
@@ -77,7 +78,8 @@ impl Plan {
             && log(self) == log(later)
     }
 
-    /// Removes the tables of `side_writes` from the targets.
+    /// Removes the tables of `side_writes` from the targets. They have so few changes that the commit applies them in
+    /// its last MTR, as an ordinary commit would.
     pub fn without(mut self, side_writes: &Writes) -> Plan {
         self.targets
             .retain(|it| side_writes.table(it.head.id).is_none());

@@ -29,8 +29,9 @@ impl Simulation {
         let rebuild_checker = &mut self.managed.rebuild_checker;
         rebuild_checker.lost.note(lost);
         rebuild_checker.due.note(due);
-        // Allow two extra ticks before a rebuild counts as overdue: one in which it becomes due, and one in case
-        // another node is lost at the same time.
+        // Allow two extra ticks before a rebuild counts as overdue. The count includes the tick in which the rebuild
+        // becomes due, so an on-time rebuild can start as late as `REBUILD_TICKS + 1`. The second tick is a margin for
+        // runs that lose another node at the same time.
         let late = rebuild_checker.due.above(REBUILD_TICKS + 2);
         if !late.is_empty() {
             self.fail(format!("renewal: nobody rebuilds them, {late}"));
