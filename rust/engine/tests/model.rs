@@ -440,6 +440,8 @@ impl Fixture {
         for (_, row) in contents {
             assert!(!matches!(row[0].as_ref(), ValueRef::Overflow(_)));
         }
+        // A spilled commit leaves the extents that it empties to the sweep.
+        while self.db.run(|engine| engine.sweep(self.db.now())).unwrap() {}
         check::everything(&self.db);
     }
 }

@@ -102,7 +102,7 @@ fn invalid_bytes_are_rejected() {
     assert_eq!(
         newer,
         ManifestError::NewerFormat {
-            expected: 12,
+            expected: 13,
             got: 99
         }
     );

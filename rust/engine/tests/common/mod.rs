@@ -7,6 +7,7 @@
 pub mod check;
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 
 use aurora_engine::{
     Attempt, Engine, EngineConfig, EngineError, Mode, RangeSpec, RowView, Stop, Table, TableSpec,
@@ -347,7 +348,10 @@ impl Db {
                         .blobs
                         .retain(|id, _| !blobs.contains(id));
                 };
-                upload.begin(self.random.lock().below(u64::MAX), Box::new(discard));
+                // `self.random` repeats after two crashes at one LSN, and would reuse the id of a lost commit's blob.
+                static UPLOADS: AtomicU64 = AtomicU64::new(0);
+                let unique = UPLOADS.fetch_add(1 << 32, Ordering::Relaxed);
+                upload.begin(unique, Box::new(discard));
                 while let Some(part) = upload.take_part()? {
                     self.volume.add_to_blob(part.blob, part.seal());
                 }
