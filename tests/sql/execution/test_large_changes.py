@@ -86,7 +86,7 @@ def test_so_is_a_change_of_mysql(db, name):
 def test_a_change_that_reads_xmin_keeps_nothing_for_each_row(db, session):
     db.sql("CREATE TABLE long_keys (id text PRIMARY KEY, v int)")
     db.sql("INSERT INTO long_keys SELECT id || pad, v FROM t")
-    returned = session.sql("UPDATE long_keys SET v = 0 RETURNING xmin::text").to_list()
+    returned = list(iter(session.sql("UPDATE long_keys SET v = 0 RETURNING xmin::text")))
     assert returned == db.sql("SELECT xmin::text FROM long_keys").to_list()
 
 
