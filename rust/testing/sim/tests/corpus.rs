@@ -311,8 +311,10 @@ fn regression_seeds_pass() {
             past.seed,
             past.description
         );
+        // A run must commit, and then recover the volume or repair a copy.
+        let [_, transferred_pages] = report.effort;
         assert!(
-            report.acknowledged > 0 && report.opened > 0,
+            report.acknowledged > 0 && (report.opened > 0 || transferred_pages > 0),
             "{} {} proves nothing",
             past.kind.name(),
             past.seed
