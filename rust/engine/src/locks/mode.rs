@@ -27,7 +27,7 @@ pub enum LockMode {
     Exclusive,
     /// The table mode `ACCESS SHARE`.
     AccessShare,
-    /// The intention lock on a table whose rows the transaction locks in a shared mode: `ROW SHARE`.
+    /// The intention lock on a table whose rows the transaction locks `FOR SHARE` or `FOR KEY SHARE`: `ROW SHARE`.
     RowShare,
     /// The table mode `SHARE UPDATE EXCLUSIVE`, which admits writers.
     ShareUpdateExclusive,

@@ -123,7 +123,7 @@ struct LoadWatch {
     load: u64,
     object: ObjectId,
     max: usize,
-    /// The changed keys. `None` once there were more than `max`, or another load has changed the table.
+    /// The changed keys. `None` once there were more than `max`, or a load or a spilled commit has changed the table.
     keys: Option<BTreeSet<KeyBuf>>,
 }
 
@@ -364,7 +364,7 @@ impl Conflicts {
         }
     }
 
-    /// The keys of a table that were changed since the load began to watch; `None` if they were too many.
+    /// The keys of a table that were changed since the load began to watch; `None` if they are not all known.
     pub fn watched(&self, object: ObjectId, load: u64) -> Option<&BTreeSet<KeyBuf>> {
         let is_match = |watch: &&LoadWatch| watch.load == load && watch.object == object;
         let watch = self.load_watches.iter().find(is_match)?;
