@@ -198,7 +198,7 @@ impl LockTable {
     }
 
     /// Restores the locks that a transaction held in the previous sequencer's table. Returns false, and restores none,
-    /// if another transaction has got one of them.
+    /// if another transaction holds one of them.
     pub(super) fn restore(&mut self, txn: TxnId, grants: &[Grant], packed: &PackedLocks) -> bool {
         let has_conflicting_holder = |lock_id: LockId, own: ModeSet| {
             let packed = self
