@@ -46,11 +46,14 @@ pub enum FeatureLevel {
     /// A commit replaces live pages with those of a blob, or the schema holds routines, triggers or other objects that
     /// were added at this level. Older code would misread or ignore them.
     SpilledCommits = 13,
+    /// The schema holds search types or indexes, or MySQL collations, values or programs introduced with them. Older
+    /// code would misread them, or change rows without maintaining the indexes.
+    SearchIndexes = 14,
 }
 
 impl FeatureLevel {
     /// The highest level that this release opens.
-    pub const SUPPORTED: FeatureLevel = FeatureLevel::SpilledCommits;
+    pub const SUPPORTED: FeatureLevel = FeatureLevel::SearchIndexes;
 
     /// The level as the manifest's header stores it.
     pub const fn number(self) -> u32 {
@@ -83,6 +86,9 @@ impl Manifest {
     /// The setting that a volume gets before it needs [`FeatureLevel::SpilledCommits`].
     pub const SPILLED_COMMITS_KEY: &str = "spilled-commits";
 
+    /// The setting that a volume gets before it needs [`FeatureLevel::SearchIndexes`].
+    pub const SEARCH_INDEXES_KEY: &str = "search-indexes";
+
     /// Whether the nodes on the cluster directory's disk have a WAL for each zone.
     pub fn has_zone_wals(&self) -> bool {
         let mut keys = self.config.keys();
@@ -91,7 +97,9 @@ impl Manifest {
 
     /// The lowest level that covers every feature that the volume uses.
     pub fn feature_level(&self) -> FeatureLevel {
-        if self.config.contains_key(Manifest::SPILLED_COMMITS_KEY) {
+        if self.config.contains_key(Manifest::SEARCH_INDEXES_KEY) {
+            FeatureLevel::SearchIndexes
+        } else if self.config.contains_key(Manifest::SPILLED_COMMITS_KEY) {
             FeatureLevel::SpilledCommits
         } else if self.config.contains_key(Manifest::ROW_WRITERS_KEY) {
             FeatureLevel::RowWriters

@@ -25,6 +25,7 @@ Each format version adds a feature:
 - 6 to 8: the settings ``column-runs``, ``sql-declarations`` and ``change-log``.
 - 9: timelines that share a prefix, as described below.
 - 10 to 13: the settings ``sql-calls``, ``combined-records``, ``row-writers`` and ``spilled-commits``.
+- 14: the setting ``search-indexes``.
 
 A WAL stores each write several times, in one block per node (see the ``wal`` module). The setting ``log:<directory>``
 lists those nodes. ``also:<directory>`` lists further nodes that use the same WAL without blocks of their own.
@@ -58,7 +59,7 @@ from aurora_engine.verifier.pages.extents import Geometry
 
 PREFIX: Final = "manifest-"
 _HEADER: Final = struct.Struct("<8sIIII")
-_FORMAT: Final = 13
+_FORMAT: Final = 14
 #: The number of node ids in a quorum slot that is held, moving or excluded.
 _NODES_PER_SLOT: Final = (1, 2, 1)
 

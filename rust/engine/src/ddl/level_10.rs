@@ -21,10 +21,9 @@ impl Txn {
         self.needs_level_10 = true;
     }
 
-    /// Annotates every table that the transaction redefines from now on as needing level 13, which routines, triggers
-    /// and row security policies require.
-    pub fn require_level_13(&mut self) {
-        self.needs_level_13 = true;
+    /// Annotates every table that the transaction redefines from now on as needing `level`, which is above 10.
+    pub fn require_level(&mut self, level: u32) {
+        self.later_level = self.later_level.max(Some(level));
     }
 
     /// Whether the transaction has written an infinite date or timestamp. If so, the feature level must be raised
@@ -40,8 +39,8 @@ impl Txn {
                 .then(|| (level_annotation(10), String::new())),
         );
         annotations.extend(
-            self.needs_level_13
-                .then(|| (level_annotation(13), String::new())),
+            self.later_level
+                .map(|level| (level_annotation(level), String::new())),
         );
     }
 }
@@ -68,9 +67,9 @@ impl NewConstraint {
 }
 
 impl TableSpec {
-    /// Whether a transaction has annotated the table as needing feature level 13.
-    pub fn needs_level_13(&self) -> bool {
-        self.annotations.contains_key(&level_annotation(13))
+    /// Whether a transaction has annotated the table as needing this feature level.
+    pub fn is_marked_with_level(&self, level: u32) -> bool {
+        self.annotations.contains_key(&level_annotation(level))
     }
 
     /// Whether storing the table definition needs feature level 10.

@@ -152,7 +152,8 @@ pub struct Txn {
     /// Whether to mark each table definition that the transaction changes as needing version 10 of the stored format
     /// (`ddl::level_10`). The mark tells a replica in another region to raise its own feature level.
     pub(crate) needs_level_10: bool,
-    pub(crate) needs_level_13: bool,
+    /// The highest later level that the transaction needs, which is marked in the same way.
+    pub(crate) later_level: Option<u32>,
     attached: attached::Attached,
     /// The tables read without locks. A schema change may advance the snapshot only if none of them has changed.
     pub(crate) tables_read: Mutex<SmallVec<[ObjectId; 4]>>,
@@ -201,7 +202,7 @@ impl Txn {
             stale_entries: Mutex::default(),
             rekeyed: Vec::new(),
             needs_level_10: false,
-            needs_level_13: false,
+            later_level: None,
             attached: Vec::new(),
             tables_read: Mutex::default(),
             last_table_read: AtomicU64::new(0),

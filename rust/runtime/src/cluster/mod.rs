@@ -182,6 +182,11 @@ impl Cluster {
         self.allow_feature(Manifest::SPILLED_COMMITS_KEY)
     }
 
+    /// The same for level 14.
+    pub fn allow_format_14(&self) -> Result<()> {
+        self.allow_feature(Manifest::SEARCH_INDEXES_KEY)
+    }
+
     fn allow_feature(&self, key: &str) -> Result<()> {
         self.check_writable()?;
         self.parts().storage.record_feature(key)

@@ -36,7 +36,7 @@ use crate::meta::layout;
 pub(crate) const WINDOW_KEY: &str = "window_us";
 
 /// The manifest settings that a clone or a restored volume inherits from its source.
-pub(crate) const INHERITED_KEYS: [&str; 8] = [
+pub(crate) const INHERITED_KEYS: [&str; 9] = [
     WINDOW_KEY,
     Manifest::COLUMN_RUNS_KEY,
     Manifest::SQL_DECLARATIONS_KEY,
@@ -45,6 +45,7 @@ pub(crate) const INHERITED_KEYS: [&str; 8] = [
     Manifest::COMBINED_RECORDS_KEY,
     Manifest::ROW_WRITERS_KEY,
     Manifest::SPILLED_COMMITS_KEY,
+    Manifest::SEARCH_INDEXES_KEY,
 ];
 
 /// The file name prefix of manifest versions.

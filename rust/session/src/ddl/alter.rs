@@ -243,6 +243,11 @@ impl Database {
         self.call(waiter, calls::AllowFormat13 {})
     }
 
+    /// The same for level 14.
+    pub fn allow_format_14(&self, waiter: impl Waiter) -> Result<()> {
+        self.call(waiter, calls::AllowFormat14 {})
+    }
+
     fn head_ref(&self, waiter: impl Waiter, table: &TableHandle) -> Result<TableRef> {
         self.writable(table)?;
         Ok(TableRef::of(&*self.latest_definition(waiter, table)?))

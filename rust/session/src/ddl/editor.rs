@@ -337,7 +337,16 @@ impl<'t, W: Waiter> SchemaEditor<'t, W> {
     pub fn allow_format_13(self) -> Result<()> {
         self.txn.database().allow_format_13(self.waiter)?;
         self.step(|_, txn| {
-            txn.require_level_13();
+            txn.require_level(13);
+            Ok(())
+        })
+    }
+
+    /// The same for level 14.
+    pub fn allow_format_14(self) -> Result<()> {
+        self.txn.database().allow_format_14(self.waiter)?;
+        self.step(|_, txn| {
+            txn.require_level(14);
             Ok(())
         })
     }

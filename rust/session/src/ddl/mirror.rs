@@ -99,7 +99,9 @@ impl SchemaEditor<'_, Interruptible<'_>> {
             if TableSpec::of(after).needs_level_10() {
                 self.txn.database().allow_format_10(self.waiter)?;
             }
-            if TableSpec::of(after).needs_level_13() {
+            if TableSpec::of(after).is_marked_with_level(14) {
+                self.txn.database().allow_format_14(self.waiter)?;
+            } else if TableSpec::of(after).is_marked_with_level(13) {
                 self.txn.database().allow_format_13(self.waiter)?;
             }
             match own

@@ -301,6 +301,11 @@ impl<'a> Ddl<'a> {
         self.edit().allow_format_13().or_sql()
     }
 
+    /// The same for search types and indexes, and for MySQL's collations, zero dates and stored programs.
+    pub fn allow_format_14(&self) -> Result<()> {
+        self.edit().allow_format_14().or_sql()
+    }
+
     fn db(&self) -> &'a Database {
         self.txn.database()
     }
