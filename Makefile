@@ -42,6 +42,8 @@ PYTHONS ?=
 BASELINE ?= 7155f46f
 # An installation of MySQL 8, with its programs in bin/. The tests read it too.
 export MYSQL_DIR ?= $(CURDIR)/.mysql
+# An installation of PostgreSQL with pgvector, likewise.
+export PGVECTOR_DIR ?= $(CURDIR)/.pgvector
 
 # How many cases the random tests run: "quick" or "full". The tests read it too, and default to "full" without make.
 export AURORA_TEST_TIER ?= quick
@@ -198,7 +200,7 @@ asan: | $(PROTOC) ## The Rust tests under AddressSanitizer (needs a nightly tool
 
 ##@ Measure it
 .PHONY: bench
-bench: setup $(if $(ONLY),$(if $(findstring mysql,$(ONLY)),mariadb) $(findstring baseline,$(ONLY)) $(if $(findstring serve,$(ONLY)),postgres go-tpc),mariadb baseline postgres go-tpc) $(VENV)/.peers $(VENV)/.probe ## Compare with other engines; a full run rewrites the published figures; ONLY=commit for one group
+bench: setup $(if $(ONLY),$(if $(findstring mysql,$(ONLY)),mariadb) $(findstring baseline,$(ONLY)) $(if $(findstring serve,$(ONLY)),postgres go-tpc) $(if $(findstring vectors,$(ONLY)),pgvector),mariadb baseline postgres pgvector go-tpc) $(VENV)/.peers $(VENV)/.probe ## Compare with other engines; a full run rewrites the published figures; ONLY=commit for one group
 	$(PY) -m benches.run $(if $(ONLY),--only $(ONLY)) $(BENCH_ARGS)
 
 .PHONY: baseline
@@ -251,6 +253,13 @@ APT_INSTALL = { \
 postgres: ## Install Debian's PostgreSQL, the reference for the SQL tests, if there is none
 	@compgen -G '/usr/lib/postgresql/*/bin/initdb' >/dev/null || command -v initdb >/dev/null || $(call APT_INSTALL,postgresql)
 
+.PHONY: pgvector
+pgvector: ## Install conda-forge's PostgreSQL with pgvector into .pgvector, the reference for vectors; PGVECTOR_DIR=path names another
+	@test -x "$(PGVECTOR_DIR)/bin/initdb" || { \
+		command -v micromamba >/dev/null || { echo "pgvector is installed with micromamba, which is not on PATH; install it, or set PGVECTOR_DIR to an installation" >&2; exit 1; }; \
+		micromamba create --quiet --yes --prefix "$(PGVECTOR_DIR)" --override-channels --channel conda-forge \
+			'pgvector=0.8.*' postgresql; }
+
 .PHONY: mysql
 mysql: ## Install conda-forge's MySQL 8 into .mysql, the reference for the MySQL tests; MYSQL_DIR=path names another
 	@test -x "$(MYSQL_DIR)/bin/mysqld" || { \
@@ -291,7 +300,7 @@ lock: $(VENV)/.lock ## Resolve requirements/*.in into exact versions
 
 .PHONY: clean
 clean: ## Remove everything that was built or installed here
-	rm -rf target .venv .apps .mysql dist site demo-data .baseline .go-tpc .bench-data .benchmarks .pytest_cache .mypy_cache .ruff_cache .hypothesis
+	rm -rf target .venv .apps .mysql .pgvector dist site demo-data .baseline .go-tpc .bench-data .benchmarks .pytest_cache .mypy_cache .ruff_cache .hypothesis
 	rm -f bench-report.json python/aurora_engine/*.so
 	find $(PYTHON_PATHS) -name __pycache__ -type d -prune -exec rm -rf {} +
 

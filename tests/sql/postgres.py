@@ -44,6 +44,12 @@ def find_programs() -> Path | None:
     return Path(on_path).resolve().parent if on_path else None
 
 
+def find_pgvector() -> Path | None:
+    """The directory of the programs of a server that has pgvector, as ``make pgvector`` installs it."""
+    programs = Path(os.environ.get("PGVECTOR_DIR", Path(__file__).parents[2] / ".pgvector")) / "bin"
+    return programs if (programs / "initdb").exists() else None
+
+
 class Session:
     """A connection in autocommit mode."""
 
@@ -120,9 +126,9 @@ class Server:
 
 
 @contextlib.contextmanager
-def running_server(**overrides: str) -> Iterator[Server]:
-    """Starts a server in a temporary directory, and removes both afterwards. The arguments are settings."""
-    programs = find_programs()
+def running_server(programs: Path | None = None, /, **overrides: str) -> Iterator[Server]:
+    """Starts a server in a temporary directory, and removes both afterwards. The keywords are settings."""
+    programs = programs or find_programs()
     if programs is None:
         raise FileNotFoundError(NOT_INSTALLED)
     with tempfile.TemporaryDirectory(prefix="aurora-postgres-") as name:
