@@ -22,7 +22,7 @@ impl Txn {
     }
 
     /// Annotates every table that the transaction redefines from now on as needing `level`, which is above 10.
-    pub fn require_level(&mut self, level: u32) {
+    pub fn require_level(&mut self, level: u8) {
         self.later_level = self.later_level.max(Some(level));
     }
 
@@ -68,7 +68,7 @@ impl NewConstraint {
 
 impl TableSpec {
     /// Whether a transaction has annotated the table as needing this feature level.
-    pub fn is_marked_with_level(&self, level: u32) -> bool {
+    pub fn is_marked_with_level(&self, level: u8) -> bool {
         self.annotations.contains_key(&level_annotation(level))
     }
 

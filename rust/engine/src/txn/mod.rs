@@ -153,7 +153,7 @@ pub struct Txn {
     /// (`ddl::level_10`). The mark tells a replica in another region to raise its own feature level.
     pub(crate) needs_level_10: bool,
     /// The highest later level that the transaction needs, which is marked in the same way.
-    pub(crate) later_level: Option<u32>,
+    pub(crate) later_level: Option<u8>,
     attached: attached::Attached,
     /// The tables read without locks. A schema change may advance the snapshot only if none of them has changed.
     pub(crate) tables_read: Mutex<SmallVec<[ObjectId; 4]>>,
