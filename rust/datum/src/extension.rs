@@ -31,6 +31,8 @@ impl Extension {
     /// All, by name.
     #[rustfmt::skip]
     pub const ALL: &[Extension] = &[
+        extension("btree_gin", "1.3", "support for indexing common datatypes in GIN"),
+        extension("btree_gist", "1.7", "support for indexing common datatypes in GiST"),
         extension("citext", "1.6", "data type for case-insensitive character strings"),
         extension("hstore", "1.8", "data type for storing sets of (key, value) pairs"),
         extension("pgcrypto", "1.3", "cryptographic functions"),

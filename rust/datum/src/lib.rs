@@ -46,6 +46,7 @@
 //! | `function` | how functions are declared |
 //! | `builtins` | the functions, operators and aggregates, by topic |
 //! | `custom` | the types that are one file each, such as `inet` |
+//! | `index` | index methods, and the operator classes of inverted indexes |
 //! | `extension` | the modules that `CREATE EXTENSION` switches on |
 //! | `resolve` | overload resolution |
 //! | `implied` | the functions that syntax implies, such as an assignment to a subscript |
@@ -62,6 +63,7 @@ mod float;
 mod function;
 mod identifier;
 mod implied;
+pub mod index;
 pub mod interrupt;
 mod json;
 mod jsonpath;

@@ -158,6 +158,13 @@ const PAIR_BYTES: usize = 64;
 #[derive(Debug, PartialEq, Eq, Hash)]
 struct Hstore(Vec<Pair>);
 
+pub(crate) fn pairs_of(value: &Datum) -> impl Iterator<Item = (&str, Option<&str>)> {
+    map(value)
+        .0
+        .iter()
+        .map(|(name, text)| (&**name, text.as_deref()))
+}
+
 fn map(value: &Datum) -> &Hstore {
     value.get()
 }

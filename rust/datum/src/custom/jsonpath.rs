@@ -60,9 +60,13 @@ const FUNCTIONS: &[Declaration] = &[
     scalar(signature!("jsonb_path_query_first_tz", "jsonb stable"), |c, a| first(Some(c), a)),
 ];
 
+pub(crate) fn path_of(value: &Datum) -> &Path {
+    &value.get::<JsonPath>().path
+}
+
 fn operator(a: &[Datum]) -> Query<'_> {
     Query {
-        path: &a[1].get::<JsonPath>().path,
+        path: path_of(&a[1]),
         document: a[0].jsonb(),
         variables: None,
         is_silent: true,

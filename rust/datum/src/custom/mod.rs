@@ -5,8 +5,8 @@
 
 mod bits;
 pub(crate) mod citext;
-mod hstore;
-mod jsonpath;
+pub(crate) mod hstore;
+pub(crate) mod jsonpath;
 mod lsn;
 mod mac;
 mod money;

@@ -9,7 +9,7 @@ pub(crate) mod custom;
 pub(crate) mod letter;
 pub(crate) mod modifier;
 mod order;
-mod sort_key;
+pub(crate) mod sort_key;
 pub(crate) mod text;
 pub(crate) mod to_json;
 pub(crate) mod vector;

@@ -153,7 +153,7 @@ fn array(value: &Array, order: Option<TextOrder<'_>>, out: &mut Vec<u8>) -> Resu
     Ok(())
 }
 
-fn jsonb(value: &Jsonb, out: &mut Vec<u8>) -> Result<()> {
+pub(crate) fn jsonb(value: &Jsonb, out: &mut Vec<u8>) -> Result<()> {
     spend(16)?;
     match value.node() {
         Node::Null => out.push(1),
