@@ -40,7 +40,7 @@
 //! | `stack` | recursion on small thread stacks |
 //! | `decimal` | decimals as text and as unscaled integers |
 //! | `collation` | keys that ignore case and accents |
-//! | `json` | JSON validation |
+//! | `json` | Validates JSON text, and finds its parts |
 //! | `cpu` | vectorized loops and prefetch hints |
 //! | `arrow` | schemas, rows and pages to and from Arrow |
 //! | `expr` | expressions: binding, encoding and evaluation on one row |

@@ -143,6 +143,7 @@ fn can_fail(typed: &Typed) -> bool {
             | Node::Not(of)
             | Node::IsNull(of)
             | Node::In { value: of, .. } => can_fail(of),
+            Node::Json(of, query) => query.can_fail() || can_fail(of),
             Node::Rewrite(of, rewrite) => rewrite.can_fail() || can_fail(of),
             Node::Compare(_, left, right) | Node::And(left, right) | Node::Or(left, right) => {
                 can_fail(left) || can_fail(right)

@@ -11,6 +11,7 @@ use memchr::memmem::Finder;
 use crate::cpu::kernels;
 use crate::error::{OverflowFetcher, ScanError};
 use crate::eval::conditions::Test;
+use crate::eval::json_filter::JsonFilter;
 use crate::eval::number_set::NumberSet;
 use crate::eval::row::on_row;
 use crate::eval::vector::Rows;
@@ -130,6 +131,14 @@ impl Test {
             }
             Test::Single { column, condition } => {
                 if let Some(page_column) = column_map[*column] {
+                    if let Some(filter) = JsonFilter::of(condition) {
+                        let passed = filter.decide(page, page_column, mask);
+                        by_column(condition, *column, page, column_map, mask, fetch)?;
+                        mask.iter_mut()
+                            .zip(passed)
+                            .for_each(|(keep, passed)| *keep |= passed);
+                        return Ok(());
+                    }
                     keep_listed_texts(page, page_column, listed_texts(condition), mask);
                 }
                 by_column(condition, *column, page, column_map, mask, fetch)

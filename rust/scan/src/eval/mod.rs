@@ -3,6 +3,7 @@
 pub(crate) mod arrow_kernels;
 pub(crate) mod conditions;
 pub(crate) mod filter;
+pub(crate) mod json_filter;
 pub(crate) mod long_results;
 pub(crate) mod number_set;
 pub(crate) mod row;

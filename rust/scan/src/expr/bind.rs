@@ -470,6 +470,10 @@ impl Binder<'_> {
                     arguments = floats.collect();
                 }
                 let node = prepare::call(expr, function, arguments)?;
+                let kind = match &node {
+                    Node::Json(_, query) => query.kind(),
+                    _ => kind,
+                };
                 Ok(Typed { kind, node })
             }
             (expected, None) => {

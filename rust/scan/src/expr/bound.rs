@@ -10,7 +10,7 @@ use super::every::TruncationInterval;
 use super::function::Function;
 use super::kernel::Kernel;
 use super::text::Rewrite;
-use super::{Arithmetic, Comparison, Expr, SqlCall};
+use super::{Arithmetic, BoundJsonQuery, Comparison, Expr, SqlCall};
 use crate::stack::recurse;
 
 /// An expression node and its result kind. Operands are already coerced, except that exact numbers may differ in scale.
@@ -82,6 +82,8 @@ pub enum Node {
     Truncate(Box<Typed>, TruncationInterval),
     /// A replacement or extraction by regular expression.
     Rewrite(Box<Typed>, Rewrite),
+    /// A query on a JSON document.
+    Json(Box<Typed>, Arc<BoundJsonQuery>),
     /// A function that has no kernel.
     Call(Function, Vec<Typed>),
     /// A call into the SQL layer.
@@ -105,6 +107,7 @@ impl Typed {
             | Node::Round(of, _)
             | Node::Truncate(of, _)
             | Node::Rewrite(of, _)
+            | Node::Json(of, _)
             | Node::In { value: of, .. } => visit(of),
             Node::Arithmetic(_, left, right)
             | Node::Compare(_, left, right)

@@ -201,6 +201,11 @@ impl Typed {
                 Datum::Text(text) => Ok(rewrite.apply(text)?.map_or(Datum::Null, Datum::Text)),
                 other => null_or_kind_error("text", &other),
             },
+            Node::Json(of, query) => match of.evaluate_with(row, known)? {
+                Datum::Text(std::borrow::Cow::Borrowed(text)) => query.apply(text.as_bytes()),
+                Datum::Text(text) => Ok(query.apply(text.as_bytes())?.into_owned()),
+                other => null_or_kind_error("document", &other),
+            },
             Node::Call(function, of) => call(of, row, known, |values| {
                 function.call(values, of[0].kind.scale().unwrap_or(0))
             }),

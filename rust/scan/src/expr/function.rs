@@ -106,11 +106,13 @@ pub enum Function {
     UpperChars = 46,
     /// A string's sort key under the case- and accent-insensitive collation in [`crate::collation`].
     CollationKey = 47,
+    /// Runs a constant [`JsonQuery`](super::JsonQuery) on a document.
+    JsonQuery = 48,
 }
 
 impl Function {
     /// Every function with its name, in the order of their codes.
-    pub const ALL: [(Function, &'static str); 47] = [
+    pub const ALL: [(Function, &'static str); 48] = [
         (Function::Abs, "abs"),
         (Function::Lower, "lower"),
         (Function::Upper, "upper"),
@@ -158,6 +160,7 @@ impl Function {
         (Function::LowerChars, "lower_chars"),
         (Function::UpperChars, "upper_chars"),
         (Function::CollationKey, "collation_key"),
+        (Function::JsonQuery, "json_query"),
     ];
 
     /// Whether the function matches a string (the first argument) against a pattern (the second).
@@ -253,6 +256,11 @@ impl Function {
             Function::CollationKey => (
                 "a string",
                 matches!(arguments, [Null | Text]).then_some(Bytes),
+            ),
+            // The query decides the kind of the result, once it is bound.
+            Function::JsonQuery => (
+                "a document and a query",
+                matches!(arguments, [Kind::Json, Text]).then_some(Null),
             ),
             Function::LengthBytes => (
                 "a string",

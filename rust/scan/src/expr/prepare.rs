@@ -11,7 +11,7 @@ use super::kernel::Kernel;
 use super::pattern::Pattern;
 use super::text::Rewrite;
 use super::time_zone::TimeZone;
-use super::{Arithmetic, Expr};
+use super::{Arithmetic, BoundJsonQuery, Expr};
 
 /// Builds the node for a function call that has passed type checking.
 pub(super) fn call(
@@ -71,6 +71,11 @@ pub(super) fn call(
             })?;
             Node::Kernel(Kernel::Matches(pattern), vec![arguments.swap_remove(0)])
         }
+        (Function::JsonQuery, [Some(Datum::Text(text))]) => {
+            let query = BoundJsonQuery::parse(text)
+                .ok_or_else(|| types(expr, "a JSON query", format!("{text:?}")))?;
+            Node::Json(first(&mut arguments), query.into())
+        }
         (Function::Slice, constants) => match slice(constants) {
             Some(kernel) => Node::Kernel(kernel, vec![arguments.swap_remove(0)]),
             None => Node::Call(function, arguments),
@@ -80,6 +85,7 @@ pub(super) fn call(
             | Function::Replace
             | Function::ReplaceAll
             | Function::Extract
+            | Function::JsonQuery
             | Function::Truncate
             | Function::ConvertTimeZone,
             _,

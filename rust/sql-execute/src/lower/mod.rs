@@ -8,6 +8,7 @@ mod build;
 mod calls;
 mod comparisons;
 mod digits;
+mod json;
 
 use std::sync::Arc;
 
@@ -178,6 +179,11 @@ impl Lowering<'_> {
     }
 
     fn operation(&mut self, expr: &plan::Expr) -> Option<Lowered> {
+        if self.purpose == Purpose::Query
+            && let Some(query) = self.json(expr)
+        {
+            return Some(query.into());
+        }
         let condition = match &expr.kind {
             ExprKind::Slot(slot) => return self.slot(*slot),
             ExprKind::Cast(operand) => return self.cast(operand, expr.ty),

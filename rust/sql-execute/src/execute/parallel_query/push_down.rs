@@ -127,8 +127,8 @@ impl<'e, 'a, 'p> Lowering<'e, 'a, 'p> {
             Vec::new(),
         );
         for condition in &scan.conditions {
-            // An earlier condition that stays here may be what keeps this one from overflowing.
-            if !remaining.is_empty() && may_overflow(scan, condition) {
+            // An earlier condition that stays here may be what keeps this one from failing.
+            if !remaining.is_empty() && may_fail(scan, condition) {
                 remaining.push(condition);
                 continue;
             }
@@ -161,14 +161,17 @@ impl<'e, 'a, 'p> Lowering<'e, 'a, 'p> {
     }
 }
 
-fn may_overflow(scan: &Scan, condition: &Expr) -> bool {
+fn may_fail(scan: &Scan, condition: &Expr) -> bool {
     condition.contains(&|part| {
-        let computes_number = match part.kind {
+        let can_fail = match &part.kind {
             ExprKind::Call(..) => part.ty.is_integer() || part.ty == Type::Numeric,
+            ExprKind::Cast(text) if matches!(text.ty, Type::Text | Type::Varchar) => {
+                !matches!(part.ty, Type::Text | Type::Varchar | Type::Char)
+            }
             ExprKind::Cast(_) => matches!(part.ty, Type::Int2 | Type::Int4),
             _ => false,
         };
-        computes_number
+        can_fail
             && part
                 .slots()
                 .into_iter()
