@@ -15,6 +15,7 @@
 //! |---|---|
 //! | `ledger` | the bytes in use, and the limits |
 //! | `allocator` | how allocations are counted |
+//! | `recycling` | the reuse of small blocks by the thread that freed them |
 //! | `shortage` | who waits and who fails |
 //! | `statement` | the work of a thread |
 //! | `claims` | memory for work that other threads do |
@@ -26,6 +27,7 @@ mod allocator;
 mod claims;
 mod input_limits;
 mod ledger;
+mod recycling;
 mod shortage;
 mod statement;
 
@@ -33,6 +35,7 @@ pub use allocator::{Counting, purge_with};
 pub use claims::{Allowance, Claim, Overhead, Share, free_for_commit};
 pub use input_limits::limits_inputs;
 pub use ledger::{PROCESS_BYTES, is_crowded_by, is_short, limit, set_limit, used};
+pub use recycling::{Recycling, with_recycling};
 pub use shortage::{Shortage, check_holder};
 pub use statement::{
     LARGE_BYTES, Spilling, Statement, can_be_refused, check, end_promise, held, raise_limit,

@@ -174,7 +174,8 @@ fn adopt(shared: &Arc<Shared>, stream: TcpStream, protocol: Protocol) {
         Protocol::Postgres => postgres::serve,
         Protocol::MySql => mysql::serve,
     };
-    if let Err(error) = thread.spawn(move || serve(stream, place)) {
+    let serve = move || aurora_memory::with_recycling(|| serve(stream, place));
+    if let Err(error) = thread.spawn(serve) {
         count(&shared.counters.refused);
         shared.tell(Event::Log(
             Level::Error,

@@ -3,13 +3,14 @@
 use std::ffi::{c_int, c_long};
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use aurora_memory::Counting;
+use aurora_memory::{Counting, Recycling};
 use mimalloc::MiMalloc;
 
 /// Page versions come and go by the commit, 32 KiB each: the C library's allocator gives such memory back to the system and takes
 /// it again, zeroed, every time.
 #[global_allocator]
-static ALLOCATOR: Counting<MiMalloc> = Counting(MiMalloc);
+// SAFETY: it is the global allocator.
+static ALLOCATOR: Recycling<Counting<MiMalloc>> = unsafe { Recycling::new(Counting(MiMalloc)) };
 
 /// `mi_option_purge_delay` of mimalloc.h: for how many milliseconds memory that is free stays with the process.
 const PURGE_DELAY: c_int = 15;
