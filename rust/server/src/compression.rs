@@ -4,7 +4,7 @@
 //! | length of the body: 3 bytes | sequence number: 1 byte | length of the contents: 3 bytes | body |
 //! ```
 //!
-//! The body is the contents in zlib's format, or the contents themselves if their length is given as 0.
+//! The body is the contents in zlib's or zstd's format, or the contents themselves if their length is given as 0.
 
 use std::io::{self, ErrorKind, Read, Write};
 
@@ -17,9 +17,15 @@ const FRAME_BYTES_MAX: usize = (1 << 24) - 1;
 /// Compressing less saves too little to be worth the time.
 const COMPRESSED_BYTES_MIN: usize = 256;
 
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Codec {
+    Zlib,
+    Zstd,
+}
+
 /// The state of a connection that uses compression.
-#[derive(Default)]
 pub(crate) struct Compression {
+    codec: Codec,
     /// The contents of the last frame that has arrived.
     contents: io::Cursor<Vec<u8>>,
     /// The number of the next frame of an answer.
@@ -27,6 +33,14 @@ pub(crate) struct Compression {
 }
 
 impl Compression {
+    pub fn new(codec: Codec) -> Compression {
+        Compression {
+            codec,
+            contents: io::Cursor::default(),
+            sequence: 0,
+        }
+    }
+
     /// Reads at least one byte of the contents of the frames in `source`.
     pub fn read(&mut self, source: &mut impl Read, into: &mut [u8]) -> io::Result<usize> {
         while !self.contents.has_remaining() {
@@ -48,6 +62,9 @@ impl Compression {
         let body = exactly(source.take(body_bytes), body_bytes)?;
         match header.get_uint_le(3) {
             0 => Ok(body),
+            length if self.codec == Codec::Zstd => {
+                exactly(&zstd::bulk::decompress(&body, length as usize)?[..], length)
+            }
             length => exactly(ZlibDecoder::new(&body[..]).take(length + 1), length),
         }
     }
@@ -56,7 +73,7 @@ impl Compression {
     pub fn frames(&mut self, bytes: &[u8]) -> io::Result<Vec<u8>> {
         let mut out = Vec::new();
         for contents in bytes.chunks(FRAME_BYTES_MAX) {
-            let compressed = compressed(contents)?;
+            let compressed = compressed(contents, self.codec)?;
             let (body, length) = match &compressed {
                 Some(body) => (&body[..], contents.len()),
                 None => (contents, 0),
@@ -84,11 +101,18 @@ fn exactly(mut source: impl Read, length: u64) -> io::Result<Vec<u8>> {
 }
 
 /// `None` if the bytes are better sent as they are.
-fn compressed(bytes: &[u8]) -> io::Result<Option<Vec<u8>>> {
+fn compressed(bytes: &[u8], codec: Codec) -> io::Result<Option<Vec<u8>>> {
     if bytes.len() < COMPRESSED_BYTES_MIN {
         return Ok(None);
     }
-    let mut encoder = ZlibEncoder::new(Vec::new(), flate2::Compression::fast());
-    encoder.write_all(bytes)?;
-    Ok(Some(encoder.finish()?).filter(|body| body.len() < bytes.len()))
+    // Both use their fastest level, whatever the client uses, because the server's cores are shared.
+    let body = match codec {
+        Codec::Zstd => zstd::bulk::compress(bytes, 1)?,
+        Codec::Zlib => {
+            let mut encoder = ZlibEncoder::new(Vec::new(), flate2::Compression::fast());
+            encoder.write_all(bytes)?;
+            encoder.finish()?
+        }
+    };
+    Ok(Some(body).filter(|body| body.len() < bytes.len()))
 }

@@ -11,7 +11,7 @@ use aurora_sql::{Activity, Encryption, Signal, Transport};
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use rustls::{ServerConfig, ServerConnection, Stream};
 
-use crate::compression::Compression;
+use crate::compression::{Codec, Compression};
 
 /// How often a write to a client that does not read looks for a reason to give up.
 const WRITE_CHECK: Duration = Duration::from_millis(200);
@@ -177,8 +177,8 @@ impl Socket {
     }
 
     /// Compresses all further bytes in both directions.
-    pub fn start_compression(&mut self) {
-        self.compression = Some(Compression::default());
+    pub fn start_compression(&mut self, codec: Codec) {
+        self.compression = Some(Compression::new(codec));
     }
 
     pub fn is_compressed(&self) -> bool {

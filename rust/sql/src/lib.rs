@@ -39,7 +39,7 @@ pub use client::{
     Activity, Client, Encryption, Notice, Notification, Signal, Transport, is_standby,
 };
 pub use error::{OrSql, mysql_code};
-pub use execute::{Host, RowsWritten};
+pub use execute::{Host, RowFile, RowsWritten};
 pub use password::{MySqlVerifier, Verifier};
 pub use plan::{BaseColumn, ColumnOrigin, FieldType, MySqlField, OutputColumn};
 pub use schema::{
@@ -47,7 +47,7 @@ pub use schema::{
     is_hashed, keyless_spec, sort_key_of,
 };
 pub use session::install_sql_calls;
-pub use session::{BinaryLog, Summary, TextRows};
+pub use session::{BinaryLog, ClientFiles, Summary, TextRows};
 pub use session::{Outcome, Parameter, Request, Session, SqlDatabase, TransactionStatus};
 pub use session::{Portal, PreparedStatement, RESULT_CHANGED};
 pub use settings::{LoggedSettings, MYSQL_VERSION};

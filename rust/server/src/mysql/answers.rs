@@ -1,5 +1,7 @@
 //! OK and error packets, and the description of a result. They are written straight into the send buffer.
 
+use std::io::Write;
+
 use aurora_datum::Error;
 use aurora_sql::{ColumnOrigin, FieldType, MySqlField, OutputColumn, Summary, mysql_code};
 use bytes::BufMut;
@@ -43,6 +45,12 @@ impl Outgoing {
             out.put_lenenc_int(summary.insert_id);
             out.put_u16_le(status.bits());
             out.put_u16_le(short(summary.warnings));
+            if let Some(tally) = summary.tally {
+                // Four numbers are short enough for a length of one byte.
+                let start = out.len();
+                let _ = write!(out, "\0{tally}  Warnings: {}", summary.warnings);
+                out[start] = (out.len() - start - 1) as u8;
+            }
         });
     }
 
@@ -101,11 +109,14 @@ pub(super) fn put_column(out: &mut Vec<u8>, (name, origin, field): Described<'_>
         out.put_lenenc_str(&encoded(part, is_latin1));
     }
     let collation = if is_latin1 { LATIN1 } else { UTF8MB4 };
-    let mut flags = ColumnFlags::empty();
+    let mut flags = match origin.and_then(|of| of.declared) {
+        Some(declared) => ColumnFlags::from_bits_retain(declared.flags),
+        None if field.is_text => ColumnFlags::empty(),
+        None => ColumnFlags::BINARY_FLAG,
+    };
     flags.set(ColumnFlags::NOT_NULL_FLAG, field.is_not_null);
     flags.set(ColumnFlags::UNSIGNED_FLAG, field.is_unsigned);
     flags.set(ColumnFlags::ZEROFILL_FLAG, field.is_zero_filled);
-    flags.set(ColumnFlags::BINARY_FLAG, !field.is_text);
     flags.set(
         ColumnFlags::BLOB_FLAG,
         matches!(field.ty, FieldType::Blob | FieldType::Json),

@@ -5,8 +5,8 @@ use std::sync::Arc;
 
 use aurora_datum::{Error, Result, SqlState, decode_text};
 use aurora_sql::{
-    FieldType, MySqlField, Outcome, OutputColumn, Session, Signal, Summary, TransactionStatus,
-    decode_mysql, mysql_statements,
+    ClientFiles, FieldType, MySqlField, Outcome, OutputColumn, Session, Signal, Summary,
+    TransactionStatus, decode_mysql, mysql_statements,
 };
 use mysql_common::constants::{CapabilityFlags as Can, StatusFlags};
 use mysql_common::io::{BufMutExt, ParseBuf};
@@ -18,7 +18,9 @@ use super::packets::{Outgoing, Peer};
 use super::replica;
 use super::rows::{NULL, RowFormat};
 use super::statement::{Cursor, Statement, check_ascii, malformed};
+use super::upload::Upload;
 use crate::binlog::dump;
+use crate::compression::Codec;
 use crate::conversation::{self, survivable, timed, within_login_timeout};
 use crate::incoming::{MESSAGE_COPIES, violation};
 use crate::shared::Place;
@@ -84,9 +86,13 @@ impl Connection<'_> {
     fn run(mut self) -> Result<()> {
         let peer = self.peer;
         self.ok();
-        if self.client_can(Can::CLIENT_COMPRESS) {
+        let codecs = [
+            (Can::CLIENT_COMPRESS, Codec::Zlib),
+            (Can::CLIENT_ZSTD_COMPRESSION_ALGORITHM, Codec::Zstd),
+        ];
+        if let Some((_, codec)) = codecs.into_iter().find(|(flag, _)| self.client_can(*flag)) {
             peer.flush()?;
-            peer.socket.borrow_mut().start_compression();
+            peer.socket.borrow_mut().start_compression(codec);
         }
         loop {
             let limit = self.session.await_mysql_client();
@@ -240,12 +246,22 @@ impl Connection<'_> {
         while let Some(statement) = next {
             next = statements.next();
             timed(place, peer, statement, || {
-                let outcome = self.session.start(statement, peer)?;
+                let outcome = self.start(statement)?;
                 self.answer(outcome, false, next.is_some())
             })?;
             peer.flush_if_full()?;
         }
         Ok(())
+    }
+
+    fn start(&mut self, statement: &str) -> Result<Outcome> {
+        let upload = Upload::new(self.peer);
+        let files = self
+            .client_can(Can::CLIENT_LOCAL_FILES)
+            .then_some(&upload as &dyn ClientFiles);
+        let outcome = self.session.start(statement, files, self.peer);
+        upload.finish()?;
+        outcome
     }
 
     /// Sends the rows as they come, and the end of the statement.
@@ -314,9 +330,7 @@ impl Connection<'_> {
         if !matches!(request.eat_null_str(), [] | [b'%']) {
             return Err(Error::unsupported("a pattern in COM_FIELD_LIST"));
         }
-        let outcome = self
-            .session
-            .start(&format!("SELECT * FROM `{table}` LIMIT 0"), self.peer)?;
+        let outcome = self.start(&format!("SELECT * FROM `{table}` LIMIT 0"))?;
         for column in outcome.columns().unwrap_or_default() {
             self.peer.out().packet(|out| {
                 put_column(out, described(column), self.session.uses_latin1().1);
@@ -399,16 +413,14 @@ impl Connection<'_> {
             statement.prepared.clone(),
         );
         timed(place, peer, &prepared.text, || {
-            let outcome = self.session.start_prepared(&prepared, &parameters, peer)?;
-            // Other statements may run between two fetches. So a result that is still being read gets no cursor, as the
-            // protocol allows. Nor do rows while memory is short, because many small cursors would exceed the budget.
-            let has_room = outcome.fetched() == 0 || !aurora_memory::is_short();
-            let Some(columns) = outcome
-                .columns()
-                .filter(|_| wants_cursor && has_room && outcome.is_complete())
-            else {
+            let mut outcome = self.session.start_prepared(&prepared, &parameters, peer)?;
+            // Many small cursors would exceed the budget. So rows get none while memory is short, as the protocol allows.
+            let has_room = || outcome.fetched() == 0 || !aurora_memory::is_short();
+            if !(wants_cursor && outcome.columns().is_some() && has_room()) {
                 return self.answer(outcome, true, false);
-            };
+            }
+            let rows = self.session.store_rows(&mut outcome, peer)?;
+            let columns = outcome.columns().unwrap_or_default();
             self.session.finish(&outcome);
             self.begin_result(
                 columns,
@@ -417,7 +429,8 @@ impl Connection<'_> {
             let format = self.row_format(columns, true);
             if let Some(statement) = self.statements.get_mut(&id) {
                 statement.cursor = Some(Box::new(Cursor {
-                    outcome,
+                    rows,
+                    context: outcome.context().clone(),
                     format,
                     sent: 0,
                 }));
@@ -435,12 +448,13 @@ impl Connection<'_> {
         let mut cursor =
             cursor.ok_or_else(|| violation("The statement has no open cursor").mysql(1421))?;
         for _ in 0..request.checked_eat_u32_le().ok_or_else(malformed)? {
-            let Some(row) = cursor.outcome.row(cursor.sent)? else {
+            if cursor.sent == cursor.rows.len() {
                 self.end(0, status | StatusFlags::SERVER_STATUS_LAST_ROW_SENT);
                 return Ok(());
-            };
+            }
+            let row = cursor.rows.row(cursor.sent)?;
             peer.out()
-                .try_packet(|out| cursor.format.put(out, row, cursor.outcome.context()))?;
+                .try_packet(|out| cursor.format.put(out, row, &cursor.context))?;
             peer.flush_if_full()?;
             cursor.sent += 1;
         }

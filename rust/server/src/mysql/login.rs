@@ -23,6 +23,8 @@ const CAPABILITIES: Can = Can::CLIENT_LONG_PASSWORD
     .union(Can::CLIENT_LONG_FLAG)
     .union(Can::CLIENT_CONNECT_WITH_DB)
     .union(Can::CLIENT_COMPRESS)
+    .union(Can::CLIENT_ZSTD_COMPRESSION_ALGORITHM)
+    .union(Can::CLIENT_LOCAL_FILES)
     .union(Can::CLIENT_PROTOCOL_41)
     .union(Can::CLIENT_INTERACTIVE)
     .union(Can::CLIENT_TRANSACTIONS)

@@ -9,6 +9,7 @@
 //! | `password` | checks a client's answer to the challenge |
 //! | `login` | the handshake, TLS, and the start of a session |
 //! | `replica` | sends the binary log |
+//! | `upload` | receives the file of `LOAD DATA LOCAL` |
 //! | `connection` | the commands |
 
 mod answers;
@@ -19,5 +20,6 @@ mod password;
 mod replica;
 mod rows;
 mod statement;
+mod upload;
 
 pub(crate) use connection::serve;

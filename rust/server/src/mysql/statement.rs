@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use aurora_datum::{Context, Datum, Error, Result, SqlState, Type};
-use aurora_sql::{Outcome, Parameter, PreparedStatement};
+use aurora_sql::{Parameter, PreparedStatement, RowFile};
 use mysql_common::constants::{ColumnFlags, ColumnType};
 use mysql_common::io::ParseBuf;
 use mysql_common::value::{BinValue, Value, ValueDeserializer};
@@ -31,7 +31,8 @@ pub(super) fn check_ascii(text: &[u8]) -> Result<()> {
 
 /// A complete result that the client fetches in parts.
 pub(super) struct Cursor {
-    pub outcome: Outcome,
+    pub rows: RowFile,
+    pub context: Context,
     pub format: RowFormat,
     /// The number of rows that the client has got.
     pub sent: usize,

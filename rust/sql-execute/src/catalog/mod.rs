@@ -94,6 +94,8 @@ pub struct SqlTable {
     pub view: Option<Arc<Object>>,
     /// Its triggers as the executor has prepared them.
     pub(crate) trigger_set: OnceLock<Arc<dyn Any + Send + Sync>>,
+    /// What MySQL's clients are told about its columns, by name.
+    pub(crate) mysql_fields: OnceLock<rustc_hash::FxHashMap<String, mysql::DeclaredField>>,
 }
 
 impl SqlTable {
@@ -106,6 +108,7 @@ impl SqlTable {
             key_name: key_name(table),
             view: None,
             trigger_set: OnceLock::new(),
+            mysql_fields: OnceLock::new(),
             handle,
         })
     }

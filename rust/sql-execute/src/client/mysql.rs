@@ -15,6 +15,43 @@ pub struct Warning {
     pub message: String,
 }
 
+/// The counts in the text that ends a data change. Drivers read the changed rows from it.
+#[derive(Clone, Copy, Debug)]
+pub enum Tally {
+    /// Of `UPDATE`.
+    Updated { matched: u64, changed: u64 },
+    /// Of `INSERT` and `REPLACE` with several rows.
+    Inserted { records: u64, duplicates: u64 },
+    /// Of `LOAD DATA`.
+    Loaded {
+        records: u64,
+        deleted: u64,
+        skipped: u64,
+    },
+}
+
+impl std::fmt::Display for Tally {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        match self {
+            Tally::Updated { matched, changed } => {
+                write!(f, "Rows matched: {matched}  Changed: {changed}")
+            }
+            Tally::Inserted {
+                records,
+                duplicates,
+            } => write!(f, "Records: {records}  Duplicates: {duplicates}"),
+            Tally::Loaded {
+                records,
+                deleted,
+                skipped,
+            } => write!(
+                f,
+                "Records: {records}  Deleted: {deleted}  Skipped: {skipped}"
+            ),
+        }
+    }
+}
+
 /// What a statement reports besides its rows.
 #[derive(Debug, Default)]
 pub struct Diagnostics {
@@ -25,6 +62,7 @@ pub struct Diagnostics {
     pub generated_id: Option<u64>,
     /// The last one that it was given.
     pub given_id: Option<u64>,
+    pub tally: Option<Tally>,
 }
 
 impl Diagnostics {

@@ -88,6 +88,8 @@ pub struct ColumnOrigin {
     pub alias: Arc<str>,
     /// The column's name in the FROM clause.
     pub column: String,
+    /// Set if it comes from a table, directly or through views and subqueries.
+    pub declared: Option<crate::catalog::mysql::DeclaredField>,
 }
 
 impl OutputColumn {

@@ -186,9 +186,11 @@ impl OutputColumn {
             (_, Modifier::Length(chars)) if is_text => chars * CHAR_BYTES_MAX,
             (FieldType::VarString | FieldType::String, _) => u32::from(u16::MAX),
         };
+        let declared = self.origin.as_ref().and_then(|of| of.declared?.length);
+        let unit = if is_text { CHAR_BYTES_MAX } else { 1 };
         MySqlField {
             ty,
-            length,
+            length: declared.map_or(length, |count| count.saturating_mul(unit)),
             decimals: match ty {
                 FieldType::Float | FieldType::Double => {
                     shape.fixed_digits.unwrap_or(MySqlField::FLOATING)

@@ -29,7 +29,7 @@ const NUMBERS: &[(u16, &[&str])] = &[
 /// MySQL's SQLSTATEs with their numbers. All other numbers have `HY000`.
 #[rustfmt::skip]
 const STATES: &[(&str, &[u16])] = &[
-    ("01000", &[1265]),
+    ("01000", &[1261, 1262, 1265]),
     ("02000", &[1329]),
     ("08004", &[1040, 1251]),
     ("08S01", &[1043, 1047, 1053, 1153, 1156, 1158, 1159]),

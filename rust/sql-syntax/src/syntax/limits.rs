@@ -39,7 +39,7 @@ pub(super) fn reserve_memory(text: &str, count_tokens: impl FnOnce(&str) -> usiz
     if text.len() <= SHORT_BYTES_MAX {
         return Ok(());
     }
-    check_size(text)?;
+
     let bytes = TOKEN_BYTES * count_tokens(text) + TEXT_COPIES * text.len();
     Ok(aurora_memory::reserve(bytes)?)
 }

@@ -102,6 +102,10 @@ pub enum Parsed {
 impl Dialect {
     /// Parses one statement. Call it, and drop the tree, inside `with_large_stack`.
     pub fn parse(self, text: &str) -> Result<Parsed> {
+        // MySQL's drivers put long values into the text, up to `max_allowed_packet`.
+        if self == Dialect::Postgres {
+            limits::check_size(text)?;
+        }
         limits::reserve_memory(
             text,
             match self {

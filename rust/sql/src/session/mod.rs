@@ -59,6 +59,6 @@ pub use database::SqlDatabase;
 pub use mysql::{BinaryLog, Summary, TextRows};
 pub use outcome::Outcome;
 pub use portals::Portal;
-pub use request::{Parameter, RESULT_CHANGED, Request};
+pub use request::{ClientFiles, Parameter, RESULT_CHANGED, Request};
 pub use routines::install_sql_calls;
 pub use statements::PreparedStatement;

@@ -50,6 +50,8 @@ pub struct Outcome {
     values: Vec<Datum>,
     first_row: usize,
     end_row: usize,
+    /// The rows after so many are left out.
+    row_limit: usize,
     rest: Rest,
     changed_rows: u64,
     memory_bytes: usize,
@@ -70,6 +72,7 @@ impl Outcome {
             values: Vec::new(),
             first_row: 0,
             end_row: 0,
+            row_limit: usize::MAX,
             rest: Rest::None,
             changed_rows: 0,
             memory_bytes: usize::MAX,
@@ -370,6 +373,14 @@ impl Outcome {
         Ok(())
     }
 
+    /// Ends the result after so many rows.
+    pub(super) fn limit_to(&mut self, count: usize) {
+        self.row_limit = count;
+        if self.end_row >= count {
+            (self.end_row, self.rest) = (count, Rest::None);
+        }
+    }
+
     /// Refuses to keep this many bytes of rows.
     pub(super) fn check_size(&self, bytes: usize) -> Result<()> {
         if bytes <= self.memory_bytes {
@@ -398,6 +409,7 @@ impl Outcome {
             Err(_) => self.rest = Rest::Failed(None),
         }
         self.end_row += fetched?;
+        self.limit_to(self.row_limit);
         Ok(())
     }
 }

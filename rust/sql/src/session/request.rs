@@ -41,6 +41,15 @@ impl From<(Datum, Type)> for Parameter {
     }
 }
 
+/// The files of a MySQL client.
+pub trait ClientFiles {
+    /// Asks the client to send a file.
+    fn open(&self, name: &str) -> Result<()>;
+
+    /// Appends its next bytes. Returns false at its end, and from then on.
+    fn read(&self, into: &mut Vec<u8>) -> Result<bool>;
+}
+
 /// A statement to run.
 #[derive(Clone, Copy)]
 pub struct Request<'a> {
@@ -52,6 +61,8 @@ pub struct Request<'a> {
     pub host: &'a dyn Host,
     /// The other end of `COPY` with `STDIN` or `STDOUT`.
     pub(super) client: Option<&'a dyn Client>,
+    /// The other end of `LOAD DATA LOCAL`.
+    pub(super) files: Option<&'a dyn ClientFiles>,
     /// The columns that the client was told to expect.
     pub(super) described: Option<&'a [OutputColumn]>,
     pub(super) reading: Reading,
@@ -94,6 +105,7 @@ impl<'a> Request<'a> {
             parameters,
             host,
             client: None,
+            files: None,
             described: None,
             reading: Reading::Whenever,
             dialect: Dialect::Postgres,

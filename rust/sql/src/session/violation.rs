@@ -5,8 +5,8 @@ use aurora_engine::EngineError;
 use aurora_runtime::Error as ClusterError;
 
 use super::connection::Session;
-use crate::catalog::mysql::{PRIMARY, member_name};
-use crate::catalog::{Catalog, EngineCatalog};
+use crate::catalog::mysql::{MySqlTable, PRIMARY, member_name, mysql_name};
+use crate::catalog::{Catalog, EngineCatalog, FullName};
 use crate::client::Event;
 use crate::error::cluster_cause;
 use crate::execute::{Host, Via};
@@ -26,7 +26,10 @@ impl Session {
                 error.with(Field::Context, lines)
             });
         if self.settings.is_mysql() {
-            return self.duplicate_entry(&error, host).unwrap_or(error);
+            return self
+                .duplicate_entry(&error, host)
+                .or_else(|| self.failed_foreign_key(&error, host))
+                .unwrap_or(error);
         }
         if error.field(Field::DataType).is_some()
             && let Some(directory) = self.directory_for_errors(host)
@@ -69,6 +72,46 @@ impl Session {
             table.short_name()
         );
         Some(Error::new(error.state(), message))
+    }
+
+    /// A violated foreign key in MySQL's words. Applications read its table and its columns from them.
+    fn failed_foreign_key(&self, error: &Error, host: &dyn Host) -> Option<Error> {
+        let ClusterError::Engine(cause) = cluster_cause(error)? else {
+            return None;
+        };
+        let cause = match cause {
+            EngineError::RowViolation { source, .. } | EngineError::LoadRow { source, .. } => {
+                &**source
+            }
+            other => other,
+        };
+        let (number, action, table, constraint) = match cause {
+            EngineError::ParentMissing {
+                table, constraint, ..
+            } => (1452, "add or update a child", table, constraint),
+            EngineError::ParentReferenced {
+                table, constraint, ..
+            } => (1451, "delete or update a parent", table, constraint),
+            _ => return None,
+        };
+        let catalog = EngineCatalog::seen_by(&self.database.db, None, Via(host)).ok()?;
+        let find = |name: &str| Some(catalog.table(name).ok()??.table().clone());
+        let (child, name) = (
+            MySqlTable::of(&*find(table)?, &find).ok()?,
+            FullName::of_stored(table),
+        );
+        // The key that ALTER TABLE has failed to add is not in the catalog.
+        let key = child
+            .foreign_keys
+            .iter()
+            .find(|key| key.member.as_ref() == Some(constraint))?;
+        let message = format!(
+            "Cannot {action} row: a foreign key constraint fails ({}.{}, {})",
+            mysql_name(&name.database),
+            mysql_name(&name.name),
+            child.foreign_key_definition(key, &name.database)
+        );
+        Some(Error::new(error.state(), message).mysql(number))
     }
 
     /// The table of an error may be one that the open block has created.

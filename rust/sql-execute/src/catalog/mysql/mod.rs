@@ -11,6 +11,7 @@
 //! | `column`, `default` | columns and their defaults |
 //! | `table` | keys, foreign keys and checks |
 //! | `definition` | the text of SHOW CREATE TABLE |
+//! | `field` | what a result's column definition tells about a table's column |
 //! | `logged` | what the binary log needs to know about stored rows |
 //! | `names`, `privileges` | the names of tables, and the privileges on whole databases |
 
@@ -18,6 +19,7 @@ mod collation;
 mod column;
 mod default;
 mod definition;
+mod field;
 mod logged;
 mod names;
 pub mod notes;
@@ -30,6 +32,7 @@ pub use collation::{Charset, Collation};
 pub use column::MySqlColumn;
 pub use default::{MySqlDefault, now_expression};
 pub use definition::action_words;
+pub use field::DeclaredField;
 pub use logged::{StoredColumn, namespace_in};
 pub use names::no_table;
 pub use privileges::{GRANT_OPTION, PRIVILEGES, PrivilegeLevel, WideGrant};

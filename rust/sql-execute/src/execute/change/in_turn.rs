@@ -14,6 +14,7 @@ use super::row::Assigned;
 use super::write::{Write, assign_auto_increment, stored_value};
 use super::{Changer, end_statement, has_row};
 use crate::catalog::SqlTable;
+use crate::client::Tally;
 use crate::error::OrSql;
 use crate::execute::env::Env;
 use crate::execute::lock::MAX_REREADS;
@@ -65,7 +66,31 @@ pub(super) fn run<'p>(env: &mut Env<'_, 'p>, change: &'p Change, rules: &InTurn)
         }
     }
     end_statement(env, &mut changers)?;
+    env.run.settings.note_tally(tally(change, rules, &changers));
     Ok(changers.iter().map(|changer| changer.count).sum())
+}
+
+fn tally(change: &Change, rules: &InTurn, changers: &[Changer<'_>]) -> Option<Tally> {
+    let tried: u64 = changers.iter().map(|of| of.tried).sum();
+    let overwritten: u64 = changers.iter().map(|of| of.overwritten).sum();
+    match change.kind {
+        ChangeKind::Update { .. } => Some(Tally::Updated {
+            matched: tried,
+            changed: overwritten,
+        }),
+        ChangeKind::Insert { .. }
+            if tried != 1 || !matches!(change.source.plan, Plan::Values { .. }) =>
+        {
+            Some(Tally::Inserted {
+                records: tried,
+                duplicates: match rules.skips_violations {
+                    true => (tried + overwritten).saturating_sub(changers[0].count),
+                    false => overwritten,
+                },
+            })
+        }
+        _ => None,
+    }
 }
 
 /// Whether a write has changed a row. A violation that the statement skips becomes a warning.
@@ -194,8 +219,10 @@ fn insert<'p>(
             note_id(env, table, &row, is_generated);
             Ok(row)
         })?;
+        changer.tried = changer.count;
         return Ok(());
     };
+    changer.tried = rows.len() as u64;
     for number in 0..rows.len() {
         restore(env.slots, &source.slots, rows.row(number)?);
         let (mut row, is_generated) = new_row(env, table, values, has_hooks)?;
@@ -361,10 +388,13 @@ impl<'p> Changer<'p> {
             let Some(key) = self.locate(env)? else {
                 continue;
             };
+            self.tried += 1;
             let written = match locked.kind {
                 ChangeKind::Update { .. } => {
                     match self.changes_of(env, locked.assignments, values)? {
-                        Some(assigned) => self.update_row(env, key, assigned),
+                        Some(assigned) => self
+                            .update_row(env, key, assigned)
+                            .inspect(|is_changed| self.overwritten += u64::from(*is_changed)),
                         None => Ok(env.run.settings.mysql.counts_found_rows),
                     }
                 }
@@ -490,6 +520,7 @@ impl<'p> Changer<'p> {
                     return Ok(());
                 }
                 self.count += u64::from(!is_kept);
+                self.overwritten += u64::from(!is_kept);
             }
             restore(env.slots, self.slots, &new);
         }
@@ -513,10 +544,14 @@ impl<'p> Changer<'p> {
             pass.repeat(env)?;
         };
         let Some(assigned) = self.changes_of(env, assignments, &values)? else {
-            self.count += u64::from(env.run.settings.mysql.counts_found_rows);
+            let found = u64::from(env.run.settings.mysql.counts_found_rows);
+            self.count += found;
+            self.overwritten += found;
             return Ok(());
         };
-        self.count += 2 * u64::from(self.update_row(env, key, assigned)?);
+        let changed = u64::from(self.update_row(env, key, assigned)?);
+        self.count += 2 * changed;
+        self.overwritten += changed;
         if !matches!(self.change.source.plan, Plan::Values { .. }) {
             return Ok(());
         }

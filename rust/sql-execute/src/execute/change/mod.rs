@@ -70,6 +70,9 @@ struct Changer<'p> {
     is_part: bool,
     intent: triggers::Intent,
     count: u64,
+    /// In a change of MySQL: the rows that it has tried to write, and the existing ones that it has updated or replaced.
+    tried: u64,
+    overwritten: u64,
     returned: RowQueue<'p>,
 }
 
@@ -149,6 +152,8 @@ impl<'p> Changer<'p> {
             is_part: false,
             intent: triggers::Intent::default(),
             count: 0,
+            tried: 0,
+            overwritten: 0,
             returned: RowQueue::new(run, change.returning.len()),
         }
     }

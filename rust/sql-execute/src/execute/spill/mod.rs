@@ -12,7 +12,7 @@ use std::sync::atomic::Ordering;
 
 use aurora_datum::{Datum, Error, Result, SqlState};
 use aurora_runtime::{TempBlock, TempFile, TempFileError, TempLocation};
-use aurora_session::Transaction;
+use aurora_session::{Database, Transaction};
 
 pub(super) use key_file::KeyFile;
 pub(super) use queue::RowQueue;
@@ -26,8 +26,8 @@ const BLOCK_SHARE: usize = 1024;
 const BLOCK_BYTES_MIN: usize = 256;
 const BLOCK_BYTES_MAX: usize = 64 << 10;
 
-fn location_for(txn: Option<&Transaction>) -> TempLocation {
-    let cluster = txn.and_then(|txn| txn.database().cluster().ok());
+fn location_for(database: Option<&Database>) -> TempLocation {
+    let cluster = database.and_then(|database| database.cluster().ok());
     match cluster.map(|cluster| cluster.temp_location()) {
         // A statement can produce far more rows than a cluster in memory holds.
         None | Some(TempLocation::Memory) => TempLocation::System,
@@ -47,7 +47,8 @@ pub(super) struct SpillFile<'p> {
 
 impl<'p> SpillFile<'p> {
     pub fn new(run: &'p Run) -> Result<Arc<SpillFile<'p>>> {
-        let temp = TempFile::new(&location_for(run.txn.as_deref())).map_err(failed)?;
+        let temp = TempFile::new(&location_for(run.txn.as_deref().map(Transaction::database)))
+            .map_err(failed)?;
         Ok(Arc::new(SpillFile { run, temp }))
     }
 

@@ -4,7 +4,7 @@ use std::collections::VecDeque;
 
 use aurora_datum::{Datum, Result};
 use aurora_runtime::{TempBlock, TempFile, TempLocation};
-use aurora_session::Transaction;
+use aurora_session::{Database, Transaction};
 
 use super::{BLOCK_BYTES_MAX, block_bytes, codec, damaged, failed, location_for};
 use crate::execute::env::Run;
@@ -36,8 +36,13 @@ pub struct RowFile {
 impl RowFile {
     /// The transaction's cluster decides where the file goes.
     pub fn new(txn: Option<&Transaction>, width: usize) -> RowFile {
+        RowFile::beside(txn.map(Transaction::database), width)
+    }
+
+    /// The same without a transaction.
+    pub fn beside(database: Option<&Database>, width: usize) -> RowFile {
         RowFile {
-            location: location_for(txn),
+            location: location_for(database),
             file: None,
             width,
             len: 0,

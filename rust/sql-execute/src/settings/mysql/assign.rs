@@ -125,6 +125,12 @@ impl Settings {
                 return self.default_modes.set_mysql(name, &text);
             }
             "foreign_key_checks" => self.mysql.foreign_key_checks = is_on,
+            "sql_select_limit" => {
+                self.mysql.select_limit = (number < u64::MAX).then_some(number as usize)
+            }
+            "character_set_database" => {
+                self.mysql.file_charset = Some(text.to_ascii_lowercase().into())
+            }
             "sql_notes" => self.mysql.keeps_notes = is_on,
             "innodb_lock_wait_timeout" => self.lock_timeout = Some(Duration::from_secs(number)),
             "wait_timeout" => self.mysql.idle_timeout = Some(Duration::from_secs(number)),

@@ -12,6 +12,7 @@ pub use variables::{SystemVariable, unsigned};
 
 use super::{Modes, Settings};
 use crate::catalog::{PUBLIC, SearchPath};
+use crate::client::Tally;
 use crate::syntax::Dialect;
 
 /// The version that the server announces.
@@ -37,6 +38,10 @@ pub struct MySqlSettings {
     pub writes_latin1: bool,
     /// The time limit of a statement that only reads.
     pub query_timeout: Option<Duration>,
+    /// `sql_select_limit`, unless it has its default.
+    pub select_limit: Option<usize>,
+    /// `character_set_database`, if the session has set it since `USE`. `LOAD DATA` reads files in it.
+    pub file_charset: Option<Arc<str>>,
     /// How long the client may stay silent.
     pub idle_timeout: Option<Duration>,
     /// What `LOCK TABLES` or `FLUSH TABLES WITH READ LOCK` has locked, in the order of the names.
@@ -62,6 +67,8 @@ impl Default for MySqlSettings {
             reads_latin1: false,
             writes_latin1: false,
             query_timeout: None,
+            select_limit: None,
+            file_charset: None,
             idle_timeout: None,
             locked_tables: None,
         }
@@ -114,6 +121,13 @@ impl Settings {
     fn diagnose(&self, level: &'static str, number: u16, message: String) {
         if let Some(session) = &self.session {
             session.mysql.lock().current.add(level, number, message);
+        }
+    }
+
+    /// Records the counts of a data change that has ended.
+    pub fn note_tally(&self, tally: Option<Tally>) {
+        if let Some(session) = &self.session {
+            session.mysql.lock().current.tally = tally;
         }
     }
 

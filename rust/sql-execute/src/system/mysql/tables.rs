@@ -4,8 +4,8 @@ use aurora_datum::{Datum, Error, Result, SqlState};
 
 use super::listing::{Listed, Listing};
 use crate::catalog::mysql::{
-    Collation, IntSize, KeyKind, KeySource, MySqlColumn, MySqlDefault, MySqlKey, MySqlKeyPart,
-    MySqlTable, MySqlType, mysql_name, mysql_string,
+    Collation, IntSize, KeyKind, KeySource, MySqlColumn, MySqlDefault, MySqlTable, MySqlType,
+    mysql_name, mysql_string,
 };
 use crate::syntax::Privileges;
 use crate::system::information_schema::yes;
@@ -62,16 +62,8 @@ pub(super) fn table(listing: &Listing<'_>, of: &Listed) -> Result<Rows> {
     )])
 }
 
-/// Without a primary key, MySQL takes the first unique key that has no null and no prefix for one.
 fn key_word(shape: &MySqlTable, id: u16) -> &'static str {
-    let is_primary = |key: &&MySqlKey| {
-        let is_whole = |part: &MySqlKeyPart| {
-            !shape.is_nullable(part) && part.prefix.is_none() && part.column().is_some()
-        };
-        key.kind == KeyKind::Primary
-            || key.kind == KeyKind::Unique && key.parts.iter().all(is_whole)
-    };
-    let primary = shape.keys.first().filter(is_primary);
+    let primary = shape.identifying_key();
     let mut led = shape.keys.iter().filter(|key| {
         key.parts
             .first()

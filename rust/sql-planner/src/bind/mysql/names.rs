@@ -133,6 +133,10 @@ impl Binder<'_> {
                     .map(|of| (of.database.clone(), of.table.clone()))
             };
             let (database, table) = stored.clone().or_else(inner).unwrap_or_default();
+            let declared = match &relation.table {
+                Some((table, _)) => table.mysql_field(&column.name),
+                None => self.origin_of(column).and_then(|of| of.declared),
+            };
             column.base.get_or_insert_default().origin = Some(self.origins.len());
             unqualified.base = column.base;
             self.origins.push(Arc::new(ColumnOrigin {
@@ -140,6 +144,7 @@ impl Binder<'_> {
                 table,
                 alias: alias.clone(),
                 column: column.name.clone(),
+                declared,
             }));
         }
         source

@@ -10,8 +10,6 @@ use std::ops::Range;
 use aurora_datum::{Error, Result, SqlState};
 use sqlparser::tokenizer::{Location, Span, Token, TokenWithSpan};
 
-use crate::syntax::limits;
-
 /// The code in `/*!NNNNN ... */` runs if its number is at most this one.
 const VERSION: u32 = 80_499;
 
@@ -233,7 +231,6 @@ pub fn token_count(text: &str) -> usize {
 
 /// The tokens of a single statement, without white space, comments and final semicolons.
 pub fn tokens(text: &str) -> Result<Vec<TokenWithSpan>> {
-    limits::check_size(text)?;
     let (mut tokens, mut placeholders, mut has_ended) = (Vec::new(), 0, false);
     for (kind, Range { start, end }) in Lexer::new(text.as_bytes()) {
         let fault = match token_of(kind, &text[start..end], &mut placeholders) {

@@ -4,6 +4,7 @@ pub mod ddl;
 mod expr;
 mod lexer;
 mod literals;
+mod load;
 mod operand;
 mod respell;
 mod session;
@@ -20,6 +21,7 @@ use sqlparser::tokenizer::{Token, TokenWithSpan};
 
 pub use lexer::{decode, placeholder_count, source, statements, token_count, tokens};
 pub use literals::lift_literals;
+pub use load::{FieldTarget, FileFormat, LoadData};
 pub use session_tree::{BinlogStatement, Given, SessionStatement, Shown};
 pub use variables::{Scope, Variable, variables_in};
 
@@ -57,6 +59,17 @@ fn parse_statement(text: &str) -> Result<Parsed> {
     let tokens = variables::as_parameters(text, tokens)?;
     let statement = parse_all(text, tokens, |parser| parser.parse_statement())?;
     Ok(Parsed::Sql(Box::new(statement)))
+}
+
+/// Whether a statement is a query without a `LIMIT` of its own, which `sql_select_limit` applies to.
+pub fn is_unlimited_query(text: &str) -> bool {
+    let tokens = tokens(text).unwrap_or_default();
+    let first = tokens.iter().find(|token| token.token != Token::LParen);
+    first.is_some_and(|first| {
+        ["select", "with", "table", "values"]
+            .iter()
+            .any(|word| is_word(first, word))
+    }) && session_reader::count_until(&tokens, |token| is_word(token, "limit")) == tokens.len()
 }
 
 /// Parses an expression.

@@ -2,6 +2,7 @@
 
 use aurora_datum::Datum;
 
+use super::load::LoadData;
 use super::variables::Variable;
 use crate::syntax::TransactionModes;
 
@@ -34,6 +35,7 @@ pub enum SessionStatement {
     },
     Do(String),
     Use(String),
+    Load(Box<LoadData>),
     Kill {
         id: String,
         only_query: bool,

@@ -111,7 +111,8 @@ impl Session {
         if let Some(activity) = self.state.activity.get() {
             activity.progress.lock().database.clone_from(&path.database);
         }
-        Arc::make_mut(&mut self.settings).path = Arc::new(path);
+        let settings = Arc::make_mut(&mut self.settings);
+        (settings.path, settings.mysql.file_charset) = (Arc::new(path), None);
     }
 
     /// Records that the session waits for its client. Returns how long the client may stay silent.

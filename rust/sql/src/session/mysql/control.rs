@@ -60,6 +60,7 @@ impl Session {
                 return self.select_into(request, query, variables);
             }
             S::Do(query) => drop(self.evaluate(request, query)?),
+            S::Load(load) => return self.load_data(request, load),
             S::Use(name) => self.use_database(name, host)?,
             S::Kill { id, only_query } => {
                 let [Datum::Int(id)] = self.evaluate_row(request, id)?[..] else {

@@ -9,13 +9,16 @@
 //! | `locks` | `LOCK TABLES` and `FLUSH TABLES WITH READ LOCK` |
 //! | `prepared` | prepared statements |
 //! | `show` | `SHOW` of variables, warnings and connections |
+//! | `records`, `load` | `LOAD DATA LOCAL` |
 //! | `control` | runs the statements that control the session |
 
 mod binary_log;
 mod client;
 mod control;
+mod load;
 mod locks;
 mod prepared;
+mod records;
 mod running;
 mod show;
 mod variables;

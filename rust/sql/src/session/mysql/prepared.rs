@@ -74,7 +74,8 @@ impl Session {
         host: &dyn Host,
     ) -> Result<Outcome> {
         self.clear_diagnostics();
-        self.run_prepared(statement, parameters, host)
+        let outcome = self.run_prepared(statement, parameters, host);
+        self.within_select_limit(&statement.text, outcome)
     }
 
     fn run_prepared(
@@ -136,7 +137,8 @@ impl Session {
             .clone();
         statement.check_count(variables.len(), SqlState::INVALID_PARAMETER_VALUE)?;
         let values: Vec<_> = variables.iter().map(|name| self.user_value(name)).collect();
-        self.run_prepared(&statement, &values, host)
+        let outcome = self.run_prepared(&statement, &values, host);
+        self.within_select_limit(&statement.text, outcome)
     }
 
     pub(super) fn deallocate_named(&mut self, name: &str) -> Result<()> {

@@ -5,17 +5,18 @@ use std::sync::Arc;
 use aurora_datum::{Error, Result};
 
 use crate::catalog::OBJECTS_TABLE;
+use crate::client::Tally;
 use crate::error::{OrSql, mysql_code};
-use crate::execute::{Host, Via};
+use crate::execute::{Host, RowFile, Via};
 use crate::plan::Action;
 use crate::session::planning::{Command, Data};
 use crate::session::prepared::Prepared;
 use crate::session::request::Reading;
 use crate::session::schema_change::SchemaChange;
-use crate::session::{Outcome, Parameter, Request, Session};
+use crate::session::{ClientFiles, Outcome, Parameter, Request, Session};
 use crate::settings::Settings;
 use crate::syntax::Control;
-use crate::syntax::mysql::lift_literals;
+use crate::syntax::mysql::{is_unlimited_query, lift_literals};
 
 /// The error after which the whole transaction is rolled back.
 const DEADLOCK: u16 = 1213;
@@ -29,19 +30,60 @@ pub struct Summary {
     pub insert_id: u64,
     /// The number of its warnings.
     pub warnings: u64,
+    /// The further counts of a data change.
+    pub tally: Option<Tally>,
 }
 
 impl Session {
     /// Starts a statement. Read all its rows, and then call [`Session::finish`] or [`Session::fail_mysql`].
-    pub fn start(&mut self, text: &str, host: &dyn Host) -> Result<Outcome> {
+    pub fn start(
+        &mut self,
+        text: &str,
+        files: Option<&dyn ClientFiles>,
+        host: &dyn Host,
+    ) -> Result<Outcome> {
         self.clear_diagnostics();
         self.timed(Request::new(text, &[], host)).watch(|| {
             let lifted = self.with_shared_mysql_plan(text, host);
             let (text, parameters) = lifted
                 .as_ref()
                 .map_or((text, &[][..]), |(shape, parameters)| (shape, parameters));
-            self.run_mysql_command(streamed(text, parameters, host))
+            let outcome = self.run_mysql_command(Request {
+                files,
+                ..streamed(text, parameters, host)
+            });
+            self.within_select_limit(text, outcome)
         })
+    }
+
+    /// Applies `sql_select_limit` to the result of a client's statement.
+    #[inline]
+    pub(super) fn within_select_limit(
+        &self,
+        text: &str,
+        mut outcome: Result<Outcome>,
+    ) -> Result<Outcome> {
+        if let (Some(count), Ok(outcome)) = (self.settings.mysql.select_limit, &mut outcome)
+            && is_unlimited_query(text)
+        {
+            outcome.limit_to(count);
+        }
+        outcome
+    }
+
+    /// Reads a result to its end, for a cursor. As in MySQL, later statements do not change what the cursor gives.
+    pub fn store_rows(&self, outcome: &mut Outcome, host: &dyn Host) -> Result<RowFile> {
+        let width = outcome.columns().map_or(0, <[_]>::len);
+        let mut rows = RowFile::beside(Some(&self.database.db), width);
+        loop {
+            if rows.len() == outcome.fetched() {
+                outcome.advance(host)?;
+            }
+            match outcome.row(rows.len())? {
+                Some(row) => rows.push(row.iter().cloned())?,
+                None => return Ok(rows),
+            }
+        }
     }
 
     pub(super) fn clear_diagnostics(&self) {
@@ -71,6 +113,7 @@ impl Session {
                 .or(state.current.given_id)
                 .unwrap_or(0),
             warnings: state.current.warning_count,
+            tally: state.current.tally.filter(|_| affected_rows.is_some()),
         }
     }
 

@@ -84,7 +84,9 @@ impl Session {
             _ if is_global && !variable.is_global() => Ok(variable.default.to_owned()),
             ("autocommit", _) => Ok(if self.autocommit { "ON" } else { "OFF" }.to_owned()),
             ("collation_database", _) => Ok(collation()?.name().to_owned()),
-            ("character_set_database", _) => Ok(collation()?.charset().name().to_owned()),
+            ("character_set_database", _) if self.settings.mysql.file_charset.is_none() => {
+                Ok(collation()?.charset().name().to_owned())
+            }
             ("identity" | "last_insert_id", _) => remembered(|state| state.last_insert_id),
             ("warning_count", _) => remembered(|state| state.previous.warning_count),
             ("error_count", _) => remembered(|state| state.previous.error_count()),
