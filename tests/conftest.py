@@ -146,10 +146,10 @@ def query_db(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFa
 
 
 @pytest.fixture(autouse=True)
-def opened_as(request: pytest.FixtureRequest) -> Iterator[None]:
+def opened_as(request: pytest.FixtureRequest) -> Iterator[str]:
     way = getattr(request, "param", "exclusive")
     if way == "exclusive":
-        yield
+        yield way
         return
     scratch = request.getfixturevalue("tmp_path_factory").mktemp("followed")
     with (
@@ -157,7 +157,7 @@ def opened_as(request: pytest.FixtureRequest) -> Iterator[None]:
         pytest.MonkeyPatch.context() as patch,
         opening_followers(patch, scratch, storage if way == "distributed" else None, owns=way == "owner"),
     ):
-        yield
+        yield way
 
 
 @pytest.fixture

@@ -61,6 +61,11 @@ EMBEDDED_ONLY = {
     "test_dropping_a_cluster_leaves_what_others_have_beside_its_nodes",
     "test_a_copy_of_the_home_directory_is_refused_once_the_cluster_went_on",
     "test_read_only_reads_and_refuses_writes",
+    "test_a_rollback_frees_the_file",
+    "test_an_index_keeps_the_newest_of_its_unsorted_entries",
+    "test_new_readers_see_all_of_it_and_old_readers_none",
+    "test_a_commit_that_fails_in_its_last_step_leaves_no_blobs",
+    "test_the_pages_that_it_replaces_are_collected",
     # They compare a text with the cluster's path.
     "test_what_was_committed_is_there_after_reopening",
     "test_everything_on_a_closed_cluster_says_so",

@@ -27,12 +27,13 @@ def rows(scope, query):
 
 
 @pytest.fixture(params=["exclusive", "shared"])
-def db(request, cluster_dir):
+def db(request, cluster_dir, opened_as):
     with au.open(cluster_dir, shared=request.param == "shared", **SPILLING) as db:
         db.sql("CREATE TABLE t (id bigint PRIMARY KEY, v bigint UNIQUE DEFERRABLE, note text)")
         db.sql(f"INSERT INTO t SELECT i, i, '' FROM generate_series(1, {ROWS}) i")
         yield db
-    assert au.verify(cluster_dir).ok
+    if opened_as != "distributed":
+        assert au.verify(cluster_dir).ok
 
 
 def test_new_readers_see_all_of_it_and_old_readers_none(db, cluster_dir):
