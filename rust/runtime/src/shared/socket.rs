@@ -35,7 +35,7 @@ use crate::util::helpers::spawn_named;
 /// The socket's name in the cluster's directory.
 const SOCKET_FILE: &str = "owner.sock";
 /// `AURS`, and the protocol version. Raise the version with every change of a message.
-const GREETING: [u8; 8] = *b"AURS\x0e\0\0\0";
+const GREETING: [u8; 8] = *b"AURS\x0f\0\0\0";
 /// The frame size limit. It exceeds the largest MTR, and the largest write set that is sent in one message.
 const FRAME_BYTES_MAX: usize = 1 << 30;
 const READ_BYTES: usize = 16 << 10;
