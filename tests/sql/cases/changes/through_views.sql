@@ -107,3 +107,19 @@ UPDATE short SET a[2] = 2 RETURNING *;
 = UPDATE 1
 UPDATE short SET a[3] = 3;
 ! 44000
+
+-- ON CONFLICT finds a partial index on an expression by the view's names.
+CREATE TABLE logins (mail text, is_live boolean, uses int);
+= CREATE TABLE
+CREATE UNIQUE INDEX ON logins (lower(mail)) WHERE is_live;
+= CREATE INDEX
+CREATE VIEW members AS SELECT mail AS address, is_live AS is_active, uses FROM logins;
+= CREATE VIEW
+INSERT INTO members VALUES ('Ann', true, 1);
+= INSERT 0 1
+INSERT INTO members VALUES ('ANN', true, 2) ON CONFLICT (lower(address)) WHERE is_active DO UPDATE SET uses = excluded.uses RETURNING *;
+: address text | is_active boolean | uses integer
+| Ann | t | 2
+= INSERT 0 1
+INSERT INTO members VALUES ('ANN', true, 2) ON CONFLICT (lower(mail)) WHERE is_active DO NOTHING;
+! 42703

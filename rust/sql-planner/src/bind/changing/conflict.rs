@@ -7,7 +7,7 @@ use sqlparser::ast;
 
 use crate::bind::changing::insert::unique_keys;
 use crate::bind::{Written, bind_on_row, stored_form, unproven_parts};
-use crate::catalog::{SqlTable, part_collation};
+use crate::catalog::{SqlColumn, SqlTable, part_collation};
 use crate::error::fail;
 use crate::plan::{Derivation, Expr, UniqueKey};
 use crate::syntax::{conflict_elements, name_parts};
@@ -15,6 +15,7 @@ use crate::syntax::{conflict_elements, name_parts};
 pub(crate) fn conflict_keys(
     written: Written<'_>,
     table: &SqlTable,
+    named: &[SqlColumn],
     alias: Option<&str>,
     target: Option<&ast::ConflictTarget>,
 ) -> Result<Vec<UniqueKey>> {
@@ -27,7 +28,7 @@ pub(crate) fn conflict_keys(
                     written,
                     tree,
                     alias.unwrap_or(table.name()),
-                    &table.columns,
+                    named,
                     is_condition,
                 )
                 .map(|(bound, _)| bound)

@@ -332,7 +332,7 @@ impl Binder<'_> {
             conflict_target,
             action,
         } = clause;
-        let conflict_target = self.conflict_target_in(table, conflict_target.as_ref())?;
+        let columns = self.conflict_columns(table, conflict_target.as_ref())?;
         let aliased = self
             .level
             .scope
@@ -342,6 +342,7 @@ impl Binder<'_> {
         let keys = conflict_keys(
             (self.text, self.names),
             table,
+            &columns,
             aliased.map(|of| of.name.as_str()),
             conflict_target.as_ref(),
         )?;

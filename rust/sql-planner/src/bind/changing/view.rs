@@ -15,7 +15,7 @@ use crate::bind::from::{Source, aliased, plain_table};
 use crate::bind::scope::{Column, set_base};
 use crate::bind::{Binder, Rows};
 use crate::catalog::materialized::is_materialized;
-use crate::catalog::{CheckOption, ColumnDefault, FullName, Guarded, Object, SqlTable};
+use crate::catalog::{CheckOption, ColumnDefault, FullName, Guarded, Object, SqlColumn, SqlTable};
 use crate::error::no_column_in;
 use crate::plan::{Action, Change, ChangeKind, Expr, Plan, Slot, SlotSet};
 use crate::syntax::{Privileges, name_of, parse_query, refuse};
@@ -261,28 +261,33 @@ impl Binder<'_> {
         view.flat.position_of(column.slot).ok_or_else(computed)
     }
 
-    /// The target of ON CONFLICT with the table's names in place of the view's.
-    pub(in crate::bind) fn conflict_target_in(
+    /// The table's columns, under the names by which the target of ON CONFLICT refers to them.
+    pub(in crate::bind) fn conflict_columns(
         &self,
         table: &SqlTable,
         target: Option<&ast::ConflictTarget>,
-    ) -> Result<Option<ast::ConflictTarget>> {
-        let mut target = target.cloned();
-        if let (Some(_), Some(ast::ConflictTarget::Columns { columns, predicate })) =
-            (&self.changed_view, &mut target)
-        {
-            refuse(&[(
-                predicate.is_some(),
-                "ON CONFLICT on an expression or a partial index through a view",
-            )])?;
-            for name in columns {
-                *name = ast::Ident::with_quote(
-                    '"',
-                    &table.columns[self.target_position(table, &name_of(name))?].name,
-                );
+    ) -> Result<Vec<SqlColumn>> {
+        let mut named = table.columns.clone();
+        let Some(view) = &self.changed_view else {
+            return Ok(named);
+        };
+        named.iter_mut().for_each(|column| column.name.clear());
+        for column in view.columns.iter().rev() {
+            if let Some(position) = view.flat.position_of(column.slot) {
+                named[position].name.clone_from(&column.name);
             }
         }
-        Ok(target)
+        // A view can show one column under several names.
+        if let Some(ast::ConflictTarget::Columns {
+            columns,
+            predicate: None,
+        }) = target
+        {
+            for name in columns {
+                named[self.target_position(table, &name_of(name))?].name = name_of(name);
+            }
+        }
+        Ok(named)
     }
 
     /// The columns of `excluded`, and the slots of the table's row that they come from.
