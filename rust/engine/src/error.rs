@@ -822,9 +822,12 @@ impl EngineError {
     /// Whether the error proves that the row can never have had an index entry. Running out of memory does not.
     pub fn leaves_no_entry(&self) -> bool {
         const DATA_EXCEPTION: &str = "22";
+        const LIMIT_EXCEEDED: &str = "54000";
         match self {
             EngineError::IndexKey { .. } | EngineError::IndexExpr { .. } => true,
-            EngineError::SqlCall { state, .. } => state.starts_with(DATA_EXCEPTION),
+            EngineError::SqlCall { state, .. } => {
+                state.starts_with(DATA_EXCEPTION) || state == LIMIT_EXCEEDED
+            }
             _ => false,
         }
     }

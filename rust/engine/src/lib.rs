@@ -156,6 +156,9 @@ pub use failover::{InstanceSet, OldWriter, WriterFailover};
 pub use index::build::{BuildProgress, IndexBuild};
 pub use index::cursor::IndexCursor;
 pub use index::intersection::RowSet;
+pub use index::search::{
+    EntryRange, KeySearch, SORTED_ENTRIES_MAX, SORTED_ENTRIES_PER_ROW, SearchCursor,
+};
 pub use load::{Load, LoadEntry, Repack};
 pub use lock_wait::{LockName, LockWait, TxnId, WaitsFor};
 pub use locks::remote::{
@@ -182,7 +185,7 @@ pub use schema::constraints::{Check, CheckSpec, Reference, ReferenceSpec, can_re
 pub use schema::counter::{CounterState, DraftCounter};
 pub use schema::declarations::Declaration;
 pub use schema::definition::{
-    Annotations, CheckDef, DefaultDef, Definition, IndexDef, IndexPart, IndexState,
+    Annotations, CheckDef, DefaultDef, Definition, IndexDef, IndexKind, IndexPart, IndexState,
     ReferenceAction, ReferenceDef, Subject, Timing,
 };
 pub use schema::enforcement::{
@@ -192,6 +195,7 @@ pub use schema::enforcement::{
 pub use schema::evolve::{Alter, NewConstraint};
 pub use schema::generated::{Generated, Generation};
 pub use schema::index::{INDEX_NAME_BYTES_MAX, Index, IndexOn, IndexSource, IndexSpec};
+pub use schema::inverted::pack_keys;
 pub use schema::spelling::{TextEquality, install_padding_rule};
 pub use schema::statistics::{ColumnStatistics, Statistics};
 pub use schema::table::Table;

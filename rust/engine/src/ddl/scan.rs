@@ -104,7 +104,7 @@ impl RowScan {
             return Ok(true);
         }
         self.step(engine, txn, |row| {
-            if let Some(entry) = engine.entry_of(txn, &table, index, row)? {
+            for entry in engine.entries_of(txn, &table, index, row)? {
                 entries.push(schema, entry.key, entry.values.iter().map(Value::as_ref));
             }
             Ok(())

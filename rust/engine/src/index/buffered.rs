@@ -6,6 +6,7 @@
 //! The first change of a stored row does not buffer the removal of its entries, which would be most of the work of a
 //! large `DELETE`. So a reader of an index checks each entry against its row, if the transaction has changed that row.
 //! The exception is a table that the transaction has locked for schema changes: there, removals are always buffered.
+//! So are those of an inverted index, because their number decides whether the transaction must spill.
 
 use std::ops::Bound;
 use std::sync::Arc;
@@ -20,6 +21,7 @@ use crate::locks::LockWaitPolicy;
 use crate::read::cursor::RangeSpec;
 use crate::read::merged;
 use crate::schema::index::{Entry, Index};
+use crate::schema::inverted::remove_common;
 use crate::schema::table::Table;
 use crate::storage::row::RowView;
 use crate::txn::deferred::Violation;
@@ -59,7 +61,10 @@ impl<V: Volume> Engine<V> {
         // Buffer removals if the table may have an index created by this transaction, whose buffered entries the commit
         // applies as they are. Also do so if an earlier write of this row may have buffered entries.
         let buffers_removals = txn.has_drafted(table) || earlier.is_some();
-        if !buffers_removals && matches!(write, Write::Delete) {
+        if !buffers_removals
+            && matches!(write, Write::Delete)
+            && !table.indexes.iter().any(|index| index.is_inverted())
+        {
             let has_every_row = |index: &&Arc<Index>| index.filter().is_none();
             let unbuffered = table.indexes.iter().filter(has_every_row).count();
             return Ok(EntryWrites {
@@ -102,6 +107,15 @@ impl<V: Volume> Engine<V> {
             }
         }
         for index in table.indexes.iter().filter(|index| write.may_change(index)) {
+            if index.is_inverted() {
+                self.derive_inverted(
+                    txn,
+                    (table, index),
+                    [before.as_ref(), after.as_ref()],
+                    &mut entries,
+                )?;
+                continue;
+            }
             let removed = before
                 .as_ref()
                 .map(|row| self.entry_of(txn, table, index, row));
@@ -153,12 +167,53 @@ impl<V: Volume> Engine<V> {
                 Some(_) => entries.unbuffered += 1,
                 None => {}
             }
-            entries.writes.extend(added.map(|entry| {
-                let row = Row::Inline(encode_row(&tree.schema, &entry.values));
-                (tree.clone(), entry.key, Write::Put { row, new: false })
-            }));
+            entries
+                .writes
+                .extend(added.map(|entry| entry_write(index, entry)));
         }
         Ok(entries)
+    }
+
+    /// Appends the changes of an inverted index between two versions of a row.
+    #[inline(never)]
+    fn derive_inverted(
+        &self,
+        txn: &Txn,
+        (table, index): (&Table, &Index),
+        [before, after]: [Option<&RowView>; 2],
+        entries: &mut EntryWrites,
+    ) -> Attempt<()> {
+        let of = |row: Option<&RowView>| {
+            row.map_or(Ok(Vec::new()), |row| {
+                self.entries_of(txn, table, index, row)
+            })
+        };
+        let mut old = match of(before) {
+            Err(Stop::Failed(error)) if error.leaves_no_entry() => Vec::new(),
+            old => old?,
+        };
+        let mut new = of(after)?;
+        remove_common(&mut old, &mut new);
+        let removal = |entry: Entry| (index.tree.clone(), entry.key, Write::Delete);
+        entries.writes.extend(old.into_iter().map(removal));
+        entries
+            .writes
+            .extend(new.into_iter().map(|entry| entry_write(index, entry)));
+        Ok(())
+    }
+
+    /// The entries of a row in an index of any kind.
+    pub(crate) fn entries_of(
+        &self,
+        txn: &Txn,
+        table: &Table,
+        index: &Index,
+        row: &RowView,
+    ) -> Attempt<Vec<Entry>> {
+        let view = self.view_of(&txn.point);
+        let mut value =
+            |column: u16| indexed_value(&view, table, index, column, row.value(column.into())?);
+        index.entries(table, self.geometry.page_bytes, &mut value)
     }
 
     /// At READ COMMITTED, locks a value of a unique index: waits for any transaction that is writing it, and blocks
@@ -368,6 +423,17 @@ impl<V: Volume> Engine<V> {
         let now = self.entry_of(txn, table, index, row)?;
         Ok(now.is_some_and(|now| now.key == *entry))
     }
+}
+
+/// The buffered write that adds an entry.
+#[inline]
+pub(crate) fn entry_write(index: &Index, entry: Entry) -> (Arc<Table>, KeyBuf, Write) {
+    let row = Row::Inline(encode_row(&index.tree.schema, &entry.values));
+    (
+        index.tree.clone(),
+        entry.key,
+        Write::Put { row, new: false },
+    )
 }
 
 /// Records that all entries of `range` up to `last` are stale, or moves `last` forward if more are known to be.

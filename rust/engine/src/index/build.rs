@@ -11,6 +11,7 @@
 //! phase, and no snapshot is held open. An interrupted build leaves an index in state building. `drop_index` removes
 //! it, and so does `sweep` if an earlier engine began the build.
 
+use std::cell::Cell;
 use std::sync::Arc;
 
 use aurora_page::{KeyBuf, LeafRef, Lsn, ObjectId};
@@ -29,6 +30,8 @@ use crate::txn::Commit;
 
 /// The number of rows that one MTR indexes. Other transactions can commit between batches.
 const BATCH: usize = 256;
+/// A batch also ends once its rows have so many entries.
+const BATCH_ENTRIES: usize = 4096;
 
 /// A build in progress.
 pub struct IndexBuild {
@@ -94,19 +97,20 @@ impl<V: Volume> Engine<V> {
         while build.keys.is_empty() && build.from.is_some() {
             self.read_keys(build)?;
         }
-        let count = build.keys.len().min(BATCH);
-        let batch = &build.keys[..count];
+        let batch = &build.keys[..build.keys.len().min(BATCH)];
+        let count = Cell::new(0);
         let add = |edit: &mut Edit<'_>, _: &_| {
             // Fail after a timeline switch, because the part already scanned may now have different rows.
             edit.check_branch(build.branch)?;
             let head = self.check_still_live(&build.table, edit.at)?;
-            edit.add_entries(&head, build.index_of(&head, edit.at)?, batch)
+            count.set(edit.add_entries(&head, build.index_of(&head, edit.at)?, batch)?);
+            Ok(())
         };
-        if count > 0 {
+        if !batch.is_empty() {
             self.mutate_system(now_us, add, |_, _, ()| {})?;
         }
-        build.keys.drain(..count);
-        build.rows += count as u64;
+        build.keys.drain(..count.get());
+        build.rows += count.get() as u64;
         Ok(BuildProgress {
             rows: build.rows,
             done: build.keys.is_empty() && build.from.is_none(),
@@ -231,11 +235,14 @@ impl IndexBuild {
 }
 
 impl Edit<'_> {
-    /// Adds the missing entries for the latest versions of the rows with these keys.
-    fn add_entries(&mut self, table: &Table, index: &Index, keys: &[KeyBuf]) -> Attempt<()> {
+    /// Adds the missing entries for the latest versions of the first rows with these keys. Returns the number of those
+    /// rows.
+    fn add_entries(&mut self, table: &Table, index: &Index, keys: &[KeyBuf]) -> Attempt<usize> {
         let mut entries = Vec::with_capacity(keys.len());
-        for key in keys {
-            entries.extend(self.entry_of(table, index, key, true)?);
+        let mut rows = 0;
+        while rows < keys.len() && entries.len() < BATCH_ENTRIES {
+            entries.extend(self.entries_at(table, index, &self.find(table, &keys[rows])?, true)?);
+            rows += 1;
         }
         // Insert in index order, so that consecutive entries hit the same pages.
         entries.sort_unstable_by(|a, b| a.key.cmp(&b.key));
@@ -243,6 +250,6 @@ impl Edit<'_> {
             self.check_unique(table, index, &entry, Lsn::MAX)?;
             self.add_entry(index, &entry)?;
         }
-        Ok(())
+        Ok(rows)
     }
 }

@@ -115,6 +115,10 @@ impl<V: Volume> Engine<V> {
         index: &Arc<Index>,
         spec: RangeSpec,
     ) -> Attempt<IndexCursor> {
+        if !index.is_ordered() {
+            let got = "has no ranges to read; search it with SQL";
+            return Err(table.unknown_index(index.name(), txn.snapshot(), got));
+        }
         self.check_readable(txn, table, index)?;
         let left = spec.limit.unwrap_or(usize::MAX);
         let spec = RangeSpec {

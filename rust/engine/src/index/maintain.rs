@@ -19,6 +19,7 @@ use smallvec::SmallVec;
 use crate::error::{Attempt, EngineError, Stop};
 use crate::schema::constraints::Reference;
 use crate::schema::index::{Entry, Index};
+use crate::schema::inverted::remove_common;
 use crate::schema::table::Table;
 use crate::storage::btree::{Found, Pages, column_map, descend_to_prefix};
 use crate::storage::edit::Edit;
@@ -32,8 +33,10 @@ use crate::txn::drafts::Draft;
 pub(crate) struct RowEntries {
     /// Whether there is such a row.
     exists: bool,
-    /// Its entries: one for each index, `None` where it has none.
+    /// Its entries: one for each index, `None` where it has none or the index is inverted.
     entries: Vec<Option<Entry>>,
+    /// Its entries in each inverted index.
+    inverted: Vec<Vec<Entry>>,
 }
 
 /// The index changes and foreign key checks that result from a commit's row changes.
@@ -100,6 +103,9 @@ impl<'t> IndexChanges<'t> {
             self.removed_parent_keys
                 .push((table, None, table.key_values(key)?));
         }
+        if !(before.inverted.is_empty() && after.inverted.is_empty()) {
+            self.note_inverted(table, before.inverted, after.inverted);
+        }
         let none = || std::iter::repeat(None);
         let before = before.entries.into_iter().chain(none());
         let after = after.entries.into_iter().chain(none());
@@ -128,6 +134,21 @@ impl<'t> IndexChanges<'t> {
             }
         }
         Ok(())
+    }
+
+    fn note_inverted(&mut self, table: &'t Table, before: Vec<Vec<Entry>>, after: Vec<Vec<Entry>>) {
+        let (mut before, mut after) = (before.into_iter(), after.into_iter());
+        for index in table.indexes.iter().filter(|index| index.is_inverted()) {
+            let mut old = before.next().unwrap_or_default();
+            let mut new = after.next().unwrap_or_default();
+            if !self.skipped.contains(&index.tree.id) {
+                remove_common(&mut old, &mut new);
+                self.removed
+                    .extend(old.into_iter().map(|entry| (&**index, entry.key)));
+                self.added
+                    .extend(new.into_iter().map(|entry| (table, &**index, entry)));
+            }
+        }
     }
 
     /// Leaves the foreign keys of the changes so far unchecked.
@@ -241,7 +262,26 @@ impl Edit<'_> {
             .iter()
             .map(|index| self.entry_at(table, index, found, strict))
             .collect::<Attempt<_>>()?;
-        Ok(RowEntries { exists, entries })
+        let inverted = self.inverted_entries_at(table, found, strict)?;
+        Ok(RowEntries {
+            exists,
+            entries,
+            inverted,
+        })
+    }
+
+    #[inline]
+    fn inverted_entries_at(
+        &self,
+        table: &Table,
+        found: &Found,
+        strict: bool,
+    ) -> Attempt<Vec<Vec<Entry>>> {
+        let mut all = Vec::new();
+        for index in table.indexes.iter().filter(|index| index.is_inverted()) {
+            all.push(self.entries_at(table, index, found, strict)?);
+        }
+        Ok(all)
     }
 
     /// The index entries of a row that is about to be deleted. An entry may have only its key and no `values`, unless a
@@ -272,6 +312,7 @@ impl Edit<'_> {
         Ok(RowEntries {
             exists: true,
             entries,
+            inverted: self.inverted_entries_at(table, found, false)?,
         })
     }
 
@@ -325,16 +366,17 @@ impl Edit<'_> {
         Ok(())
     }
 
-    /// Derives one index's entry for the row with this key. A value that cannot be indexed is an error only if
-    /// `strict`.
-    pub fn entry_of(
+    /// Derives one index's entries for the row at `found`. A value that cannot be indexed is an error only if `strict`.
+    pub fn entries_at(
         &self,
         table: &Table,
         index: &Index,
-        key: &[u8],
+        found: &Found,
         strict: bool,
-    ) -> Attempt<Option<Entry>> {
-        self.entry_at(table, index, &self.find(table, key)?, strict)
+    ) -> Attempt<Vec<Entry>> {
+        self.derive_at((table, index), found, strict, |value| {
+            index.entries(table, self.geometry.page_bytes, value)
+        })
     }
 
     fn entry_at(
@@ -344,21 +386,38 @@ impl Edit<'_> {
         found: &Found,
         strict: bool,
     ) -> Attempt<Option<Entry>> {
-        let Ok(rank) = found.rank else {
+        if index.is_inverted() {
             return Ok(None);
+        }
+        self.derive_at((table, index), found, strict, |value| {
+            index.entry(table, self.geometry.page_bytes, value)
+        })
+    }
+
+    /// Calls `derive` with the values of the row at `found`, if there is one.
+    #[inline]
+    fn derive_at<T: Default>(
+        &self,
+        (table, index): (&Table, &Index),
+        found: &Found,
+        strict: bool,
+        derive: impl FnOnce(&mut dyn FnMut(u16) -> Attempt<Value>) -> Attempt<T>,
+    ) -> Attempt<T> {
+        let Ok(rank) = found.rank else {
+            return Ok(T::default());
         };
         let page = self.page(found.leaf)?;
         let leaf = LeafRef::new(&page)?;
         let map = column_map(table, &page, &leaf)?;
-        let value = |column: u16| {
+        let mut value = |column: u16| {
             let value = match &map {
                 None => leaf.value_at(rank, usize::from(column)),
                 Some(map) => map.value(column.into(), |at| leaf.value_at(rank, at)),
             };
             indexed_value(self, table, index, column, value)
         };
-        match index.entry(table, self.geometry.page_bytes, value) {
-            Err(Stop::Failed(error)) if error.leaves_no_entry() && !strict => Ok(None),
+        match derive(&mut value) {
+            Err(Stop::Failed(error)) if error.leaves_no_entry() && !strict => Ok(T::default()),
             entry => entry,
         }
     }

@@ -5,3 +5,4 @@ pub(crate) mod build;
 pub(crate) mod cursor;
 pub(crate) mod intersection;
 pub(crate) mod maintain;
+pub(crate) mod search;

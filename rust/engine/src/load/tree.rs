@@ -153,30 +153,33 @@ impl Load {
         self.table().references.iter().zip(&self.parents)
     }
 
-    /// The index entry of a row that has no overflow references. `None` if a partial index excludes the row.
+    /// The entries in one index of a row that has no overflow references.
     ///
     /// # Errors
     /// Fails if the values cannot be encoded as a key.
-    pub fn entry(
+    pub fn entries(
         &self,
         index: usize,
         row: &[ValueRef<'_>],
-    ) -> Result<Option<LoadEntry>, EngineError> {
+    ) -> Result<impl Iterator<Item = LoadEntry> + use<'_>, EngineError> {
         let (table, index) = (self.table(), &self.indexes()[index]);
-        let value = |column: u16| Ok(row[usize::from(column)].to_owned());
-        let entry = index
-            .entry(table, self.page_bytes, value)
-            .map_err(|stop| match stop {
-                Stop::Failed(error) => error,
-                // Unreachable: without overflow references, no page is needed.
-                stop => EngineError::corrupt(
-                    table.root,
-                    self.seen,
-                    "values of a row",
-                    format!("{stop:?}"),
-                ),
-            })?;
-        Ok(entry.map(|entry| LoadEntry::of(index, entry)))
+        let mut value = |column: u16| Ok(row[usize::from(column)].to_owned());
+        let entries =
+            index
+                .entries(table, self.page_bytes, &mut value)
+                .map_err(|stop| match stop {
+                    Stop::Failed(error) => error,
+                    // Unreachable: without overflow references, no page is needed.
+                    stop => EngineError::corrupt(
+                        table.root,
+                        self.seen,
+                        "values of a row",
+                        format!("{stop:?}"),
+                    ),
+                })?;
+        Ok(entries
+            .into_iter()
+            .map(move |entry| LoadEntry::of(index, entry)))
     }
 
     /// The key of the parent that a row refers to; `None` where it refers to none.

@@ -372,6 +372,25 @@ impl Cursor {
         Ok(None)
     }
 
+    /// Whether the range is known to have no further rows.
+    pub(crate) fn is_done(&self) -> bool {
+        self.done
+    }
+
+    /// Estimates the stored rows that are still to come.
+    pub(crate) fn estimate_rest<V: Volume>(&self, engine: &Engine<V>) -> Attempt<f64> {
+        let low = self.low.as_deref().unwrap_or_default();
+        engine.estimate_rows_at(self.at(), &self.table, low, self.high.as_deref())
+    }
+
+    /// Lets a forward cursor omit the rows below `key`. It omits none if the transaction has changed the range.
+    pub(crate) fn skip_to(&mut self, key: KeyBuf) {
+        if self.own.is_none() && self.low.as_ref().is_none_or(|low| *low < key) {
+            self.done |= self.high.as_ref().is_some_and(|high| *high <= key);
+            self.low = Some(key);
+        }
+    }
+
     /// Hints that only `rows` rows will be consumed, which bounds the read-ahead.
     pub(crate) fn expect(&mut self, rows: usize) {
         self.ahead.expected = rows;

@@ -8,7 +8,7 @@
 //!   estimate: 30 + 4 * 100 + 20 = 450
 //! ```
 
-use aurora_page::{InnerRef, LeafRef, Page, PageId, PageKind};
+use aurora_page::{InnerRef, LeafRef, Lsn, Page, PageId, PageKind};
 use aurora_proto::Volume;
 
 use crate::engine::Engine;
@@ -56,7 +56,16 @@ impl<'a> Node<'a> {
 impl<V: Volume> Engine<V> {
     /// Estimates the committed rows of a table or an index with `low <= key < high`.
     pub fn estimate_rows(&self, tree: &Table, low: &[u8], high: Option<&[u8]>) -> Attempt<f64> {
-        let at = self.readable();
+        self.estimate_rows_at(self.readable(), tree, low, high)
+    }
+
+    pub(crate) fn estimate_rows_at(
+        &self,
+        at: Lsn,
+        tree: &Table,
+        low: &[u8],
+        high: Option<&[u8]>,
+    ) -> Attempt<f64> {
         let view = self.view(at);
         tree.check_not_dropped(at)?;
         let (mut first, mut last) = (tree.root, tree.root);

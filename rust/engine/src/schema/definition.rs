@@ -30,6 +30,16 @@ pub struct IndexPart {
     pub null_mark: bool,
 }
 
+/// How an index derives its entries from a row.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+pub enum IndexKind {
+    /// A row has one entry, with the values of the parts.
+    #[default]
+    Ordered,
+    /// Each part computes a list of keys, and a row has an entry for each key.
+    Inverted,
+}
+
 /// The stored definition of an index.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct IndexDef {
@@ -41,6 +51,8 @@ pub struct IndexDef {
     pub name: String,
     /// Its columns, most significant first.
     pub parts: Vec<IndexPart>,
+    /// How it derives its entries.
+    pub kind: IndexKind,
     /// Whether two rows may not have the same values, unless one of them is null.
     pub unique: bool,
     /// Whether a unique index treats null as a value like any other.
@@ -200,9 +212,9 @@ impl IndexPart {
 }
 
 impl IndexDef {
-    /// Whether the index is partial or deferrable, which the first release's format cannot store.
+    /// Whether the index is partial, deferrable or not ordered, which the first release's format cannot store.
     pub(crate) fn is_extended(&self) -> bool {
-        self.filter.is_some() || self.timing != Timing::Immediate
+        self.filter.is_some() || self.timing != Timing::Immediate || self.kind != IndexKind::Ordered
     }
 }
 

@@ -44,6 +44,8 @@
 //!                the fields of tag 4 | timing | ON UPDATE action | referenced index str (empty for the primary key)
 //! 12 further attributes of a column in tag 7
 //!                column id u16 | collation str | generation expr | its SQL text (both empty unless generated)
+//! 13 index of another kind
+//!                the fields of tag 10 | kind u8: 1 inverted
 //! 32 statistics  snapshot LSN u64 | time in microseconds u64 | row count u64 | count u16 | column...
 //!      column    id u16 | type | null count u64 | distinct count u64 | minimum value | maximum value
 //! ```
@@ -55,7 +57,7 @@ use aurora_page::{DataType, Lsn, ObjectId, PageId, decode_value};
 use crate::error::EngineError;
 use crate::schema::declarations::Declaration;
 use crate::schema::definition::{
-    CheckDef, DefaultDef, Definition, IndexDef, IndexPart, IndexState, ReferenceAction,
+    CheckDef, DefaultDef, Definition, IndexDef, IndexKind, IndexPart, IndexState, ReferenceAction,
     ReferenceDef, Subject, Timing,
 };
 use crate::schema::generated::Generation;
@@ -76,6 +78,7 @@ mod tag {
     pub const EXTENDED_INDEX: u8 = 10;
     pub const EXTENDED_REFERENCE: u8 = 11;
     pub const EXTENDED_DECLARATION: u8 = 12;
+    pub const OTHER_INDEX: u8 = 13;
     pub const STATISTICS: u8 = 32;
 }
 
@@ -84,6 +87,7 @@ const ACTIONS: [ReferenceAction; 5] = {
     use ReferenceAction::{Cascade, NoAction, Restrict, SetDefault, SetNull};
     [Restrict, Cascade, SetNull, NoAction, SetDefault]
 };
+const KINDS: [IndexKind; 2] = [IndexKind::Ordered, IndexKind::Inverted];
 const TIMINGS: [Timing; 3] = [Timing::Immediate, Timing::Deferrable, Timing::Deferred];
 
 impl Definition {
@@ -91,7 +95,9 @@ impl Definition {
     pub(crate) fn encode(&self) -> Vec<u8> {
         let mut out = vec![FORMAT];
         for index in &self.indexes {
-            let tag = if index.is_extended() {
+            let tag = if index.kind != IndexKind::Ordered {
+                tag::OTHER_INDEX
+            } else if index.is_extended() {
                 tag::EXTENDED_INDEX
             } else {
                 tag::INDEX
@@ -176,9 +182,9 @@ impl Definition {
             let length = reader.u32("a length")? as usize;
             let end = reader.offset.saturating_add(length);
             match tag {
-                tag::INDEX | tag::EXTENDED_INDEX => definition
-                    .indexes
-                    .push(IndexDef::decode(&mut reader, tag != tag::INDEX)?),
+                tag::INDEX | tag::EXTENDED_INDEX | tag::OTHER_INDEX => {
+                    definition.indexes.push(IndexDef::decode(&mut reader, tag)?)
+                }
                 tag::CHECK => {
                     let name = reader.name("a check's name")?;
                     let expr = reader.bytes("a length", "an expression")?;
@@ -220,7 +226,7 @@ impl Definition {
                 tag::STATISTICS => definition.statistics = Some(Statistics::decode(&mut reader)?),
                 other => {
                     let got = format!("tag {other}, written by a newer version of aurora-engine");
-                    return Err(reader.decode_error(offset, "a tag from 1 to 12, or 32", got));
+                    return Err(reader.decode_error(offset, "a tag from 1 to 13, or 32", got));
                 }
             }
             if reader.offset != end {
@@ -257,9 +263,12 @@ impl IndexDef {
             put_code(out, &TIMINGS, self.timing);
             put_bytes(out, self.filter.as_deref().unwrap_or_default());
         }
+        if self.kind != IndexKind::Ordered {
+            put_code(out, &KINDS, self.kind);
+        }
     }
 
-    fn decode(reader: &mut Reader<'_>, is_extended: bool) -> Result<IndexDef, EngineError> {
+    fn decode(reader: &mut Reader<'_>, tag: u8) -> Result<IndexDef, EngineError> {
         let (id, root) = (
             ObjectId(reader.u64("an object")?),
             PageId(reader.u64("a page")?),
@@ -286,14 +295,19 @@ impl IndexDef {
         } else {
             IndexState::Building
         };
-        let (timing, filter) = match is_extended {
+        let (timing, filter) = match tag != tag::INDEX {
             true => (
                 reader.code("a timing, 0 to 2", &TIMINGS)?,
                 reader.bytes("a length", "a condition")?,
             ),
             false => Default::default(),
         };
+        let kind = match tag {
+            tag::OTHER_INDEX => reader.code("a kind of index", &KINDS)?,
+            _ => IndexKind::Ordered,
+        };
         Ok(IndexDef {
+            kind,
             timing,
             filter: Some(filter).filter(|filter| !filter.is_empty()),
             id,
@@ -630,6 +644,7 @@ mod tests {
             root: PageId(id + 100),
             name: name.to_owned(),
             parts: vec![part(3, true), part(1, false)],
+            kind: IndexKind::Ordered,
             unique,
             state,
             nulls_equal: unique,

@@ -13,15 +13,16 @@
 use std::sync::Arc;
 
 use aurora_page::{
-    Column, KEY_BYTES_MAX, KeyBuf, KeyError, KeyPart, Lsn, ObjectId, Schema, Value, ValueRef,
-    encode_key_from, encode_key_values, encode_part, row_heap_max,
+    Column, DataType, KEY_BYTES_MAX, KeyBuf, KeyError, KeyPart, Lsn, ObjectId, Schema, Value,
+    ValueRef, encode_key_from, encode_key_values, encode_part, row_heap_max,
 };
 use aurora_scan::expr::{BoundExpr, EvalError, Expr, Function, Node};
 use serde::{Deserialize, Serialize};
 use smallvec::SmallVec;
 
 use crate::error::{Attempt, DisplayCell, EngineError, EvalFault};
-use crate::schema::definition::{IndexDef, IndexPart, IndexState, Timing};
+use crate::schema::definition::{IndexDef, IndexKind, IndexPart, IndexState, Timing};
+use crate::schema::inverted::{PARTS_MAX, entry_prefix, unpack_keys};
 use crate::schema::table::Table;
 
 /// The length limit of an index or constraint name, in bytes.
@@ -49,6 +50,8 @@ pub struct IndexSpec {
     pub name: String,
     /// Its columns, most significant first, each with a flag for descending order.
     pub parts: Vec<(IndexOn, bool)>,
+    /// How it derives its entries. Any kind but the default needs feature level 14.
+    pub kind: IndexKind,
     /// Whether the indexed values must be unique. Rows with a null in an indexed column are exempt, unless
     /// `nulls_equal` is set.
     pub unique: bool,
@@ -129,14 +132,14 @@ pub struct Index {
     pub def: IndexDef,
     /// The index's B+tree. Its columns are the indexed ones, followed by the rest of the primary key.
     pub tree: Arc<Table>,
-    /// The source of each column of the tree.
+    /// The source of each column of the tree. In an inverted index, the parts share the first column.
     sources: Vec<IndexSource>,
     /// For each part of the table's key, its column in the tree.
     primary_key_columns: Vec<usize>,
     filter: Option<BoundExpr>,
 }
 
-/// The index entry of one row.
+/// An index entry.
 #[derive(Clone, PartialEq, Debug)]
 pub(crate) struct Entry {
     pub key: KeyBuf,
@@ -163,6 +166,23 @@ impl Index {
         matches!(self.def.state, IndexState::Ready(_))
     }
 
+    /// Whether its entries are sorted by the values of its parts, so that a range of them can be read.
+    #[inline]
+    pub fn is_ordered(&self) -> bool {
+        self.def.kind == IndexKind::Ordered
+    }
+
+    /// Whether a row can have many entries.
+    #[inline]
+    pub fn is_inverted(&self) -> bool {
+        self.def.kind == IndexKind::Inverted
+    }
+
+    /// For each part of the table's key, its column in the tree.
+    pub(crate) fn primary_key_columns(&self) -> &[usize] {
+        &self.primary_key_columns
+    }
+
     /// Whether the index has every row at this read point.
     pub(crate) fn is_readable(&self, at: Lsn) -> bool {
         matches!(self.def.state, IndexState::Ready(after) if after < at)
@@ -182,7 +202,9 @@ impl Index {
         let of = |part: &IndexPart| (part.column, part.expr.clone(), part.descending);
         let same = want.parts.iter().map(of).eq(self.def.parts.iter().map(of));
         let rest = |def: &IndexDef| (def.name.clone(), def.unique, def.filter.clone(), def.timing);
-        same && rest(&want) == rest(&self.def) && want.nulls_equal == self.def.nulls_equal
+        same && rest(&want) == rest(&self.def)
+            && want.nulls_equal == self.def.nulls_equal
+            && want.kind == self.def.kind
     }
 
     /// The condition of a partial index.
@@ -199,6 +221,7 @@ impl Index {
         IndexSpec {
             name: self.def.name.clone(),
             parts: self.parts().map(part).collect(),
+            kind: self.def.kind,
             unique: self.def.unique,
             nulls_equal: self.def.nulls_equal,
             filter: self.filter().map(|filter| filter.expr().clone()),
@@ -259,11 +282,14 @@ impl Index {
                 position.ok_or_else(|| missing(&format!("column id {}", part.column)))?;
             made.push_column(table, position as u16, part.descending, part.null_mark);
         }
+        if def.kind == IndexKind::Inverted {
+            made.merge_into_key_column();
+        }
         let mut key = Vec::new();
         for part in schema.key() {
             let mut sources = made.sources.iter();
             let existing = sources.position(|source| source.is_column(part.column));
-            key.push(existing.unwrap_or(made.sources.len()));
+            key.push(existing.unwrap_or(made.columns.len()));
             if existing.is_none() {
                 made.push_column(table, part.column, part.descending, false);
             }
@@ -298,11 +324,9 @@ impl Index {
         page_bytes: usize,
         mut value: impl FnMut(u16) -> Attempt<Value>,
     ) -> Attempt<Option<Entry>> {
-        if let Some(filter) = &self.filter {
-            let test = |row: &[Value]| filter.test(&|column| row[column].as_ref());
-            if self.compute(table, filter, &mut value, test)? != Some(true) {
-                return Ok(None);
-            }
+        debug_assert!(!self.is_inverted());
+        if !self.includes(table, &mut value)? {
+            return Ok(None);
         }
         let mut values = Vec::with_capacity(self.sources.len());
         for (source, column) in self.sources.iter().zip(self.tree.schema.columns()) {
@@ -326,20 +350,106 @@ impl Index {
             None
         };
         let key = encode_key_values(&self.tree.schema, &values).map_err(named)?;
-        // Limit the key's size, because index entries cannot use overflow pages.
-        let limit = row_heap_max(page_bytes).max(KEY_LIMIT_BYTES_MIN);
-        if key.len() > limit {
-            return Err(named(KeyError::TooLong {
-                limit,
-                got: key.len(),
-            })
-            .into());
-        }
+        self.check_key_length(table, page_bytes, key.len())?;
         Ok(Some(Entry {
             key,
             values,
             unique_prefix_len: unique,
         }))
+    }
+
+    /// Derives all entries of a row in an index of any kind, in key order.
+    pub(crate) fn entries(
+        &self,
+        table: &Table,
+        page_bytes: usize,
+        mut value: &mut dyn FnMut(u16) -> Attempt<Value>,
+    ) -> Attempt<Vec<Entry>> {
+        if !self.is_inverted() {
+            return Ok(Vec::from_iter(self.entry(table, page_bytes, value)?));
+        }
+        let primary = table
+            .key_columns()
+            .map(&mut value)
+            .collect::<Attempt<Vec<_>>>()?;
+        let (row_key, mut entries) = (table.key(&primary)?, Vec::new());
+        self.visit_keys(table, value, &mut |stored| {
+            let mut key = entry_prefix(stored);
+            key.extend_from_slice(&row_key);
+            let values =
+                std::iter::once(Value::Bytes(stored.to_vec())).chain(primary.iter().cloned());
+            entries.push(Entry {
+                key,
+                values: values.collect(),
+                unique_prefix_len: None,
+            });
+        })?;
+        let longest = entries.iter().map(|entry| entry.key.len()).max();
+        self.check_key_length(table, page_bytes, longest.unwrap_or(0))?;
+        Ok(entries)
+    }
+
+    /// Visits the stored keys of a row in an inverted index, in order. Visits none if it fails.
+    pub(crate) fn visit_keys(
+        &self,
+        table: &Table,
+        mut value: &mut dyn FnMut(u16) -> Attempt<Value>,
+        visit: &mut dyn FnMut(&[u8]),
+    ) -> Attempt<()> {
+        if !self.includes(table, &mut value)? {
+            return Ok(());
+        }
+        let mut lists = SmallVec::<[Value; 2]>::new();
+        for source in &self.sources {
+            if let IndexSource::Expr(expr) = source {
+                let evaluate = |row: &[Value]| {
+                    expr.evaluate(&|at| row[at].as_ref())?
+                        .into_value(DataType::Bytes)
+                };
+                lists.push(self.compute(table, expr, &mut value, evaluate)?);
+            }
+        }
+        for (part, list) in (0..).zip(&lists) {
+            let Value::Bytes(list) = list else { continue };
+            let mut stored = KeyBuf::from_slice(&[part]);
+            for key in unpack_keys(list) {
+                stored.truncate(1);
+                stored.extend_from_slice(key);
+                visit(&stored);
+            }
+        }
+        Ok(())
+    }
+
+    /// Whether a row meets the condition of a partial index.
+    #[inline]
+    fn includes(
+        &self,
+        table: &Table,
+        value: &mut impl FnMut(u16) -> Attempt<Value>,
+    ) -> Attempt<bool> {
+        let Some(filter) = &self.filter else {
+            return Ok(true);
+        };
+        let test = |row: &[Value]| filter.test(&|column| row[column].as_ref());
+        Ok(self.compute(table, filter, value, test)? == Some(true))
+    }
+
+    /// Limits the size of a key, because index entries cannot use overflow pages.
+    #[inline]
+    pub(crate) fn check_key_length(
+        &self,
+        table: &Table,
+        page_bytes: usize,
+        got: usize,
+    ) -> Attempt<()> {
+        let limit = row_heap_max(page_bytes).max(KEY_LIMIT_BYTES_MIN);
+        match got > limit {
+            true => Err(self
+                .key_error(table, KeyError::TooLong { limit, got })
+                .into()),
+            false => Ok(()),
+        }
     }
 
     /// The fast path of [`Index::entry`]: returns the entry's key, and fills `values` with references to its values.
@@ -557,6 +667,7 @@ impl Index {
             root: Default::default(),
             name: spec.name.clone(),
             parts: parts.collect::<Result<_, EngineError>>()?,
+            kind: spec.kind,
             unique: spec.unique,
             nulls_equal: spec.unique && spec.nulls_equal,
             filter: spec
@@ -627,6 +738,21 @@ impl TreeColumns {
         Ok(())
     }
 
+    /// Replaces the columns so far by the one that holds the keys of an inverted index.
+    fn merge_into_key_column(&mut self) {
+        let name = "inverted index key".to_owned();
+        self.columns = vec![Column {
+            id: 0,
+            name,
+            data_type: DataType::Bytes,
+            nullable: false,
+        }];
+        self.parts = vec![KeyPart {
+            column: 0,
+            descending: false,
+        }];
+    }
+
     fn push(&mut self, source: IndexSource, column: Column, descending: bool) {
         let id = self.columns.len() as u16;
         self.sources.push(source);
@@ -681,6 +807,21 @@ fn check_spec(table: &Table, spec: &IndexSpec) -> Result<(), EngineError> {
     }
     if spec.parts.is_empty() {
         return Err(wrong("at least one column".into(), "0".into()));
+    }
+    if spec.kind == IndexKind::Inverted {
+        let is_key_list = |on: &IndexOn| matches!(on, IndexOn::Expr(Expr::Sql(call, _)) if call.result == DataType::Bytes);
+        if spec.parts.len() > PARTS_MAX {
+            return Err(wrong(
+                format!("at most {PARTS_MAX} columns"),
+                spec.parts.len().to_string(),
+            ));
+        }
+        if spec.unique || !spec.parts.iter().all(|(on, _)| is_key_list(on)) {
+            return Err(wrong(
+                "key lists in an inverted index".into(),
+                "plain or unique values".into(),
+            ));
+        }
     }
     let columns = table.schema.columns();
     for (position, (on, _)) in spec.parts.iter().enumerate() {

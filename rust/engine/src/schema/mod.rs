@@ -12,6 +12,7 @@ pub(crate) mod enforcement;
 pub(crate) mod evolve;
 pub(crate) mod generated;
 pub(crate) mod index;
+pub(crate) mod inverted;
 pub(crate) mod spelling;
 pub(crate) mod statistics;
 pub(crate) mod table;

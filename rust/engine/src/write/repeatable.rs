@@ -8,18 +8,19 @@
 
 use std::sync::Arc;
 
-use aurora_page::{KeyBuf, Lsn, Value, encode_row};
+use aurora_page::{KeyBuf, Lsn, Value};
 use aurora_proto::Volume;
 
 use crate::engine::Engine;
 use crate::error::Attempt;
+use crate::index::buffered::entry_write;
 use crate::index::maintain::long_value;
 use crate::pool::read_points::ReadPoint;
 use crate::schema::table::Table;
 use crate::storage::btree::descend;
 use crate::storage::row::RowView;
 use crate::txn::unreconciled::Unreconciled;
-use crate::txn::{EntryWrites, Row, Snapshot, Txn, Write};
+use crate::txn::{EntryWrites, Snapshot, Txn, Write};
 use crate::write::buffered_row;
 
 impl<V: Volume> Engine<V> {
@@ -92,16 +93,10 @@ impl<V: Volume> Engine<V> {
         };
         let mut entries = EntryWrites::default();
         for index in &table.indexes {
+            let own = self.entries_of(txn, table, index, &row)?.into_iter();
             entries
                 .writes
-                .extend(self.entry_of(txn, table, index, &row)?.map(|entry| {
-                    let row = Row::Inline(encode_row(&index.tree.schema, &entry.values));
-                    (
-                        index.tree.clone(),
-                        entry.key,
-                        Write::Put { row, new: false },
-                    )
-                }));
+                .extend(own.map(|entry| entry_write(index, entry)));
         }
         let mut values = row.values()?;
         for (column, value) in (0..).zip(&mut values) {

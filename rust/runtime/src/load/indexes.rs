@@ -85,9 +85,8 @@ impl IndexBuilder {
         first_bad: &mut FirstBadRow,
     ) -> Result<()> {
         for (position, sorter) in self.entries.iter_mut().enumerate() {
-            let entry = match load.entry(position, row) {
-                Ok(Some(entry)) => entry,
-                Ok(None) => continue,
+            let entries = match load.entries(position, row) {
+                Ok(entries) => entries,
                 // Skip an existing row that has no valid entry in an index that is still being built. The index build
                 // reports that error itself.
                 Err(error)
@@ -105,8 +104,10 @@ impl IndexBuilder {
                     continue;
                 }
             };
-            pack(&mut self.scratch, &entry, input_index);
-            sorter.push(&entry.key, &self.scratch)?;
+            for entry in entries {
+                pack(&mut self.scratch, &entry, input_index);
+                sorter.push(&entry.key, &self.scratch)?;
+            }
         }
         // Check the foreign keys of input rows only. Existing rows already satisfy them.
         if let Some(input_index) = input_index {

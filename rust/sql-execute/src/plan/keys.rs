@@ -2,7 +2,8 @@
 
 use std::sync::{Arc, LazyLock};
 
-use aurora_datum::{Array, Context, Datum, Function, Record, Result, Type, interrupt};
+use aurora_datum::index::{Keys, OperatorClass};
+use aurora_datum::{Array, Context, Datum, Error, Function, Record, Result, Type, interrupt};
 
 use super::{Expr, ExprKind};
 use crate::catalog::{TextCollation, collator};
@@ -12,6 +13,8 @@ const HASH: &str = "hash";
 /// These precede a language tag. With the second, texts that ICU does not tell apart have one key.
 const COLLATED: &str = "icu:";
 const NONDETERMINISTIC: &str = "icu-equal:";
+/// This precedes the method and the name of an operator class.
+const INVERTED: &str = "keys:";
 /// The bytes of SHA-256 that a hashed key keeps.
 const HASH_BYTES: usize = 16;
 /// ICU's work and memory for each byte of a text, roughly.
@@ -34,6 +37,16 @@ impl KeyRule {
     /// Short keys without an order.
     pub fn hash() -> KeyRule {
         KeyRule(HASH.to_owned())
+    }
+
+    /// The list of a value's keys in an inverted index.
+    pub fn inverted(class: &OperatorClass) -> KeyRule {
+        KeyRule(format!("{INVERTED}{}/{}", class.method, class.name))
+    }
+
+    /// The class, if it is a rule of [`KeyRule::inverted`].
+    pub fn operator_class(&self) -> Option<&'static OperatorClass> {
+        class_in(&self.0)
     }
 
     /// Keys that sort as texts do in a collation.
@@ -98,10 +111,30 @@ impl Expr {
     }
 }
 
+fn class_in(rule: &str) -> Option<&'static OperatorClass> {
+    let (method, name) = rule.strip_prefix(INVERTED)?.split_once('/')?;
+    OperatorClass::named(method, name)
+}
+
+fn key_list(value: &Datum, rule: &str) -> Result<Datum> {
+    let Some(extract) = class_in(rule).and_then(|class| class.keys) else {
+        return Err(Error::unsupported(
+            "an operator class that a newer release has stored",
+        ));
+    };
+    let mut keys = Keys::default();
+    extract(value, &mut keys)?;
+    let list = aurora_engine::pack_keys(keys.sorted()?);
+    Ok(Datum::Bytes(list.into()))
+}
+
 fn key_of(value: &Datum, rule: &Datum) -> Result<Datum> {
     let (Datum::Text(rule), false) = (rule, value.is_null()) else {
         return Ok(Datum::Null);
     };
+    if rule.starts_with(INVERTED) {
+        return key_list(value, rule);
+    }
     let mut key = Vec::new();
     match rule.split_once(':') {
         None => value.sort_key(&mut key)?,

@@ -316,7 +316,7 @@ pub fn index_definition(
                 .unwrap_or_default(),
             part.class
                 .as_ref()
-                .map(|class| format!(" {class}"))
+                .map(|class| format!(" {}", directory.class_text(&index.method, class)))
                 .unwrap_or_default()
         )
     };

@@ -7,6 +7,7 @@ use aurora_datum::{Extension, Type, quoted};
 
 use super::directory::{ConstraintKind, Directory, FIRST_VIEW};
 use super::handlers::handler;
+use super::index_methods::class_of;
 use super::oids::{CATALOG_SCHEMA, OWNER};
 use super::rows::{Declaration, Rows, relation, row};
 use crate::catalog::{Object, PG_CATALOG};
@@ -97,14 +98,24 @@ impl Directory {
         is_named.get()
     }
 
-    /// The checks and indexes that name a function or the type of an extension: the table's name in the engine, and their own.
+    /// The checks and indexes that use a function, a type or an operator class of an extension: the table's name in the
+    /// engine, and their own.
     pub fn members_naming(&self, oid: u32) -> Vec<(String, String)> {
         let names_it = |text: &String| self.names_extension(text, oid);
         let checks = self
             .constraints()
             .filter(|of| matches!(&of.kind, ConstraintKind::Check(text) if names_it(text)));
-        let indexes = self.indexes().filter(|(_, index)| {
-            index
+        let indexes = self.indexes().filter(|(of, index)| {
+            let mut classes =
+                (index.parts.iter().zip(of.attributes.iter())).filter_map(|(part, column)| {
+                    class_of(&index.method, part.class.as_deref(), column.ty)
+                });
+            classes.any(|class| {
+                class
+                    .extension
+                    .and_then(|name| self.extension(name))
+                    .is_some_and(|of| of.oid == oid)
+            }) || index
                 .parts
                 .iter()
                 .map(|part| &part.text)

@@ -135,6 +135,9 @@ pub(super) static HANDLERS: LazyLock<Vec<Handler>> = LazyLock::new(|| {
     add(3, "heap_tableam_handler", &[INTERNAL], (269, "table_am_handler"), "v");
     add(330, "bthandler", &[INTERNAL], (325, "index_am_handler"), "v");
     add(331, "hashhandler", &[INTERNAL], (325, "index_am_handler"), "v");
+    add(332, "gisthandler", &[INTERNAL], (325, "index_am_handler"), "v");
+    add(333, "ginhandler", &[INTERNAL], (325, "index_am_handler"), "v");
+    add(334, "spghandler", &[INTERNAL], (325, "index_am_handler"), "v");
     add(335, "brinhandler", &[INTERNAL], (325, "index_am_handler"), "v");
     add(2246, "fmgr_internal_validator", &[OID], (2278, "void"), "s");
     all

@@ -27,6 +27,7 @@ mod directory;
 mod empty;
 mod extensions;
 mod handlers;
+mod index_methods;
 mod information_schema;
 mod kept;
 mod lookup;

@@ -21,10 +21,6 @@ pub const GLOBAL_TABLESPACE: u32 = 1664;
 
 /// The OID of an index's method.
 pub(super) fn index_method(name: &str) -> u32 {
-    match name {
-        "hash" => 405,
-        "brin" => 3580,
-        _ => BTREE,
-    }
+    aurora_datum::index::Method::named(name).map_or(BTREE, |method| method.oid)
 }
 pub(super) const PG_TRIGGER: u32 = 2620;

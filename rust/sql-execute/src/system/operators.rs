@@ -152,8 +152,8 @@ impl Operator {
 #[rustfmt::skip]
 fn strategies(d: &Directory) -> Rows {
     let mut rows = Rows::new();
-    for [family, ty] in select(d, "pg_opclass", ["opcfamily", "opcintype"]) {
-        let Datum::Int(ty) = ty else { continue };
+    for [family, ty, method] in select(d, "pg_opclass", ["opcfamily", "opcintype", "opcmethod"]) {
+        let (Datum::Int(ty), true) = (ty, method == Datum::Int(BTREE.into())) else { continue };
         for (strategy, [name, ..]) in (1_i32..=5).zip(COMPARISONS) {
             let oid = FIRST_OID + rows.len() as u32;
             rows.extend(find(name, [ty as u32; 2]).map(|operator| row![oid, family, ty, ty, strategy, "s", operator, BTREE, 0]));

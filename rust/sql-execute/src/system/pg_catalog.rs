@@ -15,8 +15,9 @@ use super::directory::{
 };
 use super::extensions::PLPGSQL_LANGUAGE;
 use super::handlers::{handler, handler_oid};
+use super::index_methods;
 use super::oids::{
-    BTREE, CATALOG_SCHEMA, DEFAULT_TABLESPACE, GLOBAL_TABLESPACE, HEAP, INTERNAL_LANGUAGE, OWNER,
+    CATALOG_SCHEMA, DEFAULT_TABLESPACE, GLOBAL_TABLESPACE, HEAP, INTERNAL_LANGUAGE, OWNER,
     PG_ATTRDEF, PG_AUTHID, PG_CLASS, PG_CONSTRAINT, PG_DATABASE, PG_NAMESPACE, PG_REWRITE, PG_TYPE,
     index_method,
 };
@@ -27,7 +28,7 @@ use super::row_types::{pseudo_types, row_types};
 use super::rows::{Cell, Declaration, Rows, relation, row};
 use super::settings::settings;
 use super::tuning::parameter_array;
-use super::types::{alignment, is_by_value, operator_class, operator_classes, storage, types};
+use super::types::{alignment, is_by_value, storage, types};
 use crate::catalog::materialized::is_populated;
 use crate::catalog::partitions::parent_id;
 use crate::catalog::policies::{ENABLED, FORCED};
@@ -126,19 +127,16 @@ pub(super) const RELATIONS: &[Declaration] = &[
                 !of.config.refuses_connections, super::roles::connection_limit(of), Xid::FROZEN, Xid::FROZEN, DEFAULT_TABLESPACE,
                 collate, ctype, locale, (), d.acl(of.oid),
             ]).collect()),
-    relation(2601, "pg_am", "oid:oid amname:name amhandler:regproc amtype:\"char\"",
-        |_| vec![row![HEAP, "heap", handler("heap_tableam_handler"), "t"], row![BTREE, "btree", handler("bthandler"), "i"],
-            row![index_method("hash"), "hash", handler("hashhandler"), "i"], row![index_method("brin"), "brin", handler("brinhandler"), "i"]]),
+    relation(2601, "pg_am", "oid:oid amname:name amhandler:regproc amtype:\"char\"", index_methods::methods),
     relation(PG_COLLATION, "pg_collation",
         "oid:oid collname:name collnamespace:oid collowner:oid collprovider:\"char\" collisdeterministic:bool collencoding:int4 \
          collcollate:text collctype:text colliculocale:text collversion:text",
         collations),
-    // Each operator class is its own family.
     relation(2616, "pg_opclass",
         "oid:oid opcmethod:oid opcname:name opcnamespace:oid opcowner:oid opcfamily:oid opcintype:oid opcdefault:bool opckeytype:oid",
-        |_| operator_classes().map(|(oid, name, ty, is_default)| row![oid, BTREE, name, CATALOG_SCHEMA, OWNER, oid, ty, is_default, 0]).collect()),
+        index_methods::classes),
     relation(2753, "pg_opfamily", "oid:oid opfmethod:oid opfname:name opfnamespace:oid opfowner:oid",
-        |_| operator_classes().map(|(oid, name, ..)| row![oid, BTREE, name, CATALOG_SCHEMA, OWNER]).collect()),
+        index_methods::families),
     relation(1213, "pg_tablespace", "oid:oid spcname:name spcowner:oid spcacl:text[] spcoptions:text[]",
         |_| vec![row![DEFAULT_TABLESPACE, "pg_default", OWNER, (), ()], row![GLOBAL_TABLESPACE, "pg_global", OWNER, (), ()]]),
 
@@ -325,7 +323,8 @@ fn indexes(d: &Directory) -> Rows {
             d.tuned(of, tuning::REPLICA_IDENTITY).is_some(),
             Datum::vector(Type::Int2Vector, index.columns().map(|of| of as i64)),
             vector(Type::OidVector, &|_, of| of.collation_oid()),
-            vector(Type::OidVector, &|part, of| operator_class(
+            vector(Type::OidVector, &|part, of| index_methods::class_oid(
+                &index.method,
                 part.class.as_deref(),
                 of.ty
             )),

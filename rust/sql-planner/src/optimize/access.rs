@@ -125,7 +125,7 @@ pub(super) fn indexed_by(plan: &Plan, slot: Slot) -> Option<&Scan> {
             };
             let mut indexes = scan.table.table().indexes.iter();
             if scan.table.key().first() == Some(&position)
-                || indexes.any(|index| begins_with_it(index))
+                || indexes.any(|index| index.is_ordered() && begins_with_it(index))
             {
                 found = Some(&**scan);
             }
@@ -194,7 +194,7 @@ impl Optimizer<'_> {
             .table()
             .indexes
             .iter()
-            .filter(|index| index.is_ready());
+            .filter(|index| index.is_ready() && index.is_ordered());
         for index in std::iter::once(None).chain(indexes.map(Some)) {
             if index.is_some_and(|index| !self.covers(scan, &facts, index)) {
                 partial.extend((!facts.choices.is_empty()).then(|| Path::new(&table, index)));

@@ -420,8 +420,8 @@ impl Ddl<'_> {
             parts: parts.collect::<Result<_>>()?,
             unique: true,
             nulls_equal: constraint.nulls_equal,
-            filter: None,
             timing: constraint.timing,
+            ..IndexSpec::default()
         })
     }
 

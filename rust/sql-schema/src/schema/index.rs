@@ -1,7 +1,8 @@
 //! CREATE INDEX, and dropping an index.
 
+use aurora_datum::index::Method;
 use aurora_datum::{Error, Result, SqlState};
-use aurora_engine::{Annotations, IndexSpec, SchemaChange};
+use aurora_engine::{Annotations, IndexKind, IndexSpec, SchemaChange};
 use sqlparser::ast;
 
 use super::constraints::Target;
@@ -42,7 +43,7 @@ impl Ddl<'_> {
                 "a schema in the name of a new index",
             ),
         ])?;
-        let method = method_of(using.as_ref())?;
+        let method = self.method_of(using.as_ref())?;
         let parameters = parameter_text(
             Tuned::of_method(method),
             &Vec::from_iter(with.iter().map(parameter)),
@@ -103,8 +104,17 @@ impl Ddl<'_> {
         for (label, text) in parts.iter().flat_map(|part| &part.notes) {
             names.note(&name, label, text.clone());
         }
+        let kind = match parts.first().and_then(|part| part.class) {
+            None => IndexKind::Ordered,
+            Some(class) if class.keys.is_some() => IndexKind::Inverted,
+            Some(_) => return Err(Error::unsupported(format!("the index method {method}"))),
+        };
+        if kind != IndexKind::Ordered {
+            self.allow_format_14()?;
+        }
         let spec = IndexSpec {
             name,
+            kind,
             parts: parts
                 .into_iter()
                 .map(|part| (part.on, part.descending))
@@ -124,6 +134,17 @@ impl Ddl<'_> {
             table.table(),
             table.table().is_partitioned && is_index_on_only(self.text)?,
         )
+    }
+
+    fn method_of(&self, using: Option<&ast::IndexType>) -> Result<&'static str> {
+        let name = using.map_or("btree".to_owned(), |name| {
+            name.to_string().to_ascii_lowercase()
+        });
+        let name = name.trim_matches('"');
+        match Method::named(name) {
+            Some(method) if self.has_extension(method.extension)? => Ok(method.name),
+            _ => undefined_object("access method", name),
+        }
     }
 
     /// Builds an index and stores its notes, and never waits for a writer of the table.
@@ -164,29 +185,16 @@ impl Ddl<'_> {
     }
 }
 
-/// Every index is a B-tree, which also serves the searches of these other methods.
-fn method_of(using: Option<&ast::IndexType>) -> Result<&'static str> {
-    let name = using.map_or("btree".to_owned(), |name| {
-        name.to_string().to_ascii_lowercase()
-    });
-    match name.trim_matches('"') {
-        "btree" => Ok("btree"),
-        "hash" => Ok("hash"),
-        "brin" => Ok("brin"),
-        name @ ("gin" | "gist" | "spgist") => {
-            Err(Error::unsupported(format!("the index method {name}")))
-        }
-        name => undefined_object("access method", name),
-    }
-}
-
 /// Refuses what PostgreSQL's method of that name cannot do.
 fn check_method(method: &str, create: &ast::CreateIndex) -> Result<()> {
     let features = [
         (create.unique, "unique indexes"),
-        (!create.include.is_empty(), "included columns"),
         (
-            method == "hash" && create.columns.len() > 1,
+            !create.include.is_empty() && !matches!(method, "gist" | "spgist"),
+            "included columns",
+        ),
+        (
+            matches!(method, "hash" | "spgist") && create.columns.len() > 1,
             "multicolumn indexes",
         ),
     ];

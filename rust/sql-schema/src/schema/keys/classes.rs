@@ -1,9 +1,11 @@
-//! Operator classes. Those that a type accepts all have its own equality.
+//! Chooses the operator classes of a new index. Those of a B-tree that a type accepts all have its own equality.
 
+use aurora_datum::index::OperatorClass;
 use aurora_datum::{Result, SqlState, Type};
 use sqlparser::ast;
 
 use crate::error::fail;
+use crate::schema::Ddl;
 use crate::syntax::name_parts;
 use crate::system::default_class_name;
 
@@ -17,10 +19,7 @@ pub(super) fn check_has_class(ty: Type, method: &str) -> Result<()> {
     }
     match ty.is_comparable() && ty != Type::Unknown {
         true => Ok(()),
-        false => fail(
-            SqlState::UNDEFINED_OBJECT,
-            format!("data type {ty} has no default operator class for access method \"{method}\""),
-        ),
+        false => no_default_class(ty, method),
     }
 }
 
@@ -45,17 +44,72 @@ pub(super) fn declared_class(
             false
         }
         _ => {
-            return fail(
-                SqlState::UNDEFINED_OBJECT,
-                format!("operator class \"{name}\" does not exist for access method \"{method}\""),
-            );
+            return unknown_class(&name, method);
         }
     };
     match takes_type {
         true => Ok(Some(name)),
-        false => fail(
-            SqlState::DATATYPE_MISMATCH,
-            format!("operator class \"{name}\" does not accept data type {ty}"),
-        ),
+        false => wrong_class(&name, ty),
     }
+}
+
+impl Ddl<'_> {
+    /// Whether an object is built in, or its extension is installed.
+    pub(in crate::schema) fn has_extension(&self, name: Option<&str>) -> Result<bool> {
+        let Some(name) = name else { return Ok(true) };
+        Ok(self
+            .objects()?
+            .extension(&self.path().database, name)
+            .is_some())
+    }
+
+    /// The class of a part. `None` for the methods that a B-tree implements.
+    pub(in crate::schema) fn search_class(
+        &self,
+        written: Option<&ast::ObjectName>,
+        ty: Type,
+        method: &str,
+    ) -> Result<Option<&'static OperatorClass>> {
+        if matches!(method, "btree" | "hash" | "brin") {
+            return Ok(None);
+        }
+        let Some(name) = written
+            .map(name_parts)
+            .transpose()?
+            .and_then(|mut parts| parts.pop())
+        else {
+            return match OperatorClass::default_for(method, ty.base()) {
+                Some(class) if self.has_extension(class.extension)? => Ok(Some(class)),
+                _ => no_default_class(ty, method),
+            };
+        };
+        match OperatorClass::named(method, &name) {
+            Some(class) if self.has_extension(class.extension)? => match class.accepts(ty.base()) {
+                true => Ok(Some(class)),
+                false => wrong_class(&name, ty),
+            },
+            _ => unknown_class(&name, method),
+        }
+    }
+}
+
+fn no_default_class<T>(ty: Type, method: &str) -> Result<T> {
+    fail(
+        SqlState::UNDEFINED_OBJECT,
+        format!("data type {ty} has no default operator class for access method \"{method}\""),
+    )
+}
+
+fn unknown_class<T>(name: &str, method: &str) -> Result<T> {
+    fail(
+        SqlState::UNDEFINED_OBJECT,
+        format!("operator class \"{name}\" does not exist for access method \"{method}\""),
+    )
+}
+
+fn wrong_class<T>(name: &str, ty: Type) -> Result<T> {
+    fail(
+        SqlState::DATATYPE_MISMATCH,
+        format!("operator class \"{name}\" does not accept data type {ty}"),
+    )
 }

@@ -1,5 +1,6 @@
 //! The parts of indexes and keys. A part has the values themselves if their stored form compares correctly, and else their keys.
 
+use aurora_datum::index::OperatorClass;
 use aurora_datum::{Datum, Modifier, Result, SqlState, Type, comparison_type, resolve_function};
 use aurora_engine::IndexOn;
 use aurora_page::DECIMAL_PRECISION_MAX;
@@ -20,6 +21,8 @@ use crate::syntax::{marked_types, refuse};
 pub(in crate::schema) struct NewPart {
     pub on: IndexOn,
     pub descending: bool,
+    /// `None` in a B-tree.
+    pub class: Option<&'static OperatorClass>,
     /// The labels and the texts of its annotations.
     pub notes: Vec<(String, String)>,
 }
@@ -114,10 +117,16 @@ impl Ddl<'_> {
                 (IndexOn::Expr(stored), is_searchable)
             }
         };
+        if rule
+            .operator_class()
+            .is_some_and(|class| class.keys.is_none())
+        {
+            return Ok(plain);
+        }
         // A rule changes nothing for the other searchable types, which are short and have no collation.
         let follows_rule =
             !rule.is_plain() && (TextCollation::applies_to(value.ty) || value.ty == Type::Bytea);
-        if is_searchable && !follows_rule {
+        if is_searchable && !follows_rule && rule.operator_class().is_none() {
             return Ok(plain);
         }
         self.stored_on(table, slots, |to| to.translate(&rule.key(value)))
@@ -152,16 +161,27 @@ impl Ddl<'_> {
             &value,
             "functions in index expression must be marked IMMUTABLE",
         )?;
-        check_has_class(value.ty, method)?;
-        let class = written
-            .operator_class
-            .as_ref()
-            .map(|class| declared_class(class, value.ty, method));
-        let class = class.transpose()?.flatten();
-        let rule = self.rule_for(&value, method, class.as_deref())?;
+        let named = written.operator_class.as_ref();
+        let class = self.search_class(named, value.ty, method)?;
+        let declared = match class {
+            Some(class) => {
+                let default = OperatorClass::default_for(method, value.ty.base());
+                default
+                    .is_none_or(|of| of.name != class.name)
+                    .then(|| class.name.to_owned())
+            }
+            None => {
+                check_has_class(value.ty, method)?;
+                named.map_or(Ok(None), |name| declared_class(name, value.ty, method))?
+            }
+        };
+        let rule = match class {
+            Some(class) => KeyRule::inverted(class),
+            None => self.rule_for(&value, method, declared.as_deref())?,
+        };
 
         let (at, descending) = (earlier.len(), options.sort == Some(OrderBySort::Desc));
-        let mut notes = Vec::from_iter(class.map(|class| (note::operator_class(at), class)));
+        let mut notes = Vec::from_iter(declared.map(|class| (note::operator_class(at), class)));
         if options.nulls_first.is_some_and(|first| first != descending) {
             notes.push((note::nulls_moved(at), String::new()));
         }
@@ -192,6 +212,7 @@ impl Ddl<'_> {
         Ok(NewPart {
             on,
             descending,
+            class,
             notes,
         })
     }

@@ -12,16 +12,19 @@ pub(in crate::schema) enum Tuned {
     Table,
     Index,
     BrinIndex,
+    GinIndex,
+    GistIndex,
     Column,
 }
 
 impl Tuned {
     /// An index with this access method.
     pub fn of_method(method: &str) -> Tuned {
-        if method == "brin" {
-            Tuned::BrinIndex
-        } else {
-            Tuned::Index
+        match method {
+            "brin" => Tuned::BrinIndex,
+            "gin" => Tuned::GinIndex,
+            "gist" => Tuned::GistIndex,
+            _ => Tuned::Index,
         }
     }
 }
@@ -77,6 +80,14 @@ const BRIN: &[(&str, Values)] = &[
     ("autosummarize", Boolean),
     ("pages_per_range", Between(1.0, 131_072.0)),
 ];
+const GIN: &[(&str, Values)] = &[
+    ("fastupdate", Boolean),
+    ("gin_pending_list_limit", Between(64.0, INTEGER_MAX)),
+];
+const GIST: &[(&str, Values)] = &[
+    ("buffering", BooleanOrAuto),
+    ("fillfactor", Between(10.0, 100.0)),
+];
 const COLUMN: &[(&str, Values)] = &[
     ("n_distinct", Between(-1.0, f64::MAX)),
     ("n_distinct_inherited", Between(-1.0, f64::MAX)),
@@ -89,6 +100,8 @@ fn check(of: Tuned, name: &str, value: &str) -> Result<()> {
         (Tuned::Table, None) => (&[VACUUM, TABLE], name),
         (Tuned::Index, _) => (&[INDEX], name),
         (Tuned::BrinIndex, _) => (&[BRIN], name),
+        (Tuned::GinIndex, _) => (&[GIN], name),
+        (Tuned::GistIndex, _) => (&[GIST], name),
         (Tuned::Column, _) => (&[COLUMN], name),
     };
     let Some((_, values)) = lists
