@@ -73,6 +73,7 @@ mod pattern;
 mod resolve;
 mod scanner;
 mod seeded;
+mod sql_mode;
 mod style;
 mod template;
 mod time;
@@ -98,10 +99,11 @@ pub use resolve::{
     resolve_function, resolve_operator,
 };
 pub use seeded::SeededRandom;
+pub use sql_mode::SqlMode;
 pub use style::{DateFormat, DateOrder, IntervalStyle, Styles};
 pub use time::interval::Interval;
 pub use time::zone::{Zone, ZoneState};
-pub use time::{Context, Warnings};
+pub use time::{Context, Warnings, mysql_dates};
 pub use types::custom::CustomType;
 pub use types::enums::{EnumType, Label};
 pub use types::interval_fields::IntervalFields;

@@ -110,7 +110,7 @@ pub use sealed::{
 pub use spare::{BufferReuseGuard, page_buffer};
 pub use splitmix::SplitMix;
 pub use types::{
-    DATE_DAYS, DECIMAL_PRECISION_MAX, DataType, TIME_US_END, TIMESTAMP_US, decimal_max,
+    DATE_DAYS, DECIMAL_PRECISION_MAX, DataType, TIME_US_END, TIME_US_MAX, TIMESTAMP_US, decimal_max,
 };
 pub use value::{OverflowRef, Value, ValueRef};
 pub use varint::{put_length_prefixed, put_varint, read_varint};

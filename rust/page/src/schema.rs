@@ -19,7 +19,7 @@ use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
 use crate::shape::Shape;
-use crate::types::{DataType, TIME_US_END, decimal_max};
+use crate::types::{DataType, TIME_US_MAX, decimal_max};
 use crate::value::{Value, ValueRef};
 use crate::wire::{self, StaticText};
 
@@ -432,7 +432,7 @@ fn fits(data_type: DataType, value: ValueRef<'_>) -> bool {
         | (DataType::Bytes, ValueRef::Bytes(_))
         | (DataType::Uuid, ValueRef::Uuid(_))
         | (DataType::Json, ValueRef::Json(_)) => true,
-        (DataType::Time, ValueRef::Time(us)) => (0..TIME_US_END).contains(&us),
+        (DataType::Time, ValueRef::Time(us)) => (-TIME_US_MAX..=TIME_US_MAX).contains(&us),
         (DataType::Decimal { precision, .. }, ValueRef::Decimal(unscaled)) => {
             unscaled.unsigned_abs() <= decimal_max(precision).unsigned_abs()
         }
@@ -448,7 +448,7 @@ fn fits(data_type: DataType, value: ValueRef<'_>) -> bool {
 fn allowed_values(data_type: DataType) -> String {
     match (data_type.int_range(), data_type) {
         (Some((min, max)), _) => format!("{data_type} ({min} to {max})"),
-        (None, DataType::Time) => "time (below 24 hours)".to_owned(),
+        (None, DataType::Time) => "time (below 839 hours)".to_owned(),
         (None, DataType::Decimal { precision, .. }) => {
             format!("{data_type} (at most {precision} digits)")
         }

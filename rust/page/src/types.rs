@@ -22,7 +22,10 @@ use serde::{Deserialize, Serialize};
 /// The maximum number of digits in a decimal, which is what an `i128` can hold.
 pub const DECIMAL_PRECISION_MAX: u8 = 38;
 
-/// The microseconds in a day: the exclusive upper bound of a [`DataType::Time`].
+/// The greatest magnitude of a stored [`DataType::Time`]: 838:59:59. Only MySQL's statements store a time outside a day.
+pub const TIME_US_MAX: i64 = (839 * 60 * 60 - 1) * 1_000_000;
+
+/// The microseconds in a day: the exclusive upper bound of a time of day.
 pub const TIME_US_END: i64 = 24 * 60 * 60 * 1_000_000;
 
 /// The range of a [`DataType::Date`], in days since 1970-01-01: the years 1 to 9999, which clients can represent.

@@ -147,8 +147,8 @@ fn rows_are_checked() {
         "column \"balance\": expected decimal(5, 2) (at most 5 digits), got decimal with digits 100000"
     );
     assert!(with(2, Value::Decimal(i128::MIN)).contains("at most 5 digits"));
-    assert!(with(3, Value::Time(TIME_US_END)).contains("below 24 hours"));
-    assert!(with(3, Value::Time(-1)).contains("below 24 hours"));
+    assert!(with(3, Value::Time(35 * TIME_US_END)).contains("below 839 hours"));
+    assert!(with(3, Value::Time(-35 * TIME_US_END)).contains("below 839 hours"));
     let short = schema.check_row(&good[1..]).unwrap_err().to_string();
     assert_eq!(short, "wrong number of values in a row: expected 4, got 3");
 }

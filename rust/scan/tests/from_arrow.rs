@@ -169,13 +169,8 @@ fn times_of_other_units() {
         read(DataType::Time, Arc::new(Time32SecondArray::from(vec![1]))),
         Ok(vec![Value::Time(1_000_000)])
     );
-    assert_eq!(
-        message(
-            DataType::Time,
-            Arc::new(Time64MicrosecondArray::from(vec![day * 1000]))
-        ),
-        "row 100, column \"c\": expected time (below 24 hours) or null, got time 86400000000 (us)"
-    );
+    let midnight = Time64MicrosecondArray::from(vec![day * 1000]);
+    assert!(message(DataType::Time, Arc::new(midnight)).contains("outside of a day"));
 }
 
 #[test]

@@ -29,7 +29,7 @@ from typing import Final, NamedTuple
 
 from aurora_engine.verifier.damage import check, damaged
 
-DAY_US: Final = 24 * 60 * 60 * 1_000_000
+TIME_US_MAX: Final = (839 * 60 * 60 - 1) * 1_000_000
 PRECISION_MAX: Final = 38
 
 _NAMES: Final = (
@@ -150,7 +150,7 @@ def _check_cell(cell: Cell, kind: DataType) -> None:
         except UnicodeDecodeError as error:
             raise damaged(f"UTF-8 in a {kind.name}", f"byte {cell[error.start]:02x} at {error.start}") from error
     elif kind.name == "time" and isinstance(cell, int):
-        check(cell < DAY_US, "a time below 24 hours", f"{cell} microseconds")
+        check(min(cell, 2**64 - cell) <= TIME_US_MAX, "a time below 839 hours", f"{cell} microseconds")
 
 
 def widens(have: DataType, want: DataType) -> bool:

@@ -10,6 +10,7 @@ use crate::time::Context;
 use crate::time::arithmetic::{date_of, midnight};
 use crate::time::calendar::{DAY_US, is_finite};
 use crate::time::interval::Interval;
+use crate::time::mysql_dates::{date_floor, datetime_floor};
 use crate::time::zone::{UTC, Zone};
 use crate::types::custom::Cast;
 use crate::types::user::UserType;
@@ -85,9 +86,10 @@ pub fn cast(context: &Context, value: Datum, from: Type, to: Type) -> Result<Dat
         (Datum::Float8(value), _) => from_float(*value, f64::DIGITS, to)?,
         (Datum::Numeric(value), _) => from_numeric(value, to)?,
         (Datum::Date(date), Type::Timestamp) => Some(Datum::Timestamp(midnight(*date, &UTC)?)),
-        (Datum::Date(date), Type::TimestampTz) => {
-            Some(Datum::TimestampTz(midnight(*date, &context.zone)?))
-        }
+        (Datum::Date(date), Type::TimestampTz) => Some(Datum::TimestampTz(midnight(
+            date_floor(*date),
+            &context.zone,
+        )?)),
         (Datum::Timestamp(us) | Datum::TimestampTz(us), _) => {
             from_timestamp(*us, zone_of(from), zone_of(to), to)?
         }
@@ -177,7 +179,7 @@ fn from_timestamp(us: i64, source: &Zone, target: &Zone, to: Type) -> Result<Opt
         Type::Time if is_finite(us) => Datum::Time(source.split(us).1),
         Type::Time => Datum::Null,
         Type::Timestamp => Datum::Timestamp(target.same_clock(source, us)?),
-        Type::TimestampTz => Datum::TimestampTz(target.same_clock(source, us)?),
+        Type::TimestampTz => Datum::TimestampTz(target.same_clock(source, datetime_floor(us))?),
         _ => return Ok(None),
     }))
 }

@@ -2,7 +2,7 @@
 
 use std::fmt::Write;
 
-use super::moment::{first_week, from_fields, full_year, week};
+use super::moment::{first_week, from_any_fields, from_fields, full_year, week};
 use crate::scanner::{Scanner, is_space};
 use crate::time::calendar::{Civil, DAY_US, MONTHS, WEEKDAYS, clock, weekday};
 
@@ -158,7 +158,10 @@ pub(crate) fn read(text: &str, template: &str, has_date: bool) -> Option<i64> {
         );
         (fields[0], fields[1], fields[2], later_days) = (date.year, date.month, date.day, 0);
     }
-    Some(from_fields(fields)? + later_days * DAY_US + micros)
+    match later_days {
+        0 => from_any_fields(fields, micros),
+        _ => Some(from_fields(fields)? + later_days * DAY_US + micros),
+    }
 }
 
 fn number(digits: &str, range: std::ops::RangeInclusive<i64>) -> Option<i64> {

@@ -6,9 +6,13 @@ use super::number::{check_length, micros_of, saturated, string_of, to_decimal, t
 use super::truncated;
 use crate::error::{Result, SqlState};
 use crate::scanner::{Scanner, is_space};
+use crate::sql_mode::SqlMode;
 use crate::time::Context;
 use crate::time::calendar::{Civil, DAY_US, HOUR_US, MINUTE_US, SECOND_US, split, weekday};
 use crate::time::interval::Interval;
+use crate::time::mysql_dates::{
+    ZERO_DATETIME, date_fields, datetime_fields, datetime_of, is_partial_datetime,
+};
 use crate::value::Datum;
 
 /// The years 1 to 9999.
@@ -129,28 +133,84 @@ pub(crate) fn read_datetime(c: &Context, text: &str) -> Option<Read> {
     })
 }
 
-/// The date and the time of day in a text whose year, month or day is zero. No value can hold such a date.
-fn read_incomplete(text: &str) -> Option<(Civil, i64)> {
-    let written = read_fields(text).filter(|of| of.count >= 3 && of.tail.is_empty())?;
-    let [year, month, day, hour, minute, second] = written.fields;
-    // January has as many days as any month.
-    let is_possible = from_fields([year.max(1), month.max(1), day.max(1), 0, 0, 0]).is_some();
-    let time = from_fields([1970, 1, 1, hour, minute, second])? + written.micros;
-    (is_possible && [year, month, day].contains(&0)).then_some((Civil::new(year, month, day), time))
+/// The timestamp with these fields, each of which is within its own range. Its date need not be in the calendar.
+pub(crate) fn from_any_fields(
+    [year, month, day, hour, minute, second]: [i64; 6],
+    micros: i64,
+) -> Option<i64> {
+    let time = from_fields([1970, 1, 1, hour, minute, second])? + micros;
+    (year <= 9999 && month <= 12 && day <= 31 && time < DAY_US)
+        .then(|| datetime_of([year, month, day], time))
+}
+
+/// Whether a timestamp has the zero date or a partial date.
+pub(crate) fn is_irregular(us: i64) -> bool {
+    us == ZERO_DATETIME || is_partial_datetime(us)
+}
+
+/// Reads a value that has the zero date or a partial date.
+pub(crate) fn read_irregular(c: &Context, value: &Datum) -> Option<Read> {
+    check_length(value, "DATETIME").ok()?;
+    let (us, has_time, is_whole) = match value {
+        Datum::Timestamp(us) => (*us, true, true),
+        Datum::Date(days @ ..0) => (datetime_of(date_fields(*days), 0), false, true),
+        Datum::Date(_) | Datum::Interval(_) => return None,
+        // The least number with a month and a day is 101.
+        Datum::Int(1..=100) => return None,
+        _ => {
+            let text = date_text(c, value);
+            let written = read_fields(&text).filter(|of| of.count >= 3)?;
+            (
+                from_any_fields(written.fields, written.micros)?,
+                written.count > 3,
+                written.tail.is_empty(),
+            )
+        }
+    };
+    is_irregular(us).then_some(Read {
+        us,
+        has_time,
+        is_whole,
+    })
+}
+
+/// Whether a mode accepts the date of a timestamp.
+pub(crate) fn is_allowed(mode: SqlMode, us: i64) -> bool {
+    if !is_irregular(us) {
+        return true;
+    }
+    match datetime_fields(us).0 {
+        _ if us == ZERO_DATETIME => !mode.has(SqlMode::NO_ZERO_DATE),
+        [_, 0, _] | [_, _, 0] => !mode.has(SqlMode::NO_ZERO_IN_DATE),
+        // MySQL's year 0 is not a leap year.
+        [year, month, day] => {
+            mode.has(SqlMode::ALLOW_INVALID_DATES) || Civil::new(year.max(1), month, day).is_valid()
+        }
+    }
+}
+
+/// As [`to_datetime`], with the dates outside the calendar that a mode accepts. No mode rejects a value that is a date already.
+pub(crate) fn to_any_datetime(c: &Context, value: &Datum, mode: SqlMode) -> Result<Option<i64>> {
+    if let Some(read) = read_value(c, value).filter(|read| read.is_whole) {
+        return Ok(Some(read.us));
+    }
+    let is_date = matches!(value, Datum::Date(_) | Datum::Timestamp(_));
+    match read_irregular(c, value) {
+        Some(read) if read.is_whole && (is_date || is_allowed(mode, read.us)) => Ok(Some(read.us)),
+        _ => Ok(to_datetime(c, value)?.map(|read| read.us)),
+    }
 }
 
 /// The date and the time of day of any value, for the functions that accept a date with zeros in it.
 pub(crate) fn to_parts(c: &Context, value: &Datum) -> Result<Option<(Civil, i64)>> {
-    check_length(value, "DATETIME")?;
-    if !matches!(value, Datum::Date(_) | Datum::Timestamp(_) | Datum::Interval(_))
-        && let Some((date, time)) = read_incomplete(&date_text(c, value))
-        // A date of only zeros is invalid as a text, but not as a number.
-        && ([date.year, date.month, date.day] != [0; 3] || string_of(c, value).is_none())
-    {
-        return Ok(Some((date, time)));
-    }
-    let parts = to_datetime(c, value)?.map(|read| split(read.us));
-    Ok(parts.map(|(days, time)| (Civil::from_days(days), time)))
+    let heeded = match value {
+        Datum::Text(_) | Datum::Bytes(_) => {
+            SqlMode::ALLOW_INVALID_DATES.with(SqlMode::NO_ZERO_DATE)
+        }
+        _ => SqlMode::ALLOW_INVALID_DATES,
+    };
+    let parts = to_any_datetime(c, value, SqlMode(c.sql_mode.0 & heeded.0))?.map(datetime_fields);
+    Ok(parts.map(|([year, month, day], time)| (Civil::new(year, month, day), time)))
 }
 
 /// The seconds of `+HH:MM`.
@@ -209,9 +269,8 @@ pub(crate) fn read_time(c: &Context, value: &Datum) -> Option<(i64, bool)> {
     check_length(value, "TIME").ok()?;
     let text = match value {
         Datum::Interval(time) => return Some((time.micros, true)),
-        Datum::Date(_) | Datum::Timestamp(_) => {
-            return Some((split(read_value(c, value)?.us).1, true));
-        }
+        Datum::Date(_) => return Some((0, true)),
+        Datum::Timestamp(us) => return Some((datetime_fields(*us).1, true)),
         _ => string_of(c, value).or_else(|| value.to_mysql_text(0, c))?,
     };
     let text = text.trim_matches(is_space);
@@ -220,8 +279,10 @@ pub(crate) fn read_time(c: &Context, value: &Datum) -> Option<(i64, bool)> {
     if let Some(read) = read_datetime(c, text).filter(|read| read.has_time && is_long) {
         return Some((split(read.us).1, read.is_whole));
     }
-    if let Some((_, time)) = read_incomplete(text).filter(|_| is_long) {
-        return Some((time, true));
+    if is_long
+        && let Some(read) = read_irregular(c, value).filter(|read| is_allowed(SqlMode(0), read.us))
+    {
+        return Some((datetime_fields(read.us).1, read.is_whole));
     }
     let mut rest = Scanner::new(text);
     let sign = if rest.eat("-") { -1 } else { 1 };

@@ -3,7 +3,9 @@
 use std::fmt::Write;
 
 use crate::time::Context;
-use crate::time::calendar::{Civil, clock, is_finite, split};
+use crate::time::calendar::{clock, is_finite};
+use crate::time::mysql_dates::{ZERO_DATE, ZERO_DATETIME, date_fields, datetime_fields};
+use crate::time::output::mysql_date;
 use crate::value::Datum;
 
 /// The significant digits that are shown of a `FLOAT`.
@@ -26,9 +28,13 @@ impl Datum {
             Datum::Interval(time) if (time.months, time.days) == (0, 0) => {
                 write_time(&mut out, time.micros, digits);
             }
-            Datum::Timestamp(us) if is_finite(*us) => write_datetime(&mut out, split(*us), digits),
+            Datum::Date(ZERO_DATE) => out = mysql_date([0; 3]),
+            Datum::Timestamp(us @ ..i64::MAX) | Datum::TimestampTz(us @ ZERO_DATETIME) => {
+                write_datetime(&mut out, datetime_fields(*us), digits);
+            }
             Datum::TimestampTz(us) if is_finite(*us) => {
-                write_datetime(&mut out, context.zone.split(*us), digits);
+                let (days, time) = context.zone.split(*us);
+                write_datetime(&mut out, (date_fields(days as i32), time), digits);
             }
             _ => return self.to_text(context),
         }
@@ -79,8 +85,7 @@ fn write_time(out: &mut String, us: i64, digits: u8) {
     }
 }
 
-fn write_datetime(out: &mut String, (days, time): (i64, i64), digits: u8) {
-    let Civil { year, month, day } = Civil::from_days(days);
+fn write_datetime(out: &mut String, ([year, month, day], time): ([i64; 3], i64), digits: u8) {
     _ = write!(out, "{year:04}-{month:02}-{day:02} ");
     write_time(out, time, digits);
 }

@@ -5,6 +5,7 @@ use super::calendar::{
     out_of_range,
 };
 use super::interval::Interval;
+use super::mysql_dates::{day_of, is_partial_date, is_partial_datetime};
 use super::unit::{Unit, inapplicable, unrecognized};
 use super::zone::Zone;
 use crate::error::{Error, Result, SqlState};
@@ -15,6 +16,7 @@ pub(crate) fn midnight(date: i32, zone: &Zone) -> Result<i64> {
     match date {
         i32::MIN => Ok(i64::MIN),
         i32::MAX => Ok(i64::MAX),
+        _ if is_partial_date(date) => Ok(i64::from(date) * DAY_US),
         _ => zone.join(date.into(), 0),
     }
 }
@@ -23,6 +25,7 @@ pub(crate) fn date_of(instant: i64, zone: &Zone) -> i32 {
     match instant {
         i64::MIN => i32::MIN,
         i64::MAX => i32::MAX,
+        _ if is_partial_datetime(instant) => day_of(instant),
         _ => zone.split(instant).0 as i32,
     }
 }

@@ -12,6 +12,7 @@ pub(crate) mod input;
 pub(crate) mod interval;
 mod interval_input;
 mod interval_output;
+pub mod mysql_dates;
 pub(crate) mod output;
 pub(crate) mod unit;
 pub(crate) mod zone;
@@ -21,6 +22,7 @@ use std::sync::Arc;
 
 use crate::error::{Error, Result};
 use crate::seeded::SeededRandom;
+use crate::sql_mode::SqlMode;
 use crate::style::Styles;
 use zone::Zone;
 
@@ -37,6 +39,8 @@ pub struct Context {
     pub statement_us: i64,
     /// Where the faults go that MySQL forgives in a query. Without it, they are errors.
     pub warnings: Option<Warnings>,
+    /// Decides which values are faults in MySQL's dialect.
+    pub sql_mode: SqlMode,
     /// The session's generator for `setseed`.
     pub random: Option<Arc<SeededRandom>>,
 }

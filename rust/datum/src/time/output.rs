@@ -5,6 +5,7 @@ use std::fmt::Write;
 use super::calendar::{
     Civil, MONTHS, WEEKDAYS, clock, is_finite, is_finite_date, signed_year, weekday,
 };
+use super::mysql_dates::{date_fields, datetime_fields, is_partial_date, is_partial_datetime};
 use super::zone::{UTC, Zone};
 use crate::style::{DateFormat, DateOrder, Styles};
 
@@ -27,6 +28,11 @@ fn numeric_date(Civil { year, month, day }: Civil, styles: Styles) -> String {
     }
 }
 
+/// A date as MySQL writes it. Any field may be zero.
+pub(crate) fn mysql_date([year, month, day]: [i64; 3]) -> String {
+    format!("{year:04}-{month:02}-{day:02}")
+}
+
 fn with_era(text: String, date: Civil) -> String {
     if date.year <= 0 { text + " BC" } else { text }
 }
@@ -38,6 +44,9 @@ pub(crate) fn date(days: i32) -> String {
 pub(crate) fn styled_date(days: i32, styles: Styles) -> String {
     if !is_finite_date(days) {
         return infinity(days < 0);
+    }
+    if is_partial_date(days) {
+        return mysql_date(date_fields(days));
     }
     let date = Civil::from_days(days.into());
     with_era(numeric_date(date, styles), date)
@@ -78,6 +87,12 @@ pub(crate) fn timestamp(instant: i64, zone: Option<&Zone>, for_json: bool) -> St
     if !is_finite(instant) {
         return infinity(instant < 0);
     }
+    if is_partial_datetime(instant) {
+        let (date, time) = datetime_fields(instant);
+        let mut out = mysql_date(date) + " ";
+        write_time(&mut out, time);
+        return out;
+    }
     let (days, time) = zone.unwrap_or(&UTC).split(instant);
     let date = Civil::from_days(days);
     let mut out = numeric_date(date, Styles::default());
@@ -91,7 +106,8 @@ pub(crate) fn timestamp(instant: i64, zone: Option<&Zone>, for_json: bool) -> St
 
 /// A timestamp in any style. Those other than ISO name the zone by its abbreviation.
 pub(crate) fn styled_timestamp(instant: i64, zone: Option<&Zone>, styles: Styles) -> String {
-    if styles.date_format == DateFormat::Iso || !is_finite(instant) {
+    if styles.date_format == DateFormat::Iso || !is_finite(instant) || is_partial_datetime(instant)
+    {
         return timestamp(instant, zone, false);
     }
     let (days, us) = zone.unwrap_or(&UTC).split(instant);

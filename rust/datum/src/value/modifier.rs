@@ -5,6 +5,7 @@ use crate::error::{Field, Result, SqlState};
 use crate::numeric::Numeric;
 use crate::time::calendar::{Civil, DAY_US, checked_timestamp, is_finite};
 use crate::time::interval::Interval;
+use crate::time::mysql_dates::is_partial_datetime;
 use crate::types::{Coercion, Modifier, Type, format_type};
 use crate::value::Datum;
 
@@ -93,7 +94,7 @@ pub(crate) fn round(us: i128, digits: u8) -> i128 {
 fn round_timestamp(us: i64, digits: u8) -> Result<i64> {
     // PostgreSQL counts from 2000, so its ties round away from that year.
     const ORIGIN: i128 = (Civil::new(2000, 1, 1).days() * DAY_US) as i128;
-    if is_finite(us) {
+    if is_finite(us) && !is_partial_datetime(us) {
         checked_timestamp(round(i128::from(us) - ORIGIN, digits) + ORIGIN)
     } else {
         Ok(us)

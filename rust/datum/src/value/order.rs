@@ -6,6 +6,7 @@ use std::hash::{Hash, Hasher};
 use super::Datum;
 use crate::chunked::unpadded;
 use crate::float;
+use crate::time::mysql_dates::{compare_dates, compare_datetimes};
 
 impl Datum {
     /// Orders different variants.
@@ -44,9 +45,10 @@ impl Datum {
             (Datum::Numeric(a), Datum::Numeric(b)) => a.cmp(b),
             (Datum::Char(a), Datum::Char(b)) => unpadded(a).cmp(unpadded(b)),
             (Datum::Bytes(a), Datum::Bytes(b)) => a.cmp(b),
-            (Datum::Time(a), Datum::Time(b))
-            | (Datum::Timestamp(a), Datum::Timestamp(b))
-            | (Datum::TimestampTz(a), Datum::TimestampTz(b)) => a.cmp(b),
+            (Datum::Time(a), Datum::Time(b)) | (Datum::TimestampTz(a), Datum::TimestampTz(b)) => {
+                a.cmp(b)
+            }
+            (Datum::Timestamp(a), Datum::Timestamp(b)) => compare_datetimes(*a, *b),
             (Datum::Interval(a), Datum::Interval(b)) => a.cmp(b),
             (Datum::Uuid(a), Datum::Uuid(b)) => a.cmp(b),
             (Datum::Json(a), Datum::Json(b)) => a.cmp(b),
@@ -66,7 +68,7 @@ impl Ord for Datum {
         match (self, other) {
             (Datum::Int(a), Datum::Int(b)) => a.cmp(b),
             (Datum::Text(a), Datum::Text(b)) => a.cmp(b),
-            (Datum::Date(a), Datum::Date(b)) => a.cmp(b),
+            (Datum::Date(a), Datum::Date(b)) => compare_dates(*a, *b),
             _ => self.compare_other(other),
         }
     }

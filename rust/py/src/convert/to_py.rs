@@ -1,5 +1,6 @@
 //! Stored values as Python objects.
 
+use aurora_datum::mysql_dates;
 use aurora_page::{DataType, ValueRef};
 use aurora_scan::decimal::format_decimal;
 use pyo3::exceptions::{PyRecursionError, PyValueError};
@@ -38,6 +39,8 @@ pub fn to_py<'py>(
                 "a stored infinity is out of range for Python's datetime module; filter it out, or cast it to text in SQL",
             ));
         }
+        ValueRef::Date(v) if mysql_dates::is_partial_date(v) => return Err(partial_date()),
+        ValueRef::Timestamp(v) if mysql_dates::is_partial_datetime(v) => return Err(partial_date()),
         ValueRef::Date(v) => {
             let days = v
                 .checked_add(EPOCH_ORDINAL)
@@ -68,6 +71,12 @@ pub fn json_to_py<'py>(text: &Bound<'py, PyString>) -> PyResult<Bound<'py, PyAny
     }
 }
 
+fn partial_date() -> PyErr {
+    PyValueError::new_err(
+        "a date such as MySQL's 2020-05-00 is out of range for Python's datetime module; cast it to text in SQL",
+    )
+}
+
 fn int_to_py(py: Python<'_>, v: i64) -> PyResult<Bound<'_, PyAny>> {
     // SAFETY: the interpreter is attached; the result is a new reference or null with an exception set.
     unsafe { Bound::from_owned_ptr_or_err(py, ffi::PyLong_FromLongLong(v)) }
@@ -90,6 +99,10 @@ fn decimal_to_py(
 }
 
 fn time_to_py(py: Python<'_>, us: i64) -> PyResult<Bound<'_, PyAny>> {
+    // MySQL's `TIME` may be negative, or longer than a day.
+    if !(0..DAY_US).contains(&us) {
+        return types(py)?.timedelta.bind(py).call1((0, 0, us));
+    }
     let seconds = us / SECOND_US;
     types(py)?.time.bind(py).call1((
         seconds / 3600,

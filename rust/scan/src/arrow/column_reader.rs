@@ -11,7 +11,7 @@ use arrow_array::{
 };
 use arrow_buffer::NullBuffer;
 use arrow_schema::{DataType as Arrow, TimeUnit};
-use aurora_page::{Column, DATE_DAYS, DataType, RowBatch, TIMESTAMP_US, ValueRef};
+use aurora_page::{Column, DATE_DAYS, DataType, RowBatch, TIME_US_END, TIMESTAMP_US, ValueRef};
 
 use crate::infinity::{is_infinite_date, is_infinite_timestamp};
 use crate::json::check_json;
@@ -283,7 +283,10 @@ fn checked_timestamp(us: i64) -> Result<ValueRef<'static>, String> {
 
 fn time<'a>(array: &'a dyn Array) -> Option<Read<'a>> {
     use TimeUnit::*;
-    let value = |count: i64, unit| microseconds(count, unit).map(ValueRef::Time);
+    let value = |count: i64, unit| match microseconds(count, unit)? {
+        us @ 0..TIME_US_END => Ok(ValueRef::Time(us)),
+        us => Err(format!("{us} us, outside of a day")),
+    };
     Some(match array.data_type() {
         Arrow::Time32(Second) => {
             primitive::<Time32SecondType, _>(array, move |v| value(v.into(), Second))

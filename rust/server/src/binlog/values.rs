@@ -76,6 +76,17 @@ pub(crate) fn describe(column: &MySqlColumn, out: &mut Vec<u8>) -> u8 {
             MYSQL_TYPE_STRING,
             &[MYSQL_TYPE_ENUM as u8, label_bytes(labels) as u8],
         ),
+        MySqlType::Set(labels) => (
+            MYSQL_TYPE_STRING,
+            &[
+                MYSQL_TYPE_SET as u8,
+                if labels.len() > 32 {
+                    8
+                } else {
+                    labels.len().div_ceil(8) as u8
+                },
+            ],
+        ),
         MySqlType::Date => (MYSQL_TYPE_DATE, &[]),
         MySqlType::Time(digits) => (MYSQL_TYPE_TIME2, &[*digits]),
         MySqlType::DateTime(digits) => (MYSQL_TYPE_DATETIME2, &[*digits]),
@@ -284,6 +295,7 @@ pub(crate) fn take(input: &mut Input<'_>, column: &MySqlColumn) -> Result<Datum>
             }
             Datum::Bytes(bytes.into())
         }
+        MySqlType::Set(_) => return Err(aurora_datum::Error::unsupported("a SET in a binary log")),
         MySqlType::Date => {
             let packed = input.number(3)?;
             let days = days_of(packed >> 9, packed >> 5 & 15, packed & 31);

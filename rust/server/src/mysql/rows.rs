@@ -67,9 +67,17 @@ impl RowFormat {
                         .saturating_sub(field.length.div_ceil(8) as usize)..],
                 );
             }
-            Datum::Int(number) if field.is_zero_filled => {
+            _ if field.is_zero_filled => {
+                let text = match value {
+                    Datum::Float4(_) | Datum::Float8(_)
+                        if field.decimals < MySqlField::FLOATING =>
+                    {
+                        value.to_fixed_text(field.decimals)
+                    }
+                    _ => value.to_mysql_text(0, context).unwrap_or_default(),
+                };
                 let width = field.length as usize;
-                out.put_lenenc_str(format!("{number:0width$}").as_bytes());
+                out.put_lenenc_str(format!("{text:0>width$}").as_bytes());
             }
             Datum::Int(number) => {
                 let start = out.len();
@@ -77,7 +85,7 @@ impl RowFormat {
                 let _ = write!(out, "{number}");
                 out[start] = (out.len() - start - 1) as u8;
             }
-            Datum::Float8(_) if field.decimals < MySqlField::FLOATING => {
+            Datum::Float4(_) | Datum::Float8(_) if field.decimals < MySqlField::FLOATING => {
                 out.put_lenenc_str(value.to_fixed_text(field.decimals).as_bytes());
             }
             _ => {

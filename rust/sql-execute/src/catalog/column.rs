@@ -2,12 +2,13 @@
 
 use std::sync::Arc;
 
+use aurora_datum::mysql_dates::{is_partial_date, is_partial_datetime};
 use aurora_datum::{
     Context, Datum, DomainExpr, Error, Modifier, Numeric, Result, SqlState, Type, UserType,
     format_type,
 };
 use aurora_engine::{Declaration, Generation, Table};
-use aurora_page::{DATE_DAYS, DataType, TIME_US_END, TIMESTAMP_US, Value, ValueRef, decimal_max};
+use aurora_page::{DATE_DAYS, DataType, TIME_US_MAX, TIMESTAMP_US, Value, ValueRef, decimal_max};
 use aurora_scan::infinity::{is_infinite_date, is_infinite_timestamp};
 
 use super::collation::TextCollation;
@@ -194,7 +195,7 @@ impl SqlColumn {
             // Without a length, the padding is a part of the stored value.
             (DataType::Text, Type::Char) => self.modifier != Modifier::None,
             (DataType::Text | DataType::Json, _) => false,
-            _ => true,
+            _ => !self.has_partial_dates(),
         }
     }
 
@@ -206,7 +207,7 @@ impl SqlColumn {
 
     /// Whether stored values are equal when SQL's are. A key or an index can then find them.
     pub fn is_searchable(&self) -> bool {
-        self.is_native() || matches!(self.ty, Type::Enum(_))
+        self.is_native() || matches!(self.ty, Type::Enum(_)) || self.has_partial_dates()
     }
 
     /// The SQL value of a stored one, which must not be a reference to overflow pages.
@@ -276,7 +277,10 @@ impl SqlColumn {
                 oids.to_text(&Context::default()).unwrap_or_default(),
             ));
         }
-        if !self.is_native() {
+        if self.needs_extension(datum) {
+            return Err(self.not_extended(self.unstorable(datum)));
+        }
+        if !self.is_native() && !self.has_partial_dates() {
             let text = datum.to_text(&Context::default()).unwrap_or_default();
             return Ok(if self.stored == DataType::Json {
                 Value::Json(text)
@@ -305,6 +309,9 @@ impl SqlColumn {
                 SqlState::DATETIME_FIELD_OVERFLOW,
                 "the years 1 to 9999".to_owned(),
             ),
+            (Datum::Text(_), _) if self.mysql.is_some() => {
+                (SqlState::CHECK_VIOLATION, "only its labels".to_owned())
+            }
             _ => return self.mismatch(),
         };
         let value = datum.to_text(&Context::default()).unwrap_or_default();
@@ -359,14 +366,15 @@ pub fn key_value(stored: DataType, datum: &Datum) -> Option<Value> {
                 .then_some(Value::Float32(narrow))
         }
         (Datum::Date(days), DataType::Date) => {
-            (DATE_DAYS.contains(days) || is_infinite_date(*days)).then_some(Value::Date(*days))
+            (DATE_DAYS.contains(days) || is_infinite_date(*days) || is_partial_date(*days))
+                .then_some(Value::Date(*days))
         }
-        (Datum::Time(us), DataType::Time) => {
-            (0..TIME_US_END).contains(us).then_some(Value::Time(*us))
-        }
+        (Datum::Time(us), DataType::Time) => (-TIME_US_MAX..=TIME_US_MAX)
+            .contains(us)
+            .then_some(Value::Time(*us)),
         (Datum::Timestamp(us), DataType::Timestamp { zoned: false })
         | (Datum::TimestampTz(us), DataType::Timestamp { zoned: true }) => {
-            (TIMESTAMP_US.contains(us) || is_infinite_timestamp(*us))
+            (TIMESTAMP_US.contains(us) || is_infinite_timestamp(*us) || is_partial_datetime(*us))
                 .then_some(Value::Timestamp(*us))
         }
         (Datum::Bytes(bytes), DataType::Bytes) => Some(Value::Bytes(bytes.to_vec())),

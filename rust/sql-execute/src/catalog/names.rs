@@ -3,7 +3,7 @@
 use std::borrow::Cow;
 use std::sync::Arc;
 
-use aurora_datum::{Error, Result, Styles};
+use aurora_datum::{Error, Result, SqlMode, Styles};
 use aurora_engine::{QUALIFIED_PREFIX, TEMPORARY_PREFIX};
 use serde::{Deserialize, Serialize};
 
@@ -159,8 +159,8 @@ pub enum AccessPaths {
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub struct SearchPath {
     pub dialect: Dialect,
-    /// Whether a query of MySQL may read a column that has several values in a group.
-    pub allows_ungrouped: bool,
+    /// MySQL's `sql_mode`.
+    pub sql_mode: SqlMode,
     /// The styles in which literals are read.
     pub styles: Styles,
     /// It changes no meaning, but plans are cached by their path.
@@ -179,7 +179,7 @@ impl Default for SearchPath {
     fn default() -> SearchPath {
         SearchPath {
             dialect: Dialect::Postgres,
-            allows_ungrouped: false,
+            sql_mode: SqlMode::default(),
             styles: Styles::default(),
             access_paths: AccessPaths::On,
             user: User::default(),

@@ -29,7 +29,7 @@ pub(super) fn literal(datum: &Datum) -> Option<Literal> {
         Datum::Bytes(bytes) => Literal::Bytes(bytes.to_vec()),
         Datum::Uuid(bytes) => Literal::Uuid(*bytes),
         Datum::Date(days) if DATE_DAYS.contains(days) => Literal::Date(*days),
-        Datum::Time(us) if *us < TIME_US_END => Literal::Time(*us),
+        Datum::Time(us) if (0..TIME_US_END).contains(us) => Literal::Time(*us),
         Datum::Timestamp(us) if TIMESTAMP_US.contains(us) => Literal::Timestamp {
             us: *us,
             zoned: false,

@@ -5,9 +5,9 @@ use std::sync::Arc;
 use aurora_datum::{Datum, Type};
 use aurora_scan::expr::{Arithmetic, Comparison, Expr, Function, Literal};
 
-use super::Lowering;
 use super::build::{call, in_range, negate, not};
 use super::digits::Lowered;
+use super::{Lowering, Purpose};
 use crate::plan;
 
 const PATTERN_BYTES_MAX: usize = 4096;
@@ -52,9 +52,9 @@ impl Lowering<'_> {
             ("length" | "char_length" | "character_length", [text]) => {
                 call(Function::Length, [self.expr(text)?])
             }
-            ("mysql_year", [date]) => call(Function::Year, [self.expr(date)?]),
-            ("mysql_month", [date]) => call(Function::Month, [self.expr(date)?]),
-            ("mysql_day", [date]) => call(Function::Day, [self.expr(date)?]),
+            ("mysql_year", [date]) => self.date_field(Function::Year, date)?,
+            ("mysql_month", [date]) => self.date_field(Function::Month, date)?,
+            ("mysql_day", [date]) => self.date_field(Function::Day, date)?,
             ("mysql_trim", [text]) => call(Function::Trim, [self.expr(text)?, Expr::text(" ")]),
             ("collation_key", [text]) => call(Function::CollationKey, [self.expr(text)?]),
             ("octet_length", [text]) if is_text => call(Function::LengthBytes, [self.expr(text)?]),
@@ -147,6 +147,18 @@ impl Lowering<'_> {
             [(is_negative, mirrored)].into(),
             Some(Arc::new(divided(dividend))),
         ))
+    }
+
+    /// The year, the month or the day in MySQL's dialect, where those of the zero date are 0.
+    fn date_field(&mut self, field: Function, date: &plan::Expr) -> Option<Expr> {
+        let date = self.expr(date)?;
+        let first = Expr::Literal(Literal::Date(*aurora_page::DATE_DAYS.start()));
+        let is_zero = date.clone().compare(Comparison::Lt, first);
+        let plain = call(field, [date]);
+        Some(match self.purpose {
+            Purpose::Definition => plain,
+            Purpose::Query => Expr::Case([(is_zero, Expr::int(0))].into(), Some(Arc::new(plain))),
+        })
     }
 
     fn like(

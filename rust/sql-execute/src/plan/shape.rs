@@ -82,7 +82,9 @@ pub struct Shape {
     pub is_moment: bool,
     /// Whether it is computed even if a slot holds it, as an aggregate is. A constant does not take its type.
     pub is_computed: bool,
-    /// The labels of an `ENUM`, which sorts by their positions.
+    /// The width to which a column with ZEROFILL pads its text, or 0.
+    pub zero_fill: u8,
+    /// The labels of an `ENUM` or a `SET`, which sorts by their positions.
     pub labels: Option<&'static EnumType>,
     /// In PostgreSQL's dialect, where the fields above mean nothing.
     pub collation: Derivation,
@@ -165,6 +167,7 @@ impl OutputColumn {
         let point = u32::from(scale > 0);
         let fraction = point + u32::from(scale);
         let length = match (ty, self.modifier) {
+            _ if shape.zero_fill > 0 => shape.zero_fill.into(),
             (FieldType::Null, _) => 0,
             (FieldType::Tiny, _) => 3 + sign,
             (FieldType::Year, _) => 4,
@@ -198,7 +201,8 @@ impl OutputColumn {
                 _ => scale,
             },
             is_unsigned: shape.is_unsigned,
-            is_zero_filled: ty == FieldType::Year && shape.firmness == Firmness::Column,
+            is_zero_filled: (ty == FieldType::Year || shape.zero_fill > 0)
+                && shape.firmness == Firmness::Column,
             is_text,
             is_not_null: self.base.is_some_and(|base| base.is_not_null),
         }

@@ -291,8 +291,11 @@ pub fn bind_converted(
     binder.level.scope = Scope::of(Relation::new(String::new(), visible));
     let name = ast::Expr::Identifier(ast::Ident::with_quote('`', &columns[position].name));
     let value = binder.expr_in(Clause::Plain("conversions"), &name)?;
-    let value = mysql::copied(value, to)?;
-    Ok((binder.assign(value, to)?, binder.slot_names.len()))
+    let mut value = binder.assign(mysql::copied(value, to)?, to)?;
+    if !binder.has_mode(aurora_datum::SqlMode::STRICT) {
+        value = binder.forgiving_null(value, to)?;
+    }
+    Ok((value, binder.slot_names.len()))
 }
 
 /// Binds the value by which MySQL sorts a column. The slot of a column is its position.

@@ -34,10 +34,11 @@ fn argument_of<'e>(name: &str, expr: &'e Expr) -> Option<&'e Expr> {
 }
 
 /// All values that a column of MySQL's `ENUM` can have.
-fn labels_of<'s>(scan: &'s Scan, column: &Expr) -> Option<&'s [String]> {
-    let declared = native_column(scan, column)?.mysql.as_ref()?;
+fn labels_of(scan: &Scan, column: &Expr) -> Option<Vec<String>> {
+    let column = native_column(scan, column)?;
+    let declared = column.mysql.as_ref()?;
     match &declared.ty {
-        MySqlType::Enum(labels) if declared.is_limited => Some(labels),
+        MySqlType::Enum(labels) if declared.is_limited => Some(column.with_invalid_label(labels)),
         _ => None,
     }
 }
@@ -47,7 +48,7 @@ pub(super) fn ordered_enum<'e>(scan: &Scan, key: &'e Expr) -> Option<&'e Expr> {
     let (ExprKind::Cast(column), Type::Enum(of)) = (&key.kind, key.ty) else {
         return None;
     };
-    of.texts().eq(labels_of(scan, column)?).then_some(column)
+    of.texts().eq(&labels_of(scan, column)?).then_some(column)
 }
 
 /// The restrictions on other expressions that hold wherever this one does.
@@ -101,7 +102,7 @@ fn for_text(expr: &Expr, restriction: &Restriction) -> Option<(Expr, Restriction
 /// From the collation key of an `ENUM` to its label, which an index holds as it is.
 fn for_label(scan: &Scan, expr: &Expr, restriction: &Restriction) -> Option<(Expr, Restriction)> {
     let column = expr.collated()?;
-    let labels = labels_of(scan, column)?;
+    let labels = &labels_of(scan, column)?;
     let implied = match restriction {
         Compare(Eq, key) => Compare(Eq, label_with_key(key, labels)?),
         Same(key) => Same(label_with_key(key, labels)?),

@@ -197,6 +197,7 @@ impl SqlDatabase {
             transaction_us,
             statement_us,
             warnings: None,
+            sql_mode: settings.path.sql_mode,
         }
     }
 

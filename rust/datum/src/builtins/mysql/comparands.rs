@@ -3,19 +3,22 @@
 use std::ops::Range;
 
 use super::conversions::round_time;
-use crate::error::Result;
+use crate::error::{Result, SqlState};
 use crate::function::{Declaration, scalar};
 use crate::mysql::moment::{
-    DATETIME_US, TIME_US_MAX, full_year, read_time, read_value, time_value, to_datetime,
+    DATETIME_US, TIME_US_MAX, full_year, is_allowed, read_irregular, read_time, read_value,
+    time_value, to_any_datetime,
 };
 use crate::mysql::number::{rounded, saturated, string_of, to_decimal};
 use crate::numeric::Numeric;
+use crate::sql_mode::SqlMode;
 use crate::time::Context;
 use crate::time::calendar::{Civil, DAY_US, SECOND_US, clock, split};
+use crate::time::mysql_dates::ZERO_DATETIME;
 use crate::value::Datum;
 
-/// It stands for the zero date, which is before all others and equals none.
-const ZERO_US: i64 = DATETIME_US.start - DAY_US;
+/// No value equals it.
+const NO_DATE_US: i64 = DATETIME_US.start - DAY_US;
 const TIMESTAMP_US: Range<i64> = SECOND_US..(1 << 31) * SECOND_US;
 const TIME_US: Range<i64> = -TIME_US_MAX..TIME_US_MAX + 1;
 
@@ -36,9 +39,18 @@ pub(super) const FUNCTIONS: &[Declaration] = &[
             },
         ))
     }),
+    // A literal that the session's mode rejects is an error, even in a query.
+    scalar("_compared_datetime(text) timestamp", |c, a| {
+        let us = to_any_datetime(c, &a[0], SqlMode::ALLOW_INVALID_DATES)?
+            .filter(|us| is_allowed(c.sql_mode, *us));
+        us.map(Datum::Timestamp).ok_or_else(|| {
+            let message = format!("Incorrect DATETIME value: '{:.128}'", a[0].str());
+            SqlState::INVALID_DATETIME_FORMAT.error(message).mysql(1525)
+        })
+    }),
     scalar("_datetime_or_zero(any) timestamp", |c, a| {
         Ok(Datum::Timestamp(
-            to_datetime(c, &a[0])?.map_or(ZERO_US, |read| read.us),
+            to_any_datetime(c, &a[0], c.sql_mode)?.unwrap_or(ZERO_DATETIME),
         ))
     }),
 ];
@@ -66,6 +78,19 @@ fn datetime_near(c: &Context, a: &[Datum]) -> Result<Datum> {
             });
         }
     }
+    // The zero date and partial dates have digits too.
+    let least = if ty == "date" {
+        10_000_000
+    } else {
+        10_000_000_000_000
+    };
+    if (*number == Numeric::ZERO || (least..10 * least).contains(&rounded(number)?))
+        && let Some(read) = read_irregular(c, &a[0]).filter(|read| {
+            read.is_whole && read.has_time == (ty != "date") || read.us == ZERO_DATETIME
+        })
+    {
+        return Ok(Datum::Timestamp(read.us));
+    }
     let digits_at = |us| {
         let (days, time) = split(us);
         let Civil { year, month, day } = Civil::from_days(days);
@@ -77,7 +102,7 @@ fn datetime_near(c: &Context, a: &[Datum]) -> Result<Datum> {
         }
     };
     let near = nearest(number, DATETIME_US, digits_at, a[3].int())?;
-    Ok(Datum::Timestamp(near.unwrap_or(ZERO_US)))
+    Ok(Datum::Timestamp(near.unwrap_or(NO_DATE_US)))
 }
 
 fn time_near(c: &Context, a: &[Datum]) -> Result<Datum> {

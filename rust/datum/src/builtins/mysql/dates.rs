@@ -4,15 +4,18 @@ use crate::error::{Result, SqlState};
 use crate::function::{Declaration, scalar};
 use crate::mysql::format;
 use crate::mysql::moment::{
-    DATETIME_US, clamped_time, fraction_unit, full_year, moved, now, read_offset, read_time,
-    read_value, time_value, to_datetime, to_interval, to_parts, to_time, unit_fields, week,
+    DATETIME_US, clamped_time, fraction_unit, full_year, is_allowed, is_irregular, moved, now,
+    read_offset, read_time, read_value, time_value, to_datetime, to_interval, to_parts, to_time,
+    unit_fields, week,
 };
 use crate::mysql::number::micros_of;
 use crate::numeric::Numeric;
+use crate::sql_mode::SqlMode;
 use crate::time::Context;
 use crate::time::calendar::{
     Civil, DAY_US, HOUR_US, MINUTE_US, MONTHS, SECOND_US, WEEKDAYS, clock, split, weekday,
 };
+use crate::time::mysql_dates::{ZERO_DATE, ZERO_DATETIME, date_fields, datetime_fields, day_of};
 use crate::time::zone::Zone;
 use crate::value::Datum;
 
@@ -38,30 +41,34 @@ pub(super) const FUNCTIONS: &[Declaration] = &[
         Ok(Datum::Int(civil(a).day))
     }),
     scalar("dayofyear(date) int8", |_, a| {
-        Ok(Datum::Int(civil(a).day_of_year()))
+        of_day(a, |_| civil(a).day_of_year())
     }),
     scalar("dayofweek(date) int8", |_, a| {
-        Ok(Datum::Int(weekday(days(a)) + 1))
+        of_day(a, |days| weekday(days) + 1)
     }),
     scalar("weekday(date) int8", |_, a| {
-        Ok(Datum::Int(weekday(days(a) - 1)))
+        of_day(a, |days| weekday(days - 1))
     }),
     scalar("dayname(date) text", |_, a| {
-        Ok(Datum::text(WEEKDAYS[weekday(days(a)) as usize]))
+        Ok(days(a).map_or(Datum::Null, |days| {
+            Datum::text(WEEKDAYS[weekday(days) as usize])
+        }))
     }),
     scalar("monthname(any) text", |c, a| {
         Ok(with_month(c, &a[0])?
             .map_or(Datum::Null, |of| Datum::text(MONTHS[of.month as usize - 1])))
     }),
     scalar("week(date, int8?) int8", |_, a| {
-        Ok(Datum::Int(week(days(a), a.get(1).map_or(0, Datum::int)).1))
+        of_day(a, |days| week(days, a.get(1).map_or(0, Datum::int)).1)
     }),
     scalar("weekofyear(date) int8", |_, a| {
-        Ok(Datum::Int(week(days(a), 3).1))
+        of_day(a, |days| week(days, 3).1)
     }),
     scalar("yearweek(date, int8?) int8", |_, a| {
-        let (year, week) = week(days(a), a.get(1).map_or(0, Datum::int) | 2);
-        Ok(Datum::Int(100 * year + week))
+        of_day(a, |days| {
+            let (year, week) = week(days, a.get(1).map_or(0, Datum::int) | 2);
+            100 * year + week
+        })
     }),
     scalar("hour(interval) int8", |_, a| clock_field(a, 0)),
     scalar("minute(interval) int8", |_, a| clock_field(a, 1)),
@@ -74,18 +81,21 @@ pub(super) const FUNCTIONS: &[Declaration] = &[
         }))
     }),
     scalar("to_days(date) int8", |_, a| {
-        Ok(Datum::Int(days(a) + EPOCH_DAY))
+        of_day(a, |days| days + EPOCH_DAY)
     }),
     scalar("from_days(int8) date", |_, a| {
-        Ok(date(a[0].int().saturating_sub(EPOCH_DAY)))
+        Ok(match a[0].int() {
+            ..=365 => Datum::Date(ZERO_DATE),
+            days => date(days - EPOCH_DAY),
+        })
     }),
     scalar("to_seconds(timestamp) int8", |_, a| {
-        Ok(Datum::Int(
-            a[0].micros().div_euclid(SECOND_US) + EPOCH_DAY * 86_400,
-        ))
+        Ok(micros(&a[0]).map_or(Datum::Null, |us| {
+            Datum::Int(us.div_euclid(SECOND_US) + EPOCH_DAY * 86_400)
+        }))
     }),
     scalar("datediff(date, date) int8", |_, a| {
-        Ok(Datum::Int(days(a) - days(&a[1..])))
+        days(&a[1..]).map_or(Ok(Datum::Null), |start| of_day(a, |end| end - start))
     }),
     scalar("makedate(int8, int8) date", |_, a| {
         let year = if (0..100).contains(&a[0].int()) {
@@ -152,7 +162,9 @@ pub(super) const FUNCTIONS: &[Declaration] = &[
         },
     ),
     scalar("timestampdiff(text, timestamp, timestamp) int8", |_, a| {
-        let (start, end) = (a[1].micros(), a[2].micros());
+        let (Some(start), Some(end)) = (micros(&a[1]), micros(&a[2])) else {
+            return Ok(Datum::Null);
+        };
         Ok(match unit_fields(a[0].str()) {
             [(0, us)] => Datum::Int(end.saturating_sub(start) / us),
             [(months, _)] if end < start => Datum::Int(-whole_months(end, start) / months),
@@ -170,8 +182,16 @@ pub(super) const FUNCTIONS: &[Declaration] = &[
     scalar(
         "_str_to_date(text, text, bool) timestamp",
         |c, a| match format::read(a[0].str(), short(&a[1])?, a[2].bool()) {
-            Some(us) => Ok(datetime(us)),
-            None => {
+            Some(us) if !is_irregular(us) => Ok(datetime(us)),
+            // Here NO_ZERO_DATE rejects a zero in any field.
+            Some(us)
+                if is_allowed(c.sql_mode, us)
+                    && !(c.sql_mode.has(SqlMode::NO_ZERO_DATE)
+                        && datetime_fields(us).0.contains(&0)) =>
+            {
+                Ok(Datum::Timestamp(us))
+            }
+            _ => {
                 let message = format!(
                     "Incorrect datetime value: '{:.128}' for function str_to_date",
                     a[0].str()
@@ -181,6 +201,9 @@ pub(super) const FUNCTIONS: &[Declaration] = &[
             }
         },
     ),
+    scalar("_whole_or_zero(timestamp) timestamp", |_, a| {
+        Ok(Datum::Timestamp(micros(&a[0]).unwrap_or(ZERO_DATETIME)))
+    }),
     scalar("_unix_time(timestamptz) numeric", |_, a| {
         let us = Some(a[0].micros()).filter(|us| (SECOND_US..=UNIX_US_MAX).contains(us));
         Ok(Datum::Numeric(Numeric::new(us.unwrap_or(0).into(), 6)))
@@ -197,10 +220,12 @@ pub(super) const FUNCTIONS: &[Declaration] = &[
         }))
     }),
     scalar("convert_tz(timestamp, text, text) timestamp", |_, a| {
-        let (Some(source), Some(target)) = (zone(a[1].str()), zone(a[2].str())) else {
+        let (Some(source), Some(target), Some(local)) =
+            (zone(a[1].str()), zone(a[2].str()), micros(&a[0]))
+        else {
             return Ok(Datum::Null);
         };
-        let (days, time) = split(a[0].micros());
+        let (days, time) = split(local);
         Ok(match source.join(days, time)? {
             us @ SECOND_US..=UNIX_US_MAX => datetime(us + target.offset_at(us) * SECOND_US),
             _ => a[0].clone(),
@@ -208,12 +233,30 @@ pub(super) const FUNCTIONS: &[Declaration] = &[
     }),
 ];
 
-fn days(a: &[Datum]) -> i64 {
-    a[0].date().into()
+/// The days since 1970, unless the month or the day is zero. February 31 counts as a day of March.
+fn days(a: &[Datum]) -> Option<i64> {
+    let date = civil(a);
+    // MySQL's year 0 has no leap day.
+    (date.month > 0 && date.day > 0)
+        .then(|| date.days() + i64::from(date.year == 0 && date.month <= 2))
+}
+
+/// The microseconds since 1970 of a timestamp, by the same rules.
+fn micros(value: &Datum) -> Option<i64> {
+    match value.micros() {
+        us if is_irregular(us) => Some(days(&[Datum::Date(day_of(us))])? * DAY_US + split(us).1),
+        us => Some(us),
+    }
+}
+
+/// A number that is computed from the [`days`] of the first argument.
+fn of_day(a: &[Datum], compute: impl FnOnce(i64) -> i64) -> Result<Datum> {
+    Ok(days(a).map(compute).map_or(Datum::Null, Datum::Int))
 }
 
 fn civil(a: &[Datum]) -> Civil {
-    Civil::from_days(days(a))
+    let [year, month, day] = date_fields(a[0].date());
+    Civil::new(year, month, day)
 }
 
 /// The date of any value, if it has a month. Its day may be zero.

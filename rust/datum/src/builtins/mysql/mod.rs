@@ -13,6 +13,7 @@ mod numbers;
 mod patterns;
 mod stores;
 mod strings;
+mod time_stores;
 
 use std::sync::LazyLock;
 
@@ -34,6 +35,7 @@ static FUNCTIONS: LazyLock<Vec<Function>> = LazyLock::new(|| {
         patterns::FUNCTIONS,
         stores::FUNCTIONS,
         strings::FUNCTIONS,
+        time_stores::FUNCTIONS,
     ];
     let mut functions = Vec::new();
     for declaration in topics.into_iter().flatten() {

@@ -5,6 +5,7 @@ use crate::error::{Error, Result, SqlState};
 use crate::function::{Declaration, scalar};
 use crate::mysql::number::{rounded, to_bits, unsigned};
 use crate::numeric::Numeric;
+use crate::sql_mode::SqlMode;
 use crate::time::Context;
 use crate::value::Datum;
 
@@ -171,6 +172,7 @@ fn unless_zero(
     divide: impl FnOnce() -> Result<Datum>,
 ) -> Result<Datum> {
     match is_zero {
+        true if !c.sql_mode.has(SqlMode::ERROR_FOR_DIVISION_BY_ZERO) => Ok(Datum::Null),
         true => c.warn(Error::division_by_zero()).map(|()| Datum::Null),
         false => divide(),
     }

@@ -2,19 +2,19 @@
 //!
 //! In strict mode each fault is an error. With IGNORE it is a warning, and the nearest valid value is stored.
 
-use super::conversions::{fit_decimal, round_time};
+use super::conversions::{fit_decimal, round_float};
 use crate::chunked;
 use crate::error::{Error, Result, SqlState};
 use crate::function::{Declaration, scalar};
 use crate::mysql::json;
-use crate::mysql::moment::{full_year, read_time, read_value, time_value};
+use crate::mysql::moment::full_year;
 use crate::mysql::number::{
     check_length, decimal_of, prefix, rounded, string_of, to_decimal, to_float, to_integer,
     unsigned,
 };
 use crate::numeric::Numeric;
 use crate::time::Context;
-use crate::time::calendar::{DAY_US, split};
+
 use crate::value::Datum;
 
 pub(super) const FUNCTIONS: &[Declaration] = &[
@@ -64,22 +64,29 @@ pub(super) const FUNCTIONS: &[Declaration] = &[
             Ok(Datum::Numeric(fitted))
         },
     ),
-    scalar("_store_float(any, text, float8, float8) float8", |c, a| {
-        let value = match string_of(c, &a[0]) {
-            Some(_) => number(c, a, "double", (1265, 1265))?.to_f64(),
-            None => to_float(c, &a[0])?,
-        };
-        if !(a[2].float()..=a[3].float()).contains(&value) {
-            c.warn(out_of_range(a))?;
-        }
-        Ok(Datum::Float8(value.max(a[2].float()).min(a[3].float())))
-    }),
+    // The range, and the digits after the point if they are fixed.
+    scalar(
+        "_store_float(any, text, float8, float8, int8?) float8",
+        |c, a| {
+            let value = match string_of(c, &a[0]) {
+                Some(_) => number(c, a, "double", (1265, 1265))?.to_f64(),
+                None => to_float(c, &a[0])?,
+            };
+            let value = a
+                .get(4)
+                .map_or(value, |digits| round_float(value, digits.int()));
+            if !(a[2].float()..=a[3].float()).contains(&value) {
+                c.warn(out_of_range(a))?;
+            }
+            Ok(Datum::Float8(value.max(a[2].float()).min(a[3].float())))
+        },
+    ),
     // The most characters, and the most bytes.
     scalar("_store_text(any, text, int8, int8) text", text),
     scalar("_store_bytes(bytea, text, int8, bool) bytea", |c, a| {
         let (bytes, length) = (a[0].bytes(), a[2].int() as usize);
         if bytes.len() > length {
-            c.warn(too_long(a))?;
+            c.warn(cut_off(c, a))?;
         } else if !a[3].bool() {
             return Ok(a[0].clone());
         }
@@ -93,43 +100,6 @@ pub(super) const FUNCTIONS: &[Declaration] = &[
                 .collect(),
         ))
     }),
-    scalar("_store_datetime(any, text, int8) timestamp", |c, a| {
-        let read = read_value(c, &a[0]).filter(|read| read.is_whole);
-        let rounded = read.map(|read| round_time(&Datum::Timestamp(read.us), a[2].int()));
-        rounded
-            .filter(|value| !value.is_null())
-            .ok_or_else(|| incorrect(c, a, "datetime", 1292))
-    }),
-    scalar("_store_date(any, text) date", |c, a| {
-        let read = read_value(c, &a[0]).filter(|read| read.is_whole);
-        // The last moment of 9999, such as Python's `datetime.max`, has no next day.
-        let round = |us| {
-            round_time(&Datum::Timestamp(us), 0)
-                .non_null()
-                .map_or(us, Datum::micros)
-        };
-        read.map(|read| Datum::Date(split(round(read.us)).0 as i32))
-            .ok_or_else(|| incorrect(c, a, "date", 1292))
-    }),
-    scalar("_store_time(any, text, int8) time", |c, a| {
-        let Some((us, true)) = read_time(c, &a[0]) else {
-            return Err(incorrect(c, a, "time", 1292));
-        };
-        match round_time(&time_value(us), a[2].int()).interval().micros {
-            us @ 0..DAY_US => Ok(Datum::Time(us)),
-            _ => Err(Error::unsupported(
-                "storing a TIME that is negative or 24 hours or more",
-            )),
-        }
-    }),
-    // The range of a TIMESTAMP, in seconds since 1970.
-    scalar(
-        "_store_instant(timestamptz, text) timestamptz",
-        |c, a| match a[0].micros() / 1_000_000 {
-            1..=0x7fff_ffff => Ok(a[0].clone()),
-            _ => Err(incorrect(c, a, "datetime", 1292)),
-        },
-    ),
     scalar("_store_json(any, text) jsonb", |_, a| {
         let parsed = match &a[0] {
             Datum::Text(text) => json::parse(text),
@@ -151,7 +121,15 @@ pub(super) const FUNCTIONS: &[Declaration] = &[
             .filter(|at| *at > 0)
             .or_else(written);
         let label = position.and_then(|at| a[3..].get(at.checked_sub(1)?));
-        label.cloned().ok_or_else(|| data_truncated(a))
+        match label {
+            Some(label) => Ok(label.clone()),
+            None => c.warn(data_truncated(a)).map(|()| Datum::text("")),
+        }
+    }),
+    // The labels follow a flag that says whether case is ignored.
+    scalar("_store_set(any, text, bool, text...) text", set),
+    scalar("_set_bits(text, text...) numeric", |_, a| {
+        Ok(unsigned(members(a[0].str(), &a[1..], false).0))
     }),
     // Gives the first value, after a fault with this number and message.
     scalar(
@@ -172,7 +150,7 @@ pub(super) const FUNCTIONS: &[Declaration] = &[
     ),
 ];
 
-fn out_of_range(a: &[Datum]) -> Error {
+pub(super) fn out_of_range(a: &[Datum]) -> Error {
     let message = format!("Out of range value for column '{}'", a[1].str());
     SqlState::NUMERIC_VALUE_OUT_OF_RANGE
         .error(message)
@@ -184,14 +162,14 @@ fn too_long(a: &[Datum]) -> Error {
         .error(format!("Data too long for column '{}'", a[1].str()))
 }
 
-fn data_truncated(a: &[Datum]) -> Error {
+pub(super) fn data_truncated(a: &[Datum]) -> Error {
     let message = format!("Data truncated for column '{}'", a[1].str());
     SqlState::INVALID_TEXT_REPRESENTATION
         .error(message)
         .mysql(1265)
 }
 
-fn incorrect(c: &Context, a: &[Datum], kind: &str, number: u16) -> Error {
+pub(super) fn incorrect(c: &Context, a: &[Datum], kind: &str, number: u16) -> Error {
     let text = a[0].to_mysql_text(0, c).unwrap_or_default();
     let message = format!(
         "Incorrect {kind} value: '{text:.128}' for column '{}'",
@@ -258,7 +236,57 @@ fn text(c: &Context, a: &[Datum]) -> Result<Datum> {
     let end = chunked::offset(text, chars_max);
     let (kept, rest) = text.split_at(crate::identifier::truncated(text, end.min(bytes_max)).len());
     if rest.bytes().any(|byte| byte != b' ') {
-        c.warn(too_long(a))?;
+        c.warn(cut_off(c, a))?;
     }
     Ok(Datum::text(kept))
+}
+
+/// The fault of a string that is too long. As a warning it has another number.
+fn cut_off(c: &Context, a: &[Datum]) -> Error {
+    match c.warnings {
+        Some(_) => data_truncated(a),
+        None => too_long(a),
+    }
+}
+
+/// A bit for each label of a `SET` that a text lists, and whether the text has nothing else.
+fn members(text: &str, labels: &[Datum], ignores_case: bool) -> (u64, bool) {
+    let (mut bits, mut is_whole) = (0, true);
+    for member in text.split(',').filter(|_| !text.is_empty()) {
+        let is_it = |label: &Datum| {
+            label.str() == member
+                || ignores_case && label.str().to_lowercase() == member.to_lowercase()
+        };
+        match labels.iter().take(64).position(is_it) {
+            Some(at) => bits |= 1 << at,
+            None => is_whole = false,
+        }
+    }
+    (bits, is_whole)
+}
+
+/// The stored text of a `SET` has each of its labels once, in the declared order.
+fn set(c: &Context, a: &[Datum]) -> Result<Datum> {
+    check_length(&a[0], "SET")?;
+    let labels = &a[3..];
+    let all = u64::MAX >> (64 - labels.len().clamp(1, 64));
+    let (bits, is_whole) = match string_of(c, &a[0]) {
+        Some(text) => match (
+            members(text.trim_end_matches(' '), labels, a[2].bool()),
+            text.parse::<u64>(),
+        ) {
+            ((0, _), Ok(bits)) if bits <= all => (bits, true),
+            (listed, _) => listed,
+        },
+        None => (to_integer(c, &a[0])? as u64, true),
+    };
+    if !is_whole || bits > all {
+        c.warn(data_truncated(a))?;
+    }
+    let chosen = (0..64_u32)
+        .zip(labels)
+        .filter(|(at, _)| bits >> at & 1 == 1);
+    Ok(Datum::text(
+        Vec::from_iter(chosen.map(|(_, label)| label.str())).join(","),
+    ))
 }

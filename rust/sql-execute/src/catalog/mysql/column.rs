@@ -8,6 +8,7 @@ use aurora_page::DataType;
 
 use super::collation::Collation;
 use super::default::MySqlDefault;
+use super::digits::Digits;
 use super::notes::{self, Declared};
 use super::types::{IntSize, KEY_BYTES_MAX, MySqlType};
 use crate::catalog::{ColumnDefault, SqlColumn, column_subject, has_key, note};
@@ -21,6 +22,8 @@ pub struct MySqlColumn {
     pub name: String,
     /// Its type.
     pub ty: MySqlType,
+    /// The digits that its type declares.
+    pub digits: Digits,
     /// [`Collation::BINARY`] unless it is text.
     pub collation: Collation,
     /// Whether it has named its collation, and has not just taken its table's.
@@ -66,6 +69,7 @@ impl MySqlColumn {
         MySqlColumn {
             id: 0,
             name: column.name.clone(),
+            digits: column.digits(),
             collation: column.collation(),
             has_own_collation: column.mysql.as_ref().is_some_and(|of| of.has_own_collation),
             nullable: column.nullable,
@@ -136,6 +140,11 @@ impl SqlColumn {
         }
     }
 
+    /// The digits that its type in MySQL declares.
+    pub fn digits(&self) -> Digits {
+        self.mysql.as_ref().map(|of| of.digits).unwrap_or_default()
+    }
+
     /// Whether it has ON UPDATE CURRENT_TIMESTAMP.
     pub fn sets_on_update(&self) -> bool {
         self.mysql.as_ref().is_some_and(|of| of.sets_on_update)
@@ -147,7 +156,10 @@ impl SqlColumn {
             return None;
         }
         let subject = aurora_engine::Subject::Column(id);
-        let declared: Declared = notes::read(table, subject, notes::COLUMN)?;
+        let mut declared: Declared = notes::read(table, subject, notes::COLUMN)?;
+        if declared.ty.is_extensible() {
+            declared.table.clone_from(&table.name);
+        }
         let (ty, own) = (&declared.ty, (self.ty, self.modifier));
         let fits = (ty.sql_type() == own
             || ty.is_big_unsigned() && own == (Type::Int8, Modifier::None))
@@ -156,8 +168,10 @@ impl SqlColumn {
         if fits {
             return Some(Arc::new(declared));
         }
-        // Its indexes keep their collation under another type of text.
-        (ty.is_text() && self.ty.is_string()).then(|| {
+        // Its indexes keep their collation under another type of text, and partial dates outlast a change of precision.
+        (ty.is_text() && self.ty.is_string()
+            || declared.is_extended && matches!(self.ty, Type::Date | Type::Time | Type::Timestamp))
+        .then(|| {
             Arc::new(Declared {
                 ty: MySqlType::of(self.ty, self.modifier),
                 is_limited: false,

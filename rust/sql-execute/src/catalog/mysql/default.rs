@@ -1,7 +1,6 @@
 //! The defaults of columns as MySQL shows them.
 
 use aurora_datum::{Context, Datum};
-use aurora_scan::expr::{format_time, format_timestamp};
 
 use super::text::{hex_literal, mysql_string};
 use super::types::MySqlType;
@@ -90,13 +89,7 @@ impl MySqlType {
     /// The same as `information_schema` shows it.
     pub fn shown(&self, value: &Datum) -> String {
         let text = value.to_text(&Context::default()).unwrap_or_default();
-        let with_fraction = |text: String| {
-            let (whole, fraction) = text.split_once('.').unwrap_or((&text, ""));
-            match self.fraction_digits().map_or(0, usize::from) {
-                0 => whole.to_owned(),
-                digits => format!("{whole}.{fraction:0<digits$.digits$}"),
-            }
-        };
+
         match (self, value) {
             (MySqlType::Bit(_), _) => format!("b'{:b}'", text.parse::<u64>().unwrap_or(0)),
             (MySqlType::Year, _) => format!("{text:0>4}"),
@@ -105,9 +98,11 @@ impl MySqlType {
             (_, Datum::Char(_)) => text.trim_end_matches(' ').to_owned(),
             (_, Datum::Bytes(bytes)) if bytes.is_empty() => String::new(),
             (_, Datum::Bytes(bytes)) => hex_literal(bytes),
-            (_, Datum::Time(us)) => with_fraction(format_time(*us)),
-            (_, Datum::Timestamp(us) | Datum::TimestampTz(us)) => {
-                with_fraction(format_timestamp(*us))
+            (_, Datum::Date(_) | Datum::Time(_) | Datum::Timestamp(_) | Datum::TimestampTz(_)) => {
+                let digits = self.fraction_digits().unwrap_or(0);
+                value
+                    .to_mysql_text(digits, &Context::default())
+                    .unwrap_or(text)
             }
             _ => text,
         }

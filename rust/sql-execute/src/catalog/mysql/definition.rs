@@ -51,12 +51,12 @@ impl MySqlColumn {
         };
         let default = match &self.default {
             MySqlDefault::None => (self.nullable && !ty.is_lob()).then(|| "NULL".to_owned()),
-            MySqlDefault::Value(value) => Some(ty.literal(value)),
+            MySqlDefault::Value(value) => Some(self.literal(value)),
             MySqlDefault::Now => Some(self.now()),
             MySqlDefault::Expression(text) => Some(format!("({text})")),
         };
         joined([
-            Some(format!("{} {ty}", mysql_name(&self.name))),
+            Some(format!("{} {}", mysql_name(&self.name), self.type_text())),
             is_own.then(|| format!("CHARACTER SET {}", collation.charset().name())),
             shows_collation.then(|| format!("COLLATE {}", collation.name())),
             null.map(str::to_owned),

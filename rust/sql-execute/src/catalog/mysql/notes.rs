@@ -7,6 +7,7 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 use super::collation::Collation;
+use super::digits::Digits;
 use super::text::RowText;
 use super::types::MySqlType;
 
@@ -42,6 +43,14 @@ pub struct Declared {
     pub has_own_collation: bool,
     /// Whether a check enforces the type.
     pub is_limited: bool,
+    /// Whether it may hold the values that only MySQL has, such as partial dates.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_extended: bool,
+    /// Its table's name in the engine, if the column can be extended.
+    #[serde(skip)]
+    pub table: String,
+    #[serde(default, skip_serializing_if = "Digits::is_plain")]
+    pub digits: Digits,
     pub sets_on_update: bool,
     /// A default in parentheses, and the text of what was stored for it.
     pub expression: Option<(String, String)>,

@@ -107,6 +107,8 @@ pub enum MySqlType {
     Blob(LobSize),
     /// `enum`, with its labels in order. A value is stored as its label.
     Enum(Vec<String>),
+    /// `set`, with its labels in order. A value is stored as its labels in that order, with commas between them.
+    Set(Vec<String>),
     /// `date`
     Date,
     /// `time`, with its fractional digits.
@@ -191,7 +193,7 @@ impl MySqlType {
             MySqlType::Double { .. } => Type::Float8,
             MySqlType::Char(length) => return (Type::Char, Modifier::Length(length)),
             MySqlType::Varchar(length) => return (Type::Varchar, Modifier::Length(length)),
-            MySqlType::Text(_) | MySqlType::Enum(_) => Type::Text,
+            MySqlType::Text(_) | MySqlType::Enum(_) | MySqlType::Set(_) => Type::Text,
             MySqlType::Binary(_) | MySqlType::Varbinary(_) | MySqlType::Blob(_) => Type::Bytea,
             MySqlType::Date => Type::Date,
             MySqlType::Time(digits) => return (Type::Time, Modifier::Precision(digits)),
@@ -253,7 +255,11 @@ impl MySqlType {
     pub fn is_text(&self) -> bool {
         matches!(
             self,
-            MySqlType::Char(_) | MySqlType::Varchar(_) | MySqlType::Text(_) | MySqlType::Enum(_)
+            MySqlType::Char(_)
+                | MySqlType::Varchar(_)
+                | MySqlType::Text(_)
+                | MySqlType::Enum(_)
+                | MySqlType::Set(_)
         )
     }
 
@@ -302,6 +308,7 @@ impl MySqlType {
             MySqlType::Varbinary(_) => "varbinary",
             MySqlType::Blob(size) => ["tinyblob", "blob", "mediumblob", "longblob"][size as usize],
             MySqlType::Enum(_) => "enum",
+            MySqlType::Set(_) => "set",
             MySqlType::Date => "date",
             MySqlType::Time(_) => "time",
             MySqlType::DateTime(_) => "datetime",
@@ -328,7 +335,7 @@ impl fmt::Display for MySqlType {
             | MySqlType::Varchar(length)
             | MySqlType::Binary(length)
             | MySqlType::Varbinary(length) => write!(f, "({length})"),
-            MySqlType::Enum(labels) => {
+            MySqlType::Enum(labels) | MySqlType::Set(labels) => {
                 let labels: Vec<String> = labels.iter().map(|of| mysql_string(of)).collect();
                 write!(f, "({})", labels.join(","))
             }

@@ -2,6 +2,7 @@
 
 use std::ops::Bound::{Excluded, Included, Unbounded};
 
+use aurora_datum::mysql_dates::{date_floor, datetime_floor, is_partial_date, is_partial_datetime};
 use aurora_datum::{Coercion, Datum, Modifier, Result, apply_modifier};
 use aurora_engine::{Attempt, RangeSpec, RowView, Table};
 use aurora_page::{DataType, KEY_BYTES_MAX, KeyBuf, Value, ValueRef, encode_part, prefix_end};
@@ -364,9 +365,10 @@ impl<'t> Tree<'t> {
         limits.extend(self.not_null(place));
         match bound {
             Restriction::Compare(comparison, value) => {
-                let (value, stored) = (compute(value)?, self.data_type(place));
+                let (comparison, value) = in_stored_order(*comparison, compute(value)?);
+                let stored = self.data_type(place);
                 if let Some(bytes) = self.equal_to(place, &value) {
-                    limits.push(self.limit(place, *comparison, bytes));
+                    limits.push(self.limit(place, comparison, bytes));
                 } else if let Some(bytes) =
                     rounded(stored, &value).and_then(|near| self.equal_to(place, &near))
                 {
@@ -382,7 +384,7 @@ impl<'t> Tree<'t> {
                         bytes,
                     ));
                 } else {
-                    return Ok(may_hold(stored, *comparison, &value));
+                    return Ok(may_hold(stored, comparison, &value));
                 }
             }
             Restriction::StartsWith(text) => {
@@ -421,6 +423,21 @@ impl Limit {
             Comparison::Ge => (low, None),
         };
         Some(Interval { low, high, is_key })
+    }
+}
+
+/// The same bound without a partial date, whose key is out of order. `>= '2020-05-00'` becomes `> '2020-04-30'`.
+#[inline]
+fn in_stored_order(comparison: Comparison, value: Datum) -> (Comparison, Datum) {
+    let floor = match &value {
+        Datum::Date(days) if is_partial_date(*days) => Datum::Date(date_floor(*days)),
+        Datum::Timestamp(us) if is_partial_datetime(*us) => Datum::Timestamp(datetime_floor(*us)),
+        _ => return (comparison, value),
+    };
+    match comparison {
+        Comparison::Gt | Comparison::Ge => (Comparison::Gt, floor),
+        Comparison::Lt | Comparison::Le => (Comparison::Le, floor),
+        Comparison::Eq | Comparison::Ne => (comparison, value),
     }
 }
 

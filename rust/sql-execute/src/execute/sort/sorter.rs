@@ -3,6 +3,7 @@
 use std::cmp::Ordering;
 use std::sync::Arc;
 
+use aurora_datum::mysql_dates::{date_floor, datetime_floor};
 use aurora_datum::{Datum, Result};
 use aurora_engine::{MERGED_RUNS_MAX, RunMerge, SortedRun};
 use aurora_memory::Spilling;
@@ -50,10 +51,9 @@ impl Direction {
         let ascending = match value {
             Datum::Null if self.nulls_first => return 0,
             Datum::Null => return u64::MAX,
-            Datum::Int(value) | Datum::Timestamp(value) | Datum::TimestampTz(value) => {
-                signed(*value)
-            }
-            Datum::Date(days) => signed((*days).into()),
+            Datum::Int(value) | Datum::TimestampTz(value) => signed(*value),
+            Datum::Timestamp(us) => signed(datetime_floor(*us)),
+            Datum::Date(days) => signed(date_floor(*days).into()),
             Datum::Text(text) => {
                 let (mut bytes, count) = ([0; 8], text.len().min(8));
                 bytes[..count].copy_from_slice(&text.as_bytes()[..count]);

@@ -2,30 +2,11 @@
 
 use std::time::Duration;
 
-use aurora_datum::{Datum, Error, Result, SqlState, Zone};
+use aurora_datum::{Datum, Error, Result, SqlMode, SqlState, Zone};
 use aurora_engine::Isolation;
 
 use super::variables::{Access, Kind, SystemVariable};
 use crate::settings::{Modes, Settings};
-
-/// The modes that a session may have, in MySQL's order.
-const SQL_MODES: [&str; 10] = [
-    "ONLY_FULL_GROUP_BY",
-    "NO_DIR_IN_CREATE",
-    "NO_AUTO_VALUE_ON_ZERO",
-    "STRICT_TRANS_TABLES",
-    "STRICT_ALL_TABLES",
-    "NO_ZERO_IN_DATE",
-    "NO_ZERO_DATE",
-    "ERROR_FOR_DIVISION_BY_ZERO",
-    "TRADITIONAL",
-    "NO_ENGINE_SUBSTITUTION",
-];
-/// Where the modes begin that `TRADITIONAL` includes.
-const FIRST_TRADITIONAL: usize = 3;
-/// The modes that would change what a statement means.
-const REFUSED_MODES: &str = "ALLOW_INVALID_DATES ANSI ANSI_QUOTES HIGH_NOT_PRECEDENCE IGNORE_SPACE NO_BACKSLASH_ESCAPES \
-    NO_UNSIGNED_SUBTRACTION PAD_CHAR_TO_FULL_LENGTH PIPES_AS_CONCAT REAL_AS_FLOAT TIME_TRUNCATE_FRACTIONAL";
 
 /// The character sets of connections, with their default collations.
 const CHARSETS: [(&str, &str); 4] = [
@@ -139,11 +120,11 @@ impl Settings {
             }
             "time_zone" => (self.zone, text) = zone(&text)?,
             "sql_mode" => {
-                text = sql_mode(&text)?;
-                self.mysql.no_auto_value_on_zero = text.contains("NO_AUTO_VALUE_ON_ZERO");
-                self.mysql.is_strict = text.contains("STRICT_");
-                std::sync::Arc::make_mut(&mut self.path).allows_ungrouped =
-                    !text.contains("ONLY_FULL_GROUP_BY");
+                let mode = SqlMode::parse(&text).map_err(|unknown| wrong_value(name, unknown))?;
+                text = mode.to_string();
+                self.mysql.no_auto_value_on_zero = mode.has(SqlMode::NO_AUTO_VALUE_ON_ZERO);
+                self.mysql.is_strict = mode.has(SqlMode::STRICT);
+                std::sync::Arc::make_mut(&mut self.path).sql_mode = mode;
             }
             "character_set_client" => {
                 text = charset(&text)?.0.to_owned();
@@ -197,23 +178,6 @@ fn zone(text: &str) -> Result<(Zone, String)> {
             .map(|zone| (zone, text.to_owned())),
     };
     found.ok_or_else(|| refusal(1298, format!("Unknown or incorrect time zone: '{text}'")))
-}
-
-fn sql_mode(text: &str) -> Result<String> {
-    let mut has = [false; SQL_MODES.len()];
-    for given in text.split(',').filter(|mode| !mode.is_empty()) {
-        let mode = given.trim_end().to_ascii_uppercase();
-        match SQL_MODES.iter().position(|known| *known == mode) {
-            Some(_) if mode == "TRADITIONAL" => has[FIRST_TRADITIONAL..].fill(true),
-            Some(at) => has[at] = true,
-            None if REFUSED_MODES.split(' ').any(|known| known == mode) => {
-                return Err(Error::unsupported(format!("the SQL mode {mode}")));
-            }
-            None => return Err(wrong_value("sql_mode", given)),
-        }
-    }
-    let modes = SQL_MODES.iter().zip(has).filter(|(_, is_on)| *is_on);
-    Ok(modes.map(|(mode, _)| *mode).collect::<Vec<_>>().join(","))
 }
 
 fn charset(name: &str) -> Result<(&'static str, &'static str)> {

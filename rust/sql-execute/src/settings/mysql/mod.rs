@@ -7,6 +7,8 @@ mod variables;
 use std::sync::Arc;
 use std::time::Duration;
 
+use aurora_datum::SqlMode;
+
 pub use logged::LoggedSettings;
 pub use variables::{SystemVariable, unsigned};
 
@@ -86,7 +88,7 @@ impl Settings {
             path: Arc::new(SearchPath {
                 temporary: None,
                 dialect: Dialect::MySql,
-                allows_ungrouped: false,
+                sql_mode: SqlMode::default(),
                 styles: self.path.styles,
                 access_paths: self.path.access_paths,
                 user: self.path.user.clone(),

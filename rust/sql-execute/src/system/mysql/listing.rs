@@ -73,6 +73,7 @@ fn plain_shape(
         ty,
         collation,
         has_own_collation: false,
+        digits: Default::default(),
         nullable,
         default: MySqlDefault::None,
         is_auto: false,

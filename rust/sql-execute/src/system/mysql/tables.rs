@@ -115,7 +115,7 @@ pub(super) fn columns(listing: &Listing<'_>, of: &Listed) -> Result<Rows> {
         );
         let default = match &column.default {
             MySqlDefault::None => None,
-            MySqlDefault::Value(value) => Some(ty.shown(value)),
+            MySqlDefault::Value(value) => Some(column.shown(value)),
             MySqlDefault::Now => Some(column.now()),
             MySqlDefault::Expression(text) => Some(text.clone()),
         };
@@ -135,6 +135,7 @@ pub(super) fn columns(listing: &Listing<'_>, of: &Listed) -> Result<Rows> {
                 .iter()
                 .map(|label| label.chars().count() as u32)
                 .max(),
+            MySqlType::Set(labels) => Some(labels.join(",").chars().count() as u32),
             _ => ty.length(),
         };
         let width = if ty.is_lob() {
@@ -142,7 +143,10 @@ pub(super) fn columns(listing: &Listing<'_>, of: &Listed) -> Result<Rows> {
         } else {
             column.collation.charset().char_bytes_max()
         };
-        let [precision, scale] = digits(ty);
+        let [precision, scale] = match column.digits.fixed {
+            Some((precision, scale)) => [Some(precision.into()), Some(scale.into())],
+            None => digits(ty),
+        };
         named(
             of,
             row![
@@ -158,7 +162,7 @@ pub(super) fn columns(listing: &Listing<'_>, of: &Listed) -> Result<Rows> {
                 ty.fraction_digits().map(u32::from),
                 collation.map(|of| of.charset().name()),
                 collation.map(Collation::name),
-                ty.to_string(),
+                column.type_text(),
                 key_word(&of.shape, column.id),
                 Vec::from_iter(extras.into_iter().flatten()).join(" "),
                 privileges,

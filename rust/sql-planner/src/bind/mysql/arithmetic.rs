@@ -46,6 +46,15 @@ pub(super) fn binary(operator: &Binary, left: Expr, right: Expr) -> Result<Expr>
     Ok(wide(call(on_bits, [bits(left)?, bits(right)?])?))
 }
 
+/// A subtraction whose result has a sign even if an operand has none.
+pub(super) fn signed_difference(left: Expr, right: Expr) -> Result<Expr> {
+    let (left, right) = (number(left)?, number(right)?);
+    match Class::of(&left).max(Class::of(&right)) {
+        Class::Int | Class::Wide => checked(shared_call("-", decimals(left, right)?)?, false),
+        _ => on_numbers(&Binary::Minus, left, right),
+    }
+}
+
 /// An operand of an operation on 64 bits.
 pub(super) fn bits(value: Expr) -> Result<Expr> {
     match Class::of(&value) {

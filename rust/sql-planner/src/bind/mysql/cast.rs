@@ -40,7 +40,11 @@ fn decimal(value: Expr, precision: i64, scale: i64) -> Result<Expr> {
     )
 }
 
-pub(super) fn written_cast(value: Expr, data_type: &ast::DataType) -> Result<Expr> {
+pub(super) fn written_cast(
+    value: Expr,
+    data_type: &ast::DataType,
+    truncates_time: bool,
+) -> Result<Expr> {
     let ast::DataType::Custom(name, modifiers) = data_type else {
         return unsupported(format_args!("a cast to {data_type}"));
     };
@@ -103,7 +107,14 @@ pub(super) fn written_cast(value: Expr, data_type: &ast::DataType) -> Result<Exp
                 },
             )?;
             scaled(
-                call("_round_time", [moment, integer(digits)])?,
+                call(
+                    if truncates_time {
+                        "_truncate_time"
+                    } else {
+                        "_round_time"
+                    },
+                    [moment, integer(digits)],
+                )?,
                 Some(digits),
             )
         }

@@ -1,6 +1,6 @@
 //! UPDATE and DELETE, also of several tables.
 
-use aurora_datum::{Result, SqlState};
+use aurora_datum::{Result, SqlMode, SqlState};
 use sqlparser::ast;
 
 use super::fault;
@@ -141,6 +141,7 @@ impl Binder<'_> {
         column: &SqlColumn,
         ignores: bool,
     ) -> Result<Expr> {
+        let ignores = ignores || !self.has_mode(SqlMode::STRICT);
         let value = self.in_clause(Clause::Plain("UPDATE"), |binder| {
             binder.assigned(tree, column, ignores)
         })?;

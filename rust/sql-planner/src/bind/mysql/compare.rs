@@ -1,14 +1,14 @@
 //! Comparisons, collations, IN and LIKE.
 
-use aurora_datum::{Context, Datum, Result, SqlState, Type};
+use aurora_datum::{Context, Datum, Result, SqlMode, SqlState, Type};
 use sqlparser::ast;
 
 use super::common::collation_of;
 use super::convert::{
-    apply, call, cast, converted, is_read_as_number, plain, shared_call, widened_if,
+    apply, call, cast, converted, is_read_as_number, plain, set_bits, shared_call, widened_if,
 };
 use super::fault;
-use super::types::{Class, integer, is_binary, is_column, scale_of};
+use super::types::{Class, SET, integer, is_binary, is_column, scale_of};
 use crate::bind::Binder;
 use crate::bind::expr::coerce::folded;
 use crate::bind::expr::literal::{array_of, text_constant};
@@ -42,6 +42,7 @@ pub fn equality_key(value: Expr) -> Result<Expr> {
 /// What sorts as MySQL sorts the value.
 pub fn order_key(value: Expr) -> Result<Expr> {
     match (value.shape.labels, Class::of(&value)) {
+        (Some(labels), _) if labels.name == SET => set_bits(value, labels),
         (Some(labels), _) if value.ty == Type::Text => Ok(cast(value, Type::Enum(labels))),
         (_, Class::Json) => call("_json_key", [value]),
         _ => equality_key(value),
@@ -225,6 +226,11 @@ fn comparand(value: Expr, class: Class, is_exact: bool) -> Result<Expr> {
         Class::Int if value.ty.is_integer() => Ok(value),
         Class::Text if !is_exact => collation_key(value),
         Class::Wide => converted(value, Class::Decimal),
+        // A FLOAT(m,d) equals the number that it shows.
+        Class::Double if is_column(&value) => match value.shape.fixed_digits {
+            Some(digits) => call("_shown_float", [value, integer(digits)]),
+            None => converted(value, class),
+        },
         Class::Decimal if is_read_as_number(&value) => call("_number", [value]),
         Class::DateTime if Class::of(&value) >= Class::Text && !is_known(&value) => {
             call("_datetime_or_zero", [value])
@@ -236,8 +242,9 @@ fn comparand(value: Expr, class: Class, is_exact: bool) -> Result<Expr> {
             };
             let moment = converted(value, class)?;
             let is_invalid = || matches!(forgiven(&moment), Some(Datum::Null));
-            match written.filter(|_| !matches!(moment.kind, ExprKind::Constant(_)) && is_invalid())
-            {
+            match written.filter(|_| !matches!(moment.kind, ExprKind::Constant(_))) {
+                // The mode decides whether a date outside the calendar is valid.
+                Some(text) if !is_invalid() => call("_compared_datetime", [text_constant(&text)]),
                 Some(text) => fault(
                     SqlState::INVALID_DATETIME_FORMAT,
                     1525,
@@ -258,6 +265,7 @@ fn forgiven(call: &Expr) -> Option<Datum> {
         0,
         &Context {
             warnings,
+            sql_mode: SqlMode::ALLOW_INVALID_DATES,
             ..Context::default()
         },
     )
@@ -475,10 +483,16 @@ impl Binder<'_> {
         escape: Option<&ast::Expr>,
     ) -> Result<Expr> {
         let (text, mut pattern) = (self.expr(text)?, self.expr(pattern)?);
+        let escape = match escape {
+            Some(tree) => Some(self.expr(tree)?),
+            None => self
+                .has_mode(SqlMode::NO_BACKSLASH_ESCAPES)
+                .then(|| text_constant("")),
+        };
         if let Some(escape) = escape {
             let (shape, is_binary) = (pattern.shape, Class::of(&pattern) == Class::Bytes);
             let written = widened_if(is_binary, pattern)?;
-            pattern = call("_like_escape", [written, self.expr(escape)?])?.with_shape(shape);
+            pattern = call("_like_escape", [written, escape])?.with_shape(shape);
             if is_binary {
                 pattern = call("_narrow", [pattern])?;
             }

@@ -1,12 +1,14 @@
 //! Converts a value to another class, and calls functions with converted arguments.
 
 use aurora_datum::{
-    Body, Context, Datum, Error, Function, Result, SqlState, Type, Volatility, mysql_function,
+    Body, Context, Datum, EnumType, Error, Function, Result, SqlState, Type, Volatility,
+    mysql_function,
 };
 
 use super::fault;
 use super::types::{
-    Class, FRACTION_MAX, decimal_shape, integer, is_bit, is_column, null, scale_of, scaled, wide,
+    Class, ENUM_FROM_ZERO, FRACTION_MAX, SET, decimal_shape, integer, is_bit, is_column, null,
+    scale_of, scaled, wide,
 };
 use crate::bind::expr::coerce::folded;
 use crate::bind::expr::literal::text_constant;
@@ -139,11 +141,25 @@ pub fn rounded(value: Expr) -> Result<Expr> {
     }
 }
 
+/// The number of a `SET`, with a bit for each of its labels.
+pub(super) fn set_bits(value: Expr, labels: &EnumType) -> Result<Expr> {
+    let labels = labels.texts().map(|label| text_constant(label));
+    call(
+        "_set_bits",
+        Vec::from_iter(std::iter::once(value).chain(labels)),
+    )
+}
+
 /// A value in the class in which arithmetic sees it.
 pub(super) fn number(value: Expr) -> Result<Expr> {
     let (scale, value) = (scale_of(&value), plain(value)?);
     if let Some(labels) = value.shape.labels {
-        let position = cast(cast(value, Type::Enum(labels)), Type::Int8);
+        let place = |value| cast(cast(value, Type::Enum(labels)), Type::Int8);
+        let position = match labels.name.as_str() {
+            SET => set_bits(value, labels)?,
+            ENUM_FROM_ZERO => shared_call("-", [place(value), integer(1)])?,
+            _ => place(value),
+        };
         return Ok(scaled(cast(position, Type::Float8), None));
     }
     Ok(match Class::of(&value) {
@@ -199,6 +215,16 @@ fn bit_for_json(value: Expr) -> Result<Expr> {
 }
 
 pub(super) fn converted(value: Expr, to: Class) -> Result<Expr> {
+    if to >= Class::Text && value.shape.zero_fill > 0 && is_column(&value) {
+        let (width, shape) = (
+            integer(value.shape.zero_fill),
+            Shape {
+                zero_fill: 0,
+                ..value.shape
+            },
+        );
+        return converted(call("_zero_filled", [value.with_shape(shape), width])?, to);
+    }
     let is_year = value.shape.field == Some(FieldType::Year) && is_column(&value);
     let value = plain(value)?;
     let (from, scale) = (Class::of(&value), scale_of(&value));

@@ -1,6 +1,6 @@
 //! The dispatch over the syntax of expressions, and literals.
 
-use aurora_datum::{Context, Datum, Result, SqlState, Type};
+use aurora_datum::{Context, Datum, Result, SqlMode, SqlState, Type};
 use sqlparser::ast::{self, BinaryOperator as Binary, Expr as Tree, UnaryOperator as Unary};
 
 use super::convert::{call, plain};
@@ -79,7 +79,8 @@ impl Binder<'_> {
                 return syntax_error("DEFAULT is not allowed in this context");
             }
             Tree::Identifier(_) | Tree::CompoundIdentifier(_) => {
-                self.mysql_column(&path_of(tree)?)?
+                let value = self.mysql_column(&path_of(tree)?)?;
+                self.with_padding(value)
             }
             Tree::Value(value) => self.mysql_literal(&value.value)?,
             Tree::Interval(_) => {
@@ -87,7 +88,11 @@ impl Binder<'_> {
             }
             Tree::Cast {
                 expr, data_type, ..
-            } => cast::written_cast(self.expr(expr)?, data_type)?,
+            } => cast::written_cast(
+                self.expr(expr)?,
+                data_type,
+                self.has_mode(SqlMode::TIME_TRUNCATE_FRACTIONAL),
+            )?,
             Tree::Collate { expr, collation } => {
                 cast::collate(self.expr(expr)?, &name_parts(collation)?.join("."))?
             }
@@ -116,7 +121,10 @@ impl Binder<'_> {
                 } else {
                     value
                 };
-                negated_if(matches!(tree, Tree::IsNotNull(_)), value.tested_for_null())
+                match tree {
+                    Tree::IsNull(_) => self.null_or_zero_date(value),
+                    _ => negated_if(true, value.tested_for_null()),
+                }
             }
             Tree::In {
                 expr,
@@ -183,6 +191,10 @@ impl Binder<'_> {
                 let found = self.scalar_call("json_extract", vec![left, right])?;
                 self.scalar_call("json_unquote", vec![found])
             }
+            (_, Binary::Minus) if self.has_mode(SqlMode::NO_UNSIGNED_SUBTRACTION) => {
+                arithmetic::signed_difference(left, right)
+            }
+            (_, Binary::StringConcat) => self.scalar_call("concat", vec![left, right]),
             _ => arithmetic::binary(operator, left, right),
         }
     }

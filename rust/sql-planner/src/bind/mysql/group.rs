@@ -1,6 +1,6 @@
 //! GROUP BY: the columns that have one value in each group, and WITH ROLLUP.
 
-use aurora_datum::{Function, Result, SqlState, Type, mysql_function};
+use aurora_datum::{Function, Result, SqlMode, SqlState, Type, mysql_function};
 
 use super::fault;
 use crate::bind::Binder;
@@ -132,7 +132,7 @@ pub fn determined_by(groups: &Groups, input: &Plan) -> SlotSet {
 impl Binder<'_> {
     /// Whether `ONLY_FULL_GROUP_BY` is off. A view was checked when it was created.
     pub(in crate::bind) fn allows_ungrouped(&self) -> bool {
-        !self.views.is_empty() || self.names.is_some_and(|names| names.path.allows_ungrouped)
+        !self.views.is_empty() || !self.has_mode(SqlMode::ONLY_FULL_GROUP_BY)
     }
 
     /// The value of the first row of each group.

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use aurora_datum::{Result, SqlState};
+use aurora_datum::{Result, SqlMode, SqlState};
 use sqlparser::ast;
 
 use super::change::assigned_path;
@@ -194,8 +194,9 @@ impl Binder<'_> {
             _ => (self.query(query)?, Scope::default()),
         };
         check_width(rows.columns.len(), positions.len())?;
+        let forgives = insert.ignore || !self.has_mode(SqlMode::STRICT);
         let store = |(given, position): (&Column, &usize)| {
-            self.stored(given.expr(), &table.columns[*position], insert.ignore)
+            self.stored(given.expr(), &table.columns[*position], forgives)
         };
         let values = rows
             .columns
@@ -213,6 +214,8 @@ impl Binder<'_> {
         ignores: bool,
     ) -> Result<Source> {
         let columns = || positions.iter().map(|position| &table.columns[*position]);
+        // A null in a single row is an error in every mode.
+        let ignores = ignores || written.len() > 1 && !self.has_mode(SqlMode::STRICT);
         let mut rows = Vec::with_capacity(written.len());
         for trees in written {
             let row = self.in_clause(Clause::Plain("VALUES"), |binder| {

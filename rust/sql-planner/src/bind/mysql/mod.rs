@@ -11,6 +11,7 @@
 //! | `temporal` | the same for dates and times |
 //! | `cast`, `function`, `extreme`, `aggregate` | the other calls |
 //! | `names`, `expr` | columns, literals, and the dispatch over the syntax |
+//! | `modes` | what the SQL modes change in an expression |
 //! | `group`, `query` | `GROUP BY`, `DISTINCT`, set operations and results |
 //! | `store`, `change`, `insert` | data changes |
 
@@ -26,6 +27,7 @@ mod extreme;
 mod function;
 mod group;
 mod insert;
+mod modes;
 mod names;
 mod query;
 mod store;

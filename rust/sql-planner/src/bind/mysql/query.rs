@@ -85,7 +85,7 @@ impl Binder<'_> {
                 _ if column.shape.bit_bytes > 0 => converted(column.expr(), Class::Bytes)?,
                 Type::Int2 | Type::Int4 | Type::Varchar => continue,
                 Type::Bool => number(column.expr())?,
-                _ => plain(column.expr())?,
+                _ => plain(self.with_padding(column.expr()))?,
             };
             column.ty = value.ty;
             column.slot = self.slot_for(value, &column.name, &mut computed);

@@ -1,6 +1,7 @@
 //! The conversion of a value that is stored in a column, and the values that a column gets without one.
 
-use aurora_datum::{Datum, Result, Type};
+use aurora_datum::mysql_dates::ZERO_DATETIME;
+use aurora_datum::{Datum, Result, SqlMode, Type};
 
 use super::compare::keys_of;
 use super::convert::{
@@ -33,16 +34,16 @@ fn stored_number(value: Expr, ty: &MySqlType, column: &SqlColumn) -> Result<Expr
         _ if ty.int_range().is_some() => whole_number(value)?,
         _ => number(value)?,
     };
-    let within = |value, name, greatest: f64| {
-        call(
-            "_store_float",
-            [
-                value,
-                name,
-                float(if ty.is_unsigned() { 0.0 } else { -greatest }),
-                float(greatest),
-            ],
-        )
+    let within = |value, name, mut greatest: f64| {
+        let fixed = column.digits().fixed;
+        if let Some((precision, scale)) = fixed {
+            greatest = greatest
+                .min(10_f64.powi((precision - scale).into()) - 1.0 / 10_f64.powi(scale.into()));
+        }
+        let least = if ty.is_unsigned() { 0.0 } else { -greatest };
+        let mut arguments = vec![value, name, float(least), float(greatest)];
+        arguments.extend(fixed.map(|(_, scale)| integer(scale)));
+        call("_store_float", arguments)
     };
     match (ty, ty.int_range()) {
         (MySqlType::Bit(bits), _) => call("_store_bits", [value, name, integer(*bits)]),
@@ -121,10 +122,9 @@ pub fn copied(value: Expr, to: &SqlColumn) -> Result<Expr> {
     }
 }
 
-/// What MySQL stores in place of a null that it forgives. A date has no such value here.
+/// What MySQL stores in place of a null that it forgives.
 fn zero(column: &SqlColumn) -> Expr {
     match column.mysql_type() {
-        MySqlType::Date | MySqlType::DateTime(_) | MySqlType::Timestamp(_) => super::types::null(),
         MySqlType::Json => text_constant("null"),
         MySqlType::Enum(_) => integer(1),
         ty if ty.length().is_some() => text_constant(""),
@@ -145,6 +145,7 @@ impl Binder<'_> {
             text_constant(&column.name),
         );
         let digits = integer(ty.fraction_digits().unwrap_or(0));
+        let truncates = Expr::boolean(self.has_mode(SqlMode::TIME_TRUNCATE_FRACTIONAL));
         let moment = |value| {
             if class == Class::Time {
                 converted(value, Class::DateTime)
@@ -183,11 +184,25 @@ impl Binder<'_> {
                     ],
                 )?
             }
-            MySqlType::Date => call("_store_date", [moment(value)?, name])?,
-            MySqlType::Time(_) => call("_store_time", [value, name, digits])?,
-            MySqlType::DateTime(_) => call("_store_datetime", [moment(value)?, name, digits])?,
+            MySqlType::Set(labels) => {
+                let mut arguments = vec![
+                    value,
+                    name,
+                    Expr::boolean(column.collation().ignores_case()),
+                ];
+                arguments.extend(labels.iter().map(|label| text_constant(label)));
+                call("_store_set", arguments)?
+            }
+            MySqlType::Date => call("_store_date", [moment(value)?, name, digits, truncates])?,
+            MySqlType::Time(_) => call("_store_time", [value, name, digits, truncates])?,
+            MySqlType::DateTime(_) => {
+                call("_store_datetime", [moment(value)?, name, digits, truncates])?
+            }
             MySqlType::Timestamp(_) => {
-                let local = call("_store_datetime", [moment(value)?, name.clone(), digits])?;
+                let local = call(
+                    "_store_local",
+                    [moment(value)?, name.clone(), digits, truncates],
+                )?;
                 call("_store_instant", [local, name])?
             }
             MySqlType::Json if class == Class::Json => converted(value, Class::Json)?,
@@ -215,7 +230,15 @@ impl Binder<'_> {
 
     /// Gives the zero of a column's type with a warning, or fails with this number.
     fn zero_instead(&mut self, column: &SqlColumn, number: u16, message: &str) -> Result<Expr> {
-        let value = self.mysql_store(zero(column), column)?;
+        let value = match column.mysql_type() {
+            // No mode rejects these two here.
+            MySqlType::Date | MySqlType::DateTime(_) | MySqlType::Timestamp(_) => cast(
+                Expr::constant(Datum::Timestamp(ZERO_DATETIME), Type::Timestamp),
+                column.ty,
+            ),
+            MySqlType::Enum(_) if column.mysql.is_some() => text_constant(""),
+            _ => self.mysql_store(zero(column), column)?,
+        };
         let function = aurora_datum::mysql_function("_instead")
             .unwrap_or_else(|| unreachable!("it is declared"));
         Ok(Expr::call(
@@ -241,8 +264,12 @@ impl Binder<'_> {
         }))
     }
 
-    /// With IGNORE, a null that a column refuses becomes its zero.
-    pub(super) fn forgiving_null(&mut self, value: Expr, column: &SqlColumn) -> Result<Expr> {
+    /// With IGNORE or without strict mode, a null that a column refuses becomes its zero.
+    pub(in crate::bind) fn forgiving_null(
+        &mut self,
+        value: Expr,
+        column: &SqlColumn,
+    ) -> Result<Expr> {
         if column.nullable || matches!(column.default, ColumnDefault::Auto { .. }) {
             return Ok(value);
         }

@@ -226,6 +226,10 @@ pub(super) fn function(name: &str, arguments: &[Expr]) -> Result<Option<Expr>> {
                 .first()
                 .cloned()
                 .map_or_else(|| call("_statement_time", []), Ok)?;
+            let moment = match moment.ty {
+                Type::TimestampTz => moment,
+                _ => call("_whole_or_zero", [moment])?,
+            };
             let seconds = call("_unix_time", [moment])?;
             Ok(if digits == 0 {
                 cast(seconds, Type::Int8)

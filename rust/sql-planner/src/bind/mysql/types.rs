@@ -13,6 +13,10 @@ pub(super) const FRACTION_MAX: u8 = 6;
 /// A `BIGINT` holds any number with so many digits.
 pub(super) const INTEGER_DIGITS: u8 = 18;
 
+/// The name of the labels of a `SET`, and of those of an `ENUM` that begin with the empty text for an invalid value.
+pub(super) const SET: &str = "set";
+pub(super) const ENUM_FROM_ZERO: &str = "enum0";
+
 /// What decides how a value is converted. The numbers are ordered by their range.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub(super) enum Class {
@@ -85,7 +89,9 @@ pub fn shape_of(column: &SqlColumn) -> Shape {
         MySqlType::Float { .. } => FieldType::Float,
         MySqlType::Double { .. } => FieldType::Double,
         MySqlType::Bit(_) => FieldType::Bit,
-        MySqlType::Char(_) | MySqlType::Binary(_) | MySqlType::Enum(_) => FieldType::String,
+        MySqlType::Char(_) | MySqlType::Binary(_) | MySqlType::Enum(_) | MySqlType::Set(_) => {
+            FieldType::String
+        }
         MySqlType::Varchar(_) | MySqlType::Varbinary(_) => FieldType::VarString,
         MySqlType::Text(_) | MySqlType::Blob(_) => FieldType::Blob,
         MySqlType::Date => FieldType::Date,
@@ -101,13 +107,24 @@ pub fn shape_of(column: &SqlColumn) -> Shape {
         is_exact: !column.collation().ignores_case(),
         firmness: Firmness::Column,
         scale: ty.fraction_digits(),
+        fixed_digits: column.digits().fixed.map(|(_, scale)| scale),
+        zero_fill: column.digits().zero_fill,
         is_long: matches!(ty, MySqlType::Decimal { precision, scale, .. } if precision - scale > INTEGER_DIGITS),
         ..Shape::default()
     };
     match &ty {
         MySqlType::Decimal { scale, .. } if column.is_native() => shape.scale = Some(*scale),
         MySqlType::Bit(bits) => shape.bit_bytes = bits.div_ceil(8),
-        MySqlType::Enum(labels) => shape.labels = Some(EnumType::intern(0, "enum", labels)),
+        MySqlType::Enum(labels) => {
+            let all = column.with_invalid_label(labels);
+            let kind = if all.len() > labels.len() {
+                ENUM_FROM_ZERO
+            } else {
+                "enum"
+            };
+            shape.labels = Some(EnumType::intern(0, kind, &all));
+        }
+        MySqlType::Set(labels) => shape.labels = Some(EnumType::intern(0, SET, labels)),
         _ => {}
     }
     shape

@@ -114,6 +114,7 @@ impl Ddl<'_> {
                     design.convert(design.collation)?;
                 }
             }
+            Action::SetEngine(name) => self.substitute_engine(name, &design.name.name)?,
             Action::SetComment(comment) => design.comment.clone_from(comment),
             Action::SetRowFormat(format) => design.row_format.clone_from(format),
             Action::SetNextNumber(next) => {

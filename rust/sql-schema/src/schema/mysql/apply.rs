@@ -61,7 +61,7 @@ impl Design {
     }
 
     /// Whether the stored rows of a table can stay.
-    fn keeps_rows_of(&self, old: &SqlTable) -> bool {
+    fn keeps_rows_of(&self, old: &SqlTable, ddl: &Ddl<'_>) -> bool {
         let table = old.table();
         let id_at = |at: u16| table.schema.columns()[usize::from(at)].id;
         let key = table.schema.key().iter().filter(|_| has_key(table));
@@ -86,7 +86,7 @@ impl Design {
             others.all(|(_, other)| other.name != column.name())
                 && at.is_none_or(|at| {
                     let gets_null = column.sql.nullable && !old.columns[at].nullable;
-                    column.keeps_values_of(&old.columns[at])
+                    ddl.keeps_values(column, &old.columns[at])
                         && !(gets_null && is_indexed_without_null(table, at))
                 })
         };
@@ -105,6 +105,7 @@ impl Ddl<'_> {
     pub(super) fn create_from(&self, mut design: Design) -> Result<()> {
         design.complete()?;
         self.check_constraint_names(&design)?;
+        self.allow_columns(&design)?;
         let mut members = self.members_for(&mut design, None)?;
         members
             .notes
@@ -131,6 +132,8 @@ impl Ddl<'_> {
             !is_ready,
             "ALTER TABLE while an index of the table is being built",
         )])?;
+        self.extend_converted(&mut design, &old);
+        self.allow_columns(&design)?;
         let members = self.members_for(&mut design, Some(old.table()))?;
         self.check_dependents(&design, &old)?;
         self.check_logged_change(&design, &old)?;
@@ -154,7 +157,7 @@ impl Ddl<'_> {
         // A rewrite finds the greatest number in use, below which the counter must not go.
         let lowers = start.is_some_and(|start| start < next);
         let mut alteration = self.altering(old.clone());
-        if lowers || !design.keeps_rows_of(&old) || !alteration.adjust(&design, &members)? {
+        if lowers || !design.keeps_rows_of(&old, self) || !alteration.adjust(&design, &members)? {
             return self.rebuild(&mut design, members, &alteration.table, start);
         }
         alteration.add_members(members)?;
@@ -245,13 +248,13 @@ impl Ddl<'_> {
                 };
                 self.numbers_for(old, column, first)
             }
-            Some(at) if column.keeps_values_of(&old.columns[at]) => Ok(Source::Stored(at)),
+            Some(at) if self.keeps_values(column, &old.columns[at]) => Ok(Source::Stored(at)),
             Some(at) => self
                 .binding(|names| bind_converted(names, &old.columns, at, &column.sql))
                 .map(Source::Computed),
-            None if matches!(column.sql.default, ColumnDefault::None) => {
-                column.implicit_value().map(Source::Constant)
-            }
+            None if matches!(column.sql.default, ColumnDefault::None) => column
+                .implicit_value(self.allows_zero_dates())
+                .map(Source::Constant),
             None => Source::default_of(&column.sql),
         };
         let sources = design.columns.iter().map(source).collect::<Result<_>>()?;
@@ -326,7 +329,7 @@ impl Alteration<'_> {
         let has_default = !matches!(column.sql.default, ColumnDefault::None);
         let initial = match has_default {
             true => self.ddl.initial_value(&column.sql)?,
-            false => Some(column.implicit_value()?),
+            false => Some(column.implicit_value(self.ddl.allows_zero_dates())?),
         };
         if !initial.map_or(Ok(false), |initial| self.add_in_place(&column.sql, initial))? {
             return Ok(false);

@@ -2,10 +2,11 @@
 
 use std::sync::Arc;
 
-use aurora_datum::{Datum, Error, Modifier, Result, SqlState, Type};
+use aurora_datum::mysql_dates::{ZERO_DATE, ZERO_DATETIME};
+use aurora_datum::{Context, Datum, Error, Modifier, Result, SqlMode, SqlState, Type};
 use aurora_page::{DataType, Value};
 
-use super::types::{limit, type_of};
+use super::types::{digits_of, limit, type_of};
 use super::{error, fault, is_same_name};
 use crate::bind::{bind_default, bind_new_default};
 use crate::catalog::mysql::notes::Declared;
@@ -13,6 +14,7 @@ use crate::catalog::mysql::{Collation, MySqlType, mysql_string, now_expression};
 use crate::catalog::{ColumnDefault, SqlColumn};
 use crate::schema::Ddl;
 use crate::schema::alter_column::holds_as_stored;
+use crate::settings::Settings;
 use crate::syntax::mysql::ddl::{ColumnDefinition, DefaultClause, shown_expression};
 use crate::syntax::{self, mysql, refuse};
 
@@ -48,6 +50,10 @@ impl Column {
             },
             has_own_collation: false,
             is_limited: false,
+            // A TIMESTAMP loses nothing by being extended from the start.
+            is_extended: matches!(ty, MySqlType::Timestamp(_)),
+            table: String::new(),
+            digits: Default::default(),
             sets_on_update: false,
             expression: None,
         }));
@@ -100,7 +106,16 @@ impl Column {
     pub fn keeps_values_of(&self, old: &SqlColumn) -> bool {
         let (from, to) = (old.mysql_type(), self.sql.mysql_type());
         let is_wider = match (&from, &to, from.int_range().zip(to.int_range())) {
+            _ if self
+                .sql
+                .digits()
+                .fixed
+                .is_some_and(|own| old.digits().fixed != Some(own)) =>
+            {
+                false
+            }
             _ if from == to => true,
+            (MySqlType::Set(old), MySqlType::Set(new), _) => new.starts_with(old),
             (MySqlType::Enum(old), MySqlType::Enum(new), _) => {
                 old.iter().all(|of| new.contains(of))
             }
@@ -111,11 +126,14 @@ impl Column {
         is_wider && old.stored == self.sql.stored && holds_as_stored(old, &self.sql)
     }
 
-    /// What the existing rows get in a new column that has no default. MySQL has no such date in strict mode.
-    pub fn implicit_value(&self) -> Result<Value> {
+    /// What the existing rows get in a new column that has no default.
+    pub fn implicit_value(&self, allows_zero_dates: bool) -> Result<Value> {
         self.sql.to_value(&match &self.ty {
             _ if self.sql.nullable || self.is_auto() => Datum::Null,
-            MySqlType::Date | MySqlType::DateTime(_) | MySqlType::Timestamp(_) => Datum::Null,
+            MySqlType::Date | MySqlType::DateTime(_) if !allows_zero_dates => Datum::Null,
+            MySqlType::Date => Datum::Date(ZERO_DATE),
+            MySqlType::DateTime(_) => Datum::Timestamp(ZERO_DATETIME),
+            MySqlType::Timestamp(_) => Datum::TimestampTz(ZERO_DATETIME),
             MySqlType::Float { .. } | MySqlType::Double { .. } => Datum::Float8(0.0),
             MySqlType::Enum(labels) => Datum::text(labels.first().map_or("", String::as_str)),
             MySqlType::Binary(length) => Datum::Bytes(vec![0; *length as usize].into()),
@@ -160,7 +178,7 @@ impl Ddl<'_> {
     pub(super) fn mysql_column(&self, def: &ColumnDefinition, table: Collation) -> Result<Column> {
         let (ty, own) = type_of(self, def, table)?;
         let (name, collation) = (&def.name, own.unwrap_or(table));
-        if let MySqlType::Enum(labels) = &ty {
+        if let MySqlType::Enum(labels) | MySqlType::Set(labels) = &ty {
             refuse(&[(
                 labels.len() > LABELS_MAX,
                 "an ENUM of more than 1,000 labels",
@@ -173,11 +191,15 @@ impl Ddl<'_> {
             {
                 return fault(
                     1291,
-                    format!("Column '{name}' has duplicated value '{label}' in ENUM"),
+                    format!(
+                        "Column '{name}' has duplicated value '{label}' in {}",
+                        ty.name().to_ascii_uppercase()
+                    ),
                 );
             }
         }
         let mut column = Column::new(name, ty, collation)?;
+        column.declare(|of| of.digits = digits_of(def, &of.ty));
         let is_implicit = matches!(column.ty, MySqlType::Timestamp(_))
             && self.logged().is_some_and(|of| of.has_implicit_timestamps);
         column.sql.nullable = def.nullable.unwrap_or(!is_implicit) && !def.is_auto;
@@ -227,14 +249,18 @@ impl Ddl<'_> {
                 ColumnDefault::Expression(now_expression(*digits as u8))
             }
             Some(DefaultClause::Now(_)) => return Err(column.invalid_default()),
-            Some(DefaultClause::Literal(_))
+            Some(DefaultClause::Literal(text))
                 if column.ty.is_lob() || column.ty == MySqlType::Json =>
             {
                 let name = column.name();
                 let message = format!(
                     "BLOB, TEXT or JSON column '{name}' can't have a default value; put it in parentheses"
                 );
-                return fault(1101, message);
+                if self.settings.mysql.is_strict || !matches!(text.as_str(), "''" | "\"\"") {
+                    return fault(1101, message);
+                }
+                self.settings.warn(1101, message);
+                ColumnDefault::None
             }
             Some(DefaultClause::Literal(text)) => self.constant_default(column, text, false)?,
             Some(DefaultClause::Expression(text)) => {
@@ -249,9 +275,27 @@ impl Ddl<'_> {
                 }
             }
         };
+        if matches!(&column.sql.default, ColumnDefault::Value(value) if column.sql.needs_extension(value))
+        {
+            column.extend();
+        }
         let expression = shown.map(|shown| (shown, column.sql.default_text()));
         column.declare(|of| of.expression = expression);
         Ok(())
+    }
+
+    /// Computes a default, which no mode lets be invalid. Only strict mode rejects the zero date.
+    fn strictly(&self, compute: impl FnOnce(&Ddl<'_>) -> Result<Datum>) -> Result<Datum> {
+        let (mut settings, mut context) =
+            (Settings::clone(self.settings), Context::clone(self.context));
+        if !std::mem::replace(&mut settings.mysql.is_strict, true) {
+            context.sql_mode.0 &= !SqlMode::NO_ZERO_DATE.0;
+        }
+        compute(&Ddl {
+            settings: &Arc::new(settings),
+            context: &context,
+            ..*self
+        })
     }
 
     fn constant_default(
@@ -269,8 +313,12 @@ impl Ddl<'_> {
                 is_expression && (bound.has_subquery() || !bound.is_fixed()),
                 "a default other than a constant, NOW(), UTC_TIMESTAMP(), CURDATE(), UUID() or RAND()",
             )])?;
-            let value = self.evaluating(slots, |evaluate| evaluate(&bound, &[]))?;
-            column.sql.to_value(&value).map(|_| value)
+            let value =
+                self.strictly(|ddl| ddl.evaluating(slots, |evaluate| evaluate(&bound, &[])))?;
+            match column.sql.mysql.is_some() && column.sql.needs_extension(&value) {
+                true => Ok(value),
+                false => column.sql.to_value(&value).map(|_| value),
+            }
         };
         match value() {
             Ok(Datum::Null) => Ok(ColumnDefault::None),

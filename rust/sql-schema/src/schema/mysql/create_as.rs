@@ -6,8 +6,9 @@ use super::columns::Column;
 use super::design::Design;
 use super::fault;
 use crate::bind::{bind, bind_query};
-use crate::catalog::mysql::{Collation, IntSize, LobSize, MySqlType, mysql_name};
+use crate::catalog::mysql::{Collation, IntSize, LobSize, MySqlType, column_to_extend, mysql_name};
 use crate::catalog::{ColumnDefault, SqlTable, Use, hashed_oid};
+use crate::error::OrSql;
 use crate::plan::{FieldType, OutputColumn, Statement};
 use crate::schema::Ddl;
 use crate::syntax::mysql::ddl::Action;
@@ -54,6 +55,10 @@ pub(super) fn result_columns(statement: &Statement, collation: Collation) -> Res
             return Column::new(&result.name, computed_type(result), collation);
         };
         let mut column = Column::new(&result.name, base.mysql_type(), base.collation())?;
+        column.declare(|of| of.digits = base.digits());
+        if base.is_extended() {
+            column.extend();
+        }
         column.sql.nullable = !result.mysql_field().is_not_null;
         if let (ColumnDefault::Value(_), true) = (&base.default, base.ty == column.sql.ty) {
             column.sql.default = base.default.clone();
@@ -127,12 +132,25 @@ impl Ddl<'_> {
         let Parsed::Sql(tree) = mysql::parse(&text).map_err(Error::without_position)? else {
             return Ok(0);
         };
-        let mut insert = self
-            .binding(|names| bind(&text, &tree, names, &[]))
-            .map_err(Error::without_position)?;
-        self.optimize(&mut insert)?;
-        let mut execution = self.start_query(insert)?;
-        execution.fetch(self.waiter.0, usize::MAX, &mut Vec::new())?;
-        Ok(execution.changed_rows())
+        let fill = || {
+            let mut insert = self
+                .binding(|names| bind(&text, &tree, names, &[]))
+                .map_err(Error::without_position)?;
+            self.optimize(&mut insert)?;
+            let mut execution = self.start_query(insert)?;
+            execution.fetch(self.waiter.0, usize::MAX, &mut Vec::new())?;
+            Ok(execution.changed_rows())
+        };
+        loop {
+            let savepoint = self.txn.savepoint(self.waiter, None).or_sql()?;
+            let count: Result<u64> = fill();
+            self.txn
+                .leave_savepoint(self.waiter, savepoint, count.is_err())
+                .or_sql()?;
+            match count.as_ref().err().and_then(column_to_extend) {
+                Some((table, column)) => self.extend_column(table, column)?,
+                None => return count,
+            }
+        }
     }
 }

@@ -11,6 +11,7 @@
 //! | `references` | the parents and children of a table |
 //! | `expressions`, `members` | the indexes, checks and annotations that a design needs |
 //! | `logged` | what a statement from another server's binary log needs |
+//! | `modes` | extended columns, and other storage engines |
 //! | `numbering` | the values of a new auto-increment column |
 //! | `apply` | creates or changes the engine's table |
 //! | `tables`, `create_as`, `databases`, `views`, `accounts`, `grants` | the statements |
@@ -27,6 +28,7 @@ mod grants;
 mod logged;
 mod logged_values;
 mod members;
+mod modes;
 mod numbering;
 mod references;
 mod rules;
@@ -134,6 +136,7 @@ impl Ddl<'_> {
             Statement::RenameTables(pairs) => pairs
                 .iter()
                 .try_for_each(|(old, new)| self.rename_relation(&self.full_name(old)?, new)),
+            Statement::ExtendColumn { table, column } => self.extend_column(table, column),
             Statement::Truncate(name) => self.truncate_mysql_table(name),
             Statement::Analyze(names) => self.analyze_mysql_tables(names),
             Statement::Drop {

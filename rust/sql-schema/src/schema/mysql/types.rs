@@ -8,7 +8,7 @@ use aurora_scan::expr::{ColumnName, Comparison, Expr, Function, Literal};
 
 use super::{error, fault};
 use crate::catalog::SqlColumn;
-use crate::catalog::mysql::{Charset, Collation, IntSize, LobSize, MySqlType};
+use crate::catalog::mysql::{Charset, Collation, Digits, IntSize, LobSize, MySqlType};
 use crate::schema::Ddl;
 use crate::syntax::mysql::ddl::{ColumnDefinition, Encoding};
 use crate::syntax::refuse;
@@ -100,9 +100,11 @@ fn number_type(def: &ColumnDefinition) -> Result<Option<MySqlType>> {
         ("bool", [], _) | ("tinyint", [1], _) if !unsigned => MySqlType::Bool,
         (_, [256..=u64::MAX], Some(_)) => return too_big(def, 1439, "display width", 255),
         (_, [] | [_], Some((_, size))) => MySqlType::Int { size, unsigned },
-        ("decimal", [_, 31..=u64::MAX], _) => return too_big(def, 1425, "scale", 30),
+        ("decimal" | "float" | "double", [_, 31..=u64::MAX], _) => {
+            return too_big(def, 1425, "scale", 30);
+        }
         ("decimal", [66..=u64::MAX, ..], _) => return too_big(def, 1426, "precision", 65),
-        ("decimal", [precision, scale], _) if scale > precision => {
+        ("decimal" | "float" | "double", [precision, scale], _) if scale > precision => {
             let message = format!("the scale of column '{}' exceeds its precision", def.name);
             return fault(1427, message);
         }
@@ -114,16 +116,52 @@ fn number_type(def: &ColumnDefinition) -> Result<Option<MySqlType>> {
             scale: arguments.get(1).map_or(0, |of| *of as u8),
             unsigned,
         },
-        ("float" | "double", [_, _], _) => {
-            return Err(Error::unsupported(
-                "FLOAT or DOUBLE with digits, which DECIMAL replaces,",
-            ));
+        ("float" | "double", [0 | 256..=u64::MAX, _], _) => {
+            return too_big(def, 1439, "display width", 255);
         }
-        ("float", [] | [..=24], _) => MySqlType::Float { unsigned },
-        ("float", [..=53], _) | ("double", [], _) => MySqlType::Double { unsigned },
+        ("float", [] | [..=24] | [_, _], _) => MySqlType::Float { unsigned },
+        ("float", [..=53], _) | ("double", [] | [_, _], _) => MySqlType::Double { unsigned },
         ("float", [_], _) => return too_big(def, 1063, "precision", 53),
         _ => return Ok(None),
     }))
+}
+
+/// The digits that a definition declares for its type.
+pub(super) fn digits_of(def: &ColumnDefinition, ty: &MySqlType) -> Digits {
+    let (fixed, width) = match (ty, &def.arguments[..]) {
+        (MySqlType::Float { .. } | MySqlType::Double { .. }, &[all, scale]) => {
+            (Some((all as u8, scale as u8)), all as u8)
+        }
+        (MySqlType::Float { .. }, _) => (None, 12),
+        (MySqlType::Double { .. }, _) => (None, 22),
+        (
+            MySqlType::Decimal {
+                precision, scale, ..
+            },
+            _,
+        ) => (None, precision + u8::from(*scale > 0)),
+        (MySqlType::Int { .. }, &[width @ 1..=255]) => (None, width as u8),
+        (MySqlType::Int { size, .. }, _) => (None, [3, 5, 8, 10, 20][*size as usize]),
+        _ => (None, 0),
+    };
+    Digits {
+        fixed,
+        zero_fill: if def.zero_fill { width } else { 0 },
+    }
+}
+
+/// A regular expression for the stored values of a `SET`, and for those with a final comma.
+fn set_pattern(labels: &[String]) -> String {
+    let mut pattern = String::from("^");
+    for label in labels {
+        pattern.push('(');
+        for char in label.chars() {
+            pattern.extend(r"\.+*?()|[]{}^$".contains(char).then_some('\\'));
+            pattern.push(char);
+        }
+        pattern.push_str("(,|$))?");
+    }
+    pattern + "$"
 }
 
 fn other_type(def: &ColumnDefinition, charset: Charset) -> Result<MySqlType> {
@@ -162,13 +200,28 @@ fn other_type(def: &ColumnDefinition, charset: Charset) -> Result<MySqlType> {
         ("tinytext" | "tinyblob", None) => lob(LobSize::Tiny),
         ("mediumtext" | "mediumblob", None) => lob(LobSize::Medium),
         ("longtext" | "longblob", None) => lob(LobSize::Long),
-        ("enum", _) => {
+        ("set", _) if def.labels.len() > 64 => {
+            return fault(
+                1097,
+                format!("Too many strings for column {} and SET", def.name),
+            );
+        }
+        ("set", _) if def.labels.iter().any(|label| label.contains(',')) => {
+            return fault(
+                1367,
+                format!("a label of the SET column '{}' has a comma", def.name),
+            );
+        }
+        ("enum" | "set", _) => {
             refuse(&[(is_bytes, "ENUM with the character set binary")])?;
             let labels = def
                 .labels
                 .iter()
                 .map(|of| of.trim_end_matches(' ').to_owned());
-            MySqlType::Enum(labels.collect())
+            match name {
+                "set" => MySqlType::Set(labels.collect()),
+                _ => MySqlType::Enum(labels.collect()),
+            }
         }
         ("bit", Some(0)) => return fault(3013, format!("Invalid size for column '{}'.", def.name)),
         ("bit", Some(65..)) => return too_big(def, 1439, "display width", 64),
@@ -233,13 +286,29 @@ pub(super) fn limit(column: &SqlColumn, id: u16) -> Option<Expr> {
             Some(call(Function::Length).compare(Comparison::Le, exact(ty.length()?.into())))
         }
         (MySqlType::Enum(labels), _) => {
-            let labels = labels.iter().cloned().map(Literal::Text);
+            let labels = column
+                .with_invalid_label(labels)
+                .into_iter()
+                .map(Literal::Text);
             Some(Expr::In(Arc::new(value()), labels.collect()))
         }
-        (MySqlType::Timestamp(_), _) => Some(between(
-            instant(1_000_000),
-            instant((1 << 31) * 1_000_000 - 1),
-        )),
+        (MySqlType::Set(labels), _) => {
+            let matches = |pattern: &str| {
+                Expr::Call(Function::Matches, [value(), Expr::text(pattern)].into())
+            };
+            Some(matches(&set_pattern(labels)).and(Expr::Not(Arc::new(matches(",$")))))
+        }
+        (MySqlType::Timestamp(_), _) => {
+            let in_range = between(instant(1_000_000), instant((1 << 31) * 1_000_000 - 1));
+            // Only the zero date is before the year 1.
+            let is_zero =
+                value().compare(Comparison::Lt, instant(*aurora_page::TIMESTAMP_US.start()));
+            Some(if declared.is_extended {
+                in_range.or(is_zero)
+            } else {
+                in_range
+            })
+        }
         _ => None,
     };
     let foreign = match declared.collation.charset() {

@@ -6,6 +6,7 @@
 //! | `client` | the start of a session, `USE` and `KILL` |
 //! | `running` | the transaction in which a statement runs, and what an error undoes |
 //! | `variables` | `SET`, and the values of `@name` and `@@name` |
+//! | `extend` | the schema change before the first partial date of a column |
 //! | `locks` | `LOCK TABLES` and `FLUSH TABLES WITH READ LOCK` |
 //! | `prepared` | prepared statements |
 //! | `show` | `SHOW` of variables, warnings and connections |
@@ -15,6 +16,7 @@
 mod binary_log;
 mod client;
 mod control;
+mod extend;
 mod load;
 mod locks;
 mod prepared;

@@ -204,12 +204,14 @@ impl Session {
             Command::SchemaChange(change) => self.change_mysql_schema(request, &change),
             Command::Data(data) => {
                 let prepared = self.planned(request, data)?;
-                self.run_plan(request, prepared)
+                self.extending_columns(request, |session| {
+                    session.run_plan(request, prepared.clone())
+                })
             }
         }
     }
 
-    fn change_mysql_schema(
+    pub(super) fn change_mysql_schema(
         &mut self,
         request: Request<'_>,
         change: &SchemaChange,

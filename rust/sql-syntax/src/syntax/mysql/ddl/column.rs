@@ -8,7 +8,7 @@ use super::words::Words;
 
 /// Each type's usual name, and its others. A name comes before those that begin it.
 #[rustfmt::skip]
-const TYPES: [(&str, &[&str]); 32] = [
+const TYPES: [(&str, &[&str]); 33] = [
     ("tinyint", &["int1"]), ("smallint", &["int2"]), ("mediumint", &["int3", "middleint"]),
     ("int", &["integer", "int4"]), ("bigint", &["int8"]), ("serial", &[]), ("bool", &["boolean"]), ("bit", &[]),
     ("decimal", &["dec", "numeric", "fixed"]), ("float", &["float4"]),
@@ -18,12 +18,13 @@ const TYPES: [(&str, &[&str]); 32] = [
     ("varchar", &["char varying", "character varying", "varcharacter"]), ("char", &["character"]),
     ("binary", &[]), ("varbinary", &[]), ("tinyblob", &[]), ("blob", &[]), ("mediumblob", &["long varbinary"]),
     ("longblob", &[]), ("tinytext", &[]), ("text", &[]), ("mediumtext", &["long varchar", "long"]), ("longtext", &[]),
-    ("enum", &[]), ("date", &[]), ("time", &[]), ("datetime", &[]), ("timestamp", &[]), ("year", &[]), ("json", &[]),
+    ("enum", &[]), ("set", &[]),
+    ("date", &[]), ("time", &[]), ("datetime", &[]), ("timestamp", &[]), ("year", &[]), ("json", &[]),
 ];
 
 #[rustfmt::skip]
-const REFUSED_TYPES: [&str; 10] = [
-    "set", "geometry", "point", "linestring", "polygon", "multipoint", "multilinestring", "multipolygon",
+const REFUSED_TYPES: [&str; 9] = [
+    "geometry", "point", "linestring", "polygon", "multipoint", "multilinestring", "multipolygon",
     "geometrycollection", "geomcollection",
 ];
 
@@ -40,7 +41,7 @@ impl Words<'_> {
             .find(|(name, others)| self.take_any(others).is_some() || self.take(name));
         column.type_name = found.ok_or_else(|| self.unexpected())?.0;
         match column.type_name {
-            "enum" => column.labels = self.enclosed(Words::string)?,
+            "enum" | "set" => column.labels = self.enclosed(Words::string)?,
             "serial" => {
                 (column.type_name, column.unsigned) = ("bigint", true);
                 column.is_auto = true;
@@ -65,7 +66,7 @@ impl Words<'_> {
     }
 
     fn attribute(&mut self, column: &mut ColumnDefinition, more: &mut Vec<Action>) -> Result<bool> {
-        self.refuse(&["zerofill", "generated always", "invisible", "srid"])?;
+        self.refuse(&["generated always", "invisible", "srid"])?;
         crate::syntax::refuse(&[(self.is_next("as"), "a generated column")])?;
         if self.encoding(&mut column.encoding)? {
             return Ok(true);
@@ -83,11 +84,12 @@ impl Words<'_> {
         #[rustfmt::skip]
         let phrases = [
             "unsigned", "signed", "binary", "not null", "null", "default", "on update", "auto_increment", "comment",
-            "unique key", "unique", "primary key", "key", "visible",
+            "unique key", "unique", "primary key", "key", "visible", "zerofill",
         ];
         match self.take_any(&phrases) {
             None => return Ok(false),
             Some("unsigned") => column.unsigned = true,
+            Some("zerofill") => (column.unsigned, column.zero_fill) = (true, true),
             Some("binary") => column.is_binary = true,
             Some("not null") => column.nullable = Some(false),
             Some("null") => column.nullable = Some(true),

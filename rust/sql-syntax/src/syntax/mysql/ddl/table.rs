@@ -1,6 +1,6 @@
 //! CREATE TABLE, ALTER TABLE and CREATE INDEX.
 
-use aurora_datum::{Error, Result};
+use aurora_datum::Result;
 use aurora_engine::ReferenceAction;
 use sqlparser::tokenizer::Token;
 
@@ -13,15 +13,15 @@ use crate::syntax::tokens::begins_with;
 
 /// The options that only tune MySQL's storage.
 #[rustfmt::skip]
-const TUNING: [&str; 8] = [
+const TUNING: [&str; 10] = [
     "avg_row_length", "max_rows", "min_rows", "pack_keys", "key_block_size", "stats_auto_recalc", "stats_persistent",
-    "stats_sample_pages",
+    "stats_sample_pages", "checksum", "delay_key_write",
 ];
 
 #[rustfmt::skip]
-const REFUSED_OPTIONS: [&str; 12] = [
+const REFUSED_OPTIONS: [&str; 10] = [
     "partition by", "tablespace", "data directory", "index directory", "compression", "connection", "union",
-    "insert_method", "checksum", "delay_key_write", "secondary_engine", "autoextend_size",
+    "insert_method", "secondary_engine", "autoextend_size",
 ];
 
 impl Words<'_> {
@@ -213,19 +213,22 @@ impl Words<'_> {
         };
         self.take_token(&Token::Eq);
         match option {
-            "engine" => match self.word()? {
-                engine if engine.eq_ignore_ascii_case("innodb") => {}
-                engine => {
-                    let what = format!("storage engine {engine}, or any other than InnoDB,");
-                    return Err(Error::unsupported(what));
-                }
-            },
+            "engine" => actions.push(Action::SetEngine(self.word()?)),
             "auto_increment" => actions.push(Action::SetNextNumber(self.number()?)),
             "comment" => actions.push(Action::SetComment(self.string()?)),
             "row_format" => {
-                let formats = ["default", "dynamic", "compact", "redundant", "compressed"];
+                let formats = [
+                    "default",
+                    "dynamic",
+                    "compact",
+                    "redundant",
+                    "compressed",
+                    "fixed",
+                ];
                 let format = self.expect_any(&formats)?;
-                let format = (format != "default").then(|| format.to_ascii_uppercase());
+                // Only MyISAM has fixed rows.
+                let format =
+                    (!matches!(format, "default" | "fixed")).then(|| format.to_ascii_uppercase());
                 actions.push(Action::SetRowFormat(format));
             }
             _ if self.take("default") => {}

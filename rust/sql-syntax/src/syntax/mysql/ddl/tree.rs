@@ -27,6 +27,11 @@ pub enum Statement {
     AlterTable(Path, Vec<Action>),
     RenameTables(Vec<(Path, Path)>),
     Truncate(Path),
+    /// Extends a column of the table that has this name in the engine. No text is parsed into it.
+    ExtendColumn {
+        table: String,
+        column: String,
+    },
     Analyze(Vec<Path>),
     Drop {
         is_view: bool,
@@ -84,6 +89,7 @@ pub enum Action {
     /// CONVERT TO, which changes the columns too.
     Convert(Encoding),
     SetComment(String),
+    SetEngine(String),
     SetRowFormat(Option<String>),
     SetNextNumber(u64),
 }
@@ -106,6 +112,7 @@ pub struct ColumnDefinition {
     pub arguments: Vec<u64>,
     pub labels: Vec<String>,
     pub unsigned: bool,
+    pub zero_fill: bool,
     pub encoding: Encoding,
     /// The attribute BINARY, which asks for the character set's binary collation.
     pub is_binary: bool,
@@ -204,7 +211,7 @@ impl Statement {
             Statement::AlterDatabase(..) => "ALTER DATABASE",
             Statement::DropDatabase { .. } => "DROP DATABASE",
             Statement::CreateTable { .. } => "CREATE TABLE",
-            Statement::AlterTable(..) => "ALTER TABLE",
+            Statement::AlterTable(..) | Statement::ExtendColumn { .. } => "ALTER TABLE",
             Statement::RenameTables(_) => "RENAME TABLE",
             Statement::Truncate(_) => "TRUNCATE TABLE",
             Statement::Analyze(_) => "ANALYZE",

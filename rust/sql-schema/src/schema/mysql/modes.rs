@@ -1,0 +1,100 @@
+//! What applications for older versions of MySQL need: extended columns, and other storage engines.
+
+use aurora_datum::{Error, Result, SqlMode};
+
+use super::columns::Column;
+use super::design::Design;
+use super::fault;
+use crate::catalog::mysql::MySqlType;
+use crate::catalog::{SqlColumn, SqlTable, position_of_id};
+use crate::schema::Ddl;
+
+/// The engines that store their own rows, so that an ordinary table can stand for theirs.
+const REPLACED_ENGINES: [&str; 6] = ["myisam", "memory", "heap", "archive", "csv", "aria"];
+const REFUSED_ENGINES: [&str; 4] = ["blackhole", "federated", "merge", "mrg_myisam"];
+
+impl Column {
+    /// Lets it hold the values that only MySQL has, if its type has any.
+    pub fn extend(&mut self) {
+        self.declare(|of| of.is_extended = of.ty.is_extensible());
+    }
+}
+
+impl Ddl<'_> {
+    pub(super) fn substitute_engine(&self, engine: &str, table: &str) -> Result<()> {
+        let name = engine.to_ascii_lowercase();
+        if name == "innodb" {
+            return Ok(());
+        } else if REFUSED_ENGINES.contains(&&*name) {
+            return Err(Error::unsupported(format!("the storage engine {engine}")));
+        } else if !REPLACED_ENGINES.contains(&&*name) {
+            let message = format!("Unknown storage engine '{engine}'");
+            if self.path().sql_mode.has(SqlMode::NO_ENGINE_SUBSTITUTION) {
+                return fault(1286, message);
+            }
+            self.settings.warn(1286, message);
+        }
+        self.settings.warn(
+            1266,
+            format!("Using storage engine InnoDB for table '{table}'"),
+        );
+        Ok(())
+    }
+
+    /// Marks a column as extended. That needs no privilege, because the caller was allowed to write the value.
+    pub(super) fn extend_column(&self, table: &str, column: &str) -> Result<()> {
+        self.allow_format_14()?;
+        let mut design = self.design_of(self.lock(table)?.table())?;
+        let at = design.position(column)?;
+        design.columns[at].extend();
+        self.change_to(design)
+    }
+
+    /// Extends the columns whose values may need that once they are converted from those of the old table.
+    pub(super) fn extend_converted(&self, design: &mut Design, old: &SqlTable) {
+        for column in &mut design.columns {
+            let from = position_of_id(old.table(), column.id).map(|at| &old.columns[at]);
+            if from.is_some_and(|from| self.may_give_special_values(from, column)) {
+                column.extend();
+            }
+        }
+    }
+
+    fn may_give_special_values(&self, from: &SqlColumn, to: &Column) -> bool {
+        let mode = self.path().sql_mode;
+        let is_temporal = from.mysql_type().is_extensible() && !from.ty.is_string();
+        match to.ty {
+            _ if self.keeps_values(to, from) => from.is_extended(),
+            MySqlType::Date | MySqlType::DateTime(_) if is_temporal => from.has_partial_dates(),
+            MySqlType::Date | MySqlType::DateTime(_) => {
+                !mode.has(SqlMode::NO_ZERO_IN_DATE) || mode.has(SqlMode::ALLOW_INVALID_DATES)
+            }
+            MySqlType::Enum(_) => !mode.has(SqlMode::STRICT),
+            _ => true,
+        }
+    }
+
+    /// Whether a column takes the stored values of another as they are. Without strict mode, NOT NULL turns nulls into zeros.
+    pub(super) fn keeps_values(&self, new: &Column, old: &SqlColumn) -> bool {
+        new.keeps_values_of(old)
+            && (self.settings.mysql.is_strict || new.sql.nullable || !old.nullable)
+    }
+
+    /// Raises the feature level if an older release would misread a column. It reads a zero `TIMESTAMP` as `-infinity`.
+    pub(super) fn allow_columns(&self, design: &Design) -> Result<()> {
+        let is_new = |of: &Column| match of.ty {
+            MySqlType::Set(_) => true,
+            MySqlType::Timestamp(_) => false,
+            _ => of.sql.is_extended() || !of.sql.digits().is_plain(),
+        };
+        match design.columns.iter().any(is_new) {
+            true => self.allow_format_14(),
+            false => Ok(()),
+        }
+    }
+
+    /// Whether existing rows may get the zero date in a new column.
+    pub(super) fn allows_zero_dates(&self) -> bool {
+        !self.settings.mysql.is_strict || !self.path().sql_mode.has(SqlMode::NO_ZERO_DATE)
+    }
+}

@@ -1,0 +1,74 @@
+//! Extends a column when a statement first stores a value in it that only MySQL has, such as the date `2020-05-00`.
+
+use std::sync::Arc;
+
+use aurora_datum::{Error, Result};
+use aurora_session::Transaction;
+
+use crate::catalog::mysql::column_to_extend;
+use crate::error::OrSql;
+use crate::execute::{Host, Via};
+use crate::session::schema_change::{SchemaChange, change_schema};
+use crate::session::{Outcome, Request, Session};
+use crate::syntax::mysql::ddl::Statement;
+
+/// The schema change that an error asks for. Any other error is returned.
+fn extension(error: Error) -> Result<SchemaChange> {
+    let statement = column_to_extend(&error).map(|(table, column)| Statement::ExtendColumn {
+        table: table.to_owned(),
+        column: column.to_owned(),
+    });
+    Ok(SchemaChange::MySql(Box::new(statement.ok_or(error)?)))
+}
+
+impl Session {
+    /// Runs a statement, and runs it again after each column that it needs has been extended.
+    pub(super) fn extending_columns(
+        &mut self,
+        request: Request<'_>,
+        mut run: impl FnMut(&mut Session) -> Result<Outcome>,
+    ) -> Result<Outcome> {
+        let mut extended = Vec::new();
+        loop {
+            let error = match run(self) {
+                Err(error) => error,
+                done => return done,
+            };
+            match column_to_extend(&error).map(|names| <[&str; 2]>::from(names).map(str::to_owned))
+            {
+                Some(names) if !extended.contains(&names) => extended.push(names),
+                _ => return Err(error),
+            }
+            // The change must not commit an open transaction, which may hold locks on the table.
+            if self.is_in_block() {
+                let (txn, waiter) = (self.transaction(request.host)?.0, Via(request.host));
+                let savepoint = txn.savepoint(waiter, None).or_sql()?;
+                let changed = self.extend_column_in(&txn, error, request.host);
+                let left = txn.leave_savepoint(waiter, savepoint, changed.is_err());
+                left.or_sql().inspect_err(|_| self.rollback())?;
+                changed?;
+            } else {
+                self.change_mysql_schema(request, &extension(error)?)?;
+            }
+            self.state.mysql.lock().current = Default::default();
+        }
+    }
+
+    /// Extends the column that an error of `COLUMN_NOT_EXTENDED` names, within a transaction. Any other error is returned.
+    pub fn extend_column_in(
+        &self,
+        txn: &Arc<Transaction>,
+        error: Error,
+        host: &dyn Host,
+    ) -> Result<()> {
+        let (request, change) = (Request::new("", &[], host), extension(error)?);
+        change_schema(
+            request,
+            &change,
+            (txn, false),
+            &self.settings,
+            &self.context()?,
+        )
+        .map(drop)
+    }
+}
