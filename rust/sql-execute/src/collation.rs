@@ -1,20 +1,33 @@
-//! The functions through which a plan ignores case and accents.
+//! The functions through which a plan follows MySQL's collations and character sets.
+//!
+//! An argument names an [`Order`] by its number, and a character set by its name.
 
+use std::borrow::Cow;
 use std::sync::LazyLock;
 
-use aurora_datum::{Context, Datum, Error, Function, Result, interrupt};
-use aurora_scan::collation;
+use aurora_datum::{Context, Datum, Error, Function, Result, SqlState, interrupt};
+use aurora_scan::collation::{Order, icu};
 use icu_collator::CollationKeySink;
 use rustc_hash::FxHashMap;
+
+use crate::catalog::mysql::Charset;
 
 /// The collator works through so many bytes between two checks for an interrupt.
 const LONG_BYTES: usize = 256 << 10;
 
-static FUNCTIONS: LazyLock<Vec<Function>> = LazyLock::new(|| {
+/// Stored expressions name these functions.
+pub(crate) static FUNCTIONS: LazyLock<Vec<Function>> = LazyLock::new(|| {
     Function::scalars(&[
-        ("collation_key(any) bytea", key),
-        ("spelled_as(text, text) text", spelled_as),
-        ("extreme_ignoring_case(bool, text...) text", extreme),
+        ("collation_key(any, int8) bytea", key),
+        ("spelled_as(text, text, int8) text", spelled_as),
+        ("collated_extreme(bool, int8, text...) text", extreme),
+        ("collated_like(text, text, int8) bool", like),
+        ("charset_bytes(text, text) bytea", |_, a| {
+            Ok(Datum::Bytes(
+                charset(&a[1]).encode(text(&a[0])).into_owned().into(),
+            ))
+        }),
+        ("in_charset(any, text, text) text", in_charset),
     ])
 });
 
@@ -32,6 +45,34 @@ pub fn spelling_function() -> &'static Function {
 /// Gives the greatest of some texts, or after `false` the least.
 pub fn extreme_function() -> &'static Function {
     &FUNCTIONS[2]
+}
+
+/// `LIKE` on a text and a pattern.
+pub fn like_function() -> &'static Function {
+    &FUNCTIONS[3]
+}
+
+/// Gives the bytes that a text has in a character set.
+pub fn encode_function() -> &'static Function {
+    &FUNCTIONS[4]
+}
+
+/// Converts a text or bytes to a text in a character set. The last argument names the column that is to store it, if
+/// there is one.
+pub fn convert_function() -> &'static Function {
+    &FUNCTIONS[5]
+}
+
+fn order(number: &Datum) -> Result<Order> {
+    let found = match number {
+        Datum::Int(number) => Order::numbered((*number).into()),
+        _ => None,
+    };
+    found.ok_or_else(|| Error::unsupported("a collation of a newer release"))
+}
+
+fn charset(name: &Datum) -> Charset {
+    Charset::named(text(name)).unwrap_or(Charset::Utf8mb4)
 }
 
 fn text(value: &Datum) -> &str {
@@ -64,27 +105,69 @@ impl CollationKeySink for WatchedKey {
     }
 }
 
-/// As [`collation::key`], but a timeout can stop it.
-fn key_of(value: &Datum) -> Result<Vec<u8>> {
+/// As [`Order::key`], but a timeout can stop it.
+fn key_of(value: &Datum, order: Order) -> Result<Vec<u8>> {
     match text(value) {
-        short if short.len() < LONG_BYTES => Ok(collation::key(short)),
-        long => collation::write_key(long, &mut WatchedKey(Vec::new())),
+        short if short.len() < LONG_BYTES => Ok(order.key(short)),
+        long if order == Order::ICU => icu::write_key(long, &mut WatchedKey(Vec::new())),
+        long => {
+            aurora_memory::reserve(long.len())?;
+            interrupt::spend(long.len()).map(|()| order.key(long))
+        }
     }
 }
 
 fn key(_: &Context, a: &[Datum]) -> Result<Datum> {
-    Ok(Datum::Bytes(key_of(&a[0])?.into()))
+    Ok(Datum::Bytes(key_of(&a[0], order(&a[1])?)?.into()))
+}
+
+fn like(_: &Context, a: &[Datum]) -> Result<Datum> {
+    let mut spent = interrupt::spend(text(&a[0]).len());
+    let found = order(&a[2])?.like(text(&a[0]), text(&a[1]), &mut |steps| {
+        if spent.is_ok() {
+            spent = interrupt::spend(steps);
+        }
+        spent.is_ok()
+    });
+    spent.map(|()| Datum::Bool(found == Some(true)))
+}
+
+fn in_charset(context: &Context, a: &[Datum]) -> Result<Datum> {
+    let (charset, column) = (charset(&a[1]), text(&a[2]));
+    let warn = |number, message: String| {
+        context.warn(Error::new(SqlState::CHARACTER_NOT_IN_REPERTOIRE, message).mysql(number))
+    };
+    if let Datum::Bytes(bytes) = &a[0] {
+        return match charset.decode(bytes) {
+            Some(text) => Ok(Datum::text(&*text)),
+            None => warn(1300, format!("Invalid {} character string", charset.name()))
+                .map(|()| Datum::Null),
+        };
+    }
+    let text = text(&a[0]);
+    let Cow::Owned(restricted) = charset.restrict(text) else {
+        return Ok(a[0].clone());
+    };
+    if !column.is_empty() {
+        let rest = text.trim_start_matches(|char| charset.has(char));
+        let shown = String::from_iter(rest.bytes().take(6).map(|byte| format!("\\x{byte:02X}")));
+        warn(
+            1366,
+            format!("Incorrect string value: '{shown}' for column '{column}'"),
+        )?;
+    }
+    Ok(Datum::text(restricted))
 }
 
 fn spelled_as(_: &Context, a: &[Datum]) -> Result<Datum> {
     let (text, pattern) = (text(&a[0]), text(&a[1]));
+    let order = order(&a[2])?;
     if text.is_ascii() && pattern.is_ascii() {
         return Ok(Datum::text(text.to_ascii_lowercase()));
     }
     // ASCII keeps the spelling that it gets above, and a wildcard stands only for itself.
     let is_wildcard = |char: char| matches!(char, '%' | '_' | '\\');
-    let key =
-        |char: char| interrupt::spend(32).map(|()| collation::key(char.encode_utf8(&mut [0; 4])));
+    let key = |char: char| interrupt::spend(32).map(|()| order.key(char.encode_utf8(&mut [0; 4])));
     let mut spellings = FxHashMap::default();
     for char in pattern.chars().filter(|char| !is_wildcard(*char)) {
         spellings
@@ -102,8 +185,12 @@ fn spelled_as(_: &Context, a: &[Datum]) -> Result<Datum> {
 }
 
 fn extreme(_: &Context, a: &[Datum]) -> Result<Datum> {
-    let keys = a[1..].iter().map(key_of).collect::<Result<Vec<_>>>()?;
-    let texts = keys.iter().zip(&a[1..]);
+    let order = order(&a[1])?;
+    let keys = a[2..]
+        .iter()
+        .map(|text| key_of(text, order))
+        .collect::<Result<Vec<_>>>()?;
+    let texts = keys.iter().zip(&a[2..]);
     let best = if a[0] == Datum::Bool(true) {
         texts.max_by_key(|(key, _)| *key)
     } else {

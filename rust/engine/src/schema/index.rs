@@ -16,6 +16,7 @@ use aurora_page::{
     Column, DataType, KEY_BYTES_MAX, KeyBuf, KeyError, KeyPart, Lsn, ObjectId, Schema, Value,
     ValueRef, encode_key_from, encode_key_values, encode_part, row_heap_max,
 };
+use aurora_scan::collation::Order;
 use aurora_scan::expr::{BoundExpr, EvalError, Expr, Function, Node};
 use serde::{Deserialize, Serialize};
 use smallvec::SmallVec;
@@ -105,17 +106,13 @@ impl IndexSource {
         }
     }
 
-    /// The position of the column whose whole text is indexed without regard to case.
-    pub fn collated_column(&self) -> Option<u16> {
+    /// The position of the column whose whole text is indexed in a collation of MySQL, and the order of that.
+    pub fn collated_column(&self) -> Option<(u16, Order)> {
         let IndexSource::Expr(bound) = self else {
             return None;
         };
-        match (bound.expr(), bound.columns()) {
-            (Expr::Call(Function::CollationKey, text), [column])
-                if matches!(text[..], [Expr::Column(_)]) =>
-            {
-                Some(*column as u16)
-            }
+        match bound.expr().collated()? {
+            (Expr::Column(_), order) => Some((bound.columns()[0] as u16, order)),
             _ => None,
         }
     }
@@ -231,7 +228,11 @@ impl Index {
 
     /// Returns the table positions of the indexed columns, or `None` if a foreign key cannot reference this index.
     pub fn referable_columns(&self) -> Option<Vec<u16>> {
-        let column = |(source, _): (&IndexSource, bool)| source.column();
+        let column = |(source, _): (&IndexSource, bool)| {
+            source
+                .column()
+                .or_else(|| Some(source.collated_column()?.0))
+        };
         let is_plain = self.def.unique && self.is_ready() && !self.def.is_extended();
         is_plain.then(|| self.parts().map(column).collect())?
     }

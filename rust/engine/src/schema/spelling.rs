@@ -5,7 +5,7 @@ use std::ops::Bound;
 use std::sync::{Arc, OnceLock};
 
 use aurora_page::{KeyBuf, Value};
-use aurora_scan::collation;
+use aurora_scan::collation::Order;
 
 use crate::schema::index::Index;
 use crate::schema::table::Table;
@@ -30,8 +30,8 @@ pub(crate) fn pads(table: &Table, position: u16) -> bool {
 /// How one column of a key compares text.
 #[derive(Clone, Copy, Debug)]
 pub struct TextEquality {
-    /// Whether case and accents are ignored.
-    pub ignores_case: bool,
+    /// `None` if it compares code points.
+    pub order: Option<Order>,
     /// Whether trailing spaces are ignored.
     pub pads: bool,
 }
@@ -52,9 +52,9 @@ impl TextEquality {
             suffix,
         ]
         .concat();
-        match self.ignores_case {
-            true => Value::Bytes(collation::key(&text)),
-            false => Value::Text(text),
+        match self.order {
+            Some(order) => Value::Bytes(order.key(&text)),
+            None => Value::Text(text),
         }
     }
 }
@@ -76,7 +76,10 @@ impl Index {
     ) -> Vec<[Bound<KeyBuf>; 2]> {
         let (mut all, mut prefix) = (Vec::new(), Vec::<Value>::new());
         for ((column, value), (_, descending)) in columns.iter().zip(values).zip(self.parts()) {
-            if column.pads && matches!(value, Value::Text(_)) {
+            if column.pads
+                && !column.order.is_some_and(Order::pads)
+                && matches!(value, Value::Text(_))
+            {
                 let key = |suffix: &str| {
                     let values = [&prefix[..], &[column.key_with(value, suffix)]].concat();
                     self.tree.key(&values).ok()

@@ -1,7 +1,8 @@
 //! Finds child rows that spell their parent's key differently, such as `'a'` for `'A'` or `'a '`.
 //!
-//! A foreign key compares text exactly, so a checked write cannot create such a row. MySQL can, and its dumps are
-//! restored without checks. When the parent changes, the row must still get the action of its foreign key.
+//! A foreign key on a column from before feature level 14 compares text exactly, so a checked write cannot create such
+//! a row. MySQL can, and its dumps are restored without checks. When the parent changes, the row must still get the
+//! action of its foreign key. Other foreign keys compare collation keys, and need none of this.
 //!
 //! The SQL layer's MySQL dialect indexes the collation keys of case-insensitive columns at both ends of a foreign key.
 //! The parent's unique index shows that no other parent can have the other spelling, and the child's index finds the
@@ -11,6 +12,7 @@ use std::sync::Arc;
 
 use aurora_page::{KeyBuf, Value};
 use aurora_proto::Volume;
+use aurora_scan::collation::Order;
 use rustc_hash::FxHashSet;
 
 use crate::engine::Engine;
@@ -22,20 +24,21 @@ use crate::schema::spelling::{Spellings, TextEquality, pads};
 use crate::txn::Txn;
 use crate::txn::deferred::{Cause, Link, Pending, Violation};
 
-/// For each of `columns`, whether the index ignores that column's case. Returns `None` if the index is unfinished or
+/// For each of `columns`, the order of its collation keys in the index. Returns `None` if the index is unfinished or
 /// partial, or does not begin with `columns`.
-fn case_flags(index: &Index, columns: &[u16]) -> Option<Vec<bool>> {
+fn orders_of(index: &Index, columns: &[u16]) -> Option<Vec<Option<Order>>> {
     if !index.is_ready() || index.filter().is_some() {
         return None;
     }
     let mut parts = index.parts();
-    let flag = |column: &u16| match parts.next()?.0 {
-        IndexSource::Column(own) => (own == column).then_some(false),
+    let order = |column: &u16| match parts.next()?.0 {
+        IndexSource::Column(own) => (own == column).then_some(None),
         source @ IndexSource::Expr(_) => {
-            (source.collated_column() == Some(*column)).then_some(true)
+            let (own, order) = source.collated_column()?;
+            (own == *column).then_some(Some(order))
         }
     };
-    columns.iter().map(flag).collect()
+    columns.iter().map(order).collect()
 }
 
 fn has_text(values: &[Value]) -> bool {
@@ -51,18 +54,27 @@ impl<V: Volume> Engine<V> {
         link: &Link,
         values: &[Value],
     ) -> Attempt<Option<Spellings>> {
-        if !has_text(values) {
+        if !has_text(values)
+            || link
+                .reference()
+                .keys
+                .iter()
+                .any(|(_, key)| key.collated().is_some())
+        {
             return Ok(None);
         }
         let (child, reference) = (&link.child, link.reference());
         let mut columns = Vec::from_iter(reference.columns.iter().map(|at| TextEquality {
-            ignores_case: false,
+            order: None,
             pads: pads(child, *at),
         }));
         let has_padding = columns.iter().any(|column| column.pads);
         let caseless = Vec::from_iter(child.indexes.iter().filter_map(|index| {
-            let flags = case_flags(index, &reference.columns)?;
-            flags.contains(&true).then_some((index, flags))
+            let orders = orders_of(index, &reference.columns)?;
+            orders
+                .iter()
+                .any(Option::is_some)
+                .then_some((index, orders))
         }));
         if caseless.is_empty() && !has_padding {
             return Ok(None);
@@ -71,18 +83,18 @@ impl<V: Volume> Engine<V> {
         let referred = parent
             .referred_columns(reference.def.parent_index.as_deref())
             .unwrap_or_default();
-        let pair = caseless.into_iter().find_map(|(index, flags)| {
+        let pair = caseless.into_iter().find_map(|(index, orders)| {
             let key = parent.indexes.iter().find(|key| {
                 key.def.unique
                     && key.def.parts.len() == referred.len()
-                    && case_flags(key, &referred).as_ref() == Some(&flags)
+                    && orders_of(key, &referred).as_ref() == Some(&orders)
             })?;
-            Some((index, Arc::clone(key), flags))
+            Some((index, Arc::clone(key), orders))
         });
         let (index, parent_index) = match pair {
-            Some((index, key, flags)) => {
-                for (column, flag) in columns.iter_mut().zip(flags) {
-                    column.ignores_case = flag;
+            Some((index, key, orders)) => {
+                for (column, order) in columns.iter_mut().zip(orders) {
+                    column.order = order;
                 }
                 (index, Some(key))
             }

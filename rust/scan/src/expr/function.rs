@@ -6,6 +6,7 @@ use super::datum::{Datum, Kind};
 use super::error::EvalError;
 use super::number::pow10;
 use super::text::{lower_chars, slice, strip, upper_chars};
+use crate::collation::Order;
 
 /// A scalar function. The result is null if any argument is null. The codes are stored, and are never reused.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
@@ -104,15 +105,19 @@ pub enum Function {
     LowerChars = 45,
     /// SQL's upper case: a character without a single upper-case form, such as `ß`, is unchanged.
     UpperChars = 46,
-    /// A string's sort key under the case- and accent-insensitive collation in [`crate::collation`].
+    /// A string's sort key in a collation. See [`Order::key_of`].
     CollationKey = 47,
     /// Runs a constant [`JsonQuery`](super::JsonQuery) on a document.
     JsonQuery = 48,
+    /// `LIKE` in the [`Order`] whose number is the third argument.
+    CollatedLike = 49,
+    /// At most so many of the first bytes.
+    BytePrefix = 50,
 }
 
 impl Function {
     /// Every function with its name, in the order of their codes.
-    pub const ALL: [(Function, &'static str); 48] = [
+    pub const ALL: [(Function, &'static str); 50] = [
         (Function::Abs, "abs"),
         (Function::Lower, "lower"),
         (Function::Upper, "upper"),
@@ -161,6 +166,8 @@ impl Function {
         (Function::UpperChars, "upper_chars"),
         (Function::CollationKey, "collation_key"),
         (Function::JsonQuery, "json_query"),
+        (Function::CollatedLike, "collated_like"),
+        (Function::BytePrefix, "byte_prefix"),
     ];
 
     /// Whether the function matches a string (the first argument) against a pattern (the second).
@@ -255,7 +262,15 @@ impl Function {
             ),
             Function::CollationKey => (
                 "a string",
-                matches!(arguments, [Null | Text]).then_some(Bytes),
+                matches!(arguments, [Null | Text] | [Null | Text, Int]).then_some(Bytes),
+            ),
+            Function::CollatedLike => (
+                "two strings and an int",
+                matches!(arguments, [Null | Text, Text, Int]).then_some(Bool),
+            ),
+            Function::BytePrefix => (
+                "bytes and a length",
+                matches!(arguments, [Null | Bytes, Int]).then_some(Bytes),
             ),
             // The query decides the kind of the result, once it is bound.
             Function::JsonQuery => (
@@ -342,7 +357,21 @@ impl Function {
             (Function::Upper, [Datum::Text(v)]) => Datum::Text(Cow::Owned(v.to_uppercase())),
             (Function::LowerChars, [Datum::Text(v)]) => Datum::Text(Cow::Owned(lower_chars(v))),
             (Function::CollationKey, [Datum::Text(v)]) => {
-                Datum::Bytes(Cow::Owned(crate::collation::key(v)))
+                Datum::Bytes(Cow::Owned(Order::ICU.key(v)))
+            }
+            (Function::CollationKey, [Datum::Text(v), Datum::Exact(order)]) => {
+                Order::numbered(*order)
+                    .map_or(Datum::Null, |of| Datum::Bytes(Cow::Owned(of.key(v))))
+            }
+            (
+                Function::CollatedLike,
+                [Datum::Text(v), Datum::Text(pattern), Datum::Exact(order)],
+            ) => Order::numbered(*order)
+                .and_then(|of| of.like(v, pattern, &mut |_| true))
+                .map_or(Datum::Null, Datum::Bool),
+            (Function::BytePrefix, [Datum::Bytes(v), Datum::Exact(length)]) => {
+                let length = usize::try_from(*length).unwrap_or(0).min(v.len());
+                Datum::Bytes(Cow::Owned(v[..length].to_vec()))
             }
             (Function::UpperChars, [Datum::Text(v)]) => Datum::Text(Cow::Owned(upper_chars(v))),
             (

@@ -25,7 +25,7 @@ fn equalities(table: &Table, positions: &[u16]) -> Result<Vec<TextEquality>> {
     let equality = |&position: &u16| {
         let collation = StoredColumn::of(table, position.into())?.collation();
         Ok(TextEquality {
-            ignores_case: collation.ignores_case(),
+            order: collation.order(),
             pads: collation.pads(),
         })
     };
@@ -45,9 +45,9 @@ fn ranges(
 ) -> Option<Vec<RangeSpec>> {
     let mut own = index.parts();
     for (&column, part) in columns.iter().zip(parts) {
-        own.next().filter(|(source, _)| match part.ignores_case {
-            true => source.collated_column() == Some(column),
-            false => **source == IndexSource::Column(column),
+        own.next().filter(|(source, _)| match part.order {
+            Some(order) => source.collated_column() == Some((column, order)),
+            None => **source == IndexSource::Column(column),
         })?;
     }
     let padded = index.padded_bounds(parts, values).into_iter();
@@ -105,7 +105,7 @@ impl Tables<'_> {
         let (mut seen, mut open) = (vec![table.name.clone()], vec![table.clone()]);
         while let Some(table) = open.pop() {
             for reference in &table.references {
-                let is_inexact = |part: &TextEquality| part.pads || part.ignores_case;
+                let is_inexact = |part: &TextEquality| part.pads || part.order.is_some();
                 if equalities(&table, &reference.columns)?
                     .iter()
                     .any(is_inexact)

@@ -3,7 +3,9 @@
 use std::io::Write;
 
 use aurora_datum::Error;
-use aurora_sql::{ColumnOrigin, FieldType, MySqlField, OutputColumn, Summary, mysql_code};
+use aurora_sql::{
+    Charset, Collation, ColumnOrigin, FieldType, MySqlField, OutputColumn, Summary, mysql_code,
+};
 use bytes::BufMut;
 use mysql_common::constants::{ColumnFlags, StatusFlags};
 use mysql_common::io::BufMutExt;
@@ -17,10 +19,8 @@ const ERROR: u8 = 0xff;
 /// The client library keeps no more of a message.
 const MESSAGE_BYTES_MAX: usize = 511;
 
-/// The numbers of collations.
+/// The number of the server's collation.
 pub(super) const UTF8MB4: u8 = 255;
-const LATIN1: u8 = 8;
-const BINARY: u8 = 63;
 
 /// The name, the origin and the type of a column or a parameter.
 pub(super) type Described<'c> = (&'c str, Option<&'c ColumnOrigin>, MySqlField);
@@ -100,15 +100,28 @@ impl Outgoing {
 }
 
 /// Appends the definition of a column.
-pub(super) fn put_column(out: &mut Vec<u8>, (name, origin, field): Described<'_>, is_latin1: bool) {
+pub(super) fn put_column(
+    out: &mut Vec<u8>,
+    (name, origin, field): Described<'_>,
+    charset: Option<Charset>,
+) {
     const FIXED_BYTES: u8 = 12;
     let [database, alias, table, column] = origin.map_or([""; 4], |of| {
         [&*of.database, &*of.alias, &*of.table, &*of.column]
     });
     for part in ["def", database, alias, table, name, column] {
-        out.put_lenenc_str(&encoded(part, is_latin1));
+        out.put_lenenc_str(&encoded(part, Charset::Utf8mb4, charset));
     }
-    let collation = if is_latin1 { LATIN1 } else { UTF8MB4 };
+    let collation = match field.is_text {
+        true => charset.map_or(field.collation, Charset::default_collation),
+        false => Collation::BINARY,
+    };
+    let length = match field.is_text && field.length < u32::MAX {
+        true => {
+            field.length / Charset::Utf8mb4.char_bytes_max() * collation.charset().char_bytes_max()
+        }
+        false => field.length,
+    };
     let mut flags = match origin.and_then(|of| of.declared) {
         Some(declared) => ColumnFlags::from_bits_retain(declared.flags),
         None if field.is_text => ColumnFlags::empty(),
@@ -122,8 +135,8 @@ pub(super) fn put_column(out: &mut Vec<u8>, (name, origin, field): Described<'_>
         matches!(field.ty, FieldType::Blob | FieldType::Json),
     );
     out.push(FIXED_BYTES);
-    out.put_u16_le(if field.is_text { collation } else { BINARY }.into());
-    out.put_u32_le(field.length);
+    out.put_u16_le(collation.id());
+    out.put_u32_le(length);
     out.push(field.ty as u8);
     out.put_u16_le(flags.bits());
     out.put_slice(&[field.decimals, 0, 0]);

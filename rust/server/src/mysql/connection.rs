@@ -5,8 +5,8 @@ use std::sync::Arc;
 
 use aurora_datum::{Error, Result, SqlState, decode_text};
 use aurora_sql::{
-    ClientFiles, FieldType, MySqlField, Outcome, OutputColumn, Session, Signal, Summary,
-    TransactionStatus, decode_mysql, mysql_statements,
+    Charset, ClientFiles, Collation, FieldType, MySqlField, Outcome, OutputColumn, Session, Signal,
+    Summary, TransactionStatus, decode_mysql, mysql_statements,
 };
 use mysql_common::constants::{CapabilityFlags as Can, StatusFlags};
 use mysql_common::io::{BufMutExt, ParseBuf};
@@ -17,7 +17,7 @@ use super::login::{Login, log_in};
 use super::packets::{Outgoing, Peer};
 use super::replica;
 use super::rows::{NULL, RowFormat};
-use super::statement::{Cursor, Statement, check_ascii, malformed};
+use super::statement::{Cursor, Statement, malformed};
 use super::upload::Upload;
 use crate::binlog::dump;
 use crate::compression::Codec;
@@ -45,6 +45,7 @@ const RESET_CONNECTION: u8 = 31;
 
 /// A parameter takes the type of its value, so it is described as text.
 const PARAMETER: MySqlField = MySqlField {
+    collation: Collation::DEFAULT,
     ty: FieldType::VarString,
     length: 0,
     decimals: 0,
@@ -203,8 +204,11 @@ impl Connection<'_> {
     }
 
     fn text<'r>(&self, bytes: &'r [u8]) -> Result<std::borrow::Cow<'r, str>> {
-        if self.session.uses_latin1().0 {
-            check_ascii(bytes)?;
+        // A literal gets its bytes back where it is used as a binary string.
+        if self.session.client_charset() == Charset::Latin1
+            && let Some(text) = Charset::Latin1.decode(bytes)
+        {
+            return Ok(text);
         }
         decode_mysql(bytes)
     }
@@ -295,7 +299,7 @@ impl Connection<'_> {
         RowFormat {
             fields: columns.iter().map(OutputColumn::mysql_field).collect(),
             is_binary,
-            is_latin1: self.session.uses_latin1().1,
+            charset: self.session.results_charset(),
         }
     }
 
@@ -313,11 +317,11 @@ impl Connection<'_> {
         status: Option<StatusFlags>,
     ) {
         let needs_end = columns.len() > 0 && !self.client_can(Can::CLIENT_DEPRECATE_EOF);
-        let is_latin1 = self.session.uses_latin1().1;
+        let charset = self.session.results_charset();
         for column in columns {
             self.peer
                 .out()
-                .packet(|out| put_column(out, column, is_latin1));
+                .packet(|out| put_column(out, column, charset));
         }
         if let Some(status) = status.or_else(|| needs_end.then(|| self.status())) {
             self.end(0, status);
@@ -333,7 +337,7 @@ impl Connection<'_> {
         let outcome = self.start(&format!("SELECT * FROM `{table}` LIMIT 0"))?;
         for column in outcome.columns().unwrap_or_default() {
             self.peer.out().packet(|out| {
-                put_column(out, described(column), self.session.uses_latin1().1);
+                put_column(out, described(column), self.session.results_charset());
                 // In place of the column's default.
                 out.push(NULL);
             });
@@ -400,7 +404,7 @@ impl Connection<'_> {
 
     fn execute(&mut self, mut request: ParseBuf<'_>) -> Result<()> {
         const READ_ONLY_CURSOR: u8 = 1;
-        let (place, peer, is_latin1) = (self.place, self.peer, self.session.uses_latin1().0);
+        let (place, peer, charset) = (self.place, self.peer, self.session.client_charset());
         let id = ParseBuf(request.0).checked_eat_u32_le().unwrap_or(0);
         let statement = self.take_statement(&mut request)?;
         statement.cursor = None;
@@ -409,7 +413,7 @@ impl Connection<'_> {
             .first()
             .is_some_and(|flags| flags & READ_ONLY_CURSOR != 0);
         let (parameters, prepared) = (
-            statement.parameters(request, is_latin1)?,
+            statement.parameters(request, charset)?,
             statement.prepared.clone(),
         );
         timed(place, peer, &prepared.text, || {

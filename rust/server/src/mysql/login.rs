@@ -157,7 +157,10 @@ impl Login {
         };
         let variables = [
             ("character_set_client", charset.to_owned()),
-            ("character_set_connection", charset.to_owned()),
+            match aurora_sql::Collation::with_id(self.collation) {
+                Some(known) => ("collation_connection", known.into()),
+                None => ("character_set_connection", charset.to_owned()),
+            },
             ("character_set_results", charset.to_owned()),
             (
                 "max_allowed_packet",

@@ -4,27 +4,24 @@ use std::borrow::Cow;
 use std::io::Write;
 
 use aurora_datum::{Context, Datum, Error, Result, SqlState};
-use aurora_sql::{FieldType, MySqlField};
+use aurora_sql::{Charset, FieldType, MySqlField};
 use bytes::BufMut;
 use mysql_common::io::BufMutExt;
 
 pub(super) const NULL: u8 = 0xfb;
 
-/// A text in UTF-8 or in `latin1`. A character that `latin1` lacks becomes a question mark, as in MySQL.
+/// The bytes of a text whose own character set is `own`, for a client that wants its results in `wanted`.
 #[inline]
-pub(super) fn encoded(text: &str, is_latin1: bool) -> Cow<'_, [u8]> {
-    if !is_latin1 || text.is_ascii() {
-        return Cow::Borrowed(text.as_bytes());
-    }
-    let byte = |char| crate::latin1::byte_of(char).unwrap_or(b'?');
-    text.chars().map(byte).collect()
+pub(super) fn encoded(text: &str, own: Charset, wanted: Option<Charset>) -> Cow<'_, [u8]> {
+    let is_converted = |wanted: &Charset| ![own, *wanted].contains(&Charset::Binary);
+    wanted.filter(is_converted).unwrap_or(own).encode(text)
 }
 
 /// How the rows of one result are written.
 pub(super) struct RowFormat {
     pub fields: Vec<MySqlField>,
     pub is_binary: bool,
-    pub is_latin1: bool,
+    pub charset: Option<Charset>,
 }
 
 impl RowFormat {
@@ -58,7 +55,9 @@ impl RowFormat {
         match value {
             Datum::Null => out.push(NULL),
             Datum::Bytes(bytes) => out.put_lenenc_str(bytes),
-            Datum::Text(text) => out.put_lenenc_str(&encoded(text, self.is_latin1)),
+            Datum::Text(text) => {
+                out.put_lenenc_str(&encoded(text, field.collation.charset(), self.charset))
+            }
             Datum::Int(bits) if field.ty == FieldType::Bit => {
                 let bytes = bits.to_be_bytes();
                 out.put_lenenc_str(
@@ -92,7 +91,7 @@ impl RowFormat {
                 let text = value
                     .to_mysql_text(field.decimals, context)
                     .unwrap_or_default();
-                out.put_lenenc_str(&encoded(&text, self.is_latin1));
+                out.put_lenenc_str(&encoded(&text, field.collation.charset(), self.charset));
             }
         }
     }

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use aurora_datum::{Context, Datum, Error, Result, SqlState, Type};
-use aurora_sql::{Parameter, PreparedStatement, RowFile};
+use aurora_sql::{Charset, Parameter, PreparedStatement, RowFile};
 use mysql_common::constants::{ColumnFlags, ColumnType};
 use mysql_common::io::ParseBuf;
 use mysql_common::value::{BinValue, Value, ValueDeserializer};
@@ -16,17 +16,6 @@ const UNSIGNED: u8 = 0x80;
 
 pub(super) fn malformed() -> Error {
     violation("Malformed communication packet")
-}
-
-/// A string in a statement may be text or bytes, and only text could be converted.
-pub(super) fn check_ascii(text: &[u8]) -> Result<()> {
-    match text.is_ascii() {
-        true => Ok(()),
-        false => Err(Error::new(
-            SqlState::FEATURE_NOT_SUPPORTED,
-            "a statement in latin1 can only have ASCII characters; connect with the character set utf8mb4",
-        )),
-    }
 }
 
 /// A complete result that the client fetches in parts.
@@ -95,7 +84,7 @@ impl Statement {
     pub fn parameters(
         &mut self,
         mut request: ParseBuf<'_>,
-        is_latin1: bool,
+        charset: Charset,
     ) -> Result<Vec<Parameter>> {
         /// The flags and the number of iterations.
         const HEAD_BYTES: usize = 5;
@@ -127,7 +116,7 @@ impl Statement {
                 None if nulls[number / 8] >> (number % 8) & 1 == 1 => Value::NULL,
                 None => read_value(&mut request, ty, declared[1] & UNSIGNED != 0)?,
             };
-            parameter(value, ty, is_latin1)
+            parameter(value, ty, charset)
         };
         self.types.chunks(2).enumerate().map(read).collect()
     }
@@ -147,7 +136,7 @@ fn read_value(request: &mut ParseBuf<'_>, ty: ColumnType, is_unsigned: bool) -> 
     Ok(value.map_err(|_| malformed())?.0)
 }
 
-fn parameter(value: Value, declared: ColumnType, is_latin1: bool) -> Result<Parameter> {
+fn parameter(value: Value, declared: ColumnType, charset: Charset) -> Result<Parameter> {
     use ColumnType as C;
     // What is no valid value of its type stays text, and the statement treats it as it would a literal.
     let parsed = |text: String, ty| match Datum::parse(&Context::default(), &text, ty) {
@@ -188,16 +177,18 @@ fn parameter(value: Value, declared: ColumnType, is_latin1: bool) -> Result<Para
         Value::Bytes(bytes) => {
             let is_blob = (C::MYSQL_TYPE_TINY_BLOB as u8..=C::MYSQL_TYPE_BLOB as u8)
                 .contains(&(declared as u8));
-            if is_latin1 && !is_blob {
-                check_ascii(&bytes)?;
-            }
+            let charset = if charset == Charset::Latin1 {
+                charset
+            } else {
+                Charset::Utf8mb4
+            };
             let is_decimal = matches!(declared, C::MYSQL_TYPE_DECIMAL | C::MYSQL_TYPE_NEWDECIMAL);
-            match str::from_utf8(&bytes) {
-                Ok(text) if is_decimal && text.contains(|c: char| c.is_ascii_digit()) => {
+            match charset.decode(&bytes).as_deref() {
+                Some(text) if is_decimal && text.contains(|c: char| c.is_ascii_digit()) => {
                     parsed(text.to_owned(), Type::Numeric)
                 }
-                Ok(text) if !is_blob => (Datum::text(text), Type::Text),
-                _ => (Datum::Bytes(bytes.into()), Type::Bytea),
+                Some(text) if !is_blob => (Datum::text(text), Type::Text),
+                _ => (Datum::Bytes(bytes[..].into()), Type::Bytea),
             }
         }
     };

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use aurora_engine::{Index, Subject, Table};
 use aurora_page::Column;
+use aurora_scan::collation::Order;
 
 use super::collation::TextCollation;
 use super::names::{FullName, generated_name, short_name};
@@ -259,13 +260,13 @@ pub fn member_relations(table: &Table) -> impl Iterator<Item = String> {
         .chain(Serial::of(table).map(|serial| serial.name))
 }
 
-/// A part of an index that holds a column's collation keys, its first characters, or the keys of those.
+/// A part of an index that holds a column's collation keys, its first characters or bytes, or the keys of those.
 #[derive(Clone, Copy)]
 pub struct TextPart {
     pub column: usize,
     /// The number of characters, unless it has the whole text.
     pub chars: Option<usize>,
-    pub is_collated: bool,
+    pub order: Option<Order>,
 }
 
 impl TextPart {
@@ -274,12 +275,17 @@ impl TextPart {
         let aurora_engine::IndexSource::Expr(bound) = source else {
             return None;
         };
-        let (text, is_collated) = match bound.expr() {
-            Expr::Call(Function::CollationKey, text) => (text.first()?, true),
-            text => (text, false),
-        };
+        let collated = bound.expr().collated();
+        let text = collated.map_or(bound.expr(), |(text, _)| text);
         let chars = match text {
             Expr::Column(_) => None,
+            Expr::Call(Function::BytePrefix, arguments) => match &arguments[..] {
+                [
+                    Expr::Column(_),
+                    Expr::Literal(Literal::Exact { unscaled, .. }),
+                ] => Some(usize::try_from(*unscaled).ok()?),
+                _ => return None,
+            },
             Expr::Call(Function::Slice, arguments) => match &arguments[..] {
                 [
                     Expr::Column(_),
@@ -293,15 +299,14 @@ impl TextPart {
         Some(TextPart {
             column: *bound.columns().first()?,
             chars,
-            is_collated,
+            order: collated.map(|(_, order)| order),
         })
     }
 }
 
 /// The position of the column whose collation keys a part of an index holds, if it holds such keys.
 pub fn collated_column(source: &aurora_engine::IndexSource) -> Option<usize> {
-    let part = TextPart::of(source).filter(|part| part.is_collated && part.chars.is_none())?;
-    Some(part.column)
+    source.collated_column().map(|(column, _)| column.into())
 }
 
 /// The engine has one namespace for a table's indexes, checks and foreign keys, and PostgreSQL has two. So a check or a

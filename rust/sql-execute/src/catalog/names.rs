@@ -7,6 +7,7 @@ use aurora_datum::{Error, Result, SqlMode, Styles};
 use aurora_engine::{QUALIFIED_PREFIX, TEMPORARY_PREFIX};
 use serde::{Deserialize, Serialize};
 
+use super::mysql::Collation;
 use super::temporary::TemporarySchema;
 use crate::error::syntax_error;
 use crate::syntax::{Dialect, split_names};
@@ -161,6 +162,8 @@ pub struct SearchPath {
     pub dialect: Dialect,
     /// MySQL's `sql_mode`.
     pub sql_mode: SqlMode,
+    /// The collation of MySQL's literals.
+    pub collation: Collation,
     /// The styles in which literals are read.
     pub styles: Styles,
     /// It changes no meaning, but plans are cached by their path.
@@ -180,6 +183,7 @@ impl Default for SearchPath {
         SearchPath {
             dialect: Dialect::Postgres,
             sql_mode: SqlMode::default(),
+            collation: Collation::DEFAULT,
             styles: Styles::default(),
             access_paths: AccessPaths::On,
             user: User::default(),

@@ -56,7 +56,14 @@ impl Lowering<'_> {
             ("mysql_month", [date]) => self.date_field(Function::Month, date)?,
             ("mysql_day", [date]) => self.date_field(Function::Day, date)?,
             ("mysql_trim", [text]) => call(Function::Trim, [self.expr(text)?, Expr::text(" ")]),
-            ("collation_key", [text]) => call(Function::CollationKey, [self.expr(text)?]),
+            ("collation_key", [text, order]) => order.as_order()?.key_of(self.expr(text)?),
+            ("collated_like", [text, pattern, order]) => match self.value_of(pattern)? {
+                Datum::Text(pattern) if pattern.len() <= WILD_PATTERN_BYTES_MAX => call(
+                    Function::CollatedLike,
+                    [self.expr(text)?, Expr::text(&*pattern), self.expr(order)?],
+                ),
+                _ => return None,
+            },
             ("octet_length", [text]) if is_text => call(Function::LengthBytes, [self.expr(text)?]),
             ("lower", [text]) if is_text => call(Function::LowerChars, [self.expr(text)?]),
             ("upper", [text]) if is_text => call(Function::UpperChars, [self.expr(text)?]),

@@ -5,6 +5,7 @@ use std::cmp::Ordering;
 use aurora_datum::{
     Body, Coercion, Datum, Function, Modifier, Type, Volatility, cast_is_immutable,
 };
+use aurora_scan::collation::Order;
 pub use aurora_scan::expr::Comparison;
 
 use crate::collation::key_function;
@@ -167,8 +168,33 @@ impl Expr {
         }
     }
 
-    pub fn collation_key(self) -> Expr {
-        Expr::call(key_function(), vec![self], Type::Bytea)
+    pub fn collation_key(self, order: Order) -> Expr {
+        Expr::call(
+            key_function(),
+            vec![self, Expr::of_order(order)],
+            Type::Bytea,
+        )
+    }
+
+    /// The argument that names an order.
+    pub fn of_order(order: Order) -> Expr {
+        Expr::constant(Datum::Int(order.number().into()), Type::Int8)
+    }
+
+    /// The order that the last argument of a call names. The function must be one that takes an order there.
+    pub fn order_argument(&self) -> Option<Order> {
+        match &self.kind {
+            ExprKind::Call(_, arguments) => arguments.last()?.as_order(),
+            _ => None,
+        }
+    }
+
+    /// The reverse of [`Expr::of_order`].
+    pub fn as_order(&self) -> Option<Order> {
+        match self.kind {
+            ExprKind::Constant(Datum::Int(number)) => Order::numbered(number.into()),
+            _ => None,
+        }
     }
 
     pub fn is_non_null_constant(&self) -> bool {

@@ -3,6 +3,7 @@
 use aurora_datum::{EnumType, Modifier, Type, UserType};
 
 use super::{Derivation, OutputColumn};
+use crate::catalog::mysql::Collation;
 
 /// A type of a result column in MySQL. Its number is its code in the protocol.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -51,9 +52,13 @@ pub enum FieldType {
 /// How firmly a text has its collation. Of two texts, the firmer one decides how they compare.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Default)]
 pub enum Firmness {
+    /// That of a number as text, and of other text that takes any collation.
     #[default]
+    Implied,
     Literal,
     Column,
+    /// It is made of texts whose collations conflict, so it cannot be compared.
+    Conflict,
     Explicit,
 }
 
@@ -63,8 +68,7 @@ pub struct Shape {
     /// `None` if it follows from the type.
     pub field: Option<FieldType>,
     pub is_unsigned: bool,
-    /// Whether a text compares by its code points.
-    pub is_exact: bool,
+    pub text_collation: Collation,
     pub firmness: Firmness,
     /// Whether it is a hexadecimal or bit literal, which is a number among numbers.
     pub is_bits: bool,
@@ -109,6 +113,8 @@ pub struct MySqlField {
     pub is_zero_filled: bool,
     /// Whether it has a character set other than `binary`.
     pub is_text: bool,
+    /// The collation of its text.
+    pub collation: Collation,
     /// Whether it is known to have no null.
     pub is_not_null: bool,
 }
@@ -119,6 +125,15 @@ impl MySqlField {
 }
 
 impl Shape {
+    /// That of a text in MySQL's dialect.
+    pub fn of_text(text_collation: Collation, firmness: Firmness) -> Shape {
+        Shape {
+            text_collation,
+            firmness,
+            ..Shape::default()
+        }
+    }
+
     /// The type that a value of a base type was declared with.
     pub fn declared(self, ty: Type, modifier: Modifier) -> (Type, Modifier) {
         ty.in_domain(modifier, self.domain)
@@ -156,7 +171,8 @@ impl OutputColumn {
             ty,
             FieldType::Blob | FieldType::VarString | FieldType::String
         );
-        let is_text = is_string && self.ty != Type::Bytea;
+        let is_text =
+            is_string && self.ty != Type::Bytea && shape.text_collation != Collation::BINARY;
         let sign = u32::from(!shape.is_unsigned);
         let scale = shape.scale.unwrap_or(match (ty, self.modifier) {
             (_, Modifier::Precision(digits)) => digits,
@@ -204,6 +220,12 @@ impl OutputColumn {
             is_zero_filled: (ty == FieldType::Year || shape.zero_fill > 0)
                 && shape.firmness == Firmness::Column,
             is_text,
+            // The catalog may have characters that its character set lacks.
+            collation: if shape.text_collation == Collation::CATALOG || !is_string {
+                Collation::DEFAULT
+            } else {
+                shape.text_collation.current()
+            },
             is_not_null: self.base.is_some_and(|base| base.is_not_null),
         }
     }

@@ -107,6 +107,8 @@ fn find_function(name: &str, declared: &[String], count: usize) -> Option<&'stat
         .iter()
         .chain(&*CASE_FUNCTIONS)
         .chain(built_in_functions())
+        .chain(aurora_datum::mysql_functions())
+        .chain(&*crate::collation::FUNCTIONS)
         .filter(|of| matches!(of.body, Body::Scalar(_)))
         .chain(session_functions());
     all.find(|of| of.name == name && of.takes(count) && parameters(of, count) == declared)

@@ -4,7 +4,7 @@ use std::sync::LazyLock;
 
 use aurora_datum::{Array, Context, Datum, Function, Result, Type, cast, resolve_function};
 use aurora_page::TIME_US_END;
-use aurora_scan::collation;
+use aurora_scan::collation::Order;
 
 use crate::plan::{Expr, ExprKind};
 
@@ -79,10 +79,10 @@ pub(super) fn array_bound(array: &Expr, is_greatest: bool) -> Option<Expr> {
 }
 
 /// The label that has a collation key, or the labels for an array of keys. `None` if two labels share a key.
-pub(super) fn label_with_key(key: &Expr, labels: &[String]) -> Option<Expr> {
+pub(super) fn label_with_key(key: &Expr, labels: &[String], order: Order) -> Option<Expr> {
     let with_key = |label: &String| {
         (
-            Datum::Bytes(collation::key(label).into()),
+            Datum::Bytes(order.key(label).into()),
             Datum::text(label.as_str()),
         )
     };

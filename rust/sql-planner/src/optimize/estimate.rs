@@ -26,7 +26,8 @@ const ANALYZED_FACTOR_MAX: f64 = 1.5;
 /// With fewer matches in a sample, the share is only known to be small.
 const MATCHES_MIN: usize = 3;
 /// The functions that are tried on a sample. They are quick on any arguments, and planning has no time limit.
-const QUICK_FUNCTIONS: [&str; 19] = [
+const QUICK_FUNCTIONS: [&str; 20] = [
+    "collated_like",
     "mysql__like",
     "spelled_as",
     "collation_key",

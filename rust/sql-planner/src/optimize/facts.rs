@@ -2,11 +2,12 @@
 
 use aurora_datum::{Array, Datum, Function, Type};
 use aurora_engine::IndexSource;
+use aurora_scan::collation::Order;
 use aurora_scan::expr::{ColumnName, Expr as Stored};
 
 use crate::bind::stored_form;
 use crate::catalog::SqlTable;
-use crate::collation::spelling_function;
+use crate::collation::{like_function, spelling_function};
 use crate::optimize::bounds::{
     array_bound, network_bounds, start_of_like, start_of_regex, time_bound,
 };
@@ -181,6 +182,14 @@ impl Reader<'_> {
                     self.compare(*comparison, value, &bound);
                 }
             }
+            ExprKind::Call(function, arguments) if *function == like_function() => {
+                if let Some(order) = condition.order_argument()
+                    && self.is_known(&arguments[1])
+                {
+                    let start = Restriction::StartsWith(start_of_like(&arguments[1]));
+                    self.push(&arguments[0].clone().collation_key(order), start);
+                }
+            }
             ExprKind::Call(function, arguments) => self.call(function, arguments),
             _ => {}
         }
@@ -241,7 +250,7 @@ impl Reader<'_> {
         match (function.name, &text.kind) {
             ("mysql__like", ExprKind::Call(inner, both)) if *inner == spelling_function() => {
                 self.push(
-                    &both[0].clone().collation_key(),
+                    &both[0].clone().collation_key(Order::ICU),
                     Restriction::StartsWith(start_of_like(&both[1])),
                 );
             }

@@ -47,7 +47,10 @@ fn key_position(aggregate: &Aggregate, value: &Expr) -> Option<usize> {
                 Some(call.slot) == text.as_slot() && call.function.name == "mysql__first"
             };
             let shown = aggregate.calls.iter().find(is_shown)?.arguments.first()?;
-            keys.position(|(_, key)| key.collated().is_some_and(|text| text.kind == shown.kind))
+            keys.position(|(_, key)| {
+                key.collated().is_some_and(|text| text.kind == shown.kind)
+                    && key.order_argument() == value.order_argument()
+            })
         }
         None => keys.position(|(slot, _)| Some(*slot) == value.as_slot()),
     }

@@ -101,12 +101,12 @@ fn for_text(expr: &Expr, restriction: &Restriction) -> Option<(Expr, Restriction
 
 /// From the collation key of an `ENUM` to its label, which an index holds as it is.
 fn for_label(scan: &Scan, expr: &Expr, restriction: &Restriction) -> Option<(Expr, Restriction)> {
-    let column = expr.collated()?;
+    let (column, order) = (expr.collated()?, expr.order_argument()?);
     let labels = &labels_of(scan, column)?;
     let implied = match restriction {
-        Compare(Eq, key) => Compare(Eq, label_with_key(key, labels)?),
-        Same(key) => Same(label_with_key(key, labels)?),
-        Any(keys) => Any(label_with_key(keys, labels)?),
+        Compare(Eq, key) => Compare(Eq, label_with_key(key, labels, order)?),
+        Same(key) => Same(label_with_key(key, labels, order)?),
+        Any(keys) => Any(label_with_key(keys, labels, order)?),
         _ => return None,
     };
     Some((column.clone(), implied))
@@ -119,14 +119,15 @@ fn for_collation_key(
     restriction: &Restriction,
 ) -> Option<(Expr, Restriction)> {
     let declared = native_column(scan, expr)?.mysql.as_ref()?;
+    let order = declared.collation.order()?;
     let implied = match restriction {
         _ if !is_text(expr) || matches!(declared.ty, MySqlType::Enum(_)) => return None,
         Same(value) if matches!(value.kind, ExprKind::Constant(Datum::Null)) => {
             Same(Expr::null(Type::Bytea))
         }
-        Compare(Eq, value) if is_text(value) => Compare(Eq, value.clone().collation_key()),
+        Compare(Eq, value) if is_text(value) => Compare(Eq, value.clone().collation_key(order)),
         NotNull | StartsWith(_) => restriction.clone(),
         _ => return None,
     };
-    Some((expr.clone().collation_key(), implied))
+    Some((expr.clone().collation_key(order), implied))
 }

@@ -149,7 +149,7 @@ impl Part {
             Restriction::StartsWith(_) => {
                 let is_text = match &self.subject {
                     Subject::Computed(Stored::Call(Function::CollationKey, text)) => {
-                        self.whole.is_some() || matches!(**text, [Stored::Column(_)])
+                        self.whole.is_some() || matches!(**text, [Stored::Column(_), ..])
                     }
                     _ => self.stored == DataType::Text && self.is_ordered,
                 };
@@ -349,8 +349,8 @@ fn whole_text(table: &SqlTable, part: TextPart) -> Option<Subject> {
     let column = Stored::Column(ColumnName::Id(id));
     table.columns[part.column]
         .is_native()
-        .then(|| match part.is_collated {
-            true => Subject::Computed(Stored::Call(Function::CollationKey, [column].into())),
-            false => Subject::Column(part.column),
+        .then(|| match part.order {
+            Some(order) => Subject::Computed(order.key_of(column)),
+            None => Subject::Column(part.column),
         })
 }

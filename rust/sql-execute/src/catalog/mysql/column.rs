@@ -70,7 +70,7 @@ impl MySqlColumn {
             id: 0,
             name: column.name.clone(),
             digits: column.digits(),
-            collation: column.collation(),
+            collation: column.collation().current(),
             has_own_collation: column.mysql.as_ref().is_some_and(|of| of.has_own_collation),
             nullable: column.nullable,
             default: MySqlDefault::of(column, &ty),

@@ -2,7 +2,8 @@
 
 use aurora_engine::ReferenceAction;
 
-use super::collation::{Charset, Collation};
+use super::charset::Charset;
+use super::collation::Collation;
 use super::column::MySqlColumn;
 use super::default::MySqlDefault;
 use super::table::{

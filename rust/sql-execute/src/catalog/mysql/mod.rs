@@ -5,7 +5,7 @@
 //!
 //! | module | contents |
 //! |---|---|
-//! | `collation`, `types` | collations and column types |
+//! | `charset`, `collation`, `types` | character sets, collations and column types |
 //! | `text` | quoting, and expressions on a row as text |
 //! | `notes` | what MySQL's statements record in a table's definition |
 //! | `column`, `default` | columns and their defaults |
@@ -15,6 +15,7 @@
 //! | `logged` | what the binary log needs to know about stored rows |
 //! | `names`, `privileges` | the names of tables, and the privileges on whole databases |
 
+mod charset;
 mod collation;
 mod column;
 mod default;
@@ -30,7 +31,8 @@ mod table;
 mod text;
 mod types;
 
-pub use collation::{Charset, Collation};
+pub use charset::Charset;
+pub use collation::Collation;
 pub use column::MySqlColumn;
 pub use default::{MySqlDefault, now_expression};
 pub use definition::action_words;

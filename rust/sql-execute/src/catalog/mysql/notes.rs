@@ -38,6 +38,7 @@ pub struct TableNote {
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
 pub struct Declared {
     pub ty: MySqlType,
+    #[serde(with = "super::collation::of_column")]
     pub collation: Collation,
     /// Whether the column named its character set or collation.
     pub has_own_collation: bool,

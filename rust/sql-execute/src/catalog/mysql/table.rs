@@ -318,10 +318,13 @@ fn adopted_key(table: &Table, index: &Index, columns: &[MySqlColumn]) -> MySqlKe
                     .is_some_and(|length| length > 768.max(most));
                 (KeySource::Column(column.id), is_long.then_some(most))
             }
-            IndexSource::Expr(expr) => {
-                let text = RowText::of(expr.expr(), &table.schema);
-                (KeySource::Expression(text), None)
-            }
+            IndexSource::Expr(expr) => match source.collated_column() {
+                Some((position, _)) => (KeySource::Column(columns[usize::from(position)].id), None),
+                None => (
+                    KeySource::Expression(RowText::of(expr.expr(), &table.schema)),
+                    None,
+                ),
+            },
         };
         MySqlKeyPart {
             source,

@@ -6,7 +6,7 @@ use aurora_datum::mysql_dates::{date_floor, datetime_floor, is_partial_date, is_
 use aurora_datum::{Coercion, Datum, Modifier, Result, apply_modifier};
 use aurora_engine::{Attempt, RangeSpec, RowView, Table};
 use aurora_page::{DataType, KEY_BYTES_MAX, KeyBuf, Value, ValueRef, encode_part, prefix_end};
-use aurora_scan::collation;
+
 use smallvec::{SmallVec, smallvec};
 
 use crate::catalog::{SqlTable, TextPart, key_value};
@@ -326,7 +326,7 @@ impl<'t> Tree<'t> {
             }
             Restriction::Whole(texts) => {
                 let (texts, part) = (compute(texts)?, self.text_part(place));
-                for text in items(&texts).iter().filter_map(text_of) {
+                for text in items(&texts) {
                     let values = part.into_iter().flat_map(|part| entries_of(part, text));
                     keys.extend(values.filter_map(|value| self.encoded(place, &value)));
                 }
@@ -489,31 +489,29 @@ fn first_chars(part: TextPart, text: &str) -> &str {
 }
 
 /// What a part may hold for the texts that equal this one.
-fn entries_of(part: TextPart, text: &str) -> Vec<Value> {
-    let start = first_chars(part, text);
-    if !part.is_collated {
-        return vec![Value::Text(start.to_owned())];
+fn entries_of(part: TextPart, value: &Datum) -> Vec<Value> {
+    match (value, text_of(value), part.order) {
+        (Datum::Bytes(bytes), ..) => vec![Value::Bytes(
+            bytes
+                .iter()
+                .copied()
+                .take(part.chars.unwrap_or(usize::MAX))
+                .collect(),
+        )],
+        (_, Some(text), None) => vec![Value::Text(first_chars(part, text).to_owned())],
+        (_, Some(text), Some(order)) => {
+            let keys = order.prefix_keys(text, first_chars(part, text), KEY_BYTES_MAX);
+            keys.into_iter().map(Value::Bytes).collect()
+        }
+        _ => Vec::new(),
     }
-    // Equal texts can differ in length, as `ß` and `ss` do. So the stored characters may end anywhere in the key.
-    let key = collation::key(text);
-    let shorter = (0..=key.len().min(KEY_BYTES_MAX)).map(|end| key[..end].to_vec());
-    let keys = shorter.chain([collation::key(start)]);
-    keys.map(Value::Bytes).collect()
 }
 
 /// The beginning of what a part holds for every text that begins with this one.
 fn entry_start(part: TextPart, text: &str) -> Value {
     let start = first_chars(part, text);
-    if !part.is_collated {
-        return Value::Text(start.to_owned());
+    match part.order {
+        Some(order) => Value::Bytes(order.key_start(start)),
+        None => Value::Text(start.to_owned()),
     }
-    // Outside of the Latin and the East Asian scripts, a character and its successor can share one weight.
-    let may_combine =
-        |last: char| matches!(last, '\u{250}'..'\u{2E80}' | '\u{A000}'..'\u{AC00}' | '\u{D7B0}'..);
-    let mut key = collation::key(start);
-    if let Some(certain) = start.strip_suffix(may_combine) {
-        let certain = collation::key(certain);
-        key.truncate(key.iter().zip(&certain).take_while(|(a, b)| a == b).count());
-    }
-    Value::Bytes(key)
 }

@@ -6,15 +6,8 @@ use aurora_datum::{Datum, Error, Result, SqlMode, SqlState, Zone};
 use aurora_engine::Isolation;
 
 use super::variables::{Access, Kind, SystemVariable};
+use crate::catalog::mysql::{Charset, Collation};
 use crate::settings::{Modes, Settings};
-
-/// The character sets of connections, with their default collations.
-const CHARSETS: [(&str, &str); 4] = [
-    ("utf8mb4", "utf8mb4_0900_ai_ci"),
-    ("utf8mb3", "utf8mb3_general_ci"),
-    ("latin1", "latin1_swedish_ci"),
-    ("ascii", "ascii_general_ci"),
-];
 
 fn refusal(number: u16, message: String) -> Error {
     Error::new(SqlState::INVALID_PARAMETER_VALUE, message).mysql(number)
@@ -127,22 +120,36 @@ impl Settings {
                 std::sync::Arc::make_mut(&mut self.path).sql_mode = mode;
             }
             "character_set_client" => {
-                text = charset(&text)?.0.to_owned();
-                self.mysql.reads_latin1 = text == "latin1";
+                self.mysql.client_charset = charset(&text)?;
+                text = self.mysql.client_charset.name().to_owned();
             }
             "character_set_results" => {
-                text.make_ascii_lowercase();
-                if !["", "binary"].contains(&&*text) {
-                    text = charset(&text)?.0.to_owned();
-                }
-                self.mysql.writes_latin1 = text == "latin1";
+                self.mysql.results_charset =
+                    (!text.is_empty()).then(|| charset(&text)).transpose()?;
+                text = self
+                    .mysql
+                    .results_charset
+                    .map_or("", Charset::name)
+                    .to_owned();
             }
             "character_set_connection" => {
-                return self.set_mysql("collation_connection", charset(&text)?.1.to_owned());
+                return self.set_mysql(
+                    "collation_connection",
+                    charset(&text)?.default_collation().into(),
+                );
             }
             "collation_connection" => {
-                text = text.to_ascii_lowercase().replace("utf8_", "utf8mb3_");
-                self.set_other("character_set_connection", charset_of(&text)?)?;
+                let found =
+                    Collation::named(&text).or_else(|| Collation::with_id(text.parse().ok()?));
+                let collation = found.ok_or_else(|| {
+                    refusal(
+                        1273,
+                        format!("Unknown collation: '{text}'; SHOW COLLATION lists the known ones"),
+                    )
+                })?;
+                std::sync::Arc::make_mut(&mut self.path).collation = collation;
+                text = collation.into();
+                self.set_other("character_set_connection", collation.charset().name())?;
             }
             _ => {}
         }
@@ -180,34 +187,12 @@ fn zone(text: &str) -> Result<(Zone, String)> {
     found.ok_or_else(|| refusal(1298, format!("Unknown or incorrect time zone: '{text}'")))
 }
 
-fn charset(name: &str) -> Result<(&'static str, &'static str)> {
-    let name = if name.eq_ignore_ascii_case("utf8") {
-        "utf8mb3"
-    } else {
-        name
-    };
-    let found = CHARSETS
-        .into_iter()
-        .find(|(known, _)| known.eq_ignore_ascii_case(name));
-    found.ok_or_else(|| {
+fn charset(name: &str) -> Result<Charset> {
+    let numbered = || Collation::with_id(name.parse().ok()?).map(Collation::charset);
+    Charset::named(name).or_else(numbered).ok_or_else(|| {
         refusal(
             1115,
             format!("Unknown or unsupported character set: '{name}'; use utf8mb4"),
         )
     })
-}
-
-/// The character set of a collation. Literals always compare without regard to case, so no other kind is accepted.
-fn charset_of(collation: &str) -> Result<&'static str> {
-    let parts = collation.split_once('_');
-    match parts.and_then(|(prefix, rest)| Some((charset(prefix).ok()?.0, rest))) {
-        Some((
-            name,
-            "0900_ai_ci" | "general_ci" | "unicode_ci" | "unicode_520_ci" | "swedish_ci",
-        )) => Ok(name),
-        Some(_) => Err(Error::unsupported(format!(
-            "the collation {collation} for a connection"
-        ))),
-        None => Err(refusal(1273, format!("Unknown collation: '{collation}'"))),
-    }
 }

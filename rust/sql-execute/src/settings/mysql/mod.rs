@@ -13,6 +13,7 @@ pub use logged::LoggedSettings;
 pub use variables::{SystemVariable, unsigned};
 
 use super::{Modes, Settings};
+use crate::catalog::mysql::{Charset, Collation};
 use crate::catalog::{PUBLIC, SearchPath};
 use crate::client::Tally;
 use crate::syntax::Dialect;
@@ -35,9 +36,9 @@ pub struct MySqlSettings {
     pub is_strict: bool,
     pub foreign_key_checks: bool,
     pub keeps_notes: bool,
-    /// Whether the client's character set, and that of the results, is `latin1`.
-    pub reads_latin1: bool,
-    pub writes_latin1: bool,
+    pub client_charset: Charset,
+    /// `None` if each column is sent in its own character set.
+    pub results_charset: Option<Charset>,
     /// The time limit of a statement that only reads.
     pub query_timeout: Option<Duration>,
     /// `sql_select_limit`, unless it has its default.
@@ -66,8 +67,8 @@ impl Default for MySqlSettings {
             is_strict: true,
             foreign_key_checks: true,
             keeps_notes: true,
-            reads_latin1: false,
-            writes_latin1: false,
+            client_charset: Charset::Utf8mb4,
+            results_charset: Some(Charset::Utf8mb4),
             query_timeout: None,
             select_limit: None,
             file_charset: None,
@@ -89,6 +90,7 @@ impl Settings {
                 temporary: None,
                 dialect: Dialect::MySql,
                 sql_mode: SqlMode::default(),
+                collation: Collation::DEFAULT,
                 styles: self.path.styles,
                 access_paths: self.path.access_paths,
                 user: self.path.user.clone(),

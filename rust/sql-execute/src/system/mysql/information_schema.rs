@@ -27,6 +27,11 @@ pub(super) fn collations(_: &Listing<'_>) -> Result<Rows> {
     let mut all = Vec::from_iter(Collation::all());
     all.sort_by_key(|of| of.name());
     let row = |of: Collation| {
+        let sort_length: i32 = match of.id() {
+            192..255 => 8,
+            255..309 => 0,
+            _ => 1,
+        };
         let is_default = if of.is_default() { "Yes" } else { "" };
         row![
             of.name(),
@@ -34,8 +39,8 @@ pub(super) fn collations(_: &Listing<'_>) -> Result<Rows> {
             u32::from(of.id()),
             is_default,
             "Yes",
-            i32::from(!of.ignores_case()),
-            "NO PAD"
+            sort_length,
+            if of.pads() { "PAD SPACE" } else { "NO PAD" }
         ]
     };
     Ok(all.into_iter().map(row).collect())

@@ -193,7 +193,7 @@ impl Binder<'_> {
             .iter()
             .map(Column::expr)
             .try_fold(false, |found, value| match self.is_mysql() {
-                true => Ok(found || mysql::ignores_case(&value)),
+                true => Ok(found || mysql::order_of(&value).is_some()),
                 false => Ok(self.collated(Comparison::Eq, value)?.as_key().is_some() || found),
             })
     }

@@ -5,6 +5,7 @@ use aurora_datum::{Datum, Result};
 use crate::bind::scope::Column;
 use crate::bind::{Binder, Rows};
 use crate::catalog::Object;
+use crate::catalog::mysql::Collation;
 use crate::plan::{Expr, ExprKind, Firmness};
 use crate::syntax::{Dialect, refuse};
 use crate::system::mysql::show_relation;
@@ -19,7 +20,8 @@ pub(crate) fn mark_exact_name(column: &mut Column) {
             "SCHEMA_NAME" | "Database" | "Tables_in_" | "Table" | "Name"
         );
     if is_exact {
-        (column.shape.is_exact, column.shape.firmness) = (true, Firmness::Column);
+        (column.shape.text_collation, column.shape.firmness) =
+            (Collation::CATALOG_NAMES, Firmness::Column);
     }
 }
 

@@ -4,8 +4,9 @@ use aurora_datum::{Function, Result, SqlState, Type};
 use sqlparser::ast;
 
 use super::arithmetic::{bits, float_quotient, quotient};
+use super::collations::yielding_to;
 use super::common::collation_of;
-use super::compare::{equality_key, ignores_case, order_key};
+use super::compare::{equality_key, order_key, order_of};
 use super::convert::{call, converted, number, plain, rounded, shared_call, signature, widened_if};
 use super::fault;
 use super::types::{Class, as_computed, decimal_shape, fixed, integer, is_binary, wide};
@@ -40,7 +41,9 @@ fn shared(name: &str, arguments: Vec<Expr>) -> Result<Signature> {
 fn extreme(name: &str, value: Expr) -> Result<Signature> {
     let key = match Class::of(&value) {
         Class::Json => order_key(value.clone())?,
-        _ if ignores_case(&value) => equality_key(value.clone().with_shape(Shape::default()))?,
+        _ if order_of(&value).is_some() => {
+            equality_key(value.clone().with_shape(collation_of([&value])))?
+        }
         Class::Bytes => value.clone(),
         Class::Int => return shared(name, vec![number(value)?]),
         _ => return shared(name, vec![value]),
@@ -255,6 +258,10 @@ impl Binder<'_> {
     /// GROUP_CONCAT. The last argument is its separator.
     fn concatenation(&mut self, mut written: Written<'_>, mut values: Vec<Expr>) -> Result<Expr> {
         let (separator, shape) = (values.remove(values.len() - 1), collation_of(&values));
+        let values = values
+            .into_iter()
+            .map(|value| yielding_to(shape, value))
+            .collect::<Result<Vec<_>>>()?;
         let is_binary = values.iter().any(is_binary);
         let mut keys = Vec::new();
         if std::mem::take(&mut written.is_distinct) {

@@ -4,21 +4,13 @@ use aurora_datum::{Result, SqlState, Type};
 use sqlparser::ast;
 
 use super::arithmetic::within_signed;
-use super::convert::{call, cast, converted, is_read_as_number, whole_number};
+use super::convert::{call, cast, converted, in_charset, is_read_as_number, whole_number};
 use super::fault;
 use super::temporal::precision;
-use super::types::{Class, SCALE_MAX, as_computed, integer, scaled, wide};
+use super::types::{Class, SCALE_MAX, as_computed, integer, is_binary, scaled, wide};
 use crate::bind::{syntax_error, unsupported};
 use crate::catalog::mysql::{Charset, Collation};
 use crate::plan::{Expr, FieldType, Firmness, Shape};
-
-fn with_collation(text: Expr, collation: Collation, firmness: Firmness) -> Expr {
-    text.with_shape(Shape {
-        is_exact: !collation.ignores_case(),
-        firmness,
-        ..Shape::default()
-    })
-}
 
 fn decimal(value: Expr, precision: i64, scale: i64) -> Result<Expr> {
     const PRECISION_MAX: i64 = 65;
@@ -81,7 +73,7 @@ pub(super) fn written_cast(
             if let [length] = modifiers[..] {
                 text = call("_cut", [text, integer(length), Expr::boolean(false)])?;
             }
-            with_collation(text, Collation::DEFAULT, Firmness::Column)
+            text
         }
         ("BINARY", []) => scaled(converted(value, Class::Bytes)?, None),
         ("BINARY", [length]) => call(
@@ -138,25 +130,26 @@ pub(super) fn written_cast(
     })
 }
 
-/// `CONVERT(value USING set)`. All text is UTF-8, so another character set is taken only for a text that is ASCII.
+/// `CONVERT(value USING set)`.
 pub(super) fn to_charset(value: Expr, name: &str) -> Result<Expr> {
-    let is_ascii = matches!(&value.kind, crate::plan::ExprKind::Constant(aurora_datum::Datum::Text(text)) if text.is_ascii());
-    let firmness = if value.slots().is_empty() {
-        Firmness::Literal
-    } else {
-        Firmness::Column
+    let Some(charset) = Charset::named(name) else {
+        return unsupported(format_args!("converting to the character set {name}"));
     };
-    match Charset::named(name) {
-        Some(Charset::Binary) => Ok(scaled(converted(value, Class::Bytes)?, None)),
-        Some(set) if is_ascii || matches!(set, Charset::Utf8mb3 | Charset::Utf8mb4) => {
-            Ok(with_collation(
-                converted(value, Class::Text)?,
-                set.default_collation(),
-                firmness,
-            ))
-        }
-        _ => unsupported(format_args!("converting to the character set {name}")),
-    }
+    let string = match charset {
+        Charset::Binary => converted(value, Class::Bytes)?,
+        _ => in_charset(value, charset, "")?,
+    };
+    Ok(string.with_shape(Shape::of_text(
+        charset.default_collation(),
+        Firmness::Column,
+    )))
+}
+
+/// A literal such as `_latin1'a'`, whose bytes are read in that character set.
+pub(super) fn introduced(literal: Expr, name: &str) -> Result<Expr> {
+    let mut string = to_charset(converted(literal, Class::Bytes)?, name)?;
+    string.shape.firmness = Firmness::Literal;
+    Ok(string)
 }
 
 pub(super) fn collate(value: Expr, name: &str) -> Result<Expr> {
@@ -167,16 +160,25 @@ pub(super) fn collate(value: Expr, name: &str) -> Result<Expr> {
             format!("Unknown collation: '{name}'"),
         );
     };
-    match (
-        Class::of(&value) == Class::Bytes,
-        collation == Collation::BINARY,
-    ) {
+    let Shape {
+        text_collation: own,
+        firmness,
+        ..
+    } = value.shape;
+    let fits = Class::of(&value) != Class::Text
+        || firmness == Firmness::Implied
+        || own.is_legacy()
+        || own.charset() == collation.charset();
+    // The index of a legacy column still serves a query that names the column's collation.
+    let collation = if own.current() == collation {
+        own
+    } else {
+        collation
+    };
+    match (is_binary(&value), collation == Collation::BINARY) {
         (true, true) => Ok(value),
-        (false, false) => Ok(with_collation(
-            converted(value, Class::Text)?,
-            collation,
-            Firmness::Explicit,
-        )),
+        (false, false) if fits => Ok(converted(value, Class::Text)?
+            .with_shape(Shape::of_text(collation, Firmness::Explicit))),
         _ => fault(
             SqlState::DATATYPE_MISMATCH,
             1253,

@@ -1,29 +1,11 @@
-//! The type and the collation that several values have in common.
+//! The type that several values have in common.
 
 use aurora_datum::{Datum, Result, Type};
 
+pub(super) use super::collations::collation_of;
 use super::convert::{cast, converted, converted_to, plain, rounded};
 use super::types::{Class, bit_number, fixed_digits, is_bit, null, scale_of, wide};
-use crate::plan::{Expr, ExprKind, FieldType, Firmness, Shape};
-
-/// The collation of a text that is made of these values.
-pub(super) fn collation_of<'e>(values: impl IntoIterator<Item = &'e Expr>) -> Shape {
-    let of_text = |value: &Expr| match Class::of(value) {
-        Class::Text => Some((value.shape.firmness, value.shape.is_exact)),
-        Class::Json => Some((Firmness::Column, true)),
-        _ => None,
-    };
-    let (firmness, is_exact) = values
-        .into_iter()
-        .filter_map(of_text)
-        .max()
-        .unwrap_or_default();
-    Shape {
-        is_exact,
-        firmness,
-        ..Shape::default()
-    }
-}
+use crate::plan::{Expr, ExprKind, FieldType, Shape};
 
 /// The type of a column that holds any of these values.
 pub fn column_type(values: &[Expr]) -> Result<(Type, Shape)> {

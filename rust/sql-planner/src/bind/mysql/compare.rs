@@ -1,9 +1,10 @@
 //! Comparisons, collations, IN and LIKE.
 
 use aurora_datum::{Context, Datum, Result, SqlMode, SqlState, Type};
+use aurora_scan::collation::Order;
 use sqlparser::ast;
 
-use super::common::collation_of;
+use super::collations::{collation_of, compared_in, yielding, yielding_to};
 use super::convert::{
     apply, call, cast, converted, is_read_as_number, plain, set_bits, shared_call, widened_if,
 };
@@ -12,14 +13,16 @@ use super::types::{Class, SET, integer, is_binary, is_column, scale_of};
 use crate::bind::Binder;
 use crate::bind::expr::coerce::folded;
 use crate::bind::expr::literal::{array_of, text_constant};
-use crate::collation::spelling_function;
-use crate::plan::{Comparison, Expr, ExprKind, FieldType, Plan, Shape, SubqueryKind};
+use crate::collation::{like_function, spelling_function};
+use crate::plan::{Comparison, Expr, ExprKind, FieldType, Firmness, Plan, Shape, SubqueryKind};
 
-pub fn ignores_case(value: &Expr) -> bool {
-    Class::of(value) == Class::Text && !value.shape.is_exact && value.ty != Type::Record
+/// The order of a text, unless it compares by code points.
+pub fn order_of(value: &Expr) -> Option<Order> {
+    let is_text = Class::of(value) == Class::Text && value.ty != Type::Record;
+    is_text.then(|| value.shape.text_collation.order())?
 }
 
-fn collation_key(text: Expr) -> Result<Expr> {
+fn collation_key(text: Expr, order: Order) -> Result<Expr> {
     // The function ignores the padding, and without a cast an index can serve it.
     let text = if text.ty == Type::Char {
         text
@@ -27,14 +30,14 @@ fn collation_key(text: Expr) -> Result<Expr> {
         converted(text, Class::Text)?
     };
     // A constant is not folded, because an index on a prefix is searched by the first characters of its text.
-    Ok(text.collation_key())
+    Ok(text.collation_key(order))
 }
 
 /// What is equal for the values that MySQL finds equal.
 pub fn equality_key(value: Expr) -> Result<Expr> {
-    match value.ty {
-        _ if ignores_case(&value) && value.shape.labels.is_none() => collation_key(value),
-        Type::Record | Type::Json => plain(value),
+    match (order_of(&value), value.ty) {
+        (Some(order), _) if value.shape.labels.is_none() => collation_key(value, order),
+        (_, Type::Record | Type::Json) => plain(value),
         _ => Ok(value),
     }
 }
@@ -178,17 +181,23 @@ pub fn collated_with<'e>(
     if Class::of(&value) != Class::Text {
         return Ok(value);
     }
-    if others.clone().any(|other| Class::of(other) == Class::Bytes) {
+    let yields = |other: &Expr| {
+        other.shape.firmness == Firmness::Literal && value.shape.firmness > Firmness::Literal
+    };
+    if others
+        .clone()
+        .any(|other| Class::of(other) == Class::Bytes && !yields(other))
+    {
         return converted(value, Class::Bytes);
     }
-    let common = collation_of(others);
-    let own = value.shape;
-    let (firmness, is_exact) = (own.firmness, own.is_exact).max((common.firmness, common.is_exact));
-    Ok(value.with_shape(Shape {
-        firmness,
-        is_exact,
-        ..own
-    }))
+    let mut all: Vec<&Expr> = others.collect();
+    all.insert(0, &value);
+    let shape = Shape {
+        text_collation: compared_in(all.iter().copied())?,
+        firmness: collation_of(all).firmness,
+        ..value.shape
+    };
+    Ok(value.with_shape(shape))
 }
 
 /// A string in the collation of a text, for the functions in which one argument alone decides it.
@@ -197,7 +206,7 @@ pub(super) fn collated_as(value: Expr, model: &Expr) -> Result<Expr> {
         return Ok(value);
     }
     let mut text = converted(value, Class::Text)?;
-    text.shape.is_exact = model.shape.is_exact;
+    text.shape.text_collation = model.shape.text_collation;
     Ok(text)
 }
 
@@ -215,16 +224,19 @@ pub fn between_operand(value: Expr, bounds: [&Expr; 2]) -> Result<Expr> {
     }
     match classes[0].min(classes[1]) {
         other if other.is_number() => converted(value, Class::Double),
-        Class::Date | Class::DateTime => comparand(value, Class::DateTime, true),
+        Class::Date | Class::DateTime => comparand(value, Class::DateTime, None),
         _ => collated_with(value, bounds.into_iter()),
     }
 }
 
 /// Converts a value to the class of a comparison.
-fn comparand(value: Expr, class: Class, is_exact: bool) -> Result<Expr> {
+fn comparand(value: Expr, class: Class, order: Option<Order>) -> Result<Expr> {
     match class {
         Class::Int if value.ty.is_integer() => Ok(value),
-        Class::Text if !is_exact => collation_key(value),
+        Class::Text => match order {
+            Some(order) => collation_key(value, order),
+            None => converted(value, class),
+        },
         Class::Wide => converted(value, Class::Decimal),
         // A FLOAT(m,d) equals the number that it shows.
         Class::Double if is_column(&value) => match value.shape.fixed_digits {
@@ -279,6 +291,7 @@ pub fn comparands(left: Expr, right: Expr) -> Result<(Expr, Expr)> {
 }
 
 fn in_one_class(left: Expr, right: Expr) -> Result<(Expr, Expr)> {
+    let [left, right] = yielding([left, right])?;
     // A decimal that varies keeps its digits against one constant text, but not against a list.
     let keeps_digits = |number: &Expr, text: &Expr| {
         (Class::of(number), Class::of(text)) == (Class::Decimal, Class::Text)
@@ -290,7 +303,7 @@ fn in_one_class(left: Expr, right: Expr) -> Result<(Expr, Expr)> {
         true => Class::Decimal,
         false => compared_as(&left, &right),
     };
-    let is_exact = collation_of([&left, &right]).is_exact;
+    let order = compared_in([&left, &right])?.order();
     if left.ty == right.ty
         && matches!(
             left.ty,
@@ -300,8 +313,8 @@ fn in_one_class(left: Expr, right: Expr) -> Result<(Expr, Expr)> {
         return Ok((left, right));
     }
     Ok((
-        comparand(left, class, is_exact)?,
-        comparand(right, class, is_exact)?,
+        comparand(left, class, order)?,
+        comparand(right, class, order)?,
     ))
 }
 
@@ -329,7 +342,7 @@ fn in_type_of(column: &Expr, value: &Expr) -> Result<Option<Expr>> {
             if is_known(value) && compared_as(column, value) == Class::DateTime =>
         {
             cast(
-                comparand(value.clone(), Class::DateTime, true)?,
+                comparand(value.clone(), Class::DateTime, None)?,
                 Type::TimestampTz,
             )
         }
@@ -377,13 +390,13 @@ pub(super) fn keys_of(values: &[Expr]) -> Result<Vec<Expr>> {
         .max()
         .unwrap_or(Class::Null);
     let is_mixed = values.iter().any(|value| Class::of(value).is_number()) && widest >= Class::Text;
-    let (class, is_exact) = (
+    let (class, order) = (
         if is_mixed { Class::Double } else { widest },
-        collation_of(values).is_exact,
+        compared_in(values)?.order(),
     );
     values
         .iter()
-        .map(|value| comparand(value.clone(), class, is_exact))
+        .map(|value| comparand(value.clone(), class, order))
         .collect()
 }
 
@@ -393,22 +406,29 @@ fn is_among(value: Expr, items: Vec<Expr>) -> Result<Expr> {
 }
 
 /// Texts in a form in which a search by code points follows their collation. The first is what is searched for.
-pub(super) fn searchable([pattern, text]: [Expr; 2]) -> Result<[Expr; 2]> {
+pub(super) fn searchable(both: [Expr; 2]) -> Result<[Expr; 2]> {
+    let [pattern, text] = yielding(both)?;
     if [&pattern, &text].into_iter().any(is_binary) {
         return Ok([call("_widen", [pattern])?, call("_widen", [text])?]);
     }
-    let is_exact = collation_of([&pattern, &text]).is_exact;
+    let collation = compared_in([&pattern, &text])?;
     let texts = [
         converted(pattern, Class::Text)?,
         converted(text, Class::Text)?,
     ];
     let pattern = texts[0].clone();
-    Ok(match is_exact {
-        true => texts,
-        false => {
-            texts.map(|text| apply(spelling_function(), vec![text, pattern.clone()], Type::Text))
-        }
-    })
+    Ok(
+        match collation.order().filter(|_| collation.ignores_case()) {
+            None => texts,
+            Some(order) => texts.map(|text| {
+                apply(
+                    spelling_function(),
+                    vec![text, pattern.clone(), Expr::of_order(order)],
+                    Type::Text,
+                )
+            }),
+        },
+    )
 }
 
 impl Binder<'_> {
@@ -424,6 +444,12 @@ impl Binder<'_> {
     pub(super) fn mysql_in(&mut self, value: &ast::Expr, list: &[ast::Expr]) -> Result<Expr> {
         let (value, mut items) = (self.expr(value)?, self.exprs(list)?);
         let value = collated_with(value, items.iter())?;
+        if Class::of(&value) == Class::Text {
+            items = items
+                .into_iter()
+                .map(|item| yielding_to(value.shape, item))
+                .collect::<Result<_>>()?;
+        }
         if Class::of(&value).is_temporal() || Class::of(&value) == Class::Wide {
             let read = items
                 .into_iter()
@@ -447,11 +473,11 @@ impl Binder<'_> {
                 Ok(Expr::any(tests.collect::<Result<_>>()?))
             });
         };
-        let is_exact = collation_of(items.iter().chain([&value])).is_exact;
-        let value = comparand(value, class, is_exact)?;
+        let order = order_of(&value);
+        let value = comparand(value, class, order)?;
         let items = items
             .into_iter()
-            .map(|item| comparand(item, class, is_exact))
+            .map(|item| comparand(item, class, order))
             .collect::<Result<Vec<_>>>()?;
         let near = items
             .iter()
@@ -482,7 +508,7 @@ impl Binder<'_> {
         pattern: &ast::Expr,
         escape: Option<&ast::Expr>,
     ) -> Result<Expr> {
-        let (text, mut pattern) = (self.expr(text)?, self.expr(pattern)?);
+        let [text, mut pattern] = yielding([self.expr(text)?, self.expr(pattern)?])?;
         let escape = match escape {
             Some(tree) => Some(self.expr(tree)?),
             None => self
@@ -496,6 +522,18 @@ impl Binder<'_> {
             if is_binary {
                 pattern = call("_narrow", [pattern])?;
             }
+        }
+        if let Some(order) = compared_in([&text, &pattern])?.order()
+            && ![Order::ICU, Order::PADDED_CODE_POINTS].contains(&order)
+            && !is_binary(&text)
+            && !is_binary(&pattern)
+        {
+            let arguments = vec![
+                converted(text, Class::Text)?,
+                converted(pattern, Class::Text)?,
+                Expr::of_order(order),
+            ];
+            return Ok(apply(like_function(), arguments, Type::Bool));
         }
         self.searching([pattern, text], |[pattern, text]| {
             call("_like", [text, pattern])

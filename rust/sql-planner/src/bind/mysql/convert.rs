@@ -7,13 +7,15 @@ use aurora_datum::{
 
 use super::fault;
 use super::types::{
-    Class, ENUM_FROM_ZERO, FRACTION_MAX, SET, decimal_shape, integer, is_bit, is_column, null,
-    scale_of, scaled, wide,
+    Class, ENUM_FROM_ZERO, FRACTION_MAX, SET, decimal_shape, integer, is_binary, is_bit, is_column,
+    null, scale_of, scaled, wide,
 };
 use crate::bind::expr::coerce::folded;
 use crate::bind::expr::literal::text_constant;
 use crate::bind::function::resolve;
 use crate::bind::wrong_width;
+use crate::catalog::mysql::{Charset, Collation};
+use crate::collation::{convert_function, encode_function};
 use crate::plan::{Comparison, Expr, ExprKind, FieldType, Firmness, Shape};
 
 /// Whether a text ends in an offset from UTC. As a date and time, it then depends on the session's time zone.
@@ -272,6 +274,13 @@ pub(super) fn converted(value: Expr, to: Class) -> Result<Expr> {
             call("lpad", [scaled(value, None), integer(4), integer(0)])?,
             to,
         )?,
+        (Class::Text, Class::Bytes) if value.shape.text_collation.charset() == Charset::Latin1 => {
+            apply(
+                encode_function(),
+                vec![value, text_constant(Charset::Latin1.name())],
+                Type::Bytea,
+            )
+        }
         (_, Class::Bytes) => call("_bytes", [value])?,
         (Class::Bytes, Class::Text) => call("_utf8", [value])?,
         (_, Class::Text) => {
@@ -279,21 +288,27 @@ pub(super) fn converted(value: Expr, to: Class) -> Result<Expr> {
                 Some(digits) => call("_fixed_text", [value, integer(digits)])?,
                 None => call("_text", [rounded(value)?, integer(scale.unwrap_or(0))])?,
             };
-            text.with_shape(Shape {
-                is_exact: from == Class::Json,
-                firmness: firmness_of_text(from),
-                ..Shape::default()
+            text.with_shape(match from {
+                Class::Json => Shape::of_text(Collation::JSON, Firmness::Column),
+                _ => Shape::default(),
             })
         }
     })
 }
 
-fn firmness_of_text(from: Class) -> Firmness {
-    if from == Class::Json {
-        Firmness::Column
-    } else {
-        Firmness::Literal
-    }
+/// A value as text in a character set. Bytes keep their values, and text its characters. `column` is the name of the
+/// column that is to store it, or is empty.
+pub(super) fn in_charset(value: Expr, charset: Charset, column: &str) -> Result<Expr> {
+    let value = match charset {
+        Charset::Utf8mb4 | Charset::Binary => return converted(value, Class::Text),
+        _ if is_binary(&value) => converted(value, Class::Bytes)?,
+        _ => converted(value, Class::Text)?,
+    };
+    Ok(apply(
+        convert_function(),
+        vec![value, text_constant(charset.name()), text_constant(column)],
+        Type::Text,
+    ))
 }
 
 /// The digits of a second's fraction that a value has as a time.

@@ -11,7 +11,7 @@ use crate::bind::expr::compare::comparison_of;
 use crate::bind::expr::literal::text_constant;
 use crate::bind::expr::negated_if;
 use crate::bind::{Binder, syntax_error};
-use crate::plan::{Comparison, Expr, ExprKind, Shape};
+use crate::plan::{Comparison, Expr, ExprKind, Firmness, Shape};
 use crate::syntax::name_parts;
 
 fn number(digits: &str) -> Result<Expr> {
@@ -82,17 +82,23 @@ impl Binder<'_> {
                 let value = self.mysql_column(&path_of(tree)?)?;
                 self.with_padding(value)
             }
-            Tree::Value(value) => self.mysql_literal(&value.value)?,
+            Tree::Value(value) => {
+                let value = self.mysql_literal(&value.value)?;
+                self.of_connection(value, Firmness::Literal)
+            }
             Tree::Interval(_) => {
                 return syntax_error("an INTERVAL must be added to a date or subtracted from one");
             }
             Tree::Cast {
                 expr, data_type, ..
-            } => cast::written_cast(
-                self.expr(expr)?,
-                data_type,
-                self.has_mode(SqlMode::TIME_TRUNCATE_FRACTIONAL),
-            )?,
+            } => {
+                let value = cast::written_cast(
+                    self.expr(expr)?,
+                    data_type,
+                    self.has_mode(SqlMode::TIME_TRUNCATE_FRACTIONAL),
+                )?;
+                self.of_connection(value, Firmness::Column)
+            }
             Tree::Collate { expr, collation } => {
                 cast::collate(self.expr(expr)?, &name_parts(collation)?.join("."))?
             }

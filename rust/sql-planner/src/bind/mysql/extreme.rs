@@ -3,7 +3,7 @@
 use aurora_datum::{Result, Type};
 
 use super::common::{column_type, conformed};
-use super::compare::ignores_case;
+use super::compare::order_of;
 use super::convert::{apply, call, converted};
 use super::types::{Class, FRACTION_MAX, bit_number, scale_of};
 use crate::collation::extreme_function;
@@ -23,12 +23,14 @@ pub(super) fn extreme(name: &str, values: Vec<Expr>) -> Result<Expr> {
 fn like(name: &str, values: Vec<Expr>, model: &Expr) -> Result<Expr> {
     let values = values.into_iter().map(|value| conformed(value, model));
     let values = values.collect::<Result<Vec<_>>>()?;
-    let best = match ignores_case(model) {
-        true => {
-            let arguments = std::iter::once(Expr::boolean(name == "greatest")).chain(values);
+    let best = match order_of(model) {
+        Some(order) => {
+            let arguments = [Expr::boolean(name == "greatest"), Expr::of_order(order)]
+                .into_iter()
+                .chain(values);
             apply(extreme_function(), arguments.collect(), model.ty)
         }
-        false => call(&format!("_{name}"), values)?,
+        None => call(&format!("_{name}"), values)?,
     };
     Ok(best.with_shape(model.shape))
 }

@@ -3,6 +3,7 @@
 use aurora_datum::{Datum, Result, SqlState, Type, mysql_function};
 use sqlparser::ast::{self, FunctionArgumentClause};
 
+use super::collations::{described, yielding_to};
 use super::common::{collation_of, column_type, conformed, unified};
 use super::compare::{collated_as, comparands, keys_of};
 use super::convert::{
@@ -15,6 +16,7 @@ use super::{arithmetic, cast, fault, temporal};
 use crate::bind::expr::literal::text_constant;
 use crate::bind::function::Call;
 use crate::bind::{Binder, syntax_error, unsupported};
+use crate::catalog::mysql::{Charset, Collation};
 use crate::execute::resolve_external;
 use crate::plan::{Comparison, Expr, ExprKind, FieldType, Firmness, Shape};
 use crate::syntax::name_parts;
@@ -25,7 +27,7 @@ const ON_BYTES: &str = "concat concat_ws substring substr mid left right substri
     reverse replace insert elt ord";
 
 /// MySQL's functions that are missing here. Any other unknown name would be that of a stored function.
-const MISSING: &str = "aes_decrypt aes_encrypt benchmark charset coercibility collation compress current_role export_set \
+const MISSING: &str = "aes_decrypt aes_encrypt benchmark compress current_role export_set \
     format_bytes get_format inet6_aton inet6_ntoa is_ipv4 is_ipv6 is_used_lock json_array_insert json_pretty json_schema_valid \
     json_search json_storage_size json_value load_file make_set name_const period_add period_diff point random_bytes soundex \
     uncompress uuid_short weight_string";
@@ -55,16 +57,26 @@ fn declared(name: &str, mut arguments: Vec<Expr>) -> Result<Expr> {
             .filter(|index| is_string(*index))
             .map(|index| &arguments[index])
     };
-    let (mut shape, on_bytes) = (
-        collation_of(strings()),
-        is_among(ON_BYTES, name) && strings().any(is_binary),
-    );
+    let mut shape = collation_of(strings());
+    let is_firm = |value: &Expr| value.shape.firmness != Firmness::Literal;
+    let has_firm_bytes = strings().any(|value| is_binary(value) && is_firm(value));
+    let on_bytes = is_among(ON_BYTES, name)
+        && (has_firm_bytes || shape.firmness <= Firmness::Literal && strings().any(is_binary));
     if name.starts_with("json_") {
-        shape = Shape {
-            is_exact: true,
-            firmness: Firmness::Column,
-            ..Shape::default()
+        shape = Shape::of_text(Collation::JSON, Firmness::Column);
+    } else if !on_bytes {
+        let read = |(index, value)| {
+            if is_string(index) {
+                yielding_to(shape, value)
+            } else {
+                Ok(value)
+            }
         };
+        arguments = arguments
+            .into_iter()
+            .enumerate()
+            .map(read)
+            .collect::<Result<_>>()?;
     }
     if on_bytes {
         let widen = |(index, value)| widened_if(is_string(index), value);
@@ -79,7 +91,14 @@ fn declared(name: &str, mut arguments: Vec<Expr>) -> Result<Expr> {
         _ => name,
     };
     match call(name, arguments)? {
-        text if text.ty == Type::Text && on_bytes => call("_narrow", [text]),
+        text if text.ty == Type::Text && on_bytes => {
+            let firmness = if has_firm_bytes {
+                Firmness::Column
+            } else {
+                Firmness::Literal
+            };
+            Ok(call("_narrow", [text])?.with_shape(Shape::of_text(Collation::BINARY, firmness)))
+        }
         value => Ok(value.with_shape(shape)),
     }
 }
@@ -104,7 +123,11 @@ fn external(name: &str, arguments: &mut Vec<Expr>) -> Result<Option<Expr>> {
 
 fn regexp(name: &str, arguments: Vec<Expr>) -> Result<Expr> {
     let shape = collation_of(arguments.iter().take(2));
-    let is_exact = shape.is_exact || arguments.iter().take(2).any(is_binary);
+    let is_exact = !shape.text_collation.ignores_case()
+        || arguments
+            .iter()
+            .take(2)
+            .any(|of| Class::of(of) != Class::Text && is_binary(of));
     let flags = text_constant(if is_exact { "c" } else { "i" });
     let arguments: Vec<Expr> = std::iter::once(flags).chain(arguments).collect();
     Ok(call(&format!("_{name}"), arguments)?.with_shape(shape))
@@ -220,6 +243,9 @@ impl Binder<'_> {
                 Ok(value.clone().null_when(is_equal).with_shape(value.shape))
             }),
             ("convert", ExprKind::Constant(Datum::Text(set))) => cast::to_charset(first, set),
+            ("introduced literal", ExprKind::Constant(Datum::Text(set))) => {
+                cast::introduced(first, set)
+            }
             ("locate", _) => self.searching([collated_as(first, &second)?, second], |pair| {
                 call("_locate", pair)
             }),
@@ -264,6 +290,14 @@ fn unary(name: &str, value: Expr) -> Result<Expr> {
     let (class, collation) = (Class::of(&value), collation_of([&value]));
     let on_text = |name, value| shared_call(name, [converted(value, Class::Text)?]);
     match (name, class) {
+        ("charset", _) => Ok(text_constant(described(&value).0.charset().name())),
+        ("collation", _) => Ok(text_constant(described(&value).0.name())),
+        ("coercibility", _) => Ok(integer(described(&value).1)),
+        ("length" | "octet_length" | "ord", Class::Text)
+            if collation.text_collation.charset() == Charset::Latin1 =>
+        {
+            otherwise(name, vec![converted(value, Class::Bytes)?])
+        }
         ("isnull", _) => Ok(plain(value)?.tested_for_null()),
         ("any_value", _) => {
             let (value, function) = (plain(rounded(value)?)?, super::group::any_value_marker());

@@ -6,7 +6,7 @@
 //! | module | contents |
 //! |---|---|
 //! | `types`, `convert`, `common` | the classes of values, the conversions between them, and common types |
-//! | `compare` | comparisons, collations and `LIKE` |
+//! | `collations`, `compare` | common collations, comparisons and `LIKE` |
 //! | `arithmetic` | operators and functions whose type follows that of a number |
 //! | `temporal` | the same for dates and times |
 //! | `cast`, `function`, `extreme`, `aggregate` | the other calls |
@@ -19,6 +19,7 @@ mod aggregate;
 mod arithmetic;
 mod cast;
 mod change;
+mod collations;
 mod common;
 mod compare;
 mod convert;
@@ -38,8 +39,8 @@ use aurora_datum::{Error, Result, SqlState};
 
 pub(super) use common::{column_type, conformed_column, unified};
 pub(super) use compare::{
-    between_operand, collated_with, comparands, compare, constant_for, equality_key, ignores_case,
-    order_key,
+    between_operand, collated_with, comparands, compare, constant_for, equality_key, order_key,
+    order_of,
 };
 pub(super) use convert::{converted_to, rounded};
 pub(super) use group::determined_by;

@@ -5,14 +5,14 @@ use aurora_datum::{Datum, Result, SqlMode, Type};
 
 use super::compare::keys_of;
 use super::convert::{
-    bit_string, call, cast, converted, converted_to, is_read_as_number, number, rounded,
-    whole_number,
+    bit_string, call, cast, converted, converted_to, in_charset, is_read_as_number, number,
+    rounded, whole_number,
 };
-use super::types::{Class, bit_number, integer, is_bit, shape_of};
+use super::types::{Class, bit_number, integer, is_binary, is_bit, shape_of};
 use crate::bind::Binder;
 use crate::bind::expr::coerce::folded;
 use crate::bind::expr::literal::text_constant;
-use crate::catalog::mysql::MySqlType;
+use crate::catalog::mysql::{Charset, MySqlType};
 use crate::catalog::{ColumnDefault, SqlColumn};
 use crate::plan::{Expr, ExprKind, Shape};
 
@@ -159,18 +159,25 @@ impl Binder<'_> {
                 stored_label(value.clone(), labels, column)
             })?,
             MySqlType::Char(_) | MySqlType::Varchar(_) | MySqlType::Text(_) => {
-                let value = if class == Class::Bytes {
+                let charset = column.collation().charset();
+                let value = if charset == Charset::Latin1 && is_binary(&value) {
+                    in_charset(value, charset, "")?
+                } else if class == Class::Bytes {
                     value
                 } else {
                     converted(value, Class::Text)?
                 };
                 let (length, any) = (integer(ty.length().unwrap_or(u32::MAX)), integer(u32::MAX));
-                let [chars, bytes] = if ty.is_lob() {
+                let [chars, bytes] = if ty.is_lob() && charset.char_bytes_max() > 1 {
                     [any, length]
                 } else {
                     [length, any]
                 };
-                call("_store_text", [value, name, chars, bytes])?
+                in_charset(
+                    call("_store_text", [value, name, chars, bytes])?,
+                    charset,
+                    &column.name,
+                )?
             }
             MySqlType::Binary(_) | MySqlType::Varbinary(_) | MySqlType::Blob(_) => {
                 let is_padded = Expr::boolean(matches!(ty, MySqlType::Binary(_)));

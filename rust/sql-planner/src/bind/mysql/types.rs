@@ -3,7 +3,7 @@
 use aurora_datum::{Datum, EnumType, Type};
 
 use crate::catalog::SqlColumn;
-use crate::catalog::mysql::{IntSize, MySqlType};
+use crate::catalog::mysql::{Collation, IntSize, MySqlType};
 use crate::plan::{Expr, FieldType, Firmness, Shape};
 
 /// The most digits after the point of a decimal, and of a second.
@@ -104,7 +104,7 @@ pub fn shape_of(column: &SqlColumn) -> Shape {
     let mut shape = Shape {
         field: Some(field),
         is_unsigned: ty.is_unsigned() || matches!(field, FieldType::Bit | FieldType::Year),
-        is_exact: !column.collation().ignores_case(),
+        text_collation: column.collation(),
         firmness: Firmness::Column,
         scale: ty.fraction_digits(),
         fixed_digits: column.digits().fixed.map(|(_, scale)| scale),
@@ -133,6 +133,7 @@ pub fn shape_of(column: &SqlColumn) -> Shape {
 /// The shape of a column of the catalog. Its times have no fraction.
 pub fn catalog_shape() -> Shape {
     Shape {
+        text_collation: Collation::CATALOG,
         firmness: Firmness::Column,
         scale: Some(0),
         ..Shape::default()
@@ -193,7 +194,7 @@ pub(super) fn fixed(value: Expr, digits: Option<u8>) -> Expr {
 /// The value without the mark of a column, which changes how it compares with a constant of another class.
 pub fn as_computed(mut value: Expr) -> Expr {
     if Class::of(&value) != Class::Text {
-        value.shape.firmness = Firmness::Literal;
+        value.shape.firmness = Firmness::Implied;
         value.shape.is_computed = true;
     }
     value
@@ -219,7 +220,11 @@ pub(super) fn bit_number(mut value: Expr) -> Expr {
 
 /// Whether a value is binary where a string is wanted.
 pub(super) fn is_binary(value: &Expr) -> bool {
-    Class::of(value) == Class::Bytes || is_bit(value)
+    match Class::of(value) {
+        // A literal on a connection in `binary` is held as text.
+        Class::Text => value.shape.text_collation == Collation::BINARY,
+        class => class == Class::Bytes || is_bit(value),
+    }
 }
 
 pub(super) fn decimal_shape(scale: Option<u8>, is_unrounded: bool) -> Shape {

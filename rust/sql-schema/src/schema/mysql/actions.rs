@@ -49,10 +49,15 @@ impl Ddl<'_> {
                 design.insert(column, def.place.as_ref(), design.columns.len())?;
             }
             Action::ChangeColumn(old, def) => {
-                let (at, new) = (
+                let (at, mut new) = (
                     design.position(old)?,
                     self.mysql_column(def, design.collation)?,
                 );
+                // A legacy collation stays until the column gets another, or its table is converted.
+                let before = design.columns[at].sql.collation();
+                if before.current() == new.sql.collation() {
+                    new.declare(|of| of.collation = before);
+                }
                 design.replace(at, new, def.place.as_ref())?;
             }
             Action::RenameColumn(old, new) => {

@@ -140,7 +140,14 @@ impl Ddl<'_> {
         let start = design
             .next_auto_value
             .filter(|_| design.columns.iter().any(Column::is_auto));
-        let changed = self.change_rows(design, members, start);
+        let is_converted = design.columns.iter().any(|column| {
+            position_of_id(old.table(), column.id)
+                .is_some_and(|at| old.columns[at].collation() != column.sql.collation())
+        });
+        let mut changed = self.change_rows(design, members, start);
+        if is_converted {
+            changed = changed.and_then(|()| self.relink(&stored));
+        }
         changed.map_err(|error| match error.state() {
             SqlState::NOT_NULL_VIOLATION => error.mysql(1138),
             _ => error,

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use aurora_datum::mysql_dates::{ZERO_DATE, ZERO_DATETIME};
 use aurora_datum::{Context, Datum, Error, Modifier, Result, SqlMode, SqlState, Type};
 use aurora_page::{DataType, Value};
+use aurora_scan::collation::Order;
 
 use super::types::{digits_of, limit, type_of};
 use super::{error, fault, is_same_name};
@@ -89,9 +90,12 @@ impl Column {
         matches!(self.sql.default, ColumnDefault::Auto { .. })
     }
 
-    /// Whether an index must have its collation keys in place of its values. The label of an enum has one spelling.
-    pub fn ignores_case(&self) -> bool {
-        self.sql.collation().ignores_case() && !matches!(self.ty, MySqlType::Enum(_))
+    /// The order of the collation keys that an index has in place of its values. The label of an enum has one spelling.
+    pub fn order(&self) -> Option<Order> {
+        self.sql
+            .collation()
+            .order()
+            .filter(|_| !matches!(self.ty, MySqlType::Enum(_)))
     }
 
     /// Stores a `bigint unsigned` as `bigint`, as auto-increment needs.
@@ -123,7 +127,11 @@ impl Column {
             (.., Some((old, new))) => new.0 <= old.0 && old.1 <= new.1,
             _ => from.length().is_some() && from.length() <= to.length(),
         };
-        is_wider && old.stored == self.sql.stored && holds_as_stored(old, &self.sql)
+        let has_all_characters = old.collation().charset() <= self.sql.collation().charset();
+        is_wider
+            && has_all_characters
+            && old.stored == self.sql.stored
+            && holds_as_stored(old, &self.sql)
     }
 
     /// What the existing rows get in a new column that has no default.

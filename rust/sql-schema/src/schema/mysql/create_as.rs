@@ -37,13 +37,17 @@ fn computed_type(result: &OutputColumn) -> MySqlType {
         (FieldType::DateTime | FieldType::Timestamp, _) => {
             MySqlType::DateTime(field.decimals.min(6))
         }
-        _ if result.ty == Type::Bytea => MySqlType::Blob(LobSize::Long),
+        _ if result.ty == Type::Bytea
+            || field.collation == Collation::BINARY && result.ty == Type::Text =>
+        {
+            MySqlType::Blob(LobSize::Long)
+        }
         _ => MySqlType::of(result.ty, result.modifier),
     }
 }
 
 /// The columns of a query's result. One that repeats a column of a table has its definition.
-pub(super) fn result_columns(statement: &Statement, collation: Collation) -> Result<Vec<Column>> {
+pub(super) fn result_columns(statement: &Statement) -> Result<Vec<Column>> {
     let column = |result: &OutputColumn| {
         let base = result.base.and_then(|base| {
             let is_it = |table: &&SqlTable| hashed_oid(table.table(), "table", "") == base.relation;
@@ -52,9 +56,13 @@ pub(super) fn result_columns(statement: &Statement, collation: Collation) -> Res
             visible.nth(usize::from(base.number).checked_sub(1)?)
         });
         let Some(base) = base else {
-            return Column::new(&result.name, computed_type(result), collation);
+            return Column::new(
+                &result.name,
+                computed_type(result),
+                result.mysql_field().collation,
+            );
         };
-        let mut column = Column::new(&result.name, base.mysql_type(), base.collation())?;
+        let mut column = Column::new(&result.name, base.mysql_type(), base.collation().current())?;
         column.declare(|of| of.digits = base.digits());
         if base.is_extended() {
             column.extend();
@@ -93,7 +101,7 @@ impl Ddl<'_> {
         let mut names = Vec::new();
         // The columns that only the definition has come first.
         self.edit_design(&mut design, actions, |design| {
-            for mut column in result_columns(&statement, design.collation)? {
+            for mut column in result_columns(&statement)? {
                 if column.name().is_empty() || column.name().chars().count() > 64 {
                     return fault(
                         1166,

@@ -57,6 +57,9 @@ impl Ddl<'_> {
         else {
             return Ok(());
         };
+        if collation.is_recent() {
+            self.allow_format_14()?;
+        }
         objects.named(name).map_or(Ok(()), |database| {
             self.store(&Object {
                 collation: Some(collation),

@@ -1,6 +1,6 @@
 //! A table as it is to be.
 
-use aurora_datum::{Error, Result, SqlState};
+use aurora_datum::{Datum, Error, Result, SqlState};
 use aurora_engine::Table;
 
 use super::columns::Column;
@@ -9,7 +9,7 @@ use crate::catalog::mysql::{
     Collation, KeyKind, KeySource, LobSize, MySqlCheck, MySqlForeignKey, MySqlKey, MySqlKeyPart,
     MySqlTable, MySqlType, PRIMARY, RowText, mysql_string,
 };
-use crate::catalog::{Catalog, FullName, SqlColumn};
+use crate::catalog::{Catalog, ColumnDefault, FullName, SqlColumn};
 use crate::schema::Ddl;
 use crate::syntax::mysql::ddl::{
     ForeignKeyDefinition, KeyDefinition, Member, Place, shown_expression,
@@ -126,7 +126,7 @@ impl Design {
             new.narrow();
         }
         self.follow_name(old.name(), new.name());
-        if !new.keeps_values_of(&old.sql) || new.ignores_case() != old.ignores_case() {
+        if !new.keeps_values_of(&old.sql) || new.order() != old.order() {
             self.take_over_members(&old)?;
         }
         self.insert(new, place, at)
@@ -291,24 +291,37 @@ impl Design {
     /// CONVERT TO. A kind of `text` grows, so that it holds as many characters as before.
     pub fn convert(&mut self, collation: Collation) -> Result<()> {
         let width = u64::from(collation.charset().char_bytes_max());
-        refuse(&[(
-            collation == Collation::BINARY,
-            "CONVERT TO CHARACTER SET binary",
-        )])?;
+
         for at in 0..self.columns.len() {
             let old = &self.columns[at];
             if !old.ty.is_text() || !old.sql.ty.is_string() {
                 continue;
             }
+            let (is_binary, old_width) = (
+                collation == Collation::BINARY,
+                old.sql.collation().charset().char_bytes_max(),
+            );
             let ty = match &old.ty {
+                MySqlType::Text(size) if is_binary => MySqlType::Blob(*size),
+                MySqlType::Char(length) if is_binary => MySqlType::Binary(*length),
+                MySqlType::Varchar(length) if is_binary => MySqlType::Varbinary(*length),
                 MySqlType::Text(size) => {
-                    let chars = size.bytes_max() / old.sql.collation().charset().char_bytes_max();
+                    let chars = size.bytes_max() / old_width;
                     MySqlType::Text(LobSize::holding(u64::from(chars) * width))
                 }
                 ty => ty.clone(),
             };
             let mut new = Column::new(old.name(), ty, collation)?;
             (new.sql.nullable, new.sql.default) = (old.sql.nullable, old.sql.default.clone());
+            if let (ColumnDefault::Value(Datum::Text(text) | Datum::Char(text)), false) =
+                (&old.sql.default, new.ty.is_text())
+            {
+                let mut bytes = old.sql.collation().charset().encode(text).into_owned();
+                if let MySqlType::Binary(length) = new.ty {
+                    bytes.resize(length as usize, 0);
+                }
+                new.sql.default = ColumnDefault::Value(Datum::Bytes(bytes.into()));
+            }
             new.comment.clone_from(&old.comment);
             let was_own = old
                 .sql

@@ -2,13 +2,14 @@
 
 use aurora_datum::{Error, Result};
 use aurora_engine::{IndexOn, IndexSpec};
+use aurora_scan::collation::Order;
 use aurora_scan::expr::{ColumnName, Expr, Function};
 
 use super::design::Design;
 use super::fault;
 use crate::catalog::SqlColumn;
 use crate::catalog::mysql::{KeyKind, KeySource, MySqlKey, MySqlKeyPart, RowText};
-use crate::lower::lower;
+
 use crate::schema::Ddl;
 use crate::syntax::mysql;
 
@@ -19,14 +20,16 @@ impl Ddl<'_> {
     /// The index for a key, without a name.
     pub(super) fn index_for(&self, design: &Design, key: &MySqlKey) -> Result<IndexSpec> {
         let unique = key.kind != KeyKind::Plain;
-        let keyed = |text: Expr| Expr::Call(Function::CollationKey, [text].into());
+        let keyed = |text: Expr, order: Option<Order>| match order {
+            Some(order) => order.key_of(text),
+            None => text,
+        };
         let part = |part: &MySqlKeyPart| {
-            let ignores_case = |id| design.column(id).is_some_and(|of| of.ignores_case());
             let id = match &part.source {
                 KeySource::Column(id) => *id,
                 KeySource::Expression(text) => {
-                    let (expr, is_keyed) = self.stored_for(design, text, false)?;
-                    return Ok(IndexOn::Expr(if is_keyed { keyed(expr) } else { expr }));
+                    let (expr, order) = self.stored_for(design, text, false)?;
+                    return Ok(IndexOn::Expr(keyed(expr, order)));
                 }
             };
             let ty = design.column(id).map(|column| &column.ty);
@@ -41,16 +44,18 @@ impl Ddl<'_> {
                     Function::Slice,
                     [value, Expr::int(0), Expr::int(length.into())].into(),
                 ),
-                // The engine cannot cut bytes, and an entry must be short.
-                Some(_) if !unique => Expr::Call(Function::Length, [value].into()),
-                Some(_) => return Err(Error::unsupported("a unique key on a prefix of bytes")),
+                Some(length) => Expr::Call(
+                    Function::BytePrefix,
+                    [value, Expr::int(length.into())].into(),
+                ),
                 None => value,
             };
-            Ok(match value {
-                value if ignores_case(id) => IndexOn::Expr(keyed(value)),
-                Expr::Column(_) => IndexOn::Column(id),
-                value => IndexOn::Expr(value),
-            })
+            Ok(
+                match keyed(value, design.column(id).and_then(|of| of.order())) {
+                    Expr::Column(_) => IndexOn::Column(id),
+                    value => IndexOn::Expr(value),
+                },
+            )
         };
         let parts = key.parts.iter().map(|of| Ok((part(of)?, of.descending)));
         Ok(IndexSpec {
@@ -60,13 +65,13 @@ impl Ddl<'_> {
         })
     }
 
-    /// An expression in the form in which the engine evaluates it, and whether it gives text that ignores case.
+    /// An expression in the form in which the engine evaluates it, and the order of the text that it gives.
     pub(super) fn stored_for(
         &self,
         design: &Design,
         text: &RowText,
         is_condition: bool,
-    ) -> Result<(Expr, bool)> {
+    ) -> Result<(Expr, Option<Order>)> {
         let text = text.with_names(|id| design.column(id).map_or("", |column| column.name()));
         let columns: Vec<SqlColumn> = design.columns.iter().map(|of| of.sql.clone()).collect();
         let ddl = Ddl {
@@ -83,11 +88,10 @@ impl Ddl<'_> {
                 format!("{text} calls a function whose result can change"),
             );
         }
-        let what = format!(
-            "{text} in a check or a key, which can use comparisons, simple text functions and exact arithmetic,"
-        );
+        let what =
+            format!("{text} in a table's definition, whose value depends on more than the row,");
         let stored = ddl
-            .translating(&columns, slots, |to| lower(&bound, to.column, to.constant))
+            .stored_expr(&columns, &bound, slots)
             .ok_or_else(|| Error::unsupported(what))?;
         let with_ids = stored.replace_columns(&mut |name| {
             let found = design
@@ -98,6 +102,13 @@ impl Ddl<'_> {
                 found.map_or_else(|| name.clone(), |of| ColumnName::Id(of.id)),
             ))
         })?;
-        Ok((with_ids, bound.ty.is_string() && !bound.shape.is_exact))
+        Ok((
+            with_ids,
+            bound
+                .shape
+                .text_collation
+                .order()
+                .filter(|_| bound.ty.is_string()),
+        ))
     }
 }

@@ -7,10 +7,12 @@ use crate::catalog::mysql::{Charset, Collation};
 use crate::error::OrSql;
 use crate::schema::Ddl;
 
-/// Whether a text sorts here as in MySQL, among others that do. Most collations are stood in for by another one.
+/// Whether a text sorts here as in MySQL, among others that do. Only a legacy collation may differ.
 pub(super) fn sorts_alike(text: &str, collation: Collation) -> bool {
-    let is_alike = |char: char| match collation {
-        Collation::CODE_POINTS => true,
+    if !collation.is_legacy() {
+        return true;
+    }
+    let is_alike = |char: char| match collation.current() {
         // Beyond Cyrillic, the versions of Unicode's order differ.
         Collation::DEFAULT => char.is_ascii() || char.is_alphabetic() && char < '\u{460}',
         _ if collation.ignores_case() => char.is_ascii_alphanumeric() || " -.".contains(char),

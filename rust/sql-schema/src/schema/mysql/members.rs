@@ -6,7 +6,8 @@ use aurora_datum::Result;
 use aurora_engine::{
     Annotations, CheckSpec, IndexOn, IndexSpec, ReferenceSpec, Subject, Table, TableSpec,
 };
-use aurora_scan::expr::{Expr, Literal};
+use aurora_scan::collation::Order;
+use aurora_scan::expr::{ColumnName, Expr, Literal};
 use rustc_hash::FxHashSet;
 
 use super::columns::Column;
@@ -55,15 +56,23 @@ impl Members {
             .insert((Subject::Member(member.to_owned()), label.to_owned()), text);
     }
 
-    /// Whether an index is unique on the plain values of these columns.
-    fn is_target(index: &IndexSpec, ids: &[u16]) -> bool {
-        let parts = index.parts.iter().map(|(on, _)| on.clone());
-        index.unique && index.filter.is_none() && parts.eq(ids.iter().copied().map(IndexOn::Column))
+    /// Whether an index is unique on these parts.
+    fn is_target(index: &IndexSpec, parts: &[(IndexOn, bool)]) -> bool {
+        let own = index.parts.iter().map(|(on, _)| on);
+        index.unique && index.filter.is_none() && own.eq(parts.iter().map(|(on, _)| on))
     }
 
-    fn add_target(&mut self, name: &str, ids: &[u16], design: &Design) {
-        let parts = Vec::from_iter(ids.iter().map(|id| (*id, false)));
-        self.indexes.push(IndexSpec::by(name, &parts, true));
+    fn add_target(
+        &mut self,
+        name: &str,
+        parts: Vec<(IndexOn, bool)>,
+        ids: &[u16],
+        design: &Design,
+    ) {
+        self.indexes.push(IndexSpec {
+            parts,
+            ..IndexSpec::by(name, &[], true)
+        });
         let key = design.unique_key(ids).map_or("", |key| &key.name);
         self.note(name, notes::TARGET, notes::text(&key));
     }
@@ -106,11 +115,12 @@ fn other_name(name: &str, member: &str) -> Option<String> {
 }
 
 /// Whether the index that the engine keeps for a foreign key is all that a key needs.
-fn can_share(design: &Design, key: &MySqlKey, columns: &[u16]) -> bool {
+fn can_share(design: &Design, key: &MySqlKey, reference: &ReferenceSpec) -> bool {
+    let columns = &reference.columns;
     let is_plain = |id: &u16| {
         design
             .column(*id)
-            .is_some_and(|column| !column.ignores_case())
+            .is_some_and(|column| column.order().is_none() || !reference.keys.is_empty())
     };
     (key.kind, key.is_adopted) == (KeyKind::Plain, false)
         && key
@@ -137,12 +147,34 @@ impl Ddl<'_> {
         })
     }
 
+    /// Raises the feature level if an earlier release would misread the table.
+    fn allow_format_for(&self, design: &Design) -> Result<()> {
+        let is_new = |column: &Column| {
+            column
+                .sql
+                .collation()
+                .order()
+                .is_some_and(|order| order != Order::ICU)
+        };
+        let mut parts = design.keys.iter().flat_map(|key| &key.parts);
+        let has_expression = parts.any(|part| part.prefix.is_some() || part.column().is_none());
+        match has_expression
+            || !design.checks.is_empty()
+            || design.columns.iter().any(is_new)
+            || design.collation.is_recent()
+        {
+            true => self.allow_format_14(),
+            false => Ok(()),
+        }
+    }
+
     /// What a complete design needs. The members that `current` has keep their names.
     pub(super) fn members_for(
         &self,
         design: &mut Design,
         current: Option<&Table>,
     ) -> Result<Members> {
+        self.allow_format_for(design)?;
         let links = self.link(design, current)?;
         let targets = current
             .map(|table| self.needed_by_children(design, table))
@@ -259,8 +291,8 @@ impl Plan<'_> {
                 .iter()
                 .find(|of| key.member.as_ref() == Some(&of.name));
             let mut references = self.new.references.iter();
-            let host = references
-                .find(|of| !shared.contains(&of.name) && can_share(design, key, &of.columns));
+            let host =
+                references.find(|of| !shared.contains(&of.name) && can_share(design, key, of));
             let member = if let Some(host) = host {
                 shared.push(host.name.clone());
                 host.name.clone()
@@ -276,16 +308,15 @@ impl Plan<'_> {
                 if key.kind == KeyKind::Primary && is_plain {
                     continue;
                 }
-                let is_free = |name: &String| {
-                    targets
-                        .iter()
-                        .all(|(target, ids)| target != name || Members::is_target(&index, ids))
+                let is_free = |old: &&IndexSpec| {
+                    targets.iter().all(|(target, _)| *target != old.name)
+                        || Members::is_target(&index, &old.parts)
                 };
                 let wanted = match key.kind {
                     KeyKind::Primary => &format!("{}_primary", design.name.name),
                     _ => &key.name,
                 };
-                let kept = old.map(|old| old.name.clone()).filter(is_free);
+                let kept = old.filter(is_free).map(|old| old.name.clone());
                 index.name = kept.unwrap_or_else(|| self.names.claim(wanted));
                 let name = index.name.clone();
                 self.new.indexes.push(index);
@@ -305,8 +336,10 @@ impl Plan<'_> {
             }
         }
         for (name, ids) in targets {
-            if self.new.indexes.iter().all(|index| index.name != *name) {
-                self.new.add_target(name, ids, design);
+            if self.new.indexes.iter().all(|index| index.name != *name)
+                && let Some(old) = self.old.indexes.iter().find(|old| old.name == *name)
+            {
+                self.new.add_target(name, old.parts.clone(), ids, design);
             }
         }
         Ok(())
@@ -315,16 +348,24 @@ impl Plan<'_> {
     fn point_to_own_keys(&mut self, own_targets: Vec<Option<Vec<u16>>>) {
         for (at, ids) in own_targets.into_iter().enumerate() {
             let Some(ids) = ids else { continue };
+            let is_collated = !self.new.references[at].keys.is_empty();
+            let part = |id: &u16| match self.design.column(*id).and_then(Column::order) {
+                Some(order) if is_collated => {
+                    IndexOn::Expr(order.key_of(Expr::Column(ColumnName::Id(*id))))
+                }
+                _ => IndexOn::Column(*id),
+            };
+            let parts = Vec::from_iter(ids.iter().map(|id| (part(id), false)));
             let found = self
                 .new
                 .indexes
                 .iter()
-                .find(|index| Members::is_target(index, &ids));
+                .find(|index| Members::is_target(index, &parts));
             let name = found.map(|index| index.name.clone()).unwrap_or_else(|| {
                 let name = self
                     .names
                     .claim(&format!("{}_target", self.new.references[at].name));
-                self.new.add_target(&name, &ids, self.design);
+                self.new.add_target(&name, parts, &ids, self.design);
                 name
             });
             self.new.references[at].parent_index = Some(name);

@@ -6,7 +6,11 @@
 use std::sync::Arc;
 
 use aurora_datum::Result;
-use aurora_engine::{INTERNAL_PREFIX, IndexSpec, ReferenceAction, ReferenceSpec, Table, can_refer};
+use aurora_engine::{
+    INTERNAL_PREFIX, Index, IndexSpec, ReferenceAction, ReferenceSpec, Table, can_refer,
+};
+use aurora_scan::collation::Order;
+use aurora_scan::expr::{ColumnName, Expr};
 
 use super::columns::Column;
 use super::design::Design;
@@ -27,11 +31,14 @@ pub(super) struct Link {
     pub own_target: Option<Vec<u16>>,
 }
 
-fn check_pair(key: &str, own: &SqlColumn, referred: &SqlColumn) -> Result<()> {
+/// `may_differ` allows two collations, so that tables can be converted one by one.
+fn check_pair(key: &str, own: &SqlColumn, referred: &SqlColumn, may_differ: bool) -> Result<()> {
     let (from, to) = (own.mysql_type(), referred.mysql_type());
     let is_alike = match (&from, &to) {
         _ if own.mysql.is_none() || referred.mysql.is_none() => true,
-        _ if from.is_text() => own.collation() == referred.collation(),
+        _ if from.is_text() => {
+            may_differ || own.collation().current() == referred.collation().current()
+        }
         (MySqlType::DateTime(_), _) | (_, MySqlType::DateTime(_)) => true,
         _ => from.int_range() == to.int_range(),
     };
@@ -48,6 +55,22 @@ fn check_pair(key: &str, own: &SqlColumn, referred: &SqlColumn) -> Result<()> {
 }
 
 impl Design {
+    /// The keys by which a foreign key's columns find the `referred` ones in their collations. There are none if a
+    /// collation differs or is a legacy one, and the foreign key then compares text exactly.
+    fn collation_keys(&self, own: &[u16], parent: &Design, referred: &[u16]) -> Vec<(usize, Expr)> {
+        let mut keys = Vec::new();
+        for (at, (own, referred)) in own.iter().zip(referred).enumerate() {
+            let order = self.column(*own).and_then(Column::order);
+            if order == Some(Order::ICU)
+                || order != parent.column(*referred).and_then(Column::order)
+            {
+                return Vec::new();
+            }
+            keys.extend(order.map(|order| (at, order.key_of(Expr::Column(ColumnName::Id(*own))))));
+        }
+        keys
+    }
+
     /// The unique key that has exactly these columns.
     pub fn unique_key(&self, columns: &[u16]) -> Option<&MySqlKey> {
         let found = self.keys.iter().filter(|key| {
@@ -74,6 +97,12 @@ impl Design {
             .ok_or_else(|| error(6125, format!("Missing unique key {place}")))?;
         Ok((ids, unique))
     }
+}
+
+fn has_collation(index: &Index) -> bool {
+    index
+        .parts()
+        .any(|(source, _)| source.collated_column().is_some())
 }
 
 fn ids_of(table: &Table, positions: &[u16]) -> Vec<u16> {
@@ -155,10 +184,23 @@ impl Ddl<'_> {
                 if referred.sql.ty.is_integer() {
                     column.narrow();
                 }
-                check_pair(&key.name, &column.sql, &referred.sql)?;
+                let may_differ = old.is_some() && !self.settings.mysql.foreign_key_checks;
+                check_pair(&key.name, &column.sql, &referred.sql, may_differ)?;
             }
         }
-        match (table, old.filter(|old| old.parent == link.spec.parent)) {
+        if !unique.is_adopted {
+            link.spec.keys = design.collation_keys(&key.columns, &parent, &ids);
+        }
+        let is_collated = !link.spec.keys.is_empty();
+        let was_collated = old
+            .and_then(|old| current?.index(&old.name))
+            .is_some_and(|index| has_collation(index));
+        match (
+            table,
+            old.filter(|old| old.parent == link.spec.parent && !was_collated),
+        ) {
+            (Some(_), _) if is_collated => link.spec.parent_index.clone_from(&unique.member),
+            (None, _) if is_collated => link.own_target = Some(ids),
             (Some(_), Some(old)) => link.spec.parent_index.clone_from(&old.parent_index),
             _ if unique.kind == KeyKind::Primary => {}
             (Some(table), None) => {
@@ -201,7 +243,7 @@ impl Ddl<'_> {
 
     /// The name of a unique index on the plain values of columns, which is built if there is none.
     fn target_index(&self, parent: &Table, ids: &[u16], key: &str) -> Result<String> {
-        let mut indexes = parent.indexes.iter();
+        let mut indexes = parent.indexes.iter().filter(|index| !has_collation(index));
         let is_it = |columns: Vec<u16>| ids_of(parent, &columns) == ids;
         if let Some(index) = indexes.find(|index| index.referable_columns().is_some_and(is_it)) {
             return Ok(index.name().to_owned());
@@ -275,6 +317,7 @@ impl Ddl<'_> {
                         &key.def.name,
                         &child.columns[usize::from(*own)],
                         &referred.sql,
+                        !self.settings.mysql.foreign_key_checks,
                     )?;
                 }
                 if design
@@ -287,6 +330,31 @@ impl Ddl<'_> {
             }
         }
         Ok(targets)
+    }
+
+    /// Lets the foreign keys at a table follow its new collations. The children come first, so that their parents can
+    /// drop the indexes which only they needed.
+    pub(super) fn relink(&self, stored: &str) -> Result<()> {
+        let table = self.table(stored)?.table().clone();
+        let parents = table
+            .references
+            .iter()
+            .map(|key| &key.def.parent)
+            .filter(|name| !name.starts_with(INTERNAL_PREFIX));
+        for name in table
+            .definition
+            .referenced
+            .iter()
+            .chain([&table.name])
+            .chain(parents)
+        {
+            let linked = self.lock(name)?;
+            if linked.columns.iter().any(|column| column.mysql.is_some()) {
+                let design = self.design_of(linked.table())?;
+                ignoring_foreign_keys(self.txn, self.waiter, || self.change_to(design))?;
+            }
+        }
+        Ok(())
     }
 
     /// Moves the foreign keys that have waited for a table to it. As in MySQL, their rows are not checked.

@@ -11,7 +11,6 @@ use crate::catalog::SqlColumn;
 use crate::catalog::mysql::{Charset, Collation, Digits, IntSize, LobSize, MySqlType};
 use crate::schema::Ddl;
 use crate::syntax::mysql::ddl::{ColumnDefinition, Encoding};
-use crate::syntax::refuse;
 
 const ROW_BYTES_MAX: u64 = 65_535;
 
@@ -56,8 +55,7 @@ pub(super) fn type_of(
         .then(|| Charset::Utf8mb3.default_collation());
     let mut own = collation_of(ddl, &def.encoding)?.or(national);
     if def.is_binary {
-        let charset = own.unwrap_or(table).charset().name();
-        own = Collation::named(&format!("{charset}_bin")).or(own);
+        own = Some(own.unwrap_or(table).charset().binary_collation());
     }
     let collation = own.unwrap_or(table);
     let ty = match number_type(def)? {
@@ -213,7 +211,6 @@ fn other_type(def: &ColumnDefinition, charset: Charset) -> Result<MySqlType> {
             );
         }
         ("enum" | "set", _) => {
-            refuse(&[(is_bytes, "ENUM with the character set binary")])?;
             let labels = def
                 .labels
                 .iter()

@@ -8,7 +8,7 @@ use aurora_datum::Result;
 
 use super::create_as::result_columns;
 use super::{fault, is_same_name};
-use crate::catalog::mysql::{Collation, no_table};
+use crate::catalog::mysql::no_table;
 use crate::catalog::{
     FullName, Guarded, Object, ObjectBody, Rights, View, ViewColumn, internal_name,
     type_declaration,
@@ -106,10 +106,7 @@ impl Ddl<'_> {
         let (statement, uses) = self.bind_mysql_query(&def.query)?;
         refuse(&[(statement.writes, "locking rows in a view")])?;
         self.authority()?.check_all(&statement.needs, false)?;
-        let (results, mut columns) = (
-            result_columns(&statement, Collation::DEFAULT)?,
-            Vec::<ViewColumn>::new(),
-        );
+        let (results, mut columns) = (result_columns(&statement)?, Vec::<ViewColumn>::new());
         if !def.columns.is_empty() && def.columns.len() != results.len() {
             return fault(
                 1353,

@@ -186,7 +186,11 @@ fn named(parser: &mut Parser<'_>, is_reserved: bool, first: Ident) -> Parse<Expr
             if is_among("_binary _utf8mb4 _utf8mb3 _utf8 _ascii _latin1") =>
         {
             let set = text_literal(word[1..].to_owned(), first.span);
-            Ok(call("convert", first.span, vec![operand(parser)?, set]))
+            Ok(call(
+                "introduced literal",
+                first.span,
+                vec![operand(parser)?, set],
+            ))
         }
         _ if is_reserved && is_among(NILADIC) => Ok(call(&word, first.span, Vec::new())),
         _ if is_reserved && word != "default" => {

@@ -6,6 +6,7 @@ use std::time::Duration;
 use aurora_datum::{Error, Result, SqlState};
 
 use super::BinaryLog;
+use crate::catalog::mysql::Charset;
 use crate::catalog::{Identity, SearchPath};
 use crate::client::{Activity, Signal};
 use crate::execute::Host;
@@ -64,12 +65,14 @@ impl Session {
         Arc::make_mut(&mut self.settings).mysql.counts_found_rows = true;
     }
 
-    /// Whether the statements, and whether the results, are in `latin1` and not in UTF-8.
-    pub fn uses_latin1(&self) -> (bool, bool) {
-        (
-            self.settings.mysql.reads_latin1,
-            self.settings.mysql.writes_latin1,
-        )
+    /// The character set of its statements.
+    pub fn client_charset(&self) -> Charset {
+        self.settings.mysql.client_charset
+    }
+
+    /// The character set of its results. `None` if each column has its own.
+    pub fn results_charset(&self) -> Option<Charset> {
+        self.settings.mysql.results_charset
     }
 
     /// The current database. It is empty if none is selected.

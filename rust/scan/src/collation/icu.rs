@@ -1,4 +1,4 @@
-//! A case- and accent-insensitive collation: MySQL's `utf8mb4_0900_ai_ci`.
+//! The order of the columns that got a case-insensitive collation before feature level 14, whichever they named.
 //!
 //! A key is ICU's sort key for the root locale at primary strength. Indexes store keys, so they must never change.
 
@@ -43,7 +43,7 @@ pub fn write_key<S: CollationKeySink<State = ()>>(
 }
 
 /// Appends [`key`] to `out`.
-pub fn append_key(text: &str, out: &mut Vec<u8>) {
+fn append_key(text: &str, out: &mut Vec<u8>) {
     if !text.is_ascii() {
         let Ok(()) = COLLATOR.write_sort_key_to(text, out);
         return;
@@ -55,4 +55,23 @@ pub fn append_key(text: &str, out: &mut Vec<u8>) {
             ref several => out.extend_from_slice(several),
         }
     }
+}
+
+/// The beginning of the key of every text that begins with this one.
+pub(super) fn key_start(text: &str) -> Vec<u8> {
+    // Outside of the Latin and the East Asian scripts, a character and its successor can share one weight.
+    let may_combine =
+        |last: char| matches!(last, '\u{250}'..'\u{2E80}' | '\u{A000}'..'\u{AC00}' | '\u{D7B0}'..);
+    let mut start = key(text);
+    if let Some(certain) = text.strip_suffix(may_combine) {
+        let certain = key(certain);
+        start.truncate(
+            start
+                .iter()
+                .zip(&certain)
+                .take_while(|(a, b)| a == b)
+                .count(),
+        );
+    }
+    start
 }
