@@ -30,7 +30,7 @@ if TYPE_CHECKING:
 
 # What each layer may depend on: page <- redo <- proto, control <- store, engine <- runtime <- session <- sql <-
 # server <- py.
-_BELOW_SHELL = {"page", "redo", "proto", "control", "store", "scan", "engine", "node", "coordinator"}
+_BELOW_SHELL = {"page", "redo", "proto", "control", "store", "vector", "scan", "engine", "node", "coordinator"}
 _BELOW_SQL = _BELOW_SHELL | {"memory", "runtime", "session", "datum"}
 _SQL_LAYERS = ("sql-syntax", "sql-execute", "sql-planner", "sql-schema", "sql")
 ALLOWED: dict[str, set[str]] = {
@@ -45,16 +45,17 @@ ALLOWED: dict[str, set[str]] = {
     "memory": set(),
     "etcd": {"store", "node"},
     "net": {"page", "redo", "proto", "store", "node", "fork", "etcd"},
-    "scan": {"page"},
+    "vector": set(),
+    "scan": {"page", "vector"},
     "files": {"page", "scan"},
-    "engine": {"page", "redo", "proto", "control", "scan"},
+    "engine": {"page", "redo", "proto", "control", "vector", "scan"},
     "backup": {"page", "redo", "proto", "control", "store"},
     "runtime": _BELOW_SHELL | {"backup", "fork", "memory", "net"},
     "sim": _BELOW_SHELL,
     "fuzz": _BELOW_SHELL | {"sim", "sql-syntax"},
     "shuttle": _BELOW_SHELL | {"memory", "runtime"},
     "session": _BELOW_SHELL | {"memory", "runtime"},
-    "datum": {"memory"},
+    "datum": {"memory", "vector"},
     **{layer: _BELOW_SQL | set(_SQL_LAYERS[:rank]) for rank, layer in enumerate(_SQL_LAYERS)},
     "server": _BELOW_SHELL | {"memory", "runtime", "session", "datum", "sql"},
     "py": _BELOW_SHELL | {"files", "memory", "runtime", "session", "datum", "sql", "server"},
@@ -63,7 +64,7 @@ SHELLS = {*"backup etcd files fork memory net runtime session datum server shutt
 TESTING = {"sim", "fuzz", "shuttle"}
 # Crates that must list their modules in order.
 LAYERED = {
-    *"store node coordinator etcd net scan files engine backup runtime session datum server py".split(),
+    *"store node coordinator etcd net vector scan files engine backup runtime session datum server py".split(),
     *_SQL_LAYERS,
 }
 

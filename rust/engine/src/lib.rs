@@ -159,6 +159,7 @@ pub use index::intersection::RowSet;
 pub use index::search::{
     EntryRange, KeySearch, SORTED_ENTRIES_MAX, SORTED_ENTRIES_PER_ROW, SearchCursor,
 };
+pub use index::vector::{LinkerVersion, Queued, RecordChange, VectorReader, VectorStep};
 pub use load::{Load, LoadEntry, Repack};
 pub use lock_wait::{LockName, LockWait, TxnId, WaitsFor};
 pub use locks::remote::{

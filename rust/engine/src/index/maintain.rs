@@ -14,6 +14,7 @@ use aurora_page::{
     DataType, KEY_BYTES_MAX, KeyBuf, LeafRef, Lsn, ObjectId, OverflowRef, PageId, Value, ValueRef,
     encode_row, inject_bug,
 };
+use aurora_redo::Op;
 use smallvec::SmallVec;
 
 use crate::error::{Attempt, EngineError, Stop};
@@ -425,6 +426,8 @@ impl Edit<'_> {
     /// Removes an index entry. `found` is the result of [`Edit::find`] for its key.
     pub fn remove_entry_at(&mut self, index: &Index, key: &[u8], found: &Found) -> Attempt<()> {
         match found.rank {
+            // The linker may have made a node of the entry, so the removal is queued too.
+            _ if index.is_vector() => self.put_part_at(&index.tree, (key, &[]), found),
             Ok(rank) => self.delete_at(&index.tree, found, rank),
             // The index build has not reached this row yet.
             Err(_) if !index.is_ready() => Ok(()),
@@ -448,6 +451,11 @@ impl Edit<'_> {
     ) -> Attempt<()> {
         match found.rank {
             Err(rank) => self.insert_at(&index.tree, key, found, rank, row),
+            // The entry replaces a queued removal.
+            Ok(rank) if index.is_vector() => {
+                self.change(found.leaf, &Op::LeafDelete { rank: rank as u16 })?;
+                self.insert_at(&index.tree, key, found, rank, row)
+            }
             Ok(_) if !index.is_ready() => Ok(()),
             Ok(_) => Err(self.inconsistent(index, key, found.leaf, "already exists")),
         }
@@ -531,7 +539,7 @@ pub(crate) fn indexed_value(
     let ValueRef::Overflow(reference) = value else {
         return Ok(value.to_owned());
     };
-    if reference.len > KEY_BYTES_MAX as u64 && index.has_column(column) {
+    if reference.len > KEY_BYTES_MAX as u64 && index.has_column(column) && !index.is_vector() {
         return Err(index.too_long(table, reference.len).into());
     }
     long_value(pages, table, column, reference)

@@ -6,3 +6,4 @@ pub(crate) mod cursor;
 pub(crate) mod intersection;
 pub(crate) mod maintain;
 pub(crate) mod search;
+pub(crate) mod vector;

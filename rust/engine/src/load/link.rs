@@ -3,7 +3,7 @@
 use aurora_page::Lsn;
 use aurora_proto::Volume;
 
-use super::{Load, State};
+use super::{Load, State, Tree};
 use crate::engine::Engine;
 use crate::engine::feed::CatalogChange;
 use crate::error::{Attempt, Stop};
@@ -46,18 +46,24 @@ impl<V: Volume> Engine<V> {
                 return Err(table.load_conflict().into());
             }
             let carried = match merge {
-                Some(merge) => {
-                    let carried = self.changed_since(edit, conflicts, id, &table, merge)?;
-                    for tree in trees {
-                        edit.retire_tree(&tree.table, id)?;
-                    }
-                    carried
-                }
+                Some(merge) => self.changed_since(edit, conflicts, id, &table, merge)?,
                 None if is_empty_leaf(&*edit.page(table.root)?) => Vec::new(),
                 None => {
                     return Err(table.load_conflict().into());
                 }
             };
+            // The vector index of an empty table may still have records.
+            let is_merge = merge.is_some();
+            let replaces = |tree: &Tree| {
+                is_merge
+                    || table
+                        .indexes
+                        .iter()
+                        .any(|index| index.is_vector() && index.tree.id == tree.table.id)
+            };
+            for tree in trees.iter().filter(|tree| replaces(tree)) {
+                edit.retire_tree(&tree.table, id)?;
+            }
             edit.check_parents_still_exist(conflicts, id, &table, parents, referred)?;
             edit.log_spool(spool, &head)?;
             edit.untrack_writers(table.id)?;
@@ -66,10 +72,10 @@ impl<V: Volume> Engine<V> {
                 for run in &tree.runs {
                     edit.link_run(tree.table.id, *run)?;
                 }
-                match (&tree.root, &merge) {
+                match (&tree.root, replaces(tree)) {
                     (Some(root), _) => edit.fill_root(&tree.table, root)?,
-                    (None, Some(_)) => edit.empty_root(&tree.table)?,
-                    (None, None) => {}
+                    (None, true) => edit.empty_root(&tree.table)?,
+                    (None, false) => {}
                 }
             }
             match merge {

@@ -293,6 +293,12 @@ struct LeafSlice {
 }
 
 impl Cursor {
+    /// Keeps the range out of a serializable transaction's read set.
+    pub(crate) fn without_read_set(mut self) -> Cursor {
+        self.reads = None;
+        self
+    }
+
     /// The LSN of the cursor's read point.
     pub fn at(&self) -> Lsn {
         self.point.at

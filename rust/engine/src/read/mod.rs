@@ -154,7 +154,7 @@ impl<V: Volume> Engine<V> {
 }
 
 /// Appends the leaf for each of `keys` to `leaves`, stopping at the first cache miss. Looks up the root only once.
-fn leaves_of(
+pub(crate) fn leaves_of(
     view: &View<'_>,
     table: &Table,
     keys: &[KeyBuf],

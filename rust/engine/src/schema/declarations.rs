@@ -1,12 +1,13 @@
 //! SQL column declarations: the attributes that the engine's own column type does not capture.
 //!
-//! The engine stores the type and the default expression as text, and never reads them. It enforces the limits on the
-//! values itself, so that they hold for every interface.
+//! The engine stores the type and the default expression as text, and reads only the types of vectors. It enforces the
+//! limits on the values itself, so that they hold for every interface.
 
 use std::sync::Arc;
 
 use aurora_page::{DataType, EvolveError};
 use aurora_scan::expr::{ColumnName, Comparison, Expr, Function};
+use aurora_vector::Shape;
 use serde::{Deserialize, Serialize};
 
 use crate::error::EngineError;
@@ -51,6 +52,11 @@ impl Declaration {
     pub fn admits_all_of(&self, earlier: &Declaration) -> bool {
         let limit = |of: &Declaration| of.chars_max.unwrap_or(u32::MAX);
         limit(self) >= limit(earlier) && (earlier.unpadded || !self.unpadded)
+    }
+
+    /// The vectors that the column takes, if it has such a type.
+    pub fn vector_shape(&self) -> Option<Shape> {
+        Shape::of_type(&self.sql_type)
     }
 
     fn condition(&self, id: u16) -> Option<Expr> {
@@ -122,21 +128,40 @@ impl Definition {
         let mut checks = Vec::new();
         for (id, declaration) in &self.declarations {
             let position = column_of(table, *id, "a declared column")?;
-            if let Some(condition) = declaration.condition(*id) {
+            let check = |condition: Expr, text_limit| {
                 let column = &table.schema.columns()[usize::from(position)].name;
                 let def = CheckDef {
                     name: format!("{column} {}", declaration.sql_type),
                     expr: condition.encode(),
                 };
-                checks.push(Check {
+                Check::resolve(table, &def).map(|check| Check {
                     is_implied: true,
-                    text_limit: Some(TextLimit {
-                        position: position.into(),
-                        chars_max: declaration.chars_max,
-                        unpadded: declaration.unpadded,
-                    }),
-                    ..Check::resolve(table, &def)?
-                });
+                    text_limit,
+                    ..check
+                })
+            };
+            if let Some(Shape {
+                element,
+                dimensions,
+            }) = declaration.vector_shape()
+            {
+                let arguments = [
+                    Expr::Column(ColumnName::Id(*id)),
+                    Expr::int(element as i64),
+                    Expr::int(dimensions.unwrap_or(0).into()),
+                ];
+                checks.push(check(
+                    Expr::Call(Function::IsVector, arguments.into()),
+                    None,
+                )?);
+            }
+            if let Some(condition) = declaration.condition(*id) {
+                let limit = TextLimit {
+                    position: position.into(),
+                    chars_max: declaration.chars_max,
+                    unpadded: declaration.unpadded,
+                };
+                checks.push(check(condition, Some(limit))?);
             }
         }
         Ok(checks)

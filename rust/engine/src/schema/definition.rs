@@ -38,6 +38,8 @@ pub enum IndexKind {
     Ordered,
     /// Each part computes a list of keys, and a row has an entry for each key.
     Inverted,
+    /// The only part is a vector, and the tree holds a graph or lists for nearest-neighbor search.
+    Vector(aurora_vector::IndexOptions),
 }
 
 /// The stored definition of an index.

@@ -45,7 +45,7 @@
 //! 12 further attributes of a column in tag 7
 //!                column id u16 | collation str | generation expr | its SQL text (both empty unless generated)
 //! 13 index of another kind
-//!                the fields of tag 10 | kind u8: 1 inverted
+//!                the fields of tag 10 | kind u8: 1 inverted, 2 vector | for a vector index, its options (8 bytes)
 //! 32 statistics  snapshot LSN u64 | time in microseconds u64 | row count u64 | count u16 | column...
 //!      column    id u16 | type | null count u64 | distinct count u64 | minimum value | maximum value
 //! ```
@@ -87,7 +87,6 @@ const ACTIONS: [ReferenceAction; 5] = {
     use ReferenceAction::{Cascade, NoAction, Restrict, SetDefault, SetNull};
     [Restrict, Cascade, SetNull, NoAction, SetDefault]
 };
-const KINDS: [IndexKind; 2] = [IndexKind::Ordered, IndexKind::Inverted];
 const TIMINGS: [Timing; 3] = [Timing::Immediate, Timing::Deferrable, Timing::Deferred];
 
 impl Definition {
@@ -263,8 +262,10 @@ impl IndexDef {
             put_code(out, &TIMINGS, self.timing);
             put_bytes(out, self.filter.as_deref().unwrap_or_default());
         }
-        if self.kind != IndexKind::Ordered {
-            put_code(out, &KINDS, self.kind);
+        match self.kind {
+            IndexKind::Ordered => {}
+            IndexKind::Inverted => out.push(1),
+            IndexKind::Vector(options) => out.extend([2].into_iter().chain(options.to_bytes())),
         }
     }
 
@@ -303,7 +304,7 @@ impl IndexDef {
             false => Default::default(),
         };
         let kind = match tag {
-            tag::OTHER_INDEX => reader.code("a kind of index", &KINDS)?,
+            tag::OTHER_INDEX => reader.index_kind()?,
             _ => IndexKind::Ordered,
         };
         Ok(IndexDef {
@@ -597,6 +598,18 @@ impl<'a> Reader<'a> {
 
     fn code<T: Copy>(&mut self, expected: &str, all: &[T]) -> Result<T, EngineError> {
         Ok(all[usize::from(self.flags(expected, all.len() as u8 - 1)?)])
+    }
+
+    fn index_kind(&mut self) -> Result<IndexKind, EngineError> {
+        let (offset, expected) = (self.offset, "a kind of index");
+        let code = self.u8(expected)?;
+        let kind = match code {
+            1 => Some(IndexKind::Inverted),
+            2 => aurora_vector::IndexOptions::from_bytes(self.array(expected)?)
+                .map(IndexKind::Vector),
+            _ => None,
+        };
+        kind.ok_or_else(|| self.decode_error(offset, expected, code.to_string()))
     }
 
     fn data_type(&mut self) -> Result<DataType, EngineError> {

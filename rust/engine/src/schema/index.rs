@@ -300,7 +300,11 @@ impl Index {
             columns: tree_columns,
             parts,
         } = made;
-        let tree_schema = Schema::new(1, tree_columns, parts).map_err(|source| missing(&source))?;
+        let tree_schema = match def.kind {
+            IndexKind::Vector(_) => Schema::not_null(&super::vector::COLUMNS, 1),
+            _ => Schema::new(1, tree_columns, parts),
+        };
+        let tree_schema = tree_schema.map_err(|source| missing(&source))?;
         let name = format!("{}.{}", table.name, def.name);
         let tree = Table {
             index_of: Some(table.id),
@@ -326,6 +330,9 @@ impl Index {
         mut value: impl FnMut(u16) -> Attempt<Value>,
     ) -> Attempt<Option<Entry>> {
         debug_assert!(!self.is_inverted());
+        if self.is_vector() {
+            return self.queue_entry(table, page_bytes, &mut value);
+        }
         if !self.includes(table, &mut value)? {
             return Ok(None);
         }
@@ -424,7 +431,7 @@ impl Index {
 
     /// Whether a row meets the condition of a partial index.
     #[inline]
-    fn includes(
+    pub(super) fn includes(
         &self,
         table: &Table,
         value: &mut impl FnMut(u16) -> Attempt<Value>,
@@ -462,6 +469,9 @@ impl Index {
         value: impl Fn(usize) -> Option<ValueRef<'v>>,
         values: &mut SmallVec<[ValueRef<'v>; 6]>,
     ) -> Option<KeyBuf> {
+        if self.is_vector() {
+            return None;
+        }
         values.clear();
         for source in &self.sources {
             let (IndexSource::Column(position), None) = (source, &self.filter) else {
@@ -486,7 +496,7 @@ impl Index {
         mut entry: Vec<Value>,
         changes: &[(u16, Value)],
     ) -> Option<KeyBuf> {
-        if self.filter.is_some() {
+        if self.filter.is_some() || self.is_vector() {
             return None;
         }
         for (source, value) in self.sources.iter().zip(&mut entry) {
@@ -501,7 +511,7 @@ impl Index {
     }
 
     /// Evaluates an expression for a row.
-    fn compute<T>(
+    pub(super) fn compute<T>(
         &self,
         table: &Table,
         expr: &BoundExpr,

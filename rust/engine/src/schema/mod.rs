@@ -17,3 +17,4 @@ pub(crate) mod spelling;
 pub(crate) mod statistics;
 pub(crate) mod table;
 pub(crate) mod table_list;
+pub(crate) mod vector;

@@ -276,6 +276,7 @@ impl Handle {
         volume.wake_threads();
         storage.background.wake();
         parts.supervisor.control.wake();
+        parts.maintenance.linking.rounds.wake();
         instances.wake_all();
         // Wait for any failover or replica change in progress. No new one can start, because the cluster is closed.
         drop(instances.changing.lock());

@@ -187,6 +187,21 @@ impl Cluster {
         self.allow_feature(Manifest::SEARCH_INDEXES_KEY)
     }
 
+    /// Waits until the vector indexes of a table have linked the rows that are queued now.
+    pub fn link_vectors(&self, table: &str, interrupt: &dyn Fn() -> bool) -> Result<()> {
+        self.check_writable()?;
+        let interrupt = &|| interrupt() || self.is_closed();
+        while !self
+            .parts()
+            .maintenance
+            .link_vectors(Some(table), interrupt)?
+        {
+            crate::util::interrupt::check_interrupt(interrupt)?;
+            std::thread::sleep(std::time::Duration::from_millis(10));
+        }
+        Ok(())
+    }
+
     fn allow_feature(&self, key: &str) -> Result<()> {
         self.check_writable()?;
         self.parts().storage.record_feature(key)

@@ -36,7 +36,7 @@ pub(crate) fn start_device(parts: &Parts, device: &Arc<Device>) -> Result<JoinHa
 }
 
 fn bodies(parts: &Parts) -> Vec<(&'static str, Body)> {
-    let log = parts.storage.clone();
+    let (log, linker) = (parts.storage.clone(), parts.maintenance.clone());
     let (maintenance, supervisor) = (parts.maintenance.clone(), parts.supervisor.clone());
     let mut bodies: Vec<(&'static str, Body)> = vec![
         (
@@ -48,6 +48,10 @@ fn bodies(parts: &Parts) -> Vec<(&'static str, Body)> {
             Box::new(move || Caller::Background.runs(|| maintenance.maintain())),
         ),
         ("aurora-control", Box::new(move || supervisor.control())),
+        (
+            "aurora-linker",
+            Box::new(move || linker.link_in_background()),
+        ),
     ];
     if parts.backups.active().is_some() {
         let backups = parts.backups.clone();
@@ -80,6 +84,7 @@ fn stop(parts: &Parts) {
     parts.volume.wake_threads();
     parts.storage.background.wake();
     parts.supervisor.control.wake();
+    parts.maintenance.linking.rounds.wake();
     parts.backups.state.stop();
     if let Some(lazy_restore) = &parts.storage.lazy_restore {
         lazy_restore.stop();

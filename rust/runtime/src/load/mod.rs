@@ -329,7 +329,9 @@ impl Ingest {
             let may_replace = !empty && on_conflict != OnConflict::Error;
             let by_transaction =
                 |engine: &Engine<InstanceVolume>| engine.loads_by_transaction(&head, may_replace);
-            let written = if (empty || !is_small) && !self.cluster.run(interrupt, by_transaction)? {
+            // A merge builds new trees, so all rows of a vector index would have to be linked again.
+            let may_merge = !is_small && !head.indexes.iter().any(|index| index.is_vector());
+            let written = if (empty || may_merge) && !self.cluster.run(interrupt, by_transaction)? {
                 let rows = Unique::new(&mut sorter, on_conflict, &table)?;
                 match empty {
                     true => self.build(rows, on_progress, interrupt),

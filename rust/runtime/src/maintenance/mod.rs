@@ -7,6 +7,7 @@
 //! servers follow are in `aurora_node::policy`.
 
 pub(crate) mod gc_horizon;
+mod linker;
 mod reclaim;
 mod remote;
 mod repack;
@@ -66,6 +67,7 @@ pub(crate) struct Maintenance {
     repair: Arc<Repair>,
     timeline: Arc<Timeline>,
     backups: Arc<Backups>,
+    pub(crate) linking: linker::Linking,
     pub(crate) compacted_bytes: AtomicU64,
     pub(crate) scrubbed_bytes: AtomicU64,
     /// The fraction of the stored bytes that only old page versions need. `None` before the first estimate.
@@ -121,6 +123,7 @@ impl Maintenance {
             repair,
             timeline,
             backups,
+            linking: linker::Linking::default(),
             compacted_bytes: AtomicU64::new(0),
             scrubbed_bytes: AtomicU64::new(0),
             history_share: Mutex::default(),

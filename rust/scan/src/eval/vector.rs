@@ -10,13 +10,16 @@
 //!   price * (100 - discount)   is in 9000..=90000, so it needs no checks
 //! ```
 
-use aurora_page::{DATE_DAYS, DataType, TIMESTAMP_US};
+use aurora_page::{DATE_DAYS, DataType, TIMESTAMP_US, ValueRef};
 
 use crate::cpu::kernels;
 use crate::error::{OverflowFetcher, ScanError};
 use crate::eval::long_results::LongResults;
 use crate::eval::row::on_row;
-use crate::expr::{Arithmetic, Comparison, Datum, Kind, Node, TruncationInterval, Typed, pow10};
+use crate::expr::distance::space_of;
+use crate::expr::{
+    Arithmetic, Comparison, Datum, Function, Kind, Node, TruncationInterval, Typed, pow10,
+};
 use crate::infinity::{is_infinite_date, is_infinite_timestamp};
 use crate::stack::recurse;
 use crate::view::{PageView, number_zone};
@@ -178,6 +181,7 @@ impl<'a, 'p> Rows<'a, 'p> {
                 }
                 _ => Ok(None),
             },
+            Node::Call(Function::VectorDistance, of) => Ok(self.distances(of)),
             Node::Truncate(of, every) => {
                 let vector = self.try_vectorized(of)?;
                 Ok(vector.and_then(|vector| truncate_to_interval(*every, of.kind, vector)))
@@ -243,6 +247,28 @@ impl<'a, 'p> Rows<'a, 'p> {
             *passes &= u8::from(!null);
         }
         Ok(Some(passes))
+    }
+
+    /// The distances of a column's vectors from a constant one, unless one is null or in overflow pages.
+    fn distances(&self, arguments: &[Typed]) -> Option<Vector> {
+        let nodes = arguments.first_chunk::<3>()?.each_ref().map(|it| &it.node);
+        let [
+            Node::Column(column),
+            Node::Literal(Datum::Bytes(query)),
+            Node::Literal(Datum::Exact(space)),
+        ] = nodes
+        else {
+            return None;
+        };
+        let (space, column) = (space_of(*space)?, *self.column_map.get(*column)?);
+        let distances =
+            self.positions
+                .iter()
+                .map(|at| match self.page.value(usize::from(*at), column) {
+                    ValueRef::Bytes(stored) => space.distance(stored, query),
+                    _ => None,
+                });
+        Some(Vector::float((distances.collect::<Option<_>>()?, None)))
     }
 
     fn try_as_floats(&self, typed: &Typed) -> Result<Option<Floats>, ScanError> {

@@ -3,6 +3,7 @@
 use std::borrow::Cow;
 
 use super::datum::{Datum, Kind};
+use super::distance::{distance, is_vector};
 use super::error::EvalError;
 use super::number::pow10;
 use super::text::{lower_chars, slice, strip, upper_chars};
@@ -113,11 +114,15 @@ pub enum Function {
     CollatedLike = 49,
     /// At most so many of the first bytes.
     BytePrefix = 50,
+    /// The distance between two vectors. The third argument is the code of their [`aurora_vector::Space`].
+    VectorDistance = 51,
+    /// Whether bytes are a valid vector. The code of its kind follows, and then its dimensions, or 0 for any.
+    IsVector = 52,
 }
 
 impl Function {
     /// Every function with its name, in the order of their codes.
-    pub const ALL: [(Function, &'static str); 50] = [
+    pub const ALL: [(Function, &'static str); 52] = [
         (Function::Abs, "abs"),
         (Function::Lower, "lower"),
         (Function::Upper, "upper"),
@@ -168,6 +173,8 @@ impl Function {
         (Function::JsonQuery, "json_query"),
         (Function::CollatedLike, "collated_like"),
         (Function::BytePrefix, "byte_prefix"),
+        (Function::VectorDistance, "vector_distance"),
+        (Function::IsVector, "is_vector"),
     ];
 
     /// Whether the function matches a string (the first argument) against a pattern (the second).
@@ -277,6 +284,14 @@ impl Function {
                 "a document and a query",
                 matches!(arguments, [Kind::Json, Text]).then_some(Null),
             ),
+            Function::VectorDistance => (
+                "two vectors and a metric",
+                matches!(arguments, [Bytes, Bytes, Int]).then_some(Float),
+            ),
+            Function::IsVector => (
+                "bytes and two ints",
+                matches!(arguments, [Bytes, Int, Int]).then_some(Bool),
+            ),
             Function::LengthBytes => (
                 "a string",
                 matches!(arguments, [Null | Text]).then_some(Int),
@@ -338,7 +353,10 @@ impl Function {
 
     /// Whether the function can raise an error.
     pub(crate) fn can_fail(self) -> bool {
-        matches!(self, Function::Abs | Function::Ceil | Function::Pow)
+        matches!(
+            self,
+            Function::Abs | Function::Ceil | Function::Pow | Function::VectorDistance
+        )
     }
 
     /// Evaluates a function that has no [kernel](super::Kernel). No argument is null. `scale` is that of the first
@@ -409,6 +427,17 @@ impl Function {
             (Function::Ln, [Datum::Float(v)]) => Datum::Float(libm::log(*v)),
             (Function::Pow, [Datum::Float(a), Datum::Float(b)]) => Datum::Float(libm::pow(*a, *b)),
             (Function::Pow, [Datum::Exact(a), Datum::Exact(b)]) => Datum::Exact(power(*a, *b)?),
+            (Function::VectorDistance, [Datum::Bytes(a), Datum::Bytes(b), Datum::Exact(space)]) => {
+                Datum::Float(distance(a, b, *space)?)
+            }
+            (
+                Function::IsVector,
+                [
+                    Datum::Bytes(v),
+                    Datum::Exact(element),
+                    Datum::Exact(dimensions),
+                ],
+            ) => Datum::Bool(is_vector(v, *element, *dimensions)),
             (Function::IsNan, [v]) => Datum::Bool(matches!(v, Datum::Float(v) if v.is_nan())),
             (Function::Length, [Datum::Text(v)]) => Datum::Exact(v.chars().count() as i128),
             (Function::Length, [Datum::Bytes(v)]) => Datum::Exact(v.len() as i128),

@@ -30,6 +30,7 @@ mod codec;
 mod compare;
 mod datum;
 mod display;
+pub(crate) mod distance;
 mod error;
 mod eval;
 mod every;

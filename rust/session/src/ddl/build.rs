@@ -126,6 +126,17 @@ impl Database {
         }
     }
 
+    /// Waits until the vector indexes of a table have linked the rows that are committed now. Searches find those rows
+    /// before that too, but more slowly.
+    pub fn link_vectors(&self, waiter: impl Waiter, table: &str) -> Result<()> {
+        self.call(
+            waiter,
+            calls::LinkVectors {
+                table: table.into(),
+            },
+        )
+    }
+
     fn fill_index(
         &self,
         waiter: impl Waiter,

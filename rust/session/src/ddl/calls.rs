@@ -49,6 +49,7 @@ owner_calls! {
         |at| at.db.add_constraint(at, &handle(at, &table)?, &rule, |rows| at.report(rows))?;
     Write Annotate { table: TableRef, changes: Vec<AnnotationChange> } -> () =
         |at| at.db.annotate(at, &handle(at, &table)?, changes)?;
+    Write LinkVectors { table: String } -> () = |at| at.cluster.link_vectors(&table, at.interrupt)?;
     Write Analyze { table: String } -> () = |at| at.db.analyze(at, &table)?;
     Read TableSize { table: String } -> (u64, u64, Vec<(String, u64)>) = |at| {
         let size = at.db.statistics(at, &table)?;
