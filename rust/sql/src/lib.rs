@@ -30,7 +30,7 @@ use aurora_sql_syntax::{error, password, program, recurse, syntax};
 pub use catalog::mysql::{
     Charset, Collation, IntSize, KeyKind, KeySource, LobSize, MySqlCheck, MySqlColumn,
     MySqlDefault, MySqlForeignKey, MySqlKey, MySqlKeyPart, MySqlTable, MySqlType, RowText,
-    StoredColumn, member_name, mysql_name, mysql_string, namespace_in,
+    StoredColumn, is_portable, mysql_name, mysql_string, namespace_in, portable_name,
 };
 pub use catalog::partitions::is_hidden_check;
 pub use catalog::routines::{HostCode, HostFunction};
@@ -51,6 +51,6 @@ pub use session::{BinaryLog, ClientFiles, Summary, TextRows};
 pub use session::{Outcome, Parameter, Request, Session, SqlDatabase, TransactionStatus};
 pub use session::{Portal, PreparedStatement, RESULT_CHANGED};
 pub use settings::{LoggedSettings, MYSQL_VERSION};
-pub use syntax::mysql::BinlogStatement;
+pub use syntax::mysql::{BinlogStatement, Outline};
 pub use syntax::mysql::{decode as decode_mysql, statements as mysql_statements};
 pub use syntax::{Dialect, check_syntax, split, statements};

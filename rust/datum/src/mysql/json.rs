@@ -253,6 +253,22 @@ impl Path {
     }
 }
 
+impl Jsonb {
+    /// The document with a value at a path of MySQL, or without the one that is there. Returns `None` unless `exists` tells
+    /// rightly whether there is one.
+    pub fn with_mysql_path(
+        &self,
+        path: &str,
+        exists: bool,
+        value: Option<&Jsonb>,
+    ) -> Result<Option<Jsonb>> {
+        let path = Path::parse_single(path)?;
+        (path.find(self)?.is_empty() != exists)
+            .then(|| path.edited(self, &|_| Ok(value.cloned())))
+            .transpose()
+    }
+}
+
 fn edited(json: Option<&Jsonb>, steps: &[Step], edit: Edit<'_>) -> Result<Option<Jsonb>> {
     let Some((step, rest)) = steps.split_first() else {
         return edit(json);

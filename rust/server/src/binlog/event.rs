@@ -15,6 +15,9 @@ pub(crate) mod kind {
     pub const QUERY: u8 = 2;
     pub const STOP: u8 = 3;
     pub const ROTATE: u8 = 4;
+    pub const INTEGER_VARIABLE: u8 = 5;
+    pub const RANDOM_SEED: u8 = 13;
+    pub const USER_VARIABLE: u8 = 14;
     pub const FORMAT: u8 = 15;
     pub const XID: u8 = 16;
     pub const TABLE_MAP: u8 = 19;
@@ -65,7 +68,7 @@ mod setting {
     pub const MARIADB_COLLATIONS: u8 = 131;
 }
 
-const HEADER_BYTES: usize = 19;
+pub(crate) const HEADER_BYTES: usize = 19;
 pub(crate) const CHECKSUM_BYTES: usize = 4;
 /// A file's first event follows its magic number.
 pub(crate) const FIRST_OFFSET: u64 = 4;
@@ -75,7 +78,8 @@ const WITHOUT_USE: u16 = 8;
 const ARTIFICIAL: u16 = 0x20;
 const CRC32: u8 = 1;
 pub(crate) const NO_FOREIGN_KEY_CHECKS: u32 = 1 << 26;
-const STRICT_TRANS_TABLES: u64 = 1 << 21;
+/// `NO_AUTO_VALUE_ON_ZERO`, `STRICT_TRANS_TABLES` and `ALLOW_INVALID_DATES`: a schema change keeps every value, or fails.
+const KEEPING_MODE: u64 = 1 << 19 | 1 << 21 | 1 << 25;
 /// The length of the fixed part of each kind of event, from kind 1 on.
 const FIXED_BYTES: [u8; 41] = [
     0, 13, 0, 8, 0, 0, 0, 0, 4, 0, 4, 0, 0, 0, 98, 0, 4, 26, 8, 0, 0, 0, 8, 8, 8, 2, 0, 0, 0, 10,
@@ -238,7 +242,7 @@ pub(crate) fn query(database: &str, text: &str) -> (u16, Vec<u8>) {
     let mut settings = vec![setting::FLAGS];
     settings.put_u32_le(NO_FOREIGN_KEY_CHECKS);
     settings.push(setting::SQL_MODE);
-    settings.put_u64_le(STRICT_TRANS_TABLES);
+    settings.put_u64_le(KEEPING_MODE);
     settings.push(setting::CHARSETS);
     settings.extend(Collation::DEFAULT.id().to_le_bytes().repeat(3));
     settings.extend([setting::TIME_ZONE, 6].iter().chain(b"+00:00"));

@@ -131,6 +131,39 @@ fn container(small: u8, keys: &[&str], values: &[Encoded]) -> Option<Encoded> {
     Some((ty, head))
 }
 
+/// Applies the changes of a partial update. Returns `None` if they were made to another document.
+///
+/// ```text
+/// | operation: 1 | path | value, unless it is removed | ...
+/// ```
+pub(crate) fn patched(mut json: Jsonb, changes: &[u8]) -> Result<Option<Jsonb>> {
+    const REPLACE: u64 = 0;
+    const INSERT: u64 = 1;
+    const REMOVE: u64 = 2;
+    let mut input = Input(changes, "partial JSON update");
+    while !input.0.is_empty() {
+        let (operation, path) = (input.number(1)?, input.packed_bytes()?);
+        let value = match operation {
+            REPLACE | INSERT => Datum::parse(
+                &Context::default(),
+                &decode(input.packed_bytes()?)?,
+                Type::Jsonb,
+            )?,
+            REMOVE => Datum::Null,
+            _ => return Err(input.malformed()),
+        };
+        let value = match &value {
+            Datum::Jsonb(value) => Some(value),
+            _ => None,
+        };
+        match json.with_mysql_path(input.text(path)?, operation != INSERT, value)? {
+            Some(changed) => json = changed,
+            None => return Ok(None),
+        }
+    }
+    Ok(Some(json))
+}
+
 /// The text of a value.
 pub(super) fn decode(bytes: &[u8]) -> Result<String> {
     // MySQL stores nothing for the null that it has put into a new NOT NULL column.

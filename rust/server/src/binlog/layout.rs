@@ -67,12 +67,12 @@ pub(super) fn names_of(stored: &str) -> Result<(String, String)> {
     }
 }
 
-/// A table as MySQL would declare it.
+/// A table as a MySQL replica gets it.
 pub(super) fn declared(
     table: &Table,
     find: &dyn Fn(&str) -> Option<Arc<Table>>,
 ) -> Result<MySqlTable> {
-    let declared = MySqlTable::of(table, find);
+    let declared = MySqlTable::of(table, find).map(|of| of.portable(table, find));
     declared.map_err(|error| unfit(format_args!("table {}: {error}", table.name)))
 }
 
@@ -96,8 +96,7 @@ pub(crate) struct Layout {
 }
 
 impl Layout {
-    pub fn of(table: &Arc<Table>) -> Result<Layout> {
-        let declared = declared(table, &|_| None)?;
+    pub fn of(table: &Arc<Table>, declared: MySqlTable) -> Result<Layout> {
         let position = |id| table.schema.columns().iter().position(|of| of.id == id);
         let unique = declared
             .keys

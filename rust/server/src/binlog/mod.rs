@@ -20,7 +20,7 @@ pub(crate) mod event;
 mod files;
 pub(crate) mod gtid;
 pub(crate) mod input;
-mod json;
+pub(crate) mod json;
 pub(crate) mod layout;
 mod show;
 mod statements;

@@ -6,10 +6,10 @@
 use std::sync::Arc;
 
 use aurora_datum::Result;
-use aurora_engine::{INTERNAL_PREFIX, LogEntry, LogEvent, Reference, ReferenceAction, Table};
+use aurora_engine::{INTERNAL_PREFIX, LogEntry, LogEvent, ReferenceAction, Table};
 use aurora_sql::{
-    DEFAULT_DATABASE, FullName, KeyKind, KeySource, MySqlColumn, MySqlDefault, MySqlForeignKey,
-    MySqlKeyPart, MySqlTable, member_name, mysql_name, namespace_in,
+    DEFAULT_DATABASE, FullName, KeyKind, MySqlDefault, MySqlForeignKey, MySqlTable, is_portable,
+    mysql_name, namespace_in, portable_name,
 };
 
 use super::alter::clauses;
@@ -189,32 +189,9 @@ fn after_rename(name: &str, infix: &str, before: &Table, after: &Table) -> Strin
     }
 }
 
-/// A table without the checks and keys that MySQL has no words for. The source enforces them.
+/// A table whose foreign keys name the databases that a replica has.
 fn replicated(table: &Table, find: Find<'_>) -> Result<MySqlTable> {
     let mut declared = declared(table, find)?;
-    declared
-        .checks
-        .retain(|check| check.condition.is_translated());
-    let is_possible = |part: &MySqlKeyPart| {
-        let KeySource::Expression(text) = &part.source else {
-            return true;
-        };
-        // For more than 512 characters, MySQL types their result as `text`, which a key cannot have.
-        let keeps_type = ["lower(", "upper(", "concat(", "coalesce("];
-        let is_long = |id| {
-            declared
-                .column(id)
-                .is_some_and(|of| of.ty.is_lob() || of.ty.length() > Some(512))
-        };
-        let shown = declared.expression(text);
-        text.is_translated()
-            && !(text.columns().any(is_long) && keeps_type.iter().any(|of| shown.starts_with(of)))
-    };
-    let keys = declared.keys.iter();
-    let keys = keys.filter(|key| key.parts.iter().all(is_possible));
-    declared.keys = keys.cloned().collect();
-    let possible = foreign_keys(table, find);
-    (declared.foreign_keys).retain(|key| possible.iter().any(|(name, _)| *name == key.name));
     for key in &mut declared.foreign_keys {
         key.parent.database = database_of(&key.parent);
     }
@@ -224,31 +201,16 @@ fn replicated(table: &Table, find: Find<'_>) -> Result<MySqlTable> {
 /// The columns of a foreign key, and its actions.
 type KeyShape = (Vec<u16>, [ReferenceAction; 2]);
 
-/// The names of a table's foreign keys, each with its columns and actions. MySQL has none between different types.
+/// The names of the foreign keys that a replica gets, each with its columns and actions.
 fn foreign_keys(table: &Table, find: Find<'_>) -> Vec<(String, KeyShape)> {
-    let family = |table: &Table, at: u16| {
-        let column = MySqlColumn::of(table, at.into()).ok()?;
-        let has_length = column.ty.length().is_some();
-        Some((column.collation, (!has_length).then_some(column.ty)))
-    };
-    let is_possible = |key: &&Reference| {
-        let parent = find(&key.def.parent);
-        let referred = parent
-            .as_ref()
-            .and_then(|of| of.referred_columns(key.def.parent_index.as_deref()));
-        parent.zip(referred).is_none_or(|(parent, referred)| {
-            let mut pairs = key.columns.iter().zip(referred);
-            pairs.all(|(own, other)| family(table, *own) == family(&parent, other))
-        })
-    };
     let keys = table
         .references
         .iter()
-        .filter(is_possible)
+        .filter(|key| is_portable(table, key, find))
         .map(|key| &key.def);
     let named = keys.map(|key| {
         (
-            member_name(table, &key.name),
+            portable_name(table, &key.name),
             (key.columns.clone(), [key.on_delete, key.on_update]),
         )
     });

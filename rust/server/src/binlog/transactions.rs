@@ -12,7 +12,7 @@ use rustc_hash::FxHashMap;
 
 use super::event::{self, Event, kind};
 use super::gtid::Uuid;
-use super::layout::Layout;
+use super::layout::{Layout, declared};
 use super::statements::{self, Statement, is_internal};
 
 /// A row event ends with the row that exceeds this many bytes.
@@ -120,7 +120,7 @@ impl<'a> Encoder<'a> {
         if self.layouts.len() >= LAYOUTS_MAX {
             self.layouts.clear();
         }
-        let layout = Rc::new(Layout::of(table)?);
+        let layout = Rc::new(Layout::of(table, declared(table, &|_| None)?)?);
         self.layouts.insert(Arc::as_ptr(table), layout.clone());
         Ok(layout)
     }

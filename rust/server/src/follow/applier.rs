@@ -10,6 +10,7 @@ use aurora_session::{Interruptible, LogFault, StateChanges, Transaction};
 use aurora_sql::{OrSql, SqlDatabase};
 
 use super::link::{END, Link, MySqlSource, OK};
+use super::payload;
 use super::rows::RowApplier;
 use super::settings::{Source, refused};
 use super::statements::{self, Effect};
@@ -50,11 +51,7 @@ fn text_of(position: &Start) -> String {
 }
 
 fn unsupported(kind: u8) -> Error {
-    let remedy = match kind {
-        kind::PARTIAL_UPDATE_ROWS => "set binlog_row_value_options='' at the source",
-        kind::COMPRESSED_TRANSACTION => "set binlog_transaction_compression=OFF at the source",
-        _ => "the source must log plain rows, without compression, XA transactions or tagged GTIDs",
-    };
+    let remedy = "the source must log rows, without XA transactions, tagged GTIDs or MariaDB's log_bin_compress";
     let message = format!("an event of type {kind} cannot be applied; {remedy}");
     Error::new(SqlState::FEATURE_NOT_SUPPORTED, message)
 }
@@ -283,6 +280,11 @@ impl MySqlApplier {
                     .then(|| event::read_gtid(event.body))
                     .transpose()?;
             }
+            // They belong to a statement in place of rows, which is either skipped or refused.
+            kind::INTEGER_VARIABLE | kind::RANDOM_SEED | kind::USER_VARIABLE if !is_between => {}
+            kind::COMPRESSED_TRANSACTION if !is_between => {
+                payload::visit(event, &mut |inner| self.handle(inner, batch, waiter))?;
+            }
             kind::TAGGED_GTID => return Err(unsupported(event.kind)),
             // What comes without a GTID before it is the rest of a transaction.
             _ if is_between => {
@@ -339,6 +341,7 @@ impl MySqlApplier {
             kind::WRITE_ROWS_V1
             | kind::UPDATE_ROWS_V1
             | kind::DELETE_ROWS_V1
+            | kind::PARTIAL_UPDATE_ROWS
             | kind::WRITE_ROWS..=kind::DELETE_ROWS => {
                 self.rows.apply(event, &batch.txn, waiter)?;
             }

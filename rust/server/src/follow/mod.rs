@@ -5,6 +5,8 @@
 //! | `link` | the connection to the source |
 //! | `query` | reads rows from the source |
 //! | `references` | foreign keys that compare text as the source does |
+//! | `payload` | compressed transactions |
+//! | `target` | a table, and the images of its rows |
 //! | `rows` | applies row events |
 //! | `settings` | the settings in a query event |
 //! | `statements` | applies query events |
@@ -12,11 +14,13 @@
 
 mod applier;
 mod link;
+mod payload;
 mod query;
 mod references;
 mod rows;
 mod settings;
 mod statements;
+mod target;
 
 pub use applier::{MySqlApplier, is_position};
 pub use link::MySqlSource;

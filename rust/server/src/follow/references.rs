@@ -124,7 +124,12 @@ impl Tables<'_> {
     }
 
     /// The keys of the rows whose columns have these values.
-    fn find(self, table: &Arc<Table>, columns: &[u16], values: &[Value]) -> Result<Vec<KeyBuf>> {
+    pub fn find(
+        self,
+        table: &Arc<Table>,
+        columns: &[u16],
+        values: &[Value],
+    ) -> Result<Vec<KeyBuf>> {
         let (parts, mut keys) = (equalities(table, columns)?, Vec::new());
         let mut visit = |row: Vec<Value>| -> aurora_session::Result<()> {
             let mut pairs = parts.iter().zip(columns).zip(values);

@@ -4,161 +4,22 @@
 
 use std::sync::Arc;
 
-use aurora_datum::{Context, Datum, Error, Result, SqlState, Type};
+use aurora_datum::{Error, Result};
 use aurora_engine::{Attempt, Table};
-use aurora_page::{KeyBuf, Value};
+use aurora_page::Value;
 use aurora_session::{Interruptible, Transaction};
-use aurora_sql::{Collation, FullName, LobSize, MySqlType, OrSql, StoredColumn};
-use mysql_common::constants::ColumnType;
+use aurora_sql::{FullName, OrSql};
 use rustc_hash::FxHashMap;
 
 use super::references::{Tables, diverged};
+use super::target::Target;
 use crate::binlog::event::{Event, kind};
 use crate::binlog::input::Input;
-use crate::binlog::layout::{ENDS_STATEMENT, Layout, TableMap, WITHOUT_FOREIGN_KEYS};
-use crate::binlog::values;
+use crate::binlog::layout::{ENDS_STATEMENT, TableMap, WITHOUT_FOREIGN_KEYS};
 
 /// The databases of the source's own accounts and statistics.
 pub(super) fn is_system(database: &str) -> bool {
     matches!(database, "mysql" | "sys" | "performance_schema")
-}
-
-/// A table of this cluster.
-struct Target {
-    layout: Layout,
-    /// One for each column of the layout.
-    stored: Vec<StoredColumn>,
-    /// What a table map must say about its columns.
-    types: (Vec<u8>, Vec<u8>),
-    /// The positions of the JSON columns that the source has as text.
-    json_texts: Vec<usize>,
-    /// The position of its hidden row id, if it has one.
-    row_id: Option<usize>,
-    /// See [`Tables::reaches_inexact_key`].
-    reaches_inexact_key: bool,
-}
-
-impl Target {
-    fn of(table: &Arc<Table>, source: &TableMap<'_>, tables: Tables<'_>) -> Result<Target> {
-        let mut layout = Layout::of(table)?;
-        // MariaDB's `json` is another name for `longtext`.
-        let mut json_texts = Vec::new();
-        for ((at, column), ty) in layout.columns.iter_mut().zip(source.types.0) {
-            if column.ty == MySqlType::Json && *ty == ColumnType::MYSQL_TYPE_BLOB as u8 {
-                (column.ty, column.collation) =
-                    (MySqlType::Text(LobSize::Long), Collation::DEFAULT);
-                json_texts.push(*at);
-            }
-        }
-        let mut parameters = Vec::new();
-        let types = layout
-            .columns
-            .iter()
-            .map(|(_, column)| values::describe(column, &mut parameters));
-        let types = types.collect();
-        let stored = layout
-            .columns
-            .iter()
-            .map(|(at, _)| StoredColumn::of(table, *at));
-        let is_hidden = |at: &usize| layout.columns.iter().all(|(shown, _)| shown != at);
-        Ok(Target {
-            types: (types, parameters),
-            json_texts,
-            stored: stored.collect::<Result<_>>()?,
-            row_id: (0..table.schema.columns().len()).find(is_hidden),
-            reaches_inexact_key: tables.reaches_inexact_key(table)?,
-            layout,
-        })
-    }
-
-    fn read_row(&self, input: &mut Input<'_>) -> Result<Vec<Value>> {
-        let nulls = input.bytes(self.stored.len().div_ceil(8) as u64)?;
-        let mut row = vec![Value::Null; self.layout.table.schema.columns().len()];
-        for (at, ((position, column), stored)) in
-            self.layout.columns.iter().zip(&self.stored).enumerate()
-        {
-            if nulls[at / 8] >> (at % 8) & 1 == 0 {
-                row[*position] = stored.value(&match values::take(input, column)? {
-                    Datum::Text(text) if self.json_texts.contains(position) => {
-                        Datum::parse(&Context::default(), &text, Type::Jsonb)?
-                    }
-                    value => value,
-                })?;
-            }
-        }
-        Ok(row)
-    }
-
-    /// The key of the row that has each image. In a table without a key, it takes a scan to find them.
-    fn keys(
-        &self,
-        images: &[Vec<Value>],
-        txn: &Transaction,
-        waiter: Interruptible<'_>,
-    ) -> Result<Vec<Option<KeyBuf>>> {
-        let table = &self.layout.table;
-        let Some(row_id) = self.row_id.filter(|_| !images.is_empty()) else {
-            return images
-                .iter()
-                .map(|image| table.key_of(image).map(Some).or_sql())
-                .collect();
-        };
-        let encoded = |row: &[Value]| {
-            let mut row = row.to_vec();
-            row[row_id] = Value::Int(0);
-            aurora_page::encode_row(&table.schema, &row)
-        };
-        let (mut keys, mut wanted) = (
-            vec![None; images.len()],
-            FxHashMap::<_, Vec<usize>>::default(),
-        );
-        for (at, image) in images.iter().enumerate() {
-            let mut checked = image.clone();
-            checked[row_id] = Value::Int(0);
-            if table.schema.check_row(&checked).is_ok() {
-                wanted.entry(encoded(image)).or_default().push(at);
-            }
-        }
-        let mut visit = |row: Vec<Value>| -> aurora_session::Result<()> {
-            if let Some(at) = wanted.get_mut(&encoded(&row)).and_then(Vec::pop) {
-                keys[at] = Some(table.key_of(&row)?);
-            }
-            Ok(())
-        };
-        txn.schema(waiter).visit_rows(table, &mut visit).or_sql()?;
-        Ok(keys)
-    }
-
-    /// The key that was found for an image, if its row is what the source had before its change.
-    fn confirmed(
-        &self,
-        key: Option<KeyBuf>,
-        image: &[Value],
-        txn: &Transaction,
-        waiter: Interruptible<'_>,
-    ) -> Result<KeyBuf> {
-        let table = &self.layout.table;
-        let key =
-            key.ok_or_else(|| diverged(&table.name, "lacks a row that the source has changed"))?;
-        let Some(row) = (Tables { txn, waiter }).row(table, &key)? else {
-            let fault = format!(
-                "lacks a row with key {} that the source has changed",
-                table.show_key(&key)
-            );
-            return Err(diverged(&table.name, &fault));
-        };
-        for ((at, column), stored) in self.layout.columns.iter().zip(&self.stored) {
-            if !stored.matches(&row[*at], &image[*at])? {
-                let fault = format!(
-                    "differs from the source in column {} of the row with key {}; follow from a new dump",
-                    column.name,
-                    table.show_key(&key)
-                );
-                return Err(diverged(&table.name, &fault));
-            }
-        }
-        Ok(key)
-    }
 }
 
 /// Applies the row events of one transaction of this cluster.
@@ -244,7 +105,7 @@ impl RowApplier {
         let Some(target) = target else {
             return Ok(());
         };
-        let (before, after) = read_images(&target, event.kind, input)?;
+        let [before, after] = target.read_images(event.kind, input)?;
         self.last_table = Some(target.layout.table.clone());
         let (tables, has_checked) = (Tables { txn, waiter }, flags & WITHOUT_FOREIGN_KEYS == 0);
         let checks_here = has_checked && target.reaches_inexact_key;
@@ -255,9 +116,12 @@ impl RowApplier {
         })
         .or_sql()?;
         let (table, mut after) = (&target.layout.table, after.into_iter());
-        for (key, image) in target.keys(&before, txn, waiter)?.into_iter().zip(&before) {
-            let key = target.confirmed(key, image, txn, waiter)?;
-            let mut new = after.next();
+        for (key, image) in target.scan_for(&before, tables)?.into_iter().zip(&before) {
+            let (key, old) = target.old_row(image, key, tables)?;
+            let mut new = after
+                .next()
+                .map(|image| target.new_row(Some(&old), image))
+                .transpose()?;
             let changes = new.as_mut().map(|row| {
                 self.number(&target, row, false, txn, waiter)?;
                 let shown = target.layout.columns.iter();
@@ -267,11 +131,12 @@ impl RowApplier {
             });
             tables.change(table, &key, changes.transpose()?.as_deref())?;
             if checks_here {
-                tables.cascade(table, image, new.as_deref(), 0)?;
-                new.map_or(Ok(()), |row| tables.check_parents(table, Some(image), &row))?;
+                tables.cascade(table, &old, new.as_deref(), 0)?;
+                new.map_or(Ok(()), |row| tables.check_parents(table, Some(&old), &row))?;
             }
         }
-        for mut row in after {
+        for image in after {
+            let mut row = target.new_row(None, image)?;
             self.number(&target, &mut row, true, txn, waiter)?;
             txn.later_step(waiter, |engine, txn| engine.insert(txn, table, row.clone()))
                 .or_sql()?;
@@ -324,33 +189,4 @@ impl RowApplier {
         });
         stored.or_sql()
     }
-}
-
-type Images = Vec<Vec<Value>>;
-
-/// The rows before and after an event.
-fn read_images(target: &Target, kind: u8, mut input: Input<'_>) -> Result<(Images, Images)> {
-    let has_before = !matches!(kind, kind::WRITE_ROWS | kind::WRITE_ROWS_V1);
-    let has_after = !matches!(kind, kind::DELETE_ROWS | kind::DELETE_ROWS_V1);
-    let count = target.stored.len();
-    if input.packed()? != count as u64 || count == 0 {
-        return Err(input.malformed());
-    }
-    for _ in 0..u8::from(has_before) + u8::from(has_after) {
-        let present = input.bytes(count.div_ceil(8) as u64)?;
-        if (0..count).any(|at| present[at / 8] >> (at % 8) & 1 == 0) {
-            let message = "a row event lacks columns; set binlog_row_image=FULL at the source";
-            return Err(Error::new(SqlState::FEATURE_NOT_SUPPORTED, message));
-        }
-    }
-    let (mut before, mut after) = (Vec::new(), Vec::new());
-    while !input.0.is_empty() {
-        before.extend(
-            has_before
-                .then(|| target.read_row(&mut input))
-                .transpose()?,
-        );
-        after.extend(has_after.then(|| target.read_row(&mut input)).transpose()?);
-    }
-    Ok((before, after))
 }

@@ -4,13 +4,17 @@ use std::sync::Arc;
 
 use aurora_datum::{Error, Result};
 use aurora_session::{Interruptible, Transaction};
-use aurora_sql::{OrSql, Request, SqlDatabase};
+use aurora_sql::{OrSql, Outline, Request, SqlDatabase, mysql_code};
 
+use super::rows::is_system;
 use super::settings::{Source, logged, refused, session_of, text_of};
 use crate::binlog::event::Query;
 
 /// MySQL logs `CREATE TABLE ... SELECT` as a transaction, and ends its first statement with this.
 const WITH_ROWS: &str = " START TRANSACTION";
+
+/// The errors for a routine and for a trigger that does not exist.
+const UNKNOWN_PROGRAM: [u16; 2] = [1305, 1360];
 
 /// What a query event does.
 pub(super) enum Effect {
@@ -19,24 +23,6 @@ pub(super) enum Effect {
     Schema,
     /// Nothing to the followed tables.
     None,
-}
-
-/// The first words of a statement in lower case, after its leading comments.
-fn first_words(mut text: &str) -> [String; 3] {
-    loop {
-        text = text.trim_start();
-        let comment = match text.strip_prefix("/*") {
-            Some(rest) if !rest.starts_with('!') => rest.split_once("*/"),
-            None if text.starts_with("--") || text.starts_with('#') => text.split_once('\n'),
-            _ => None,
-        };
-        let Some((_, rest)) = comment else { break };
-        text = rest;
-    }
-    let mut words = text
-        .split(|char: char| !char.is_ascii_alphabetic())
-        .filter(|word| !word.is_empty());
-    [(); 3].map(|()| words.next().unwrap_or("").to_ascii_lowercase())
 }
 
 pub(super) fn apply(
@@ -52,10 +38,12 @@ pub(super) fn apply(
             query.error
         )));
     }
-    let words = first_words(&String::from_utf8_lossy(query.text));
-    let savepoint = |keywords: usize| {
-        let name = query.text.splitn(keywords + 1, |byte| *byte == b' ').last();
-        String::from_utf8_lossy(name.unwrap_or_default()).to_lowercase()
+    let outline = Outline::of(query.text);
+    let words = outline.first_words();
+    let savepoint = |keywords: usize| outline.name(keywords).unwrap_or_default().to_lowercase();
+    let is_about_source = || {
+        let changed = outline.changed_databases(query.database);
+        changed.is_some_and(|names| names.iter().all(|name| is_system(name)))
     };
     match words.each_ref().map(String::as_str) {
         ["begin", ..] => return Ok(Effect::Begin),
@@ -66,9 +54,18 @@ pub(super) fn apply(
         ["grant" | "revoke", ..]
         | ["create" | "alter" | "drop" | "rename", "user" | "role", _]
         | ["set", "password", _]
-        | ["set", "default", "role"]
-        | ["flush" | "analyze" | "optimize", ..] => {}
-        ["insert" | "update" | "delete" | "replace" | "load", ..] => {
+        | ["set", "default", "role"] => {}
+        // These change no rows, or what the log has never created here.
+        ["flush" | "analyze" | "optimize" | "repair", ..]
+        | ["alter", "instance", _]
+        | ["drop", "temporary" | "event", _]
+        | ["create" | "alter" | "drop", "tablespace" | "undo", _] => {}
+        _ if is_about_source() => {}
+        [
+            "insert" | "update" | "delete" | "replace" | "load" | "select" | "do" | "with",
+            ..,
+        ]
+        | ["create", "temporary", _] => {
             return Err(refused(
                 "the source has logged a statement instead of its rows; set binlog_format=ROW there",
             ));
@@ -82,6 +79,12 @@ pub(super) fn apply(
                 session.change_schema_in(txn, origin, Request::new(text, &[], &waiter))
             });
             return match changed {
+                // A dump has routines only on request, and may leave out triggers.
+                Err(error)
+                    if words[0] == "drop" && UNKNOWN_PROGRAM.contains(&mysql_code(&error).0) =>
+                {
+                    Ok(Effect::None)
+                }
                 // These have a cause that the caller handles.
                 Err(error) if matches!(&error.state().0[..2], "08" | "25" | "40" | "57") => {
                     Err(error)

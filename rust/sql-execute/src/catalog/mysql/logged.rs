@@ -1,6 +1,6 @@
 //! What the binary log needs to know about stored rows.
 
-use aurora_datum::{Datum, Result};
+use aurora_datum::{Context, Datum, Result};
 use aurora_engine::Table;
 use aurora_page::Value;
 
@@ -8,7 +8,9 @@ use super::collation::Collation;
 use super::column::MySqlColumn;
 use super::default::MySqlDefault;
 use super::types::MySqlType;
-use crate::catalog::{FullName, OBJECTS_TABLE, Object, ObjectBody, PUBLIC, SqlColumn};
+use crate::catalog::{
+    ColumnDefault, FullName, OBJECTS_TABLE, Object, ObjectBody, PUBLIC, SqlColumn,
+};
 
 /// Stores values in a column.
 pub struct StoredColumn(SqlColumn);
@@ -27,6 +29,40 @@ impl StoredColumn {
     /// The stored form of a value of the column's type.
     pub fn value(&self, datum: &Datum) -> Result<Value> {
         self.0.to_value(datum)
+    }
+
+    /// The value that is stored in this form.
+    pub fn datum(&self, value: &Value) -> Result<Datum> {
+        self.0.to_datum(value.as_ref())
+    }
+
+    /// Whether the engine computes its values.
+    pub fn is_generated(&self) -> bool {
+        self.0.generation.is_some()
+    }
+
+    /// What a source has stored if an insert's minimal image lacks the column. It logs the defaults that it computes.
+    pub fn omitted_value(&self) -> Result<Option<Value>> {
+        let value = match (&self.0.default, self.0.mysql_type()) {
+            (ColumnDefault::Value(value), _) => value.clone(),
+            (ColumnDefault::Expression(_) | ColumnDefault::Auto { .. }, _) => return Ok(None),
+            _ if self.0.nullable || self.is_generated() => return Ok(Some(Value::Null)),
+            (_, MySqlType::Enum(labels)) => Datum::text(labels.first().map_or("", String::as_str)),
+            (_, MySqlType::Binary(length)) => Datum::Bytes(vec![0; length as usize].into()),
+            (_, ty) => {
+                let zero = match ty {
+                    MySqlType::Json => "null",
+                    MySqlType::Time(_) => "00:00",
+                    MySqlType::Date | MySqlType::DateTime(_) | MySqlType::Timestamp(_) => {
+                        "-infinity"
+                    }
+                    _ if ty.is_text() || ty.length().is_some() => "",
+                    _ => "0",
+                };
+                Datum::parse(&Context::default(), zero, self.0.ty)?
+            }
+        };
+        self.value(&value).map(Some)
     }
 
     /// Whether a stored value is the one that a source has. Either may have come through a dump, which spells JSON in its

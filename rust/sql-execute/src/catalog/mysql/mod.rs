@@ -12,6 +12,7 @@
 //! | `table` | keys, foreign keys and checks |
 //! | `definition` | the text of SHOW CREATE TABLE |
 //! | `field` | what a result's column definition tells about a table's column |
+//! | `portable` | adapts a definition to the limits of a real MySQL |
 //! | `logged` | what the binary log needs to know about stored rows |
 //! | `names`, `privileges` | the names of tables, and the privileges on whole databases |
 
@@ -26,6 +27,7 @@ mod field;
 mod logged;
 mod names;
 pub mod notes;
+mod portable;
 mod privileges;
 mod table;
 mod text;
@@ -41,6 +43,7 @@ pub use extended::column_to_extend;
 pub use field::DeclaredField;
 pub use logged::{StoredColumn, namespace_in};
 pub use names::no_table;
+pub use portable::{is_portable, portable_name};
 pub use privileges::{GRANT_OPTION, PRIVILEGES, PrivilegeLevel, WideGrant};
 pub use table::{
     KeyKind, KeySource, MySqlCheck, MySqlForeignKey, MySqlKey, MySqlKeyPart, MySqlTable, PRIMARY,

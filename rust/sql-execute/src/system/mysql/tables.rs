@@ -229,16 +229,24 @@ pub(super) fn view(listing: &Listing<'_>, of: &Listed) -> Result<Rows> {
 
 pub(super) fn create_table(listing: &Listing<'_>) -> Result<Rows> {
     let of = listing.shown_relation()?;
-    if of.table().is_none() {
+    let Some(table) = of.table() else {
         return Err(Error::unsupported(
             "SHOW CREATE TABLE of a relation of information_schema",
         ));
+    };
+    let find = |name: &str| Some(listing.catalog.table(name).ok()??.table().clone());
+    let portable = of.shape.clone().portable(table, &find);
+    let mut text = portable.create_table(&of.name, listing.next_number_of(&of)?);
+    let lost = rule_count(&of.shape) - rule_count(&portable);
+    if lost > 0 {
+        text += &format!(" /* constraints that MySQL cannot enforce, left out: {lost} */");
     }
-    Ok(vec![row![
-        of.name.name,
-        of.shape
-            .create_table(&of.name, listing.next_number_of(&of)?)
-    ]])
+    Ok(vec![row![of.name.name, text]])
+}
+
+fn rule_count(table: &MySqlTable) -> usize {
+    let unique = table.keys.iter().filter(|key| key.kind <= KeyKind::Unique);
+    unique.count() + table.checks.len() + table.foreign_keys.len()
 }
 
 pub(super) fn create_view(listing: &Listing<'_>) -> Result<Rows> {

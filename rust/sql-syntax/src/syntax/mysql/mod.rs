@@ -6,6 +6,7 @@ mod lexer;
 mod literals;
 mod load;
 mod operand;
+mod outline;
 mod respell;
 mod session;
 mod session_reader;
@@ -22,6 +23,7 @@ use sqlparser::tokenizer::{Token, TokenWithSpan};
 pub use lexer::{decode, placeholder_count, source, statements, token_count, tokens};
 pub use literals::lift_literals;
 pub use load::{FieldTarget, FileFormat, LoadData};
+pub use outline::Outline;
 pub use session_tree::{BinlogStatement, Given, SessionStatement, Shown};
 pub use variables::{Scope, Variable, variables_in};
 
