@@ -145,7 +145,10 @@ pub use changes::tables::{
     Chunk, LOG_ATTACHMENTS, LOG_ENTRIES, READ_ONLY, RETENTION, STARTED, chunk_schema,
 };
 pub use constraint_build::ConstraintBuild;
-pub use ddl::{AnnotationChange, EncodedRows, RowScan, SchemaChange, UncheckedWrites};
+pub use ddl::{
+    AnnotationChange, EncodedRows, PostingSorter, RowScan, SchemaChange, SortedPostings,
+    UncheckedWrites,
+};
 pub use engine::counters::{Range as NumberRange, UnusedAutoValues};
 pub use engine::feed::{BranchUpdate, MtrUpdate, Subscriber, Update};
 pub use engine::replica::{HandOver, Role};

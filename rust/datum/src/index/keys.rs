@@ -5,7 +5,7 @@ use crate::error::{Result, SqlState};
 /// A longer key is cut to this length. A search for such a key rechecks the rows that it finds.
 pub const KEY_BYTES_MAX: usize = 256;
 
-/// The most distinct keys of one value, and the most keys of one query.
+/// The most distinct keys of one value.
 pub const KEYS_MAX: usize = 500_000;
 
 /// The keys of a value.

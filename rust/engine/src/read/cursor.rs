@@ -160,7 +160,7 @@ impl Block {
 }
 
 /// Encodes a row's primary key.
-fn row_key(table: &Table, row: &RowView) -> Attempt<KeyBuf> {
+pub(crate) fn row_key(table: &Table, row: &RowView) -> Attempt<KeyBuf> {
     let column = |column: u16| Ok(row.value(usize::from(column))?.to_owned());
     let values = table
         .key_columns()

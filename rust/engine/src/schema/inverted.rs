@@ -32,7 +32,7 @@ pub fn pack_keys<'k>(keys: impl Iterator<Item = &'k [u8]>) -> Vec<u8> {
     list
 }
 
-pub(super) fn unpack_keys(mut list: &[u8]) -> impl Iterator<Item = &[u8]> {
+pub(crate) fn unpack_keys(mut list: &[u8]) -> impl Iterator<Item = &[u8]> {
     std::iter::from_fn(move || {
         let (length, rest) = list.split_first_chunk()?;
         let (key, rest) = rest.split_at_checked(u16::from_le_bytes(*length).into())?;

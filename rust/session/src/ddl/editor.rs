@@ -4,8 +4,8 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use aurora_engine::{
-    Annotations, Attempt, CounterState, EncodedRows, EngineError, Index, IndexSpec, NewConstraint,
-    RowScan, SchemaChange, Subject, Table, TableSpec, Txn,
+    Annotations, Attempt, CounterState, EngineError, Index, IndexSpec, NewConstraint, RowScan,
+    SchemaChange, Subject, Table, TableSpec, Txn,
 };
 use aurora_page::{KeyBuf, Value};
 
@@ -173,10 +173,7 @@ impl<'t, W: Waiter> SchemaEditor<'t, W> {
                 self.txn.database().allow_format_10(self.waiter)?;
             }
             let mut fill = Fill::new(self, name, &TableSpec::new(planned.tree.schema.clone()))?;
-            let (mut rows, mut entries) = (RowScan::new(table), EncodedRows::default());
-            while self.scan(|engine, txn| rows.index(engine, txn, &planned, &mut entries))? {
-                fill.load_if_many(&mut entries)?;
-            }
+            let entries = fill.load_entries(&table, &planned)?;
             let scratch = fill.finish()?;
             let index = self.step(|engine, txn| {
                 engine.adopt_index(txn, name, (spec, &scratch.name), &entries)

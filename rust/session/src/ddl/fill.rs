@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use aurora_engine::{EncodedRows, Table, TableSpec};
+use aurora_engine::{EncodedRows, Index, PostingSorter, RowScan, Table, TableSpec};
 use aurora_page::Value;
 use aurora_runtime::LoadOptions;
 use aurora_scan::infinity::is_infinite;
@@ -53,6 +53,32 @@ impl<'t, W: Waiter> Fill<'t, W> {
 
     pub fn is_loading(&self) -> bool {
         self.load.is_some()
+    }
+
+    /// Loads the entries of a new index. If they are few, it returns them instead.
+    pub fn load_entries(&mut self, table: &Arc<Table>, index: &Index) -> Result<EncodedRows> {
+        let (editor, of) = (self.editor, (&**table, index));
+        let (mut rows, mut entries) = (RowScan::new(table.clone()), EncodedRows::default());
+        let sorter = match index.is_inverted() {
+            true => editor.step(|engine, _| Ok(PostingSorter::new(engine)))?,
+            false => None,
+        };
+        let Some(mut sorter) = sorter else {
+            while editor.scan(|engine, txn| rows.index(engine, txn, index, &mut entries))? {
+                self.load_if_many(&mut entries)?;
+            }
+            return Ok(entries);
+        };
+        while editor
+            .scan(|engine, txn| rows.step(engine, txn, |row| sorter.push(engine, txn, of, row)))?
+        {
+        }
+        let mut sorted = sorter.finish()?;
+        self.sort = Some(false);
+        while editor.scan(|engine, _| sorted.read(engine, of, &mut entries))? {
+            self.load_if_many(&mut entries)?;
+        }
+        Ok(entries)
     }
 
     pub fn load_if_many(&mut self, rows: &mut EncodedRows) -> Result<()> {

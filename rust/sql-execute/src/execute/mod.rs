@@ -72,6 +72,7 @@ pub use expression::standalone::{Evaluator, display_alone, evaluate_alone, withi
 pub use external::{resolve_external, session_functions, target_of, with_present_names};
 pub use host::{Host, Timed, Via};
 pub use scan::key_ranges::intervals;
+pub use scan::key_search::{Cover, IndexedPart};
 pub use scan::scan_method::SMALL_TABLE_ROWS;
 pub use spill::RowFile;
 

@@ -13,6 +13,7 @@ use super::parallel_query::key_filter::KeyFilter;
 use super::read_ahead::{ReadAhead, has_effects};
 use super::rows::{Rows, restore};
 use super::scan::TableScan;
+use super::scan::probe_scan::ProbeScan;
 use super::set::{Append, MergeAppend, Recursion, SetOperation};
 use super::sort::Sort;
 use super::sources::{FunctionScan, SharedScan, ValuesScan, WorkTableScan};
@@ -180,7 +181,10 @@ impl<'p> Node<'p> {
 fn build<'p>(run: &'p Run, plan: &'p Plan, above: &'p [Expr]) -> Box<dyn Operator<'p> + 'p> {
     let node = |plan| Node::new(run, plan);
     match plan {
-        Plan::Scan(scan) => Box::new(TableScan::new(scan)),
+        Plan::Scan(scan) => match &scan.access.probes {
+            Some(probes) => Box::new(ProbeScan::new(scan, probes)),
+            None => Box::new(TableScan::new(scan)),
+        },
         Plan::Values { rows, slots } => Box::new(ValuesScan::new(rows, slots)),
         Plan::Functions { calls, ordinality } => Box::new(FunctionScan::new(calls, *ordinality)),
         Plan::Shared { index, slots } => Box::new(SharedScan::new(*index, slots)),

@@ -9,7 +9,7 @@ use aurora_datum::EnumType;
 use aurora_engine::{Index, Table};
 
 use crate::catalog::SqlTable;
-use crate::plan::{Comparison, Expr};
+use crate::plan::{Comparison, Expr, Probes};
 
 /// It only has to cover the rows that pass, because the scan tests its conditions anyway.
 #[derive(Clone, Debug, PartialEq)]
@@ -28,6 +28,8 @@ pub struct Access {
     pub intersection: Option<Box<Intersection>>,
     /// Set for a range of an index whose size only the run can tell. With more entries, the whole table is read in batches.
     pub entries_max: Option<usize>,
+    /// Set if it reads an inverted index. `searches` then only names the trees, and has no ranges.
+    pub probes: Option<Box<Probes>>,
 }
 
 /// Ranges of a second index that also cover the rows that pass. A row outside of them need not be looked up.
@@ -117,7 +119,9 @@ macro_rules! traversal {
         impl Access {
             pub fn $exprs(&$($mutable)? self) -> impl Iterator<Item = &$($mutable)? Expr> {
                 let second = self.intersection.$iter().map(|second| &$($mutable)? second.search);
-                self.searches.$iter().chain(second).flat_map(Search::$exprs)
+                let probes = self.probes.$iter().flat_map(|probes| probes.all.$iter());
+                let probed = probes.flat_map(|(_, probe)| probe.$exprs());
+                self.searches.$iter().chain(second).flat_map(Search::$exprs).chain(probed)
             }
         }
     };
@@ -163,6 +167,7 @@ impl Access {
             entry_columns: None,
             intersection: None,
             entries_max: None,
+            probes: None,
         }
     }
 

@@ -13,6 +13,7 @@ mod keys;
 mod nulls;
 mod operator;
 mod partitions;
+mod probe;
 mod routine;
 mod security;
 mod shape;
@@ -41,6 +42,7 @@ pub use operator::{
 pub use partitions::{
     Leaf, PARTITION_FUNCTION, Partition, PartitionKeyPart, PartitionTree, Partitioning,
 };
+pub use probe::{OperatorProbe, Probe, Probes};
 pub use routine::{Fold, ProcedureCall, RoutineCall};
 pub use security::{CheckedRow, PolicyCheck};
 pub use shape::{FieldType, Firmness, MySqlField, Shape};

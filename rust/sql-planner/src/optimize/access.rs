@@ -11,6 +11,7 @@ use crate::optimize::Optimizer;
 use crate::optimize::cost::{Estimate, Goal, ROW_COST, SEEK_COST, subquery_cost};
 use crate::optimize::estimate::{TABLE_ROWS_MIN, UNKNOWN_SHARE};
 use crate::optimize::facts::{Choice, Fact, Facts, is_own};
+use crate::optimize::inverted::{PUSHED_RECHECK_COST, RECHECK_COST, SearchSize};
 use crate::optimize::partial::{PROVEN_BRANCHES_MAX, implied_by};
 use crate::optimize::paths::{Found, Order, Path, key_columns};
 use crate::plan::{
@@ -41,7 +42,9 @@ pub(super) struct Candidate {
     /// The rows in the ranges.
     pub rows: f64,
     pub seeks: f64,
-    order: Order,
+    pub order: Order,
+    /// Set if it reads an inverted index.
+    pub search: Option<SearchSize>,
 }
 
 /// What is expected of a scan, whichever candidate it reads.
@@ -55,6 +58,8 @@ struct Expected {
     tests: f64,
     /// Whether a scan in batches would have to test all its rows in the executor.
     is_filtered_here: bool,
+    /// Whether an inverted index serves one of the conditions, which is then costly to evaluate.
+    has_search: bool,
 }
 
 fn comparisons(condition: &Expr) -> usize {
@@ -90,7 +95,7 @@ pub(super) fn entry_columns(
 /// The index, if the access is one search of one.
 pub(super) fn only_index(access: &Access) -> Option<&Index> {
     match &access.searches[..] {
-        [only] => only.index.as_deref(),
+        [only] => only.index.as_deref().filter(|index| index.is_ordered()),
         _ => None,
     }
 }
@@ -208,8 +213,11 @@ impl Optimizer<'_> {
             }
             paths.push(path);
         }
+        let probes = self.probes(scan, &paths, &facts);
+        let has_search = !probes.is_empty();
         // Statistics cannot change the plan of most short statements, which then need not wait for a sample.
-        let has_choice = paths.len() > 1 || !facts.choices.is_empty() || !goal.asks_for_all();
+        let has_choice =
+            has_search || paths.len() > 1 || !facts.choices.is_empty() || !goal.asks_for_all();
         let needs_distinct = !facts.choices.is_empty() || goal.order.len() > 1;
         let table_rows = match (self.is_simple, has_choice) {
             (true, false) => TABLE_ROWS_MIN,
@@ -230,8 +238,17 @@ impl Optimizer<'_> {
                 )?);
             }
         }
+        if has_search {
+            candidates.extend(self.probing_candidate(
+                (scan, table_rows),
+                probes,
+                (&candidates, &facts),
+                goal,
+            )?);
+        }
         let (rows, skipped) = self.passing_rows(scan, table_rows, &candidates, goal)?;
         let table = Expected {
+            has_search,
             rows,
             skipped,
             table_rows,
@@ -357,6 +374,7 @@ impl Optimizer<'_> {
                 rows: table_rows,
                 seeks: 1.0,
                 order: Order::default(),
+                search: None,
             });
         }
         Ok(all)
@@ -455,6 +473,7 @@ impl Optimizer<'_> {
             rows: rows.min(table_rows),
             seeks,
             order,
+            search: None,
         })
     }
 
@@ -546,10 +565,16 @@ impl Optimizer<'_> {
             table_rows,
             tests,
             is_filtered_here,
+            has_search,
         } = expected;
         let (access, order) = (&candidate.access, &candidate.order);
         let is_whole = access.key_range().is_some_and(|range| range.depth() == 0);
         let subqueries = subquery_cost(&scan.conditions) * rows;
+        let [recheck, pushed_recheck] = if has_search {
+            [RECHECK_COST, PUSHED_RECHECK_COST]
+        } else {
+            [0.0; 2]
+        };
         if in_batches {
             let is_fixed = access.exprs().all(|value| value.slots().is_empty());
             let is_long =
@@ -557,8 +582,8 @@ impl Optimizer<'_> {
             let cost = batch_cost(candidate.rows)
                 + candidate.rows
                     * match is_filtered_here {
-                        true => ROW_COST + tests * TEST_COST,
-                        false => tests * BATCH_ROW_COST,
+                        true => ROW_COST + tests * TEST_COST + recheck,
+                        false => tests * BATCH_ROW_COST + pushed_recheck,
                     };
             let cost = self.avoidable(cost);
             return is_long.then(|| {
@@ -567,19 +592,24 @@ impl Optimizer<'_> {
                     .streamed(subqueries / rows)
             });
         }
-        let row_cost = match &access.searches[..] {
+        let read_cost = match &access.searches[..] {
             [Search { index: None, .. }] => 1.0,
             _ if only_index(access).is_some_and(|index| self.has_read_columns(scan, index)) => 1.0,
             _ if table_rows <= SMALL_TABLE_ROWS => SMALL_INDEX_ROW_COST,
             _ => INDEX_ROW_COST,
-        } + tests * TEST_COST;
-        let mut total = candidate.seeks * SEEK_COST + candidate.rows * row_cost;
+        };
+        let (opening, row_cost) = match &candidate.search {
+            Some(search) => (search.startup(), search.row_cost(table_rows)),
+            None => (0.0, read_cost + recheck),
+        };
+        let row_cost = row_cost + tests * TEST_COST;
+        let mut total = opening + candidate.seeks * SEEK_COST + candidate.rows * row_cost;
         if is_whole && order.reverse.is_none() {
             total = self.avoidable(total);
         }
         // Rows that pass are seldom spread evenly, so a walk to the first of them is assumed to be a long one.
         let wasted = (candidate.rows - rows).max(0.0) * row_cost;
-        let mut startup = wasted * (SEEK_COST / rows).min(1.0);
+        let mut startup = opening + wasted * (SEEK_COST / rows).min(1.0);
         if is_whole {
             startup += wasted * skipped[usize::from(order.reverse == Some(true))];
         }

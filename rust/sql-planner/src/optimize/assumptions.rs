@@ -13,7 +13,7 @@ use aurora_scan::expr::BoundExpr;
 use super::Statistics;
 use crate::catalog::{SqlTable, key_value};
 use crate::execute::{evaluate_constant, intervals};
-use crate::plan::{Expr, ExprKind, Search};
+use crate::plan::{Expr, ExprKind, Probe, Search};
 
 /// A plan is replaced when a number of rows differs from the assumed one by this factor.
 const ROWS_FACTOR_MAX: f64 = 4.0;
@@ -21,6 +21,8 @@ const ROWS_FACTOR_MAX: f64 = 4.0;
 const TABLE_ROWS_MIN: f64 = 16.0;
 /// The same for ranges, lists and limits.
 const FOUND_ROWS_MIN: f64 = 50.0;
+/// Searches of an inverted index that find a smaller share of the table count as equally narrow.
+const PROBED_SHARE_MIN: f64 = 0.0005;
 /// The most intervals of a search that are estimated. The others are assumed to be like them.
 const INTERVALS_MAX: usize = 32;
 
@@ -148,6 +150,14 @@ pub(super) enum Assumption {
         /// Whether its ranges are the same in every execution.
         is_immutable: bool,
     },
+    /// The same for a search of inverted indexes.
+    Probed {
+        table: Arc<SqlTable>,
+        table_rows: f64,
+        probe: Probe,
+        rows: f64,
+        is_immutable: bool,
+    },
     /// The plan costs so much that one for other values is worth making.
     Parameters(Vec<Datum>),
     /// The plan was made without the values that it asked for.
@@ -197,7 +207,21 @@ impl Assumptions {
                 },
                 Assumption::Found {
                     is_immutable: true, ..
+                }
+                | Assumption::Probed {
+                    is_immutable: true, ..
                 } if !with_data => true,
+                Assumption::Probed {
+                    table,
+                    table_rows,
+                    probe,
+                    rows,
+                    ..
+                } => {
+                    let size = values.probe(statistics, (table, *table_rows), probe)?;
+                    let least = FOUND_ROWS_MIN.max(table_rows * PROBED_SHARE_MIN);
+                    is_similar(size.map_or(*table_rows, |size| size.rows), *rows, least)
+                }
                 Assumption::Found {
                     table,
                     search,

@@ -59,12 +59,33 @@ impl Facts {
         }
         facts
     }
+
+    /// What holds for the rows that pass a part of a condition.
+    pub fn of_condition(scan: &Scan, condition: &Expr) -> Vec<Fact> {
+        let mut reader = Reader {
+            scan,
+            condition: 0,
+            found: Vec::new(),
+        };
+        reader.add(condition);
+        reader.found
+    }
 }
 
 /// Whether an expression reads the scan's columns and nothing else.
 pub(super) fn is_own(scan: &Scan, expr: &Expr) -> bool {
     let slots = expr.slots();
     !slots.is_empty() && slots.iter().all(|slot| scan.position_of(*slot).is_some())
+}
+
+/// Whether a value is known before the scan starts. It is computed for the range and again for the condition, so it
+/// must be repeatable and cheap.
+pub(super) fn is_known(scan: &Scan, value: &Expr) -> bool {
+    let is_column = |part: &Expr| {
+        part.as_slot()
+            .is_some_and(|slot| scan.position_of(slot).is_some())
+    };
+    !value.contains(&is_column) && !value.is_volatile() && !value.has_subquery()
 }
 
 pub(super) fn subject_of(scan: &Scan, expr: &Expr) -> Option<Subject> {
@@ -93,8 +114,11 @@ pub(super) fn is_indexed(plan: &Plan, expr: &Expr) -> bool {
             let mut parts = indexes
                 .filter(|index| index.filter().is_none())
                 .flat_map(|index| index.parts());
-            found |= parts
-                .any(|(part, _)| matches!(part, IndexSource::Expr(of) if *of.expr() == stored));
+            let holds_it = |part: &Stored| {
+                *part == stored || part.as_key().is_some_and(|(_, of)| *of == stored)
+            };
+            found |=
+                parts.any(|(part, _)| matches!(part, IndexSource::Expr(of) if holds_it(of.expr())));
         }
     });
     found
@@ -122,14 +146,8 @@ struct Reader<'s> {
 }
 
 impl Reader<'_> {
-    /// Whether a value is known before the scan starts. It is computed for the range and again for the condition, so it
-    /// must be repeatable and cheap.
     fn is_known(&self, value: &Expr) -> bool {
-        let is_column = |part: &Expr| {
-            part.as_slot()
-                .is_some_and(|slot| self.scan.position_of(slot).is_some())
-        };
-        !value.contains(&is_column) && !value.is_volatile() && !value.has_subquery()
+        is_known(self.scan, value)
     }
 
     fn push(&mut self, expr: &Expr, restriction: Restriction) {
@@ -363,7 +381,7 @@ impl Reader<'_> {
 }
 
 /// A condition without its outermost NOT or `= true`, if it can be written so.
-fn restated(condition: &Expr) -> Option<Expr> {
+pub(super) fn restated(condition: &Expr) -> Option<Expr> {
     let negated = |parts: &[Expr]| parts.iter().cloned().map(Expr::negated).collect();
     match &condition.kind {
         ExprKind::Compare(Comparison::Eq, test, truth) | ExprKind::Same(test, truth)

@@ -14,7 +14,7 @@ const ENTRIES_MAX: f64 = 500_000.0;
 
 fn only_index(candidate: &Candidate) -> Option<&Search> {
     match &candidate.access.searches[..] {
-        [search] if search.index.is_some() => Some(search),
+        [search] if search.index.is_some() && candidate.search.is_none() => Some(search),
         _ => None,
     }
 }

@@ -8,7 +8,7 @@
 //! | module | contents |
 //! |---|---|
 //! | `conditions`, `equivalence`, `settle`, `hoist` | rewrites of conditions |
-//! | `facts`, `implied`, `bounds`, `paths`, `partial`, `access`, `intersection` | what a scan reads |
+//! | `facts`, `implied`, `bounds`, `paths`, `partial`, `access`, `intersection`, `inverted` | what a scan reads |
 //! | `partitions` | the partitions that a scan reads |
 //! | `unnest`, `join`, `join_method` | subqueries as joins, the order of joins and the method of each |
 //! | `order`, `groups`, `union` | sorts and limits; aggregates and DISTINCT; set operations |
@@ -29,6 +29,7 @@ mod groups;
 mod hoist;
 mod implied;
 mod intersection;
+mod inverted;
 mod join;
 mod join_method;
 mod order;

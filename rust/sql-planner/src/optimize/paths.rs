@@ -336,7 +336,7 @@ impl Path {
     }
 }
 
-fn keyed_value(table: &SqlTable, part: &Subject) -> Option<(Subject, KeyForm)> {
+pub(super) fn keyed_value(table: &SqlTable, part: &Subject) -> Option<(Subject, KeyForm)> {
     let Subject::Computed(part) = part else {
         return None;
     };

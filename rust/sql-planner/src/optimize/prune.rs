@@ -264,6 +264,11 @@ impl Optimizer<'_> {
             Plan::Join(join) => join.conditions.iter_mut().for_each(compute_once),
             _ => {}
         }
+        if let Plan::Scan(scan) = plan
+            && let Some(probes) = &mut scan.access.probes
+        {
+            probes.output = Some(needed.clone());
+        }
         for expr in plan.exprs_mut() {
             self.plan_subqueries(expr)?;
             expr.add_slots(&mut needed);

@@ -65,6 +65,10 @@ impl<K: RowKey> Merge<K> {
         }
     }
 
+    pub fn is_opening(&self) -> bool {
+        matches!(self.phase, Phase::Open(_))
+    }
+
     pub fn take(&mut self, most: usize) -> Vec<KeyBuf> {
         let keys = self.ready.drain(..most.min(self.ready.len()));
         keys.map(|key| key.encoded(&self.lists.table)).collect()

@@ -16,7 +16,7 @@ mod row_key;
 use std::ops::Bound;
 use std::sync::Arc;
 
-use aurora_page::{KeyBuf, Lsn};
+use aurora_page::{DataType, KeyBuf, Lsn, Schema, Value, decode_key, prefix_end};
 use aurora_proto::Volume;
 
 use crate::engine::Engine;
@@ -45,6 +45,43 @@ pub struct EntryRange {
     pub range: RangeSpec,
     /// Set if each entry consists of these bytes and a primary key. The search can then skip within the range.
     pub shared_prefix: Option<KeyBuf>,
+}
+
+impl EntryRange {
+    /// Its inclusive lower and exclusive upper end, for an estimate.
+    pub fn ends(&self) -> (KeyBuf, Option<KeyBuf>) {
+        let low = match &self.range.low {
+            Bound::Unbounded => None,
+            Bound::Included(key) => Some(key.clone()),
+            Bound::Excluded(key) => prefix_end(key),
+        };
+        let high = match &self.range.high {
+            Bound::Unbounded => None,
+            Bound::Included(key) => prefix_end(key),
+            Bound::Excluded(key) => Some(key.clone()),
+        };
+        (low.unwrap_or_default(), high)
+    }
+}
+
+/// Whether `prefix` encodes a value for each part of an ordered index, and the whole primary key follows those.
+fn precedes_primary_key(table: &Table, index: &Index, prefix: &[u8]) -> bool {
+    let (schema, parts) = (&index.tree.schema, index.def.parts.len());
+    schema.key().len() == parts + table.schema.key().len()
+        && Schema::new(
+            1,
+            schema.columns()[..parts].to_vec(),
+            schema.key()[..parts].to_vec(),
+        )
+        .is_ok_and(|own| decode_key(&own, prefix).is_ok())
+}
+
+impl Table {
+    /// Whether the primary key has the exact values of a column. A key does not tell -0 from 0.
+    pub fn is_kept_in_key(&self, position: usize) -> bool {
+        let data_type = self.schema.columns()[position].data_type;
+        self.is_key(position as u16) && !matches!(data_type, DataType::Float32 | DataType::Float64)
+    }
 }
 
 /// A set of rows of one table.
@@ -85,6 +122,21 @@ impl KeySearch {
         KeySearch::entries(index, range, None)
     }
 
+    /// The rows in a range of an ordered index or, without one, of the primary key.
+    pub fn ordered(table: &Table, index: Option<&Arc<Index>>, range: RangeSpec) -> KeySearch {
+        let mut entries = EntryRange {
+            index: index.cloned(),
+            range,
+            shared_prefix: Some(KeyBuf::new()),
+        };
+        if let Some(index) = index {
+            let (low, high) = entries.ends();
+            let is_one_value = high == prefix_end(&low) && precedes_primary_key(table, index, &low);
+            entries.shared_prefix = is_one_value.then_some(low);
+        }
+        KeySearch::Entries(Box::new(entries))
+    }
+
     /// The intersection of sets.
     pub fn all_of(sets: Vec<KeySearch>) -> KeySearch {
         KeySearch::AtLeast(sets.len(), sets)
@@ -116,7 +168,7 @@ pub struct SearchCursor {
 }
 
 impl<V: Volume> Engine<V> {
-    /// Starts a search. It reads no page yet. The transaction's snapshot must not move until the cursor has given a row.
+    /// Starts a search. It reads no page yet. The transaction's snapshot must not move while the cursor is opening.
     pub fn search_inverted(
         &self,
         txn: &Txn,
@@ -155,6 +207,14 @@ impl SearchCursor {
             }
     }
 
+    /// Whether it has yet to open some of its ranges.
+    pub fn is_opening(&self) -> bool {
+        match &self.merge {
+            Keyed::Integer(merge) => merge.is_opening(),
+            Keyed::Encoded(merge) => merge.is_opening(),
+        }
+    }
+
     fn sees_writes(&self, txn: &Txn) -> bool {
         self.had_writes_at_open || txn.writes.table(self.table.id).is_some()
     }
@@ -175,6 +235,24 @@ impl SearchCursor {
             Keyed::Integer(merge) => merge.take(most),
             Keyed::Encoded(merge) => merge.take(most),
         }
+    }
+
+    /// The same as rows that are null outside of the primary key. It reads no page.
+    pub fn take_key_rows(&mut self, most: usize) -> Attempt<Vec<RowView>> {
+        let keys = self.take_keys(most);
+        let width = self
+            .table
+            .key_columns()
+            .max()
+            .map_or(0, |last| usize::from(last) + 1);
+        let row = |key: &KeyBuf| -> Attempt<RowView> {
+            let mut row = vec![Value::Null; width];
+            for (column, value) in self.table.key_columns().zip(self.table.key_values(key)?) {
+                row[usize::from(column)] = value;
+            }
+            Ok(RowView::own(row))
+        };
+        keys.iter().map(row).collect()
     }
 
     /// Discards the primary keys that are ready, for a reader that only counts them.

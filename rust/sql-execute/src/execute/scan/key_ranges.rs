@@ -158,7 +158,7 @@ pub(crate) fn pieces_of(
 
 /// A value that cannot be computed restricts nothing. A CASE or another condition may guard it, and else the scan
 /// raises the error when it tests a row.
-fn unless_invalid<T>(computed: Result<T>) -> Result<Option<T>> {
+pub(super) fn unless_invalid<T>(computed: Result<T>) -> Result<Option<T>> {
     match computed {
         Err(error) if is_data_exception(&error) => Ok(None),
         computed => computed.map(Some),

@@ -2,6 +2,8 @@
 
 pub(super) mod intersection;
 pub(super) mod key_ranges;
+pub(super) mod key_search;
+pub(super) mod probe_scan;
 pub(super) mod scan_method;
 pub(super) mod tally;
 
@@ -79,13 +81,8 @@ enum RangeCursor {
 
 impl<'p> TableScan<'p> {
     pub fn new(scan: &'p Scan) -> TableScan<'p> {
-        // The planner puts subqueries last.
-        let conditions = scan.conditions.iter().rev();
-        let gates = conditions
-            .take_while(|condition| condition.has_subquery())
-            .filter(|condition| condition.slots().is_empty() && !condition.is_volatile());
         TableScan {
-            gates: scan.gate.iter().chain(gates).collect(),
+            gates: gates_of(scan),
             tally: Tally::new(scan),
             scan,
             is_pushed: None,
@@ -143,6 +140,16 @@ impl<'p> TableScan<'p> {
         }
         Ok(false)
     }
+}
+
+#[inline]
+fn gates_of(scan: &Scan) -> Vec<&Expr> {
+    // The planner puts subqueries last.
+    let conditions = scan.conditions.iter().rev();
+    let gates = conditions
+        .take_while(|condition| condition.has_subquery())
+        .filter(|condition| condition.slots().is_empty() && !condition.is_volatile());
+    scan.gate.iter().chain(gates).collect()
 }
 
 fn tested_columns(scan: &Scan) -> Vec<bool> {
